@@ -9,6 +9,8 @@
 #include "base/mem.h"
 #include "base/mutants.h"
 #include "base/steps.h"
+#include "codec/row_key.h"
+#include "codec/rows.h"
 #include "store/store_state.h"
 
 enum { FEW_TABLES_SIZE = 4 << 20 }; /* The first read opens nearly all tables of such a store. */
@@ -301,13 +303,29 @@ struct store_meta store_flushed(const struct store *store)
     return meta_to_store_meta(&store->flushed);
 }
 
+/* Returns whether the entry only records the progress of transactions and forwarded requests. */
+static bool has_only_protocol_rows(const struct entry *entry)
+{
+    struct row row;
+    for (struct bytes rest = entry_rows(entry); rows_next(&rest, &row) == ROWS_OK;) {
+        uint8_t kind = row.key.data[0];
+        if (kind != ROW_KIND_PREPARED && kind != ROW_KIND_DECISION && kind != ROW_KIND_FINISH &&
+            kind != ROW_KIND_REQUEST && kind != ROW_KIND_CHANGES)
+            return false;
+    }
+    return true;
+}
+
 static void apply_rows(struct store *store, struct entry *entry)
 {
     const struct row_buffer *active = store->active;
     size_t rows_before = active->row_count, keys_before = active->key_row_count;
     store->counters.refused_rows += store_add_rows(store, entry);
     size_t keys = active->key_row_count - keys_before;
-    store->counters.changes += keys > 0 ? keys : (size_t)(active->row_count > rows_before);
+    if (keys > 0)
+        store->counters.changes += keys;
+    else if (active->row_count > rows_before && !has_only_protocol_rows(entry))
+        store->counters.changes++;
     store->applied.stamp_us = entry_stamp_us(entry);
     receipts_apply(store->receipts, entry->term, entry->index, entry_rows(entry));
 }
