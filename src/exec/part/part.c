@@ -140,11 +140,11 @@ static void drop_changes(struct part *part)
         notify_watches(part);
         release_changes(part, 0);
     } else if (part->held.is_whole) {
-        watch_drop_held_notifications(es->watches);
-        if (!hot_has_changes(es->hot))
-            return;
-        exec_abandon_loads(es, NULL);
-        hot_undo_open_entry(es->hot);
+        if (hot_has_changes(es->hot)) {
+            exec_abandon_loads(es, NULL);
+            hot_undo_open_entry(es->hot);
+        }
+        watch_drop_held_notifications(es->watches); /* also those that the undo has caused */
     } else {
         if (hot_is_loading_held(es->hot, &part->held))
             exec_abandon_loads(es, NULL);
@@ -195,7 +195,10 @@ static bool encode_row(struct part *part, struct buf *out)
         exec_abandon_loads(es, NULL);
     else
         append_exclusive_locks(part, &locks);
+    /* A whole part is undone here, which would notify all watches of a flushed database. */
+    watch_hold_notifications(es->watches);
     hot_prepare_held(es->hot, &part->held, &deltas, &rows);
+    watch_drop_held_notifications(es->watches);
     const struct txn_prepared prepared = {part->held.is_whole, buf_bytes(&locks),
                                           buf_bytes(&deltas), buf_bytes(&rows)};
     bool fits = locks.size + deltas.size + rows.size <= step_size_max(es->exec);
