@@ -430,6 +430,16 @@ bool locks_has_prepared_holder(const struct locks *locks, struct txn_lock lock)
     return false;
 }
 
+bool locks_is_delayed_by(const struct lock_owner *waiter, const struct lock_owner *holder)
+{
+    for (const struct list *at = waiter->awaited.next; at != &waiter->awaited; at = at->next) {
+        const struct lock_claim *held = find_held_claim(claim_of_owner(at)->entry, holder);
+        if (held != NULL && claims_conflict(held, claim_of_owner(at)))
+            return true;
+    }
+    return false;
+}
+
 const struct lock_owner *locks_whole_holder(const struct locks *locks)
 {
     return locks->whole_holder;

@@ -74,6 +74,8 @@ bool locks_are_idle(const struct locks *locks);
 bool locks_conflict(const struct locks *locks, const struct lock_owner *own, struct txn_lock lock);
 /* Returns whether a prepared owner holds the key in any mode, or the whole shard. */
 bool locks_has_prepared_holder(const struct locks *locks, struct txn_lock lock);
+/* Returns whether the waiter awaits a lock that conflicts with one of the holder. */
+bool locks_is_delayed_by(const struct lock_owner *waiter, const struct lock_owner *holder);
 /* Returns the owner that holds the whole shard, or NULL. */
 const struct lock_owner *locks_whole_holder(const struct locks *locks);
 /* Returns the number of key locks that are held. */

@@ -10,7 +10,8 @@
  *     OUTCOME  ----------------->  proposes or drops its rows, and unlocks
  *              <-----------------  FINISHED, when this entry is committed
  *              <-----------------  QUERY, if a prepared part lacks the outcome
- *              <-----------------  WAKE, if an awaited key has data */
+ *              <-----------------  WAKE, if an awaited key has data
+ *     BUSY     ----------------->  refuses the requests that wait for the locks of a slow script */
 #pragma once
 
 #include "codec/txn_rows.h"
@@ -29,7 +30,8 @@ enum txn_kind {
     TXN_FINISHED = 6, /* The shard has no P row of this committed transaction, and never will. */
     TXN_QUERY = 7,
     TXN_WAKE = 8,
-    TXN_KINDS = 9,
+    TXN_BUSY = 9, /* term, flags; repeated while the script runs, and not answered */
+    TXN_KINDS = 10,
 };
 
 enum txn_status {
@@ -60,6 +62,7 @@ enum txn_flag {
     TXN_WRITES = 1 << 7,
     /* OUTCOME: only ends the waiters of the attempt. It is no outcome for a prepared part. */
     TXN_ENDS_WAIT = 1 << 8,
+    TXN_IN_FUNCTION = 1 << 9, /* BUSY: the script is a function of FCALL */
 };
 
 /* Orders transactions for wait-die. It is the same for all attempts of a request. */

@@ -12,7 +12,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 from nodes import Nodes, fields  # noqa: E402
 from observing import observe, plain  # noqa: E402
-from quoin import E, Server, ask, asks, main, same, test, wait_for  # noqa: E402
+from quoin import E, Server, ask, asks, main, same, test, wait_for, wire  # noqa: E402
 from resp import NULL_ARRAY, Error  # noqa: E402
 
 SHARDS = 4
@@ -133,6 +133,18 @@ def a_watched_key_that_expires_makes_exec_fail(r, r3):
 
 
 @quoin_test
+def a_flush_changes_no_watched_key_that_is_missing_and_an_undone_one_changes_none(r, r3):
+    asks(r, ("MSET {a}x 1 {b}x 1", "OK"), ("WATCH a b", "OK"))
+    ask(r3, "FLUSHALL", "OK")
+    same(transact(r, "MSET a 1 b 1"), [b"OK"])
+    ask(r, "WATCH a b", "OK")
+    r3.send("EVAL", "redis.call('FLUSHALL') redis.call('DBSIZE') while true do end", 0)
+    wait_for(lambda: r("SCRIPT", "KILL") == b"OK", what="the script to run")
+    assert b"Script killed" in r3.read()
+    same(transact(r, "MGET a b"), [[b"1", b"1"]])
+
+
+@quoin_test
 def an_own_attempt_that_is_undone_does_not_change_a_watched_key(r):
     ask(r, "WATCH a", "OK")
     same(transact(r, "INCR a", "UNWATCH", ["EVAL", TRANSFER, 1, "a", "b"]), [1, b"OK", 1])
@@ -167,14 +179,36 @@ def a_killed_script_changes_nothing_and_releases_its_locks(r, server):
 
 
 @quoin_test
-def requests_for_the_keys_of_an_endless_script_get_clusterdown(_):
-    with Server(shards=SHARDS, forward_timeout=1000) as server, server.client() as r, \
+def requests_for_the_locks_of_an_endless_script_get_busy(_):
+    busy = "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
+    with Server(shards=SHARDS, busy_reply_threshold=20) as server, server.client() as r, \
             server.client() as looping:
-        looping.send("EVAL", "redis.call('MSET', 'a', 1, 'b', 1) while true do end", 2, "a", "b")
-        wait_for(lambda: (r("GET", "b") or b"").startswith(b"CLUSTERDOWN A transaction"), 30)
-        asks(r, ("SET {b}other 1", "OK"), ("SCRIPT KILL", "OK"))
-        assert b"Script killed" in looping.read()
-        ask(r, "EXISTS a b", 0)
+        for call, other in (("'MSET', 'a', 1, 'b', 1", None), ("'DBSIZE'", E(busy))):
+            looping.send("EVAL", f"redis.call({call}) while true do end", 2, "a", "b")
+            wait_for(lambda: r("GET", "b") is not None and r("GET", "{b}other") == wire(other), 30)
+            asks(r, ("GET b", E(busy)), ("MGET c a", E(busy)), ("FLUSHALL", E(busy)))
+            for commands in (["GET a"], ["SET c 1", "GET a"]):
+                same(transact(r, *commands).decode(),
+                     "EXECABORT Transaction discarded because of: " + busy)
+            ask(r, "SCRIPT KILL", "OK")
+            assert b"Script killed" in looping.read()
+            ask(r, "EXISTS a b c", 0)
+
+
+@quoin_test
+def a_stream_that_is_renamed_to_another_shard_keeps_all_its_state(r):
+    def state(key):
+        info = r("XINFO", "STREAM", key, "FULL")
+        return info[info.index(b"last-generated-id"):]
+    messages = [(producer, name) for name in "xy" for producer in "pq"]
+    r.pipeline(["XGROUP", "CREATE", A, "g", 0, "MKSTREAM"], ["XCFGSET", A, "IDMP-DURATION", 9999],
+               ["XGROUP", "CREATECONSUMER", A, "g", "inactive"])
+    ids = [r("XADD", A, "IDMP", *message, "*", "f", "v") for message in messages]
+    r("XREADGROUP", "GROUP", "g", "reader", "STREAMS", A, ">")
+    before = state(A)
+    ask(r, ["RENAME", A, B], "OK")
+    same(state(B), before)
+    same([r("XADD", B, "IDMP", *message, "*", "f", "v") for message in messages], ids)
 
 
 @quoin_test
@@ -197,6 +231,13 @@ def a_request_with_a_token_takes_effect_once(r, r3):
         same(transact(client, "INCR d", "INCR c", count, end=f"ONCE {token}2 EXEC"), [1, 1, 4])
     asks(r, ("MGET a b c d", [b"-1", b"1", b"1", b"1"]), (f"ONCE {token}3 DEL a b", 2),
          ("SET b 1", "OK"), (f"ONCE {token}3 DEL a b", 2), ("GET b", b"1"))
+
+
+@quoin_test
+def a_token_belongs_to_the_shard_of_the_first_key(r):
+    once = f"ONCE token{random.random()}"
+    asks(r, (f"{once} MSET a 1 b 1", "OK"), (f"{once} MSET a 2 c 2", E("ONCEUSED …")),
+         (f"{once} MSET b 3 a 3", "OK"), ("MGET a b c", [b"3", b"3", None]))
 
 
 @quoin_test

@@ -63,6 +63,10 @@ struct buf *txn_changes(struct txn *txn);
 bool txn_has_part(const struct txn *txn, uint32_t shard);
 uint32_t txn_count_parts(const struct txn *txn);
 
+/* To be called again and again while a script has run for longer than busy-reply-threshold. The
+ * requests that wait for the locks of the attempt then get BUSY. */
+void txn_report_slow_script(struct txn *txn, bool is_function);
+
 /* Waits until the run may use the hot memory of the first shard. */
 MUST_USE bool txn_await_first_shard(struct txn *txn);
 

@@ -6,7 +6,7 @@
 #include "exec/run/undo.h"
 #include "exec/state/queue.h"
 
-enum { CHUNK_SIZE = 8192, PARTICIPANTS_START = 4 };
+enum { CHUNK_SIZE = 8192, PARTICIPANTS_START = 4, BUSY_PERIOD_US = 20000 };
 
 struct txn_chunk {
     struct txn_chunk *older;
@@ -97,6 +97,19 @@ void txn_send(struct txn *txn, struct participant *to, struct txn_message messag
     to->is_started = true;
     to->is_awaited = is_awaited;
     txn->awaited_count += is_awaited;
+}
+
+void txn_report_slow_script(struct txn *txn, bool is_function)
+{
+    uint64_t now_us = txn->coordinators->exec->now.boot_us;
+    if (txn->stage != TXN_EXECUTING || now_us < txn->next_busy_us)
+        return;
+    txn->next_busy_us = now_us + BUSY_PERIOD_US;
+    struct txn_message message = {.kind = TXN_BUSY, .flags = is_function ? TXN_IN_FUNCTION : 0};
+    for (uint32_t i = 0; i < txn->count; i++) {
+        if (txn->participants[i].is_started)
+            (void)send_message(txn, &txn->participants[i], &message);
+    }
 }
 
 void txn_suspend(struct txn *txn)

@@ -76,7 +76,8 @@ struct txn {
     uint64_t began_us;            /* since boot, like the next two */
     uint64_t leaderless_since_us; /* 0: the last attempt has found all leaders */
     uint64_t delay_end_us;
-    uint16_t step_flags; /* of each STEP */
+    uint64_t next_busy_us; /* since boot; no BUSY message is sent before this time */
+    uint16_t step_flags;   /* of each STEP */
     enum txn_scope scope;
     struct buf contended; /* (shard:le32 lock)*: the locks at which earlier attempts have died */
     struct txn_waiters waiters;

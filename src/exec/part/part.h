@@ -63,7 +63,8 @@ struct parts {
     struct list waiting; /* the parts that wait until their shard can be used */
     struct list steps;   /* also those whose part has ended */
     struct decisions *decisions;
-    uint64_t check_us; /* when the silent parts are checked again */
+    bool has_busy_runs; /* In this turn, the run of a whole part refuses requests with BUSY. */
+    uint64_t check_us;  /* when the silent parts are checked again */
 };
 
 static inline struct exec_shard *shard_of_part(const struct part *part)

@@ -90,6 +90,33 @@ static void handle_prepare(struct parts *parts, uint64_t node, const struct txn_
     part_prepare(part);
 }
 
+/* The message affects only this turn. Its script may have ended by the next one, and a client that
+ * knows this must not get BUSY while the OUTCOME is still under way. */
+static void handle_busy(struct parts *parts, uint64_t node, const struct txn_message *message)
+{
+    struct part *part = part_find(parts, message->id, message->shard);
+    const char *error =
+        (message->flags & TXN_IN_FUNCTION) != 0 ? EXEC_BUSY_FUNCTION : EXEC_BUSY_SCRIPT;
+    if (!is_addressed(part, node, message) || part->state != PART_ACTIVE)
+        return;
+    exec_refuse_lock_waiters(&part->locks, error);
+    if (step_is_idle(part->step)) { /* Requests wait in the queue of the shard, too. */
+        step_set_busy_error(part->step, error);
+        parts->has_busy_runs = true;
+    }
+}
+
+static void clear_busy_errors(struct parts *parts)
+{
+    struct list *at, *after;
+    parts->has_busy_runs = false;
+    LIST_FOR_EACH(at, after, &parts->all)
+    {
+        if (part_of_link(at)->held.is_whole)
+            step_set_busy_error(part_of_link(at)->step, NULL);
+    }
+}
+
 /* Returns whether this node has applied the entry in which the transaction was prepared here. */
 static bool has_applied_position(const struct exec_shard *es, struct bytes positions)
 {
@@ -135,6 +162,9 @@ static bool handle_message(void *ctx, uint64_t node, const struct txn_message *m
         return true;
     case TXN_OUTCOME:
         return handle_outcome(parts, node, message);
+    case TXN_BUSY:
+        handle_busy(parts, node, message);
+        return true;
     case TXN_QUERY:
         decisions_answer_query(parts->decisions, node, message);
         return true;
@@ -285,6 +315,8 @@ void parts_use_free_shards(struct parts *parts)
 void parts_continue(struct parts *parts)
 {
     uint64_t now_us = parts->exec->now.boot_us;
+    if (parts->has_busy_runs)
+        clear_busy_errors(parts);
     if (now_us >= parts->check_us) {
         parts->check_us = now_us + CHECK_PERIOD_US;
         check_silent_parts(parts);

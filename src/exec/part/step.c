@@ -77,6 +77,14 @@ bool step_is_idle(const struct step *step)
     return step != NULL && step->is_idle;
 }
 
+void step_set_busy_error(struct step *step, const char *busy_error)
+{
+    if (step_has_run(step) && busy_error != NULL)
+        exec_refuse_waiting_requests(step->request.wait.run, busy_error);
+    else if (step_has_run(step))
+        step->request.wait.run->busy_error = NULL;
+}
+
 /* ---- reading the message ---- */
 
 static void free_input(struct step_input *input)
@@ -340,12 +348,13 @@ bool step_take_locks(struct request *request, enum exec_result *result)
     step->input.has_locks = verdict == LOCK_GRANTED;
     if (verdict == LOCK_GRANTED)
         return true;
-    if (verdict == LOCK_WAITS && !exec_is_lock_wait_late(&step->part->locks)) {
+    const char *error = verdict == LOCK_WAITS ? exec_get_lock_wait_error(&step->part->locks) : NULL;
+    if (verdict == LOCK_WAITS && error == NULL) {
         *result = exec_wait_for_locks(&step->part->locks, request);
         return false;
     }
     if (verdict == LOCK_WAITS)
-        refuse_step(step, EXEC_LOCKED_TOO_LONG);
+        refuse_step(step, error);
     else if (step->is_open)
         end_by_conflict(step->part, conflict);
     *result = exec_complete_request(es->exec, request, 0);

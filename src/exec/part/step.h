@@ -45,6 +45,9 @@ bool step_is_open(const struct step *step); /* It has not sent its RESULT yet. *
 bool step_has_run(const struct step *step);
 bool step_is_idle(const struct step *step);
 
+/* While the run of the step holds its shard, other requests get this error. NULL: they wait. */
+void step_set_busy_error(struct step *step, const char *busy_error);
+
 /* If the step is open, sends this RESULT, and makes it execute no further command. */
 void step_fail(struct step *step, enum txn_status status, struct bytes payload);
 

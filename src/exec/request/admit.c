@@ -49,10 +49,13 @@ static struct admission refuse_write(struct exec_shard *es, const struct request
     return admission;
 }
 
-static struct admission wait_for_locks(enum lock_passage passage)
+static struct admission wait_for_locks(const struct request *request, enum lock_passage passage)
 {
     if (passage == LOCKS_AWAITED)
         return (struct admission){.verdict = ADMIT_LOCKS};
+    const struct lock_user *user = request->wait.lock_user;
+    if (user->busy_error != NULL)
+        return refuse_request(request, user->busy_error);
     return (struct admission){
         .verdict = ADMIT_REFUSE, .error = EXEC_LOCKED_TOO_LONG, .error_prefix = ""};
 }
@@ -330,7 +333,7 @@ static struct admission admit_for_one_shard(struct exec_shard *es, struct reques
     if (es->locks.is_used && request->step == NULL && !exec_only_reports_timeout(request)) {
         enum lock_passage passage = exec_pass_locks(es, request);
         if (passage != LOCKS_PASSED)
-            return wait_for_locks(passage);
+            return wait_for_locks(request, passage);
     }
     if (exec->refusal.error != NULL && is_write_refused(exec, request))
         return refuse_write(es, request, exec->refusal.error);
@@ -444,7 +447,7 @@ static struct admission admit_for_all_shards(struct exec *exec, struct request *
         return wait_unless_busy(unready, request);
     enum lock_passage passage = exec_pass_locks_of_all(exec, request);
     if (passage != LOCKS_PASSED)
-        return wait_for_locks(passage);
+        return wait_for_locks(request, passage);
     if (exec->refusal.error != NULL && is_write_refused(exec, request))
         return refuse_request(request, exec->refusal.error);
     if (lacks_replicas(exec, request, 0, exec->shard_count - 1))

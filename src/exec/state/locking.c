@@ -116,8 +116,10 @@ enum lock_verdict exec_acquire_locks(struct lock_user *user, const struct lock_r
     struct locks *table = user->es->locks.table;
     uint64_t count = locks_count(table);
     enum lock_verdict verdict = locks_acquire(table, &user->owner, request, conflict);
-    if (verdict != LOCK_WAITS)
+    if (verdict != LOCK_WAITS) {
         user->since_us = 0;
+        user->busy_error = NULL;
+    }
     wake_ready_users(user->es, count);
     return verdict;
 }
@@ -169,6 +171,27 @@ bool exec_is_lock_wait_late(const struct lock_user *user)
     uint64_t wait_us = exec->limits.outcome_wait_us;
     return user->since_us != 0 &&
            exec->now.boot_us >= user->since_us + (wait_us != 0 ? wait_us : WAIT_US);
+}
+
+const char *exec_get_lock_wait_error(const struct lock_user *user)
+{
+    if (user->busy_error != NULL)
+        return user->busy_error;
+    return exec_is_lock_wait_late(user) ? EXEC_LOCKED_TOO_LONG : NULL;
+}
+
+void exec_refuse_lock_waiters(const struct lock_user *holder, const char *busy_error)
+{
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &holder->es->exec->locking.waiting)
+    {
+        struct lock_user *user = user_of_waiting(at);
+        if (user->es != holder->es || user->waiting->wait.block.is_waiting ||
+            !locks_is_delayed_by(&user->owner, &holder->owner))
+            continue;
+        user->busy_error = busy_error;
+        wake_user(user);
+    }
 }
 
 void exec_wake_late_lock_users(struct exec *exec)
@@ -240,7 +263,7 @@ static enum lock_passage conclude(struct request *request, bool has_passed)
         exec_leave_lock_queues(request);
         return LOCKS_PASSED;
     }
-    bool is_late = exec_is_lock_wait_late(request->wait.lock_user);
+    bool is_late = exec_get_lock_wait_error(request->wait.lock_user) != NULL;
     return is_late && !request->wait.block.is_waiting ? LOCKS_LATE : LOCKS_AWAITED;
 }
 

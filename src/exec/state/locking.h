@@ -23,6 +23,7 @@ struct lock_user {
     struct exec_shard *es;
     struct request *waiting; /* is on locking.waiting; NULL: no request is */
     uint64_t since_us;       /* beginning of the present wait, since boot; 0: there is none */
+    const char *busy_error;  /* ends the present wait; NULL: no slow script causes the wait */
     /* For a prepared part: its number in the order of preparing. For a request that lists keys: the
      * newest such number at its arrival. */
     uint64_t ticket;
@@ -71,12 +72,19 @@ enum exec_result exec_wait_for_locks(struct lock_user *user, struct request *req
 /* Returns whether the user has waited for longer than forward-timeout. */
 bool exec_is_lock_wait_late(const struct lock_user *user);
 
+/* Returns the error that ends the wait of the user, or NULL if the wait may continue. */
+const char *exec_get_lock_wait_error(const struct lock_user *user);
+
+/* Makes the requests that now wait for a lock of `holder` fail with this error, unless the lock is
+ * free when they are admitted again. */
+void exec_refuse_lock_waiters(const struct lock_user *holder, const char *busy_error);
+
 /* ---- other requests ---- */
 
 enum lock_passage {
     LOCKS_PASSED,
     LOCKS_AWAITED, /* The caller calls exec_wait_for_locks with request->wait.lock_user. */
-    LOCKS_LATE,    /* The request must be refused with EXEC_LOCKED_TOO_LONG. */
+    LOCKS_LATE,    /* The request must be refused with exec_get_lock_wait_error. */
 };
 
 /* For a request of a shard that this node leads and may change. */
