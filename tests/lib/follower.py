@@ -19,7 +19,7 @@ FRONT = 1
 LEADERS = (2, 3, FRONT)
 LEADER_SECONDS = 30
 # What names a resource of one process; the other nodes start without it.
-OF_ONE_PROCESS = ("unixsocket", "tls-port", "http-port", "sqs-port", "sqs-tls",
+OF_ONE_PROCESS = ("port", "unixsocket", "tls-port", "http-port", "sqs-port", "sqs-tls",
                   "pidfile", "logfile", "bind", "daemonize",
                   "supervised", "syslog-enabled")
 
@@ -93,11 +93,13 @@ class Companions:
             time.sleep(0.005)
 
     def wait_until_applied(self, client):
-        """Returns when node 1, which `client` is connected to, has applied all of shard 0."""
-        goal = field_of_shards(self.call(LEADERS[0], "INFO", "raft"), "last")[0]
+        """Returns when node 1, which `client` is connected to, has applied all present entries."""
+        goals = list(map(max, *(field_of_shards(self.call(node, "INFO", "raft"), "last")
+                                for node in LEADERS)))
         deadline = time.monotonic() + LEADER_SECONDS
-        while field_of_shards(client("INFO", "raft"), "applied")[0] < goal:
-            assert time.monotonic() < deadline, f"node 1 has not applied index {goal}"
+        while any(applied < goal for applied, goal in
+                  zip(field_of_shards(client("INFO", "raft"), "applied"), goals)):
+            assert time.monotonic() < deadline, f"node 1 has not applied the indexes {goals}"
             time.sleep(0.002)
 
     def call(self, node, *words):

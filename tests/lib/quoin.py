@@ -319,6 +319,15 @@ class Server:
     def client(self, **how):
         return Client(self.port, **how)
 
+    def settle(self, client):
+        """With --shards, a transaction is finished after its reply. Returns when this node, which
+        `client` is connected to, has applied those that were answered."""
+        if not SEVERAL_SHARDS:
+            return
+        client("DBSIZE")  # It waits for the prepared parts of all shards.
+        if self.companions:
+            self.companions.wait_until_applied(client)
+
     def log(self):
         """What this start wrote so far."""
         with open(self.log_path, errors="replace") as file:
@@ -677,6 +686,7 @@ class Shared:
             return client
         reply = client("FLUSHALL")
         assert reply == b"OK", reply
+        self.server.settle(client)
         return client
 
     def check_alive(self):

@@ -203,10 +203,10 @@ def an_element_more_in_a_dense_one_logs_a_chunk_or_two(r, server):
     if server.is_redis:
         return
     add_numbers(r, "k", 20000)
-    before = int(server.leader.info()["wal_bytes_written"])
+    before = int(server.leader_of("k").info()["wal_bytes_written"])
     for i in range(200):
         r("PFADD", "k", f"new:{i}")
-    grown = int(server.leader.info()["wal_bytes_written"]) - before
+    grown = int(server.leader_of("k").info()["wal_bytes_written"]) - before
     assert grown < 200 * (2 * 4096 + 600), grown
 
 

@@ -12,6 +12,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
+from quoin import SEVERAL_SHARDS  # noqa: E402
 from quoin import OPTIONS, E, Server, ask, asks, main, same, test, wait_for  # noqa: E402
 from resp import ConnectionClosed, encode  # noqa: E402
 
@@ -63,11 +64,14 @@ def ten_thousand_connections_are_served(_):
 
 @test
 def a_pipeline_of_a_million_commands_is_answered_in_order(server, r):
-    count = 1000000
+    count = 100000 if SEVERAL_SHARDS else 1000000
+
+    def key(i):  # Each change of the shard costs a round trip.
+        return f"{{{i // 500}}}k{i % 100}" if SEVERAL_SHARDS else f"k{i % 100}"
     before = server.rss_bytes()
     most = 0
     echo_every = 2000 if server.companions else 2  # at a follower, it waits for the writes before
-    data = b"".join(encode("SET", f"k{i % 100}", i) if i % echo_every else encode("ECHO", i)
+    data = b"".join(encode("SET", key(i), i) if i % echo_every else encode("ECHO", i)
                     for i in range(count))
     sender = send_in_background(r, data)
     for i in range(count):
@@ -77,7 +81,7 @@ def a_pipeline_of_a_million_commands_is_answered_in_order(server, r):
         if i % 50000 == 0:
             most = max(most, server.rss_bytes() - before)
     sender.join()
-    ask(r, "GET k99", b"%d" % (count - 1))
+    ask(r, ("GET", key(count - 1)), b"%d" % (count - 1))
     assert most < SLACK * 200 * MIB, f"grew by {most // MIB} MiB"
 
 

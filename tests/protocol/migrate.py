@@ -84,12 +84,10 @@ def fill(client):
          ("SADD set a b c", 3), ("HSET hash f v g w", 2), ("ZADD zset 1.5 a -2 b", 2),
          ("XADD stream 1-1 f v", b"1-1"), ("XADD stream 2-1 g w", b"2-1"),
          ("XGROUP CREATE stream group 1", "OK"), ("SET dying v PX 100000", "OK"))
-    for number in range(3000):
-        client.send("RPUSH", "biglist", f"element {number}")
-        client.send("HSET", "bighash", f"field {number}", number)
-        client.send("ZADD", "bigzset", number * 0.5, f"member {number}")
-    for _ in range(9000):
-        client.read()
+    numbers = range(3000)
+    client.pipeline(*[("RPUSH", "biglist", f"element {number}") for number in numbers],
+                    *[("HSET", "bighash", f"field {number}", number) for number in numbers],
+                    *[("ZADD", "bigzset", number * 0.5, f"member {number}") for number in numbers])
 
 
 NAMES = ("string", "number", "list", "numbers", "set", "hash", "zset", "stream", "dying",

@@ -220,7 +220,7 @@ def lmovem_checks_its_arguments(r):
     same(r("COMMAND", "GETKEYS", "BLMOVEM", "a", "b", "LEFT", "LEFT", "0"), [b"a", b"b"])
 
 
-@test(only="quoin")
+@test(only="quoin", one_shard="A request over several shards may change 128 MiB in each")
 def lmovem_gets_one_error_in_a_full_transaction(_):
     with Server(entry_max="1mb") as server, server.client() as r:
         for others in range(120, 140):
@@ -691,13 +691,14 @@ def polygons_of_every_size_miss_no_member(r):
 
 @test
 def info_counts_expired_fields(r, server):
-    with server.leader.client() as admin:
+    leader = server.leader_of("h")
+    with leader.client() as admin:
         ask(admin, "CONFIG RESETSTAT", "OK")
         asks(r, ("HSET h a 1 b 2 c 3", 3), ("HPEXPIRE h 1 FIELDS 2 a b", [1, 1]))
-        wait_for(lambda: server.leader.info("stats")["expired_subkeys"] == "2")
+        wait_for(lambda: leader.info("stats")["expired_subkeys"] == "2")
         ask(r, "HLEN h", 1)
         ask(admin, "CONFIG RESETSTAT", "OK")
-    same(server.leader.info("stats")["expired_subkeys"], "0")
+    same(leader.info("stats")["expired_subkeys"], "0")
 
 
 main()

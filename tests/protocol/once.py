@@ -109,9 +109,9 @@ def an_error_of_a_script_that_has_changed_data_is_stored(r):
 @test(only="quoin")
 def a_token_belongs_to_one_command(r):
     used = E("ONCEUSED The token 'e' was used with another command")
-    asks(r, ("ONCE e SET a 1", "OK"), ("ONCE e SET b 1", used), ("ONCE e SET a 2", used),
+    asks(r, ("ONCE e SET a 1", "OK"), ("ONCE e SET {a}b 1", used), ("ONCE e SET a 2", used),
          ("ONCE e DEL a", used), ("SELECT 1", "OK"), ("ONCE e SET a 1", used), ("SELECT 0", "OK"),
-         ("MGET a b", [b"1", None]), ("ONCE e set a 1", "OK"))
+         ("MGET a {a}b", [b"1", None]), ("ONCE e set a 1", "OK"))
 
 
 @test(only="quoin")
@@ -120,9 +120,9 @@ def a_transaction_takes_effect_once(server, r):
         asks(r, ("MULTI", "OK"), ("INCR n", "QUEUED"), ("RPUSH l a b", "QUEUED"),
              ("LPOP l 1", "QUEUED"), ("ONCE f EXEC", [1, 2, [b"a"]]))
     asks(r, ("GET n", b"1"), ("LRANGE l 0 -1", [b"b"]))
-    asks(r, ("MULTI", "OK"), ("INCR m", "QUEUED"),
+    asks(r, ("MULTI", "OK"), ("INCR {n}m", "QUEUED"),
          ("ONCE f EXEC", E("ONCEUSED The token 'f' was used with another command")),
-         ("EXEC", E("ERR EXEC without MULTI")), ("EXISTS m", 0))
+         ("EXEC", E("ERR EXEC without MULTI")), ("EXISTS {n}m", 0))
 
 
 @test(only="quoin")

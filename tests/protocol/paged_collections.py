@@ -9,7 +9,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from quoin import Server, is_error, main, parse_info, same, test, wait_for  # noqa: E402
+from quoin import Server, is_error, main, same, test, wait_for  # noqa: E402
 from resp import Error  # noqa: E402
 
 COUNT = 12000  # about 250 leaves in each order
@@ -23,7 +23,8 @@ PATHS = {
     "LINSERT list BEFORE m21 x": 2, "LLEN list": 0, "SORT list BY nosort LIMIT 7000 5": 2,
     "SISMEMBER set m7000": 1, "SMISMEMBER set m1 m7000": 2, "SADD set new": 3, "SREM set m5000": 2,
     "SPOP set": 2, "SRANDMEMBER set": 1, "SRANDMEMBER set 3": 3, "SRANDMEMBER set -3": 3,
-    "SSCAN set 0": 2, "SINTER set small": 2, "SINTERCARD 2 small set": 2, "SDIFF small set": 2,
+    "SSCAN set 0": 2, "SINTER set {set}small": 2, "SINTERCARD 2 {set}small set": 2,
+    "SDIFF {set}small set": 2,
     "SINTERCARD 1 set LIMIT 3": 1, "SMOVE set other m6000": 2, "OBJECT ENCODING set": 0,
     "HGET hash m7000": 1, "HMGET hash m1 m7000": 2, "HSET hash new 1": 3, "HDEL hash m5000": 2,
     "HINCRBY hash m7000 1": 2, "HRANDFIELD hash 3 WITHVALUES": 3, "HSCAN hash 0": 2,
@@ -32,15 +33,10 @@ PATHS = {
     "ZRANGE zset 100 +inf BYSCORE LIMIT 7000 5": 4, "ZCOUNT zset 100 11000": 2,
     "ZADD zset 3000 m7000": 4, "ZINCRBY zset 5000 m100": 4, "ZREM zset m5000": 3, "ZPOPMIN zset": 3,
     "ZPOPMAX zset": 3, "ZREMRANGEBYRANK zset 7000 7001": 4, "ZRANDMEMBER zset 3": 3,
-    "ZSCAN zset 0": 2, "ZINTER 2 zset small": 2, "ZLEXCOUNT lex [m2 (m7": 4,
+    "ZSCAN zset 0": 2, "ZINTER 2 zset {zset}small": 2, "ZLEXCOUNT lex [m2 (m7": 4,
     "GEOPOS geo m7000": 1, "GEOADD geo 1 1 new": 4,
     "GEOSEARCH geo FROMMEMBER m7000 BYRADIUS 20 km": 5,
 }
-
-
-def figure(server, name):
-    with server.leader.client() as client:
-        return int(parse_info(client("INFO", "everything"))[name])
 
 
 def fill(client, command, key, count, words):
@@ -51,7 +47,7 @@ def fill(client, command, key, count, words):
 
 
 def wait_until_paged(server, count):
-    wait_for(lambda: figure(server, "page_index_builds") == count, 120, f"{count} paged values")
+    wait_for(lambda: server.total("page_index_builds") == count, 120, f"{count} paged values")
 
 
 @test(only="quoin")
@@ -63,7 +59,8 @@ def a_command_loads_only_the_pages_that_it_touches(_):
         fill(r, "ZADD", "zset", COUNT, lambda n: [n, f"m{n}"])
         fill(r, "ZADD", "lex", COUNT, lambda n: [0, f"m{n}"])
         fill(r, "GEOADD", "geo", COUNT, lambda n: [n % 100, n // 100 / 2, f"m{n}"])
-        r("SADD", "small", "m1", "m7000")
+        for small in ("{set}small", "{zset}small"):  # Between shards, whole values are copied.
+            r("SADD", small, "m1", "m7000")
         # Only now, because the pages would otherwise depend on when the conversion has begun.
         same(r("CONFIG", "SET", "paged-value-min", "50kb"), b"OK")
         wait_until_paged(server, 6)
@@ -71,10 +68,10 @@ def a_command_loads_only_the_pages_that_it_touches(_):
         for command in PATHS:
             with server.leader.client(timeout=120) as leader:
                 same(leader("DEBUG", "RELOAD"), b"OK")
-            before = figure(server, "page_loads")
+            before = server.total("page_loads")
             reply = r(*command.split())
             assert not isinstance(reply, Error), f"{command}: {reply}"
-            loads[command] = figure(server, "page_loads") - before
+            loads[command] = server.total("page_loads") - before
         same({command: count for command, count in loads.items()
               if count > PATHS[command] * PATH or (count == 0) != (PATHS[command] == 0)}, {})
 
@@ -105,7 +102,7 @@ def a_scan_misses_no_member_while_its_value_gets_and_loses_its_index(_):
         for size, paged in ((0, 0), (1, 1), (0, 0), (1, 1)):
             same(r("CONFIG", "SET", "paged-value-min", size), b"OK")
             wait_for(lambda: r("SISMEMBER", "set", "m1")
-                     and figure(server, "paged_values") == paged, 60, "the conversion")
+                     and server.total("paged_values") == paged, 60, "the conversion")
             cursor, members = r("SSCAN", "set", cursor, "COUNT", 100)
             seen.update(members)
             assert cursor != b"0"

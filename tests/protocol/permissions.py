@@ -179,8 +179,8 @@ def check_tracking(admin, connect):
     rules = ("+@all", "~a*", "%W~w*", "(%R~r*)")
     with log_in(admin, connect(protocol=3), "anna", rules) as anna, connect() as sender:
         ask(anna, "CLIENT TRACKING ON BCAST", "OK")
-        asks(admin, ("SET secret 1", "OK"), ("MSET a1 1 secret 1 w 1 r 1", "OK"))
-        same(names(anna, b"r"), [b"a1", b"r"])
+        asks(admin, ("SET secret 1", "OK"), ("MSET a1 1 secret{a1} 1 w{a1} 1 r{a1} 1", "OK"))
+        same(names(anna, b"r{a1}"), [b"a1", b"r{a1}"])
         ask(anna, "CLIENT TRACKING OFF", "OK")
         for options in ("BCAST", ""):
             asks(sender, (f"CLIENT TRACKING ON {options} REDIRECT {anna('CLIENT', 'ID')}", "OK"),

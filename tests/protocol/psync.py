@@ -338,8 +338,9 @@ def the_bytes_of_the_stream_change_only_with_feed_version(_):
     with open(os.path.join(os.path.dirname(os.path.abspath(__file__)),
                            "../../src/sync/out/feed.h")) as header:
         version = int(re.search(r"FEED_VERSION = (\d+)", header.read())[1])
-    with Server(shards=2, repl_ping_replica_period=1) as server, server.client() as r, \
-            online(server) as replica:
+    # In this cluster version, each shard has an entry of its own for FLUSHALL.
+    with Server(shards=2, repl_ping_replica_period=1, cluster_version_max="0.3") as server, \
+            server.client() as r, online(server) as replica:
         same(replica.command(), [b"PING"])
         r("SET", "{a}", b"\0\r\n" * 100)
         r.pipeline(("MULTI",), ("SELECT", 2), ("HSET", "{a}", "f", 1),

@@ -26,11 +26,14 @@ def each_change_of_a_key_counts_once(_):
                                  ("DEL a", 1), ("GET b", 0)):
             before = int(persistence(client)["rdb_changes_since_last_save"])
             client(*request.split())
+            server.settle(client)
             same(int(persistence(client)["rdb_changes_since_last_save"]) - before, changes)
         same(client("SAVE"), b"OK")
         same(persistence(client)["rdb_changes_since_last_save"], "0")
         same(client("FLUSHALL"), b"OK")
-        same(persistence(client)["rdb_changes_since_last_save"], "1")
+        server.settle(client)
+        shards = client("CONFIG", "GET", "shards")[1].decode()  # Each one has a log entry.
+        same(persistence(client)["rdb_changes_since_last_save"], shards)
 
 
 @test

@@ -8,7 +8,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from nodes import Nodes  # noqa: E402
-from quoin import E, Server, ask, asks, main, same, test, wait_for  # noqa: E402
+from quoin import SEVERAL_SHARDS, E, Server, ask, asks, main, same, test, wait_for  # noqa: E402
 from resp import Error  # noqa: E402
 
 BUSY = "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
@@ -131,10 +131,11 @@ def a_script_that_needs_another_shard_changes_nothing(_):
 @test(only="quoin")
 def a_script_or_transaction_that_exceeds_entry_max_changes_nothing(_):
     error = "ERR the change does not fit into one log entry (entry-max)"
-    script = "for i = 1, 100 do redis.pcall('set', 'k' .. i, string.rep('x', 100000)) end"
+    script = "for i = 1, 100 do redis.pcall('set', '{k}' .. i, string.rep('x', 100000)) end"
     with Server(entry_max="4mb") as server, server.client() as r:
         ask(r, ["EVAL", script, 0], E(error))
-        replies = r.pipeline(["MULTI"], *[["SET", i, "x" * 100000] for i in range(100)], ["EXEC"])
+        writes = [["SET", f"{{k}}{i}", "x" * 100000] for i in range(100)]
+        replies = r.pipeline(["MULTI"], ["SET", "other", 1], *writes, ["EXEC"])
         same((replies[-1], r("DBSIZE")), ((DISCARDED + error).encode(), 0))
 
 
@@ -143,11 +144,12 @@ def the_zeros_that_a_script_adds_to_strings_have_a_limit(r):
     """The key is deleted each time only so that the test needs little memory."""
     error = E("ERR a script or transaction may fill at most 1 GB of strings with zeros")
     loop = "for i = 1, ARGV[1] do redis.call('del', 'k') redis.call(%s) end"
+    keys = (1, "k") if SEVERAL_SHARDS else (0,)  # many_shards.py has a script over several shards.
     for command in ("'setbit', 'k', 8e5, 1", "'setrange', 'k', 1e5, 'x'",
                     "'bitfield', 'k', 'set', 'u8', 8e5, 1"):
-        ask(r, ["EVAL", loop % command, 0, 20000], error)
+        ask(r, ["EVAL", loop % command, *keys, 20000], error)
         ask(r, "EXISTS k", 0)
-    ask(r, ["EVAL", loop % "'setbit', 'k', 8e5, 1", 0, 10000], None)
+    ask(r, ["EVAL", loop % "'setbit', 'k', 8e5, 1", *keys, 10000], None)
 
 
 @test(only="quoin", single_node="The memory-only mode")

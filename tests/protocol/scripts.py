@@ -9,6 +9,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
+from quoin import SEVERAL_SHARDS  # noqa: E402
 from quoin import E, OPTIONS, Server, ask, asks, main, same, test, wait_for  # noqa: E402
 from resp import NULL_ARRAY, BigNumber, Double, Error, Map, Set  # noqa: E402
 
@@ -433,20 +434,23 @@ def scripts_find_keys_that_are_not_in_memory(r):
     ask(r, ["EVAL", script, 0], 4950)
 
 
+FIRST = "k2"  # of shard 0, which a script without keys holds
+
+
 @test
 def an_endless_script_is_reported_and_killed(_):
     with Server(busy_reply_threshold=200) as server, server.client() as r, \
             server.client() as other, server.client() as waiting:
         ask(other, ["SCRIPT", "KILL"], E("NOTBUSY No scripts in execution right now."))
         r.send("EVAL", "while true do pcall(function() while true do end end) end", 0)
-        waiting.send("GET", "a")
+        waiting.send("GET", FIRST)
         same(waiting.read(), BUSY.encode())
-        ask(other, ["SET", "a", 1], BUSY)
+        ask(other, ["SET", FIRST, 1], BUSY)
         with server.leader.client() as at_leader:
-            ask(at_leader, "PING", BUSY)
+            ask(at_leader, "PING", "PONG" if SEVERAL_SHARDS else BUSY)
         ask(other, "SCRIPT KILL", "OK")
         assert b"Script killed by user with SCRIPT KILL" in r.read()
-        asks(other, ("GET a", None), ("SET a 1", "OK"))
+        asks(other, (["GET", FIRST], None), (["SET", FIRST, 1], "OK"))
 
 
 @test(only="quoin")
@@ -466,6 +470,8 @@ def a_script_that_has_not_ended_leaves_nothing_after_a_crash(_):
         return
     with Server(busy_reply_threshold=100) as server, server.client() as r, server.client() as other:
         r.send("EVAL", "redis.call('set', 'a', 1) while true do end", 0)
+        if SEVERAL_SHARDS:  # The script begins in shard 0, and locks the key only later.
+            wait_for(lambda: other("GET", "a") is not None, what="BUSY")
         ask(other, ["GET", "a"], BUSY)
         server.kill()
         server.start()
@@ -485,11 +491,11 @@ def a_script_is_killed_inside_of_library_functions_and_error_handlers(_):
     with Server(busy_reply_threshold=20) as server, server.client() as r, server.client() as other:
         for script in ENDLESS:
             r.send("EVAL", script, 0)
-            wait_for(lambda: isinstance(other("GET", "a"), Error), what="BUSY")
+            wait_for(lambda: isinstance(other("GET", FIRST), Error), what="BUSY")
             ask(other, "SCRIPT KILL", "OK")
             assert b"Script killed by user with SCRIPT KILL" in r.read(), script
         r.send("EVAL", ENDLESS[0], 0)
-        wait_for(lambda: isinstance(other("GET", "a"), Error), what="BUSY")
+        wait_for(lambda: isinstance(other("GET", FIRST), Error), what="BUSY")
         server.restart()  # with SIGTERM
 
 
@@ -499,7 +505,7 @@ def a_script_is_killed_while_one_call_converts_many_long_strings(r, s):
     for call in ("math.max(unpack(t))", "string.char(unpack(t))"):
         r.send("EVAL", "local t = {} for i = 1, 7000 do t[i] = ARGV[1] end "
                f"while true do {call} end", 0, " " * 20000000 + "1")
-        wait_for(lambda: isinstance(s("GET", "a"), Error), what="BUSY")
+        wait_for(lambda: isinstance(s("GET", FIRST), Error), what="BUSY")
         ask(s, "SCRIPT KILL", "OK")
         assert b"Script killed by user with SCRIPT KILL" in r.read(), call
     ask(r, "CONFIG SET busy-reply-threshold 5000", "OK")
@@ -597,7 +603,7 @@ def a_script_that_exceeds_an_entry_gets_an_error(_):
     if ON_REDIS:
         return
     with Server(entry_max="4mb") as server, server.client() as r:
-        script = "for i = 1, 100 do redis.call('set', 'k' .. i, string.rep('x', 100000)) end"
+        script = "for i = 1, 100 do redis.call('set', '{k}' .. i, string.rep('x', 100000)) end"
         assert b"entry-max" in r("EVAL", script, 0)
         ask(r, "SET a 1", "OK")
 

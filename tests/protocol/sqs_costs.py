@@ -10,7 +10,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 from managing_queues import PATIENCE  # noqa: E402
 from observing import plain  # noqa: E402
 from queue_messages import Queue, entries  # noqa: E402
-from quoin import Server, main, same, test  # noqa: E402
+from quoin import OPTIONS, Server, main, same, shard_of, test  # noqa: E402
 from work import settle, steps  # noqa: E402
 
 IS_SOAK = bool(os.environ.get("QUOIN_SOAK"))
@@ -43,11 +43,18 @@ def measure_round(queue, counter, number, members):
     return steps(counter) - before
 
 
+def create_in_first_shard(client, fifo, attributes):
+    """The leader of this shard counts the steps."""
+    while shard_of((queue := Queue(client, fifo, **attributes)).name, OPTIONS.shards or 1) != 0:
+        queue("DeleteQueue")
+    return queue
+
+
 def compare_sizes(server, large, fifo, members, receives, **attributes):
     with server.client(protocol=3, timeout=PATIENCE) as client, server.leader.client() as counter:
         found = []
         for count in (100, large):
-            queue = Queue(client, fifo, **attributes)
+            queue = create_in_first_shard(client, fifo, attributes)
             fill(queue, count, members, receives)
             same(sum(queue.depth()), count)
             settle(counter)

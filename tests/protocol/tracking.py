@@ -11,20 +11,38 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "../lib"), HERE]
 
 from nodes import Nodes  # noqa: E402
+from quoin import SEVERAL_SHARDS  # noqa: E402
 from quoin import E, Server, ask, asks, main, parse_info, same, test, wait_for  # noqa: E402
 from resp import Push, encode, typed  # noqa: E402
 
 CHANNEL = b"__redis__:invalidate"
 
 
-def told(client, *expected):
-    """What the client was told. PING brings whatever was sent before it."""
+def invalidations(client):
+    """PING brings whatever was sent before it."""
     client.send("PING")
     found = []
     while (reply := client.read()) != b"PONG":
         same(reply[0], b"invalidate")
         found.append(reply[1])
-    same(found, list(expected))
+    return found
+
+
+def told(client, *expected):
+    same(invalidations(client), list(expected))
+
+
+def told_of_transaction(server, writer, client, *expected):
+    """Over several shards, the invalidations have any order and grouping, and may be repeated."""
+    def names(messages):
+        return {name for message in messages for name in message or [None]}
+    if not SEVERAL_SHARDS:
+        told(client, *expected)
+        return
+    found = invalidations(client)
+    same(names(found), names(expected))
+    server.settle(writer)
+    assert names(invalidations(client)) <= names(expected)
 
 
 def track(client, *options):
@@ -34,7 +52,7 @@ def track(client, *options):
 
 
 @test
-def a_client_gets_one_invalidation_for_a_key_that_it_has_read(r, s):
+def a_client_gets_one_invalidation_for_a_key_that_it_has_read(server, r, s):
     track(s)
     asks(s, ("GET k", None), ("GET k", None), ("MGET k l", [None, None]))
     asks(r, ("SET k 1", "OK"), ("SET k 2", "OK"), ("SET other 1", "OK"))
@@ -47,7 +65,7 @@ def a_client_gets_one_invalidation_for_a_key_that_it_has_read(r, s):
     same(typed(s.read()), typed(Push([b"invalidate", [b"k"]])))
     ask(s, "GET k", None)
     ask(r, "FLUSHALL", "OK")
-    told(s, None)
+    told_of_transaction(server, r, s, None)
     ask(s, "CLIENT TRACKING OFF", "OK")
     ask(s, "GET k", None)
     ask(r, "SET k 4", "OK")
@@ -63,12 +81,12 @@ def keys_that_expire_are_invalidated(r, s):
 
 
 @test
-def reads_in_transactions_and_scripts_count(r, s):
+def reads_in_transactions_and_scripts_count(server, r, s):
     track(s)
     asks(s, ("MULTI", "OK"), ("GET a", "QUEUED"), ("EXEC", [None]))
     same(s("EVAL", "return redis.call('GET', KEYS[1])", 1, "b"), None)
     asks(r, ("MULTI", "OK"), ("SET a 1", "QUEUED"), ("SET b 1", "QUEUED"), ("EXEC", ["OK", "OK"]))
-    told(s, [b"a"], [b"b"])
+    told_of_transaction(server, r, s, [b"a"], [b"b"])
 
 
 @test
@@ -110,7 +128,7 @@ def a_client_with_noloop_gets_invalidations_for_later_changes_of_its_keys(r, s):
 
 
 @test
-def bcast_invalidates_all_keys_with_a_prefix(r, s, t):
+def bcast_invalidates_all_keys_with_a_prefix(server, r, s, t):
     track(s, "BCAST", "PREFIX", "user:", "PREFIX", "news:")
     track(t, "BCAST")
     asks(r, ("SET user:1 a", "OK"))
@@ -120,22 +138,22 @@ def bcast_invalidates_all_keys_with_a_prefix(r, s, t):
     told(s, [b"news:1"])
     told(t, [b"user:1"], [b"other"], [b"news:1"])
     ask(r, "FLUSHALL", "OK")
-    told(s, None)
+    told_of_transaction(server, r, s, None)
 
 
 @test
-def bcast_invalidates_each_key_once(r, s):
+def bcast_invalidates_each_key_once(server, r, s):
     track(s, "BCAST")
     asks(r, ("SET b 1", "OK"), ("SET a 1", "OK"))
     told(s, [b"b"], [b"a"])
     asks(r, ("MULTI", "OK"), ("SET b 2", "QUEUED"), ("MOVE a 1", "QUEUED"), ("SET b 3", "QUEUED"),
          ("EXEC", ["OK", 1, "OK"]))
-    told(s, [b"a", b"b"])
+    told_of_transaction(server, r, s, [b"a", b"b"])
 
 
 @test
 def noloop_leaves_out_the_changes_of_the_scripts_of_the_client(r, s):
-    write = ("EVAL", "return redis.call('SET', 'k', 1)", 0)
+    write = ("EVAL", "return redis.call('SET', 'k', 1)", *((1, "k") if SEVERAL_SHARDS else (0,)))
     track(s, "NOLOOP")
     asks(s, ("GET k", None), (write, "OK"))
     told(s)

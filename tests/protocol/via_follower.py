@@ -49,7 +49,7 @@ def a_start_is_repeated_if_the_port_of_another_node_is_taken():
 @test(only="quoin")
 def a_follower_queues_a_write_that_its_leader_will_refuse(r):
     asks(r, ("SET k v", "OK"), ("CONFIG SET maxdata 1", "OK"), ("MULTI", "OK"),
-         ("SET x y", "QUEUED"), ("EXEC", E("EXECABORT Transaction discarded because of: OOM…")),
+         ("SET {k}x y", "QUEUED"), ("EXEC", E("EXECABORT Transaction discarded because of: OOM…")),
          ("CONFIG SET maxdata 0", "OK"))
 
 
