@@ -18,7 +18,6 @@
 #include "exec/state/state.h"
 #include "keyspace/hot_pages.h"
 #include "keyspace/slot.h"
-#include "placement/router.h"
 #include "types/all/types.h"
 
 enum {

@@ -435,10 +435,10 @@ void forwarding_send_next(struct session *session)
 static void begin_gathering(struct session *session)
 {
     const struct request *request = session->request;
-    struct gather *gather = &forwarded_of(session)->gather;
-    gather->plan = exec_plan_gather(
+    struct gather_plan plan = exec_plan_gather(
         session->sessions->exec, &(struct queued){request->command, request->argv, request->argc});
-    send_and_wait(session, gather->plan.first);
+    forwarded_of(session)->gather = (struct gather){.plan = plan};
+    send_and_wait(session, plan.first);
 }
 
 /* Adds the reply of a shard, and sends the command to the next one. Returns false if the result is
