@@ -20,7 +20,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from programs import balanced_cluster, find  # noqa: E402
-from quoin import SEVERAL_SHARDS, main, same, shorten, test  # noqa: E402
+from quoin import PARALLEL_PIPELINES, SEVERAL_SHARDS, main, same, shorten, test  # noqa: E402
 
 SECONDS = 20
 COLORS = re.compile(r"\x1b\[[0-9;]*[mKHJ]")
@@ -204,4 +204,4 @@ def cluster_commands_check_and_call_all_nodes(_):
 
 
 if __name__ == "__main__":
-    main()
+    main(**PARALLEL_PIPELINES)
