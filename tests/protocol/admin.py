@@ -419,7 +419,9 @@ def debug_object_and_reload_work(r):
     asks(r, ("MSET a 1 b 2", "OK"), ("SET c v EX 100", "OK"),
          ("DEBUG OBJECT nosuch", E("ERR no such key")))
     assert b"encoding:int" in r("DEBUG", "OBJECT", "a")
-    asks(r, ("DEBUG RELOAD", "OK"), ("MGET a b c", [b"1", b"2", b"v"]), ("TTL c", 100))
+    expiry = r("PEXPIRETIME", "c")
+    assert expiry > 0, expiry
+    asks(r, ("DEBUG RELOAD", "OK"), ("MGET a b c", [b"1", b"2", b"v"]), ("PEXPIRETIME c", expiry))
     asks(r, ("DEBUG RELOAD NOFLUSH MERGE", "OK"), ("GET a", b"1"),
          ("DEBUG RELOAD FOO", E("ERR DEBUG RELOAD only supports the MERGE, NOFLUSH and NOSAVE "
                                 "options.")))

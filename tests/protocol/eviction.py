@@ -44,8 +44,9 @@ def wait_until_sizes_agree(server):
 
 @test
 def each_policy_keeps_the_data_at_the_limit(_):
-    for policy in ["allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru", "volatile-lfu",
-                   "volatile-random", "volatile-ttl"]:
+    policies = ["allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru", "volatile-lfu",
+                "volatile-random", "volatile-ttl"]
+    for policy in [policies[0], policies[-1]] if SEVERAL_SHARDS else policies:
         with Server(maxmemory="6mb", maxmemory_policy=policy, **PARALLEL_PIPELINES) as server, \
                 server.client() as r:
             same(fill(r, 8000, "k", "EX", "1000"), 0)
