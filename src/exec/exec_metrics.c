@@ -2,6 +2,7 @@
 
 #include "exec/coordinator/coordinators.h"
 #include "exec/executor.h"
+#include "exec/part/parts.h"
 #include "exec/request/queue_sampler.h"
 #include "exec/state/counters.h"
 #include "exec/state/loan.h"
@@ -137,6 +138,26 @@ static void reset_transactions(void *context)
     coordinators_reset_counters(exec->parts.coordinators);
 }
 
+#define AT(member) METRIC_AT(struct parts_counts, member)
+static const struct metric part_rows[] = {
+    {"txn_parts", METRIC_GAUGE, UNIT_COUNT, AT(parts),
+     "Unfinished transactions on this node, counted once for each of their shards."},
+    {"txn_prepared_parts", METRIC_GAUGE, UNIT_COUNT, AT(prepared),
+     "Parts of transactions that are in the log of their shard, and wait for the decision."},
+    {"txn_decisions", METRIC_GAUGE, UNIT_COUNT, AT(decisions),
+     "Decisions of transactions that are kept until all their shards have finished."},
+    {"txn_locks", METRIC_GAUGE, UNIT_COUNT, AT(locks), "Locks of transactions on this node."},
+    {0},
+};
+#undef AT
+
+static void collect_parts(void *context, struct metric_output *out)
+{
+    const struct exec *exec = context;
+    struct parts_counts counts = parts_count(exec->parts.txn_parts);
+    metrics_put(out, &counts);
+}
+
 /* ---- histograms ---- */
 
 #define AT(member) METRIC_AT(struct exec_histograms, member)
@@ -245,6 +266,7 @@ void exec_add_metrics(struct exec *exec, struct metrics *metrics)
          .rows = txn_rows,
          .collect = collect_transactions,
          .reset = reset_transactions},
+        {.section = SECTION_STATS, .rows = part_rows, .collect = collect_parts},
         {.section = SECTION_MEMORY, .rows = memory_rows, .collect = collect_memory},
         {.section = SECTION_MEMORY, .rows = paged_rows, .collect = collect_paged_values},
         {.section = SECTION_MEMORY, .rows = freeing_rows, .collect = collect_counters},
