@@ -50,13 +50,9 @@ static void end_aborted_command(struct call *c, size_t reply_begin)
     c->pages.result = CALL_PAGES_LOADED;
 }
 
-void call_run(struct call *c)
+/* The function may move to a helper thread. The call continues on the event loop. */
+static inline void run_function(struct call *c)
 {
-    ASSERT(!c->is_aborted);
-    /* The offset at which the reply begins. It stays valid while the command is suspended; see
-     * server/session/output.h. */
-    size_t begin = c->reply.out->size;
-    fetch_keys(c);
     c->command->function(c);
     if (c->has_moved) {
         c->has_moved = false;
@@ -64,6 +60,16 @@ void call_run(struct call *c)
     }
     if (c->pages.hot != NULL)
         call_end_page_use(c);
+}
+
+void call_run(struct call *c)
+{
+    ASSERT(!c->is_aborted);
+    /* The offset at which the reply begins. It stays valid while the command is suspended; see
+     * server/session/output.h. */
+    size_t begin = c->reply.out->size;
+    fetch_keys(c);
+    run_function(c);
     if (c->is_aborted)
         end_aborted_command(c, begin);
 }
@@ -186,9 +192,7 @@ bool call_run_queue_action(struct call *c, struct sqs_remote *remote, const stru
     call_set_command(c, command, argv, argc);
     c->reply.out = out;
     c->remote = remote;
-    command->function(c);
-    if (c->pages.hot != NULL)
-        call_end_page_use(c);
+    run_function(c);
     bool has_failed = c->has_failed;
     c->has_failed = c->fails_run;
     c->remote = NULL;

@@ -49,6 +49,16 @@ def sources(client, name):
 
 
 @test
+def an_action_over_several_shards_may_move_to_a_helper_thread():
+    with Server(shards=SHARDS) as server, server.client(protocol=3) as client:
+        same(client("DEBUG", "LONG-WORK", 1), b"OK")
+        for name in QUEUES:
+            create(client, name)
+        change(client, "jobs", RedrivePolicy=redrive("dead", 5))
+        same((names(client), sources(client, "dead")), (sorted(QUEUES), ["jobs"]))
+
+
+@test
 def messages_use_only_the_shard_of_their_queue_and_the_catalog_has_all_queues():
     with Server(shards=SHARDS) as server, server.client(protocol=3) as client:
         for name in QUEUES:
