@@ -2,6 +2,7 @@
 """Transactions, WATCH, scripts, ONCE and FLUSHALL on keys of several shards (L13)."""
 
 import atexit
+import contextlib
 import functools
 import os
 import random
@@ -301,6 +302,24 @@ def conflicting_transactions_are_atomic_and_counted_once(server):
     check_transfers([server], 30)
     committed, read_only, aborted, conflicts = [new - old for new, old in zip(counts(), before)]
     assert committed > 180 and read_only >= 180 and aborted >= conflicts, counts()
+
+
+@quoin_test
+def a_script_waits_behind_a_command_that_waits_for_the_whole_shard(_):
+    """DEBUG waits for the locks of an endless script. A second script meets no locked key."""
+    set_both = "redis.call('SET', ARGV[1], 1) redis.call('SET', ARGV[2], 1) "
+    with Server(shards=SHARDS, **{"forward-timeout": 60000, "busy-reply-threshold": 60000},
+                cluster_enabled="no") as server, contextlib.ExitStack() as stack:
+        endless, admin, writer, r = [stack.enter_context(server.client()) for _ in range(4)]
+        endless.send("EVAL", set_both + "while true do end", 0, C, A)
+        wait_for(lambda: server.total("txn_locks") >= 2)
+        admin.send("DEBUG", "DIGEST")
+        ask(r, "PING", "PONG")
+        writer.send("EVAL", set_both + "return 1", 0, D, "{c}other")
+        wait_for(lambda: server.total("txn_conflicts") > 0 or writer.has_input(0))
+        assert server.total("txn_conflicts") <= 2
+        wait_for(lambda: r("SCRIPT", "KILL") == b"OK")
+        same((writer.read(), len(admin.read())), (1, 40))
 
 
 @quoin_test

@@ -296,9 +296,17 @@ void steps_free(struct parts *parts)
 
 /* ---- locks ---- */
 
-static void end_by_conflict(struct part *part, struct txn_lock conflict)
+/* The next attempt first waits for the reported lock. If the conflict is with a request that reads
+ * the whole shard, only an exclusive lock waits for that request. Without one, the attempts would
+ * die in an endless loop, and the turn would never end. */
+static void end_by_conflict(struct part *part, struct txn_lock conflict, struct bytes wanted)
 {
     struct buf payload = {0};
+    struct txn_lock lock;
+    while (conflict.key.data == NULL && txn_lock_next(&wanted, &lock)) {
+        if (lock.is_exclusive)
+            conflict = lock;
+    }
     if (conflict.key.data != NULL)
         txn_lock_append(&payload, conflict);
     part_abort(part, TXN_CONFLICT, buf_bytes(&payload));
@@ -356,7 +364,7 @@ bool step_take_locks(struct request *request, enum exec_result *result)
     if (verdict == LOCK_WAITS)
         refuse_step(step, error);
     else if (step->is_open)
-        end_by_conflict(step->part, conflict);
+        end_by_conflict(step->part, conflict, buf_bytes(&step->input.locks));
     *result = exec_complete_request(es->exec, request, 0);
     return false;
 }
@@ -423,7 +431,7 @@ static bool lock_exclusively(struct part *part, const struct queued *queued)
     bool is_granted = part->held.is_whole ||
                       exec_acquire_locks(&part->locks, &request, &conflict) == LOCK_GRANTED;
     if (!is_granted)
-        end_by_conflict(part, conflict);
+        end_by_conflict(part, conflict, request.keys);
     buf_free(&locks);
     return is_granted;
 }
