@@ -17,6 +17,9 @@ once. At the end all nodes have the same data, and stop cleanly. The parts are i
     --keep DIRECTORY      stores the logs and the last requests of each round that fails
     --verbose             prints the configuration and the errors of each round
 
+With several shards, most keys have no hash tag. This is an hour of transactions over shards:
+--minutes 60 --set nodes=3 --set shards=16 --set cluster-enabled=no
+
 MEET_PATIENCE in the environment sets the seconds after which a request counts as hanging.
 
 soak-timeout: 14400

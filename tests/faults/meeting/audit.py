@@ -9,7 +9,7 @@ import itertools
 
 from resp import NULL_ARRAY, Error
 
-from . import settings, values
+from . import settings
 from .sessions import Visitor
 
 DATABASE = 13
@@ -34,7 +34,7 @@ class Auditor(Visitor):
         super().__init__(stage, draw, is_over)
         self.name = name
         self.numbers = itertools.count()
-        self.registers = {f"{tag}{name}": Register() for tag in values.TAGS}
+        self.registers = {f"{tag}{name}": Register() for tag in draw.tags}
         self.tokens = []  # (request with ONCE, its first reply)
         self.node = None
 

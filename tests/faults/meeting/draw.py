@@ -34,7 +34,8 @@ def new_memories():
 class Draw:
     """The source of the requests of one client."""
 
-    def __init__(self, seed, tables, ports, memories, can_undo_scripts, admin_weight=1):
+    def __init__(self, seed, tables, ports, memories, can_undo_scripts, admin_weight=1,
+                 tags=values.TAGS):
         self.random = random.Random(seed)
         self.tables = tables
         self.ports = ports
@@ -43,7 +44,8 @@ class Draw:
         self.admin_weight = admin_weight  # of the commands of operators
         self.command = None  # whose arguments are being drawn
         self.repeats = 1     # of each repeated argument of this command
-        self.tag = values.TAGS[0]
+        self.tags = tags     # the prefixes of keys
+        self.tag = tags[0]
         self.change_habits()
 
     def change_habits(self):
@@ -166,7 +168,7 @@ def script_call(d):
     keys = [values.key(d) for _ in range(d.one([0, 1, 1, 1, 2]))]
     tag, calls = d.tag, []
     for _ in range(d.random.randint(1, 4)):
-        d.tag = tag if d.chance(0.85) else d.one(values.TAGS)
+        d.tag = tag if d.chance(0.85) else d.one(d.tags)
         words = d.request(d.any_command(lambda one: "noscript" not in one.flags or d.chance(0.02)))
         calls += [len(words), *words]
     d.tag = tag

@@ -9,7 +9,7 @@ import threading
 import time
 import traceback
 
-from . import settings, tables
+from . import settings, tables, values
 from .audit import Auditor
 from .draw import Draw, new_memories
 from .sessions import Session
@@ -72,10 +72,11 @@ class Round:
         memories, is_over = new_memories(), self.clients_end.is_set
         # If settings and users change all the time, most writes are refused, and few keys grow.
         admin_weight = self.random.choice([0.03, 0.2, 1])
+        tags = values.TAGS + (3 * values.PLAIN_PREFIXES if self.stage.has_transactions else [])
 
         def draw(name):
             return Draw(f"{self.seed} {name}", self.tables, self.stage.ports, memories,
-                        not self.stage.is_memory_only, admin_weight)
+                        not self.stage.is_memory_only, admin_weight, tags)
         self.sessions = [Session(self.stage, draw(number), is_over, rests=number >= SESSIONS)
                          for number in range(SESSIONS + RESTING_SESSIONS)]
         names = [f"auditor{number}" for number in range(self.options.auditors)]

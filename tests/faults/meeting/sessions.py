@@ -77,7 +77,7 @@ class Session(Visitor):
     def step(self):
         """Returns whether the connection continues."""
         d = self.draw
-        d.tag = d.one(values.TAGS) if d.chance(0.3) else d.tag
+        d.tag = d.one(d.tags) if d.chance(0.3) else d.tag
         self.steps_left -= 1
         if self.steps_left == 0:
             self.leave()
@@ -95,7 +95,8 @@ class Session(Visitor):
     def pipeline(self):
         requests = []
         for _ in range(self.draw.one([1, 2, 5, 10, 40])):
-            self.draw.tag = self.draw.one(values.TAGS) if self.draw.chance(0.2) else self.draw.tag
+            if self.draw.chance(0.2):
+                self.draw.tag = self.draw.one(self.draw.tags)
             requests += self.transaction_requests() if self.draw.chance(0.05) else \
                 [self.regular_request()]
         self.send(requests)

@@ -70,7 +70,8 @@ def configuration(random, directives, given):
         drawn["shards"] = min(drawn["shards"], 4)
     drawn.update(given)
     nodes = int(drawn.pop("nodes"))
-    if nodes == 1 and is_memory_only:
+    needs_undo = int(drawn["shards"]) > 1 and drawn["cluster-enabled"] == "no"
+    if nodes == 1 and is_memory_only and not needs_undo:
         drawn.setdefault("memory-only", "yes")
     return Configuration(nodes, drawn)
 

@@ -19,7 +19,7 @@ from .wire import CLOSED, PATIENCE, Wire
 
 # No drawn request names the user "admin", so the test can always connect.
 USERS = f"""user admin on >{PASSWORD} ~* &* +@all
-user alice on >{PASSWORD} ~{{a}}* %R~{{b}}* resetchannels &ch1 +@all -@dangerous
+user alice on >{PASSWORD} ~{{a}}* ~a:* %R~{{b}}* %R~b:* resetchannels &ch1 +@all -@dangerous
 """
 ALARM = re.compile(r"^.*(Sanitizer|runtime error:)", re.MULTILINE)
 BLOCKED_SECONDS = 0.1    # until a blocked client is unblocked, and a script is killed
@@ -33,6 +33,8 @@ class Stage:
     def __init__(self, configuration):
         self.directives = configuration.directives
         self.is_memory_only = self.directives.get("memory-only") == "yes"
+        self.has_transactions = int(self.directives["shards"]) > 1 and \
+            self.directives["cluster-enabled"] == "no"  # over several shards
         self.wires = set()
         self.lock = threading.Lock()  # held while a node is meant to be down
         self.events = []              # the faults, for a report
@@ -226,6 +228,9 @@ class Stage:
                                           for name, value in CALM.items()})
             self.ask(number, "CONFIG", "SET", *[word for pair in CALM.items() for word in pair])
         time.sleep(EXPIRY_SECONDS)
+        for number in self.servers:
+            wait_for(lambda: not has_unfinished_transactions(self.ask(number, "INFO", "stats")),
+                     PATIENCE, f"the end of all transactions on node {number}")
         first, = wait_for(lambda: self.read_as_leader(1), PATIENCE, "the data of node 1")
         if len(self.servers) == 1 and not self.is_memory_only:
             self.stop_cleanly(1)
@@ -284,6 +289,10 @@ class Stage:
             return ["refuses connections"]
         return re.findall(r"^shard\d+:.*", info.decode(), re.MULTILINE)[:4] + \
             clients.decode(errors="replace").splitlines()
+
+
+def has_unfinished_transactions(info):
+    return any(parse_info(info)[f"txn_{name}"] != "0" for name in ("parts", "decisions", "locks"))
 
 
 def read_digests(wire):

@@ -7,6 +7,8 @@ import time
 from . import lua, settings
 
 TAGS = ["{a}", "{b}", "{c}", "{d}"]
+# The keys of one request begin alike, but each has a slot of its own.
+PLAIN_PREFIXES = ["a:", "b:"]
 KINDS = ["string", "bitmap", "hyperloglog", "list", "set", "hash", "sorted-set", "geo", "stream"]
 USERS = ["alice", "bob", "default"]
 # audit.py uses a database that no list of this file contains.
@@ -24,7 +26,7 @@ WORDS = ["a", "b", "c", "1", "2", "-1", "1.5", "m:1", "m:4000"]
 EXTREME_WORDS = ["", "\0", "a\r\nb", b"\xff\xfe", " ", "%s%n", "{", "*", (1 << 63) - 1, -1 << 63]
 SIZES = [44, 64, 65, 511, 600, 2048, 4097, 9000, 70_000, 70_000, 300_000, 1_500_000]
 PATTERNS = ["*", "*", "{a}*", "*:1", "?", "ch*", "__key*", "[a-c]", "#", "{a}string:*",
-            "{a}hash:*->a", "nosort"]
+            "{a}hash:*->a", "a:string:*", "a:hash:*->a", "nosort"]
 EXTREME_PATTERNS = ["", "[", "\\", "[^", "*" * 300, "*?" * 30 + "x", "*->"]
 LAST_ID = (1 << 64) - 1
 
@@ -58,10 +60,10 @@ def only(*choices):
 
 
 def key(d):
-    """Mostly a key of the type that the command needs, with the hash tag of the other keys."""
+    """Mostly a key of the type that the command needs, with the prefix of the other keys."""
     if d.is_extreme() and d.chance(0.15):
         return d.one(["", "{}", "a\r\n", "k" * 600, "k" * 65536, "k" * 65537, keyword(d)])
-    tag = d.tag if d.chance(0.95) else d.one(TAGS)
+    tag = d.tag if d.chance(0.95) else d.one(d.tags)
     kind = d.command.group if d.command.group in KINDS and d.chance(0.93) else d.one(KINDS)
     return f"{tag}{kind}:{d.one([0, 0, 0, 1, 1, 'large', 'large', d.random.randrange(1000)])}"
 
