@@ -87,7 +87,8 @@ with_mutants = $(call programs,$2/sim,tests/sim/$1.c,$2,$(call library,$(BUILD)/
 SIM_PLAIN   := $(call programs,sim,$(wildcard tests/sim/*.c),,$(call objects,$(SIM_SRC)) $(TESTLIB),$(TEST_LIBS))
 SIM_RAFT    := $(call with_mutants,sim_raft,mutants,$(wildcard src/base/*.c src/raft/*.c tests/lib/raft_net*.c))
 SIM_FORWARD := $(call with_mutants,sim_forward,forward-mutants,\
-                   $(wildcard src/base/*.c src/codec/*.c src/rpc/*.c src/forward/*.c tests/sim/relay/*.c))
+                   $(wildcard src/base/*.c src/codec/*.c src/codec/*/*.c src/rpc/*.c src/forward/*.c \
+                              tests/sim/relay/*.c))
 SIM_NODE    := $(call with_mutants,sim_node,node-mutants,$(SIM_SRC) $(TESTLIB_SRC) $(SRC),$(EMBEDDED))
 SIM         := $(SIM_RAFT) $(SIM_FORWARD) $(filter-out %/sim_raft %/sim_forward,$(SIM_PLAIN))
 

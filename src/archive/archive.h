@@ -4,7 +4,7 @@
  *
  * A *position* is a log time in microseconds. It divides the entries of all shards into those with
  * a stamp up to the position and the later ones, in the same way on every node. Clients see it
- * together with the id of the cluster (codec/position.h).
+ * together with the id of the cluster (codec/changes/position.h).
  *
  * All functions run on the event loop thread. Only archive_open and archive_close block. */
 #pragma once

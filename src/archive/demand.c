@@ -9,10 +9,10 @@
  * Without these rules, this node would compact entries that a reader needs. The reader would get
  * an error and not wrong data, so the rules need not cover every case. */
 #include "archive/internal.h"
-#include "codec/changes.h"
+#include "codec/changes/changes.h"
 #include "exec/exec.h"
-#include "exec/state/change_stream.h"
 #include "exec/records/owner.h"
+#include "exec/state/change_stream.h"
 #include "shard/agenda.h"
 #include "sync/cut/watermarks.h"
 

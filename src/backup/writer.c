@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "codec/row_key.h"
-#include "keyspace/records.h"
+#include "keyspace/records/records.h"
 
 void backup_writer_init(struct backup_writer *writer, struct disk *disk, const char *dir,
                         struct backup_manifest *manifest)

@@ -71,7 +71,7 @@ bool builder_add_queue_key(struct builder *builder, struct bytes key, struct byt
 bool builder_add_token(struct builder *builder, uint32_t shard, uint32_t shard_count,
                        struct bytes token, struct bytes head);
 
-/* Adds a record of the cluster; `kind` is an enum record_kind (keyspace/records.h). */
+/* Adds a record of the cluster; `kind` is an enum record_kind (keyspace/records/records.h). */
 bool builder_add_record(struct builder *builder, uint8_t kind, struct bytes name,
                         struct bytes data);
 /* The same for a record that each shard has for itself. */

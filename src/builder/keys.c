@@ -3,10 +3,10 @@
 #include "base/endian.h"
 #include "builder/state.h"
 #include "codec/row_key.h"
+#include "codec/slot.h"
 #include "keyspace/head_row.h"
 #include "keyspace/hot.h"
-#include "keyspace/records.h"
-#include "keyspace/slot.h"
+#include "keyspace/records/records.h"
 #include "placement/router.h"
 
 static bool begin_in_shard(struct builder *builder, struct bytes key, uint32_t shard, uint16_t slot,

@@ -5,8 +5,8 @@
  *   key := shard:be16 name_size:be32 name ~number:be64 (HEAD | ELEMENT element) */
 #include "base/endian.h"
 #include "builder/state.h"
+#include "codec/slot.h"
 #include "keyspace/head_row.h"
-#include "keyspace/slot.h"
 #include "placement/router.h"
 
 enum {

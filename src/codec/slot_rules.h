@@ -1,4 +1,4 @@
-/* How a cluster maps keys to slots, where this differs from Redis Cluster (keyspace/slot.h). Each K
+/* How a cluster maps keys to slots, where this differs from Redis Cluster (codec/slot.h). Each K
  * row contains its slot, so the rules are fixed when the cluster is created. Files and messages
  * have them as one line of text:
  *

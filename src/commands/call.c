@@ -5,7 +5,7 @@
 #include "commands/call_run.h"
 #include "keyspace/hot_held.h"
 #include "keyspace/hot_pages.h"
-#include "keyspace/records.h"
+#include "keyspace/records/records.h"
 #include "types/all/types.h"
 #include "types/paged/chunks.h"
 

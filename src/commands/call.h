@@ -14,7 +14,7 @@
 #pragma once
 
 #include "base/bytes.h"
-#include "codec/resp_reply.h"
+#include "codec/resp/resp_reply.h"
 #include "commands/command.h"
 #include "keyspace/object.h"
 #include "types/value.h"
@@ -431,10 +431,10 @@ void call_set_awaited_group(struct call *c, struct bytes group, bool claims);
 void call_set_awaited_queue(struct call *c);
 
 /* These functions write or delete a record of the cluster: an ACL user or a function library
- * (keyspace/records.h). Only RUN_CHANGES_RECORDS commands may call these functions; they run on the
- * first shard. The change belongs to the open log entry, and the reply waits for this entry.
- * call_put_record replies an error and returns false if the record does not fit into the entry. A
- * deleted record must exist. */
+ * (keyspace/records/records.h). Only RUN_CHANGES_RECORDS commands may call these functions; they
+ * run on the first shard. The change belongs to the open log entry, and the reply waits for this
+ * entry. call_put_record replies an error and returns false if the record does not fit into the
+ * entry. A deleted record must exist. */
 bool call_put_record(struct call *c, int kind, struct bytes name, struct bytes data);
 /* call_put_record for a function library. `code` is the argument of FUNCTION LOAD. */
 bool call_put_library(struct call *c, struct bytes name, struct bytes data, struct bytes code);

@@ -2,7 +2,7 @@
  * call.h. */
 #include "commands/call_run.h"
 #include "keyspace/hot_held.h"
-#include "keyspace/records.h"
+#include "keyspace/records/records.h"
 #include "types/all/types.h"
 
 bool call_check_string_size(struct call *c, uint64_t size)

@@ -1,7 +1,7 @@
 /* Runs the command of a call, alone or inside a transaction or script. See call_run.h. */
 #include "commands/call_run.h"
 
-#include "keyspace/slot.h"
+#include "codec/slot.h"
 
 /* Prefetches the first keys of a command that uses several, so that the waits for
  * memory overlap. */
@@ -190,7 +190,7 @@ bool call_run_queue_action(struct call *c, struct sqs_remote *remote, const stru
 {
     const struct call_outer step = {c->command, c->argv, c->argc, c->reply, c->in_transaction};
     call_set_command(c, command, argv, argc);
-    c->reply.out = out;
+    c->reply = (struct reply){out, c->reply.protocol, c->reply.bound};
     c->remote = remote;
     run_function(c);
     bool has_failed = c->has_failed;

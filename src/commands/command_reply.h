@@ -1,7 +1,7 @@
 /* The replies of COMMAND INFO and COMMAND DOCS for one command, in the format of Redis 7.2. */
 #pragma once
 
-#include "codec/resp_reply.h"
+#include "codec/resp/resp_reply.h"
 #include "commands/command.h"
 
 enum { COMMAND_NAME_SIZE_MAX = 128 };

@@ -17,7 +17,7 @@
 
 #include "codec/row_source.h"
 #include "keyspace/head_row.h"
-#include "keyspace/records.h"
+#include "keyspace/records/records.h"
 
 enum {
     DATASET_DATABASES = 16,

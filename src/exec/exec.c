@@ -9,10 +9,12 @@
 #include "exec/coordinator/steps.h"
 #include "exec/paging/paging.h"
 #include "exec/part/parts.h"
+#include "exec/part/remote_waiters.h"
 #include "exec/records/functions.h"
 #include "exec/records/owner.h"
 #include "exec/records/stored_scripts.h"
 #include "exec/records/writer.h"
+#include "exec/replica/freshness.h"
 #include "exec/request/move_driver.h"
 #include "exec/request/over_shards.h"
 #include "exec/request/queue_sampler.h"
@@ -24,9 +26,7 @@
 #include "exec/state/state.h"
 #include "exec/warm/warm.h"
 #include "keyspace/hot_pages.h"
-#include "keyspace/records.h"
-#include "keyspace/slot.h"
-#include "placement/router.h"
+#include "keyspace/records/records.h"
 #include "script/engine.h"
 #include "txn/wire.h"
 
@@ -182,6 +182,8 @@ static void create_parts(struct exec *exec, const struct exec_options *options)
         .scripts = script_engine_new(),
         .record_owner = record_owner_new(exec_records(exec)),
         .txn_wire = txn_wire_new(&exec->causal_us),
+        .remote_waiters = remote_waiters_new(exec->shard_count),
+        .freshness = freshness_new(exec->shard_count),
     };
     parts.stored_scripts =
         stored_scripts_new(parts.record_owner, exec_records(exec), parts.scripts);
@@ -272,6 +274,8 @@ void exec_free(struct exec *exec)
     script_engine_free(exec->parts.scripts);
     coordinators_free(exec->parts.coordinators);
     txn_wire_free(exec->parts.txn_wire);
+    remote_waiters_free(exec->parts.remote_waiters);
+    freshness_free(exec->parts.freshness);
     exec_state_free(exec);
 }
 

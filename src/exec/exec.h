@@ -290,8 +290,8 @@ bool exec_shard_waits_for_leader(const struct exec *exec, uint32_t shard);
 /* Returns how often this node has lost the leadership of a shard. */
 uint64_t exec_lost_leaderships(const struct exec *exec);
 
-/* Return the records of the cluster (keyspace/records.h), their owner (exec/records/owner.h), and
- * the scripts among them (exec/records/stored_scripts.h). */
+/* Return the records of the cluster (keyspace/records/records.h), their owner
+ * (exec/records/owner.h), and the scripts among them (exec/records/stored_scripts.h). */
 struct records *exec_records(const struct exec *exec);
 struct record_owner *exec_record_owner(const struct exec *exec);
 struct stored_scripts *exec_stored_scripts(const struct exec *exec);

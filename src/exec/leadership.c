@@ -8,6 +8,7 @@
 #include "exec/coordinator/coordinators.h"
 #include "exec/part/parts.h"
 #include "exec/records/stored_scripts.h"
+#include "exec/replica/freshness.h"
 #include "exec/request/dispatch.h"
 #include "exec/request/replica.h"
 #include "exec/run/culprits.h"

@@ -8,7 +8,10 @@
 #include "exec/coordinator/coordinators.h"
 #include "exec/paging/paging.h"
 #include "exec/part/parts.h"
+#include "exec/part/remote_waiters.h"
 #include "exec/records/owner.h"
+#include "exec/replica/freshness.h"
+#include "exec/replica/txn_positions.h"
 #include "exec/request/admit.h"
 #include "exec/request/dispatch.h"
 #include "exec/request/replica.h"
@@ -17,14 +20,12 @@
 #include "exec/state/counters.h"
 #include "exec/state/entry.h"
 #include "exec/state/events.h"
-#include "exec/state/freshness.h"
 #include "exec/state/gate.h"
 #include "exec/state/large_entry.h"
 #include "exec/state/leader.h"
 #include "exec/state/load.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
-#include "exec/state/txn_positions.h"
 #include "exec/warm/warm.h"
 #include "keyspace/signals/watch.h"
 #include "txn/wire.h"
@@ -72,6 +73,7 @@ void exec_begin_turn(struct exec *exec, struct turn_time now)
     exec_set_time(exec, now);
     exec_count_turn(exec);
     exec_allow_reads_now(exec);
+    remote_waiters_drop_late(exec);
     exec_wake_timed_out_requests(exec);
     exec_wake_late_lock_users(exec);
     exec_wake_requests_of_next_turn(exec);
@@ -225,9 +227,10 @@ void exec_apply_entries(struct exec *exec)
         if (has_applied && before < es->effects.announced_index)
             exec_announce_commit(exec, es->id);
         /* Replica reads and steps wait until these entries are applied. */
-        if (es->freshness.has_deferred || (has_applied && (!exec_leads(es) || es->locks.is_used)))
+        if (freshness_of(es)->has_deferred ||
+            (has_applied && (!exec_leads(es) || es->locks.is_used)))
             exec_wake_queued_requests(es);
-        freshness_set_deferred(&es->freshness, false);
+        freshness_set_deferred(freshness_of(es), false);
     }
 }
 

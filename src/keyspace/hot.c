@@ -3,11 +3,11 @@
 
 #include "base/hash.h"
 #include "base/mutants.h"
+#include "codec/slot.h"
 #include "keyspace/ahead_order.h"
 #include "keyspace/database_rows.h"
 #include "keyspace/hot_internal.h"
-#include "keyspace/records.h"
-#include "keyspace/slot.h"
+#include "keyspace/records/records.h"
 
 /* Creates the keyspace of an empty database. It is complete in memory, because it has no keys. */
 struct keyspace *hot_keyspace_new(uint32_t id, int database)

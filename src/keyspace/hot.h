@@ -26,11 +26,11 @@
 #pragma once
 
 #include "codec/rows.h"
-#include "keyspace/garbage.h"
+#include "codec/slot.h"
 #include "keyspace/filter/key_filter.h"
+#include "keyspace/garbage.h"
 #include "keyspace/object.h"
 #include "keyspace/signals/signals.h"
-#include "keyspace/slot.h"
 #include "keyspace/table.h"
 #include "keyspace/use.h"
 #include "types/string/string.h"
@@ -326,8 +326,8 @@ void hot_open_entry(struct hot *hot, uint64_t index);
  * one K row for each key. If nothing changed, appends at most an empty C row. */
 void hot_close_entry(struct hot *hot, struct buf *rows);
 
-/* Sets whether entries get a C row (codec/changes.h). Its commands count in open_size. REQUIRES: no
- * entry is open, and not is_only_copy. */
+/* Sets whether entries get a C row (codec/changes/changes.h). Its commands count in open_size.
+ * REQUIRES: no entry is open, and not is_only_copy. */
 void hot_set_change_stream(struct hot *hot, bool is_on);
 
 static inline bool hot_has_change_stream(const struct hot *hot)

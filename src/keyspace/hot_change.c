@@ -6,12 +6,12 @@
  * lost when the value is freed. While the change stream is on, each function also describes its
  * change as a command (hot_describe.h). */
 #include "base/mutants.h"
+#include "codec/row_key.h"
 #include "keyspace/hot_describe.h"
 #include "keyspace/hot_held.h"
 #include "keyspace/hot_internal.h"
-#include "keyspace/records.h"
+#include "keyspace/records/records.h"
 #include "keyspace/signals/waiters.h"
-#include "codec/row_key.h"
 #include "types/all/types.h"
 
 enum {

@@ -3,7 +3,7 @@
 #include "keyspace/hot_describe.h"
 
 #include "base/mem.h"
-#include "codec/change_writer.h"
+#include "codec/changes/change_writer.h"
 #include "codec/row_key.h"
 #include "keyspace/hot_held.h"
 #include "rdb/value.h"

@@ -1,5 +1,5 @@
-/* Describes the changes of the open entry as commands, for its C row (codec/changes.h). Only the
- * hot_*.c files use this header. Changes of elements are described by their types.
+/* Describes the changes of the open entry as commands, for its C row (codec/changes/changes.h).
+ * Only the hot_*.c files use this header. Changes of elements are described by their types.
  *
  * A change is described when it is made, not when the entry closes. So a consumer gets every change
  * in its order, and a command has the size of its change. Each hot_describe_ function must be

@@ -1,15 +1,9 @@
-/* Held changes. See hot_held.h.
- *
- * A held slot is what the ring slot of the object would be. So a key has one K row however many
- * steps have changed it, and releasing an object only moves its slot into the ring. */
+/* Held changes. See hot_held.h. */
 #include "keyspace/hot_held.h"
 
-#include "base/mutants.h"
 #include "keyspace/hot_describe.h"
 #include "keyspace/hot_internal.h"
 #include "keyspace/signals/watch.h"
-
-enum { SLOTS_MIN = 64, SLOTS_KEPT = 4096 /* a larger array is freed once it is unused */ };
 
 void held_init(struct held_changes *held, bool is_whole)
 {
@@ -119,62 +113,6 @@ static struct held_slot *slot_at(const struct hot *hot, const struct held_change
     return &hot->held.slots[position];
 }
 
-static uint32_t allocate_slot(struct held_objects *objects)
-{
-    if (objects->count == objects->capacity) {
-        ASSERT(objects->capacity < OBJECT_HELD / 2);
-        objects->capacity = objects->count == 0 ? SLOTS_MIN : 2 * objects->count;
-        objects->slots = mem_realloc(objects->slots, objects->capacity * sizeof(*objects->slots));
-        for (uint32_t at = objects->count; at < objects->capacity; at++)
-            objects->slots[at] = (struct held_slot){.next_free = at + 1};
-        objects->first_free = objects->count;
-    }
-    uint32_t position = objects->first_free;
-    objects->first_free = objects->slots[position].next_free;
-    objects->count++;
-    return position;
-}
-
-/* Returns the content of the slot, whose object is then neither held nor ahead. */
-static struct hot_slot free_slot(struct held_objects *objects, struct held_slot *held)
-{
-    const struct hot_slot slot = held->slot;
-    hot_leave_ring(&slot);
-    *held = (struct held_slot){.next_free = objects->first_free};
-    objects->first_free = (uint32_t)(held - objects->slots);
-    if (--objects->count == 0 && objects->capacity > SLOTS_KEPT) {
-        mem_free(objects->slots);
-        *objects = (struct held_objects){0};
-    }
-    return slot;
-}
-
-/* The changes of a large entry leave the ring some turns after it is applied. */
-void hot_hold_object(struct hot *hot, struct hot_slot slot)
-{
-    struct object *object = slot.object;
-    slot.access = hot_access(hot, object);
-    if (object->is_ahead) {
-        ASSERT(hot_slot_of(hot, object)->index <= hot->released ||
-               NODE_MUTANT(txn_part_reads_uncommitted));
-        hot_slot_of(hot, object)->object = NULL;
-    }
-    uint32_t position = allocate_slot(&hot->held);
-    hot->held.slots[position] = (struct held_slot){
-        .slot = slot, .owner = hot->held.active, .receivers = EDIT_SIGNALS_NOBODY};
-    buf_append(&hot->held.active->slots, bytes_of(&position, sizeof(position)));
-    object->is_ahead = 1;
-    object->ahead = OBJECT_HELD | position;
-}
-
-void hot_hold_signal(struct hot *hot, const struct object *object, enum edit_signals receivers)
-{
-    struct held_slot *held = hot_held_slot_of(hot, object);
-    ASSERT(held->owner == hot->held.active && !held->owner->keeps_expired);
-    held->receivers = receivers < held->receivers ? receivers : held->receivers;
-    held->is_written |= receivers == EDIT_SIGNALS_ALL && !hot->is_expiring;
-}
-
 /* ---- the end of a part ---- */
 
 static void wake_waiters(struct hot *hot, const struct keyspace *keyspace, struct bytes key)
@@ -198,7 +136,7 @@ void hot_drop_held(struct hot *hot, struct held_changes *held)
 {
     ASSERT(hot->held.active != held);
     for (size_t i = 0; i < count_objects(held); i++) {
-        const struct hot_slot slot = free_slot(&hot->held, slot_at(hot, held, i));
+        const struct hot_slot slot = hot_free_held_slot(&hot->held, slot_at(hot, held, i));
         ASSERT(slot.object->state != OBJECT_LOADING_BODY);
         slot.keyspace->is_complete &= !slot.object->is_logged;
         wake_waiters(hot, slot.keyspace, object_key(slot.object));
@@ -289,7 +227,7 @@ void hot_release_held(struct hot *hot, struct held_changes *held)
                                                         .expiring = held->counts[i].expiring});
     for (size_t i = 0; i < count_objects(held); i++) {
         bool wakes = slot_at(hot, held, i)->receivers != EDIT_SIGNALS_NOBODY;
-        struct hot_slot slot = free_slot(&hot->held, slot_at(hot, held, i));
+        struct hot_slot slot = hot_free_held_slot(&hot->held, slot_at(hot, held, i));
         slot.index = hot->open_index;
         hot_append_slot(hot, slot);
         /* A key that was created and deleted has no row, but an entry with changes needs one. */

@@ -77,7 +77,7 @@ static inline bool hot_keeps_expired(const struct hot *hot)
     return hot->held.active != NULL && hot->held.active->keeps_expired;
 }
 
-/* Sets whether the next changes are described as commands (codec/changes.h).
+/* Sets whether the next changes are described as commands (codec/changes/changes.h).
  * hot_take_descriptions moves the commands since its last call to `out`. */
 void hot_describe_held_changes(struct hot *hot, bool is_on);
 void hot_take_descriptions(struct hot *hot, struct buf *out);

@@ -90,6 +90,9 @@ void hot_append_slot(struct hot *hot, struct hot_slot slot);
 void hot_hold_object(struct hot *hot, struct hot_slot slot);
 void hot_hold_signal(struct hot *hot, const struct object *object, enum edit_signals receivers);
 
+/* Returns the content of the slot, whose object is then neither held nor ahead. */
+struct hot_slot hot_free_held_slot(struct held_objects *objects, struct held_slot *held);
+
 /* Appends the rows of the open entry without a C row, and then works like hot_undo_open_entry. */
 void hot_encode_and_undo_open_entry(struct hot *hot, struct buf *rows);
 

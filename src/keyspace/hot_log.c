@@ -8,14 +8,14 @@
  * Rows that hot_mirror_entry receives may come from another member, and are checked (L11). */
 #include "base/endian.h"
 #include "base/mutants.h"
-#include "keyspace/head_row.h"
+#include "codec/row_key.h"
 #include "keyspace/ahead_order.h"
 #include "keyspace/database_rows.h"
+#include "keyspace/head_row.h"
 #include "keyspace/hot_describe.h"
 #include "keyspace/hot_internal.h"
-#include "keyspace/records.h"
+#include "keyspace/records/records.h"
 #include "keyspace/signals/watch.h"
-#include "codec/row_key.h"
 #include "types/all/types.h"
 
 enum {

@@ -1,9 +1,9 @@
 /* Creates, reshapes and frees objects, whose layout object.h describes. If an object moves, the
  * references to it in the table and in the ring are updated. */
 #include "base/number.h"
+#include "codec/slot.h"
 #include "keyspace/hot_internal.h"
 #include "keyspace/paging/paged_values.h"
-#include "keyspace/slot.h"
 #include "types/all/types.h"
 
 static bool needs_long_sizes(size_t key_size, size_t tail_size)

@@ -12,7 +12,7 @@
  * saved first, and the object moves to a new ring slot after the savepoint. */
 #include "keyspace/hot_describe.h"
 #include "keyspace/hot_internal.h"
-#include "keyspace/records.h"
+#include "keyspace/records/records.h"
 
 /* The state of an object at the savepoint, which its saved rows describe. */
 struct saved_object {

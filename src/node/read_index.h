@@ -1,6 +1,6 @@
-/* ReadIndex: replicas request the commit index of their leader (exec/state/freshness.h). The leader
- * answers only after it has confirmed its leadership (L9), by its lease or by a heartbeat round.
- * Otherwise a former leader could report an old index.
+/* ReadIndex: replicas request the commit index of their leader (exec/replica/freshness.h). The
+ * leader answers only after it has confirmed its leadership (L9), by its lease or by a heartbeat
+ * round. Otherwise a former leader could report an old index.
  *
  *   request  shard:le32 round:le64
  *   answer   shard:le32 round:le64 commit:le64; commit 0: this node does not lead the shard

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/log.h"
-#include "codec/resp_reply.h"
+#include "codec/resp/resp_reply.h"
 
 enum { EVENTS_KEPT = 512, EVENT_TEXT_MAX = 399 }; /* a longer line is cut */
 

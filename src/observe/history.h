@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/turn_time.h"
-#include "codec/resp_reply.h"
+#include "codec/resp/resp_reply.h"
 #include "commands/command.h"
 
 enum { HISTORY_INTERVAL_MS = 5000, HISTORY_SAMPLES = 3600 * 1000 / HISTORY_INTERVAL_MS };

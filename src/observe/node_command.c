@@ -4,7 +4,7 @@
 
 #include "admin/raft_members.h"
 #include "codec/fields.h"
-#include "codec/resp_size.h"
+#include "codec/resp/resp_size.h"
 #include "commands/call_run.h"
 #include "observe/internal.h"
 #include "server/access/denials.h"

@@ -1,7 +1,7 @@
 /* Appends a name and its value to a map in a reply. */
 #pragma once
 
-#include "codec/resp_reply.h"
+#include "codec/resp/resp_reply.h"
 
 static inline void field_number(struct reply *reply, const char *name, uint64_t value)
 {

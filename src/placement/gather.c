@@ -1,8 +1,8 @@
 #include "placement/gather.h"
 
 #include "base/number.h"
-#include "codec/resp_size.h"
-#include "keyspace/slot.h"
+#include "codec/resp/resp_size.h"
+#include "codec/slot.h"
 #include "placement/router.h"
 
 /* The text of a digest has hexadecimal numbers of this many digits; the last one is shorter. Each

@@ -2,7 +2,7 @@
  * shard executes the same command for its own keys. */
 #pragma once
 
-#include "codec/resp_reply.h"
+#include "codec/resp/resp_reply.h"
 
 /* The option COUNT of SCAN. A larger COUNT has the same effect as the maximum. */
 enum { GATHER_SCAN_COUNT_DEFAULT = 10, GATHER_SCAN_COUNT_MAX = 100000 };

@@ -3,8 +3,8 @@
 #pragma once
 
 #include "base/assert.h"
+#include "codec/slot.h"
 #include "commands/command.h"
-#include "keyspace/slot.h"
 
 #define ROUTER_NONE UINT32_MAX
 

@@ -10,7 +10,7 @@
 #pragma once
 
 #include "base/bytes.h"
-#include "codec/resp_reply.h"
+#include "codec/resp/resp_reply.h"
 
 struct script;
 struct script_engine;

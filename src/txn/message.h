@@ -140,7 +140,7 @@ struct txn_result {
     uint64_t changed_keys; /* call.changes */
     struct bytes reply;
     struct bytes events;  /* txn_event_next */
-    struct bytes changes; /* commands for the C row of the decision (codec/changes.h) */
+    struct bytes changes; /* commands for the C row of the decision (codec/changes/changes.h) */
 };
 
 void txn_result_append(struct buf *out, const struct txn_result *result);

@@ -15,7 +15,6 @@ struct txn_wire {
     struct buf input;
     struct buf delivered; /* the input that txn_wire_deliver is passing on */
     struct buf encoded;
-    uint64_t malformed_count;
 };
 
 struct txn_wire *txn_wire_new(uint64_t *causal_us)
@@ -86,7 +85,6 @@ static enum rpc_outcome handle_request(void *ctx, const struct rpc_message *requ
     }
     exchange_time(wire);
     is_valid = is_valid && result == TRANSPORT_END;
-    wire->malformed_count += !is_valid;
     return is_valid ? RPC_ANSWERED : RPC_MALFORMED;
 }
 
@@ -170,8 +168,8 @@ static void deliver_message(struct txn_wire *wire, uint64_t node, struct bytes e
     bool is_answer =
         message.kind == TXN_RESULT || message.kind == TXN_VOTE || message.kind == TXN_WAKE;
     const struct txn_receiver *receiver = is_answer ? &wire->coordinators : &wire->parts;
-    if (receiver->on_message != NULL && !receiver->on_message(receiver->ctx, node, &message))
-        wire->malformed_count++;
+    if (receiver->on_message != NULL) /* A malformed message is dropped (L11). */
+        (void)receiver->on_message(receiver->ctx, node, &message);
 }
 
 bool txn_wire_deliver(struct txn_wire *wire)
@@ -200,9 +198,4 @@ bool txn_wire_deliver(struct txn_wire *wire)
 bool txn_wire_has_input(const struct txn_wire *wire)
 {
     return wire->input.size > 0;
-}
-
-uint64_t txn_wire_malformed_count(const struct txn_wire *wire)
-{
-    return wire->malformed_count;
 }

@@ -43,8 +43,5 @@ bool txn_wire_send(struct txn_wire *wire, uint64_t node, const struct txn_messag
 bool txn_wire_deliver(struct txn_wire *wire);
 bool txn_wire_has_input(const struct txn_wire *wire);
 
-/* Returns how many batches and messages were malformed. */
-uint64_t txn_wire_malformed_count(const struct txn_wire *wire);
-
 /* Sends the queued messages to the other nodes, as far as the windows of the links allow. */
 void txn_wire_flush(struct txn_wire *wire);

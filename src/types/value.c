@@ -3,7 +3,7 @@
 
 #include "base/endian.h"
 #include "base/hash.h"
-#include "codec/change_writer.h"
+#include "codec/changes/change_writer.h"
 #include "codec/rows.h"
 
 enum {

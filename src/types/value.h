@@ -15,7 +15,7 @@
  * one is valid.
  *
  * While the change stream is on, these functions also *describe* each change as a command of Redis
- * (codec/change_writer.h), in edit->changes. */
+ * (codec/changes/change_writer.h), in edit->changes. */
 #pragma once
 
 #include "base/assert.h"

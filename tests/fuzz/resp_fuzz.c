@@ -3,7 +3,7 @@
  * the sizes of the reads. */
 #include "base/mem.h"
 #include "base/prng.h"
-#include "codec/resp_parser.h"
+#include "codec/resp/resp_parser.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

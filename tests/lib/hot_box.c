@@ -1,8 +1,8 @@
 #include "hot_box.h"
 
-#include "keyspace/head_row.h"
-#include "keyspace/slot.h"
 #include "codec/row_key.h"
+#include "codec/slot.h"
+#include "keyspace/head_row.h"
 #include "types/all/types.h"
 
 void hot_box_load_begin(struct hot_box_load *load, struct hot *hot, struct keyspace *keyspace,

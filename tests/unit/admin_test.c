@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 #include "commands/call.h"
-#include "keyspace/records.h"
+#include "keyspace/records/records.h"
 #include "kv_memory.h"
 #include "node/internal.h"
 #include "server/resp/connection.h"

@@ -10,10 +10,10 @@
 
 #include "builder/builder.h"
 #include "codec/row_key.h"
+#include "codec/slot.h"
 #include "keyspace/head_row.h"
 #include "keyspace/hot.h"
-#include "keyspace/records.h"
-#include "keyspace/slot.h"
+#include "keyspace/records/records.h"
 #include "kv_memory.h"
 #include "placement/router.h"
 #include "row_map.h"

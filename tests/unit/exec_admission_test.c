@@ -4,7 +4,7 @@
 #include "exec_rival.h"
 
 #include "exec/run/run.h"
-#include "keyspace/records.h"
+#include "keyspace/records/records.h"
 
 #define MOVED "-MOVED 0 leader:1\r\n"
 

@@ -1,12 +1,12 @@
-/* The C rows of the change stream (codec/changes.h) and their switch. A second server, the
+/* The C rows of the change stream (codec/changes/changes.h) and their switch. A second server, the
  * consumer, executes the commands of each applied entry. Its clock is years late, so its keys never
  * expire by themselves, like those of a replica. */
 #include "exec_box.h"
 
 #include "base/mem.h"
-#include "codec/change_writer.h"
-#include "codec/resp_parser.h"
-#include "keyspace/slot.h"
+#include "codec/changes/change_writer.h"
+#include "codec/resp/resp_parser.h"
+#include "codec/slot.h"
 #include "placement/router.h"
 #include "random_commands.h"
 #include "types/all/types.h"

@@ -1,9 +1,9 @@
 /* Damaged rows in LevelDB: the keys that they belong to are errors, and all others remain. */
 #include "exec_rival.h"
 
-#include "keyspace/slot.h"
-#include "store/kv/kv.h"
 #include "codec/row_key.h"
+#include "codec/slot.h"
+#include "store/kv/kv.h"
 #include "store/store_state.h"
 
 /* Closes the box, puts one row into the database of shard 0, and opens the box again. */

@@ -2,8 +2,8 @@
  * for INFO and for the decisions of server/. */
 #include "exec_rival.h"
 
-#include "keyspace/slot.h"
 #include "codec/row_key.h"
+#include "codec/slot.h"
 
 struct reply_case {
     const char *line, *reply;

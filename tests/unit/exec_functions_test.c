@@ -4,7 +4,7 @@
 
 #include "codec/fields.h"
 #include "exec/run/run.h"
-#include "keyspace/records.h"
+#include "keyspace/records/records.h"
 
 /* LIBRARY name code: adds or replaces a library. The code contains no blanks. */
 static void put_library(struct call *c)

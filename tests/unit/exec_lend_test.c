@@ -3,8 +3,8 @@
 #include "exec_box.h"
 
 #include "base/mem.h"
+#include "codec/slot.h"
 #include "exec/state/loan.h"
-#include "keyspace/slot.h"
 #include "placement/router.h"
 
 enum { MEMBERS = 2 * CALL_LONG_WORK, PER_CALL = 100 };

@@ -2,7 +2,7 @@
  */
 #include "exec_rival.h"
 
-#include "keyspace/slot.h"
+#include "codec/slot.h"
 
 /* The container CLUSTER of server/, as far as exec implements it. */
 static void cluster_command(struct call *c)

@@ -7,10 +7,10 @@
 
 #include "base/endian.h"
 #include "base/mem.h"
+#include "codec/row_key.h"
+#include "codec/slot.h"
 #include "keyspace/head_row.h"
 #include "keyspace/hot.h"
-#include "keyspace/slot.h"
-#include "codec/row_key.h"
 
 static const uint8_t FLAG_EXPIRE = ROW_VALUE_HAS_EXPIRE, FLAG_OBJECT = ROW_VALUE_HAS_OBJECT;
 

@@ -10,13 +10,13 @@
 
 #include "base/endian.h"
 #include "base/mem.h"
+#include "codec/row_key.h"
+#include "codec/slot.h"
 #include "keyspace/head_row.h"
 #include "keyspace/hot.h"
-#include "keyspace/records.h"
-#include "keyspace/slot.h"
+#include "keyspace/records/records.h"
 #include "keyspace/signals/waiters.h"
 #include "keyspace/signals/watch.h"
-#include "codec/row_key.h"
 #include "types/set/set.h"
 
 #define KEY BYTES_LITERAL("key")

@@ -13,10 +13,10 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/prng.h"
+#include "codec/row_key.h"
+#include "codec/slot.h"
 #include "hot_box.h"
 #include "keyspace/hot_held.h"
-#include "keyspace/slot.h"
-#include "codec/row_key.h"
 
 enum {
     DATABASES = 3,

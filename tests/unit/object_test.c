@@ -8,7 +8,6 @@
 
 #include "base/mem.h"
 #include "keyspace/hot.h"
-#include "keyspace/slot.h"
 
 static const size_t KEY_SIZES[] = {0, 16, OBJECT_LONG_SIZES - 1, OBJECT_LONG_SIZES, 128, 1000};
 static const size_t VALUE_SIZES[] = {

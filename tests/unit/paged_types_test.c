@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "base/hash.h"
-#include "codec/change_writer.h"
+#include "codec/changes/change_writer.h"
 #include "paged_box.h"
 #include "type_box.h"
 #include "types/all/types.h"

@@ -1,4 +1,4 @@
-/* Tests for keyspace/records.h: changes by the leader, and their effect on all nodes. */
+/* Tests for keyspace/records/records.h: changes by the leader, and their effect on all nodes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "keyspace/hot.h"
-#include "keyspace/records.h"
+#include "keyspace/records/records.h"
 
 #define NAME BYTES_LITERAL("anna")
 

@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 #include "base/prng.h"
-#include "codec/resp_parser.h"
+#include "codec/resp/resp_parser.h"
 
 static const struct resp_limits default_limits = {
     .inline_max = 64 * 1024, .bulk_max = 512ULL * 1024 * 1024, .args_max = 1024 * 1024};

@@ -7,7 +7,7 @@
 #include <math.h>
 
 #include "base/mem.h"
-#include "codec/resp_stored.h"
+#include "codec/resp/resp_stored.h"
 
 struct output {
     struct buf out;

@@ -5,7 +5,7 @@
 #include <cmocka.h>
 
 #include "base/buf.h"
-#include "codec/resp_size.h"
+#include "codec/resp/resp_size.h"
 
 static const char *const REPLIES[] = {
     "+OK\r\n",

@@ -5,8 +5,8 @@
 
 #include <cmocka.h>
 
+#include "codec/slot.h"
 #include "codec/slot_rules.h"
-#include "keyspace/slot.h"
 
 static uint16_t slot(const char *key)
 {

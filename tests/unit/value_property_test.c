@@ -15,12 +15,12 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "codec/slot.h"
 #include "commands/all/register.h"
 #include "commands/call_run.h"
 #include "commands/generic/generic_commands.h"
 #include "commands/string/string_commands.h"
 #include "hot_box.h"
-#include "keyspace/slot.h"
 #include "random_commands.h"
 #include "types/all/types.h"
 #include "types/hash/hash.h"

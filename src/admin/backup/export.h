@@ -9,7 +9,7 @@
 #pragma once
 
 #include "admin/cluster/cluster_state.h"
-#include "codec/resp_reply.h"
+#include "codec/resp/resp_reply.h"
 
 struct backup_export;
 

@@ -4,10 +4,10 @@
 #include "admin/cluster/cluster_commands.h"
 
 #include "admin/cluster/cluster_replies.h"
+#include "codec/slot.h"
 #include "commands/command_rows.h"
 #include "commands/help.h"
 #include "exec/exec.h"
-#include "keyspace/slot.h"
 #include "server/request/redirect.h"
 
 /* ---- the keys of a slot ---- */

@@ -9,8 +9,8 @@
 #include "admin/cluster/cluster_replies.h"
 
 #include "admin/cluster/cluster_state.h"
+#include "codec/slot.h"
 #include "exec/exec.h"
-#include "keyspace/slot.h"
 #include "placement/router.h"
 #include "server/session/session.h"
 

@@ -1,14 +1,14 @@
 #include "exec/background/element_expiry.h"
 
 #include "base/mem.h"
+#include "codec/slot.h"
 #include "exec/background/background.h"
 #include "exec/background/own_request.h"
+#include "exec/records/following.h"
 #include "exec/run/undo.h"
 #include "exec/state/counters.h"
 #include "exec/state/entry.h"
-#include "exec/state/following.h"
 #include "keyspace/hot_pages.h"
-#include "keyspace/slot.h"
 #include "types/all/types.h"
 
 enum {

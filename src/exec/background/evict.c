@@ -4,6 +4,7 @@
 #include "base/mutants.h"
 #include "exec/background/background.h"
 #include "exec/background/victim_search.h"
+#include "exec/records/following.h"
 #include "exec/state/counters.h"
 #include "exec/state/entry.h"
 #include "exec/state/events.h"
@@ -11,7 +12,6 @@
 #include "exec/state/loan.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
-#include "exec/state/following.h"
 
 enum {
     EVICTIONS_PER_TURN = 4000, /* of all shards together; about 10 ms */

@@ -10,15 +10,15 @@
 #include "codec/row_key.h"
 #include "exec/background/background.h"
 #include "exec/background/element_expiry.h"
+#include "exec/records/following.h"
+#include "exec/scan/row_scan.h"
 #include "exec/state/counters.h"
 #include "exec/state/entry.h"
 #include "exec/state/events.h"
 #include "exec/state/leader.h"
 #include "exec/state/load.h"
 #include "exec/state/queue.h"
-#include "exec/scan/row_scan.h"
 #include "exec/state/state.h"
-#include "exec/state/following.h"
 
 enum {
     EXPIRY_ROWS_MAX = 1000, /* maximum number of T rows per read */

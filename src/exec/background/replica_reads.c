@@ -1,11 +1,11 @@
 #include "exec/background/replica_reads.h"
 
+#include "codec/slot.h"
 #include "exec/background/background.h"
 #include "exec/state/leader.h"
 #include "exec/state/load.h"
 #include "forward/home.h"
 #include "forward/read_sample.h"
-#include "keyspace/slot.h"
 
 static void sample_command(const struct exec_shard *es, int database, const struct queued *command)
 {

@@ -2,6 +2,7 @@
  * lock all shards, so no other request changes a key meanwhile. */
 #include <stdio.h>
 
+#include "codec/slot.h"
 #include "commands/call_run.h"
 #include "exec/commands/debug.h"
 #include "exec/commands/debug_digest.h"
@@ -17,7 +18,6 @@
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
 #include "keyspace/hot_pages.h"
-#include "keyspace/slot.h"
 #include "types/all/types.h"
 
 enum {

@@ -22,7 +22,7 @@
 #include "exec/state/leader.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
-#include "keyspace/records.h"
+#include "keyspace/records/records.h"
 #include "placement/router.h"
 
 enum {

@@ -1,8 +1,10 @@
 /* FLUSHDB, FLUSHALL and SWAPDB. Each database refers to a keyspace by its id, and these commands
  * only change the ids, so they write O(1) rows. The rows of an unused id are deleted in the
  * background. */
+#include "codec/slot.h"
 #include "commands/call_run.h"
 #include "exec/commands/tables.h"
+#include "exec/records/following.h"
 #include "exec/run/outcome.h"
 #include "exec/run/run.h"
 #include "exec/run/suspend.h"
@@ -10,8 +12,6 @@
 #include "exec/state/load.h"
 #include "exec/state/state.h"
 #include "keyspace/signals/watch.h"
-#include "keyspace/slot.h"
-#include "exec/state/following.h"
 
 static bool check_flush_arguments(struct call *c)
 {

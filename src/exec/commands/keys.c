@@ -5,6 +5,7 @@
 #include "base/glob.h"
 #include "base/number.h"
 #include "codec/row_key.h"
+#include "codec/slot.h"
 #include "commands/collection.h"
 #include "exec/commands/tables.h"
 #include "exec/run/key_walk.h"
@@ -13,7 +14,6 @@
 #include "exec/run/shards.h"
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
-#include "keyspace/slot.h"
 #include "placement/gather.h"
 #include "placement/router.h"
 #include "types/all/types.h"
@@ -46,8 +46,7 @@ struct key_list {
 
 static void init_key_list(struct key_list *list, const struct call *c)
 {
-    *list = (struct key_list){.reply = c->reply};
-    list->reply.out = &list->out;
+    *list = (struct key_list){.reply = {&list->out, c->reply.protocol, c->reply.bound}};
 }
 
 /* Adds the keys of the slice that match the pattern to the list. Skips keys that have expired, but

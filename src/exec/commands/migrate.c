@@ -8,6 +8,7 @@
  * second. In this case this node deletes no key, even if the target server has stored some. */
 #include "base/mem.h"
 #include "base/number.h"
+#include "codec/slot.h"
 #include "commands/command_rows.h"
 #include "commands/generic/dump.h"
 #include "exec/commands/tables.h"
@@ -15,7 +16,6 @@
 #include "exec/run/run.h"
 #include "exec/run/suspend.h"
 #include "exec/state/state.h"
-#include "keyspace/slot.h"
 #include "net/exchange.h"
 
 enum {

@@ -4,11 +4,11 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "codec/slot.h"
 #include "exec/run/key_walk.h"
 #include "exec/run/run.h"
 #include "exec/run/shards.h"
 #include "exec/state/state.h"
-#include "keyspace/slot.h"
 #include "placement/router.h"
 
 enum { STATS_SLICE = 4096 };

@@ -1,11 +1,11 @@
 /* CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT. K rows are sorted by slot first, so the rows of a slot
  * form one range. */
+#include "codec/slot.h"
 #include "exec/run/key_walk.h"
 #include "exec/run/run.h"
 #include "exec/run/shards.h"
 #include "exec/state/leader.h"
 #include "exec/state/state.h"
-#include "keyspace/slot.h"
 #include "placement/router.h"
 
 enum { SLOT_SLICE = 4096 };

@@ -9,11 +9,11 @@
 #include "commands/call_run.h"
 #include "exec/background/memory.h"
 #include "exec/commands/upstream_piece.h"
+#include "exec/records/following.h"
 #include "exec/records/stored_scripts.h"
 #include "exec/run/run.h"
 #include "exec/run/suspend.h"
 #include "exec/run/undo.h"
-#include "exec/state/following.h"
 #include "exec/state/loan.h"
 #include "script/engine.h"
 

@@ -5,7 +5,7 @@
 #include "commands/call_run.h"
 #include "exec/paging/conversion.h"
 #include "exec/paging/search.h"
-#include "exec/state/following.h"
+#include "exec/records/following.h"
 #include "keyspace/hot_pages.h"
 
 enum {

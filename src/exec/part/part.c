@@ -5,9 +5,9 @@
 #include "base/mutants.h"
 #include "base/version.h"
 #include "codec/row_key.h"
+#include "exec/part/remote_waiters.h"
 #include "exec/part/step.h"
 #include "exec/state/entry.h"
-#include "exec/state/remote_waiters.h"
 #include "keyspace/signals/watch.h"
 
 static uint64_t hash_of_part(struct txn_id id, uint32_t shard)

@@ -7,8 +7,8 @@
 #include "codec/row_key.h"
 #include "exec/part/decisions.h"
 #include "exec/part/part.h"
+#include "exec/part/remote_waiters.h"
 #include "exec/part/step.h"
-#include "exec/state/remote_waiters.h"
 
 enum {
     CHECK_PERIOD_US = 100000,

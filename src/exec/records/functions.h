@@ -1,5 +1,5 @@
 /* The functions that FCALL executes. Each node keeps the libraries of the cluster's records
- * (keyspace/records.h) with an index of their functions. It loads a library when one of its
+ * (keyspace/records/records.h) with an index of their functions. It loads a library when one of its
  * functions is called first.
  *
  * On the leader of the first shard, the functions follow the newest records, which may not be

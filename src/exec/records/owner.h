@@ -1,11 +1,11 @@
-/* The owner of the records of the cluster (keyspace/records.h) on this node. It passes each applied
- * change to the component that uses this kind of record, and then reports to the other nodes that
- * the change is in use. README.md has a drawing. */
+/* The owner of the records of the cluster (keyspace/records/records.h) on this node. It passes each
+ * applied change to the component that uses this kind of record, and then reports to the other
+ * nodes that the change is in use. README.md has a drawing. */
 #pragma once
 
 #include "exec/records/confirmation.h"
 #include "exec/records/writer.h"
-#include "keyspace/records.h"
+#include "keyspace/records/records.h"
 
 /* The functions of the component that uses one kind of record. Each may be NULL. */
 struct record_handler {

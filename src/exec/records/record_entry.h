@@ -1,7 +1,7 @@
 /* The open entry of shard 0, as far as a record write (writer.h) uses it. */
 #pragma once
 
-#include "keyspace/records.h"
+#include "keyspace/records/records.h"
 
 /* Each changed record counts for this size in addition, because it and its row need memory. */
 enum { RECORD_OVERHEAD = 512 };

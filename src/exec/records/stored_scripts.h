@@ -1,6 +1,7 @@
 /* The scripts that every node of the cluster can run with EVALSHA: those of SCRIPT LOAD, and the
- * newest ones of EVAL. Each of them is a record (keyspace/records.h). So all nodes have it, also
- * after a change of leader or a restart. A node compiles a script when it is called there first.
+ * newest ones of EVAL. Each of them is a record (keyspace/records/records.h). So all nodes have it,
+ * also after a change of leader or a restart. A node compiles a script when it is called there
+ * first.
  *
  * Any node may store a script, by a record write (writer.h). EVAL does not wait for its write. If
  * the write fails, only the record is missing, and the next run of the script submits another one.

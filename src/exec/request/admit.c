@@ -5,14 +5,14 @@
 #include "base/mutants.h"
 #include "exec/background/evict.h"
 #include "exec/background/own_request.h"
+#include "exec/records/following.h"
+#include "exec/replica/freshness.h"
 #include "exec/request/route.h"
 #include "exec/run/run.h"
-#include "exec/state/freshness.h"
 #include "exec/state/leader.h"
 #include "exec/state/load.h"
 #include "exec/state/state.h"
 #include "placement/router.h"
-#include "exec/state/following.h"
 
 /* ---- creating a struct admission ---- */
 
@@ -307,7 +307,7 @@ static struct admission admit_replica_read(struct exec_shard *es, struct request
         return admit_to_queue(es);
     /* Entries that had to wait for an earlier run must be applied before another run on a fiber
      * starts. */
-    if (exec_needs_fiber(request) && es->freshness.has_deferred)
+    if (exec_needs_fiber(request) && freshness_of(es)->has_deferred)
         return admit_to_queue(es);
     return admit_to_run(es);
 }
@@ -396,7 +396,7 @@ static struct admission admit_replica_reads(struct exec *exec, struct request *r
             return redirect_replica_reads(es, request);
         if (is_locked_by_slow_script(es))
             return refuse_request(request, es->holder->busy_error);
-        if (es->holder != NULL || es->freshness.has_deferred)
+        if (es->holder != NULL || freshness_of(es)->has_deferred)
             return admit_to_queue(es);
     }
     bool is_late = false;

@@ -9,7 +9,9 @@
 #include "exec/background/replica_reads.h"
 #include "exec/paging/paging.h"
 #include "exec/part/parts.h"
+#include "exec/part/remote_waiters.h"
 #include "exec/part/step.h"
+#include "exec/replica/freshness.h"
 #include "exec/request/admit.h"
 #include "exec/request/move_driver.h"
 #include "exec/request/over_shards.h"
@@ -107,7 +109,7 @@ static enum exec_result wait_for_key_change(struct exec_shard *es, struct reques
 static enum exec_result run_on_fiber(struct exec_shard *es, struct request *request)
 {
     ASSERT(es->holder == NULL);
-    if (request->wait.reads_replica && es->freshness.has_deferred)
+    if (request->wait.reads_replica && freshness_of(es)->has_deferred)
         return exec_wait_in_queue(es, request);
     return begin_run_on_shard(es, request);
 }
@@ -219,6 +221,22 @@ static enum exec_result run_admitted_request(struct exec *exec, struct request *
                                   : run_with_keys(es, request, kind);
 }
 
+/* Returns the next blocked request whose key has changed, or NULL. Wakes the remote waiters that
+ * are before it. */
+static struct request *next_woken_request(struct exec_shard *es)
+{
+    struct request *request = NULL;
+    struct waiter *waiter;
+    struct awaited awaited;
+    while (request == NULL && (waiter = waiters_take_woken(es->waiters, &awaited)) != NULL) {
+        if (waiter->is_remote)
+            remote_waiter_wake(waiter, &awaited);
+        else
+            request = exec_take_woken_request(es, waiter, &awaited);
+    }
+    return request;
+}
+
 /* Runs the requests that waited for a key which has changed. They run before any new request of the
  * shard, so that no new request takes the data first. */
 static void run_woken_requests(struct exec_shard *es)
@@ -228,7 +246,7 @@ static void run_woken_requests(struct exec_shard *es)
     struct request *request;
     if (!exec_begin_serving_woken(es))
         return;
-    while (es->holder == NULL && (request = exec_next_woken_request(es)) != NULL) {
+    while (es->holder == NULL && (request = next_woken_request(es)) != NULL) {
         enum exec_result result = exec_start_or_resume(exec, request);
         exec_add_busy_time(exec, request);
         if (result == EXEC_DONE)

@@ -1,9 +1,9 @@
 /* Which shards a command for the whole database needs, if each of them executes it separately. The
  * home of a client and the coordinator of a transaction follow the same plan. */
 #include "base/number.h"
+#include "codec/slot.h"
 #include "commands/collection.h"
 #include "exec/state/state.h"
-#include "keyspace/slot.h"
 #include "placement/gather.h"
 #include "placement/router.h"
 

@@ -11,7 +11,7 @@
 #include "base/endian.h"
 #include "base/hash.h"
 #include "base/mutants.h"
-#include "codec/resp_stored.h"
+#include "codec/resp/resp_stored.h"
 #include "commands/call_run.h"
 #include "exec/background/evict.h"
 #include "exec/run/run.h"
@@ -270,7 +270,8 @@ void exec_end_once(struct once_reply *once, struct exec_shard *es, const struct 
     if (exec_once_stores_reply(once, request, c))
         store_reply(es, request, c, once);
     if (has_reply(request, c) && once->bound.is_exceeded) {
-        c->reply.bound->is_exceeded = true; /* The client is closed, because its reply is cut. */
+        /* The client is closed, because its reply is cut. */
+        reply_bound_set_exceeded(c->reply.bound, true);
     } else if (has_reply(request, c)) {
         bool is_valid = resp_convert(&c->reply, buf_bytes(&once->stored));
         ASSERT(is_valid);

@@ -1,6 +1,6 @@
 #include "exec/request/over_shards.h"
 
-#include "codec/change_writer.h"
+#include "codec/changes/change_writer.h"
 #include "commands/call_run.h"
 #include "exec/coordinator/attempts.h"
 #include "exec/coordinator/coordinators.h"

@@ -1,9 +1,9 @@
 /* Fetches keys from memory or from the disk before their requests are executed
  * (server/request/lookup.h). */
+#include "codec/slot.h"
 #include "commands/call_run.h"
 #include "exec/state/load.h"
 #include "exec/state/state.h"
-#include "keyspace/slot.h"
 #include "placement/router.h"
 #include "types/all/types.h"
 

@@ -15,10 +15,10 @@
  * redirected to the leader. */
 #include "exec/request/replica.h"
 
+#include "exec/replica/freshness.h"
 #include "exec/request/dispatch.h"
 #include "exec/run/run.h"
 #include "exec/run/suspend.h"
-#include "exec/state/freshness.h"
 #include "exec/state/state.h"
 
 enum { DEFERRED_SIZE_MAX = 32 << 20 };
@@ -32,7 +32,7 @@ bool exec_must_defer_entries(struct exec_shard *es)
     uint64_t waiting = shard_log_bytes_above(es->shard, shard_applied_index(es->shard));
     if (waiting < DEFERRED_SIZE_MAX || exec_is_lent(es)) {
         if (waiting > 0)
-            freshness_set_deferred(&es->freshness, true);
+            freshness_set_deferred(freshness_of(es), true);
         return true;
     }
     exec_redirect_run(es->holder);

@@ -1,5 +1,6 @@
 #include "exec/request/route.h"
 
+#include "codec/slot.h"
 #include "codec/txn_rows.h"
 #include "exec/records/functions.h"
 #include "exec/records/stored_scripts.h"
@@ -7,7 +8,6 @@
 #include "exec/spread/spread.h"
 #include "exec/state/state.h"
 #include "keyspace/signals/watch.h"
-#include "keyspace/slot.h"
 #include "placement/router.h"
 #include "script/engine.h"
 

@@ -232,7 +232,7 @@ void exec_return_command_to_loop(struct call *c)
     call_set_env(c, lend->loop_env);
     (void)call_swap_reply(c, lend->loop_reply);
     if (lend->bound.is_exceeded)
-        c->reply.bound->is_exceeded = true;
+        reply_bound_set_exceeded(c->reply.bound, true);
     reply_move_from(&c->reply, &lend->reply);
     if (!run->is_aborted)
         record_held_events(lend);

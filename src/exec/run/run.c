@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "commands/call_run.h"
+#include "exec/records/following.h"
 #include "exec/run/fiber.h"
 #include "exec/run/lend.h"
 #include "exec/run/offload.h"
@@ -21,7 +22,6 @@
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
 #include "script/engine.h"
-#include "exec/state/following.h"
 
 struct runs *runs_new(void)
 {

@@ -88,6 +88,20 @@ static bool fetch_keys_of_patterns(struct scratch *scratch, struct scratch_need 
     return true;
 }
 
+bool spread_has_undeclared_keys(const struct command *command, const struct bytes *argv, int argc)
+{
+    if (!command_has_trait(command, TRAIT_KEY_PATTERNS))
+        return false;
+    for (int at = command->options_at, option;
+         (option = spread_next_option(command, argv, argc, &at)) != 0;) {
+        struct bytes value = argv[option + 1];
+        if ((bytes_is_word(argv[option], "by") || bytes_is_word(argv[option], "get")) &&
+            value.size > 0 && memchr(value.data, '*', value.size) != NULL)
+            return true;
+    }
+    return false;
+}
+
 bool spread_sort(struct spread *spread)
 {
     const struct call *c = spread->c;

@@ -1,7 +1,7 @@
 /* The rule "pass": the source stays in its shard, and only what the command takes from it is sent
  * to the shard of the destination. So the costs do not depend on the sizes of the two values. */
 #include "base/number.h"
-#include "codec/resp_size.h"
+#include "codec/resp/resp_size.h"
 #include "exec/spread/internal_commands.h"
 #include "exec/spread/rules.h"
 #include "exec/spread/scratch.h"

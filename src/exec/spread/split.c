@@ -1,7 +1,7 @@
 /* The rule "split": each shard runs the command with its own keys, in one round of steps, and the
  * replies are merged. */
 #include "base/number.h"
-#include "codec/resp_size.h"
+#include "codec/resp/resp_size.h"
 #include "exec/spread/rules.h"
 #include "exec/spread/scratch.h"
 #include "exec/state/state.h"

@@ -6,7 +6,7 @@
 
 #include "base/number.h"
 #include "codec/fields.h"
-#include "codec/resp_size.h"
+#include "codec/resp/resp_size.h"
 #include "exec/spread/internal_commands.h"
 #include "exec/spread/rules.h"
 #include "exec/spread/scratch.h"

@@ -1,11 +1,27 @@
-/* Begins and ends the visits of shards, and keeps the sizes of the quiet ones. */
+/* Begins and ends the visits of shards, sets their time, and keeps the sizes of the quiet ones. */
 #include "exec/state/activity.h"
 
+#include "base/mutants.h"
 #include "exec/state/state.h"
 
 void exec_count_turn(struct exec *exec)
 {
     exec->activity.turn++;
+}
+
+void exec_update_shard_time(struct exec_shard *es)
+{
+    struct turn_time now = es->exec->now;
+    bool may_move =
+        (exec_leads(es) && !es->exec->clock_unknown) || NODE_MUTANT(time_moves_anywhere);
+    es->now_us = may_move ? shard_advance_log_time_us(es->shard, now.boot_us, now.wall_us)
+                          : shard_log_time_us(es->shard, now.boot_us);
+    /* On a follower, log time advances only with new entries. Replica reads also need the current
+     * time, because they must hide keys that have expired since the last entry. */
+    uint64_t read_us =
+        es->exec->clock_unknown || now.wall_us < es->now_us ? es->now_us : now.wall_us;
+    es->read_us = read_us > es->read_us ? read_us : es->read_us;
+    ASSERT(es->read_us >= es->now_us);
 }
 
 void exec_begin_visit(struct exec_shard *es)

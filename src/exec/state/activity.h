@@ -38,6 +38,10 @@ struct exec_activity {
 /* From now on, each shard gets the time of exec->now before it is used. */
 void exec_count_turn(struct exec *exec);
 
+/* Updates the log time and the time for replica reads. Log time advances only on a leader whose
+ * clock a quorum has confirmed (L10). */
+void exec_update_shard_time(struct exec_shard *es);
+
 /* The slow path of exec_activate. */
 void exec_begin_visit(struct exec_shard *es);
 

@@ -3,10 +3,9 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutants.h"
+#include "codec/slot.h"
 #include "exec/state/queue.h"
-#include "exec/state/remote_waiters.h"
 #include "exec/state/state.h"
-#include "keyspace/slot.h"
 
 enum { DEADLINES_START = 64 };
 
@@ -120,7 +119,6 @@ static void set_deadline(struct exec *exec, struct request *request, int64_t ret
  * nil, because call_should_examine_keys returns false. */
 void exec_wake_timed_out_requests(struct exec *exec)
 {
-    remote_waiters_drop_late(exec);
     while (exec_next_deadline_us(exec) <= exec->now.boot_us) {
         struct request *request = exec->blocked.deadlines[0];
         struct request_block *block = &request->wait.block;
@@ -330,24 +328,33 @@ void exec_end_serving_woken(struct exec_shard *es)
     es->blocking.serves_woken = false;
 }
 
-struct request *exec_next_woken_request(struct exec_shard *es)
+struct request *exec_take_woken_request(struct exec_shard *es, struct waiter *waiter,
+                                        const struct awaited *awaited)
 {
-    struct waiter *waiter;
-    struct awaited awaited;
-    while ((waiter = waiters_take_woken(es->waiters, &awaited)) != NULL) {
-        if (waiter->is_remote) {
-            remote_waiter_wake(waiter, &awaited);
-            continue;
-        }
-        struct request *request = CONTAINER_OF(waiter, struct request, wait.block.waiter);
-        ASSERT(request->wait.block.is_waiting && request->wait.block.shard == es->id);
-        if (request->wait.stage != STAGE_BLOCKED || !exec_may_have_data(es, &awaited))
-            continue; /* The request is running already, or would find no data. */
-        ASSERT(!list_is_empty(&request->wait.link)); /* on exec->blocked.all */
-        list_remove(&request->wait.link);
-        return request;
-    }
-    return NULL;
+    struct request *request = CONTAINER_OF(waiter, struct request, wait.block.waiter);
+    ASSERT(request->wait.block.is_waiting && request->wait.block.shard == es->id);
+    if (request->wait.stage != STAGE_BLOCKED || !exec_may_have_data(es, awaited))
+        return NULL; /* The request is running already, or would find no data. */
+    ASSERT(!list_is_empty(&request->wait.link)); /* on exec->blocked.all */
+    list_remove(&request->wait.link);
+    return request;
+}
+
+void exec_postpone_wake(struct exec_shard *es, const struct awaited *awaited)
+{
+    txn_lock_append(&es->blocking.postponed,
+                    (struct txn_lock){(uint8_t)awaited->database, false, awaited->key});
+}
+
+void exec_repeat_postponed_wakes(struct exec_shard *es)
+{
+    struct txn_lock key;
+    if (es->blocking.postponed.size == 0)
+        return;
+    for (struct bytes rest = buf_bytes(&es->blocking.postponed); txn_lock_next(&rest, &key);)
+        waiters_wake_key(es->waiters, key.keyspace, key.key);
+    buf_free(&es->blocking.postponed);
+    exec_activate(es);
 }
 
 /* ---- CLIENT UNBLOCK ---- */

@@ -17,7 +17,6 @@ struct blocked_requests {
     uint64_t count;
     struct request **deadlines; /* binary heap of the requests with a timeout */
     size_t deadline_count, deadline_capacity;
-    struct list woken_remotes; /* the woken waiters of remote_waiters.h, the oldest first */
 };
 
 /* The part of one shard. The queues of its keys are in hot memory. */
@@ -25,8 +24,7 @@ struct shard_blocking {
     /* The blocked requests with a token (ONCE). Repeated requests wait in the queue of the shard
      * until the first one is complete. */
     struct hash_index tokens;
-    struct hash_index remote_by_age, remote_by_id; /* the waiters of remote_waiters.h */
-    struct buf postponed; /* their keys that were locked when they were woken */
+    struct buf postponed; /* the keys of exec_postpone_wake */
     bool serves_woken;    /* between exec_begin_serving_woken and exec_end_serving_woken */
 };
 
@@ -61,9 +59,15 @@ void exec_wake_blocked_requests(struct exec_shard *es);
 MUST_USE bool exec_begin_serving_woken(struct exec_shard *es);
 void exec_end_serving_woken(struct exec_shard *es);
 
-/* Removes and returns the next blocked request whose key has changed, or NULL if there is none.
- * Skips requests for which the change brought no data. */
-struct request *exec_next_woken_request(struct exec_shard *es);
+/* For a result of waiters_take_woken that is not remote. Returns its request, which must run now,
+ * or NULL if the change brought no data for it. */
+struct request *exec_take_woken_request(struct exec_shard *es, struct waiter *waiter,
+                                        const struct awaited *awaited);
+
+/* Keeps the wake-up of a key that a transaction may change until exec_repeat_postponed_wakes, which
+ * each release of locks calls. */
+void exec_postpone_wake(struct exec_shard *es, const struct awaited *awaited);
+void exec_repeat_postponed_wakes(struct exec_shard *es);
 
 /* Wakes the blocked requests whose timeout has ended. */
 void exec_wake_timed_out_requests(struct exec *exec);

@@ -4,7 +4,7 @@
 #include "base/endian.h"
 #include "exec/state/state.h"
 #include "keyspace/hot_held.h"
-#include "keyspace/records.h"
+#include "keyspace/records/records.h"
 
 enum { RECORD_SIZE = 16 };
 

@@ -2,7 +2,7 @@
 
 #include "base/endian.h"
 #include "base/mutants.h"
-#include "codec/changes.h"
+#include "codec/changes/changes.h"
 #include "codec/txn_history.h"
 #include "exec/state/state.h"
 #include "keyspace/hot_held.h"

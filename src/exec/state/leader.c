@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/mutants.h"
+#include "codec/slot.h"
 #include "exec/state/events.h"
 #include "exec/state/state.h"
-#include "keyspace/slot.h"
 #include "placement/router.h"
 
 /* Requests wait this long for a new leader, unless forward-timeout is shorter. An election takes

@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 #include "base/mutants.h"
-#include "exec/state/remote_waiters.h"
+#include "exec/state/block.h"
 #include "exec/state/state.h"
 #include "keyspace/signals/watch.h"
 
@@ -147,7 +147,7 @@ void exec_release_locks(struct lock_user *user)
     wake_user(user);
     wake_ready_users(es, count);
     if (locks_count(es->locks.table) < count || was_whole)
-        remote_waiters_repeat_postponed(es);
+        exec_repeat_postponed_wakes(es);
 }
 
 enum exec_result exec_wait_for_locks(struct lock_user *user, struct request *request)

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "base/list.h"
-#include "codec/resp_reply.h"
+#include "codec/resp/resp_reply.h"
 #include "commands/call.h"
 #include "keyspace/signals/waiters.h"
 
@@ -263,6 +263,13 @@ static inline void request_add_busy_time(struct request *request, uint64_t busy_
 static inline void request_set_error_counted(struct request *request)
 {
     request->result.is_error_counted = true;
+}
+
+/* Keeps the time of the first call in wait.replica_since_us. */
+static inline void request_note_replica_check(struct request *request, uint64_t now_us)
+{
+    if (request->wait.replica_since_us == 0)
+        request->wait.replica_since_us = now_us;
 }
 
 /* Makes the reply of a complete request wait for this gate only. */

@@ -1,15 +1,14 @@
 #include "exec/state/state.h"
 
 #include "base/mem.h"
-#include "base/mutants.h"
 #include "base/version.h"
+#include "codec/slot.h"
 #include "exec/state/effects.h"
 #include "exec/state/events.h"
 #include "exec/state/large_entry.h"
 #include "exec/state/load.h"
 #include "exec/state/loan.h"
 #include "exec/state/queue.h"
-#include "keyspace/slot.h"
 #include "placement/router.h"
 
 static void init_shard(struct exec *exec, const struct exec_options *options, uint32_t id)
@@ -56,7 +55,6 @@ struct exec *exec_state_new(const struct exec_options *options, struct call_env 
     exec->env.has_many_shards = options->shard_count > 1;
     request_queues_init(&exec->queues);
     list_init(&exec->blocked.all);
-    list_init(&exec->blocked.woken_remotes);
     list_init(&exec->locking.waiting);
     list_init(&exec->loader.deferred);
     for (uint32_t id = 0; id < exec->shard_count; id++)
@@ -79,8 +77,6 @@ static void free_shard(struct exec_shard *es)
     hash_index_fini(&es->loads.by_object);
     hash_index_fini(&es->loads.by_ticket);
     hash_index_fini(&es->blocking.tokens);
-    hash_index_fini(&es->blocking.remote_by_age);
-    hash_index_fini(&es->blocking.remote_by_id);
     buf_free(&es->blocking.postponed);
     hot_free(es->hot);
     exec_free_locks(es);
@@ -107,21 +103,6 @@ void exec_set_time(struct exec *exec, struct turn_time now)
 {
     ASSERT(now.boot_us >= exec->now.boot_us);
     exec->now = now;
-}
-
-void exec_update_shard_time(struct exec_shard *es)
-{
-    struct turn_time now = es->exec->now;
-    bool may_move =
-        (exec_leads(es) && !es->exec->clock_unknown) || NODE_MUTANT(time_moves_anywhere);
-    es->now_us = may_move ? shard_advance_log_time_us(es->shard, now.boot_us, now.wall_us)
-                          : shard_log_time_us(es->shard, now.boot_us);
-    /* On a follower, log time advances only with new entries. Replica reads also need the current
-     * time, because they must hide keys that have expired since the last entry. */
-    uint64_t read_us =
-        es->exec->clock_unknown || now.wall_us < es->now_us ? es->now_us : now.wall_us;
-    es->read_us = read_us > es->read_us ? read_us : es->read_us;
-    ASSERT(es->read_us >= es->now_us);
 }
 
 uint64_t exec_causal_time_us(const struct exec *exec)

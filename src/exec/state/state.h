@@ -11,7 +11,6 @@
 #include "exec/state/change_stream.h"
 #include "exec/state/effects.h"
 #include "exec/state/events.h"
-#include "exec/state/freshness.h"
 #include "exec/state/gate.h"
 #include "exec/state/large_entry.h"
 #include "exec/state/leader.h"
@@ -45,7 +44,6 @@ struct exec_shard {
 
     struct shard_activity activity;
     struct leadership leadership;
-    struct freshness freshness;
     struct exec_stall stall;
     struct term_history history;
     struct shard_loads loads;
@@ -79,6 +77,8 @@ struct exec_parts {
     struct txn_wire *txn_wire;             /* txn/wire.h */
     struct coordinators *coordinators;     /* coordinator/coordinators.h */
     struct parts *txn_parts;               /* part/parts.h */
+    struct remote_waiters *remote_waiters; /* part/remote_waiters.h */
+    struct freshness *freshness;           /* replica/freshness.h; one for each shard */
 };
 
 struct exec_histograms {
@@ -146,10 +146,6 @@ void exec_pass_entries_to(struct exec *exec, struct home *home);
 
 /* Sets the time of the turn, which never decreases. */
 void exec_set_time(struct exec *exec, struct turn_time now);
-
-/* Updates the log time and the time for replica reads. Log time advances only on a leader whose
- * clock a quorum has confirmed (L10). */
-void exec_update_shard_time(struct exec_shard *es);
 
 /* Sets from how much work on a command runs on a helper thread (DEBUG LONG-WORK). */
 void exec_set_long_work(struct exec *exec, uint64_t work_min);

@@ -3,10 +3,10 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "codec/slot.h"
 #include "exec/background/memory.h"
 #include "exec/warm/key_uses.h"
 #include "forward/read_sample.h"
-#include "keyspace/slot.h"
 
 enum {
     /* No load starts while this many reads are in progress, including those for clients. */

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "commands/call.h"
-#include "keyspace/records.h"
+#include "keyspace/records/records.h"
 #include "os/text_file.h"
 #include "server/commands/acl_commands.h"
 #include "server/request/once.h"

@@ -1,6 +1,7 @@
-/* The command FUNCTION. Each library is a record of the cluster (keyspace/records.h), so all nodes
- * have it, snapshots contain it, and FLUSHALL keeps it. LOAD, DELETE, FLUSH and RESTORE run on the
- * leader of the first shard. The other subcommands show the libraries that this node has applied.
+/* The command FUNCTION. Each library is a record of the cluster (keyspace/records/records.h), so
+ * all nodes have it, snapshots contain it, and FLUSHALL keeps it. LOAD, DELETE, FLUSH and RESTORE
+ * run on the leader of the first shard. The other subcommands show the libraries that this node has
+ * applied.
  */
 #include "server/commands/function_commands.h"
 
@@ -10,7 +11,7 @@
 #include "base/glob.h"
 #include "base/mem.h"
 #include "commands/help.h"
-#include "keyspace/records.h"
+#include "keyspace/records/records.h"
 #include "rdb/rdb.h"
 #include "script/library.h"
 #include "server/request/requests.h"

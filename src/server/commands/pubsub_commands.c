@@ -3,10 +3,10 @@
 #include "server/commands/pubsub_commands.h"
 
 #include "base/glob.h"
+#include "codec/slot.h"
 #include "commands/call.h"
 #include "commands/command_rows.h"
 #include "commands/help.h"
-#include "keyspace/slot.h"
 #include "server/request/finish.h"
 #include "server/request/requests.h"
 

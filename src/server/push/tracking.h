@@ -5,7 +5,7 @@
  * these clients receive an invalidation message, and the server deletes the record. The changed
  * keys are taken from the rows of the log entry. So every kind of change is reported, on leaders
  * and on followers, and never before it is committed (L1). The keys of a transaction over several
- * shards are also reported when they are prepared (exec/state/txn_positions.h).
+ * shards are also reported when they are prepared (exec/replica/txn_positions.h).
  *
  * Clients with the option BCAST get the names of all changed keys that begin with certain prefixes.
  * The server does not record what these clients read.

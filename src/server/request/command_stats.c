@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "codec/resp_size.h"
+#include "codec/resp/resp_size.h"
 #include "commands/call.h"
 #include "forward/report.h"
 #include "server/push/monitor.h"

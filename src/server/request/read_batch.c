@@ -7,10 +7,10 @@
  *
  * The batch only fetches the replies. Each request then passes all checks as usual, and takes its
  * reply. If the transaction fails for any reason, the reads are executed one by one. */
-#include "codec/resp_size.h"
+#include "codec/resp/resp_size.h"
 #include "forward/home.h"
-#include "server/request/finish.h"
 #include "server/request/command_stats.h"
+#include "server/request/finish.h"
 #include "server/request/refusal.h"
 #include "server/request/requests.h"
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "acl/selector.h"
-#include "codec/resp_reply.h"
+#include "codec/resp/resp_reply.h"
 #include "server/session/session.h"
 
 enum refusal_reason {

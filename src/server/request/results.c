@@ -2,7 +2,7 @@
 
 #include "base/mutants.h"
 #include "base/number.h"
-#include "codec/resp_size.h"
+#include "codec/resp/resp_size.h"
 #include "commands/call_run.h"
 #include "server/request/command_stats.h"
 #include "server/request/permissions.h"

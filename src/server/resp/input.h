@@ -12,7 +12,7 @@
 #pragma once
 
 #include "base/buf.h"
-#include "codec/resp_parser.h"
+#include "codec/resp/resp_parser.h"
 #include "net/conn.h"
 #include "server/request/lookup.h"
 #include "server/session/buf_pool.h"

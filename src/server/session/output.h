@@ -21,15 +21,15 @@
  *     again like any other, and later replies wait for it. It shares a barrier only with
  *     other muted replies.
  *
- * The functions of codec/resp_reply.h append the open reply to `buf`. They keep offsets into `buf`
- * while the request waits, so the bytes before the open reply must not move. But a finished item
- * can change its size during this time: a push is added, or a reply is replaced by an error. Then
- * all finished items are first moved to `front`. This is rare, and each byte is moved at most once.
- * No memory is allocated per reply. */
+ * The functions of codec/resp/resp_reply.h append the open reply to `buf`. They keep offsets into
+ * `buf` while the request waits, so the bytes before the open reply must not move. But a finished
+ * item can change its size during this time: a push is added, or a reply is replaced by an error.
+ * Then all finished items are first moved to `front`. This is rare, and each byte is moved at most
+ * once. No memory is allocated per reply. */
 #pragma once
 
 #include "base/buf.h"
-#include "codec/resp_reply.h"
+#include "codec/resp/resp_reply.h"
 #include "exec/exec.h"
 #include "server/session/buf_pool.h"
 #include "server/session/kept_requests.h"
@@ -120,7 +120,7 @@ struct reply output_begin_reply(struct output *output, uint8_t protocol, uint64_
 /* To be called before a reply is appended that another node has truncated at the same limit. */
 static inline void output_mark_truncated(struct output *output)
 {
-    output->bound.is_exceeded = true;
+    reply_bound_set_exceeded(&output->bound, true);
 }
 
 static inline bool output_is_truncated(const struct output *output)

@@ -6,7 +6,7 @@
 #include "acl/log.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "keyspace/records.h"
+#include "keyspace/records/records.h"
 #include "os/text_file.h"
 #include "server/session/session.h"
 

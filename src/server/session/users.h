@@ -1,8 +1,9 @@
 /* ACL users. They determine who may log in, and what each connection may do.
  *
  * A user is defined by the configuration (`user` lines, aclfile, requirepass) or by a record of the
- * cluster (ACL SETUSER; keyspace/records.h). A record has precedence over the configuration. All
- * nodes apply the same records, so a change by ACL SETUSER is valid on every node. */
+ * cluster (ACL SETUSER; keyspace/records/records.h). A record has precedence over the
+ * configuration. All nodes apply the same records, so a change by ACL SETUSER is valid on every
+ * node. */
 #pragma once
 
 #include "acl/user.h"

@@ -1,7 +1,7 @@
 #include "server/stats/conflicts.h"
 
 enum {
-    HALF_LIFE_US = 60 * 1000 * 1000,
+    HALVING_INTERVAL_US = 60 * 1000 * 1000,
     HALVINGS_MAX = 64, /* all weights are 0 after so many */
 };
 
@@ -16,8 +16,8 @@ static void update_weights(struct conflicts *conflicts, uint64_t now_us)
         conflicts->top = top_keys_new(conflicts->slot_rules, conflicts->hash_seed);
         conflicts->halved_us = now_us;
     }
-    uint64_t count = (now_us - conflicts->halved_us) / HALF_LIFE_US;
-    conflicts->halved_us += count * HALF_LIFE_US;
+    uint64_t count = (now_us - conflicts->halved_us) / HALVING_INTERVAL_US;
+    conflicts->halved_us += count * HALVING_INTERVAL_US;
     for (uint64_t i = 0; i < count && i < HALVINGS_MAX; i++)
         top_keys_halve(conflicts->top);
 }

@@ -4,7 +4,7 @@
 
 #include "base/prng.h"
 #include "base/turn_time.h"
-#include "keyspace/slot.h"
+#include "codec/slot.h"
 #include "server/stats/top_keys.h"
 
 struct command_key;

@@ -10,7 +10,7 @@
 #include "base/hash.h"
 #include "base/hash_index.h"
 #include "base/mem.h"
-#include "keyspace/slot.h"
+#include "codec/slot.h"
 
 enum { FILTER_CELLS = 4096 };
 

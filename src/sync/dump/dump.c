@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "base/number.h"
 #include "base/words.h"
-#include "codec/position.h"
+#include "codec/changes/position.h"
 #include "rdb/crc64.h"
 #include "rdb/rdb.h"
 #include "script/library.h"

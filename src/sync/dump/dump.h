@@ -21,7 +21,7 @@ struct dump_options {
     /* The AUX fields quoin-origin, which is the first one, quoin-position and ctime. */
     const char *origin;   /* borrowed; NULL: the field is left out */
     uint64_t position_us; /* the time of the cut */
-    uint64_t cluster_id;  /* the other part of the position (codec/position.h) */
+    uint64_t cluster_id;  /* the other part of the position (codec/changes/position.h) */
     uint64_t created_us;  /* Unix time */
     bool compresses;      /* LZF for strings (rdbcompression) */
     bool omits_checksum;  /* rdbchecksum no */

@@ -3,7 +3,7 @@
  * marked together when its EXEC has arrived, so each shard applies its part in one log entry. */
 #pragma once
 
-#include "codec/resp_parser.h"
+#include "codec/resp/resp_parser.h"
 #include "sync/in/lanes.h"
 
 struct command_stream {

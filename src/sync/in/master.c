@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <poll.h>
 
-#include "codec/resp_reply.h"
+#include "codec/resp/resp_reply.h"
 #include "net/dial.h"
 #include "os/clock.h"
 

@@ -5,7 +5,7 @@
 #include "sync/in/master_file.h"
 
 #include "base/number.h"
-#include "keyspace/slot.h"
+#include "codec/slot.h"
 #include "placement/router.h"
 #include "rdb/file.h"
 #include "rdb/value.h"

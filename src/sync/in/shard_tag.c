@@ -1,7 +1,7 @@
 #include "sync/in/shard_tag.h"
 
 #include "base/number.h"
-#include "keyspace/slot.h"
+#include "codec/slot.h"
 #include "placement/router.h"
 
 struct shard_tag shard_tag_find(uint32_t shard_count, uint32_t shard)

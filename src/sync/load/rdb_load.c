@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "base/words.h"
-#include "keyspace/records.h"
+#include "keyspace/records/records.h"
 #include "rdb/file.h"
 #include "sync/load/library_record.h"
 

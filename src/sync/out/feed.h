@@ -17,7 +17,7 @@
 #pragma once
 
 #include "archive/stream.h"
-#include "codec/changes.h"
+#include "codec/changes/changes.h"
 
 enum {
     /* Raise this number when the same entries give other bytes, also through change_append_resp.

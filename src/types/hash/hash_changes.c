@@ -1,6 +1,6 @@
 #include "types/hash/hash_changes.h"
 
-#include "codec/change_writer.h"
+#include "codec/changes/change_writer.h"
 
 static void describe_expiry(struct change_writer *changes, struct bytes field, int64_t expire_ms)
 {

@@ -5,11 +5,11 @@
 #include "base/endian.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "codec/change_writer.h"
+#include "codec/changes/change_writer.h"
+#include "types/containers/pack.h"
 #include "types/list/list_nodes.h"
 #include "types/list/list_order.h"
 #include "types/list/list_paged.h"
-#include "types/containers/pack.h"
 #include "types/paged/collections.h"
 
 enum {

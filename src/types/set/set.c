@@ -5,7 +5,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/number.h"
-#include "codec/change_writer.h"
+#include "codec/changes/change_writer.h"
 #include "types/containers/elements.h"
 #include "types/containers/intset.h"
 #include "types/containers/pack.h"

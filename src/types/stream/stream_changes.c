@@ -1,7 +1,7 @@
 #include "types/stream/stream_changes.h"
 
 #include "base/number.h"
-#include "codec/change_writer.h"
+#include "codec/changes/change_writer.h"
 
 static void add_id(struct change_writer *changes, struct stream_id id)
 {

@@ -2,7 +2,7 @@
 
 #include "base/endian.h"
 #include "base/number.h"
-#include "codec/change_writer.h"
+#include "codec/changes/change_writer.h"
 
 void zset_encode_row(struct bytes member, double score, struct buf *element, struct buf *row_value)
 {

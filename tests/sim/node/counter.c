@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "cluster.h"
-#include "keyspace/slot.h"
+#include "codec/slot.h"
 #include "placement/router.h"
 
 /* The value was committed at this time or before, by this log entry or an earlier one. */

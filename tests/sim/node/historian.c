@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "cluster.h"
-#include "codec/changes.h"
+#include "codec/changes/changes.h"
 #include "codec/row_key.h"
 #include "codec/rows.h"
 #include "codec/txn_history.h"

@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 #include "base/number.h"
-#include "keyspace/slot.h"
+#include "codec/slot.h"
 #include "server/server.h"
 
 enum {

@@ -1,7 +1,7 @@
-#include "codec/resp_stored.h"
+#include "codec/resp/resp_stored.h"
 
 #include "base/number.h"
-#include "codec/resp_size.h"
+#include "codec/resp/resp_size.h"
 
 /* Reads the number of a head. */
 static bool parse_count(struct bytes line, size_t *count)

@@ -11,7 +11,7 @@
  *   t2     a row begins               *2           -          */
 #pragma once
 
-#include "codec/resp_reply.h"
+#include "codec/resp/resp_reply.h"
 
 /* Appends the translated reply to `out`, whose protocol is 2 or 3. Returns false if the bytes are
  * not a stored reply (L11); then `out` is unchanged. */

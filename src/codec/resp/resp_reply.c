@@ -1,6 +1,6 @@
 /* Every function checks the bound through has_room before it writes, so a reply that is too large
  * costs no more memory than the bound. */
-#include "codec/resp_reply.h"
+#include "codec/resp/resp_reply.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -12,7 +12,7 @@ enum {
     DEFERRED_SIZE = 4,                               /* type, one digit, CRLF */
 };
 
-/* The stored form is protocol 3 with some more types; see codec/resp_stored.h. */
+/* The stored form is protocol 3 with some more types; see codec/resp/resp_stored.h. */
 static bool is_resp3(const struct reply *reply)
 {
     ASSERT(reply->protocol >= 2 && reply->protocol <= REPLY_STORED);

@@ -1,6 +1,7 @@
-#include "exec/state/txn_positions.h"
+#include "exec/replica/txn_positions.h"
 
 #include "codec/txn_history.h"
+#include "exec/replica/freshness.h"
 #include "exec/state/events.h"
 #include "exec/state/state.h"
 
@@ -35,10 +36,11 @@ static void note_positions(struct exec *exec, struct bytes positions, struct txn
         if (at.shard >= exec->shard_count)
             continue; /* L11 */
         struct exec_shard *es = &exec->shards[at.shard];
-        if (at.index <= shard_applied_index(es->shard) || at.index == es->freshness.needed_index)
+        struct freshness *freshness = freshness_of(es);
+        if (at.index <= shard_applied_index(es->shard) || at.index == freshness->needed_index)
             continue;
-        if (at.index > es->freshness.needed_index)
-            es->freshness.needed_index = at.index;
+        if (at.index > freshness->needed_index)
+            freshness->needed_index = at.index;
         if (exec->tracks_changes)
             report_early(es, at.index, id);
     }

@@ -1,4 +1,4 @@
-#include "exec/state/following.h"
+#include "exec/records/following.h"
 
 #define NO_NAME BYTES_LITERAL("")
 

@@ -1,4 +1,4 @@
-#include "keyspace/records.h"
+#include "keyspace/records/records.h"
 
 #include "base/assert.h"
 #include "base/endian.h"

@@ -22,12 +22,7 @@
  * All times are in microseconds since boot. executor.h declares the functions for node/. */
 #pragma once
 
-#include <stdbool.h>
-#include <stdint.h>
-
-struct exec;
-struct exec_shard;
-struct request;
+#include "exec/state/state.h"
 
 /* The answer to a ReadIndex round: no entry above `commit` was committed before round_us. */
 struct commit_report {
@@ -48,6 +43,15 @@ struct freshness {
     /* Committed entries are not applied yet, because a suspended run reads the replica. */
     bool has_deferred;
 };
+
+/* Creates the array for exec_parts.freshness. */
+struct freshness *freshness_new(uint32_t shard_count);
+void freshness_free(struct freshness *all);
+
+static inline struct freshness *freshness_of(const struct exec_shard *es)
+{
+    return &es->exec->parts.freshness[es->id];
+}
 
 static inline void freshness_set_deferred(struct freshness *freshness, bool has_deferred)
 {

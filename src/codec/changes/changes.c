@@ -1,4 +1,4 @@
-#include "codec/changes.h"
+#include "codec/changes/changes.h"
 
 #include "base/endian.h"
 #include "base/number.h"

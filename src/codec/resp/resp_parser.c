@@ -2,7 +2,7 @@
  * reads arguments that are completely in the buffer. parse_argument_size and parse_argument_bytes
  * handle all other input (partial input, unusual numbers, errors), and store how far they have
  * read. */
-#include "codec/resp_parser.h"
+#include "codec/resp/resp_parser.h"
 
 #include <stdio.h>
 

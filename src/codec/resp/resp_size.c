@@ -1,4 +1,4 @@
-#include "codec/resp_size.h"
+#include "codec/resp/resp_size.h"
 
 #include "base/number.h"
 

@@ -1,4 +1,4 @@
-#include "exec/state/remote_waiters.h"
+#include "exec/part/remote_waiters.h"
 
 #include "base/mem.h"
 #include "exec/state/block.h"
@@ -13,15 +13,47 @@ enum remote_stage { REMOTE_ASLEEP, REMOTE_WOKEN, REMOTE_RETRYING };
 
 struct remote_waiter {
     struct waiter waiter;
-    struct hash_node by_age, by_id; /* in es->blocking */
+    struct hash_node by_age, by_id; /* in struct shard_waiters */
     struct exec_shard *es;
     struct remote_origin origin;
     enum remote_stage stage;
     bool passes_on; /* call_leave_data: the next waiters are woken when the keys are unlocked */
     struct lock_user reservation;
-    struct list woken_link; /* exec->blocked.woken_remotes, in the stage REMOTE_WOKEN */
+    struct list woken_link; /* remote_waiters.woken, in the stage REMOTE_WOKEN */
     uint64_t woken_us;
 };
+
+struct shard_waiters {
+    struct hash_index by_age, by_id;
+};
+
+struct remote_waiters {
+    struct list woken; /* of all shards, the oldest first */
+    uint32_t shard_count;
+    struct shard_waiters shards[];
+};
+
+struct remote_waiters *remote_waiters_new(uint32_t shard_count)
+{
+    struct remote_waiters *all = mem_zero(sizeof(*all) + shard_count * sizeof(all->shards[0]));
+    list_init(&all->woken);
+    all->shard_count = shard_count;
+    return all;
+}
+
+void remote_waiters_free(struct remote_waiters *all)
+{
+    for (uint32_t id = 0; id < all->shard_count; id++) {
+        hash_index_fini(&all->shards[id].by_age);
+        hash_index_fini(&all->shards[id].by_id);
+    }
+    mem_free(all);
+}
+
+static struct shard_waiters *waiters_of(const struct exec_shard *es)
+{
+    return &es->exec->parts.remote_waiters->shards[es->id];
+}
 
 /* The coordinators choose the ages, not the clients, so the hash needs no seed. */
 static uint64_t hash_of_age(struct txn_age age)
@@ -32,7 +64,7 @@ static uint64_t hash_of_age(struct txn_age age)
 
 static struct remote_waiter *find_waiter(const struct exec_shard *es, struct txn_age age)
 {
-    const struct hash_index *index = &es->blocking.remote_by_age;
+    const struct hash_index *index = &waiters_of(es)->by_age;
     struct hash_node *at = index->count == 0 ? NULL : hash_index_find(index, hash_of_age(age));
     for (; at != NULL; at = hash_index_find_next(index, at)) {
         struct remote_waiter *remote = CONTAINER_OF(at, struct remote_waiter, by_age);
@@ -58,7 +90,7 @@ static void reserve_key(struct remote_waiter *remote, const struct awaited *awai
     buf_free(&keys);
     remote->stage = REMOTE_WOKEN;
     remote->woken_us = es->exec->now.boot_us;
-    list_push_back(&es->exec->blocked.woken_remotes, &remote->woken_link);
+    list_push_back(&es->exec->parts.remote_waiters->woken, &remote->woken_link);
 }
 
 static void end_reservation(struct remote_waiter *remote)
@@ -81,15 +113,15 @@ void remote_waiters_add(struct exec_shard *es, struct remote_origin origin, cons
         waiter_init_remote(&remote->waiter);
         lock_user_init(&remote->reservation, es, (struct txn_age){0});
         list_init(&remote->woken_link);
-        hash_index_add(&es->blocking.remote_by_age, &remote->by_age, hash_of_age(origin.age));
+        hash_index_add(&waiters_of(es)->by_age, &remote->by_age, hash_of_age(origin.age));
         exec_join_key_queues(es, &remote->waiter, c);
     } else {
         remote->passes_on = c->block.leaves_data;
-        hash_index_remove(&es->blocking.remote_by_id, &remote->by_id);
+        hash_index_remove(&waiters_of(es)->by_id, &remote->by_id);
     }
     end_reservation(remote);
     remote->origin = origin;
-    hash_index_add(&es->blocking.remote_by_id, &remote->by_id, txn_id_hash(origin.id));
+    hash_index_add(&waiters_of(es)->by_id, &remote->by_id, txn_id_hash(origin.id));
     remote->stage = REMOTE_ASLEEP;
 }
 
@@ -98,8 +130,8 @@ static void remove_waiter(struct remote_waiter *remote)
     struct exec_shard *es = remote->es;
     end_reservation(remote);
     waiters_remove(es->waiters, &remote->waiter);
-    hash_index_remove(&es->blocking.remote_by_age, &remote->by_age);
-    hash_index_remove(&es->blocking.remote_by_id, &remote->by_id);
+    hash_index_remove(&waiters_of(es)->by_age, &remote->by_age);
+    hash_index_remove(&waiters_of(es)->by_id, &remote->by_id);
     mem_free(remote);
     exec_activate(es);
 }
@@ -111,8 +143,7 @@ void remote_waiter_wake(struct waiter *waiter, const struct awaited *awaited)
     if (remote->stage != REMOTE_ASLEEP)
         return; /* An attempt will read the key, or locks it already. */
     if (exec_is_key_locked_for_change(es, awaited->database, awaited->key)) {
-        txn_lock_append(&es->blocking.postponed,
-                        (struct txn_lock){(uint8_t)awaited->database, false, awaited->key});
+        exec_postpone_wake(es, awaited);
         return;
     }
     if (!exec_may_have_data(es, awaited))
@@ -123,17 +154,6 @@ void remote_waiter_wake(struct waiter *waiter, const struct awaited *awaited)
         return;
     }
     reserve_key(remote, awaited);
-}
-
-void remote_waiters_repeat_postponed(struct exec_shard *es)
-{
-    struct txn_lock key;
-    if (es->blocking.postponed.size == 0)
-        return;
-    for (struct bytes rest = buf_bytes(&es->blocking.postponed); txn_lock_next(&rest, &key);)
-        waiters_wake_key(es->waiters, key.keyspace, key.key);
-    buf_free(&es->blocking.postponed);
-    exec_activate(es);
 }
 
 void remote_waiters_note_step(struct exec_shard *es, struct txn_age age)
@@ -164,7 +184,7 @@ void remote_waiters_note_unlock(struct exec_shard *es, struct txn_age age)
 
 void remote_waiters_end(struct exec_shard *es, struct txn_id id)
 {
-    const struct hash_index *index = &es->blocking.remote_by_id;
+    const struct hash_index *index = &waiters_of(es)->by_id;
     struct hash_node *at = index->count == 0 ? NULL : hash_index_find(index, txn_id_hash(id));
     while (at != NULL &&
            !txn_id_equal(CONTAINER_OF(at, struct remote_waiter, by_id)->origin.id, id))
@@ -175,7 +195,7 @@ void remote_waiters_end(struct exec_shard *es, struct txn_id id)
 
 void remote_waiters_drop(struct exec_shard *es, uint64_t node)
 {
-    struct hash_index *index = &es->blocking.remote_by_age;
+    struct hash_index *index = &waiters_of(es)->by_age;
     if (index->count == 0)
         return;
     struct remote_waiter **dropped = mem_alloc(index->count * sizeof(struct remote_waiter *));
@@ -191,9 +211,9 @@ void remote_waiters_drop(struct exec_shard *es, uint64_t node)
 
 void remote_waiters_drop_late(struct exec *exec)
 {
-    while (!list_is_empty(&exec->blocked.woken_remotes)) {
-        struct remote_waiter *remote =
-            CONTAINER_OF(exec->blocked.woken_remotes.next, struct remote_waiter, woken_link);
+    struct list *woken = &exec->parts.remote_waiters->woken;
+    while (!list_is_empty(woken)) {
+        struct remote_waiter *remote = CONTAINER_OF(woken->next, struct remote_waiter, woken_link);
         if (exec->now.boot_us < remote->woken_us + RESERVATION_US)
             return;
         remove_waiter(remote);

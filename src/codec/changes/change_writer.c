@@ -1,4 +1,4 @@
-#include "codec/change_writer.h"
+#include "codec/changes/change_writer.h"
 
 #include "base/endian.h"
 #include "base/number.h"

@@ -3,7 +3,7 @@
  * empty writer. */
 #pragma once
 
-#include "codec/changes.h"
+#include "codec/changes/changes.h"
 
 enum {
     /* A longer command is not extended (change_extend), so a large value becomes several commands.

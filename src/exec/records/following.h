@@ -4,7 +4,7 @@
 
 #include "codec/upstream.h"
 #include "exec/state/state.h"
-#include "keyspace/records.h"
+#include "keyspace/records/records.h"
 
 #define EXEC_READ_ONLY "READONLY You can't write against a read only replica."
 

@@ -28,6 +28,10 @@ struct remote_origin {
     struct txn_age age;
 };
 
+/* Create and free exec_parts.remote_waiters. REQUIRES for the second: all waiters are dropped. */
+struct remote_waiters *remote_waiters_new(uint32_t shard_count);
+void remote_waiters_free(struct remote_waiters *all);
+
 /* Adds a waiter for the keys of a command that has called call_block, or lets the waiter of this
  * age sleep again. REQUIRES: the part of the attempt locks these keys. */
 void remote_waiters_add(struct exec_shard *es, struct remote_origin origin, const struct call *c);
@@ -49,9 +53,8 @@ void remote_waiters_end(struct exec_shard *es, struct txn_id id);
 void remote_waiters_drop(struct exec_shard *es, uint64_t node);
 
 /* For a result of waiters_take_woken that is_remote. If a transaction may change the key, the
- * wake-up is postponed until remote_waiters_repeat_postponed, which each release of locks calls. */
+ * wake-up is postponed (exec_postpone_wake). */
 void remote_waiter_wake(struct waiter *waiter, const struct awaited *awaited);
-void remote_waiters_repeat_postponed(struct exec_shard *es);
 
 /* Removes the woken waiters whose step has not arrived in time, for instance during CLIENT PAUSE,
  * so that they delay nobody. Their requests lose only their places. */

@@ -1,4 +1,4 @@
-#include "codec/position.h"
+#include "codec/changes/position.h"
 
 #include <inttypes.h>
 #include <string.h>

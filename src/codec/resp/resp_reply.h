@@ -34,6 +34,12 @@ static inline bool reply_is_truncated(const struct reply *reply)
     return reply->bound != NULL && reply->bound->is_exceeded;
 }
 
+/* Notes that the reply is incomplete, or that the incomplete reply was removed from the buffer. */
+static inline void reply_bound_set_exceeded(struct reply_bound *bound, bool is_exceeded)
+{
+    bound->is_exceeded = is_exceeded;
+}
+
 void reply_ok(struct reply *reply);                       /* +OK */
 void reply_simple(struct reply *reply, const char *text); /* no CR, LF in text (ASSERT) */
 void reply_int(struct reply *reply, int64_t value);

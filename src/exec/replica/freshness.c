@@ -1,5 +1,6 @@
-#include "exec/state/freshness.h"
+#include "exec/replica/freshness.h"
 
+#include "base/mem.h"
 #include "base/mutants.h"
 #include "exec/state/state.h"
 
@@ -12,6 +13,16 @@ enum {
     ROUND_EVERY_US = 1000 * 1000,
     ROUND_LATE_US = 1000 * 1000, /* Reads do not wait for a round that takes longer. */
 };
+
+struct freshness *freshness_new(uint32_t shard_count)
+{
+    return mem_zero(shard_count * sizeof(struct freshness));
+}
+
+void freshness_free(struct freshness *all)
+{
+    mem_free(all);
+}
 
 static uint64_t later_of(uint64_t a_us, uint64_t b_us)
 {
@@ -28,7 +39,7 @@ static bool is_applied(const struct exec_shard *es, struct commit_report report)
  * index may decrease when the rows are lost, so each report is compared with it. */
 static uint64_t fresh_as_of_us(const struct exec_shard *es)
 {
-    const struct freshness *freshness = &es->freshness;
+    const struct freshness *freshness = freshness_of(es);
     if (is_applied(es, freshness->newest))
         return freshness->newest.round_us;
     if (is_applied(es, freshness->awaited))
@@ -45,7 +56,7 @@ uint64_t exec_replica_time_us(const struct exec *exec, uint32_t shard)
 bool exec_request_replica_time(struct exec *exec, uint32_t shard, uint64_t time_us)
 {
     ASSERT(shard < exec->shard_count && time_us <= exec->now.boot_us);
-    struct freshness *freshness = &exec->shards[shard].freshness;
+    struct freshness *freshness = freshness_of(&exec->shards[shard]);
     bool is_new = time_us > freshness->wanted_us;
     freshness->wanted_us = later_of(freshness->wanted_us, time_us);
     if (is_new)
@@ -74,7 +85,7 @@ static uint64_t needed_us(const struct exec_shard *es, const struct request *req
 void exec_note_snapshot_for_replicas(struct exec *exec)
 {
     for (uint32_t id = 0; id < exec->shard_count; id++)
-        exec->shards[id].freshness.snapshot_us = exec->now.boot_us;
+        freshness_of(&exec->shards[id])->snapshot_us = exec->now.boot_us;
 }
 
 /* Like needed_us, for the transactions whose other parts the client may have read (L15). All their
@@ -84,7 +95,7 @@ void exec_note_snapshot_for_replicas(struct exec *exec)
 static uint64_t needed_for_transactions_us(const struct exec_shard *es,
                                            const struct request *request)
 {
-    const struct freshness *freshness = &es->freshness;
+    const struct freshness *freshness = freshness_of(es);
     uint64_t arrived_us = request->wait.replica_since_us;
     if (es->exec->shard_count == 1 || NODE_MUTANT(txn_replicas_do_not_wait))
         return 0;
@@ -97,11 +108,10 @@ static uint64_t needed_for_transactions_us(const struct exec_shard *es,
 enum freshness_verdict exec_check_freshness(struct exec_shard *es, struct request *request)
 {
     ASSERT(!exec_leads(es));
-    struct freshness *freshness = &es->freshness;
+    struct freshness *freshness = freshness_of(es);
     exec_activate(es);
     uint64_t now_us = es->exec->now.boot_us, fresh_us = fresh_as_of_us(es);
-    if (request->wait.replica_since_us == 0)
-        request->wait.replica_since_us = now_us;
+    request_note_replica_check(request, now_us);
     uint64_t wanted_us = later_of(needed_us(es, request), needed_for_transactions_us(es, request));
     ASSERT(wanted_us <= now_us && fresh_us <= now_us);
     bool is_enough = fresh_us >= wanted_us;
@@ -136,7 +146,7 @@ uint64_t exec_begin_read_index(struct exec *exec, uint32_t shard, uint64_t leade
 {
     ASSERT(shard < exec->shard_count && leader != 0);
     struct exec_shard *es = &exec->shards[shard];
-    struct freshness *freshness = &es->freshness;
+    struct freshness *freshness = freshness_of(es);
     uint64_t now_us = exec->now.boot_us;
     bool is_new_leader =
         leader != freshness->leader || es->leadership.lost_at_us > freshness->begun_us;
@@ -153,7 +163,7 @@ void exec_end_read_index(struct exec *exec, uint32_t shard, uint64_t round_us, u
 {
     ASSERT(shard < exec->shard_count);
     struct exec_shard *es = &exec->shards[shard];
-    struct freshness *freshness = &es->freshness;
+    struct freshness *freshness = freshness_of(es);
     if (round_us <= freshness->newest.round_us || round_us > freshness->begun_us)
         return; /* A later round has ended before, or the answer is invalid (L11). */
     if (NODE_MUTANT(rounds_count_from_answer))

@@ -1,6 +1,6 @@
 /* Clients compute the slot of a key to find the right node. So the result must be the same as in
  * Redis Cluster for every key, even if it has unusual braces. */
-#include "keyspace/slot.h"
+#include "codec/slot.h"
 
 #include "base/assert.h"
 #include "base/crc16.h"
