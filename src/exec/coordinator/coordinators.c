@@ -123,8 +123,10 @@ static void check_participants(struct txn *txn, uint64_t lost_node)
 {
     for (uint32_t i = 0; i < txn->count && txn->stage != TXN_IDLE; i++) {
         struct participant *part = &txn->participants[i];
-        if (NODE_MUTANT(txn_new_leader_prepares) && !part->is_awaited)
+        if (NODE_MUTANT(txn_new_leader_prepares) && !part->is_awaited) {
             part->leader = txn->coordinators->leaders[part->shard];
+            continue;
+        }
         if (!part->is_started || !is_lost(txn->coordinators, part->shard, part->leader, lost_node))
             continue;
         if (part->has_voted)

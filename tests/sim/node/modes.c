@@ -107,7 +107,7 @@ static void prepare_transactions(struct cluster *cluster)
 {
     struct modes *modes = &cluster->modes;
     bool is_storm = cluster->storm.is_drawn;
-    uint64_t drawn = prng_below(&modes->prng, 8);
+    uint64_t drawn = NODE_MUTANT(txn_new_leader_prepares) ? 2 : prng_below(&modes->prng, 8);
     enum teller_reach reach = (enum teller_reach)prng_below(&modes->prng, TELLER_REACHES);
     if (!is_storm && drawn < 5)
         remove_random_faults(cluster);
