@@ -94,8 +94,8 @@ class Companions:
 
     def wait_until_applied(self, client):
         """Returns when node 1, which `client` is connected to, has applied all present entries."""
-        goals = list(map(max, *(field_of_shards(self.call(node, "INFO", "raft"), "last")
-                                for node in LEADERS)))
+        infos = [client("INFO", "raft"), *(self.call(node, "INFO", "raft") for node in LEADERS[:2])]
+        goals = list(map(max, *(field_of_shards(info, "last") for info in infos)))
         deadline = time.monotonic() + LEADER_SECONDS
         while any(applied < goal for applied, goal in
                   zip(field_of_shards(client("INFO", "raft"), "applied"), goals)):

@@ -14,6 +14,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from nodes import Nodes, shard_line  # noqa: E402
+from quoin import PARALLEL_PIPELINES  # noqa: E402
 from quoin import E, Server, ask, asks, main, same, test, wait_for  # noqa: E402
 from resp import NULL_ARRAY, Client, ConnectionClosed, Error, typed  # noqa: E402
 
@@ -263,7 +264,8 @@ def check_that_no_policy_evicts_a_token(*all_limits):
     first = [("ONCE", f"t{i}", "INCR", "n") for i in range(200)]
     for limits in all_limits:
         with Server(maxmemory="1mb", appendfsync="no", notify_keyspace_events="Ee",
-                    **limits) as server, server.client() as client, server.client() as listener:
+                    **PARALLEL_PIPELINES, **limits) as server, server.client() as client, \
+                server.client() as listener:
             listener("SUBSCRIBE", "__keyevent@0__:evicted")
             same(client.pipeline(*first), list(range(1, 201)))
             for policy in policies:
@@ -271,7 +273,7 @@ def check_that_no_policy_evicts_a_token(*all_limits):
                 fill(client, 800, "EX", 9999)
                 same((limits, policy, client.pipeline(*first), client("EXISTS", "n")),
                      (limits, policy, list(range(1, 201)), 0))
-            evicted = int(server.leader.info("stats")["evicted_keys"])
+            evicted = server.total("evicted_keys")
             assert evicted > 0
             assert all(listener.read()[2].startswith(b"key") for _ in range(evicted))
 
