@@ -35,6 +35,8 @@ enum {
     SCRIPT_CACHED_SIZE_MAX = 16 << 20,  /* maximum total size of their texts */
 };
 
+#define SCRIPT_REPLY_TOO_BIG "ERR The command was executed, but its reply is too big for a script"
+
 /* The flags that the first line of a script, or redis.register_function, can set. Only
  * SCRIPT_NO_WRITES and SCRIPT_NO_CLUSTER have an effect. */
 enum script_flag {

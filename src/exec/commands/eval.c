@@ -242,7 +242,7 @@ static bool call_command_for_script(struct script_run *script, const struct byte
     if (bound.is_exceeded) {
         buf_free(reply.out);
         reply.bound = NULL;
-        reply_error(&reply, "ERR The command was executed, but its reply is too big for a script");
+        reply_error(&reply, SCRIPT_REPLY_TOO_BIG);
     }
     /* A loop of slow commands executes few instructions, so the engine would check too rarely. */
     uint64_t busy_us = evaluation->run->request->result.busy_us;

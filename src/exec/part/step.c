@@ -13,6 +13,7 @@
 #include "exec/state/gate.h"
 #include "keyspace/hot_pages.h"
 #include "keyspace/signals/watch.h"
+#include "script/engine.h"
 
 enum {
     PART_SIZE_MAX = 128 << 20,
@@ -396,7 +397,9 @@ static void prepare_call(struct run *run, const struct queued *queued, struct tx
     buf_clear(&step->reply);
     buf_clear(&step->request.block_state);
     exec_drop_held_events(&step->request);
-    step->bound = (struct reply_bound){.size_max = RESULTS_SIZE_MAX};
+    bool in_script = (encoded.flags & TXN_COMMAND_IN_SCRIPT) != 0;
+    step->bound =
+        (struct reply_bound){.size_max = in_script ? SCRIPT_MEMORY_MAX : RESULTS_SIZE_MAX};
     const struct call_setup setup = {
         .argv = queued->argv,
         .argc = queued->argc,
@@ -409,7 +412,7 @@ static void prepare_call(struct run *run, const struct queued *queued, struct tx
         .random = prng_next(&exec->prng),
         .session = find_session(step->part, queued),
         .in_transaction = !may_block,
-        .in_script = (encoded.flags & TXN_COMMAND_IN_SCRIPT) != 0,
+        .in_script = in_script,
         .keeps_access =
             (step->input.flags & TXN_NO_TOUCH) != 0 || (encoded.flags & TXN_COMMAND_QUIET) != 0,
         .env = &exec->env,
@@ -485,6 +488,11 @@ static void append_result(struct run *run, uint8_t flags)
         exec_encode_held_events(&step->request, &step->events);
     exec_drop_held_events(&step->request);
     hot_take_descriptions(run->shard->hot, &step->changes);
+    if (step->bound.is_exceeded && (flags & TXN_COMMAND_IN_SCRIPT) != 0) {
+        buf_free(&step->reply);
+        buf_append(&step->reply, BYTES_LITERAL("-" SCRIPT_REPLY_TOO_BIG "\r\n"));
+        step->bound.is_exceeded = false;
+    }
     if (step->bound.is_exceeded ||
         step->results.size + step->reply.size + step->events.size + step->changes.size >
             RESULTS_SIZE_MAX) {
