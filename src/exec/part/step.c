@@ -83,7 +83,7 @@ void step_set_busy_error(struct step *step, const char *busy_error)
     if (step_has_run(step) && busy_error != NULL)
         exec_refuse_waiting_requests(step->request.wait.run, busy_error);
     else if (step_has_run(step))
-        step->request.wait.run->busy_error = NULL;
+        exec_let_requests_wait(step->request.wait.run);
 }
 
 /* ---- reading the message ---- */

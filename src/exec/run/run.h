@@ -148,6 +148,12 @@ const char *exec_get_script_write_error(struct run *run);
 /* From now on, other requests for the shard of the run get this error instead of waiting. */
 void exec_refuse_waiting_requests(struct run *run, const char *busy_error);
 
+/* Ends the effect of exec_refuse_waiting_requests. */
+static inline void exec_let_requests_wait(struct run *run)
+{
+    run->busy_error = NULL;
+}
+
 /* Records that a script of the run is killed. If the run is aborted before it ends, its request
  * gets this error, and is not executed again. */
 void exec_note_killed_script(struct run *run, const char *error);
