@@ -359,6 +359,27 @@ def transactions_through_all_nodes_are_atomic_and_counted_once(_):
 
 
 @quoin_test
+def a_forwarded_script_publishes_while_a_helper_thread_has_its_first_shard(_):
+    script = "redis.call('MGET', unpack(KEYS)) return redis.call('PUBLISH', 'nobody', 1)"
+    done = []
+
+    def publish(server):
+        try:
+            with server.client() as client:
+                same({client("EVAL", script, 4, *KEYS) for _ in range(40)}, {0})
+        finally:
+            done.append(server)
+
+    def sort():
+        with nodes()[1].client() as client:
+            client("RPUSH", "{b}long", *range(20000))
+            while len(done) < 3:
+                client("SORT_RO", "{b}long", "LIMIT", 0, 1)
+            client("DEL", "{b}long")
+    run_threads(sort, *[functools.partial(publish, one) for one in nodes().servers.values()])
+
+
+@quoin_test
 def keys_are_watched_at_their_leaders(_):
     def run():  # EXEC may also fail because a leader has changed.
         terms = [nodes().raft(1)[f"shard{shard}"].split("term=")[1].split(",")[0]

@@ -300,7 +300,8 @@ static void execute_request(struct run *run)
         exec_fail_run_with_reply(run, reply_begin);
 }
 
-/* The events and messages of a request without a decision also need the first shard. */
+/* The events and messages of a request without a decision also need the first shard. So does a
+ * message that has no subscriber on this node, because it is an effect (exec/run/outcome.c). */
 static bool commit_attempt(struct run *run, const struct once_reply *once)
 {
     struct txn *txn = exec_txn_of_run(run);
@@ -310,7 +311,7 @@ static bool commit_attempt(struct run *run, const struct once_reply *once)
     while (!(stores_token && !is_token_new(run)) && !txn_decide(txn) && !run->is_aborted &&
            !exec_run_has_failed(run))
         continue;
-    if (!run->has_decision && run->request->result.unpublished.size > 0)
+    if (!run->has_decision && (run->has_published || run->request->result.unpublished.size > 0))
         return txn_await_first_shard(txn);
     return !run->is_aborted && !exec_run_has_failed(run);
 }
