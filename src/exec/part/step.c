@@ -491,7 +491,7 @@ static void append_result(struct run *run, uint8_t flags)
     if (step->bound.is_exceeded && (flags & TXN_COMMAND_IN_SCRIPT) != 0) {
         buf_free(&step->reply);
         buf_append(&step->reply, BYTES_LITERAL("-" SCRIPT_REPLY_TOO_BIG "\r\n"));
-        step->bound.is_exceeded = false;
+        reply_bound_set_exceeded(&step->bound, false);
     }
     if (step->bound.is_exceeded ||
         step->results.size + step->reply.size + step->events.size + step->changes.size >
