@@ -242,7 +242,9 @@ class Stage:
             assert not different, f"(key, on node 1, on node {number}) differ: {different!r:.1000}"
 
     def read_as_leader(self, number):
-        """[the digest of each key], or None if the node has not led all shards meanwhile."""
+        """[the digest of each key], or None if the node has not led all shards meanwhile. With
+        transactions, each digest locks all shards, and the balancer may be faster than that. Then
+        the node must keep only the shards that the balancer leaves to it."""
         def terms():
             return [shard["role"] == "leader" and shard["term"] for shard in self.shards(number)]
         for other in set(self.servers) - {number}:
@@ -253,7 +255,9 @@ class Stage:
             return None
         with contextlib.suppress(*CLOSED), self.visit(number) as wire:
             data = read_digests(wire)
-            return data is not None and terms() == before and [data]
+            kept = sum(now == then for now, then in zip(terms(), before))
+            needed = len(before) // len(self.servers) if self.has_transactions else len(before)
+            return data is not None and kept >= max(needed, 1) and [data]
 
     def report(self):
         """The faults, and of each node its state and the end of its log."""
