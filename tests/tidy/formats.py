@@ -6,7 +6,8 @@ import re
 # The enums whose numbers are sent to other nodes or written to disk.
 ENUMS = ("change_kind", "entry_kind", "forward_flag", "forward_kind", "frame_kind", "hello_verdict",
          "object_type", "raft_message_kind", "record_change", "record_kind", "report_command_flag",
-         "report_flag", "row_kind", "rpc_kind", "topic_kind", "upstream_item_kind", "upstream_kind",
+         "report_flag", "row_kind", "rpc_kind", "topic_kind", "txn_command_flag", "txn_flag",
+         "txn_kind", "txn_result_flag", "txn_status", "upstream_item_kind", "upstream_kind",
          "upstream_mode", "wal_record_kind")
 # The numbers of formats are found by their names, except where they belong to other programs.
 FORMAT_NAME = re.compile(r"(\w+_)?(VERSION|FORMAT|PROTOCOL)")
