@@ -249,6 +249,9 @@ static enum rpc_outcome receive_status(void *ctx, const struct rpc_message *requ
     if (exchange->received.allowed == 0)
         exchange->sent = (struct version_status){0};
     exchange->received = status;
+    /* The next requests of that node may need its version here, too. */
+    if (status.used > upgrade->own.used)
+        upgrade->step_at_us = 0;
     return RPC_ANSWERED;
 }
 

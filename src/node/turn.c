@@ -306,13 +306,14 @@ enum node_state node_turn(struct node *node, struct net_events events)
     /* A node that has lost a leadership must know it before it executes the next command (L9). */
     exec_update_leadership(node->exec, node->now);
     node_update_cluster(node);
+    /* The requests that have just arrived may rely on the version of their sender. */
+    node_continue_upgrade(node);
     node_update_forwarding(node);
     exec_begin_turn(node->exec, node->now);
     exec_apply_entries(node->exec);
     node_confirm_users(node);
     ports_update(node->ports, stopping_phase(node->stopping) != STOPPING_NOT_YET);
     server_execute(node->server, node->now);
-    node_continue_upgrade(node);
     observe_update(node->observe);
     upstream_execute(node->upstream, stopping_phase(node->stopping) != STOPPING_NOT_YET);
     exec_start_background_work(node->exec);

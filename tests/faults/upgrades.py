@@ -135,6 +135,23 @@ def the_version_waits_for_each_member_and_reaches_new_ones():
 
 
 @test
+def flushes_of_several_shards_work_while_the_version_rises():
+    """From 0.4 on, a node sends FLUSHALL as one transaction, which the other nodes must accept."""
+    def flush_through_each_node():
+        for client in clients:
+            replies = client.pipeline(("GET", "a"), ("FLUSHALL",), ("SET", "a", 1))
+            same(replies, [b"1", b"OK", b"OK"])
+        return all(nodes.raft(number)["cluster_version"] == NEWEST for number in nodes.formed)
+    with Nodes(3, shards=4, cluster_version_max="0.3", **{"cluster-enabled": "no"}) as nodes:
+        nodes.wait_for_leaders()
+        clients = [nodes[number].client(timeout=60) for number in nodes.formed]
+        asks(clients[0], ("SET a 1", "OK"), ("CONFIG SET cluster-version-max newest", "OK"))
+        wait_for(flush_through_each_node, 120, "the new version")
+        for client in clients:
+            client.close()
+
+
+@test
 def the_version_waits_for_a_disk_that_cannot_store_it():
     with cluster_of(releases.names()[0]) as nodes:
         for number in nodes.formed:
