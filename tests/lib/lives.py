@@ -114,7 +114,8 @@ class World:
         with self.client() as client:
             same(client("SCRIPT", "FLUSH"), b"OK")
         self.check_bounds(0)
-        self.restart(lambda server: bounds.Bounds(server).check_rows())
+        homes = max(int(server.directives.get("node", 0)) for server in self.servers())
+        self.restart(lambda server: bounds.Bounds(server).check_rows(homes))
         for server in self.servers():
             bounds.Bounds(server).check_new_log()
 
