@@ -267,6 +267,7 @@ def a_command_for_several_shards_is_counted_once(_):
                      [None, b"OK", [b"invalidate", [b"%d" % key]]])
             same([client("DBSIZE"), len(client("KEYS", "*"))], [20, 20])
             same(exchange(client, ("FLUSHALL",))[:2], [b"OK", [b"invalidate", None]])
+        with sharded[number].client() as client:  # The first one may get further invalidations.
             commands = counters(client)[0]
             same([commands[f"cmdstat_{name}"].split(",")[0]
                   for name in ("set", "dbsize", "keys", "flushall")],
