@@ -661,6 +661,9 @@ static bool open_components(struct node *node, struct buf *error)
         return false;
     if (!open_loop(node, error) || !node_open_peers(node, error) || !node_join_cluster(node, error))
         return false;
+    /* An import or an invitation may have replaced the identity, also by one of an older version.
+     */
+    limits_update(&node->limits, node->directory.identity.version.used);
     ports_set_start_phase(node->ports, "is reading its log and opening its shards");
     open_health(node);
     if (!recover(node, start_us, error) || !directory_record_log(&node->directory, error))
