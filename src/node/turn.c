@@ -185,27 +185,28 @@ static void flush_shards(struct node *node)
     const struct limits *limits = &node->limits;
     bool is_last = stopping_phase(node->stopping) == STOPPING_FLUSHES;
     uint64_t wal_max = 2 * limits->flush_bytes + 4 * limits->health.segment_size;
-    /* If the log is too long, the shard that keeps its oldest segment is flushed early. A shard
-     * with few writes would otherwise keep the old segments of all shards. */
+    /* If the log is too long, the shards that keep its oldest segments are flushed early. A shard
+     * with few writes would otherwise keep the old segments of all shards. One after the other,
+     * many such shards would take too long. */
     bool is_long = wal_size_bytes(node->wal) - wal_spares_size(node->wal) > wal_max &&
                    wal_find_pinning_group(node->wal, &pinning, &first, &last);
     ASSERT(!is_long || pinning < node->shard_count);
     /* On a full disk a flush frees space, because the log of flushed entries can be deleted. */
     bool is_wanted =
         is_last || exec_wants_flush(node->exec) || health_refusal_text(node->health) != NULL;
-    if (is_wanted)
+    if (is_wanted || is_long)
         agenda_request_turn_of_all(node->agenda);
-    else if (is_long)
-        shard_request_turn(node->shards[pinning]);
     AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
     {
         struct fsm_flush_policy policy = {
             .bytes_max = limits->shard_flush_bytes,
             .rows_max = limits->shard_flush_rows,
             .age_ms = (uint64_t)node->config->flush_age_ms,
-            .is_wanted = is_wanted || (is_long && id == pinning) ||
-                         admin_needs_flush(node->admin, id) || cuts_need_flush(node->cuts, id) ||
-                         transfer_needs_flush(node->transfer, id),
+            .is_wanted =
+                is_wanted ||
+                (is_long && (id == pinning || wal_pinned_bytes(node->wal, id) > wal_max)) ||
+                admin_needs_flush(node->admin, id) || cuts_need_flush(node->cuts, id) ||
+                transfer_needs_flush(node->transfer, id),
             .lacks_room = health_lacks_flush_space(node->health),
             .is_last = is_last,
             .cluster_version = limits->cluster_version,

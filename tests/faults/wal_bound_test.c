@@ -22,6 +22,7 @@ enum {
     /* How far the log may exceed its target size: a segment for one large value, the older segments
      * until the next flush frees them, and the spare files. */
     SLACK = 2 << 20,
+    LARGEST_VALUE_SIZE = 1300 * 1024, /* of steps/writer.c */
 };
 
 static void write_round(struct box *box, uint64_t *wal_max)
@@ -69,7 +70,8 @@ static void endless_writes(int machines, uint32_t shards)
            shards, (unsigned long long)counters.bytes, (unsigned long long)wal_max);
     assert_string_equal(box->broken, "");
     assert_true(counters.bytes > 4 * (aim + SLACK)); /* otherwise the test proves nothing */
-    assert_true(wal_max <= aim + SLACK);
+    /* A transaction over several shards logs the large value twice: in its P row and its finish. */
+    assert_true(wal_max <= aim + SLACK + (shards > 1 ? LARGEST_VALUE_SIZE : 0));
     box_fini(box);
     mem_free(box);
 }
