@@ -207,7 +207,10 @@ REPLIES = [
      "the reference omits the class n behind A, and CONFIG REWRITE would lose it", omits_new),
 ]
 
-KNOWN = [(steps, why) for steps, why, _ in ROWS + REPLIES]
+# A follower executes CLIENT KILL when the answer arrives. It may have applied the entry by then,
+# and agrees with the reference in this case. So that difference is forgiven, but not demanded.
+KNOWN = [(steps, why) for steps, why, forgiver in ROWS + REPLIES
+         if not (OPTIONS.via_follower and forgiver is ends_before_commit)]
 
 
 def forgives(found):
