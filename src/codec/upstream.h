@@ -16,6 +16,10 @@ enum {
  * batch. With an empty batch, the request only reads the position. The reply is a bulk string:
  * position_size:le32 position, and then the RESP2 replies of the items UPSTREAM_READ. */
 #define UPSTREAM_REQUEST "upstream-batch"
+/* The name of the request that applies a batch with keys of any shards, as one transaction. Its
+ * arguments are the versions of all positions, each as le64, and the batch. The reply is a bulk
+ * string with shard:le32 version:le64 for each shard that has stored the position. */
+#define UPSTREAM_JOINT_REQUEST "upstream-joint-batch"
 /* Begins the error of a batch with a command that cannot be executed. No item has had an effect. */
 #define UPSTREAM_FAILURE "IMPORT "
 

@@ -63,6 +63,7 @@ enum txn_flag {
     /* OUTCOME: only ends the waiters of the attempt. It is no outcome for a prepared part. */
     TXN_ENDS_WAIT = 1 << 8,
     TXN_IN_FUNCTION = 1 << 9, /* BUSY: the script is a function of FCALL */
+    TXN_IMPORTED = 1 << 10,   /* STEP: an upstream has sent the commands, which ignore expiry */
 };
 
 /* Orders transactions for wait-die. It is the same for all attempts of a request. */

@@ -15,6 +15,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 from admin import admin, admin_json, url  # noqa: E402
 from cluster import Cluster  # noqa: E402
+import following  # noqa: E402
 from nodes import Nodes  # noqa: E402
 from quoin import Server, main, same, test, wait_for  # noqa: E402
 from references import debian_redis  # noqa: E402
@@ -188,6 +189,25 @@ def flushes_and_swaps_are_one_plain_change_and_slots_divide_a_transaction(_):
                               ((4096, 16383), [b"SET", HIGH, b"1"])):
             same([one[2] for one in r("CHANGES", position, "COUNT", 1, "SLOTS", *slots)[1]],
                  [change])
+
+
+@test
+def readers_and_files_have_whole_transactions_of_an_upstream(_):
+    keys = [LOW, HIGH, *ACCOUNTS]
+    with following.master_of(debian_redis()) as master, Bank([master]) as bank, \
+            Nodes(3, **{"shards": 4, "cluster-enabled": "no"}) as nodes, nodes[2].client() as r:
+        wait_for(lambda: r("MGET", LOW, HIGH) == [None, None], 30, "cluster version 0.4")
+        following.follow(nodes[2], master)
+        wait_for(lambda: not isinstance(r("MGET", *keys), Error), 30, "the end of the copy")
+        counts = set()
+        while len(counts) < 20 * ROUNDS:
+            values = dict(zip(keys, r("MGET", *keys)))
+            check_sum(values)
+            counts.add(values[LOW])
+        check_sum(content_of_file(download(nodes.port(2))))
+        bank.__exit__()
+        following.check_copy(nodes[2], master)
+        same(following.full_syncs(master), 1)
 
 
 class Cache:

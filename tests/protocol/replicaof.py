@@ -49,9 +49,9 @@ SINTERSTORE {b}s {a}s {a}s|UNLINK {a}s {c}z|SPUBLISH c m|MOVE g 1|EXPIRE g2 1000
 FUNCTION FLUSH|SCRIPT FLUSH"""
 
 
-def quoin(**directives):
+def quoin(*words, **directives):
     builds_cluster()  # These tests choose the node that has the link.
-    return Server(appendfsync="no", **directives)
+    return Server(*words, appendfsync="no", **directives)
 
 
 def play(server, master, *requests):
@@ -200,6 +200,68 @@ def half_a_transaction_is_not_applied_when_the_link_breaks(_):
         ask(r, "GET n", b"1")
         play(server, master, "MULTI", "INCR n", "INCR n", "EXEC")
         ask(r, "GET n", b"3")
+
+
+@test(only="quoin")
+def each_request_over_shards_is_one_step_of_the_change_stream(_):
+    """The keys a, b and c are in three shards. One of the commands is renamed here."""
+    with FakeMaster(full_sync()) as master, \
+            quoin("--rename-command", "RPUSH", "push", shards=4) as server, server.client() as r:
+        follow(server, master)
+        position = r("CHANGES", "NOW")[0]
+        for requests, expected in (
+                ("MULTI|INCR a|INCR b|PUBLISH c m|EXEC", "SET a|SET b"),
+                ("MSET a 2 b 3 c 4", "SET a|SET b|SET c"), ("RENAME a b", "DEL a|SET b"),
+                ("MULTI|RPUSH a 1 2|DEL b c|RPOPLPUSH a b|EXEC", "DEL b|DEL c|RPUSH a"),
+                ("SWAPDB 0 1", "SWAPDB 0"), ("FLUSHDB", "FLUSHDB"),
+                ("MULTI|SET a 1|FLUSHALL|SET b 1|SELECT 2|SET c 1|EXEC", "FLUSHALL|SET b|SET c")):
+            play(server, master, *requests.split("|"))
+            position, changes = r("CHANGES", position, "BLOCK", 10000)
+            same(len({change[0] for change in changes}), 1)
+            found = {b" ".join(change[2][:2]).decode() for change in changes}
+            assert found >= set(expected.split("|")), (requests, changes)
+        asks(r, ("KEYS *", [b"b"]), ("SELECT 2", "OK"), ("KEYS *", [b"c"]))
+
+
+@test(only="quoin")
+def a_transaction_over_shards_that_fails_has_no_effect_and_is_applied_once_later(_):
+    before = "INCR b", "MULTI", "INCR a", "INCR b", "EXEC"
+    failing = "MULTI", "INCR a", "RENAME a c", "SET b 1 NEWOPTION", "INCR b", "EXEC", "INCR c"
+    with FakeMaster(full_sync()) as master, quoin(shards=4) as server, server.client() as r:
+        follow(server, master)
+        master.send(encoded(*before, *failing))
+        wait_for_problem(server, "SET b in database 0 has failed: ERR syntax")
+        ask(r, "MGET a b c", [b"1", b"2", None])
+        offset = int(replication(server)["slave_repl_offset"])
+        master.offer = b"+CONTINUE\r\n" + encoded(*before, *failing)[offset - 100:]
+        ask(r, "CONFIG SET import-skip-unsupported yes", "OK")
+        wait_for(lambda: r("GET", "c") == b"3")
+        ask(r, "MGET a b", [None, b"3"])
+
+
+@test(only="quoin")
+def a_transaction_over_shards_uses_keys_whose_time_has_passed(_):
+    with FakeMaster(full_sync()) as master, quoin(shards=4) as server, server.client() as r:
+        follow(server, master)
+        play(server, master, "MULTI", "SET a 1 PXAT 1000", "INCR a", "RENAME a b", "INCR b", "EXEC")
+        ask(r, "MGET a b", [None, None])
+        play(server, master, "MULTI", "PERSIST b", "EVAL redis.call('incr',KEYS[1]) 1 a", "EXEC")
+        ask(r, "MGET a b", [b"1", b"3"])
+
+
+@test(only="quoin")
+def a_transaction_that_is_too_large_for_a_part_is_applied_shard_by_shard(_):
+    large = encoded("MULTI", f"SETRANGE a {128 << 20} x", "RENAME a b", "SET b 1", "EXEC")
+    with FakeMaster(full_sync()) as master, quoin(shards=2) as server, server.client() as r:
+        follow(server, master)
+        master.offer = b"+CONTINUE\r\n" + large
+        master.send(large)
+        wait_for(lambda: replication(server)["slave_repl_offset"] == str(100 + len(large)), 30)
+        ask(r, "MGET a b", [None, b"1"])
+        assert "will be applied shard by shard" in server.log()
+        master.send(encoded("MULTI", "INCR b", "SET a 1 NEWOPTION", "EXEC"))
+        wait_for_problem(server, "ERR syntax")
+        ask(r, "GET b", b"1")
 
 
 @test(only="quoin")

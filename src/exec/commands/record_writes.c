@@ -67,6 +67,8 @@ const struct command *exec_find_record_write_command(struct bytes name)
         if (bytes_is_word(name, record_change_name((enum record_change)change)))
             return &rows[change];
     }
+    if (bytes_is_word(name, exec_joint_batch_command.name))
+        return &exec_joint_batch_command;
     return bytes_is_word(name, exec_upstream_batch_command.name) ? &exec_upstream_batch_command
                                                                  : NULL;
 }

@@ -2,15 +2,23 @@
  * has the version that its sender expects, and its changes and the new position are one log entry.
  * So no command takes effect twice, whichever requests are repeated and however many senders exist.
  *
- * A batch runs like a transaction: it locks its shard, and is undone if an item fails. */
+ * A batch runs like a transaction: it locks its shard, and is undone if an item fails.
+ *
+ * A joint batch is a transaction over several shards, and the same compare-and-swap in each of
+ * them. Its first shard is shard 0, which it locks as a whole. */
 #include "exec/commands/upstream_batch.h"
 
+#include "base/mem.h"
 #include "codec/fields.h"
 #include "commands/call_run.h"
 #include "exec/background/memory.h"
 #include "exec/commands/upstream_piece.h"
+#include "exec/coordinator/attempts.h"
+#include "exec/part/upstream_position.h"
 #include "exec/records/following.h"
 #include "exec/records/stored_scripts.h"
+#include "exec/request/over_shards.h"
+#include "exec/request/transaction.h"
 #include "exec/run/run.h"
 #include "exec/run/suspend.h"
 #include "exec/run/undo.h"
@@ -31,7 +39,7 @@ struct application {
     struct upstream_batch batch;
     struct buf args;
     struct buf reply;   /* of the current item */
-    struct buf replies; /* of the items UPSTREAM_READ */
+    struct buf replies; /* of the items UPSTREAM_READ, or the new versions of a joint batch */
     uint64_t slice_began_us;
 };
 
@@ -117,7 +125,7 @@ static bool run_command(struct application *application, const struct command *c
     struct call *c = application->c;
     call_use_database(c, (int)item->database);
     call_set_command(c, command, item->argv, item->argc);
-    bool is_complete = call_run_inner(c, prng_next(&application->run->exec->prng));
+    bool is_complete = exec_execute_inner_command(application->run);
     if (command_publishes(command))
         exec_note_message_of_run(application->run);
     return is_complete;
@@ -152,7 +160,8 @@ static void apply_item(struct application *application, const struct upstream_it
     /* An old master also sends a script that has failed after a write. */
     bool is_expected = is_complete && command != NULL && (command->runs & RUN_SCRIPT) != 0 &&
                        c->changes != changes;
-    if (exec_run_has_failed(application->run))
+    /* A transaction also fails by conflicts and by its own limits, which are no faults of items. */
+    if (exec_run_has_failed(application->run) && exec_txn_of_run(application->run) == NULL)
         handle_failed_script(application->run, item);
     else if (may_continue(application) && reply.size > 3 && reply.data[0] == '-' && !is_expected)
         handle_error(application, item, is_complete && !continues_copied_value(application, item));
@@ -224,7 +233,8 @@ static void apply_slice(struct application *application, struct bytes *items)
     }
 }
 
-static void apply_items(struct application *application)
+static void apply_items(struct application *application,
+                        void (*apply_next_slice)(struct application *, struct bytes *items))
 {
     struct call *c = application->c;
     const struct request *request = application->run->request;
@@ -234,7 +244,7 @@ static void apply_items(struct application *application)
     call_ignore_expiry(c);
     for (struct bytes items = application->batch.items;
          items.size > 0 && may_continue(application);)
-        apply_slice(application, &items);
+        apply_next_slice(application, &items);
     call_end_transaction(c);
     (void)call_swap_reply(c, own);
     call_set_command(c, request->command, request->argv, request->argc);
@@ -242,7 +252,22 @@ static void apply_items(struct application *application)
         call_use_database(c, request->database);
 }
 
-/* ---- the request ---- */
+static struct application begin_application(struct call *c)
+{
+    return (struct application){.run = run_of(c),
+                                .c = c,
+                                .table = command_table_before_renames(c->table),
+                                .slice_began_us = exec_measure_us(run_of(c)->exec)};
+}
+
+static void end_application(struct application *application)
+{
+    buf_free(&application->args);
+    buf_free(&application->reply);
+    buf_free(&application->replies);
+}
+
+/* ---- the batch of one shard ---- */
 
 static void reply_position(struct call *c, const struct upstream_position *position,
                            struct bytes replies)
@@ -260,34 +285,28 @@ static void apply_batch(struct application *application)
 {
     struct call *c = application->c;
     exec_set_savepoint(application->run);
-    apply_items(application);
+    apply_items(application, apply_slice);
     if (may_continue(application)) {
         exec_keep_largest_changed_value(application->run->shard);
         exec_put_position(application->run->shard, &application->batch.position);
         call_note_record_changes(c, 0);
         reply_position(c, &application->batch.position, buf_bytes(&application->replies));
     }
-    buf_free(&application->args);
-    buf_free(&application->reply);
-    buf_free(&application->replies);
+    end_application(application);
 }
 
 static void batch_command(struct call *c)
 {
     struct run *run = run_of(c);
-    struct application application = {.run = run,
-                                      .c = c,
-                                      .table = command_table_before_renames(c->table),
-                                      .slice_began_us = exec_measure_us(run->exec)};
-    const struct upstream_position *wanted = &application.batch.position;
-    struct upstream_position stored = exec_newest_position(run->shard);
+    struct application application = begin_application(c);
     if (c->argv[2].size == 0) {
+        struct upstream_position stored = exec_newest_position(run->shard);
         call_set_gate(c, exec_last_change_index(run->shard));
         reply_position(c, &stored, BYTES_LITERAL(""));
     } else if (run->exec->is_memory_only || !upstream_batch_parse(c->argv[2], &application.batch)) {
         call_error(c, "ERR the batch is malformed");
-    } else if (wanted->version != stored.version || wanted->epoch < stored.epoch) {
-        call_error(c, "ERR another node has changed the position of the shard");
+    } else if (!exec_may_replace_position(run->shard, &application.batch.position)) {
+        call_error(c, "ERR " EXEC_POSITION_CHANGED);
     } else {
         apply_batch(&application);
     }
@@ -300,4 +319,148 @@ const struct command exec_upstream_batch_command = {
     .runs = RUN_CHANGES_RECORDS | RUN_SUSPENDS | RUN_INTERNAL,
     .function = batch_command,
     .key_specs = {{.begin = KEY_BEGIN_INDEX, .begin_index = 1, .step = 1, .flags = KEY_NOT_KEY}},
+};
+
+/* ---- joint batches ---- */
+
+/* Consecutive items of one database, of which a round can execute several. */
+struct slice {
+    int count;
+    uint32_t database;
+    struct queued queue[SLICE_ITEMS]; /* The command is NULL if the item is refused. */
+    struct buf args;                  /* struct bytes: the arguments of all items */
+};
+
+/* A refused item ends the slice. Returns false if the first item is malformed. */
+static bool read_slice(struct application *application, struct bytes *items, struct slice *slice)
+{
+    struct upstream_item item;
+    for (struct bytes rest = *items; slice->count < SLICE_ITEMS; *items = rest) {
+        if (!upstream_item_read(&rest, &application->args, &item) || item.kind != UPSTREAM_COMMAND)
+            break;
+        const struct command *command = find_command(application, &item);
+        if (slice->count > 0 && (item.database != slice->database || command == NULL ||
+                                 slice->queue[0].command == NULL))
+            break;
+        slice->database = item.database;
+        slice->queue[slice->count++] = (struct queued){command, NULL, item.argc};
+        buf_append(&slice->args, buf_bytes(&application->args));
+    }
+    const struct bytes *argv = (const void *)slice->args.data;
+    for (int i = 0; i < slice->count; argv += slice->queue[i++].argc)
+        slice->queue[i].argv = argv;
+    return slice->count > 0;
+}
+
+static void check_reply_of_step(struct run *run, size_t reply_begin)
+{
+    const struct call *c = &run->call;
+    struct application *application = CONTAINER_OF(c->reply.out, struct application, reply);
+    struct upstream_item item = {UPSTREAM_COMMAND, (uint32_t)c->database, c->argv, c->argc};
+    ASSERT(reply_begin == 0);
+    if (c->has_failed && may_continue(application))
+        handle_error(application, &item, true);
+    buf_clear(&application->reply);
+}
+
+/* Applies at least the item `at`, and returns the number of applied items. The shard of a script
+ * must store the position even if the script uses no key, because a later attempt asks this shard
+ * whether it has applied the script. */
+static int apply_round(struct application *application, const struct slice *slice, int at)
+{
+    const struct queued *queued = &slice->queue[at];
+    if (queued->command != NULL) {
+        buf_clear(&application->reply);
+        call_use_database(application->c, (int)slice->database);
+        int count =
+            exec_run_queued_steps(application->run, queued, slice->count - at, check_reply_of_step);
+        if (count > 0)
+            return count;
+        txn_declare_keys(exec_txn_of_run(application->run), queued, true);
+    }
+    apply_item(application, &(struct upstream_item){UPSTREAM_COMMAND, slice->database, queued->argv,
+                                                    queued->argc});
+    return 1;
+}
+
+static void apply_joint_slice(struct application *application, struct bytes *items)
+{
+    struct slice *slice = mem_zero(sizeof(*slice));
+    if (!read_slice(application, items, slice))
+        exec_fail_run(application->run, BYTES_LITERAL("ERR the batch is malformed"));
+    for (int at = 0; at < slice->count && may_continue(application); yield_if_due(application))
+        at += apply_round(application, slice, at);
+    buf_free(&slice->args);
+    mem_free(slice);
+}
+
+/* The lock makes the call wait for the finish of the previous joint batch. */
+static struct txn_call make_position_call(struct application *application, uint32_t shard)
+{
+    struct txn *txn = exec_txn_of_run(application->run);
+    struct upstream_position position = application->batch.position;
+    struct bytes name = bytes_of_string(part_position_command.name);
+    struct buf data = {0};
+    position.version = get_le64(application->run->request->argv[1].data + shard * sizeof(uint64_t));
+    upstream_position_append(&data, &position);
+    struct bytes *argv = txn_allocate(txn, 2 * sizeof(*argv) + data.size);
+    argv[0] = name;
+    argv[1] = bytes_of(memcpy(argv + 2, data.data, data.size), data.size);
+    buf_free(&data);
+    txn_declare_lock(txn, shard, (struct txn_lock){HOT_TOKENS, true, name});
+    return (struct txn_call){
+        .shard = shard, .flags = TXN_COMMAND_INTERNAL, .argv = argv, .argc = 2};
+}
+
+/* Stores the position in the shards from `first` to before `end` that have a part. */
+static void put_positions(struct application *application, uint32_t first, uint32_t end)
+{
+    enum { VERSION_AT = 4, REPLY_SIZE = 14 }; /* "$8", and the version, each with CR LF */
+    struct txn *txn = exec_txn_of_run(application->run);
+    struct txn_call *calls = txn_allocate(txn, (end - first) * sizeof(*calls));
+    size_t count = 0;
+    for (uint32_t shard = first; shard < end; shard++) {
+        if (txn_has_part(txn, shard))
+            calls[count++] = make_position_call(application, shard);
+    }
+    bool has_results = count > 0 && txn_execute(txn, calls, count);
+    for (size_t i = 0; i < count && has_results && may_continue(application); i++) {
+        struct bytes reply = calls[i].result.reply;
+        put_u32(&application->replies, calls[i].shard);
+        if (reply.size == REPLY_SIZE)
+            buf_append(&application->replies, bytes_of(reply.data + VERSION_AT, sizeof(uint64_t)));
+        else
+            txn_fail(txn, BYTES_LITERAL("TRYAGAIN a shard has not stored its position"));
+    }
+    txn_end_command(txn);
+}
+
+/* The position of shard 0 is compared first. So a batch that another sender has applied ends before
+ * one of its commands can fail. */
+static void joint_batch_command(struct call *c)
+{
+    struct application application = begin_application(c);
+    struct txn *txn = exec_txn_of_run(application.run);
+    uint32_t count = application.run->exec->shard_count;
+    if (txn == NULL || c->argv[1].size != count * sizeof(uint64_t) ||
+        !upstream_batch_parse(c->argv[2], &application.batch)) {
+        call_error(c, "ERR the batch is malformed");
+        return;
+    }
+    txn_add_step_flags(txn, TXN_IMPORTED);
+    put_positions(&application, 0, 1);
+    apply_items(&application, apply_joint_slice);
+    if (may_continue(&application))
+        put_positions(&application, 1, count);
+    if (may_continue(&application))
+        reply_bulk(&c->reply, buf_bytes(&application.replies));
+    end_application(&application);
+}
+
+const struct command exec_joint_batch_command = {
+    .name = UPSTREAM_JOINT_REQUEST,
+    .arity = 3,
+    .flags = CMD_WRITE | CMD_SKIP_MONITOR | CMD_SKIP_SLOWLOG,
+    .runs = RUN_CHANGES_RECORDS | RUN_SUSPENDS | RUN_INTERNAL,
+    .function = joint_batch_command,
 };

@@ -1,7 +1,7 @@
-/* The request that applies a batch of an upstream to one shard (codec/upstream.h). Its command is
- * in no table, so that no client can send it. */
+/* The requests that apply a batch of an upstream to one shard, and a joint batch to several shards
+ * (codec/upstream.h). Their commands are in no table, so that no client can send them. */
 #pragma once
 
 #include "commands/command.h"
 
-extern const struct command exec_upstream_batch_command;
+extern const struct command exec_upstream_batch_command, exec_joint_batch_command;

@@ -7,6 +7,7 @@
 #include "codec/row_key.h"
 #include "exec/part/remote_waiters.h"
 #include "exec/part/step.h"
+#include "exec/part/upstream_position.h"
 #include "exec/state/entry.h"
 #include "keyspace/signals/watch.h"
 
@@ -49,6 +50,7 @@ void part_free(struct part *part)
     hash_index_remove(&part->parts->by_id, &part->by_id);
     list_remove(&part->link);
     list_remove(&part->waiting_link);
+    buf_free(&part->position);
     buf_free(&part->row);
     buf_free(&part->positions);
     mem_free(part);
@@ -127,6 +129,7 @@ static void release_changes(struct part *part, size_t added_size)
     if (!part->held.is_whole || !part->has_changes)
         open_entry_for(es, part->held.size + added_size);
     hot_release_held(es->hot, &part->held);
+    part_release_position(part);
 }
 
 /* ---- aborting ---- */
@@ -199,6 +202,7 @@ static bool encode_row(struct part *part, struct buf *out)
     watch_hold_notifications(es->watches);
     hot_prepare_held(es->hot, &part->held, &deltas, &rows);
     watch_drop_held_notifications(es->watches);
+    part_append_position_row(part, &rows);
     const struct txn_prepared prepared = {part->held.is_whole, buf_bytes(&locks),
                                           buf_bytes(&deltas), buf_bytes(&rows)};
     bool fits = locks.size + deltas.size + rows.size <= step_size_max(es->exec);

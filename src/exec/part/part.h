@@ -39,7 +39,8 @@ struct part {
     uint64_t gap_size;  /* call.gap_size */
     struct lock_user locks;
     struct held_changes held;
-    struct step *step; /* that runs or waits; a whole part keeps it between its messages */
+    struct buf position; /* of an upstream (upstream_position.h); empty: none */
+    struct step *step;   /* that runs or waits; a whole part keeps it between its messages */
     struct read_round confirmation; /* for the vote of a part that has only read */
     bool has_time;                  /* Its first step has fixed time_us. */
     bool has_changes;

@@ -57,6 +57,12 @@ static struct step *step_of(struct request *request)
     return CONTAINER_OF(request, struct step, request);
 }
 
+struct part *step_get_part(struct request *request)
+{
+    ASSERT(request->step != NULL && step_of(request)->part != NULL);
+    return step_of(request)->part;
+}
+
 uint64_t step_size_max(const struct exec *exec)
 {
     return exec->limits.entry_size_max < PART_SIZE_MAX ? exec->limits.entry_size_max
@@ -123,6 +129,12 @@ static bool may_execute(const struct part *part, const struct queued *queued)
            !call_has_long_key(command, queued->argv, queued->argc);
 }
 
+/* A master also sends a read that has changed its key, such as PFCOUNT. */
+static bool may_write(const struct step_input *input, const struct queued *queued)
+{
+    return exec_command_writes(queued->command) || (input->flags & TXN_IMPORTED) != 0;
+}
+
 static bool allocate_commands(struct step_input *input)
 {
     struct bytes rest = buf_bytes(&input->payload);
@@ -159,7 +171,7 @@ static bool read_input(const struct part *part, const struct txn_message *messag
                                   argv, encoded->argc};
         if (encoded->database >= HOT_DATABASES || !may_execute(part, queued))
             return false;
-        exec_append_locks(&input->locks, queued, exec_command_writes(queued->command));
+        exec_append_locks(&input->locks, queued, may_write(input, queued));
         argv += encoded->argc;
     }
     return true;
@@ -422,6 +434,8 @@ static void prepare_call(struct run *run, const struct queued *queued, struct tx
     };
     call_init(&run->call, &setup);
     call_use_shard(&run->call, run->shard->hot);
+    if ((step->input.flags & TXN_IMPORTED) != 0)
+        call_ignore_expiry(&run->call);
 }
 
 /* Returns false if the part has ended instead. It cannot wait, because it holds the shard. */
@@ -444,8 +458,7 @@ static void run_command(struct run *run, int at)
 {
     struct step *step = step_of(run->request);
     const struct queued *queued = &step->input.commands[at];
-    bool only_reads =
-        !exec_command_writes(queued->command) && !command_uses_queues(queued->command);
+    bool only_reads = !may_write(&step->input, queued) && !command_uses_queues(queued->command);
     prepare_call(run, queued, step->input.encoded[at]);
     if ((queued->command->runs & RUN_CHANGES_RECORDS) != 0 && run->call.session == NULL) {
         refuse_step(step, "ERR only the leader of the first shard can change records");
@@ -522,7 +535,9 @@ static void send_results(struct step *step)
 {
     struct part *part = step->part;
     const struct hot *hot = shard_of_part(part)->hot;
-    part->has_changes = part->held.is_whole ? hot_has_changes(hot) : held_has_objects(&part->held);
+    part->has_changes = part->held.is_whole
+                            ? hot_has_changes(hot)
+                            : held_has_objects(&part->held) || part->position.size > 0;
     part->active_us = part->parts->exec->now.boot_us;
     step->is_open = false;
     part_send(part,

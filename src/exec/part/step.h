@@ -35,6 +35,9 @@ enum exec_result step_start_run(struct exec_shard *es, struct request *request);
 /* Frees the complete request. If it was refused or redirected, its part ends. */
 void step_end(struct request *request);
 
+/* Returns the part whose command is running. */
+struct part *step_get_part(struct request *request);
+
 /* ---- for the parts; a step may be NULL ---- */
 
 /* Starts the step of the message. Returns false if its commands are malformed (L11). REQUIRES:

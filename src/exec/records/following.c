@@ -76,17 +76,33 @@ void exec_get_upstream_target(const struct exec *exec, struct upstream_target *t
     (void)upstream_target_parse(data, target);
 }
 
-/* The version is random, because a counter could repeat after an entry was lost. */
-void exec_put_position(struct exec_shard *es, struct upstream_position *position)
+bool exec_may_replace_position(const struct exec_shard *es, const struct upstream_position *next)
 {
-    ASSERT(es->hot->is_open && !hot_has_savepoint(es->hot));
-    struct buf data = {0};
+    struct upstream_position stored = exec_newest_position(es);
+    return next->version == stored.version && next->epoch >= stored.epoch;
+}
+
+/* The version is random, because a counter could repeat after an entry was lost. */
+void exec_encode_new_position(const struct exec_shard *es, struct upstream_position *position,
+                              struct buf *out)
+{
     position->version = prng_next(&es->exec->prng) | 1;
     position->time_us = es->now_us;
-    upstream_position_append(&data, position);
-    records_put(es->records, es->hot->open_index, RECORD_UPSTREAM_POSITION, NO_NAME,
-                buf_bytes(&data));
+    upstream_position_append(out, position);
+}
+
+void exec_put_encoded_position(struct exec_shard *es, struct bytes data)
+{
+    ASSERT(es->hot->is_open && !hot_has_savepoint(es->hot));
+    records_put(es->records, es->hot->open_index, RECORD_UPSTREAM_POSITION, NO_NAME, data);
     hot_add_open_size(es->hot, data.size);
+}
+
+void exec_put_position(struct exec_shard *es, struct upstream_position *position)
+{
+    struct buf data = {0};
+    exec_encode_new_position(es, position, &data);
+    exec_put_encoded_position(es, buf_bytes(&data));
     buf_free(&data);
 }
 

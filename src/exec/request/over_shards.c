@@ -4,6 +4,8 @@
 #include "commands/call_run.h"
 #include "exec/coordinator/attempts.h"
 #include "exec/coordinator/coordinators.h"
+#include "exec/part/upstream_position.h"
+#include "exec/records/following.h"
 #include "exec/request/once.h"
 #include "exec/request/prepare.h"
 #include "exec/request/transaction.h"
@@ -42,7 +44,8 @@ static void announce_read(const struct run *run, const struct queued *command)
         callbacks->read(callbacks->context, run->request->session, command);
 }
 
-/* The other node may have other names for its commands (rename-command). */
+/* The other node may have other names for its commands (rename-command). An upstream uses the
+ * declared names. */
 static struct txn_call make_call(struct run *run, uint32_t shard, const struct queued *command)
 {
     const struct command_table *table = run->exec->table;
@@ -51,7 +54,8 @@ static struct txn_call make_call(struct run *run, uint32_t shard, const struct q
                             .flags = txn_reply_flags(&run->call),
                             .argv = command->argv,
                             .argc = command->argc};
-    if (command_table_before_renames(table) == table)
+    if (command_table_before_renames(table) == table ||
+        (call_is_from_upstream(&run->call) && !run->call.in_script))
         return call;
     size_t size = (size_t)command->argc * sizeof(*command->argv);
     struct bytes *argv = memcpy(txn_allocate(exec_txn_of_run(run), size), command->argv, size);
@@ -158,7 +162,7 @@ void exec_run_command_over_shards(struct run *run)
     const struct queued command = {c->command, c->argv, c->argc};
     uint32_t shard;
     announce_read(run, &command);
-    if ((c->command->runs & RUN_SCRIPT) != 0) {
+    if ((c->command->runs & RUN_SCRIPT) != 0 || exec_is_joint_batch(c->command)) {
         call_run(c);
     } else if ((c->command->runs & RUN_LOCAL) != 0) {
         /* Its effect is not undone, so it runs when a conflict has become unlikely. */
@@ -368,7 +372,7 @@ static void run_attempts(struct run *run)
             break;
         exec_drop_held_reports(run);
     }
-    if (is_committed && request->queue == NULL && run->has_scripts)
+    if (is_committed && (request->command->runs & RUN_SCRIPT) != 0)
         coordinators_note_script(run->exec->parts.coordinators, request->argv[1],
                                  txn_count_parts(txn) > 1);
     txn_end_run(txn, run->call.block.is_blocked);
@@ -453,5 +457,7 @@ bool exec_may_use_queue_key(const struct call *c, struct bytes key)
 const struct command *exec_find_step_command(struct bytes name)
 {
     const struct command *command = spread_find_internal_command(name);
+    if (command == NULL && bytes_is_word(name, part_position_command.name))
+        return &part_position_command;
     return command != NULL ? command : exec_find_watch_command(name);
 }

@@ -2,6 +2,7 @@
 
 #include "codec/slot.h"
 #include "codec/txn_rows.h"
+#include "exec/records/following.h"
 #include "exec/records/functions.h"
 #include "exec/records/stored_scripts.h"
 #include "exec/request/watched_keys.h"
@@ -99,7 +100,8 @@ static void check_shard_of_watched_key(void *context, int database, struct bytes
 /* Like router_find_shard_of_command. If the result is false, *shard is that of the first key. */
 static bool route_command(const struct exec *exec, const struct queued *command, uint32_t *shard)
 {
-    return router_find_shard_of_command(exec_router(exec), command->command, command->argv,
+    return !exec_is_joint_batch(command->command) &&
+           router_find_shard_of_command(exec_router(exec), command->command, command->argv,
                                         command->argc, shard) &&
            !(command_has_trait(command->command, TRAIT_KEY_PATTERNS) &&
              exec_has_transactions(exec) &&

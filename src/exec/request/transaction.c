@@ -60,8 +60,7 @@ void exec_report_script(struct run *run)
     exec_report_inner(run, INNER_SCRIPT, &inner);
 }
 
-/* Returns false if the transaction or script must not continue without the command. */
-static bool execute_inner_command(struct run *run)
+bool exec_execute_inner_command(struct run *run)
 {
     uint64_t random = prng_next(&run->exec->prng);
     if (exec_txn_of_run(run) == NULL)
@@ -86,7 +85,7 @@ void exec_run_inner_command(struct run *run, const struct command *container)
         !exec_check_shard_of_command(run))
         return;
     exec_report_script(run);
-    bool may_continue = execute_inner_command(run);
+    bool may_continue = exec_execute_inner_command(run);
     ASSERT(run_of(c) == run); /* exec_suspend restores the current run. */
     if (!may_continue && (exec_request_may_write(run->request) || c->changes > 0))
         exec_fail_run_with_reply(run, reply_begin);

@@ -222,6 +222,8 @@ static void prepare_call(struct scratch *scratch, struct hot *hot)
                  });
     if (outer->in_script)
         (void)call_enter_script_command(c, c->command, c->argv, c->argc, reply);
+    if (call_is_from_upstream(outer))
+        call_ignore_expiry(c);
     call_use_shard(c, hot);
 }
 

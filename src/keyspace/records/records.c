@@ -203,15 +203,27 @@ static void count_library_change(struct records *records, const struct record *r
         records->library_index = index;
 }
 
-static void append_record_row(struct records *records, enum row_op op, const struct record_key *key,
+static void append_record_row(struct buf *rows, enum row_op op, const struct record_key *key,
                               struct bytes value)
 {
     /* Other nodes ignore a put whose value is too short, so the record would be lost. */
     ASSERT(op == ROW_DELETE ? value.size == 0 : value.size >= VALUE_HEAD_SIZE);
     struct buf row_key = {0};
     row_key_append_meta(&row_key, bytes_of(key->bytes, sizeof(key->bytes)));
-    rows_append(&records->open_rows, op, buf_bytes(&row_key), value);
+    rows_append(rows, op, buf_bytes(&row_key), value);
     buf_free(&row_key);
+}
+
+void records_append_put_row(struct buf *rows, enum record_kind kind, struct bytes name,
+                            struct bytes data)
+{
+    struct record_key key = compute_key((uint8_t)kind, name);
+    struct buf value = {0};
+    put_le32(buf_extend(&value, VALUE_HEAD_SIZE), (uint32_t)name.size);
+    buf_append(&value, name);
+    buf_append(&value, data);
+    append_record_row(rows, ROW_PUT, &key, buf_bytes(&value));
+    buf_free(&value);
 }
 
 void records_put(struct records *records, uint64_t index, enum record_kind kind, struct bytes name,
@@ -221,12 +233,7 @@ void records_put(struct records *records, uint64_t index, enum record_kind kind,
     struct record_key key = compute_key((uint8_t)kind, name);
     struct record *record = find_or_add_record(records, &key, name);
     ASSERT(record->newest_index <= index);
-    struct buf value = {0};
-    put_le32(buf_extend(&value, VALUE_HEAD_SIZE), (uint32_t)name.size);
-    buf_append(&value, name);
-    buf_append(&value, data);
-    append_record_row(records, ROW_PUT, &key, buf_bytes(&value));
-    buf_free(&value);
+    records_append_put_row(&records->open_rows, kind, name, data);
     buf_clear(&record->newest);
     buf_append(&record->newest, data);
     record->newest_exists = true;
@@ -242,7 +249,7 @@ void records_delete(struct records *records, uint64_t index, enum record_kind ki
     struct record *record = find_record(records, &key);
     ASSERT(record != NULL && exists_in_newest_state(record));
     ASSERT(index > records->applied_index && index >= record->newest_index);
-    append_record_row(records, ROW_DELETE, &key, bytes_of(NULL, 0));
+    append_record_row(&records->open_rows, ROW_DELETE, &key, bytes_of(NULL, 0));
     buf_clear(&record->newest);
     record->newest_exists = false;
     record->newest_index = index;

@@ -90,6 +90,10 @@ void records_put(struct records *records, uint64_t index, enum record_kind kind,
 void records_delete(struct records *records, uint64_t index, enum record_kind kind,
                     struct bytes name);
 
+/* Appends the row that records_put would add to the entry. */
+void records_append_put_row(struct buf *rows, enum record_kind kind, struct bytes name,
+                            struct bytes data);
+
 /* records_has_changes returns true if the open entry changes a record. records_append_changes
  * appends the rows of these changes to the entry. */
 bool records_has_changes(const struct records *records);

@@ -30,6 +30,13 @@ static void add_to_all(struct command_stream *stream, const struct upstream_item
         add_item(stream, shard, item, end);
 }
 
+/* Returns whether the next command belongs to a unit, which is opened if possible. */
+static bool use_unit(struct command_stream *stream)
+{
+    return stream->in_transaction ? lanes_has_open_unit(stream->lanes)
+                                  : lanes_open_unit(stream->lanes);
+}
+
 /* Handles a command that changes no data, and returns false for any other command. A stream may be
  * resumed inside a transaction (cross_shard.h), so EXEC needs no MULTI. */
 static bool handle_control_command(struct command_stream *stream, struct cross_command *in)
@@ -39,6 +46,8 @@ static bool handle_control_command(struct command_stream *stream, struct cross_c
     if (bytes_is_word(name, "select") && in->argc == 2 && number_parse_u64(in->argv[1], &number)) {
         in->end.database = number < UINT32_MAX ? (uint32_t)number : UINT32_MAX;
     } else if (bytes_is_word(name, "multi") || bytes_is_word(name, "exec")) {
+        if (bytes_is_word(name, "multi"))
+            (void)use_unit(stream);
         stream->in_transaction = bytes_is_word(name, "multi");
     } else if (bytes_is_word(name, "replconf")) {
         stream->awaited_offset = in->begin.offset;
@@ -52,11 +61,15 @@ static bool handle_control_command(struct command_stream *stream, struct cross_c
     return true;
 }
 
-/* In the change stream, each shard flushes a range of slots, and a consumer does not know the key
- * groups. So no shard may write between the first and the last of these flushes. */
+/* Without a unit, each shard flushes a range of slots in the change stream, and a consumer does not
+ * know the key groups. So no shard may write between the first and the last of these flushes. */
 static bool add_for_all_shards(struct command_stream *stream, const struct upstream_item *item,
                                const struct cross_command *in)
 {
+    if (use_unit(stream)) {
+        lanes_add(stream->lanes, LANES_SEVERAL, item);
+        return true;
+    }
     bool is_barrier = lanes_count(stream->lanes) > 1;
     if (is_barrier && !(lanes_advance(stream->lanes, in->begin) && lanes_drain(stream->lanes)))
         return false;
@@ -74,8 +87,10 @@ static bool add_command(struct command_stream *stream, const struct cross_comman
     if ((in->command->runs & RUN_ALL_SHARDS) != 0)
         return add_for_all_shards(stream, &item, in);
     if (count > 1 && !router_find_shard_of_command(lanes_router(stream->lanes), in->command,
-                                                   in->argv, in->argc, &shard))
+                                                   in->argv, in->argc, &shard)) {
+        (void)use_unit(stream);
         return cross_shard_apply(stream->attempt, stream->lanes, in);
+    }
     add_item(stream, shard == ROUTER_NONE ? 0 : shard, &item, in->end.offset);
     return true;
 }

@@ -1,6 +1,6 @@
 /* Parses the commands of a master or of an append-only file, and adds them to the lanes of their
  * shards. A shard gets only the commands after its own offset. The commands of a transaction are
- * marked together when its EXEC has arrived, so each shard applies its part in one log entry. */
+ * a unit (lanes.h), and are marked together when its EXEC has arrived. */
 #pragma once
 
 #include "codec/resp/resp_parser.h"

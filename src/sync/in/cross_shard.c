@@ -46,6 +46,16 @@ static bool skip_command(struct crossing *crossing)
                         ATTEMPT_SHOWN(crossing->argv[0]), ATTEMPT_SHOWN(crossing->argv[1]));
 }
 
+/* Returns false if no unit is open. */
+static bool add_to_unit(struct crossing *crossing)
+{
+    const struct cross_command *in = crossing->in;
+    struct upstream_item item = {UPSTREAM_COMMAND, in->begin.database, in->argv, in->argc};
+    if (lanes_has_open_unit(crossing->lanes))
+        lanes_add(crossing->lanes, LANES_SEVERAL, &item);
+    return lanes_has_open_unit(crossing->lanes);
+}
+
 /* ---- commands that need no value of another shard ---- */
 
 static bool divide_deletion(struct crossing *crossing)
@@ -151,6 +161,8 @@ static bool move_element(struct crossing *crossing)
     const struct bytes *argv = crossing->argv;
     bool from_left = crossing->in->argc > 4 && bytes_is_word(argv[3], "left");
     bool to_left = crossing->in->argc <= 4 || bytes_is_word(argv[4], "left");
+    if (add_to_unit(crossing))
+        return true;
     if (!has_applied(crossing, argv[2])) {
         if (!begin_reads(crossing))
             return false;
@@ -238,6 +250,8 @@ static bool apply_at_destination(struct crossing *crossing)
 /* A master sends RENAMENX only if it has renamed the key. */
 static bool rename_key(struct crossing *crossing)
 {
+    if (add_to_unit(crossing))
+        return true;
     crossing->destination = crossing->argv[2];
     if (!apply_at_destination(crossing))
         return false;
@@ -258,7 +272,7 @@ static bool store_result(struct crossing *crossing)
     if ((crossing->in->command->flags & CMD_READONLY) != 0)
         return true; /* PFCOUNT stores no count if it has several keys. */
     return changed == 1 && (crossing->in->command->runs & RUN_SCRIPT) == 0
-               ? apply_at_destination(crossing)
+               ? add_to_unit(crossing) || apply_at_destination(crossing)
                : skip_command(crossing);
 }
 

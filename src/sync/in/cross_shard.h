@@ -1,5 +1,6 @@
 /* Applies a command whose keys belong to several shards. Commands such as DEL and MSET are divided
- * by their keys. Any other command has one *destination*, and takes three steps:
+ * by their keys. In a unit (lanes.h), the transaction executes any other command as it is. Without
+ * a unit, such a command has one *destination*, and takes three steps:
  *
  *   1. The other shards, its *sources*, apply all earlier commands, and return their values.
  *   2. The destination applies its part, and stores the offset after the command.

@@ -34,6 +34,21 @@ struct lane {
     bool is_busy, has_unmarked, is_left_out;
 };
 
+/* Its items are the last ones of the joint lane, until its shards are known. */
+struct unit {
+    bool is_open;
+    uint32_t shard; /* of all items, or LANES_SEVERAL */
+    size_t size;
+};
+
+struct joint {
+    /* `applied` is the place before its first item, and `stored` the position of its last batch. */
+    struct lane lane;
+    struct unit unit;
+    uint64_t first_offset; /* No unit begins before this offset. */
+    size_t single_size;    /* of the units of one shard since the last unit of several shards */
+};
+
 struct lanes {
     struct attempt *attempt;
     struct mailbox *mailbox;
@@ -46,6 +61,7 @@ struct lanes {
     struct buf unmarked; /* uint32_t: the shards with has_unmarked */
     void (*keep_alive)(void *context);
     void *context;
+    struct joint joint;
     struct lane at[];
 };
 
@@ -57,16 +73,22 @@ struct lanes *lanes_new(struct attempt *attempt)
     lanes->wanted.epoch = attempt->settings.target.epoch;
     for (uint32_t shard = 0; shard < lanes_count(lanes); shard++)
         lanes->at[shard].marks_max = BATCH_SIZE;
+    lanes->joint.lane.marks_max = BATCH_SIZE;
     return lanes;
+}
+
+static void lane_fini(struct lane *lane)
+{
+    buf_free(&lane->items);
+    buf_free(&lane->marks);
+    buf_free(&lane->replies);
 }
 
 void lanes_free(struct lanes *lanes)
 {
-    for (uint32_t shard = 0; shard < lanes_count(lanes); shard++) {
-        buf_free(&lanes->at[shard].items);
-        buf_free(&lanes->at[shard].marks);
-        buf_free(&lanes->at[shard].replies);
-    }
+    for (uint32_t shard = 0; shard < lanes_count(lanes); shard++)
+        lane_fini(&lanes->at[shard]);
+    lane_fini(&lanes->joint.lane);
     buf_free(&lanes->unmarked);
     mem_free(lanes);
 }
@@ -114,10 +136,18 @@ static void set_wanted_place(struct lanes *lanes, struct place place)
     lanes->wanted.database = place.database;
 }
 
+static struct place wanted_place(const struct lanes *lanes)
+{
+    return (struct place){lanes->wanted.offset, lanes->wanted.database};
+}
+
 struct place lanes_resume(struct lanes *lanes)
 {
     struct place lowest = lanes->at[0].applied;
-    for (uint32_t shard = 1; shard < lanes_count(lanes); shard++) {
+    lanes->joint.first_offset = lanes->mailbox->divided_end;
+    for (uint32_t shard = 0; shard < lanes_count(lanes); shard++) {
+        if (lanes->at[shard].applied.offset > lanes->joint.first_offset)
+            lanes->joint.first_offset = lanes->at[shard].applied.offset;
         if (lanes->at[shard].applied.offset < lowest.offset)
             lowest = lanes->at[shard].applied;
     }
@@ -131,6 +161,7 @@ void lanes_restart(struct lanes *lanes, struct place place)
         ASSERT(!lanes->at[shard].is_busy);
         lanes->at[shard].applied = place;
     }
+    lanes->joint.first_offset = lanes->mailbox->divided_end = 0;
     set_wanted_place(lanes, place);
 }
 
@@ -167,9 +198,11 @@ static struct place place_after(const struct lanes *lanes, const struct lane *la
     struct place place = lane->applied;
     if (count > 0)
         place = later_place(place, mark_at(lane, count - 1)->place);
-    if (count == count_marks(lane) && !lanes->has_failed_command)
-        place = later_place(place, (struct place){lanes->wanted.offset, lanes->wanted.database});
-    return place;
+    if (count < count_marks(lane) || lanes->has_failed_command)
+        return place;
+    const struct lane *joint = &lanes->joint.lane;
+    bool precedes_joint_items = lane != joint && count_marks(joint) > 0;
+    return later_place(place, precedes_joint_items ? joint->applied : wanted_place(lanes));
 }
 
 static bool has_other_state(const struct upstream_position *a, const struct upstream_position *b)
@@ -194,9 +227,10 @@ static bool needs_batch(const struct lanes *lanes, const struct lane *lane, uint
            (lanes->is_finishing || now_us - lane->sent_us >= period_us);
 }
 
-static void send_batch(struct lanes *lanes, uint32_t shard, uint64_t now_us)
+/* Returns the position of the batch. */
+static struct upstream_position send_batch(struct lanes *lanes, struct lane *lane, uint32_t shard,
+                                           uint64_t now_us)
 {
-    struct lane *lane = &lanes->at[shard];
     size_t count = 0;
     while (count < count_sendable_marks(lanes, lane) && count < lane->marks_max &&
            size_up_to_mark(lane, count) < BATCH_SIZE)
@@ -214,6 +248,14 @@ static void send_batch(struct lanes *lanes, uint32_t shard, uint64_t now_us)
     lane->sent_us = now_us;
     lane->is_busy = true;
     mailbox_request(lanes->mailbox, shard);
+    return batch.position;
+}
+
+static void send_joint_batch(struct lanes *lanes, uint64_t now_us)
+{
+    for (uint32_t shard = 0; shard < lanes_count(lanes); shard++)
+        put_u64(&lanes->mailbox->slots[0].versions, lanes->at[shard].stored.version);
+    lanes->joint.lane.stored = send_batch(lanes, &lanes->joint.lane, 0, now_us);
 }
 
 /* ---- answers ---- */
@@ -233,6 +275,36 @@ static void remove_sent_items(struct lanes *lanes, struct lane *lane)
         lane->marks_max *= 2;
 }
 
+static void set_stored_position(struct lane *lane, const struct upstream_position *position)
+{
+    lane->stored = *position;
+    lane->applied = (struct place){position->offset, position->database};
+}
+
+static bool read_position(struct lane *lane, struct fields fields)
+{
+    struct upstream_position position;
+    if (!upstream_position_parse(read_bytes(&fields, read_u32(&fields)), &position))
+        return false;
+    set_stored_position(lane, &position);
+    buf_append(&lane->replies, fields.rest);
+    return true;
+}
+
+static bool read_joint_versions(struct lanes *lanes, struct fields fields)
+{
+    struct upstream_position position = lanes->joint.lane.stored;
+    set_stored_position(&lanes->joint.lane, &position);
+    while (fields.rest.size > 0) {
+        uint32_t shard = read_u32(&fields);
+        position.version = read_u64(&fields);
+        if (fields.is_short || shard >= lanes_count(lanes))
+            return false;
+        set_stored_position(&lanes->at[shard], &position);
+    }
+    return true;
+}
+
 /* Returns false if the reply is not that of a batch. */
 static bool handle_success(struct lanes *lanes, struct lane *lane, struct bytes reply)
 {
@@ -241,40 +313,65 @@ static bool handle_success(struct lanes *lanes, struct lane *lane, struct bytes 
         return false;
     struct fields fields =
         fields_of(bytes_of(line_end + 1, (size_t)(reply.data + reply.size - line_end) - 3));
-    if (!upstream_position_parse(read_bytes(&fields, read_u32(&fields)), &lane->stored))
-        return false;
-    lane->applied = (struct place){lane->stored.offset, lane->stored.database};
-    buf_append(&lane->replies, fields.rest);
-    remove_sent_items(lanes, lane);
-    return true;
+    bool is_valid = lane == &lanes->joint.lane ? read_joint_versions(lanes, fields)
+                                               : read_position(lane, fields);
+    if (is_valid)
+        remove_sent_items(lanes, lane);
+    return is_valid;
 }
 
 /* A failed batch has had no effect. Smaller batches follow, because its commands may only be too
  * large together. They also bring the shard up to the command that fails. */
+static bool send_smaller_batches(struct lanes *lanes, struct lane *lane)
+{
+    if (lane->sent_marks > 1)
+        lane->marks_max = lane->sent_marks / 2;
+    else
+        lanes->has_failed_command = true;
+    return lane->sent_marks > 1;
+}
+
 static void handle_failed_command(struct lanes *lanes, struct lane *lane, struct bytes error)
 {
-    if (lane->sent_marks > 1) {
-        lane->marks_max = lane->sent_marks / 2;
+    if (!send_smaller_batches(lanes, lane))
+        (void)attempt_stop(lanes->attempt, "%.*s", (int)error.size, (const char *)error.data);
+}
+
+/* A transaction has lower limits than the batch of one shard. These are the codes of its limits. */
+static bool exceeds_limit(struct bytes error)
+{
+    return bytes_start_with(error, BYTES_LITERAL("-ERR ")) ||
+           bytes_start_with(error, BYTES_LITERAL("-OOM "));
+}
+
+static void handle_large_joint_batch(struct lanes *lanes, struct bytes error)
+{
+    struct lane *lane = &lanes->joint.lane;
+    if (send_smaller_batches(lanes, lane))
         return;
-    }
-    lanes->has_failed_command = true;
-    (void)attempt_stop(lanes->attempt, "%.*s", (int)error.size, (const char *)error.data);
+    lanes->mailbox->divided_end = mark_at(lane, 0)->place.offset;
+    (void)attempt_fail(lanes->attempt,
+                       "the transaction before offset %llu will be applied shard by shard: %.*s",
+                       (unsigned long long)lanes->mailbox->divided_end, ATTEMPT_SHOWN(error));
 }
 
 static void handle_answer(struct lanes *lanes, uint32_t shard)
 {
     struct mailbox_slot *slot = &lanes->mailbox->slots[shard];
-    struct lane *lane = &lanes->at[shard];
+    struct lane *lane = lanes->joint.lane.is_busy ? &lanes->joint.lane : &lanes->at[shard];
     struct bytes reply = buf_bytes(&slot->reply), code = BYTES_LITERAL("-" UPSTREAM_FAILURE);
     struct bytes line = bytes_of(reply.data, reply.size < 2 ? 0 : reply.size - 2);
     lane->is_busy = false;
     if (bytes_start_with(line, code)) {
         handle_failed_command(lanes, lane, bytes_of(line.data + code.size, line.size - code.size));
+    } else if (lane == &lanes->joint.lane && exceeds_limit(line)) {
+        handle_large_joint_batch(lanes, line);
     } else if (!handle_success(lanes, lane, reply)) {
         lanes->has_lost_position = true;
         (void)attempt_fail(lanes->attempt, "shard %u has replied %.*s", shard, ATTEMPT_SHOWN(line));
     }
     buf_free(&slot->batch);
+    buf_free(&slot->versions);
     buf_free(&slot->reply);
     slot->state = SLOT_IDLE;
 }
@@ -285,6 +382,7 @@ static void handle_answer(struct lanes *lanes, uint32_t shard)
 static bool exchange_batches(struct lanes *lanes)
 {
     uint64_t now_us = clock_boot_us();
+    struct lane *joint = &lanes->joint.lane;
     bool is_busy = false;
     lanes->has_lost_position |= lanes->mailbox->order == MAILBOX_ABORT;
     lanes->new_size = 0;
@@ -292,11 +390,16 @@ static bool exchange_batches(struct lanes *lanes)
         struct lane *lane = &lanes->at[shard];
         if (lanes->mailbox->slots[shard].state == SLOT_ANSWERED)
             handle_answer(lanes, shard);
+        if (joint->is_busy)
+            break;
         if (!lane->is_busy && !lanes->has_lost_position && needs_batch(lanes, lane, now_us))
-            send_batch(lanes, shard, now_us);
+            (void)send_batch(lanes, lane, shard, now_us);
         is_busy |= lane->is_busy;
     }
-    return is_busy && !lanes->has_lost_position;
+    if (!is_busy && !joint->is_busy && !lanes->has_lost_position &&
+        count_sendable_marks(lanes, joint) > 0)
+        send_joint_batch(lanes, now_us);
+    return (is_busy || joint->is_busy) && !lanes->has_lost_position;
 }
 
 static bool is_usable(const struct lanes *lanes)
@@ -356,28 +459,65 @@ bool lanes_has_applied(const struct lanes *lanes, uint32_t shard, uint64_t offse
     return offset <= lanes->at[shard].applied.offset;
 }
 
+bool lanes_open_unit(struct lanes *lanes)
+{
+    struct joint *joint = &lanes->joint;
+    ASSERT(lanes_unmarked_size(lanes) == 0);
+    joint->unit.is_open =
+        count_marks(&joint->lane) > 0 ||
+        (lanes->mailbox->has_transactions && lanes->wanted.mode == UPSTREAM_FOLLOWING &&
+         lanes->wanted.offset >= joint->first_offset);
+    return joint->unit.is_open;
+}
+
+bool lanes_has_open_unit(const struct lanes *lanes)
+{
+    return lanes->joint.unit.is_open;
+}
+
+static void note_unmarked_items(struct lanes *lanes, uint32_t shard, size_t size)
+{
+    lanes->unmarked_size += size;
+    if (!lanes->at[shard].has_unmarked)
+        put_u32(&lanes->unmarked, shard);
+    lanes->at[shard].has_unmarked = true;
+}
+
+/* The leader of each shard needs a script, and may load it before the earlier joint items. */
 void lanes_add(struct lanes *lanes, uint32_t shard, const struct upstream_item *item)
 {
-    struct lane *lane = &lanes->at[shard];
-    size_t before = lane->items.size;
-    upstream_item_append(&lane->items, item);
-    lanes->unmarked_size += lane->items.size - before;
-    if (!lane->has_unmarked)
-        put_u32(&lanes->unmarked, shard);
-    lane->has_unmarked = true;
+    struct unit *unit = &lanes->joint.unit;
+    unit->is_open |= count_marks(&lanes->joint.lane) > 0;
+    bool is_in_unit = unit->is_open && item->kind != UPSTREAM_SCRIPT;
+    ASSERT(is_in_unit || shard != LANES_SEVERAL);
+    struct buf *items = is_in_unit ? &lanes->joint.lane.items : &lanes->at[shard].items;
+    size_t before = items->size;
+    upstream_item_append(items, item);
+    if (is_in_unit) {
+        unit->shard = unit->size == 0 || unit->shard == shard ? shard : LANES_SEVERAL;
+        unit->size += items->size - before;
+    } else {
+        note_unmarked_items(lanes, shard, items->size - before);
+    }
 }
 
 size_t lanes_unmarked_size(const struct lanes *lanes)
 {
-    return lanes->unmarked_size;
+    return lanes->unmarked_size + lanes->joint.unit.size;
+}
+
+static void add_mark(struct lane *lane, struct place place)
+{
+    struct mark mark = {lane->removed_size + lane->items.size, place};
+    buf_append(&lane->marks, bytes_of(&mark, sizeof(mark)));
 }
 
 void lanes_mark(struct lanes *lanes, struct place place)
 {
+    ASSERT(!lanes->joint.unit.is_open);
     for (struct fields shards = fields_of(buf_bytes(&lanes->unmarked)); shards.rest.size > 0;) {
         struct lane *lane = &lanes->at[read_u32(&shards)];
-        struct mark mark = {lane->removed_size + lane->items.size, place};
-        buf_append(&lane->marks, bytes_of(&mark, sizeof(mark)));
+        add_mark(lane, place);
         lane->has_unmarked = false;
     }
     buf_clear(&lanes->unmarked);
@@ -386,8 +526,53 @@ void lanes_mark(struct lanes *lanes, struct place place)
     lanes->unmarked_size = 0;
 }
 
+static void mark_joint_items(struct lanes *lanes, size_t size, struct place place)
+{
+    struct lane *lane = &lanes->joint.lane;
+    if (count_marks(lane) == 0)
+        lane->applied = wanted_place(lanes);
+    add_mark(lane, place);
+    lanes->queued_size += size;
+    lanes->new_size += size;
+}
+
+/* Leaves the items unmarked. */
+static bool move_unit_to_its_shard(struct lanes *lanes, struct unit unit)
+{
+    struct lane *joint = &lanes->joint.lane;
+    if (count_marks(joint) > 0 && !lanes_drain(lanes))
+        return false;
+    ASSERT(joint->items.size == unit.size);
+    buf_append(&lanes->at[unit.shard].items, buf_bytes(&joint->items));
+    note_unmarked_items(lanes, unit.shard, unit.size);
+    if (unit.size > BATCH_SIZE)
+        buf_free(&joint->items);
+    buf_clear(&joint->items);
+    return true;
+}
+
+/* A change between the joint lane and the other lanes waits for all batches. So units of one shard
+ * stay in the joint lane while units of several shards are frequent. */
+static bool close_unit(struct lanes *lanes, struct place place)
+{
+    struct joint *joint = &lanes->joint;
+    struct unit unit = joint->unit;
+    joint->unit = (struct unit){0};
+    lanes_mark(lanes, (struct place){0}); /* Scripts do not advance a shard. */
+    if (unit.size == 0)
+        return true;
+    joint->single_size = unit.shard == LANES_SEVERAL ? 0 : joint->single_size + unit.size;
+    if (unit.shard != LANES_SEVERAL &&
+        (count_marks(&joint->lane) == 0 || joint->single_size > BATCH_SIZE))
+        return move_unit_to_its_shard(lanes, unit);
+    mark_joint_items(lanes, unit.size, place);
+    return true;
+}
+
 bool lanes_advance(struct lanes *lanes, struct place place)
 {
+    if (lanes->joint.unit.is_open && !close_unit(lanes, place))
+        return false;
     lanes_mark(lanes, place);
     set_wanted_place(lanes, place);
     if (lanes->new_size >= UPDATE_SIZE)
@@ -404,7 +589,8 @@ struct buf *lanes_replies(struct lanes *lanes, uint32_t shard)
 
 uint64_t lanes_confirmed_offset(const struct lanes *lanes)
 {
-    uint64_t offset = lanes->wanted.offset;
+    const struct lane *joint = &lanes->joint.lane;
+    uint64_t offset = count_marks(joint) > 0 ? joint->applied.offset : lanes->wanted.offset;
     for (uint32_t shard = 0; shard < lanes_count(lanes); shard++) {
         const struct lane *lane = &lanes->at[shard];
         if (count_marks(lane) > 0 && lane->applied.offset < offset)

@@ -4,6 +4,10 @@
  *   lanes_add* --> lanes_advance --> batches --> confirmed
  *   (not marked)   (a mark: a batch may end here)
  *
+ * The items of a *unit*, such as a transaction, take effect together. If they need several shards,
+ * they enter the *joint lane*, whose batches are transactions over shards. The items of the other
+ * lanes are always older, so a joint batch is sent only when no other batch is under way.
+ *
  * Functions that return false have recorded the problem in the attempt, or the loop has aborted it.
  * Then no lane sends items any more. */
 #pragma once
@@ -51,14 +55,23 @@ void lanes_leave_out(struct lanes *lanes, uint32_t shard);
 /* Returns whether the shard has the effect of the command that ends at this offset. */
 bool lanes_has_applied(const struct lanes *lanes, uint32_t shard, uint64_t offset);
 
-/* Copies the item. */
+/* Makes the items up to the next lanes_advance a unit. Returns false if their shards must apply
+ * them separately: the cluster has no transactions, clients cannot read the data yet, a shard may
+ * have applied some of the items, or the unit has been too large. REQUIRES: all items are marked.
+ */
+bool lanes_open_unit(struct lanes *lanes);
+bool lanes_has_open_unit(const struct lanes *lanes);
+
+/* Copies the item. In a unit, `shard` may be LANES_SEVERAL. */
+#define LANES_SEVERAL UINT32_MAX
 void lanes_add(struct lanes *lanes, uint32_t shard, const struct upstream_item *item);
 size_t lanes_unmarked_size(const struct lanes *lanes);
 
-/* Marks the items that were added. Their shards will store this place with them. */
+/* Marks the items that were added. Their shards will store this place with them. REQUIRES: no unit
+ * is open. */
 void lanes_mark(struct lanes *lanes, struct place place);
-/* Like lanes_mark, but all other shards may store the place, too. Blocks while the lanes are full.
- */
+/* Like lanes_mark, but ends the unit, and all other shards may store the place, too. May block,
+ * for instance while the lanes are full. */
 MUST_USE bool lanes_advance(struct lanes *lanes, struct place place);
 
 /* Returns the replies of the items UPSTREAM_READ of a shard. The caller clears the buffer. */

@@ -24,6 +24,7 @@ static void clear_slots(struct mailbox *mailbox)
 {
     for (uint32_t shard = 0; shard < mailbox->count; shard++) {
         buf_free(&mailbox->slots[shard].batch);
+        buf_free(&mailbox->slots[shard].versions);
         buf_free(&mailbox->slots[shard].reply);
         mailbox->slots[shard].state = SLOT_IDLE;
     }

@@ -16,7 +16,9 @@ enum slot_state { SLOT_IDLE, SLOT_REQUESTED, SLOT_SENT, SLOT_ANSWERED };
 struct mailbox_slot {
     _Atomic int state; /* enum slot_state */
     struct buf batch;  /* codec/upstream.h */
-    struct buf reply;  /* RESP2 */
+    /* For a joint batch, which uses the slot of shard 0: the versions of all positions. */
+    struct buf versions;
+    struct buf reply; /* RESP2 */
 };
 
 enum mailbox_order {
@@ -34,6 +36,10 @@ struct mailbox {
     _Atomic int order;                   /* enum mailbox_order */
     /* The directive import-skip-unsupported. An attempt may run for weeks, so it uses no copy. */
     atomic_bool skips_unsupported;
+    atomic_bool has_transactions; /* exec_has_transactions */
+    /* For the thread only: a joint batch has been too large, so the next attempts apply the
+     * commands before this offset shard by shard. */
+    uint64_t divided_end;
     int loop_fd, thread_fd; /* the eventfds that wake the two threads */
 };
 

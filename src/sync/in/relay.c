@@ -154,8 +154,9 @@ void relay_send(struct relay *relay)
             (home != NULL && !home_accepts(home, UPSTREAM_CLIENT_FIRST + shard)))
             continue;
         slot->state = SLOT_SENT;
-        route->argv[0] = BYTES_LITERAL(UPSTREAM_REQUEST);
-        route->argv[1] = bytes_of_string(route->tag.text);
+        bool is_joint = slot->versions.size > 0;
+        route->argv[0] = bytes_of_string(is_joint ? UPSTREAM_JOINT_REQUEST : UPSTREAM_REQUEST);
+        route->argv[1] = is_joint ? buf_bytes(&slot->versions) : bytes_of_string(route->tag.text);
         route->argv[2] = buf_bytes(&slot->batch);
         if (home != NULL)
             forward_batch(relay, route);

@@ -151,6 +151,7 @@ static void begin_attempt(struct upstream *upstream, const struct upstream_targe
                          .last_load = &upstream->last_load};
     update_skipping(upstream);
     upstream->has_new_skipping = false;
+    upstream->mailbox.has_transactions = exec_has_transactions(upstream->cluster.exec);
     upstream->job = (struct job){.run = run_attempt, .done = end_attempt};
     copy_settings(&upstream->attempt, upstream->cluster.config, target);
     upstream->attempt.settings.cluster_id = upstream->cluster.identity->cluster_id;
@@ -188,6 +189,8 @@ static void update_attempt(struct upstream *upstream, const struct upstream_targ
                            bool is_stopping)
 {
     bool may_run = !is_stopping && is_responsible(upstream, target);
+    if (upstream->is_running)
+        upstream->mailbox.has_transactions = exec_has_transactions(upstream->cluster.exec);
     if (upstream->is_running && !may_run)
         mailbox_give_order(&upstream->mailbox, MAILBOX_ABORT);
     else if (upstream->is_running && upstream->attempt.settings.target.epoch != upstream->epoch)
