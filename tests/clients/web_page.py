@@ -4,9 +4,11 @@
 Each tab also checks that the page logs no error and requests nothing from other origins.
 """
 
+import collections
 import contextlib
 import functools
 import http.server
+import itertools
 import os
 import sys
 import threading
@@ -17,6 +19,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 from admin import admin, url  # noqa: E402
 from browser import SECONDS, Browser  # noqa: E402
 from following import FakeMaster, full_sync, string_item  # noqa: E402
+from observing import observe  # noqa: E402
 from quoin import builds_cluster, main, same, test, wait_for  # noqa: E402
 from resp import Error  # noqa: E402
 from web import WebNodes, WebServer  # noqa: E402
@@ -236,6 +239,42 @@ def hot_keys_big_keys_and_the_heat_map_show_the_load(_):
         tab.click(f"{panel('Hot keys')} a", hot)
         tab.wait_for_text(".detail", hot, "string", "1 byte")
         assert tab.run("!window.harmed && !document.querySelector('main img, main b')")
+
+
+@test
+def conflicts_show_their_keys_with_the_sum_of_all_nodes(_):
+    """Each script holds its first key while it counts, and then needs that of the other one."""
+    script = "redis.call('INCR', KEYS[1]) for i = 1, 1e6 do end return redis.call('INCR', ARGV[1])"
+    keys = {"{a}" + HOSTILE: 15495, "b": 3300}
+
+    def count_conflicts():
+        counts = collections.Counter()
+        for number in (1, 2, 3):
+            for row in observe(nodes[number], "CONFLICTS")["keys"]:
+                counts[row["key"]] += row["conflicts"]
+        return counts
+
+    def has_conflicts_at_both_keys():
+        for client, pair in zip(clients, itertools.permutations(keys)):
+            client.send("EVAL", script, 1, *pair)
+        assert not any(isinstance(client.read(), Error) for client in clients)
+        clients.reverse()
+        return all(count_conflicts()[key] > 1 for key in keys)
+
+    def shows_the_counts():
+        cells = tab.texts(f"{panel('Conflicts')} tbody td")
+        rows = [(key, int(slot), int(count)) for key, slot, count in zip(*[iter(cells)] * 3)]
+        same([row[2] for row in rows], sorted((row[2] for row in rows), reverse=True))
+        counts = count_conflicts()
+        return rows and sorted(rows) == sorted((key, keys[key], counts[key]) for key in counts)
+    with WebNodes(3, shards=SHARDS, cluster_enabled="no") as nodes, nodes[1].client() as one, \
+            nodes[3].client() as other:
+        clients = [one, other]
+        wait_for(lambda: one("MGET", *keys) == [None, None], SECONDS, "cluster version 0.4")
+        with open_tab(nodes.url(2), "hot") as tab:
+            wait_for(has_conflicts_at_both_keys, 120, "conflicts at both keys")
+            wait_for(shows_the_counts, SECONDS, "the rows")
+            assert tab.run("!window.harmed && !document.querySelector('main img, main b')")
 
 
 @test
