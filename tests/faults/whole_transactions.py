@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """No reader sees half of a transaction over several shards (L15): backups, RDB files, PSYNC,
-CHANGES, keyspace events, replica reads, client caches and a recovery."""
+CHANGES, keyspace events, replica reads and client caches. The last tests show the exceptions."""
 
 import contextlib
 import itertools
 import os
 import random
 import shutil
+import subprocess
 import sys
 import tempfile
 import threading
@@ -15,8 +16,10 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 from admin import admin, admin_json, url  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from links import APPEND  # noqa: E402
 import following  # noqa: E402
 from nodes import Nodes  # noqa: E402
+from power_cut import PowerDisk  # noqa: E402
 from quoin import Server, main, same, test, wait_for  # noqa: E402
 from references import debian_redis  # noqa: E402
 from replica import Replica, catch_up, download, follow, wait_for_link  # noqa: E402
@@ -262,9 +265,12 @@ def check_events(r):
 # --- A node whose logs are at different times ---
 
 @contextlib.contextmanager
-def cluster_with_two_leaders():
-    """Node 1 leads the shard of LOW, and node 2 that of HIGH."""
-    with Cluster(3, shards=2, replica_staleness_max=3600000) as cluster:
+def cluster_with_two_leaders(disk=None, **directives):
+    """Node 1 leads the shard of LOW, and node 2 that of HIGH. These two nodes use the disk."""
+    with Cluster(3, start=False, shards=2, replica_staleness_max=3600000, **directives) as cluster:
+        for number in (1, 2) if disk else ():
+            os.symlink(tempfile.mkdtemp(dir=disk.root), cluster.nodes[number].data)
+        cluster.start()
         cluster.transfer(1, shard=0)
         cluster.transfer(2, shard=1)
         with cluster.client(1) as r:
@@ -272,6 +278,40 @@ def cluster_with_two_leaders():
             for shard in (0, 1):
                 cluster.wait_until_equal(shard=shard)
             yield cluster, r
+
+
+@contextlib.contextmanager
+def cache_at_a_lagging_node():
+    """The cache has the old value of HIGH. Its node still forwards requests, but has no entry of
+    the transaction that has raised both keys."""
+    with cluster_with_two_leaders() as (cluster, r), cluster.client(3, protocol=3) as tracked:
+        cache = Cache(tracked)
+        cache.read(HIGH)
+        for leader in (1, 2):
+            cluster.links.cut_channel(leader, 3, APPEND)
+        same(r.pipeline(*RAISE_BOTH)[-1], [1, 1])
+        yield cluster, cache
+
+
+@test
+def a_node_that_lags_clears_the_cache_with_a_reply_that_is_ahead_of_it(_):
+    with cache_at_a_lagging_node() as (_, cache):
+        value, cached = cache.read(LOW)
+        same((value, cached.get(HIGH)), (1, None))
+
+
+@test
+def a_reply_from_several_shards_may_precede_the_invalidation_of_another_key(_):
+    """A new leader may clear the cache earlier, so there are several attempts."""
+    def keeps_old_value():
+        with cache_at_a_lagging_node() as (cluster, cache):
+            same(cache.call("MGET", LOW, b"{a}other"), [b"1", None])
+            cache.call("PING")
+            is_kept = HIGH in cache.values
+            cluster.links.heal()
+            wait_for(lambda: cache.call("PING") and HIGH not in cache.values, 30, "the message")
+            return is_kept
+    assert any(keeps_old_value() for _ in range(8))
 
 
 def recover(cluster):
@@ -335,6 +375,63 @@ def a_recovery_commits_a_prepared_part_whose_decision_is_deleted(_):
             break
         same(values, {LOW: b"3", HIGH: b"0"})
     same((gaps, values), ([], {LOW: b"3", HIGH: large, b"{a}new": b"2"}))
+
+
+# --- Power failures of a majority without appendfsync always ---
+
+def values_after_power_failure(begin_transaction, first=1):
+    """Nodes 1 and 2 lose what they have not synced. Node 3 keeps running, and is in each quorum
+    until the values are read. Afterwards all nodes must run without a trace of the transaction."""
+    def has_none(*names):
+        return all(cluster.info(n).get(f"txn_{name}") == "0" for n in (1, 2, 3) for name in names)
+
+    def read_values():
+        values = r("MGET", LOW, HIGH)
+        return None if isinstance(values, Error) else values
+    with PowerDisk() as disk, \
+            cluster_with_two_leaders(disk, appendfsync="no", flush_age_ms=600000) as (cluster, r):
+        subprocess.run(["sync", "--file-system", disk.root], check=True)
+        begin_transaction(cluster, r)
+        disk.cut(cluster.nodes[1], cluster.nodes[2])
+        cluster.restart(first)
+        with cluster.client(3, timeout=60) as r:
+            values = wait_for(read_values, 60, "a leader for both shards")
+            cluster.links.heal()
+            cluster.restart(3 - first)
+            for shard in (0, 1):
+                cluster.wait_until_equal(shard=shard)
+            wait_for(lambda: has_none("locks", "parts"), 60, "the end of the locks")
+            same(r.pipeline(*RAISE_BOTH)[-1], [int(value) + 1 for value in values])
+            # A decision stays until the log of its part has reached the index of the lost P row.
+            wait_for(lambda: r("INCR", HIGH) and has_none("decisions"), 60, "its deletion")
+        return values
+
+
+def check_lost_shard(lost, expected):
+    """A flush or an election may sync the logs, so there are several attempts."""
+    def commit_without_node_3(cluster, r):
+        cluster.links.cut_channel(lost + 1, 3, APPEND)
+        same(r.pipeline(*RAISE_BOTH)[-1], [1, 1])
+        same(r("GET", HIGH), b"1")  # The part is finished.
+        cluster.wait_until_caught_up(3, shard=1 - lost)
+    assert any(values_after_power_failure(commit_without_node_3, first=2 - lost) == expected
+               for _ in range(8))
+
+
+@test
+def a_power_failure_may_keep_a_decision_without_its_part_or_the_reverse(_):
+    check_lost_shard(1, [b"1", b"0"])
+    if ROUNDS > 1:
+        check_lost_shard(0, [b"0", b"1"])
+
+
+@test
+def a_power_failure_leaves_no_lock_of_a_prepared_part(_):
+    def prepare(cluster, r):
+        cluster.links.slow(2, 1, 0.1)
+        r.send("MSET", LOW, 1, HIGH, 1)
+        wait_for(lambda: cluster.info(3)["txn_prepared_parts"] != "0" or r.has_input(0), 30)
+    values_after_power_failure(prepare)
 
 
 main()

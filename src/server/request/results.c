@@ -251,7 +251,8 @@ void results_record_pipelined(struct session *session, const struct home_answer 
 
 /* Returns whether the cache of the session's client may contain a value for which it gets no
  * invalidation in time: the report lacks reads, a broadcast has overtaken the value that it
- * invalidates, or the session's own write is not applied here. */
+ * invalidates, or an entry that the request has written or read is not applied here. An entry that
+ * was only read matters because it may belong to a transaction over several shards (L15). */
 static bool may_miss_invalidations(const struct replay *replay)
 {
     struct session *session = replay->session;
@@ -260,7 +261,10 @@ static bool may_miss_invalidations(const struct replay *replay)
         return true;
     if (replay->lacks_reads && tracking_records_reads(session))
         return true;
-    return answer->index > exec_reported_index(session->sessions->exec, answer->shard) &&
+    const struct exec *exec = session->sessions->exec;
+    uint64_t reported_index = exec_reported_index(exec, answer->shard);
+    bool has_read_ahead = answer->report.seen > reported_index && exec_has_transactions(exec);
+    return (answer->index > reported_index || has_read_ahead) &&
            !NODE_MUTANT(forwarded_writes_invalidate_late);
 }
 
