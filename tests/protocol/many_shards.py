@@ -345,7 +345,8 @@ def a_tracking_client_learns_of_changes_in_all_shards(r, server):
 @functools.cache
 def nodes():
     """The leaders of the shards are on different nodes, and stay there."""
-    three = Nodes(3, shards=SHARDS, **{"cluster-enabled": "no", "appendfsync": "no"})
+    three = Nodes(3, shards=SHARDS,
+                  **{"cluster-enabled": "no", "appendfsync": "no", "entry-max": "2mb"})
     atexit.register(three.delete)
     wait_for(lambda: len({three.leader(shard) for shard in range(SHARDS)}) == 3, 60,
              "balanced leaders")
@@ -377,6 +378,22 @@ def a_forwarded_script_publishes_while_a_helper_thread_has_its_first_shard(_):
                 client("SORT_RO", "{b}long", "LIMIT", 0, 1)
             client("DEL", "{b}long")
     run_threads(sort, *[functools.partial(publish, one) for one in nodes().servers.values()])
+
+
+@quoin_test
+def a_function_may_be_undone_while_its_library_is_being_replaced(_):
+    """The reply of a call waits for the entry of the library. An undone call has no such gate."""
+    library = """#!lua name=large
+        redis.register_function('fill', function()
+            redis.call('SET', 'b', 1) redis.call('SET', 'c', string.rep('large', 5e5)) end)"""
+    server = nodes()[nodes().leader(0)]
+    with server.client() as caller, server.client() as loader:
+        asks(loader, (["FUNCTION", "LOAD", library], b"large"), ("MSET b 0 c 0", "OK"))
+        for _ in range(20):
+            loader.send("FUNCTION", "LOAD", "REPLACE", library)
+            assert b"entry-max" in caller("FCALL", "fill", 2, "b", "c")
+            same(loader.read(), b"large")
+        ask(caller, "MGET b c", [b"0", b"0"])
 
 
 @quoin_test

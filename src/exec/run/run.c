@@ -137,6 +137,8 @@ static enum exec_result end_run(struct run *run)
     request_note_call(request, &run->call);
     request_note_end_of_run(request, run->has_published && !run->is_aborted,
                             run->is_aborted ? run->undo.is_killed : exec_run_has_failed(run));
+    /* The caller keeps each request with a gate, to execute it again if the entry is lost. */
+    ASSERT(gate_count == 0 || !request->result.is_undone);
     counters_of(exec)->changes += run->call.changes;
     if (!run->is_aborted && !request->result.is_undone)
         exec_record_effect_of_ended_run(run);

@@ -105,10 +105,9 @@ static void undo_changes(struct run *run)
     hot_clear_savepoint(es->hot);
     watch_drop_held_notifications(es->watches);
     run->changes_from = es->hot->tail;
-    call_set_gate(&run->call, 0);
-    memset(run->gates, 0, run->exec->shard_count * sizeof(*run->gates));
 }
 
+/* The error shows no data, so it waits for no log entry. */
 static void replace_reply_by_error(struct run *run, size_t reply_begin)
 {
     struct call *c = &run->call;
@@ -119,6 +118,8 @@ static void replace_reply_by_error(struct run *run, size_t reply_begin)
     reply_error(&c->reply, "%s%.*s", is_transaction && !is_down ? EXEC_DISCARDED : "",
                 (int)run->undo.error.size, (const char *)run->undo.error.data);
     call_discard_result(c, run->request->database);
+    call_set_gate(c, 0);
+    memset(run->gates, 0, run->exec->shard_count * sizeof(*run->gates));
     call_set_error_counted(c,
                            run->has_scripts && !is_transaction && !is_down && !run->undo.is_killed);
 }
@@ -129,6 +130,7 @@ void exec_keep_or_undo_changes(struct run *run, size_t reply_begin)
     if (run->is_aborted)
         return;
     if (exec_run_has_failed(run)) {
+        ASSERT(!run->has_decision);
         if (run->undo.has_savepoint)
             undo_changes(run);
         exec_discard_messages_of_run(run);
