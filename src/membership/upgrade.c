@@ -1,6 +1,6 @@
-/* Collects the status of the other nodes, lets version_plan.c decide, and stores the result. A node
- * that uses its newest version sends its status only to nodes that have sent theirs, so a cluster
- * without an upgrade has no such messages. */
+/* Collects the status of the other nodes, lets version_plan.c decide, and stores the result. The
+ * status is sent in the turn in which it changes or a link comes up. So it precedes all requests
+ * and answers on this link that rely on the version. */
 #include "membership/upgrade.h"
 
 #include "base/mem.h"
@@ -188,8 +188,7 @@ static void send_status(struct upgrade *upgrade)
     struct buf payload = {0};
     for (size_t i = 0; i < RPC_NODES_MAX; i++) {
         struct exchange *exchange = &upgrade->exchanges[i];
-        bool is_wanted = upgrade->own.used < VERSION_NEWEST || exchange->received.allowed != 0;
-        if (exchange->node == 0 || !is_wanted ||
+        if (exchange->node == 0 ||
             memcmp(&exchange->sent, &upgrade->own, sizeof(upgrade->own)) == 0)
             continue;
         buf_clear(&payload);
@@ -261,6 +260,9 @@ static void handle_link(void *ctx, uint64_t node, bool is_up)
     size_t at = find_exchange(upgrade, is_up ? 0 : node);
     ASSERT(at < RPC_NODES_MAX);
     upgrade->exchanges[at] = (struct exchange){.node = is_up ? node : 0};
+    /* That node may have been without a link, or down, while the version rose. */
+    if (is_up)
+        upgrade->step_at_us = 0;
 }
 
 /* ---- start and end ---- */

@@ -10,6 +10,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 import releases  # noqa: E402
+from following import rdb_file, string_item  # noqa: E402
 from nodes import SECRET, Nodes  # noqa: E402
 from observing import wait_for_finding  # noqa: E402
 from quoin import ROOT, E, Server, ask, asks, flush, main, same, test, wait_for  # noqa: E402
@@ -149,6 +150,83 @@ def flushes_of_several_shards_work_while_the_version_rises():
         wait_for(flush_through_each_node, 120, "the new version")
         for client in clients:
             client.close()
+
+
+def rise_and_keep_last_identity(nodes):
+    """Returns the file that node 1 would have if it had crashed just before the version rose."""
+    obstacle = os.path.join(nodes[3].data, "quoin.id.tmp")
+    os.mkdir(obstacle)
+
+    def is_required():
+        if nodes.leader() == 3:  # The leader of shard 0 must store the version first.
+            nodes.on_leader("RAFT", "TRANSFER", 0, 1)
+        return nodes.raft(1)["cluster_version_required"] == NEWEST
+    same(nodes.on_leader("CONFIG", "SET", "cluster-version-max", "newest"), b"OK")
+    wait_for(is_required, 120, "the required version")
+    last = identity(nodes[1])
+    os.rmdir(obstacle)
+    wait_for_upgrade(nodes.servers.values(), NEWEST, "complete")
+    assert identity(nodes[1]) != last
+    return last
+
+
+@test
+def a_node_that_has_missed_the_rise_gets_the_version_before_any_answer():
+    with Nodes(3, shards=4, cluster_version_max="0.3", forward_timeout=60000, **PLAIN) as nodes:
+        last = rise_and_keep_last_identity(nodes)
+        for value in (b"1", b"2", b"3"):
+            same(nodes[1].stop(), 0)
+            with open(os.path.join(nodes[1].data, "quoin.id"), "w") as file:
+                file.write(last)
+            with nodes[1].start().client(timeout=120) as client:
+                same(client("SET", "a", 0), b"OK")  # The reply needs another node.
+                same(client("MSET", "a", value, "b", value), b"OK")
+                same(client("MGET", "a", "b"), [value, value])
+
+
+@test
+def a_node_starts_with_the_version_of_its_import():
+    """A new node draws the newest version, but the import writes a directory with the oldest."""
+    with Nodes(1, start=False, **PLAIN) as nodes:
+        os.makedirs(nodes[1].data, exist_ok=True)
+        with open(os.path.join(nodes[1].data, "dump.rdb"), "wb") as file:
+            file.write(rdb_file(string_item(b"a", b"imported")))
+        nodes.start(1)
+        wait_for_upgrade([nodes[1]], NEWEST, "complete")
+        same(nodes.on_leader("GET", "a"), b"imported")
+        assert f"the cluster has version {NEWEST}" in nodes[1].log()
+
+
+@test
+def a_node_starts_with_the_version_of_its_invitation():
+    """A node that waits for a cluster draws the oldest version."""
+    for limit, version, reply in (("newest", NEWEST, "OK"), ("0.3", "0.3", E("CROSSSLOT …"))):
+        with Nodes(1, 2, shards=2, cluster_version_max=limit, forward_timeout=60000,
+                   **PLAIN) as nodes:
+            nodes.add(2, [1])
+            with nodes[2].client(timeout=120) as client:
+                ask(client, "MSET a 1 b 1", reply)
+            same(nodes.raft(2)["cluster_version"], version)
+            assert "the cluster has version" not in nodes[2].log()
+
+
+@test
+def an_old_backup_tool_is_refused_when_transactions_over_shards_are_possible():
+    """quoin-admin before 0.4 sends BACKUP BEGIN without the option TRANSACTIONS."""
+    refusal = E("ERR a cluster with several shards needs quoin-admin 0.4 or later")
+    old_requests = (("BACKUP", "BEGIN"), ("BACKUP", "BEGIN", "NOROWS"))
+    for shards in (1, 2):
+        with Server(shards=shards, cluster_version_max="0.3") as server, server.client() as client:
+            for request in old_requests:
+                same(client(*request)[0], b"cluster")
+            ask(client, "CONFIG SET cluster-version-max newest", "OK")
+            wait_for_upgrade([server], NEWEST, "complete")
+            for request in old_requests:
+                same(client(*request, "TRANSACTIONS")[0], b"cluster")
+                if shards == 1:
+                    same(client(*request)[0], b"cluster")
+                else:  # The tool gets no rows of the earlier cut either.
+                    asks(client, (request, refusal), ("BACKUP BASE", E("TRYAGAIN …")))
 
 
 @test
