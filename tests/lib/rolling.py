@@ -22,25 +22,35 @@ class Worker(threading.Thread):
 
     def __init__(self, nodes, number):
         super().__init__(daemon=True)
-        self.ports = itertools.islice(itertools.cycle(map(nodes.port, nodes.formed)), number, None)
-        self.key = f"{{worker{number}}}"
+        homes = itertools.islice(itertools.cycle(nodes.formed), number, None)
+        self.ports = map(nodes.port, filter(self.accepts_home, homes))
+        self.number, self.key = number, f"{{worker{number}}}"
         self.client = None
-        self.rounds = self.connections = self.longest_s = 0
+        self.rounds = self.requests = self.connections = self.longest_s = 0
         self.failure = None
         self.stops = False
         self.start()
 
+    def accepts_home(self, _number):
+        return True
+
     def ask(self, *words):
+        reply, = self.send(words)
+        assert not isinstance(reply, Error), (words[:3], reply)
+        return reply
+
+    def send(self, *requests):
+        """Returns the replies to a pipeline, which is repeated as a whole."""
         begin = time.monotonic()
         while True:
             try:
                 if not self.client:
                     self.client = Client(next(self.ports), timeout=SECONDS_MAX)
                     self.connections += 1
-                reply = self.client(*words)
-                assert not isinstance(reply, Error), (words[:3], reply)
+                replies = self.client.pipeline(*requests)
+                self.requests += len(requests)
                 self.longest_s = max(self.longest_s, time.monotonic() - begin)
-                return reply
+                return replies
             except (ConnectionError, ConnectionClosed):
                 self.disconnect()
                 assert time.monotonic() - begin < SECONDS_MAX, "no node answers"
@@ -57,26 +67,30 @@ class Worker(threading.Thread):
         same(self.ask("SET", key + "value", value), b"OK")
         same(self.ask("EVAL", "return redis.call('GET', KEYS[1])", 1, key + "value"), value)
         same(self.ask("GET", key), b"%d" % count)
-        if count % 20 == 0:
-            self.disconnect()  # so that restarted nodes get clients again
+
+    def check_result(self):
+        same(self.ask("LRANGE", self.key + "list", 0, -1),
+             [b"%d" % count for count in range(1, self.rounds + 1)])
 
     def run(self):
         try:
             while not self.stops:
                 self.play_round(self.rounds + 1)
                 self.rounds += 1
-            same(self.ask("LRANGE", self.key + "list", 0, -1),
-                 [b"%d" % count for count in range(1, self.rounds + 1)])
+                if self.rounds % 20 == 0:
+                    self.disconnect()  # so that restarted nodes get clients again
+            self.check_result()
         except BaseException as failure:
             self.failure = failure
         self.disconnect()
 
 
 class Load:
-    def __init__(self, nodes, workers=3, rounds=25):
-        """rounds: what each worker must complete before and after each restart."""
+    def __init__(self, nodes, workers=3, rounds=25, kind=Worker):
+        """rounds: what each worker must complete before and after each restart. kind: Worker, or a
+        subclass with other requests."""
         self.nodes, self.rounds = nodes, rounds
-        self.workers = [Worker(nodes, number) for number in range(workers)]
+        self.workers = [kind(nodes, number) for number in range(workers)]
 
     def __enter__(self):
         return self
@@ -89,7 +103,7 @@ class Load:
         if kind is None:
             self.check()
             assert not any(worker.is_alive() for worker in self.workers)
-            print(f"# {sum(worker.rounds for worker in self.workers) * 5} requests, the slowest in "
+            print(f"# {sum(worker.requests for worker in self.workers)} requests, the slowest in "
                   f"{max(worker.longest_s for worker in self.workers):.2f} s")
 
     def check(self):

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """This release beside the real program of the previous one: `make upgrade-test`, `make soak`."""
 
+import itertools
 import os
 import subprocess
 import sys
@@ -12,9 +13,10 @@ import previous  # noqa: E402
 import releases  # noqa: E402
 from nodes import Nodes, shard_line  # noqa: E402
 from observing import wait_for_finding  # noqa: E402
-from quoin import Server, StartFailed, flush, main, program, same, test, wait_for  # noqa: E402
+from quoin import E, Server, StartFailed, ask, flush, main, program, same  # noqa: E402
+from quoin import test, wait_for  # noqa: E402
 from resp import Error  # noqa: E402
-from rolling import Load, wait_for_upgrade, wait_until_caught_up  # noqa: E402
+from rolling import SECONDS_MAX, Load, Worker, wait_for_upgrade, wait_until_caught_up  # noqa: E402
 from sentinels import SentinelNodes  # noqa: E402
 
 
@@ -30,6 +32,7 @@ except previous.NoHistory as missing:
 OLD_VERSION, NEW_VERSION = version_of(OLD), version_of(NEW)
 # The previous release may have the same formats, if only the last number differs.
 test_of_formats = test if OLD_VERSION != NEW_VERSION else lambda function: None
+TAGS = ("{b}", "{c}", "{d}", "{a}")  # of the shards 0 to 3 of four
 
 
 def form(*programs, count=None, **directives):
@@ -56,6 +59,16 @@ def check(*servers):
     for server in servers:
         with server.client() as client:
             releases.check(client, OLD_VERSION + ".0")
+
+
+def lead(nodes, number, shard=0):
+    def leads():
+        leader = nodes.leader(shard)
+        if leader != number:
+            with nodes[leader].client() as client:
+                client("RAFT", "TRANSFER", shard, number)
+        return leader == number
+    wait_for(leads, SECONDS_MAX, f"node {number} as the leader of shard {shard}")
 
 
 def expect_refusal(server):
@@ -119,8 +132,7 @@ def each_release_installs_the_snapshots_of_the_other():
             nodes[3].start()
             wait_for(lambda: nodes[3].info()["snapshots_received"] != "0", 120, "a snapshot")
             wait_until_caught_up(nodes, 3)
-            wait_for(lambda: nodes.leader() == 3 or not nodes.on_leader("RAFT", "TRANSFER", 3),
-                     120, "node 3 as the leader")
+            lead(nodes, 3)
             check(nodes[3])
 
 
@@ -155,30 +167,153 @@ def sentinel_names_a_master_beside_a_node_with_the_old_program():
         same(nodes.raft(2)["links_frames_refused"], "0")
 
 
-@test_of_formats
-def queues_and_pages_are_used_only_after_the_last_node_is_upgraded():
+@test
+def each_release_uses_the_queues_and_pages_of_the_other():
     elements = [b"%0100d" % number for number in range(20_000)]
-    create = ("SQS", "CreateQueue", "jobs")
-    with form(NEW, OLD, NEW, maxmemory="1mb") as nodes:
-        wait_for(lambda: nodes.leader() == 1 or not nodes.on_leader("RAFT", "TRANSFER", 1),
-                 120, "node 1 as the leader")
-        with nodes[3].client(timeout=120) as client:
+    for writer, reader in ((1, 2), (2, 1)):
+        with form(NEW, OLD, NEW, maxmemory="1mb") as nodes, \
+                nodes[3].client(timeout=SECONDS_MAX, protocol=3) as client:
+            lead(nodes, writer)
             for at in range(0, len(elements), 2000):
                 client("RPUSH", "large", *elements[at:at + 2000])
+            for request in (("CreateQueue", "jobs"), ("SendMessage", "jobs", "MessageBody", "m")):
+                assert not isinstance(client("SQS", *request), Error), request
+            wait_for(lambda: nodes[writer].info()["page_index_builds"] != "0", SECONDS_MAX,
+                     "the conversion")
+            nodes[reader].restart()
+            wait_until_caught_up(nodes, reader)
+            lead(nodes, reader)
             same(client("LINDEX", "large", 12_345), elements[12_345])
-            for request in (create, ("ACCESSKEY", "CREATE", "default")):
-                assert b"cluster_version" in client(*request), request
-        same([nodes[number].info()["page_index_builds"] for number in (1, 3)], ["0", "0"])
-        nodes[2].restart()  # The old program can read all that was written.
-        wait_until_caught_up(nodes, 2)
+            message, = dict(client("SQS", "ReceiveMessage", "jobs"))[b"Messages"]
+            same(dict(message)[b"Body"], b"m")
+
+
+# --- What cluster version 0.4 changes ---
+
+class Spanner(Worker):
+    """Increments a key in each shard with one script. Until the version has risen, the script is
+    refused, and then has no effect."""
+
+    SCRIPT = "for _, key in ipairs(KEYS) do redis.call('INCR', key) end return 1"
+    commits = 0
+    may_be_refused = True
+
+    def play_round(self, count):
+        keys = [f"{tag}{self.number}" for tag in TAGS]
+        may_be_refused = self.may_be_refused
+        reply, *values = self.send(("ONCE", f"{self.key}{count}", "EVAL", self.SCRIPT, 4, *keys),
+                                   *[("INCRBY", key, 0) for key in keys])
+        assert reply == 1 or (may_be_refused and reply.startswith(b"CROSSSLOT")), reply
+        self.commits += reply == 1
+        same(values, [self.commits] * len(keys))
+
+    def check_result(self):
+        assert 0 < self.commits < self.rounds, (self.commits, self.rounds)
+
+
+class Flusher(Worker):
+    """FLUSHALL visits one shard after the other before the version rises, and is a transaction
+    afterwards. It must delete all earlier writes, and no later one."""
+
+    def play_round(self, count):
+        if count > 1:
+            same([self.ask("GET", tag) for tag in TAGS], [b"%d" % (count - 1)] * len(TAGS))
+        replies = self.send(("FLUSHALL",), *[("SET", tag, count, "NX") for tag in TAGS[::-1]])
+        same(replies, [b"OK"] * (1 + len(TAGS)))
+        self.disconnect()  # The next node may have another version.
+
+    def check_result(self):
+        same(self.ask("MGET", *TAGS), [b"%d" % self.rounds] * len(TAGS))
+
+
+class Counter(Worker):
+    """Uses only nodes that keep running, and no ONCE. So its node must find out what a lost leader
+    has executed: from its log before the version rises, and from receipts afterwards."""
+
+    def accepts_home(self, number):
+        return number != 3
+
+    def play_round(self, count):
+        requests = [("INCR", f"{tag}{self.number}") for tag in TAGS for _ in range(2)]
+        same(self.send(*requests), [2 * count - 1, 2 * count] * len(TAGS))
+
+    def check_result(self):
+        same(self.ask("MGET", *[f"{tag}{self.number}" for tag in TAGS]),
+             [b"%d" % (2 * self.rounds)] * len(TAGS))
+
+
+def raise_version_during_transfers(nodes):
+    """Starts node 3, which is stopped, with the new program."""
+    def has_risen():
+        shard, number = next(moves)
+        with nodes[nodes.leader(shard)].client() as client:
+            client("RAFT", "TRANSFER", shard, number)
+        return all(nodes.raft(number)["cluster_version"] == NEW_VERSION for number in nodes.formed)
+    moves = zip(itertools.cycle(range(len(TAGS))), itertools.cycle(nodes.formed))
+    use(nodes[3], NEW).start()
+    wait_for(has_risen, SECONDS_MAX, "the new version")
+
+
+def upgrade_four_shards(nodes, load):
+    for number, path in ((1, NEW), (2, NEW), (1, OLD), (1, NEW)):
+        load.restart(number, path)
+    same(nodes[3].stop(), 0)
+    raise_version_during_transfers(nodes)
+    load.wait_for_progress()
+
+
+def form_four_shards(*programs):
+    return form(*programs, shards=len(TAGS), forward_timeout=SECONDS_MAX * 1000)
+
+
+@test_of_formats
+def transactions_over_shards_are_refused_or_atomic_while_the_version_rises():
+    with form_four_shards(OLD, OLD, OLD) as nodes, Load(nodes, kind=Spanner) as load:
+        upgrade_four_shards(nodes, load)
+        for worker in load.workers:
+            worker.may_be_refused = False
+        for number in nodes.formed:
+            load.restart(number)
+
+
+@test_of_formats
+def flushall_deletes_no_later_write_while_the_version_rises():
+    with form_four_shards(OLD, OLD, OLD) as nodes, Load(nodes, workers=1, kind=Flusher) as load:
+        upgrade_four_shards(nodes, load)
+        load.restart(1)
+
+
+@test_of_formats
+def forwarded_writes_take_effect_once_while_the_version_rises():
+    def kill_leader():
+        for shard in (0, 3):
+            lead(nodes, 3, shard)
+        load.wait_for_progress()
+        nodes[3].kill()
+        load.wait_for_progress()
+    with form_four_shards(NEW, NEW, OLD) as nodes, Load(nodes, workers=4, kind=Counter) as load:
+        kill_leader()
+        raise_version_during_transfers(nodes)
+        kill_leader()
+
+
+@test_of_formats
+def a_cluster_that_began_with_the_old_program_gets_no_key_groups():
+    """With the default groups of a new cluster, these keys would have one slot."""
+    keys = [f"bull:mail:{number}" for number in range(20)]
+    with form_four_shards(NEW, OLD, NEW) as nodes:
+        with nodes[1].client(timeout=SECONDS_MAX) as client:
+            same(client.pipeline(*[("SET", key, key) for key in keys]), [b"OK"] * len(keys))
+            ask(client, ("MGET", *keys), E("CROSSSLOT …"))
         use(nodes[2], NEW).restart()
         wait_for_upgrade(nodes.servers.values(), NEW_VERSION, "complete")
-        wait_for(lambda: nodes[nodes.leader()].info()["page_index_builds"] != "0", 120,
-                 "the conversion")
-        with nodes[2].client(timeout=120) as client:
-            same(client("LINDEX", "large", 12_345), elements[12_345])
-            assert not isinstance(client(*create), Error)
+        for number in nodes.formed:
+            with nodes[number].restart().client(timeout=SECONDS_MAX) as client:
+                same(client("MGET", *keys), [key.encode() for key in keys])
+            wait_until_caught_up(nodes, number)
 
+
+# --- Going back ---
 
 @test_of_formats
 def the_old_program_is_refused_after_the_upgrade():
