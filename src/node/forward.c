@@ -108,8 +108,6 @@ void node_delete_receipts(struct node *node)
 {
     if (node->home == NULL)
         return;
-    if (node->home == NULL)
-        return;
     AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
     {
         const struct shard *shard = node->shards[id];

@@ -15,6 +15,8 @@ enum {
     CREDIT_MIN = PEERS_WINDOW / 4, /* smallest credit that is worth a frame */
     /* If a link has more unsent bytes than this, requests that arrive on it are postponed. */
     POSTPONE_ABOVE = PEERS_FORWARD_QUEUE_MAX / 16,
+    /* Answers are held for this many bytes of requests, which is little of the sender's window. */
+    HELD_SIZE_MAX = 16 << 10,
 };
 
 void peer_reset_calls(struct peer *peer, enum peers_channel channel)
@@ -85,6 +87,24 @@ static enum input_result receive_answer(struct peer *peer, struct rpc_id id, uin
 
 /* ---- requests: receiver ---- */
 
+bool peer_holds_answers(const struct peer *peer, struct link *link)
+{
+    return link->channel == PEERS_FORWARD && link->sent_bytes < peer->requests.held_end &&
+           link->sent_bytes + link_unsent_bytes(link) == peer->requests.held_end;
+}
+
+/* The answer to a batch of forward/transport.h only makes room in the window of its sender. A write
+ * of its own would wake that node for nothing. */
+static bool may_hold_answer(struct peer *peer, struct link *link, struct rpc_id id, uint8_t kind)
+{
+    if (link_unsent_bytes(link) == 0)
+        peer->requests.held_size = 0;
+    else if (!peer_holds_answers(peer, link))
+        return false;
+    peer->requests.held_size += id.size;
+    return (kind == RPC_FORWARD || kind == RPC_TXN) && peer->requests.held_size <= HELD_SIZE_MAX;
+}
+
 enum peers_err peers_send_answer(struct peers *peers, uint64_t node, struct rpc_id id, uint8_t kind,
                                  struct bytes payload)
 {
@@ -105,8 +125,11 @@ enum peers_err peers_send_answer(struct peers *peers, uint64_t node, struct rpc_
         link_fail(link, LINK_LIMIT_EXCEEDED, "the other node does not read its answers");
         return PEERS_FULL;
     }
+    bool is_held = may_hold_answer(peer, link, id, kind);
     append_request_or_answer(link_begin_frame(link), id, kind, payload);
     link_end_frame(link, FRAME_ANSWER);
+    if (is_held)
+        peer->requests.held_end = link->sent_bytes + link_unsent_bytes(link);
     peers->counters.frames_out++;
     return PEERS_OK;
 }

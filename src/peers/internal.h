@@ -128,6 +128,9 @@ struct peer_requests {
     /* Requests that were received while this node was busy, and are delivered later. */
     struct buf postponed;
     size_t postponed_delivered; /* bytes of `postponed` that were already delivered */
+    /* The link is not written while its output ends at held_end (peer_holds_answers). */
+    uint64_t held_end;  /* a position in all bytes of the link, like link.sent_bytes */
+    uint64_t held_size; /* bytes of the requests whose answers are held */
 };
 
 /* The streams of one bulk link, in both directions. */
@@ -357,6 +360,9 @@ enum input_result peer_receive_call(struct peer *peer, struct link *link, const 
                                     struct peers_input *out);
 bool peer_next_postponed_request(struct peer *peer, struct link *link, struct peers_input *out);
 bool peer_can_deliver_postponed_request(const struct peer *peer);
+/* Returns whether the link has only answers to send that wait for its next frame, or for the next
+ * heartbeat. */
+bool peer_holds_answers(const struct peer *peer, struct link *link);
 enum input_result peer_receive_stream(struct peer *peer, struct link *link,
                                       const struct frame *frame, struct peers_input *out);
 struct rpc_wire peers_rpc_wire(struct peers *peers);

@@ -342,7 +342,7 @@ void peers_flush(struct peers *peers)
         send_entry_parts(peers, peer);
         for (int channel = 0; channel < PEERS_CHANNELS; channel++) {
             struct link *link = peer_active_link(peer, (enum peers_channel)channel);
-            if (link != NULL && link_unsent_bytes(link) > 0)
+            if (link != NULL && link_unsent_bytes(link) > 0 && !peer_holds_answers(peer, link))
                 link_write(link);
         }
     }

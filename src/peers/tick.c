@@ -239,14 +239,23 @@ static void tick_channel(struct peers *peers, struct peer *peer, enum peers_chan
     link->has_contact = false;
 }
 
+static void send_held_answers(const struct peer *peer)
+{
+    struct link *link = peer_active_link(peer, PEERS_FORWARD);
+    if (link != NULL && peer_holds_answers(peer, link))
+        link_write(link);
+}
+
 static void tick_peer(struct peers *peers, struct peer *peer, bool is_heartbeat_due)
 {
     peer->requests_delivered = 0;
     peer->tick_entry_bytes = 0;
     for (int channel = 0; channel < PEERS_CHANNELS; channel++)
         tick_channel(peers, peer, (enum peers_channel)channel);
-    if (is_heartbeat_due)
+    if (is_heartbeat_due) {
+        send_held_answers(peer);
         watch_peer(peers, peer);
+    }
     for (int channel = 0; channel < PEERS_CHANNELS; channel++) {
         struct link *link = peer->channels[channel].link;
         if (link != NULL && link->reason != LINK_OK)

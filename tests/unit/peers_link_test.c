@@ -75,6 +75,40 @@ static void messages_flow_both_ways_in_the_turn_they_are_sent(void **state)
     }
 }
 
+/* Node 2 answers a request of node 1. Returns whether the answer is still queued after a flush. */
+static bool is_answer_held(enum rpc_kind kind, size_t request_size)
+{
+    static const uint8_t zeroes[64 << 10];
+    struct rpc_id id;
+    forget();
+    assert_int_equal(peers_send_request(box.nodes[0].peers, 2, (uint8_t)kind,
+                                        bytes_of(zeroes, request_size), &id),
+                     PEERS_OK);
+    UNTIL(box_count(&box, 1, PEERS_IN_REQUEST) == 1);
+    id = box_find(&box, 1, PEERS_IN_REQUEST, 0)->input.request.id;
+    assert_int_equal(peers_send_answer(box.nodes[1].peers, 1, id, (uint8_t)kind, bytes_of(NULL, 0)),
+                     PEERS_OK);
+    peers_flush(box.nodes[1].peers);
+    return box_status(&box, 1, 0).queued[PEERS_FORWARD] > 0;
+}
+
+static void the_answer_to_a_small_batch_waits_for_a_frame_or_a_heartbeat(void **state)
+{
+    (void)state;
+    struct rpc_id id;
+    box_open_all(&box);
+    UNTIL(box_all_linked(&box));
+    assert_false(is_answer_held(RPC_READ_INDEX, 100));
+    assert_false(is_answer_held(RPC_FORWARD, 64 << 10));
+    assert_true(is_answer_held(RPC_TXN, 100));
+    UNTIL(box_status(&box, 1, 0).queued[PEERS_FORWARD] == 0);
+    assert_true(is_answer_held(RPC_FORWARD, 100));
+    assert_int_equal(peers_send_request(box.nodes[1].peers, 1, RPC_FORWARD, bytes_of(NULL, 0), &id),
+                     PEERS_OK);
+    peers_flush(box.nodes[1].peers);
+    assert_int_equal(box_status(&box, 1, 0).queued[PEERS_FORWARD], 0);
+}
+
 static void large_appends_pass_full_sockets(void **state)
 {
     (void)state;
@@ -420,6 +454,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(messages_flow_both_ways_in_the_turn_they_are_sent),
+        TEST(the_answer_to_a_small_batch_waits_for_a_frame_or_a_heartbeat),
         TEST(large_appends_pass_full_sockets),
         TEST(links_are_restored_after_the_other_node_restarts),
         TEST(the_delay_between_dials_grows),
