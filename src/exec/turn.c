@@ -173,14 +173,14 @@ static void apply_entry(struct exec_shard *es, const struct entry *entry)
         hot_handle_own_applied_entry(es->hot, entry->index, rows);
     else
         apply_entry_of_other_leader(es, entry, rows);
-    if (es->exec->shard_count > 1)
-        parts_apply_rows(es->exec->parts.txn_parts, es, rows);
+    bool has_transactions =
+        es->exec->shard_count > 1 && parts_apply_rows(es->exec->parts.txn_parts, es, rows);
     if (es->exec->home != NULL)
         home_apply_entry(es->exec->home, es->id, entry->term, entry->index, rows);
     if (es->exec->tracks_changes && has_rows &&
         (is_own || !NODE_MUTANT(followers_invalidate_nothing)))
         exec_report_changes(es, entry->index, rows);
-    if (es->exec->shard_count > 1)
+    if (has_transactions)
         exec_note_txn_positions(es->exec, rows);
     if (es->events.queue.size > 0)
         exec_publish_events(es, entry);
@@ -296,7 +296,8 @@ bool exec_has_work(const struct exec *exec)
 bool exec_resumes_run_next_turn(const struct exec *exec)
 {
     return !list_is_empty(&exec->queues.next_turn) ||
-           coordinators_have_delays(exec->parts.coordinators);
+           coordinators_have_delays(exec->parts.coordinators) ||
+           parts_have_delays(exec->parts.txn_parts);
 }
 
 bool exec_wants_flush(const struct exec *exec)

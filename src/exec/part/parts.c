@@ -207,6 +207,7 @@ struct parts *parts_new(struct exec *exec, struct txn_wire *wire,
     list_init(&parts->all);
     list_init(&parts->waiting);
     list_init(&parts->steps);
+    finish_group_init(&parts->finishes);
     txn_wire_set_parts(wire, (struct txn_receiver){handle_message, handle_link_down, parts});
     return parts;
 }
@@ -322,8 +323,19 @@ void parts_continue(struct parts *parts)
         check_silent_parts(parts);
         decisions_repeat(parts->decisions);
     }
+    finish_group_take_due(&parts->finishes, parts->exec, &parts->waiting);
     parts_use_free_shards(parts);
     decisions_continue(parts->decisions);
+}
+
+void parts_group_finishes(struct parts *parts)
+{
+    finish_group_enable(&parts->finishes);
+}
+
+bool parts_have_delays(const struct parts *parts)
+{
+    return !list_is_empty(&parts->finishes.parts);
 }
 
 struct parts_counts parts_count(const struct parts *parts)
@@ -354,15 +366,18 @@ static void apply_row(struct parts *parts, struct exec_shard *es, const struct r
 }
 
 /* L15: the messages that these rows cause must have at least the time of their entry. */
-void parts_apply_rows(struct parts *parts, struct exec_shard *es, struct bytes rows)
+bool parts_apply_rows(struct parts *parts, struct exec_shard *es, struct bytes rows)
 {
+    bool has_rows = false;
     struct row row;
     while (rows_next(&rows, &row) == ROWS_OK) {
         if (row.key.data[0] != ROW_KIND_PREPARED && row.key.data[0] != ROW_KIND_DECISION)
             continue;
         exec_advance_causal_time(es->exec, shard_watermark_us(es->shard));
         apply_row(parts, es, &row);
+        has_rows = true;
     }
+    return has_rows;
 }
 
 bool parts_finish_whole_shard(const struct exec_shard *es, uint64_t index)
