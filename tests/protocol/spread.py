@@ -343,6 +343,21 @@ def workers_on_several_queues_get_each_job_once(server, r):
 
 
 @test(only="quoin")
+def workers_with_the_same_queues_wait_for_each_other_without_conflicts(server, r):
+    def conflicts():
+        return sum(int(node.info("stats")["txn_conflicts"]) for node in server.nodes)
+    workers, pops, before = [server.client(timeout=120) for _ in range(6)], 10, conflicts()
+    for key in (KEYS[0], KEYS[-1]):
+        r("LPUSH", key, *range(len(workers) * pops // 2))
+    for worker in workers * pops:
+        worker.send("BRPOP", *KEYS, 0)
+    same(len({tuple(worker.read()) for worker in workers * pops}), len(workers) * pops)
+    same(conflicts(), before)
+    for worker in workers:
+        worker.close()
+
+
+@test(only="quoin")
 def a_wait_survives_a_change_of_each_leader(_):
     with Cluster(3, shards=2, cluster_enabled="no", appendfsync="no") as cluster:
         with cluster.client(1) as r, cluster.client(2) as popper, cluster.client(3) as reader:

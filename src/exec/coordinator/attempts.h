@@ -34,7 +34,7 @@ void txn_declare_lock(struct txn *txn, uint32_t shard, struct txn_lock lock);
 void txn_declare_keys(struct txn *txn, const struct queued *command, bool may_write);
 
 /* Declares the keys of the call when it first executes steps, unless these are the same command for
- * each shard, and so name all keys themselves. */
+ * each shard, and so name all keys themselves. NULL: the rule locks its keys by its steps. */
 void txn_declare_lazily(struct txn *txn, const struct call *c);
 
 /* After a conflict, waits for the declared locks of that shard, without holding any other lock.

@@ -1,5 +1,6 @@
-/* BLPOP, LMPOP, BZPOPMIN and the like: the first round finds the first key that exists, and the
- * second one runs the command with only this key. Also the wait of all blocking commands. */
+/* BLPOP, LMPOP, BZPOPMIN and the like: one or two rounds find the first key that exists, and the
+ * last one runs the command with only this key. Also the wait of all blocking commands. */
+#include "exec/coordinator/attempts.h"
 #include "exec/spread/internal_commands.h"
 #include "exec/spread/rules.h"
 #include "exec/spread/scratch.h"
@@ -39,13 +40,39 @@ static bool pop_from_key(const struct spread *spread, struct bytes key)
     return true;
 }
 
+/* Returns the number of keys for the first round. The leading keys of the first shard need no
+ * message, and if one of them exists, no other shard is used. Workers with the same queues also
+ * wait for each other there, instead of dying at each other's locks. A request that may already
+ * have locks or reservations in other shards gains nothing. */
+static int count_leading_keys(const struct spread *spread)
+{
+    const struct call *c = spread->c;
+    if (c->in_transaction || c->block.was_blocked)
+        return spread->key_count;
+    uint32_t first = txn_shard_of_key(spread->txn, spread_key(spread, 0));
+    int count = 1;
+    while (count < spread->key_count &&
+           txn_shard_of_key(spread->txn, spread_key(spread, count)) == first)
+        count++;
+    return count;
+}
+
+static bool fetch_heads(struct scratch *scratch, int from, int end)
+{
+    for (int i = from; i < end; i++)
+        scratch_add_key(scratch, scratch_need_of(scratch->spread, i, EXCERPT_HEAD));
+    return scratch_fetch(scratch);
+}
+
 bool spread_pop(struct spread *spread)
 {
     struct scratch scratch;
+    int leading = count_leading_keys(spread);
     scratch_init(&scratch, spread);
-    for (int i = 0; i < spread->key_count; i++)
-        scratch_add_key(&scratch, scratch_need_of(spread, i, EXCERPT_HEAD));
-    bool continues = scratch_fetch(&scratch);
+    txn_declare_lazily(spread->txn, NULL);
+    bool continues = fetch_heads(&scratch, 0, leading);
+    if (continues && leading < spread->key_count && choose_key(&scratch) == NULL)
+        continues = fetch_heads(&scratch, leading, spread->key_count);
     if (continues) {
         const struct scratch_key *key = choose_key(&scratch);
         continues =
