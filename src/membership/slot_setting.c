@@ -3,9 +3,10 @@
 #include "base/version.h"
 
 /* BullMQ: bull:QUEUE:…, which its scripts use together. RQ: each transaction has rq:job:ID and
- * keys such as rq:queues. Celery: unacked, unacked_index and unacked_mutex. Sidekiq: each worker
- * pops from several queue:NAME at once, and each push also changes the set "queues". */
-#define DEFAULT_GROUPS "bull: 2 queue 0 rq: 1 unacked 0"
+ * keys such as rq:queues. Sidekiq: each worker pops from several queue:NAME at once, and each push
+ * also changes the set "queues". Celery: unacked, unacked_index and unacked_mutex; each worker pops
+ * from the four priorities of the queue "celery", but its results, celery-task-…, are spread. */
+#define DEFAULT_GROUPS "bull: 2 celery 0 celery- 16 queue 0 rq: 1 unacked 0"
 
 bool slot_setting_parse(const char *const *words, size_t count, bool is_cluster_enabled,
                         struct slot_setting *out, struct buf *error)

@@ -16,11 +16,12 @@ from resp import encode  # noqa: E402
 
 SHARDS = 4
 PATIENCE = 60
-DEFAULT = "unacked 0 bull: 2 queue 0 rq: 1"
+DEFAULT = "celery- 16 unacked 0 celery 0 bull: 2 queue 0 rq: 1"
 # Each key, and what is hashed with the default groups.
 HASHED = {"bull:mail:wait": "bull:mail", "bull:mail:17:lock": "bull:mail", "bull:sms:1": "bull:sms",
           "bull:mail:{tag}": "tag", "rq:job:1": "rq", "rq:queues": "rq", "unacked_index": "unacked",
-          "queue:default": "queue", "queues": "queue", "cart:7:items": "cart:7:items"}
+          "queue:default": "queue", "queues": "queue", "cart:7:items": "cart:7:items",
+          "celery\x06\x163": "celery", "celery-task-meta-1": "celery-task-meta-1"}
 PLAIN = {key: "tag" if "{" in key else key for key in HASHED}
 CARTS = PLAIN | {"cart:7:items": "cart:7"}
 
@@ -75,7 +76,8 @@ def a_new_cluster_gets_the_default_groups_and_keeps_them():
             refusal(server, key_group="cart: 2")
         assert "cluster clients do not know" in refusal(server, cluster_enabled="yes")
         admin("recover", "--dir", server.data, "--force", code=0)
-        server.words = ["--key-group", "rq:", "1", "--key-group", "bull: 2 unacked 0 queue 0"]
+        server.words = ["--key-group", "rq:", "1", "--key-group", "bull: 2 unacked 0 queue 0",
+                        "--key-group", "celery 0 celery- 16"]
         check_places(server.start(), HASHED)
 
 
