@@ -6,6 +6,8 @@
 
 #include "base/assert.h"
 
+enum { SMALL_SIZE_MAX = 4096 };
+
 /* The control function of jemalloc; NULL if a sanitizer replaces the allocator. */
 extern int mallctl(const char *name, void *old, size_t *old_size, void *new, size_t new_size)
     __attribute__((weak));
@@ -29,6 +31,18 @@ void *mem_zero(size_t size)
     return abort_if_null(calloc(1, size), size);
 }
 
+/* realloc of jemalloc has no fast path, and needs about 500 instructions to move a small block. Its
+ * size classes differ by an eighth or more, so the result here has the same class as with realloc.
+ */
+static void *resize_small_block(void *pointer, size_t old_size, size_t size)
+{
+    if (size <= old_size && size > old_size - old_size / 8)
+        return pointer;
+    void *moved = memcpy(mem_alloc(size), pointer, size < old_size ? size : old_size);
+    free(pointer);
+    return moved;
+}
+
 void *mem_realloc(void *pointer, size_t size)
 {
     ASSERT(size > 0);
@@ -36,6 +50,9 @@ void *mem_realloc(void *pointer, size_t size)
      * free(NULL) take its general paths, which need about 50 instructions more. */
     if (pointer == NULL)
         return mem_alloc(size);
+    size_t old_size = mem_size(pointer);
+    if (old_size <= SMALL_SIZE_MAX && size <= SMALL_SIZE_MAX)
+        return resize_small_block(pointer, old_size, size);
     return abort_if_null(realloc(pointer, size), size);
 }
 

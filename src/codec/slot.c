@@ -34,9 +34,12 @@ static struct bytes find_first_words(struct bytes key, unsigned count)
 /* Returns the part of a key that the first matching group selects, or else the whole key. */
 static struct bytes find_group_name(const struct slot_rules *rules, struct bytes key)
 {
-    for (size_t i = 0; i < rules->group_count; i++) {
-        const struct key_group *group = &rules->groups[i];
-        if (key.size >= group->prefix_size && key.data[0] == group->prefix[0] &&
+    if (key.size == 0)
+        return key;
+    const uint8_t first = key.data[0];
+    const struct key_group *end = rules->groups + rules->group_count;
+    for (const struct key_group *group = rules->groups; group < end; group++) {
+        if (first == group->prefix[0] && key.size >= group->prefix_size &&
             memcmp(key.data, group->prefix, group->prefix_size) == 0)
             return group->word_count == 0 ? bytes_of(key.data, group->prefix_size)
                                           : find_first_words(key, group->word_count);

@@ -92,8 +92,8 @@ static size_t inline_size(const struct object *object)
 }
 
 /* Returns the slot for the first change of an object in an entry, and counts its K row. */
-static struct hot_slot begin_slot(struct hot *hot, struct keyspace *keyspace, struct object *object,
-                                  int64_t due_ms)
+static inline struct hot_slot begin_slot(struct hot *hot, struct keyspace *keyspace,
+                                         struct object *object, int64_t due_ms)
 {
     hot->open_size += 2 * object_key_size(object) + 64 + inline_size(object);
     return (struct hot_slot){

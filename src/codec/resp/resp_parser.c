@@ -90,19 +90,29 @@ static void add_argument(struct resp_parser *parser, size_t offset, size_t size)
     parser->args[parser->arg_count++] = (struct resp_span){offset, size};
 }
 
+static inline bool is_digit(uint8_t byte)
+{
+    return (uint8_t)(byte - '0') <= 9;
+}
+
+static inline bool is_line_end(const uint8_t *two_bytes)
+{
+    return memcmp(two_bytes, "\r\n", LINE_END_SIZE) == 0;
+}
+
 /* Reads a number of up to nine digits and its CRLF. Returns their size. Returns 0 if the line is
  * incomplete or has another form: then parse_any_number must read it. */
 static inline size_t parse_short_number(const uint8_t *digits, size_t size, int64_t *value)
 {
-    int64_t sum = 0;
-    size_t end = size < QUICK_DIGITS_MAX + LINE_END_SIZE ? size : QUICK_DIGITS_MAX + LINE_END_SIZE;
-    size_t i = 0;
-    for (; i < end && (uint8_t)(digits[i] - '0') <= 9; i++)
+    if (size <= LINE_END_SIZE || !is_digit(digits[0]))
+        return 0;
+    int64_t sum = digits[0] - '0';
+    size_t i = 1;
+    for (; !is_line_end(digits + i); i++) {
+        if (!is_digit(digits[i]) || sum == 0 || i == QUICK_DIGITS_MAX || i + LINE_END_SIZE == size)
+            return 0;
         sum = sum * 10 + (digits[i] - '0');
-    if (i == 0 || i > QUICK_DIGITS_MAX || i + LINE_END_SIZE > size)
-        return 0;
-    if (digits[i] != '\r' || digits[i + 1] != '\n' || (digits[0] == '0' && i > 1))
-        return 0;
+    }
     *value = sum;
     return i + LINE_END_SIZE;
 }
@@ -154,6 +164,21 @@ static enum resp_err parse_any_number(struct resp_parser *parser, const struct i
     return RESP_OK;
 }
 
+static enum resp_err parse_unusual_line(struct resp_parser *parser, const struct input *in,
+                                        const char *too_big, const char *invalid, int64_t *value)
+{
+    bool is_number = false;
+    size_t size = 0;
+    enum resp_err err = parse_any_number(parser, in, too_big, &is_number, value, &size);
+    if (err != RESP_OK)
+        return err;
+    if (!is_number)
+        return fail_protocol(parser, invalid);
+    parser->at += size;
+    parser->scanned = 0;
+    return RESP_OK;
+}
+
 /* Reads the line at parser->at (a type byte, a number, CRLF) and moves parser->at to the next
  * one. */
 static inline enum resp_err parse_number_line(struct resp_parser *parser, const struct input *in,
@@ -162,18 +187,9 @@ static inline enum resp_err parse_number_line(struct resp_parser *parser, const 
 {
     const uint8_t *token = in->buffered.data + parser->at;
     size_t size = parse_short_number(token + 1, in->buffered.size - parser->at - 1, value);
-    if (__builtin_expect(size > 0, 1)) {
-        parser->at += 1 + size;
-        parser->scanned = 0;
-        return RESP_OK;
-    }
-    bool is_number = false;
-    enum resp_err err = parse_any_number(parser, in, too_big, &is_number, value, &size);
-    if (err != RESP_OK)
-        return err;
-    if (!is_number)
-        return fail_protocol(parser, invalid);
-    parser->at += size;
+    if (__builtin_expect(size == 0, 0))
+        return parse_unusual_line(parser, in, too_big, invalid, value);
+    parser->at += 1 + size;
     parser->scanned = 0;
     return RESP_OK;
 }
@@ -231,7 +247,7 @@ static enum resp_err parse_argument_bytes(struct resp_parser *parser, const stru
     if (left < needed)
         return request_more_input(parser, needed - left);
     const uint8_t *end = in->buffered.data + parser->at + parser->bulk_size;
-    if (end[0] != '\r' || end[1] != '\n')
+    if (!is_line_end(end))
         return fail_protocol(parser, "expected CRLF after bulk");
     add_argument(parser, parser->at, parser->bulk_size);
     parser->at += needed;
@@ -240,26 +256,33 @@ static enum resp_err parse_argument_bytes(struct resp_parser *parser, const stru
 }
 
 /* Reads arguments on the fast path: each must be completely in the buffer and have the usual form.
- * Stops at the first other argument. Measured: a small SET parses in 44 ns instead of 48 (gcc), 40
- * instead of 54 (clang). */
+ * Stops at the first other argument, and when the array is full. The fields of the parser are
+ * copied, because the compiler would load them again after each store to the array. */
 static void parse_complete_args(struct resp_parser *parser, const struct input *in)
 {
     const uint8_t *data = in->buffered.data;
-    size_t size = in->buffered.size;
+    const size_t size = in->buffered.size;
+    const uint32_t count_max = parser->args_expected < parser->args_capacity
+                                   ? parser->args_expected
+                                   : parser->args_capacity;
+    struct resp_span *args = parser->args;
+    uint32_t count = parser->arg_count;
     size_t at = parser->at;
-    while (parser->arg_count < parser->args_expected && at < size && data[at] == '$') {
+    while (count < count_max && at < size && data[at] == '$') {
         int64_t bulk_size = 0;
         size_t number_size = parse_short_number(data + at + 1, size - at - 1, &bulk_size);
         size_t body = at + 1 + number_size;
         if (number_size == 0 || (uint64_t)bulk_size > in->bulk_max)
             break;
         size_t end = body + (size_t)bulk_size;
-        if (size < end + LINE_END_SIZE || data[end] != '\r' || data[end + 1] != '\n')
+        if (size < end + LINE_END_SIZE || !is_line_end(data + end))
             break;
-        add_argument(parser, body, (size_t)bulk_size);
+        args[count++] = (struct resp_span){body, (size_t)bulk_size};
         at = end + LINE_END_SIZE;
-        parser->scanned = 0;
     }
+    if (at > parser->at)
+        parser->scanned = 0;
+    parser->arg_count = count;
     parser->at = at;
 }
 

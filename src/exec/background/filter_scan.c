@@ -29,10 +29,10 @@ struct filter_scan {
     uint32_t ksid;  /* id of the keyspace whose rows are being read */
     int rows_shift; /* a slice has FILTER_ROWS >> rows_shift rows */
     int gaps;       /* number of gaps since the last slice that could be read */
-    /* Only applied entries, snapshots and lost leaderships make a scan necessary. None was
-     * necessary after this many of them, plus 1. */
-    uint64_t complete_at;
-    uint64_t due_us; /* Many shards together have too many filters to examine them in each turn. */
+    /* No scan was necessary after this many dropped keyspaces and lost leaderships. Other entries
+     * can only make a filter too large, which is not urgent, and is examined again at due_us. */
+    uint64_t resets;
+    uint64_t due_us;
 };
 
 /* Returns the next keyspace whose keys must be read, or NULL if there is none. */
@@ -78,16 +78,13 @@ static void set_read_range(struct filter_scan *scan, struct keyspace *keyspace)
 void exec_start_reading_keys_for_filter(struct exec_shard *es)
 {
     struct filter_scan *scan = get_filter_scan(es);
-    uint64_t changes =
-        es->hot->released + background_of(es)->drops + es->exec->lost_leaderships + 1;
-    if (scan->rows.is_running || scan->complete_at == changes ||
-        es->exec->now.boot_us < scan->due_us)
+    uint64_t resets = background_of(es)->drops + es->exec->lost_leaderships;
+    uint64_t now_us = es->exec->now.boot_us;
+    if (scan->rows.is_running || (scan->resets == resets && now_us < scan->due_us))
         return;
     struct keyspace *keyspace = find_keyspace_to_scan(es->hot);
-    if (keyspace == NULL && es->exec->shard_count > 1)
-        scan->due_us = agenda_next_review_us(es->exec->now.boot_us);
-    if (keyspace == NULL && !es->hot->is_updating_filters && !hot_has_applied_changes(es->hot))
-        scan->complete_at = changes;
+    scan->resets = resets;
+    scan->due_us = keyspace == NULL ? agenda_next_review_us(now_us) : 0;
     if (keyspace == NULL || es->hot->is_updating_filters || !shard_can_read(es->shard))
         return;
     /* key_filter records the changes that are applied during the read. Both must start at the same

@@ -479,7 +479,8 @@ static const char *find_lost_permission(const struct exec *exec, const struct re
 }
 
 /* Refuses an admitted request if its shard follows an upstream. */
-static struct admission check_upstream(const struct request *request, struct admission admission)
+static inline struct admission check_upstream(const struct request *request,
+                                              struct admission admission)
 {
     if (admission.verdict != ADMIT_RUN || !exec_follows_upstream(admission.shard))
         return admission;
