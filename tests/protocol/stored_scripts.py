@@ -95,12 +95,17 @@ def function_dump_has_no_scripts(r):
 
 @test(only="quoin")
 def an_evicted_script_is_stored_again_when_it_is_used(server, r):
+    """With several shards, two nodes execute these scripts. EVAL replies before its script is
+    stored, so the writes of the two have no order."""
     ask(r, "SCRIPT FLUSH", "OK")
     ask(r, ["EVAL", EVALUATED, 1, "k"], both()[1])
+    wait_for(lambda: server.leader.info("memory")["number_of_cached_scripts"] == "1")
     for number in range(500):
         ask(r, ["EVAL", f"return {number}", 0], number)
     exists = ["SCRIPT", "EXISTS", sha(EVALUATED), sha("return 0"), sha("return 499")]
-    wait_for(lambda: r(*exists) == [0, 1, 1], what="the deletion")
+    for node in server.nodes:
+        with node.client() as client:
+            wait_for(lambda: client(*exists) == [0, 1, 1], what="the deletion")
     ask(r, ["EVALSHA", sha(EVALUATED), 1, "k"], both()[1])
     wait_for(lambda: r(*exists) == [1, 0, 1], what="another deletion")
     same(server.info("memory")["number_of_cached_scripts"], "500")
