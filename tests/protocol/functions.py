@@ -4,6 +4,7 @@
 
 import os
 import sys
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
@@ -210,6 +211,17 @@ def libraries_survive_flushall_restarts_and_crashes(_):
         server.restart()
         with server.client() as r:
             ask(r, "FCALL b 0", E("ERR Function not found"))
+
+
+@test(only="quoin")
+def a_transaction_that_changes_no_library_awaits_no_confirmation(_):
+    """No node would send one, so each attempt would wait for the whole timeout of a second."""
+    def ends_before_the_timeout():
+        begin = time.monotonic()
+        replies = r.pipeline(("MULTI",), ("SET", "k", 1), ("FUNCTION", "DELETE", "no"), ("EXEC",))
+        return replies[-1] == [b"OK", b"ERR Library not found"] and time.monotonic() - begin < 0.9
+    with Nodes(3, **{"cluster-enabled": "no"}) as nodes, nodes[1].client() as r:
+        wait_for(ends_before_the_timeout, 30)
 
 
 @test(only="quoin")

@@ -100,6 +100,11 @@ uint64_t record_owner_applied_index(const struct record_owner *owner)
     return owner->applied_index;
 }
 
+bool record_owner_is_unchanged_since(const struct record_owner *owner, uint64_t index)
+{
+    return owner->changed_index < index && index <= owner->applied_index;
+}
+
 void record_owner_send_status(struct record_owner *owner)
 {
     owner->status =

@@ -34,6 +34,8 @@ bool record_owner_apply(struct record_owner *owner, uint64_t applied_index);
 
 /* Returns the applied_index of the last record_owner_apply. */
 uint64_t record_owner_applied_index(const struct record_owner *owner);
+/* Returns whether this entry is applied, and neither it nor a later one has changed a record. */
+bool record_owner_is_unchanged_since(const struct record_owner *owner, uint64_t index);
 
 /* record_owner_send_status sends the status of this node (confirmation.h). To be called in each
  * turn. record_owner_has_work returns whether the status has changed since then, so that the loop

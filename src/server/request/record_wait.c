@@ -42,11 +42,14 @@ static bool free_state(struct session *session, void *state)
 
 /* ---- requests that exec has executed ---- */
 
+/* The nodes confirm only entries that change records. If the command for records has failed, the
+ * entry has only the other changes of its transaction. */
 static bool is_entry_confirmed(struct session *session, void *state)
 {
     const struct exec_gate *gate = state;
     return exec_gate_is_open(session->sessions->exec, *gate) &&
-           record_confirmation_is_applied(confirmation_of(session), gate->index, false);
+           (record_owner_is_unchanged_since(owner_of(session), gate->index) ||
+            record_confirmation_is_applied(confirmation_of(session), gate->index, false));
 }
 
 static void complete_entry(struct session *session, void *state)
