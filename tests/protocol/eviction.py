@@ -8,6 +8,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
+from nodes import Nodes  # noqa: E402
 from quoin import (OPTIONS, PARALLEL_PIPELINES, SEVERAL_SHARDS, E, Server, ask, asks,  # noqa: E402
                    main, same, test, wait_for)
 
@@ -131,6 +132,46 @@ def a_shard_without_keys_refuses_writes_if_no_other_shard_can_evict(_):
         asks(r, ("CONFIG SET maxdata 1", "OK"), ("SET {b}k v", OOM),
              ("CONFIG SET maxmemory-policy volatile-lru", "OK"), ("SET {b}k v", OOM),
              ("CONFIG SET maxmemory-policy allkeys-lru", "OK"), ("SET {b}k v", "OK"))
+
+
+TAGS = ("{b}", "{c}", "{a}")  # of the shards 0, 1 and 2 of three
+
+
+@contextlib.contextmanager
+def three_leaders(limited_nodes):
+    """Yields a client of node 1, a tag of the shard that it leads, and a tag of another shard."""
+    with Nodes(3, start=False, shards=3, maxmemory_policy="volatile-lru", appendfsync="no",
+               **{"cluster-enabled": "no"}) as nodes:
+        for number in limited_nodes:
+            nodes.make(number, nodes.formed, maxdata="200kb")
+        nodes.start(*nodes.formed)
+        nodes.wait_for_leaders()
+        wait_for(lambda: len({nodes.leader(shard) for shard in range(3)}) == 3, 60,
+                 "balanced leaders")
+        own = next(shard for shard in range(3) if nodes.leader(shard) == 1)
+        with nodes[1].client() as r:
+            yield r, TAGS[own], TAGS[own - 1]
+
+
+@test(only="quoin", waits=True)
+def a_shard_without_victims_gets_room_from_the_shards_of_other_nodes(_):
+    with three_leaders([1, 2, 3]) as (r, own, other):
+        same(fill(r, 150, other, "EX", "1000"), 0)
+        same(fill(r, 100, own), 0)
+        for number in range(10):
+            asks(r, ("MULTI", "OK"), (("SET", f"{own}in{number}", VALUE), "QUEUED"),
+                 ("EXEC", ["OK"]))
+        assert 0 < len(r("KEYS", f"{other}*")) < 150
+        assert fill(r, 300, f"{own}more") > 0
+        asks(r, (f"KEYS {other}*", []), (f"SET {own}last v", OOM))
+
+
+@test(only="quoin", waits=True)
+def writes_do_not_wait_for_ever_for_a_shard_that_evicts_nothing(_):
+    with three_leaders([1]) as (r, own, other):
+        same(fill(r, 150, other, "EX", "1000"), 0)
+        assert fill(r, 300, own) > 0
+        ask(r, f"SET {own}last v", OOM)
 
 
 @test(single_node="Only the leader refuses")

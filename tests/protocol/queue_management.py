@@ -417,7 +417,7 @@ def queues_are_no_keys():
         same(drain(r3, "q"), ["a"])
 
 
-@test(only="quoin", one_shard="A queue of SQS displaces only keys of its shard")
+@test(only="quoin")
 def queues_count_for_maxdata_but_are_never_evicted():
     with Server(maxdata="2mb", maxmemory_policy="allkeys-lru") as server, \
             server.client(protocol=3) as r3:
@@ -432,7 +432,7 @@ def queues_count_for_maxdata_but_are_never_evicted():
         wait_for(lambda: r3("SET", "key", "v") == b"OK", PATIENCE)
 
 
-@test(only="quoin", one_shard="A queue of SQS displaces only keys of its shard")
+@test(only="quoin")
 def a_growing_queue_evicts_the_keys_of_a_cache():
     with Server(maxdata="2mb", maxmemory_policy="allkeys-lru") as server, \
             server.client(protocol=3) as r3:

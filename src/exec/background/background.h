@@ -23,6 +23,12 @@ struct kept_value {
     uint64_t until_us; /* in microseconds since boot; 0: no value was ever kept */
 };
 
+/* Whether the evictions of all nodes reduce the data (evict.c). */
+struct eviction_progress {
+    uint64_t data;    /* of all shards in the last turn */
+    uint64_t last_us; /* when the data last shrank, or were within their limits; 0: no turn yet */
+};
+
 /* The part of one shard. Each pointer is NULL until its component is first used. */
 struct shard_background {
     struct expiry_scan *expiry;
@@ -41,6 +47,7 @@ struct background {
     struct shard_background *shards;
     struct defragmentation defragmentation;
     struct kept_value kept;
+    struct eviction_progress eviction_progress;
     struct big_key_search *big_keys; /* NULL: nobody requests them */
     uint64_t reserved_memory;        /* see exec_reserve_memory */
     bool expires_actively;

@@ -29,6 +29,8 @@ enum {
     /* The part of the memory for tokens, if they can be paged out and if they cannot. */
     TOKEN_SHARE = 16,
     TOKEN_SHARE_WITHOUT_ROWS = 4,
+    /* How long writes wait for other shards that evict nothing, for instance without a leader. */
+    OTHER_SHARDS_WAIT_US = 3 * 1000 * 1000,
 };
 
 /* Evicted objects stay in memory as tombstones until their log entry is applied. Their bytes are
@@ -314,14 +316,17 @@ static bool may_evict_now(const struct exec_shard *es)
            shard_backlog_bytes(es->shard) < exec->limits.backlog_max;
 }
 
+/* ---- shards without victims ---- */
+
 /* The limits apply to all shards together. So a shard that has no key to evict gets room from the
- * others. Returns whether any other shard can evict keys. */
-static bool evict_from_other_shards(const struct exec_shard *es, const struct usage *usage,
-                                    uint64_t reserve)
+ * others. Returns whether any other shard that this node leads can evict keys. */
+static bool evict_from_other_shards(const struct exec_shard *es, const struct usage *usage)
 {
+    struct exec *exec = es->exec;
+    uint64_t reserve = part_of_limit(exec, RESERVE_SHARE, RESERVE_MAX) / exec->shard_count;
     bool has_victims = false;
-    for (uint32_t id = 0; id < es->exec->shard_count; id++) {
-        struct exec_shard *other = &es->exec->shards[id];
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        struct exec_shard *other = &exec->shards[id];
         if (other == es || !may_evict_now(other))
             continue;
         exec_activate(other);
@@ -331,25 +336,73 @@ static bool evict_from_other_shards(const struct exec_shard *es, const struct us
     return has_victims;
 }
 
-/* Includes the shards that other nodes lead. */
-static bool has_evictable_keys(const struct exec *exec, const struct hot_policy *policy)
+/* The shard may have another leader, and may be lent. */
+static bool has_evictable_keys(const struct exec_shard *es)
 {
-    for (uint32_t id = 0; id < exec->shard_count && policy->is_evicting; id++) {
-        for (int database = 0; database < HOT_DATABASES; database++) {
-            struct exec_database_counts counts =
-                exec_database_counts_of_shard(&exec->shards[id], database);
-            if ((policy->only_expiring ? counts.expiring : counts.keys) > 0)
-                return true;
-        }
+    const struct hot_policy *policy = &es->exec->limits.policy;
+    for (int database = 0; database < HOT_DATABASES && policy->is_evicting; database++) {
+        struct exec_database_counts counts = exec_database_counts_of_shard(es, database);
+        if ((policy->only_expiring ? counts.expiring : counts.keys) > 0)
+            return true;
     }
     return false;
 }
 
-/* An empty shard has no share of the excess, so the other shards must make room for it. */
-static bool is_filled_by_other_shards(const struct exec_shard *es, const struct usage *usage)
+/* Returns whether evictions in other shards are going to make room. Those of other leaders reduce
+ * the data, but not the memory of the shards that this node leads. */
+static bool expects_room_from_others(const struct exec_shard *es, const struct usage *usage)
 {
-    return exceeds_limits(es->exec, usage, 0) && !has_evictable_keys(es->exec, &es->hot->policy);
+    const struct exec *exec = es->exec;
+    uint64_t last_us = exec->parts.background->eviction_progress.last_us;
+    if (last_us != 0 && exec->now.boot_us - last_us >= OTHER_SHARDS_WAIT_US)
+        return false;
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        const struct exec_shard *other = &exec->shards[id];
+        if (other != es && (usage->data > exec->limits.data_max || exec_leads(other)) &&
+            has_evictable_keys(other))
+            return true;
+    }
+    return false;
 }
+
+/* For a shard that has found no victim, or is empty, and so has no share of the excess. */
+static bool lacks_room(const struct exec_shard *es, const struct usage *usage)
+{
+    return exceeds_limits(es->exec, usage, 0) && !expects_room_from_others(es, usage);
+}
+
+/* Returns a shard that cannot free its share of the excess, whichever node leads it, or NULL. */
+static const struct exec_shard *find_shard_without_victims(const struct exec *exec)
+{
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        const struct exec_shard *es = &exec->shards[id];
+        if (data_of_shard(es) > 0 && !has_evictable_keys(es))
+            return es;
+    }
+    return NULL;
+}
+
+/* The writes of a shard without victims wait for the other leaders. These notice the excess when
+ * they apply its entries, and also evict from their quiet shards, which the turn would not visit.
+ * Returns whether keys may have been evicted. */
+static bool evict_for_waiting_shards(const struct exec *exec, const struct usage *usage)
+{
+    if (exec->shard_count == 1 || usage->data <= exec->limits.data_max)
+        return false;
+    const struct exec_shard *waiting = find_shard_without_victims(exec);
+    return waiting != NULL && expects_room_from_others(waiting, usage) &&
+           evict_from_other_shards(waiting, usage);
+}
+
+static void record_progress(struct exec *exec, const struct usage *usage)
+{
+    struct eviction_progress *progress = &exec->parts.background->eviction_progress;
+    if (progress->last_us == 0 || usage->data < progress->data || !exceeds_limits(exec, usage, 0))
+        progress->last_us = exec->now.boot_us;
+    progress->data = usage->data;
+}
+
+/* ---- making room ---- */
 
 enum exec_room exec_make_room(struct exec_shard *es)
 {
@@ -362,9 +415,9 @@ enum exec_room exec_make_room(struct exec_shard *es)
     uint64_t reserve = part_of_limit(es->exec, RESERVE_SHARE, RESERVE_MAX);
     struct usage usage = measure_usage(es->exec);
     struct excess excess = find_excess(es, &usage, 0);
-    background_of(es)->is_full = is_over(excess) ? !evict_some(es, excess, reserve) &&
-                                                       !evict_from_other_shards(es, &usage, reserve)
-                                                 : is_filled_by_other_shards(es, &usage);
+    bool evicts =
+        is_over(excess) && (evict_some(es, excess, reserve) || evict_from_other_shards(es, &usage));
+    background_of(es)->is_full = !evicts && lacks_room(es, &usage);
     if (background_of(es)->is_full)
         return ROOM_NONE;
     if (is_over(excess)) {
@@ -389,9 +442,8 @@ static void keep_room(struct exec_shard *es, const struct usage *usage)
     bool searches = es->hot->policy.is_evicting && should_search_rows(es, &counts);
     uint64_t reserve = searches ? part_of_limit(exec, COLD_RESERVE_SHARE, COLD_RESERVE_MAX) : 0;
     struct excess excess = find_excess(es, usage, reserve);
-    bool has_reached_limit = is_over(find_excess(es, usage, 0));
-    background_of(es)->is_full = is_over(excess) ? !evict_some(es, excess, 0) && has_reached_limit
-                                                 : is_filled_by_other_shards(es, usage);
+    bool evicts = is_over(excess) && evict_some(es, excess, 0);
+    background_of(es)->is_full = !evicts && lacks_room(es, usage);
     if (is_over(excess) && get_eviction(es)->left == 0)
         exec_wake_now(exec);
 }
@@ -405,9 +457,14 @@ void exec_evict_in_background(struct exec *exec)
         if (has_limit && may_evict_now(es))
             exec_evict_found_victims(es);
     }
-    if (!has_limit)
+    if (!has_limit) {
+        exec->parts.background->eviction_progress.last_us = 0;
         return;
+    }
     struct usage usage = measure_usage(exec);
+    record_progress(exec, &usage);
+    if (evict_for_waiting_shards(exec, &usage))
+        usage = measure_usage(exec);
     uint64_t reserve_max = part_of_limit(exec, COLD_RESERVE_SHARE, COLD_RESERVE_MAX);
     bool is_near_limit = exceeds_limits(exec, &usage, reserve_max);
     EXEC_FOR_EACH_ACTIVE(exec, es)
