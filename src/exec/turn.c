@@ -152,6 +152,15 @@ static void record_commit_duration(struct exec *exec, const struct entry *entry)
         histogram_add(&histograms_of(exec)->commits, wall_us - entry_stamp_us(entry));
 }
 
+static void report_entry(const struct exec_shard *es, uint64_t index, struct bytes rows,
+                         bool is_flush_reported)
+{
+    const struct exec_callbacks *callbacks = &es->exec->callbacks;
+    if (!is_flush_reported && exec_rows_change_databases(rows))
+        callbacks->changed(callbacks->context, es->id, index, NULL);
+    exec_report_changes(es, index, rows);
+}
+
 /* Applies a committed entry. If this node executed the entry, its changes are already in memory.
  * The changes of another leader replace the objects in memory. */
 static void apply_entry(struct exec_shard *es, const struct entry *entry)
@@ -177,11 +186,10 @@ static void apply_entry(struct exec_shard *es, const struct entry *entry)
         es->exec->shard_count > 1 && parts_apply_rows(es->exec->parts.txn_parts, es, rows);
     if (es->exec->home != NULL)
         home_apply_entry(es->exec->home, es->id, entry->term, entry->index, rows);
+    bool is_flush_reported = has_transactions && exec_note_txn_positions(es, entry->index, rows);
     if (es->exec->tracks_changes && has_rows &&
         (is_own || !NODE_MUTANT(followers_invalidate_nothing)))
-        exec_report_changes(es, entry->index, rows);
-    if (has_transactions)
-        exec_note_txn_positions(es->exec, rows);
+        report_entry(es, entry->index, rows, is_flush_reported);
     if (es->events.queue.size > 0)
         exec_publish_events(es, entry);
     buf_free(&copy);

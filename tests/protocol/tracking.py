@@ -45,6 +45,13 @@ def told_of_transaction(server, writer, client, *expected):
     assert names(invalidations(client)) <= names(expected)
 
 
+def told_of_flush(server, writer, client):
+    """All shards together send one message."""
+    told(client, None)
+    server.settle(writer)
+    told(client)
+
+
 def track(client, *options):
     if client("HELLO", 3) is None:
         raise AssertionError("no RESP3")
@@ -65,11 +72,26 @@ def a_client_gets_one_invalidation_for_a_key_that_it_has_read(server, r, s):
     same(typed(s.read()), typed(Push([b"invalidate", [b"k"]])))
     ask(s, "GET k", None)
     ask(r, "FLUSHALL", "OK")
-    told_of_transaction(server, r, s, None)
+    told_of_flush(server, r, s)
     ask(s, "CLIENT TRACKING OFF", "OK")
     ask(s, "GET k", None)
     ask(r, "SET k 4", "OK")
     told(s)
+
+
+@test(only="quoin")
+def a_flush_of_several_shards_sends_one_invalidation(_):
+    with Server(shards=4) as server, server.client() as r, server.client() as s:
+        ask(r, "FLUSHALL", "OK")  # Its finishes may be applied only after the next request.
+        track(s)
+        for flush in ("FLUSHALL", "FLUSHDB", "SWAPDB 0 1", ("EVAL", "redis.call('FLUSHDB')", 0)):
+            ask(s, "MGET a b c", [None] * 3)
+            r(*flush.split() if isinstance(flush, str) else flush)
+            ask(r, "DBSIZE", 0)  # It waits for the finishes.
+            told(s, None)
+        ask(s, "GET a", None)
+        ask(r, "SET a 1", "OK")
+        told(s, [b"a"])
 
 
 @test
@@ -138,7 +160,7 @@ def bcast_invalidates_all_keys_with_a_prefix(server, r, s, t):
     told(s, [b"news:1"])
     told(t, [b"user:1"], [b"other"], [b"news:1"])
     ask(r, "FLUSHALL", "OK")
-    told_of_transaction(server, r, s, None)
+    told_of_flush(server, r, s)
 
 
 @test

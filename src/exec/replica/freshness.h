@@ -39,7 +39,10 @@ struct freshness {
     uint64_t pending_us; /* an early round that was not complete when the last one began */
     /* This node has applied an entry of another shard whose transaction has an entry here. */
     uint64_t needed_index;
-    uint64_t snapshot_us; /* when this node received the last snapshot of any shard */
+    /* The P or D row in this shard of the newest flush that was reported (txn_positions.h). */
+    uint64_t flush_index;
+    bool repeats_flush_report; /* A run was reading the older rows when the flush was reported. */
+    uint64_t snapshot_us;      /* when this node received the last snapshot of any shard */
     /* Committed entries are not applied yet, because a suspended run reads the replica. */
     bool has_deferred;
 };

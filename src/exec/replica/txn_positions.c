@@ -30,8 +30,9 @@ static void report_early(const struct exec_shard *es, uint64_t index, struct txn
         callbacks->changed(callbacks->context, es->id, index, NULL);
 }
 
-static void note_positions(struct exec *exec, struct bytes positions, struct txn_id id)
+static void note_positions(struct exec *exec, const struct txn_change *change, bool reports_keys)
 {
+    struct bytes positions = change->positions;
     for (struct txn_position at; txn_position_next(&positions, &at);) {
         if (at.shard >= exec->shard_count)
             continue; /* L11 */
@@ -41,13 +42,79 @@ static void note_positions(struct exec *exec, struct bytes positions, struct txn
             continue;
         if (at.index > freshness->needed_index)
             freshness->needed_index = at.index;
-        if (exec->tracks_changes)
-            report_early(es, at.index, id);
+        if (reports_keys)
+            report_early(es, at.index, change->id);
     }
 }
 
-void exec_note_txn_positions(struct exec *exec, struct bytes rows)
+/* ---- flushes and SWAPDB ---- */
+
+/* Returns the index of the P or D row of the transaction in a shard, or `otherwise`. */
+static uint64_t find_position(const struct txn_change *change, uint32_t shard, uint64_t otherwise)
 {
-    for (struct txn_change change; txn_change_next(&rows, &change);)
-        note_positions(exec, change.positions, change.id);
+    struct bytes positions = change->positions;
+    for (struct txn_position at; txn_position_next(&positions, &at);) {
+        if (at.shard == shard)
+            return at.index;
+    }
+    return otherwise;
+}
+
+/* A suspended run keeps a replica from applying entries, and may still read keys of before the
+ * flush. So the flush is reported again when this shard applies it. */
+static void mark_flush_as_reported(struct exec_shard *es, uint64_t index)
+{
+    struct freshness *freshness = freshness_of(es);
+    if (index <= freshness->flush_index)
+        return;
+    freshness->flush_index = index;
+    freshness->repeats_flush_report |= es->holder != NULL && index > shard_applied_index(es->shard);
+}
+
+/* The report names the decision, because this is the entry that the reply to the flush names. */
+static void report_flush_once(struct exec_shard *es, uint64_t index,
+                              const struct txn_change *change)
+{
+    struct exec *exec = es->exec;
+    struct freshness *freshness = freshness_of(es);
+    uint64_t own_index = find_position(change, es->id, index);
+    if (own_index <= freshness->flush_index && !freshness->repeats_flush_report)
+        return;
+    freshness->repeats_flush_report = false;
+    mark_flush_as_reported(es, own_index);
+    struct txn_position decision = {es->id, index};
+    struct bytes positions = change->positions;
+    for (struct txn_position at; txn_position_next(&positions, &at);) {
+        if (at.shard >= exec->shard_count)
+            continue; /* L11 */
+        mark_flush_as_reported(&exec->shards[at.shard], at.index);
+        if (at.shard == change->id.shard)
+            decision = at;
+    }
+    if (exec->tracks_changes)
+        exec->callbacks.changed(exec->callbacks.context, decision.shard, decision.index, NULL);
+}
+
+uint64_t exec_reported_flush_index(const struct exec *exec, uint32_t shard)
+{
+    return freshness_of(&exec->shards[shard])->flush_index;
+}
+
+/* An entry with a flush has no changes from before the flush (exec/commands/flush.c). So only its
+ * first commit can be that of the flush. */
+bool exec_note_txn_positions(struct exec_shard *es, uint64_t index, struct bytes rows)
+{
+    bool is_first = true, has_flush = false;
+    struct bytes rest = rows;
+    for (struct txn_change change; txn_change_next(&rest, &change);) {
+        if (change.kind != TXN_DECISION_MADE && change.kind != TXN_PART_COMMITTED)
+            continue;
+        bool is_flush = is_first && exec_rows_change_databases(rows);
+        note_positions(es->exec, &change, es->exec->tracks_changes && !is_flush);
+        if (is_flush)
+            report_flush_once(es, index, &change);
+        has_flush |= is_flush;
+        is_first = false;
+    }
+    return has_flush;
 }

@@ -6,12 +6,21 @@
  *   - A replica read of such a shard waits until the entry is applied (freshness.h). From then on
  *     the part is complete, or its P row sends the read to the leader.
  *   - CLIENT TRACKING receives the keys of the entry at once. If the log of this node does not
- *     have the entry yet, all keys count as changed. */
+ *     have the entry yet, all keys count as changed.
+ *   - A flush or SWAPDB is reported once for all shards, with the first D or F row that this node
+ *     applies. All its parts are locked or complete by then, so no later read shows older data. */
 #pragma once
 
+#include "base/assert.h"
 #include "base/bytes.h"
 
 struct exec;
+struct exec_shard;
 
-/* To be called with the rows of each applied entry, if there are several shards. O(rows). */
-void exec_note_txn_positions(struct exec *exec, struct bytes rows);
+/* To be called with the rows of each applied entry that has P or D rows. Returns true if
+ * they commit a flush or SWAPDB over several shards, which the caller must not report. O(rows). */
+MUST_USE bool exec_note_txn_positions(struct exec_shard *es, uint64_t index, struct bytes rows);
+
+/* A read that has seen less than this log index of the shard is older than a flush or SWAPDB that
+ * exec_callbacks.changed has already reported, possibly for another shard. */
+uint64_t exec_reported_flush_index(const struct exec *exec, uint32_t shard);

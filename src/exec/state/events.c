@@ -251,16 +251,23 @@ void exec_report_all_keys_changed(const struct exec_shard *es)
                                     shard_applied_index(es->shard), NULL);
 }
 
+bool exec_rows_change_databases(struct bytes rows)
+{
+    struct row_key key;
+    for (struct row row; rows_next(&rows, &row) == ROWS_OK;) {
+        if (row.key.data[0] == ROW_KIND_META && row_key_decode(row.key, &key) &&
+            bytes_equal(key.name, HOT_MAP_NAME))
+            return true;
+    }
+    return false;
+}
+
 static void report_row(const struct exec_shard *es, uint64_t index, struct bytes row_key)
 {
     const struct exec_callbacks *callbacks = &es->exec->callbacks;
     struct row_key key;
-    if (!row_key_decode(row_key, &key))
-        return;
-    if (key.kind == ROW_KIND_KEY && !hot_is_internal_id(key.ksid))
+    if (row_key_decode(row_key, &key) && key.kind == ROW_KIND_KEY && !hot_is_internal_id(key.ksid))
         callbacks->changed(callbacks->context, es->id, index, &key.name);
-    else if (key.kind == ROW_KIND_META && bytes_equal(key.name, HOT_MAP_NAME))
-        callbacks->changed(callbacks->context, es->id, index, NULL); /* a flush or SWAPDB */
 }
 
 /* The keys of a P row are reported, because a client may read another part of the transaction

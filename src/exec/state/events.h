@@ -51,7 +51,10 @@ void exec_drop_held_events(struct request *request);
  * events are dropped. */
 void exec_publish_events(struct exec_shard *es, const struct entry *entry);
 
-/* Calls exec_callbacks.changed for each key that the rows of an applied entry change. */
+/* Returns whether the rows flush or swap databases. A P row that will do so does not count. */
+bool exec_rows_change_databases(struct bytes rows);
+
+/* Calls exec_callbacks.changed for each key that the rows of an applied entry name. */
 void exec_report_changes(const struct exec_shard *es, uint64_t index, struct bytes rows);
 
 /* Calls exec_callbacks.changed for all keys of the shard. Needed when the rows of the shard were

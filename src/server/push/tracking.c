@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "exec/executor.h"
+#include "exec/replica/txn_positions.h"
 #include "forward/home.h"
 #include "server/push/client_ids.h"
 #include "server/push/invalidation.h"
@@ -270,8 +271,9 @@ static bool may_have_changed(const struct session *session, struct bytes key, ui
 {
     const struct tracking *tracking = session->tracking->table;
     uint64_t ignored = session->tracking->is_noloop ? session->id : 0;
-    return seen == 0 || recent_changes_contain(&tracking->shards[shard].recent,
-                                               hash_bytes(key, tracking->seed), seen, ignored);
+    return seen == 0 || seen < exec_reported_flush_index(session->sessions->exec, shard) ||
+           recent_changes_contain(&tracking->shards[shard].recent, hash_bytes(key, tracking->seed),
+                                  seen, ignored);
 }
 
 void tracking_record_forwarded_read(struct session *session, const struct queued *command,

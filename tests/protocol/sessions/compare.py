@@ -51,6 +51,7 @@ class Judge:
         self.step = []    # the last request, and those that it executes
         self.monitors = set()
         self.has_noloop = False
+        self.spans_shards = False  # The last step has committed a transaction over several shards.
         self.queue = []   # the requests whose replies EXEC returns
 
     def ask(self, who, words):
@@ -89,7 +90,7 @@ class Judge:
 
     def is_known(self, who, left, right):
         found = known.Received(self.asked.get(who, [""]), self.step, left, right,
-                               self.has_noloop)
+                               self.has_noloop, self.spans_shards)
         return self.forgives and known.forgives(found)
 
     def note(self, who, words, items):

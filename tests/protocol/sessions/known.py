@@ -6,7 +6,7 @@ these two."""
 from collections import namedtuple
 
 import families
-from quoin import OPTIONS
+from quoin import OPTIONS, SEVERAL_SHARDS
 from resp import Error, Simple
 
 SUBSCRIBED = (b"subscribe", b"psubscribe", b"ssubscribe")
@@ -17,8 +17,8 @@ GROUP_COMMANDS = {"XGROUP", "XREADGROUP", "XACK", "XCLAIM", "XAUTOCLAIM"}
 # left, right: what a connection has received from the reference and from Quoin in one step.
 # words: the request of this connection. step: the request of the step, which may be another
 # connection's, and the requests that it executes if it is EXEC. has_noloop: a client has used
-# CLIENT TRACKING with NOLOOP.
-Received = namedtuple("Received", "words step left right has_noloop")
+# CLIENT TRACKING with NOLOOP. spans_shards: the step has committed a transaction over shards.
+Received = namedtuple("Received", "words step left right has_noloop spans_shards")
 
 
 def has_no_subscription(found):
@@ -139,12 +139,35 @@ def configures_cluster(found):
     return False
 
 
+def repeats_invalidations(found):
+    """The same keys are invalidated, and a flush is reported once. But a node whose log lacks a
+    part of another transaction invalidates all keys, and then reports none of the old reads."""
+    def split(items):
+        messages = [item for item in items if names_keys(item) or is_invalidation_of_all(item)]
+        return ([item for item in items if item not in messages],
+                {key for item in messages for key in item[-1] or []},
+                sum(map(is_invalidation_of_all, messages)))
+    (rest, keys, nulls), (own_rest, own_keys, own_nulls) = split(found.left), split(found.right)
+    if not found.spans_shards or sorted(map(repr, rest)) != sorted(map(repr, own_rest)):
+        return False
+    if own_nulls > nulls and not {"FLUSHALL", "FLUSHDB", "SWAPDB"} & set(names(found)):
+        raise families.Undefined
+    has_same_keys = keys <= own_keys if found.has_noloop else keys == own_keys
+    return bool(own_keys) and has_same_keys and own_nulls == nulls
+
+
+def names_keys(item):
+    return isinstance(item, list) and item[:1] in ([b"invalidate"], [b"message"]) and \
+        isinstance(item[-1], list)
+
+
 def is_invalidation(item):
     return isinstance(item, list) and item[:1] == [b"invalidate"]
 
 
 def is_invalidation_of_all(item):
-    return isinstance(item, list) and item[0] in (b"invalidate", b"message") and item[-1] is None
+    return isinstance(item, list) and item[:1] in ([b"invalidate"], [b"message"]) and \
+        item[-1] is None
 
 
 def names(found):
@@ -195,6 +218,10 @@ if OPTIONS.via_follower:
          "a setting of the cluster cannot change inside a transaction", configures_cluster),
         *[row for row in ROWS if "0 SET k v; 0 PSUBSCRIBE *; 0 EXEC" not in row[0]],
     ]
+if SEVERAL_SHARDS:
+    ROWS.append(("0 HELLO 3; 0 CLIENT TRACKING ON BCAST; 1 MSET a 1 b 2 c 3 d 4",
+                 "each shard reports its keys when they are prepared, and when they are committed",
+                 repeats_invalidations))
 
 
 def omits_new(words, left, right):

@@ -1,11 +1,12 @@
 """Sends the steps of a case to both servers at the same time, and collects what each connection
 receives."""
 
+import operator
 import select
 import time
 
 from families import _valkey
-from quoin import OPTIONS
+from quoin import OPTIONS, SEVERAL_SHARDS, parse_info
 from resp import ConnectionClosed
 
 from . import compare
@@ -72,6 +73,13 @@ class Side:
                 into[who].append(CLOSED)
                 self.disconnect(who)
 
+    def count_transactions(self):
+        """Those over several shards that the nodes of Quoin have committed."""
+        others = self.server.companions
+        infos = [others.call(node, "INFO", "stats") for node in others.servers] if others else []
+        return sum(int(parse_info(info)["txn_committed"])
+                   for info in [self.control("INFO", "stats"), *infos])
+
     def is_waiting(self, who):
         """Whether the request of the connection waits for a key."""
         number = [one for one, owner in self.ids.items() if owner == who][-1]
@@ -99,6 +107,8 @@ class Talk:
         self.sides = []
         self.judge = compare.Judge(self.sides, forgives)
         self.waiting = set()  # connections whose request waits for a key
+        self.has_tracking = False
+        self.transactions = None  # over several shards, as far as they are settled
         try:
             for server in (redis, quoin):
                 self.sides.append(Side(server))
@@ -135,6 +145,9 @@ class Talk:
         self.waiting.discard(who)
         if self.judge.is_avoided(who, words):
             return None
+        if "TRACKING" in words and not self.has_tracking:
+            self.has_tracking = True
+            self.settle()
         for side in self.sides:
             if side.clients[who] is None:
                 side.connect(who)
@@ -164,16 +177,37 @@ class Talk:
             if side.server.companions:
                 side.server.companions.wait_until_applied(side.control)
 
+    def settle(self):
+        """The finish of a transaction over shards follows its reply, and repeats invalidations.
+        Waits for it, and returns whether there was a transaction since the last call."""
+        quoin = self.sides[1]
+        if not SEVERAL_SHARDS or not self.has_tracking or quoin.server.is_redis:
+            return False
+        before, self.transactions = self.transactions, quoin.count_transactions()
+        if self.transactions != before:
+            quoin.server.settle(quoin.control)
+            quoin.control("PING")
+        return self.transactions != before
+
     def results(self):
         """For each server and connection what it has received."""
         fence(self.sides)
         found = [[[] for _ in range(CONNECTIONS)] for _ in self.sides]
+        self.judge.spans_shards = False
+        if SEVERAL_SHARDS:
+            self.receive(found, operator.le)
+            self.judge.spans_shards = self.settle()
+        self.receive(found, operator.eq)
+        return found
+
+    def receive(self, found, compare_counts):
         deadline = time.monotonic() + self.patience
         while True:
             for side, into in zip(self.sides, found):
                 side.receive(into)
-            is_complete = all(len(left) == len(right) or self.judge.is_known(who, left, right)
+            is_complete = all(compare_counts(len(left), len(right)) or
+                              self.judge.is_known(who, left, right)
                               for who, (left, right) in enumerate(zip(*found)))
             if is_complete or time.monotonic() > deadline:
-                return found
+                return
             time.sleep(0.0002)
