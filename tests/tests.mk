@@ -144,8 +144,7 @@ FOLLOWER_ALL := $(PROTOCOL_RUN) $(CLIENTS_RUN)
 share_number  = $(or $(SHARE),$(shell echo $$((0x$$(git rev-parse --short HEAD 2>/dev/null || echo 0) % $1 + 1))))
 share_of      = $(shell printf '%s\n' $(FOLLOWER_ALL) | awk 'NR % $1 + 1 == $(call share_number,$1)')
 FOLLOWER_SHARE = $(call share_of,6)
-# cost.py is too slow for a share: many of its requests become transactions.
-SHARDS_SHARE  = $(filter-out tests/protocol/cost.py,$(call share_of,12))
+SHARDS_SHARE  = $(call share_of,12)
 via_follower  = $(patsubst %,"% --via-follower",$1)
 with_shards   = $(patsubst %,"% --via-follower --shards 16",$1)
 FAULTS_RUN   := $(TRAPS) $(filter-out %/crash_matrix_test %_trace,$(STEPS)) $(sort $(wildcard tests/faults/*.py)) \

@@ -530,6 +530,11 @@ QUEUE_SETTINGS = [
 ALL = (STRINGS + KEYS + LISTS + SETS + ZSETS + HASHES + STREAMS + BLOCKING + TRANSACTIONS + SERVER
        + CHANNELS + QUEUE_SETTINGS + STEPS)
 
+# With several shards on several nodes, each of the n requests of these cases waits for the commits
+# of the one before it. Most of them are transactions over shards.
+SERIAL = {"flushdb: again and again", "rename", "rename: a chain", "rpoplpush", "smove",
+          "xreadgroup: one by one", "xreadgroup: claims one by one", "client|tracking"}
+
 # --- Many clients: (name, what each of n sends first, requests of another one) ---
 
 CROWDS = [

@@ -17,7 +17,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 import cost_cases  # noqa: E402
 import work  # noqa: E402
-from quoin import IS_SANITIZED, PARALLEL_PIPELINES, main, parse_info, test, wait_for  # noqa: E402
+from quoin import (IS_SANITIZED, PARALLEL_PIPELINES, SEVERAL_SHARDS, main,  # noqa: E402
+                   parse_info, test, wait_for)
 from resp import RECEIVE_SIZE  # noqa: E402
 
 SCALE = 5 if os.environ.get("QUOIN_SOAK") else 1
@@ -48,6 +49,9 @@ class Meter:
     def __init__(self, server):
         self.server = server
         self.client = server.client(timeout=120)
+        # With several shards, any node may coordinate a request, or execute a part of it.
+        others = [node for node in server.nodes if node is not server and SEVERAL_SHARDS]
+        self.measured = [self.client, *(node.client(timeout=120) for node in others)]
         self.encoded = {}
 
     def run(self, data, may_fail=False):
@@ -64,9 +68,9 @@ class Meter:
 
     def cost(self, data):
         """Steps of the loop's thread, the end of the turn included."""
-        before = work.steps(self.client)
+        before = sum(map(work.steps, self.measured))
         self.run(data)
-        return work.steps(self.client) - before
+        return sum(map(work.steps, self.measured)) - before
 
     def prepare(self, before, n, is_cold):
         self.run(encode([["FLUSHALL"]]))
@@ -113,6 +117,13 @@ def judge(measure, n):
     return grows(measure, n) and grows(measure, 4 * n)
 
 
+def divisor_of(name):
+    """Of n. With several shards each item takes longer, but the limit for memory stays."""
+    if not SEVERAL_SHARDS:
+        return 1
+    return 80 if name in cost_cases.SERIAL else 4
+
+
 def check(meter, cases, items, is_cold, verdict=judge):
     """Ends with the first case that fails: to be sure of each takes long."""
     for name, before, requests in cases:
@@ -124,7 +135,7 @@ def check(meter, cases, items, is_cold, verdict=judge):
             resting = meter.peak_bytes()
             cost = meter.cost(data)
             grown = meter.peak_bytes() - resting
-            if IS_SANITIZED or grown < MEMORY_MAX * n + 4 * len(data):
+            if IS_SANITIZED or grown < MEMORY_MAX * n * divisor_of(name) + 4 * len(data):
                 return cost
             # A flush needs memory for the rows of all earlier cases. Only then is a case repeated.
             excess = f"{name}: {n} take {grown >> 20} MiB"
@@ -133,7 +144,7 @@ def check(meter, cases, items, is_cold, verdict=judge):
             print(f"# during a flush, {excess}")
             return measure(n, may_repeat=False)
 
-        failure = verdict(measure, items)
+        failure = verdict(measure, items // divisor_of(name))
         assert not failure, f"{name}: {failure}"
 
 
