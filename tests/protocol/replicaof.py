@@ -346,8 +346,10 @@ def an_incomplete_import_never_looks_complete(_):
         server.kill()
         server.start(wait=False)
         wait_for(lambda: replication(server))
-        asks(server.client(), ("GET a", E("LOADING The import was ended…")), ("FLUSHALL", "OK"),
-             ("SET b 1", "OK"), ("DBSIZE", 1))
+        with server.client() as r:
+            ask(r, "GET a", E("LOADING The import was ended…"))
+            same(r.pipeline(("FLUSHALL",), ("SET", "a", 1), ("SET", "b", 1), ("DBSIZE",)),
+                 [b"OK", b"OK", b"OK", 2])
 
 
 @test(only="quoin")

@@ -27,18 +27,29 @@ bool exec_is_end_of_import(const struct exec *exec, const struct request *reques
             (upstream_batch_parse(request->argv[2], &batch) && batch.items.size == 0));
 }
 
-const char *exec_get_loading_error(const struct exec *exec)
+static const char *find_loading_error(const struct exec *exec, bool ignores_locked_shards)
 {
     const char *error = NULL;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         enum upstream_mode mode = records_upstream_mode(exec->shards[id].records);
         if (mode == UPSTREAM_LOADING)
             return EXEC_LOADING;
-        if (mode == UPSTREAM_ABANDONED)
+        if (mode == UPSTREAM_ABANDONED &&
+            !(ignores_locked_shards && exec_is_whole_shard_locked(&exec->shards[id])))
             error = "LOADING The import was ended before it was complete. Begin it again with "
                     "REPLICAOF, or delete its data with FLUSHALL";
     }
     return error;
+}
+
+const char *exec_get_loading_error(const struct exec *exec)
+{
+    return find_loading_error(exec, false);
+}
+
+const char *exec_get_early_loading_error(const struct exec *exec)
+{
+    return find_loading_error(exec, true);
 }
 
 bool exec_active_shard_has_upstream(const struct exec *exec)

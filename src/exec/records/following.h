@@ -18,6 +18,11 @@ static inline bool exec_follows_upstream(const struct exec_shard *es)
 /* Returns the error for a request that is about to use the shard, or NULL if it may run. */
 const char *exec_find_following_error(const struct exec_shard *es, const struct request *request);
 
+/* Like exec_get_loading_error, for requests that admission has not seen yet. A FLUSHALL over shards
+ * has its reply before its parts are finished. So a request for a locked shard must wait for the
+ * lock, and is refused only if the shard is still incomplete then. */
+const char *exec_get_early_loading_error(const struct exec *exec);
+
 /* Returns whether this is the command UPSTREAM_JOINT_REQUEST, which has no key of a shard. */
 static inline bool exec_is_joint_batch(const struct command *command)
 {

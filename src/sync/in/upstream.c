@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/number.h"
 #include "exec/records/changes.h"
+#include "exec/records/following.h"
 #include "exec/records/owner.h"
 #include "os/worker.h"
 #include "server/resp/tls_settings.h"
@@ -273,9 +274,10 @@ static void update_loading_error(struct upstream *upstream)
     if (!upstream->awaits_directive && upstream->requests->loading_error == NULL &&
         !exec_active_shard_has_upstream(upstream->cluster.exec))
         return;
-    requests_set_loading_error(
-        upstream->requests,
-        upstream->awaits_directive ? EXEC_LOADING : exec_get_loading_error(upstream->cluster.exec));
+    requests_set_loading_error(upstream->requests,
+                               upstream->awaits_directive
+                                   ? EXEC_LOADING
+                                   : exec_get_early_loading_error(upstream->cluster.exec));
 }
 
 struct upstream *upstream_new(struct command_table *table)
