@@ -100,6 +100,62 @@ def events_and_messages_have_the_order_of_their_commands(r, server):
     ask(r, ["CONFIG", "SET", "notify-keyspace-events", ""], "OK")
 
 
+def late_script(result):
+    """It starts again twice: for a key of another shard, and to lock all shards. The text is new, so
+    that no node expects this."""
+    return ["EVAL", f"redis.call('INCR', KEYS[1]) redis.call('INCR', 'b') redis.call('DBSIZE') "
+                    f"{result} -- {random.random()}", 1, "a"]
+
+
+@quoin_test
+def a_command_without_keys_runs_once_if_its_transaction_starts_again(r, server):
+    with server.client() as client, server.client() as victim:
+        before = calls_of(r, "echo")
+        same(transact(client, "CLIENT GETNAME", ["CLIENT", "KILL", "ID", victim("CLIENT", "ID")],
+                      "CLIENT SETNAME new", late_script("return 7"), "ECHO last"),
+             [None, 1, b"OK", 7, b"last"])
+        same(calls_of(r, "echo") - before, 1)
+        sha = client("SCRIPT", "LOAD", "return 8")
+        same(transact(client, ["EVALSHA", sha, 1, "a"], "SCRIPT FLUSH", late_script("return 7")),
+             [8, b"OK", 7])
+        once = f"ONCE token{random.random()} EXEC"
+        for _ in range(2):
+            same(transact(client, "ECHO first", "INCR c", "PING", "INCR d", "ECHO last", end=once),
+                 [b"first", 1, b"PONG", 1, b"last"])
+    ask(r, "MGET a b", [b"2", b"2"])
+
+
+@quoin_test
+def a_script_that_starts_again_resets_the_slow_log_once(_):
+    with Server(shards=SHARDS, slowlog_log_slower_than=0) as server, server.client() as r:
+        script = "local count = redis.call('SLOWLOG', 'LEN') redis.call('SLOWLOG', 'RESET') " \
+                 "redis.call('INCR', 'b') redis.call('DBSIZE') return count"
+        with server.leader_of("a").client() as client:
+            client.pipeline(*[["PING"]] * 5)
+            assert client("EVAL", script, 1, "a") >= 5
+        ask(r, "GET b", b"1")
+
+
+@quoin_test
+def a_command_without_keys_has_no_effect_if_its_transaction_fails(r, server):
+    with server.client() as client:
+        client.send("MULTI")
+        client.send("CLIENT", "SETNAME", "never")
+        client.send(*late_script("while true do end"))
+        client.send("EXEC")
+        wait_for(lambda: r("SCRIPT", "KILL") == b"OK", what="the script to run")
+        assert [client.read() for _ in range(4)][3].startswith(b"EXECABORT")
+        asks(client, ("CLIENT GETNAME", None), ("MGET a b", [None, None]))
+
+
+@quoin_test
+def a_transaction_that_turns_tracking_on_misses_no_change_of_its_reads(r, server):
+    with server.client(protocol=3) as caching:
+        same(transact(caching, "CLIENT TRACKING ON", "MGET c d"), [b"OK", [None, None]])
+        ask(r, "SET d 1", "OK")
+        assert caching.read()[1] in (None, [b"d"])
+
+
 # --- WATCH ---
 
 def check_watches(client, other):

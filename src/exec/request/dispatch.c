@@ -44,10 +44,13 @@ static void execute_on_fiber(struct run *run)
     exec_begin_once(&once, run->request, &run->call);
     size_t reply_begin = run->call.reply.out->size;
     exec_report_script(run);
-    if (run->request->queue != NULL)
-        exec_run_transaction(run);
-    else
+    if (run->request->queue != NULL) {
+        struct deferred_commands deferred = {0};
+        exec_run_transaction(run, &deferred);
+        exec_end_deferred_commands(run, &deferred);
+    } else {
         call_run(&run->call);
+    }
     /* A page fault may fail after a part of the changes. */
     if (run->call.fails_run && run->call.changes > 0)
         exec_fail_run_with_reply(run, reply_begin);

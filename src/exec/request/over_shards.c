@@ -162,13 +162,8 @@ void exec_run_command_over_shards(struct run *run)
     const struct queued command = {c->command, c->argv, c->argc};
     uint32_t shard;
     announce_read(run, &command);
-    if ((c->command->runs & RUN_SCRIPT) != 0 || exec_is_joint_batch(c->command)) {
+    if ((c->command->runs & (RUN_SCRIPT | RUN_LOCAL)) != 0 || exec_is_joint_batch(c->command)) {
         call_run(c);
-    } else if ((c->command->runs & RUN_LOCAL) != 0) {
-        /* Its effect is not undone, so it runs when a conflict has become unlikely. */
-        if (command_has_trait(c->command, TRAIT_SELECTS) || command_publishes(c->command) ||
-            c->in_script || txn_lock_declared(txn))
-            call_run(c);
     } else if ((c->command->runs & RUN_ALL_SHARDS) != 0) {
         run_on_database(run, &command);
     } else if (command_uses_queues(c->command)) {
@@ -291,13 +286,13 @@ static bool is_token_new(struct run *run)
     return state == ONCE_NEW;
 }
 
-static void execute_request(struct run *run)
+static void execute_request(struct run *run, struct deferred_commands *deferred)
 {
     struct call *c = &run->call;
     size_t reply_begin = c->reply.out->size;
     exec_report_script(run);
     if (run->request->queue != NULL)
-        exec_run_transaction(run);
+        exec_run_transaction(run, deferred);
     else
         exec_run_command_over_shards(run);
     if (c->fails_run)
@@ -345,8 +340,10 @@ static bool run_attempt(struct run *run)
             exec_set_abort_error(run, "INDETERMINATE A shard lost its leader during EXEC");
     }
     exec_begin_once(&once, request, &run->call);
-    execute_request(run);
+    struct deferred_commands deferred = {0};
+    execute_request(run, &deferred);
     bool is_committed = commit_attempt(run, &once);
+    exec_end_deferred_commands(run, &deferred);
     exec_end_once(&once, run->shard, request, &run->call);
     return is_committed;
 }

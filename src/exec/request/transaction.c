@@ -15,8 +15,9 @@
 
 /* Reports the command for statistics and SLOWLOG, like a command that a client has sent
  * directly. */
-static void report_inner_command(struct run *run, const struct command *container,
-                                 size_t reply_begin, uint64_t busy_us)
+static void report_inner_command(struct run *run, enum inner_report kind,
+                                 const struct command *container, size_t reply_begin,
+                                 uint64_t busy_us)
 {
     ASSERT(reply_begin <= run->call.reply.out->size);
     const struct call *c = &run->call;
@@ -44,7 +45,7 @@ static void report_inner_command(struct run *run, const struct command *containe
     }
     if (has_failed && !c->is_error_counted)
         inner.error = bytes_of(out->data + reply_begin + 1, out->size - reply_begin - 1);
-    exec_report_inner(run, INNER_COMMAND, &inner);
+    exec_report_inner(run, kind, &inner);
 }
 
 void exec_report_script(struct run *run)
@@ -84,6 +85,9 @@ void exec_run_inner_command(struct run *run, const struct command *container)
     if (c->in_script && run->is_exclusive && run->undo.may_start_again &&
         !exec_check_shard_of_command(run))
         return;
+    if ((c->command->runs & RUN_LOCAL) != 0 && run->undo.may_start_again &&
+        !exec_prepare_local_command(run))
+        return;
     exec_report_script(run);
     bool may_continue = exec_execute_inner_command(run);
     ASSERT(run_of(c) == run); /* exec_suspend restores the current run. */
@@ -93,7 +97,8 @@ void exec_run_inner_command(struct run *run, const struct command *container)
         exec_note_message_of_run(run);
     exec_add_busy_time(run->exec, run->request);
     if (!run->is_aborted) /* Otherwise the command is counted where it runs again. */
-        report_inner_command(run, container, reply_begin, run->request->result.busy_us - before_us);
+        report_inner_command(run, INNER_COMMAND, container, reply_begin,
+                             run->request->result.busy_us - before_us);
 }
 
 /* ---- EXEC ---- */
@@ -105,16 +110,29 @@ static void run_queued_command(struct run *run, const struct queued *queued)
     exec_run_inner_command(run, NULL);
 }
 
+static void defer_queued_command(struct run *run, struct deferred_commands *deferred,
+                                 const struct queued *queued)
+{
+    exec_defer_command(run, deferred, queued);
+    call_set_command(&run->call, queued->command, queued->argv, queued->argc);
+    report_inner_command(run, INNER_DEFERRED, NULL, run->call.reply.out->size, 0);
+}
+
 static void report_queued_step(struct run *run, size_t reply_begin)
 {
-    report_inner_command(run, NULL, reply_begin, 0);
+    report_inner_command(run, INNER_COMMAND, NULL, reply_begin, 0);
 }
 
 /* Runs at least the first of `count` commands, and returns their number. A coordinator sends
  * several ones together, but not beyond the end of a slice. `done` commands have run before. */
-static int run_next_commands(struct run *run, int done, int count)
+static int run_next_commands(struct run *run, struct deferred_commands *deferred, int done,
+                             int count)
 {
     const struct queued *queue = run->request->queue + done;
+    if (exec_must_defer(run, queue->command)) {
+        defer_queued_command(run, deferred, queue);
+        return 1;
+    }
     if (exec_txn_of_run(run) != NULL) {
         int slice = (int)run->exec->env.long_work_min, left = slice - done % slice;
         count = exec_run_queued_steps(run, queue, count < left ? count : left, report_queued_step);
@@ -157,7 +175,7 @@ static int find_end_of_permitted_commands(const struct run *run, int from)
 
 /* Runs the queued commands that the user may run. Their permissions are checked in advance.
  * Otherwise a change of the user while the run is suspended would cut the transaction in half. */
-static void run_queued_commands(struct run *run)
+static void run_queued_commands(struct run *run, struct deferred_commands *deferred)
 {
     const struct exec_callbacks *callbacks = &run->exec->callbacks;
     const struct request *request = run->request;
@@ -166,14 +184,14 @@ static void run_queued_commands(struct run *run)
         if (i >= permitted_end)
             permitted_end = find_end_of_permitted_commands(run, i);
         if (i < permitted_end)
-            i += run_next_commands(run, i, permitted_end - i);
+            i += run_next_commands(run, deferred, i, permitted_end - i);
         else
             (void)callbacks->refuse_queued(callbacks->context, request->session,
                                            &request->queue[i++], &run->call.reply);
     }
 }
 
-void exec_run_transaction(struct run *run)
+void exec_run_transaction(struct run *run, struct deferred_commands *deferred)
 {
     ASSERT(run->exec->env.context == run);
     struct request *request = run->request;
@@ -194,6 +212,6 @@ void exec_run_transaction(struct run *run)
     /* The time up to now was spent by EXEC itself, not by its first queued command. */
     exec_add_busy_time(run->exec, request);
     reply_array(&c->reply, (size_t)request->queue_count);
-    run_queued_commands(run);
+    run_queued_commands(run, deferred);
     call_end_transaction(c);
 }

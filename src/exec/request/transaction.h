@@ -1,10 +1,11 @@
 /* Executes EXEC, and each command inside a transaction or a script. */
 #pragma once
 
-#include "exec/run/run.h"
+#include "exec/request/local_commands.h"
 
-/* The main function of a run whose command is EXEC. */
-void exec_run_transaction(struct run *run);
+/* The main function of a run whose command is EXEC. The caller passes `deferred` to
+ * exec_end_deferred_commands afterwards. */
+void exec_run_transaction(struct run *run, struct deferred_commands *deferred);
 
 /* Executes the command that run->call names (argv, argc, command) as a part of the run, with its
  * own statistics. `container` is the container command, such as CLIENT for CLIENT ID, or NULL. */

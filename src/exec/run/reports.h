@@ -13,9 +13,18 @@ enum inner_report {
     INNER_COMMAND, /* exec_callbacks.inner */
     INNER_SCRIPT,  /* exec_callbacks.script */
     INNER_DENIAL,  /* exec_callbacks.denial, which logs that a script may not run the command */
+    /* Like INNER_COMMAND, for a queued command that runs later. The reports keep the order of the
+     * queue, by which the home of a forwarded transaction finds their arguments. */
+    INNER_DEFERRED,
 };
 
 void exec_report_inner(struct run *run, enum inner_report kind, const struct exec_inner *inner);
+
+/* Adds busy_us, has_failed and error of `outcome` to the report of the deferred command with these
+ * arguments, unless it was sent early. NULL drops the report. To be called for each such command in
+ * their order, with the same *cursor, which is 0 at first. */
+void exec_complete_report(struct run *run, size_t *cursor, const struct bytes *argv,
+                          const struct exec_inner *outcome);
 
 /* One of these functions is called at the end of a run, or of an attempt. */
 void exec_send_held_reports(struct run *run);

@@ -120,6 +120,14 @@ static bool check_prefixes(struct call *c, const struct tracking_options *option
     return true;
 }
 
+/* In a transaction over several shards, the command runs after the reads, whose locks are released
+ * by then (exec/request/local_commands.h). So their keys may have changed without a message. */
+static void invalidate_untracked_reads(struct call *c)
+{
+    if (c->in_transaction && c->session->request->wait.txn != NULL)
+        tracking_invalidate_cache(c->session);
+}
+
 void client_tracking(struct call *c)
 {
     struct tracking_options options = {0};
@@ -142,6 +150,7 @@ void client_tracking(struct call *c)
         tracking_add_prefix(c->session, c->argv[options.prefixes[i]]);
     if (options.wanted.is_broadcast && options.prefix_count == 0)
         tracking_add_prefix(c->session, BYTES_LITERAL(""));
+    invalidate_untracked_reads(c);
     reply_ok(&c->reply);
 }
 
@@ -162,6 +171,7 @@ void client_caching(struct call *c)
                       "mode.");
     } else {
         tracking_set_caching(c->session);
+        invalidate_untracked_reads(c);
         reply_ok(&c->reply);
     }
 }

@@ -1,0 +1,118 @@
+#include "exec/request/local_commands.h"
+
+#include "commands/call_run.h"
+#include "exec/coordinator/attempts.h"
+#include "exec/run/reports.h"
+#include "exec/run/undo.h"
+
+struct deferred_command {
+    const struct queued *queued;
+    size_t reply_at;
+    int database;
+};
+
+/* ---- commands that run at their place ---- */
+
+/* SCRIPT KILL must not wait for the locks of the script that it ends. */
+static bool uses_stored_scripts(const struct command *command)
+{
+    return command->group == GROUP_SCRIPTING && (command->flags & CMD_ALLOW_BUSY) == 0;
+}
+
+/* The only lasting effects that a script can have without keys are those like SLOWLOG RESET. */
+static bool needs_all_shards(const struct call *c)
+{
+    if (!c->in_script)
+        return uses_stored_scripts(c->command);
+    return (c->command->flags & CMD_ADMIN) != 0 && !command_has_trait(c->command, TRAIT_REPORTS);
+}
+
+bool exec_prepare_local_command(struct run *run)
+{
+    struct txn *txn = exec_txn_of_run(run);
+    if (!needs_all_shards(&run->call) || run->is_replica || !exec_has_transactions(run->exec))
+        return true;
+    if (txn != NULL)
+        return txn_require_all_shards(txn) && txn_lock_declared(txn);
+    exec_start_run_again(run);
+    return false;
+}
+
+/* ---- deferred commands ---- */
+
+/* WAIT would count no copies after the transaction, whose entry is still open then. */
+bool exec_must_defer(const struct run *run, const struct command *command)
+{
+    const uint32_t in_place = TRAIT_SELECTS | TRAIT_WAITS_FOR_REPLICAS;
+    return run->undo.may_start_again && (command->runs & RUN_LOCAL) != 0 &&
+           !command_has_trait(command, in_place) && !command_publishes(command) &&
+           !uses_stored_scripts(command);
+}
+
+void exec_defer_command(struct run *run, struct deferred_commands *deferred,
+                        const struct queued *queued)
+{
+    const struct deferred_command command = {queued, run->call.reply.out->size, run->call.database};
+    buf_append(&deferred->commands, bytes_of(&command, sizeof(command)));
+}
+
+/* `report_at` is the cursor of exec_complete_report. */
+static void run_command(struct run *run, const struct deferred_command *command, size_t *report_at)
+{
+    struct call *c = &run->call;
+    const struct queued *queued = command->queued;
+    const struct buf *out = c->reply.out;
+    size_t begin = out->size;
+    uint64_t before_us = run->request->result.busy_us;
+    call_set_command(c, queued->command, queued->argv, queued->argc);
+    call_use_database(c, command->database);
+    bool may_continue = call_run_inner(c, prng_next(&run->exec->prng));
+    ASSERT(may_continue); /* Only commands with keys fail a run. */
+    exec_add_busy_time(run->exec, run->request);
+    struct exec_inner outcome = {.busy_us = run->request->result.busy_us - before_us,
+                                 .has_failed = out->size > begin && out->data[begin] == '-'};
+    if (outcome.has_failed && !c->is_error_counted)
+        outcome.error = bytes_of(out->data + begin + 1, out->size - begin - 1);
+    exec_complete_report(run, report_at, queued->argv, &outcome);
+}
+
+/* The permissions were checked when the commands were deferred, and change only by AUTH or HELLO.
+ */
+static void run_commands(struct run *run, const struct deferred_command *commands, size_t count)
+{
+    const struct exec_callbacks *callbacks = &run->exec->callbacks;
+    struct buf *out = run->call.reply.out, rest = {0};
+    size_t begin = commands[0].reply_at, report_at = 0;
+    bool has_new_user = false;
+    ASSERT(commands[count - 1].reply_at <= out->size);
+    buf_append(&rest, bytes_of(out->data + begin, out->size - begin));
+    out->size = begin;
+    for (size_t i = 0; i < count; i++) {
+        const struct queued *queued = commands[i].queued;
+        if (has_new_user && callbacks->refuse_queued(callbacks->context, run->request->session,
+                                                     queued, &run->call.reply))
+            exec_complete_report(run, &report_at, queued->argv, NULL);
+        else
+            run_command(run, &commands[i], &report_at);
+        has_new_user |=
+            (queued->command->flags & CMD_NO_AUTH) != 0 && callbacks->refuse_queued != NULL;
+        size_t from = commands[i].reply_at - begin;
+        size_t to = i + 1 < count ? commands[i + 1].reply_at - begin : rest.size;
+        if (to > from)
+            buf_append(out, bytes_of(rest.data + from, to - from));
+    }
+    buf_free(&rest);
+}
+
+void exec_end_deferred_commands(struct run *run, struct deferred_commands *deferred)
+{
+    size_t count = deferred->commands.size / sizeof(struct deferred_command);
+    if (count > 0 && !run->is_aborted && !exec_run_has_failed(run)) {
+        int database = run->call.database;
+        exec_add_busy_time(run->exec, run->request);
+        run_commands(run, (const void *)deferred->commands.data, count);
+        call_use_database(&run->call, database);
+        call_end_transaction(&run->call);
+    }
+    buf_free(&deferred->commands);
+}
