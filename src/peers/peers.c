@@ -183,6 +183,7 @@ struct peers_clock peers_clock(const struct peers *peers, uint64_t node)
 struct peers_counters peers_counters(const struct peers *peers)
 {
     struct peers_counters counters = peers->counters;
+    counters.messages_malformed = rpc_count_malformed(peers->rpc);
     counters.pulses_sent = atomic_load(&peers->pulse.sent);
     return counters;
 }

@@ -432,6 +432,7 @@ uint64_t peers_count_delivered_entry_bytes(struct peers *peers);
 struct peers_counters {
     uint64_t connections_refused; /* accepted connections that failed before they became links */
     uint64_t frames_refused; /* links closed because of a wrong checksum, size, kind or content */
+    uint64_t messages_malformed; /* rpc_count_malformed */
     uint64_t frames_in, frames_out;
     uint64_t pulses_sent;
 };

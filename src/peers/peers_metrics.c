@@ -8,6 +8,8 @@ static const struct metric rows[] = {
      "Connections of other nodes that failed before they became links."},
     {"links_frames_refused", METRIC_COUNTER, UNIT_COUNT, AT(frames_refused),
      "Links closed because of an invalid frame."},
+    {"links_messages_malformed", METRIC_COUNTER, UNIT_COUNT, AT(messages_malformed),
+     "Malformed messages of other nodes that were ignored."},
     {"links_frames_in", METRIC_COUNTER, UNIT_COUNT, AT(frames_in),
      "Frames received from other nodes."},
     {"links_frames_out", METRIC_COUNTER, UNIT_COUNT, AT(frames_out), "Frames sent to other nodes."},

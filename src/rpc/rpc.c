@@ -15,6 +15,8 @@ struct rpc {
     struct log *log;
     uint64_t nodes[RPC_NODES_MAX];
     size_t node_count;
+    uint64_t malformed_count;
+    uint64_t received_us; /* of the last request, since boot */
     struct registration kinds[KINDS];
 };
 
@@ -88,18 +90,30 @@ void rpc_answer(struct rpc *rpc, const struct rpc_message *request, struct bytes
 
 /* ---- receiving ---- */
 
+void rpc_note_malformed(struct rpc *rpc, enum rpc_kind kind, uint64_t node)
+{
+    rpc->malformed_count++;
+    log_write_limited(rpc->log, rpc->received_us, LOG_LEVEL_WARNING,
+                      "%s: ignored malformed messages from node %llu",
+                      rpc->kinds[kind].handler->name, (unsigned long long)node);
+}
+
+uint64_t rpc_count_malformed(const struct rpc *rpc)
+{
+    return rpc == NULL ? 0 : rpc->malformed_count;
+}
+
 enum rpc_outcome rpc_receive_request(struct rpc *rpc, const struct rpc_message *request,
                                      uint64_t boot_us)
 {
     const struct registration *kind = &rpc->kinds[request->kind];
     struct buf answer = {0};
     enum rpc_outcome outcome = RPC_ANSWERED;
+    rpc->received_us = boot_us;
     if (kind->handler != NULL)
         outcome = kind->handler->on_request(kind->ctx, request, &answer);
     if (outcome == RPC_MALFORMED)
-        log_write_limited(rpc->log, boot_us, LOG_LEVEL_WARNING,
-                          "%s: ignored malformed messages from node %llu", kind->handler->name,
-                          (unsigned long long)request->node);
+        rpc_note_malformed(rpc, (enum rpc_kind)request->kind, request->node);
     if (outcome != RPC_DEFERRED)
         rpc_answer(rpc, request, buf_bytes(&answer));
     buf_free(&answer);

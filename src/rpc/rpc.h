@@ -51,7 +51,7 @@ struct rpc_message {
 
 enum rpc_outcome {
     RPC_ANSWERED,  /* the table sends `answer`, which may be empty */
-    RPC_MALFORMED, /* the table logs a warning, and sends `answer` as well (L11) */
+    RPC_MALFORMED, /* the table counts and logs it, and sends `answer` as well (L11) */
     RPC_DEFERRED,  /* the component has copied the message, and calls rpc_answer later */
 };
 
@@ -85,6 +85,11 @@ bool rpc_send(struct rpc *rpc, uint64_t node, enum rpc_kind kind, struct bytes p
 /* Answers a deferred request, exactly once. The answer is dropped if the link of the request was
  * lost. */
 void rpc_answer(struct rpc *rpc, const struct rpc_message *request, struct bytes payload);
+
+/* Counts and logs a message that a component has found malformed after its handler has returned
+ * (L11). RPC_MALFORMED has the same effect. */
+void rpc_note_malformed(struct rpc *rpc, enum rpc_kind kind, uint64_t node);
+uint64_t rpc_count_malformed(const struct rpc *rpc);
 
 /* The other nodes that are linked now, in no particular order. */
 size_t rpc_node_count(const struct rpc *rpc);

@@ -160,6 +160,12 @@ static void report_lost_link(const struct txn_receiver *receiver, uint64_t node)
         receiver->on_link_down(receiver->ctx, node);
 }
 
+void txn_wire_note_malformed(struct txn_wire *wire, uint64_t node)
+{
+    if (node != TXN_THIS_NODE)
+        rpc_note_malformed(wire->rpc, RPC_TXN, node);
+}
+
 static void deliver_message(struct txn_wire *wire, uint64_t node, struct bytes encoded)
 {
     struct txn_message message;
@@ -168,8 +174,8 @@ static void deliver_message(struct txn_wire *wire, uint64_t node, struct bytes e
     bool is_answer =
         message.kind == TXN_RESULT || message.kind == TXN_VOTE || message.kind == TXN_WAKE;
     const struct txn_receiver *receiver = is_answer ? &wire->coordinators : &wire->parts;
-    if (receiver->on_message != NULL) /* A malformed message is dropped (L11). */
-        (void)receiver->on_message(receiver->ctx, node, &message);
+    if (receiver->on_message != NULL && !receiver->on_message(receiver->ctx, node, &message))
+        txn_wire_note_malformed(wire, node);
 }
 
 bool txn_wire_deliver(struct txn_wire *wire)

@@ -37,6 +37,10 @@ void txn_wire_connect(struct txn_wire *wire, struct rpc *rpc);
  * old. Never calls a receiver. REQUIRES: the message fits TXN_MESSAGE_MAX. */
 bool txn_wire_send(struct txn_wire *wire, uint64_t node, const struct txn_message *message);
 
+/* Counts and logs a message of the node that has turned out to be malformed (L11). The wire does
+ * this itself if on_message returns false. */
+void txn_wire_note_malformed(struct txn_wire *wire, uint64_t node);
+
 /* Passes the received messages and the lost links to the receivers, in their order. So receivers
  * run at one known place of the turn, after the clock was read (L9). Includes the messages that
  * this node sends to itself meanwhile. Returns whether there was any. */

@@ -508,6 +508,57 @@ static void a_step_with_a_command_that_needs_a_session_is_refused(void **state)
     assert_string_equal(get(p), OLD);
 }
 
+/* Links the nodes 1 and 2, whose tables are at these positions of `ctx`. */
+static bool pass_request(void *ctx, uint64_t node, uint8_t kind, struct bytes payload)
+{
+    struct rpc **tables = ctx;
+    const struct rpc_message request = {.node = 3 - node, .kind = kind, .payload = payload};
+    (void)rpc_receive_request(tables[node], &request, 0);
+    return true;
+}
+
+static void drop_answer(void *ctx, const struct rpc_message *request, struct bytes payload)
+{
+    (void)ctx, (void)request, (void)payload;
+}
+
+static uint16_t version_of_link(void *ctx, uint64_t node)
+{
+    (void)ctx, (void)node;
+    return VERSION_0_4;
+}
+
+static void messages_that_a_part_finds_malformed_are_counted(void **state)
+{
+    struct part_box *p = *state;
+    struct rpc *tables[3];
+    uint64_t causal_us = 0;
+    struct txn_wire *other = txn_wire_new(&causal_us);
+    for (uint64_t node = 1; node <= 2; node++) {
+        tables[node] =
+            rpc_new((struct rpc_wire){pass_request, drop_answer, version_of_link, tables},
+                    p->f->box.exec->log);
+        txn_wire_connect(node == 1 ? parts_of(p)->wire : other, tables[node]);
+        rpc_receive_link(tables[node], 3 - node, true);
+    }
+    const struct txn_id id = begin_attempt(p, 0)->id;
+    const struct txn_message messages[] = {
+        {.kind = TXN_OUTCOME, .id = id, .shard = OTHER}, /* only this one is valid */
+        {.kind = TXN_OUTCOME, .id = id, .shard = 2},
+        {.kind = TXN_OUTCOME, .id = id, .shard = OTHER, .payload = BYTES_LITERAL("x")},
+        {.kind = TXN_STEP, .id = id, .shard = OTHER, .payload = BYTES_LITERAL("x")}};
+    for (size_t i = 0; i < COUNT_OF(messages); i++) {
+        assert_true(txn_wire_send(other, 1, &messages[i]));
+        txn_wire_flush(other);
+        settle(p);
+        assert_int_equal(rpc_count_malformed(tables[1]), i);
+    }
+    part_box_reopen(p); /* The wire of the box borrows its table. */
+    txn_wire_free(other);
+    rpc_free(tables[1]);
+    rpc_free(tables[2]);
+}
+
 static void a_step_cannot_use_a_key_of_another_shard(void **state)
 {
     struct part_box *p = *state;
@@ -675,6 +726,7 @@ int main(void)
         TEST(the_steps_of_a_part_share_entry_max),
         TEST(at_the_limit_of_locks_only_a_transaction_without_locks_waits),
         TEST(a_step_with_a_command_that_needs_a_session_is_refused),
+        TEST(messages_that_a_part_finds_malformed_are_counted),
         TEST(a_step_cannot_use_a_key_of_another_shard),
         TEST(a_late_finish_does_not_replace_the_write_of_a_script_of_the_old_version),
         TEST(a_script_of_the_old_version_does_not_see_a_held_change),

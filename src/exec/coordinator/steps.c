@@ -156,6 +156,7 @@ static void read_result(struct txn *txn, struct txn_call *call)
     struct participant *part = txn_find_participant(txn, call->shard);
     struct txn_result *result = &call->result;
     if (!txn_result_next(&part->results, result) || !add_events(txn, result->events)) {
+        txn_wire_note_malformed(txn->coordinators->wire, part->leader.node);
         txn_fail(txn, BYTES_LITERAL("ERR the leader of a shard has sent an invalid result"));
         return;
     }
