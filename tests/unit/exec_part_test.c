@@ -319,6 +319,47 @@ static void a_read_hides_an_expired_key_and_locks_expired_fields_to_delete_them(
     assert_int_equal(await_answer(p, younger, OTHER), TXN_CONFLICT);
 }
 
+/* Each transaction asks for its lock before the one before it ends. Returns when the key is
+ * deleted.
+ */
+static void overlap_until_deleted(struct part_box *p, uint16_t flags, const char *line)
+{
+    struct attempt *last = begin_attempt(p, 0);
+    send_step(p, last, OTHER, flags | TXN_MAY_WAIT, line);
+    for (int i = 1; hot_of(p, OTHER)->databases[0]->keys > 0; i++) {
+        assert_true(i < SILENT_TURNS);
+        assert_int_equal(await_answer(p, last, OTHER), TXN_OK);
+        struct attempt *next = begin_attempt(p, i % 2);
+        send_step(p, next, OTHER, flags | TXN_MAY_WAIT, line);
+        box_turn(&p->f->box);
+        abort_attempt(p, last);
+        last = next;
+    }
+}
+
+static void a_key_expires_although_the_whole_shard_is_always_locked(void **state)
+{
+    struct part_box *p = *state;
+    call(p->f, &p->f->a, "PEXPIRE {a}k 50");
+    overlap_until_deleted(p, TXN_WHOLE_SHARD, "DBSIZE");
+}
+
+static void a_key_expires_although_it_always_has_a_reader(void **state)
+{
+    struct part_box *p = *state;
+    call(p->f, &p->f->a, "PEXPIRE {a}k 50");
+    overlap_until_deleted(p, 0, "GET {a}k");
+}
+
+static void a_key_is_evicted_although_the_whole_shard_is_always_locked(void **state)
+{
+    struct part_box *p = *state;
+    p->f->box.limits.data_max = 1;
+    p->f->box.limits.policy = (struct hot_policy){.is_evicting = true, .samples = 5};
+    exec_set_limits(p->f->box.exec, p->f->box.limits);
+    overlap_until_deleted(p, TXN_WHOLE_SHARD, "DBSIZE");
+}
+
 static void a_locked_key_is_not_evicted(void **state)
 {
     struct part_box *p = *state;
@@ -454,13 +495,15 @@ static void a_full_disk_refuses_a_step_but_neither_a_delete_nor_a_finish(void **
 static void maxmemory_refuses_a_step_that_adds_data(void **state)
 {
     struct part_box *p = *state;
-    struct attempt *attempt = begin_attempt(p, 0);
     p->f->box.limits.data_max = 1;
     exec_set_limits(p->f->box.exec, p->f->box.limits);
-    send_step(p, attempt, OTHER, TXN_WRITES | TXN_ADDS_DATA, "SET {a}x 1");
-    assert_int_equal(await_answer(p, attempt, OTHER), TXN_REFUSED);
-    assert_memory_equal(attempt->answers[OTHER].payload.data, "OOM", 3);
-    settle(p);
+    for (uint16_t scope = 0; scope <= TXN_WHOLE_SHARD; scope += TXN_WHOLE_SHARD) {
+        struct attempt *attempt = begin_attempt(p, 0);
+        send_step(p, attempt, OTHER, scope | TXN_WRITES | TXN_ADDS_DATA, "SET {a}x 1");
+        assert_int_equal(await_answer(p, attempt, OTHER), TXN_REFUSED);
+        assert_memory_equal(attempt->answers[OTHER].payload.data, "OOM", 3);
+        settle(p);
+    }
 }
 
 static void the_steps_of_a_part_share_entry_max(void **state)
@@ -713,6 +756,9 @@ int main(void)
         TEST(only_a_watch_from_before_the_prepare_is_notified),
         TEST(a_locked_key_does_not_expire_for_its_transaction),
         TEST(a_read_hides_an_expired_key_and_locks_expired_fields_to_delete_them),
+        TEST(a_key_expires_although_the_whole_shard_is_always_locked),
+        TEST(a_key_expires_although_it_always_has_a_reader),
+        TEST(a_key_is_evicted_although_the_whole_shard_is_always_locked),
         TEST(a_locked_key_is_not_evicted),
         TEST(a_step_does_not_wait_for_the_eviction_of_its_own_keys),
         TEST(a_part_ends_with_the_term_of_its_leader),

@@ -10,6 +10,7 @@
 #include "codec/row_key.h"
 #include "exec/background/background.h"
 #include "exec/background/element_expiry.h"
+#include "exec/background/own_request.h"
 #include "exec/records/following.h"
 #include "exec/scan/row_scan.h"
 #include "exec/state/counters.h"
@@ -48,7 +49,19 @@ struct expiry_scan {
     uint64_t read_index;  /* the applied index at the last read */
     uint64_t next_row_ms; /* no T row is due before this time; 0: unknown */
     bool is_dense;        /* Many of the objects that were examined last had expired. */
+    struct buf due_rows;  /* were read, and wait until the shard may be changed */
+    /* A due key that transactions are reading. Their locks may overlap for ever, so a request must
+     * wait in the queue of the lock. */
+    struct {
+        struct buf name;
+        int database;
+        bool is_wanted;
+        struct bytes argv[2];
+        struct own_request own;
+    } locked;
 };
+
+static void delete_due_rows(struct expiry_scan *scan);
 
 static row_scan_fn handle_expiry_slice;
 
@@ -185,8 +198,11 @@ void exec_start_reading_expired_keys(struct exec_shard *es)
     struct exec *exec = es->exec;
     struct expiry_scan *scan = get_expiry_scan(es);
     if (scan->rows.is_running || !exec->parts.background->expires_actively ||
-        exec->env.keeps_expired || exec->refusal.error != NULL ||
-        exec->now.boot_us < scan->due_us || exec_follows_upstream(es))
+        exec->env.keeps_expired || exec->refusal.error != NULL || exec_follows_upstream(es))
+        return;
+    if (scan->due_rows.size > 0)
+        delete_due_rows(scan);
+    if (scan->due_rows.size > 0 || exec->now.boot_us < scan->due_us)
         return;
     if (es->hot->is_only_copy) {
         expire_objects(scan);
@@ -196,6 +212,55 @@ void exec_start_reading_expired_keys(struct exec_shard *es)
     if (scan->is_in_pass || prepare_read(scan))
         (void)row_scan_read(&scan->rows, scan->is_probing ? 1 : EXPIRY_ROWS_MAX);
 }
+
+/* ---- keys that transactions are reading ---- */
+
+/* The lookup deletes the key if it has expired. */
+static void look_up_key(struct call *c)
+{
+    (void)call_find_head(c, c->argv[1]);
+    reply_ok(&c->reply);
+}
+
+static const struct command LOOKUP_COMMAND = {
+    .name = "expire-key",
+    .arity = 2,
+    .runs = RUN_INTERNAL | RUN_HEAD_ONLY | RUN_NO_TOUCH,
+    .function = look_up_key,
+    .key_specs = {{.begin = KEY_BEGIN_INDEX, .begin_index = 1, .step = 1, .flags = KEY_RO}},
+};
+
+/* A part with an exclusive lock deletes the expired key itself. */
+static void note_locked_key(struct exec_shard *es, const struct keyspace *keyspace,
+                            struct bytes name)
+{
+    struct expiry_scan *scan = background_of(es)->expiry;
+    if (scan->locked.is_wanted || scan->locked.own.is_active || keyspace_is_internal(keyspace) ||
+        exec_is_key_locked_for_change(es, keyspace->database, name))
+        return;
+    buf_clear(&scan->locked.name);
+    buf_append(&scan->locked.name, name);
+    scan->locked.database = keyspace->database;
+    scan->locked.is_wanted = true;
+}
+
+struct request *exec_begin_expiry_of_locked_key(struct exec_shard *es)
+{
+    struct expiry_scan *scan = background_of(es)->expiry;
+    if (scan == NULL || !scan->locked.is_wanted)
+        return NULL;
+    scan->locked.is_wanted = false;
+    struct request *request =
+        exec_begin_own_request(es->exec, &scan->locked.own, &LOOKUP_COMMAND, NULL);
+    scan->locked.argv[0] = request->argv[0];
+    scan->locked.argv[1] = buf_bytes(&scan->locked.name);
+    request->argv = scan->locked.argv;
+    request->argc = 2;
+    request->database = scan->locked.database;
+    return request;
+}
+
+/* ---- deleting the keys of T rows ---- */
 
 /* Deletes a T row whose key no longer has this TTL. */
 static void delete_expiry_row(struct exec_shard *es, struct bytes row_key)
@@ -211,8 +276,10 @@ static void delete_due_key(struct exec_shard *es, struct keyspace *keyspace,
                            const struct row_key *due, struct bytes row_key)
 {
     ASSERT(due->kind == ROW_KIND_EXPIRY && due->ksid == keyspace->id);
-    if (exec_is_key_locked(es, keyspace, due->name))
+    if (exec_is_key_locked(es, keyspace, due->name)) {
+        note_locked_key(es, keyspace, due->name);
         return; /* A later pass reads the row again. */
+    }
     uint64_t order = hot_key_order(es->hot, due->slot, due->name);
     struct object *object;
     enum hot_found found = hot_find(es->hot, keyspace, order, due->name, HOT_HEAD, &object);
@@ -256,13 +323,30 @@ static void delete_due_keys(struct exec_shard *es, struct bytes rows)
     }
 }
 
-/* Deletes the keys of the T rows that were read. If the read stopped at its limit, the next one
- * starts at once where this one ended. */
-static void process_due_rows(struct expiry_scan *scan)
+/* The rows are kept while the shard cannot be changed. If they were read again instead, each read
+ * might end while another run holds the shard. */
+static void delete_due_rows(struct expiry_scan *scan)
+{
+    struct exec_shard *es = scan->rows.es;
+    struct exec *exec = es->exec;
+    if (!exec_may_change_shard(es) || exec->env.keeps_expired || exec_follows_upstream(es) ||
+        exec_is_whole_shard_locked(es))
+        return;
+    uint64_t begin_us = exec_measure_us(exec);
+    delete_due_keys(es, buf_bytes(&scan->due_rows));
+    buf_free(&scan->due_rows);
+    uint64_t took_us = exec_measure_us(exec) - begin_us;
+    counters_of(exec)->expiry_us += took_us;
+    delays_of(exec)->expiry_us += took_us;
+}
+
+/* If the read stopped at its limit, the next one starts at once where this one ended. */
+static void take_due_rows(struct expiry_scan *scan)
 {
     ASSERT(scan->is_in_pass);
     struct exec_shard *es = scan->rows.es;
-    delete_due_keys(es, buf_bytes(&scan->rows.read.rows));
+    buf_free(&scan->due_rows);
+    scan->due_rows = row_scan_take_rows(&scan->rows);
     if (!scan->rows.read.complete) {
         counters_of(es->exec)->expiry_cuts++;
         row_scan_advance(&scan->rows);
@@ -299,15 +383,10 @@ static void handle_expiry_slice(struct row_scan *rows, enum store_err err)
         end_probe(scan, err);
         return;
     }
-    /* The result is only used if this node can still change the shard. Otherwise the same range is
-     * read again later. */
-    uint64_t begin_us = exec_measure_us(exec);
-    if (err == STORE_OK && exec_may_change_shard(es) && !exec->env.keeps_expired &&
-        !exec_follows_upstream(es) && !exec_is_whole_shard_locked(es))
-        process_due_rows(scan);
-    uint64_t took_us = exec_measure_us(exec) - begin_us;
-    counters_of(exec)->expiry_us += took_us;
-    delays_of(exec)->expiry_us += took_us;
+    if (err == STORE_OK && exec_leads(es)) {
+        take_due_rows(scan);
+        delete_due_rows(scan);
+    }
     if (err == STORE_DAMAGED)
         scan->due_us = exec->now.boot_us + EXPIRY_DAMAGED_US;
 }
@@ -318,5 +397,8 @@ void exec_free_expiry_scan(struct exec_shard *es)
     if (scan == NULL)
         return;
     row_scan_fini(&scan->rows);
+    buf_free(&scan->due_rows);
+    buf_free(&scan->locked.name);
+    own_request_clear(&scan->locked.own);
     mem_free(scan);
 }

@@ -68,7 +68,8 @@ struct parts {
     struct finish_group finishes;
     struct decisions *decisions;
     bool has_busy_runs; /* In this turn, the run of a whole part refuses requests with BUSY. */
-    uint64_t check_us;  /* when the silent parts are checked again */
+    uint64_t background_count; /* how often the background work of a turn has begun */
+    uint64_t check_us;         /* when the silent parts are checked again */
 };
 
 static inline struct exec_shard *shard_of_part(const struct part *part)

@@ -316,6 +316,7 @@ void parts_use_free_shards(struct parts *parts)
 void parts_continue(struct parts *parts)
 {
     uint64_t now_us = parts->exec->now.boot_us;
+    parts->background_count++;
     if (parts->has_busy_runs)
         clear_busy_errors(parts);
     if (now_us >= parts->check_us) {

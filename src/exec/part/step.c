@@ -33,6 +33,7 @@ struct step_input {
     struct bytes *arguments;
     bool has_locks;
     uint64_t last_change_index; /* of the shard at the first admission, plus 1 */
+    uint64_t background_count;  /* of the parts at the first admission, plus 1 */
 };
 
 struct step {
@@ -690,6 +691,16 @@ static bool has_unapplied_keys(struct step *step, const struct hot *hot)
     return hot->map_index > hot->released;
 }
 
+/* A series of whole parts would never leave the shard to expiry, eviction, the deletion of D rows
+ * and the other background work. So each of them first waits until that work has run once. */
+static bool awaits_background_work(struct step *step)
+{
+    uint64_t count = step->part->parts->background_count;
+    if (step->input.background_count == 0)
+        step->input.background_count = count + 1;
+    return count < step->input.background_count;
+}
+
 /* A held value is loaded by its command, because this load could wait for a conversion. */
 static void load_keys(struct exec_shard *es, struct step *step, int at)
 {
@@ -742,6 +753,10 @@ enum exec_result step_start_run(struct exec_shard *es, struct request *request)
 {
     struct step *step = step_of(request);
     ASSERT(step->is_open && step->input.has_locks);
+    if (step->traits.is_whole && awaits_background_work(step)) {
+        exec_wake_now(es->exec);
+        return exec_wait_in_queue(es, request);
+    }
     if (has_unapplied_keys(step, es->hot))
         return exec_wait_in_queue(es, request);
     if (hot_has_frozen_value(es->hot) && exec_would_disturb_conversion(es, request))

@@ -5,6 +5,7 @@
 #include "exec/background/background.h"
 #include "exec/background/element_expiry.h"
 #include "exec/background/memory.h"
+#include "exec/background/expiry.h"
 #include "exec/background/own_request.h"
 #include "exec/background/replica_reads.h"
 #include "exec/paging/paging.h"
@@ -432,17 +433,26 @@ struct request *exec_next_finished_request(struct exec *exec)
     return request;
 }
 
-/* Returns whether there was a step, and it is already complete. */
-static bool run_queue_step(struct exec *exec, struct request *step)
+/* Returns whether there was a request, and it is already complete. */
+static bool run_own_request(struct exec *exec, struct request *own)
 {
-    return step != NULL && exec_run(exec, step) == EXEC_DONE && exec_end_own_request(exec, step);
+    return own != NULL && exec_run(exec, own) == EXEC_DONE && exec_end_own_request(exec, own);
+}
+
+void exec_expire_locked_keys(struct exec *exec)
+{
+    EXEC_FOR_EACH_ACTIVE(exec, es)
+    {
+        if (es->locks.is_used)
+            (void)run_own_request(exec, exec_begin_expiry_of_locked_key(es));
+    }
 }
 
 void exec_continue_queue_jobs(struct exec *exec)
 {
-    while (run_queue_step(exec, move_driver_begin_step(exec->parts.move_driver, exec)))
+    while (run_own_request(exec, move_driver_begin_step(exec->parts.move_driver, exec)))
         continue;
-    while (run_queue_step(exec, queue_sampler_begin_step(exec->parts.queue_sampler, exec)))
+    while (run_own_request(exec, queue_sampler_begin_step(exec->parts.queue_sampler, exec)))
         continue;
 }
 

@@ -138,7 +138,7 @@ void exec_release_locks(struct lock_user *user)
 {
     struct exec_shard *es = user->es;
     uint64_t count = locks_count(es->locks.table);
-    bool was_whole = exec_is_whole_shard_locked(es);
+    bool was_whole = locks_whole_holder(es->locks.table) != NULL;
     if (!list_is_empty(&user->prepared_link)) {
         list_remove(&user->prepared_link);
         es->exec->locking.prepared_count--;
@@ -350,11 +350,19 @@ bool exec_reads_locked_key(struct exec_shard *es, const struct request *request)
 
 /* ---- background work ---- */
 
+/* Returns the part that has locked the whole shard, but has not used it yet, or NULL. From its
+ * first command until it is prepared, such a part is the holder of the shard. */
+static const struct lock_owner *find_unstarted_whole_part(const struct exec_shard *es)
+{
+    const struct lock_owner *owner = locks_whole_holder(es->locks.table);
+    return owner == NULL || owner->is_prepared || es->holder != NULL ? NULL : owner;
+}
+
 bool exec_is_key_locked(const struct exec_shard *es, const struct keyspace *keyspace,
                         struct bytes key)
 {
-    return es->locks.is_used &&
-           locks_conflict(es->locks.table, NULL, exec_lock_of_key(keyspace->database, key, true));
+    return es->locks.is_used && locks_conflict(es->locks.table, find_unstarted_whole_part(es),
+                                               exec_lock_of_key(keyspace->database, key, true));
 }
 
 bool exec_is_key_locked_for_change(const struct exec_shard *es, int keyspace, struct bytes key)
@@ -373,5 +381,6 @@ bool exec_is_key_prepared(const struct exec_shard *es, const struct keyspace *ke
 
 bool exec_is_whole_shard_locked(const struct exec_shard *es)
 {
-    return es->locks.is_used && locks_whole_holder(es->locks.table) != NULL;
+    return es->locks.is_used &&
+           locks_whole_holder(es->locks.table) != find_unstarted_whole_part(es);
 }

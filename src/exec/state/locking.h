@@ -107,7 +107,8 @@ void exec_wake_lock_users(struct exec_shard *es);
 
 /* ---- background work ---- */
 
-/* Returns whether a part locks the key, so that it must not expire or be evicted. */
+/* Returns whether a part locks the key, so that it must not expire or be evicted. A part that has
+ * locked the whole shard counts only after it has begun to use it, also for the last function. */
 bool exec_is_key_locked(const struct exec_shard *es, const struct keyspace *keyspace,
                         struct bytes key);
 

@@ -89,27 +89,20 @@ static void ask_something(struct juggler *juggler, struct prng *prng)
     buf_append_string(out, count > 1 ? "EXEC\r\n" : "");
 }
 
-/* DBSIZE includes expired keys that are not deleted yet, so the keys with a TTL are deleted first.
- */
+/* DBSIZE includes expired keys that are not deleted yet. So the counts agree only if expiry makes
+ * progress, although this request locks all shards again and again. */
 static void ask_counts(struct juggler *juggler)
 {
-    struct buf *out = &juggler->talk.unsent;
     juggler->is_counting = true;
-    juggler->missing_replies = 5;
-    buf_append_string(out, "MULTI\r\nDEL");
-    for (const char *type = "sehzxl"; *type != '\0'; type++) {
-        for (int name = 0; name < NAMES; name++)
-            buf_printf(out, " j%c%d", *type, name);
-    }
-    buf_append_string(out, "\r\nDBSIZE\r\nKEYS *\r\nEXEC\r\n");
+    juggler->missing_replies = 4;
+    buf_append_string(&juggler->talk.unsent, "MULTI\r\nDBSIZE\r\nKEYS *\r\nEXEC\r\n");
 }
 
 static bool counts_agree(struct bytes reply)
 {
-    int64_t replies, deleted, size, keys;
-    return reply_starts(reply, "*3\r\n:") && reply_take_count(&reply, &replies) &&
-           reply_take_count(&reply, &deleted) && reply_take_count(&reply, &size) &&
-           reply_take_count(&reply, &keys) && size == keys;
+    int64_t replies, size, keys;
+    return reply_starts(reply, "*2\r\n:") && reply_take_count(&reply, &replies) &&
+           reply_take_count(&reply, &size) && reply_take_count(&reply, &keys) && size == keys;
 }
 
 /* Returns false if the client must connect again. */
