@@ -237,6 +237,24 @@ static void requests_get_clusterdown_while_the_first_shard_has_no_leader(void **
     assert_string_equal(get(p), OLD);
 }
 
+static void a_request_waits_for_any_number_of_older_transactions_that_succeed(void **state)
+{
+    struct part_box *p = *state;
+    p->f->box.limits.outcome_wait_us = 300 * 1000;
+    exec_set_limits(p->f->box.exec, p->f->box.limits);
+    for (int i = 0; i < ATTEMPTS_MAX; i++)
+        send_step(p, begin_attempt(p, i), OTHER, TXN_MAY_WAIT, "APPEND {a}k x");
+    box_turns(&p->f->box, 2);
+    send_and_see_it_wait(p, &p->f->b, "STRLEN {a}k");
+    for (int i = 0; i < ATTEMPTS_MAX; i++) {
+        assert_int_equal(await_answer(p, &p->attempts[i], OTHER), TXN_OK);
+        box_turns(&p->f->box, 150); /* of one millisecond */
+        assert_int_equal(prepare(p, &p->attempts[i]), TXN_OK);
+        decide(p, &p->attempts[i]);
+    }
+    assert_string_equal(await_reply(p, &p->f->b), ":7\r\n");
+}
+
 static void a_cancelled_request_leaves_the_queue_of_the_lock(void **state)
 {
     struct part_box *p = *state;
@@ -750,6 +768,7 @@ int main(void)
         TEST(the_younger_transaction_dies_and_the_older_one_waits),
         TEST(a_younger_transaction_dies_at_a_part_that_holds_the_whole_shard),
         TEST(requests_get_clusterdown_while_the_first_shard_has_no_leader),
+        TEST(a_request_waits_for_any_number_of_older_transactions_that_succeed),
         TEST(a_cancelled_request_leaves_the_queue_of_the_lock),
         TEST(a_blocked_client_is_served_before_a_request_that_waits_for_the_lock),
         TEST(a_blocked_client_times_out_while_its_key_is_held),

@@ -247,6 +247,7 @@ static void try_to_vote_as_reader(struct part *part)
         !exec_confirm_leadership(es, &part->confirmation))
         return;
     send_vote(part, TXN_OK, 0, bytes_of(NULL, 0));
+    exec_note_lock_progress(&part->locks);
     part->state = PART_ENDING;
     try_to_end(part);
 }
@@ -274,6 +275,7 @@ bool part_commit(struct part *part, size_t added_size)
     remote_waiters_note_last_step(shard_of_part(part), part->locks.owner.age);
     notify_watches(part);
     release_changes(part, added_size);
+    exec_note_lock_progress(&part->locks);
     part_free(part);
     return true;
 }
@@ -323,6 +325,8 @@ static void propose_finish(struct part *part)
         exec_open_entry(es);
     }
     append_end_rows(part);
+    if (part->commits)
+        exec_note_lock_progress(&part->locks);
     part->finish_index = es->hot->open_index;
     enter_state(part, PART_FINISHING);
     if (!folds_row(part))

@@ -166,11 +166,27 @@ enum exec_result exec_wait_for_locks(struct lock_user *user, struct request *req
     return EXEC_WAITING;
 }
 
+void exec_note_lock_progress(const struct lock_user *user)
+{
+    struct shard_locks *locks = &user->es->locks;
+    if (list_is_empty(&user->es->exec->locking.waiting))
+        return;
+    if (!locks->has_progress || txn_is_older(user->owner.age, locks->progress))
+        locks->progress = user->owner.age;
+    locks->has_progress = true;
+}
+
+static bool has_advanced(const struct lock_user *user)
+{
+    const struct shard_locks *locks = &user->es->locks;
+    return locks->has_progress && txn_is_older(locks->progress, user->owner.age);
+}
+
 bool exec_is_lock_wait_late(const struct lock_user *user)
 {
     const struct exec *exec = user->es->exec;
     uint64_t wait_us = exec->limits.outcome_wait_us;
-    return user->since_us != 0 &&
+    return user->since_us != 0 && !has_advanced(user) &&
            exec->now.boot_us >= user->since_us + (wait_us != 0 ? wait_us : WAIT_US);
 }
 
@@ -197,16 +213,20 @@ void exec_refuse_lock_waiters(const struct lock_user *holder, const char *busy_e
 
 void exec_wake_late_lock_users(struct exec *exec)
 {
-    if (list_is_empty(&exec->locking.waiting) || exec->now.boot_us < exec->locking.check_us)
+    if (exec->now.boot_us < exec->locking.check_us)
         return;
     exec->locking.check_us = exec->now.boot_us + CHECK_PERIOD_US;
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &exec->locking.waiting)
     {
         struct lock_user *user = user_of_waiting(at);
+        if (has_advanced(user))
+            user->since_us = exec->now.boot_us;
         if (exec_is_lock_wait_late(user) || user->waiting->wait.block.is_timed_out)
             wake_user(user);
     }
+    for (uint32_t id = 0; id < exec->shard_count; id++)
+        exec->shards[id].locks.has_progress = false;
 }
 
 void exec_wake_lock_users(struct exec_shard *es)

@@ -34,6 +34,10 @@ struct shard_locks {
     struct locks *table;
     bool is_used;         /* Somebody holds or awaits a lock. */
     struct list prepared; /* struct lock_user, by ticket */
+    /* The oldest transaction that has succeeded here since exec_wake_late_lock_users last looked.
+     */
+    bool has_progress;
+    struct txn_age progress;
 };
 
 struct locking {
@@ -69,7 +73,12 @@ void exec_release_locks(struct lock_user *user);
  * changed, when the wait has become late, and after exec_release_locks. */
 enum exec_result exec_wait_for_locks(struct lock_user *user, struct request *request);
 
-/* Returns whether the user has waited for longer than forward-timeout. */
+/* Records that the transaction of a part has succeeded. The younger users of its shard may have
+ * waited behind it, so their waits begin anew: a long queue is no failure. Each user has only a
+ * limited number of older ones. */
+void exec_note_lock_progress(const struct lock_user *user);
+
+/* Returns whether the user has waited for longer than forward-timeout without such progress. */
 bool exec_is_lock_wait_late(const struct lock_user *user);
 
 /* Returns the error that ends the wait of the user, or NULL if the wait may continue. */
