@@ -187,6 +187,8 @@ void home_handle_link(struct home *home, uint64_t node, bool is_up);
  * notice. */
 bool home_handle_notice(struct home *home, uint64_t node, uint64_t incarnation, uint64_t number,
                         unsigned notice);
+/* Returns whether the oldest open request of the client is a culprit, which may never end. */
+bool home_awaits_culprit(struct home *home, uint64_t client);
 /* To be called when the link that carries the notices of the node has ended, after all of these
  * notices were handled. The process of the node may have ended. O(open requests). */
 void home_handle_lost_node(struct home *home, uint64_t node);

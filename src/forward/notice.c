@@ -17,6 +17,13 @@ bool home_handle_notice(struct home *home, uint64_t node, uint64_t incarnation, 
     return suspicion->is_culprit;
 }
 
+bool home_awaits_culprit(struct home *home, uint64_t client)
+{
+    const struct home_client *found = home_find_client(home, client);
+    return found != NULL && !list_is_empty(&found->requests) &&
+           CONTAINER_OF(found->requests.next, struct home_request, by_client)->suspicion.is_culprit;
+}
+
 static void suspect_request(struct home_request *request)
 {
     struct suspicion *suspicion = &request->suspicion;

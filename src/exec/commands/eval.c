@@ -200,11 +200,13 @@ static bool suspend_long_script(struct script_run *script)
     ASSERT(run->shard->holder == run || !run->is_exclusive || NODE_MUTANT(holder_is_ignored));
     uint64_t threshold_us = exec->limits.busy_threshold_us;
     bool is_late = threshold_us != 0 && now_us - evaluation->began_us >= threshold_us;
-    if (is_late && exec_txn_of_run(run) != NULL && !evaluation->is_killed)
+    if (is_late && exec_txn_of_run(run) != NULL && !evaluation->is_killed) {
+        exec_blame_run(run, now_us - evaluation->began_us);
         txn_report_slow_script(exec_txn_of_run(run), evaluation->is_function);
-    else if (is_late && run->busy_error == NULL && !evaluation->is_killed)
+    } else if (is_late && run->busy_error == NULL && !evaluation->is_killed) {
         exec_refuse_waiting_requests(run, evaluation->is_function ? EXEC_BUSY_FUNCTION
                                                                   : EXEC_BUSY_SCRIPT);
+    }
     exec_wake_now(exec);
     if (NODE_MUTANT(scripts_propose_halves) && run->is_exclusive)
         exec_close_entry(run->shard);

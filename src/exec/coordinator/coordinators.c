@@ -168,10 +168,25 @@ void coordinators_end_aborted_attempts(struct coordinators *coordinators)
     }
 }
 
+/* A node that stops does not wait for a culprit, but it would wait for the parts of a culprit. */
+static void end_culprits(struct coordinators *coordinators)
+{
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &coordinators->all)
+    {
+        struct txn *txn = CONTAINER_OF(at, struct txn, link);
+        if (txn->stage == TXN_EXECUTING && txn->request->result.is_culprit)
+            txn_fail(txn, BYTES_LITERAL("ABORTED A node has stopped while it was busy with this "
+                                        "request; nothing was changed"));
+    }
+}
+
 void coordinators_begin_turn(struct coordinators *coordinators)
 {
     if (list_is_empty(&coordinators->all))
         return;
+    if (coordinators->exec->parts.runs->culprits.is_stopping)
+        end_culprits(coordinators);
     for (uint32_t shard = 0; shard < coordinators->exec->shard_count; shard++)
         (void)coordinators_find_leader(coordinators, shard);
     if (coordinators->has_new_leaders)

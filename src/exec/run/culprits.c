@@ -127,14 +127,20 @@ void exec_count_time_of_runs(struct exec *exec)
         if (run->request->result.is_culprit || !is_computing(run))
             continue;
         run->suspicion.busy_us += passed_us < TURN_COUNTED_MAX_US ? passed_us : TURN_COUNTED_MAX_US;
-        if (run->suspicion.busy_us < time_limit_us(run))
-            continue;
-        log_write(exec->log, LOG_LEVEL_WARNING,
-                  "A request (%s) has been running for %llu ms. If this node fails or loses the "
-                  "leadership, no other node will repeat the request",
-                  run->request->command->name, (unsigned long long)run->suspicion.busy_us / 1000);
-        blame_request(culprits, run->request);
+        if (run->suspicion.busy_us >= time_limit_us(run))
+            exec_blame_run(run, run->suspicion.busy_us);
     }
+}
+
+void exec_blame_run(struct run *run, uint64_t took_us)
+{
+    if (run->request->result.is_culprit)
+        return;
+    log_write(run->exec->log, LOG_LEVEL_WARNING,
+              "A request (%s) has been running for %llu ms. If this node fails or loses the "
+              "leadership, no other node will repeat the request",
+              run->request->command->name, (unsigned long long)took_us / 1000);
+    blame_request(&run->exec->parts.runs->culprits, run->request);
 }
 
 void exec_begin_stopping(struct exec *exec)
@@ -150,9 +156,17 @@ void exec_begin_stopping(struct exec *exec)
 bool exec_delays_stop(const struct exec *exec, uint32_t shard)
 {
     ASSERT(shard < exec->shard_count);
-    const struct run *run = exec->shards[shard].holder;
-    return run != NULL && run->suspicion.delays_stop && !run->request->result.is_culprit &&
-           is_computing(run);
+    const struct exec_shard *es = &exec->shards[shard];
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &exec->parts.runs->all)
+    {
+        const struct run *run = CONTAINER_OF(at, struct run, link);
+        bool uses_shard = run == es->holder || (run->shard == es && exec_txn_of_run(run) != NULL);
+        if (uses_shard && run->suspicion.delays_stop && !run->request->result.is_culprit &&
+            is_computing(run))
+            return true;
+    }
+    return false;
 }
 
 bool exec_has_lent_culprit(const struct exec *exec)

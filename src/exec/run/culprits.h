@@ -48,6 +48,11 @@ void exec_end_step(struct culprits *culprits, struct request *outer);
 /* Adds the time since the last turn to scripts and lent commands. To be called in each turn. */
 void exec_count_time_of_runs(struct exec *exec);
 
+/* Makes the request of a run a culprit, unless it is one already. For a script over several shards,
+ * which may spend nearly all its time waiting for them. */
+struct run;
+void exec_blame_run(struct run *run, uint64_t took_us);
+
 /* ---- for node/ ---- */
 
 /* Registers the function that sends a notice about a forwarded request to its home. */

@@ -2,6 +2,7 @@
  * this time to connect to another node. So each connection is closed as soon as the requests that
  * have begun are answered. Only the client that has sent SHUTDOWN stays connected: as with Redis,
  * the end of its connection shows that the process has ended. */
+#include "forward/home.h"
 #include "server/request/requests.h"
 #include "server/resp/accept.h"
 
@@ -28,6 +29,12 @@ static bool awaits_reply(const struct acceptor *acceptor, const struct session *
 {
     return (session->request_state == REQUEST_WAITING && !waits_without_end(acceptor, session)) ||
            pipeline_has_pending_replies(session);
+}
+
+static bool awaits_forwarded_culprit(const struct session *session)
+{
+    struct home *home = pipeline_of(session)->forwarded.home;
+    return home != NULL && home_awaits_culprit(home, session->id);
 }
 
 /* Closes the client after the replies that may be sent now. A request that still waits is cancelled
@@ -63,7 +70,7 @@ bool acceptor_stop_clients(struct acceptor *acceptor, bool may_wait)
         if (!session->is_closing)
             session_close_after_output(session);
         forwarding_end_blocked_request(session);
-        if (may_wait && awaits_reply(acceptor, session))
+        if (may_wait && awaits_reply(acceptor, session) && !awaits_forwarded_culprit(session))
             is_done = false;
         else if (!session->is_closing_soon)
             finish_closing(acceptor, session);
