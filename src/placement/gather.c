@@ -108,6 +108,28 @@ static void add_digests(struct gather *gather, struct bytes reply)
     }
 }
 
+static bool is_lower_number(struct bytes line, struct bytes other)
+{
+    int64_t a, b;
+    return line.size > 1 && other.size > 1 && line.data[0] == ':' &&
+           number_parse_i64(bytes_of(line.data + 1, line.size - 1), &a) &&
+           number_parse_i64(bytes_of(other.data + 1, other.size - 1), &b) && a < b;
+}
+
+/* The replies of all shards have the same lines, apart from their numbers. */
+static void add_minima(struct gather *gather, struct bytes reply)
+{
+    struct buf earlier = gather->last;
+    struct bytes rest = buf_bytes(&earlier), line, old;
+    gather->last = (struct buf){0};
+    while (resp_take_line(&reply, &line)) {
+        bool keeps_old = resp_take_line(&rest, &old) && is_lower_number(old, line);
+        buf_append(&gather->last, keeps_old ? old : line);
+        buf_append(&gather->last, BYTES_LITERAL("\r\n"));
+    }
+    buf_free(&earlier);
+}
+
 bool gather_add(struct gather *gather, uint32_t shard, struct bytes reply)
 {
     bool is_last = shard == gather_plan_shard(gather->plan, gather->plan.count - 1);
@@ -124,6 +146,9 @@ bool gather_add(struct gather *gather, uint32_t shard, struct bytes reply)
         return add_cursor_and_keys(gather, shard, reply) || is_last;
     case GATHER_DIGESTS:
         add_digests(gather, reply);
+        return is_last;
+    case GATHER_MINIMA:
+        add_minima(gather, reply);
         return is_last;
     }
     UNREACHABLE();

@@ -15,6 +15,8 @@ enum gather_rule {
     GATHER_CURSORS,
     /* A digest or an array of digests (DEBUG DIGEST). Those at the same place are added up. */
     GATHER_DIGESTS,
+    /* A number or an array of numbers (WAIT, WAITAOF). The lowest one of each place is kept. */
+    GATHER_MINIMA,
 };
 
 /* The command needs `count` shards, from `first` on. Shard 0 follows the last shard. */

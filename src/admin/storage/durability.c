@@ -17,6 +17,16 @@ void durability_capture(const struct cluster_state *cluster, uint64_t since_us, 
     }
 }
 
+/* The timeout may have passed in an earlier shard. An entry that is not applied would then count as
+ * having no copy. Only a new leader may not have applied the writes of the client yet. */
+void durability_capture_shard(const struct cluster_state *cluster, uint32_t shard,
+                              struct durable_point *out)
+{
+    durability_capture(cluster, 0, 0, out);
+    const struct shard *own = cluster->shards[shard];
+    out->indexes[shard] = shard_may_execute(own) ? shard_applied_index(own) : shard_last_index(own);
+}
+
 /* True if all writes are applied on this node. Only then is it certain that they are committed. */
 static bool are_writes_applied(const struct cluster_state *cluster,
                                const struct durable_point *point)

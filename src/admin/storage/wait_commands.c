@@ -103,14 +103,13 @@ static bool is_wait_over(struct session *session, void *context)
 static void resume_wait(struct session *session, void *state)
 {
     struct copies_wait *wait = state;
-    uint32_t shard;
     if (!wait->has_moved) {
         end_wait(session, wait, NULL);
-    } else if (!session_is_forwarded(session) || !forwarding_find_written_shard(session, &shard)) {
+    } else if (!session_is_forwarded(session) || !forwarding_has_written_elsewhere(session)) {
         end_wait(session, wait, MOVED_TEXT);
     } else {
         (void)free_wait(session, wait);
-        forwarding_send_local_command(session, shard);
+        forwarding_send_wait(session);
     }
 }
 
@@ -146,14 +145,17 @@ static bool parse_timeout(struct call *c, int position, struct copies_wait *wait
 static void begin_wait(struct call *c, struct copies_wait wait)
 {
     const struct cluster_state *cluster = wait.owner->cluster;
-    uint32_t shard;
     if (!c->in_transaction && session_is_forwarded(c->session) &&
-        forwarding_find_written_shard(c->session, &shard)) {
-        forwarding_send_local_command(c->session, shard);
+        forwarding_has_written_elsewhere(c->session)) {
+        forwarding_send_wait(c->session);
         return;
     }
     uint64_t written = c->in_transaction ? UINT64_MAX : c->session->written_shards;
-    durability_capture(cluster, c->session->created_us, written, &wait.point);
+    uint32_t only_shard = request_only_shard(c->session->request);
+    if (only_shard == SHARD_ALL)
+        durability_capture(cluster, c->session->created_us, written, &wait.point);
+    else
+        durability_capture_shard(cluster, only_shard, &wait.point);
     if (c->in_transaction) {
         write_reply(&c->reply, &wait, durability_check(cluster, &wait.point));
         mem_free(wait.point.indexes);

@@ -352,9 +352,11 @@ static bool is_blocked_at_leader(const struct session *session)
 static bool unblock_at_leader(struct session *session, void *state, const char *error)
 {
     (void)state;
-    if (is_blocked_at_leader(session))
-        home_unblock(forwarded_of(session)->home, session->id, error != NULL);
-    return is_blocked_at_leader(session);
+    if (!is_blocked_at_leader(session))
+        return false;
+    home_unblock(forwarded_of(session)->home, session->id, error != NULL);
+    forwarded_of(session)->gather_unblock = error != NULL ? GATHER_FAILS : GATHER_TIMES_OUT;
+    return true;
 }
 
 static const struct wait_kind answer_wait = {
@@ -441,6 +443,11 @@ static void begin_gathering(struct session *session)
     send_and_wait(session, plan.first);
 }
 
+static bool has_written(const struct session *session, uint32_t shard)
+{
+    return (session->written_shards >> (shard % 64) & 1) != 0;
+}
+
 /* Adds the reply of a shard, and sends the command to the next one. Returns false if the result is
  * complete. */
 static bool continue_gathering(struct session *session, const struct home_answer *answer)
@@ -448,7 +455,13 @@ static bool continue_gathering(struct session *session, const struct home_answer
     struct forwarded *forwarded = forwarded_of(session);
     if (gather_add(&forwarded->gather, forwarded->shard, reply_of_answer(answer)))
         return false;
-    send_and_wait(session, (forwarded->shard + 1) % forwarded->gather.plan.shard_count);
+    bool is_wait = forwarded->gather.plan.rule == GATHER_MINIMA;
+    uint32_t next = (forwarded->shard + 1) % forwarded->gather.plan.shard_count;
+    while (is_wait && !has_written(session, next))
+        next++;
+    send_and_wait(session, next);
+    if (is_wait && forwarded->gather_unblock != GATHER_WAITS)
+        home_unblock(forwarded->home, session->id, forwarded->gather_unblock == GATHER_FAILS);
     return true;
 }
 
@@ -505,12 +518,18 @@ void forwarding_send_returned(struct session *session)
         send_and_wait(session, shard);
 }
 
+static bool may_send_local_command(struct session *session)
+{
+    return !output_is_gated(&session->output) && !order_awaits_messages(session) &&
+           has_room(session);
+}
+
 void forwarding_send_local_command(struct session *session, uint32_t shard)
 {
-    if (output_is_gated(&session->output) || order_awaits_messages(session) || !has_room(session))
-        forwarding_hold(session);
-    else
+    if (may_send_local_command(session))
         send_and_wait(session, shard);
+    else
+        forwarding_hold(session);
 }
 
 bool forwarding_watch_keys(struct session *session, const struct bytes *keys, int count)
@@ -535,17 +554,37 @@ void forwarding_attach_watches(struct session *session)
         watches_attach_list(&forwarded_of(session)->watches, session);
 }
 
-bool forwarding_find_written_shard(const struct session *session, uint32_t *shard)
+bool forwarding_has_written_elsewhere(const struct session *session)
 {
     const struct exec *exec = session->sessions->exec;
-    uint32_t count = exec_shard_count(exec);
-    for (*shard = 0; *shard < count; (*shard)++) {
-        if ((session->written_shards >> (*shard % 64) & 1) != 0 &&
-            !exec_leads_shard(exec, *shard) && !NODE_MUTANT(waits_ignore_written_shards))
+    for (uint32_t shard = 0; shard < exec_shard_count(exec); shard++) {
+        if (has_written(session, shard) && !exec_leads_shard(exec, shard) &&
+            !NODE_MUTANT(waits_ignore_written_shards))
             return true;
     }
-    *shard = 0;
     return session->written_shards == 0 && !exec_leads_shard(exec, 0);
+}
+
+/* The plan reaches from the first written shard to the last one. */
+void forwarding_send_wait(struct session *session)
+{
+    struct gather_plan plan = {.rule = GATHER_MINIMA,
+                               .shard_count = exec_shard_count(session->sessions->exec)};
+    for (uint32_t shard = 0; shard < plan.shard_count; shard++) {
+        if (!has_written(session, shard))
+            continue;
+        plan.first = plan.count == 0 ? shard : plan.first;
+        plan.count = shard - plan.first + 1;
+    }
+    if (!may_send_local_command(session)) {
+        forwarding_hold(session);
+        return;
+    }
+    if (plan.shard_count > 1) {
+        forwarded_of(session)->gather = (struct gather){.plan = plan};
+        forwarded_of(session)->gather_unblock = GATHER_WAITS;
+    }
+    send_and_wait(session, plan.first);
 }
 
 /* ---- executing requests again ---- */
@@ -720,6 +759,8 @@ static void complete_request(struct session *session, const struct home_answer *
         output_delay_pushes(&session->output); /* Messages about the request follow its reply. */
     if (request->queue == NULL)
         results_record_awaited(session, answer);
+    if (is_gathering(forwarded) && is_withheld(session, answer->reply))
+        gather_free(&forwarded->gather);
     if (is_gathering(forwarded) && continue_gathering(session, answer))
         return;
     struct reply reply = session_begin_reply(session);

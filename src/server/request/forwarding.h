@@ -65,6 +65,8 @@ struct forwarded {
     /* A command for the whole database is sent to one shard after the other. plan.count is 0 if the
      * client waits for no such command. */
     struct gather gather;
+    /* CLIENT UNBLOCK has named a WAIT that is gathered, so it must not wait in later shards. */
+    enum { GATHER_WAITS, GATHER_TIMES_OUT, GATHER_FAILS } gather_unblock;
     /* exec_lost_leaderships when the last reply with a gate followed no waiting reply. */
     uint64_t lost_leaderships;
     uint64_t watch;       /* The client watches keys at another node under this number; 0: none. */
@@ -145,9 +147,10 @@ bool forwarding_accepts_local_command(const struct session *session);
  * RAFT ADD. The function of the command calls this instead of writing a reply. */
 void forwarding_send_local_command(struct session *session, uint32_t shard);
 
-/* Finds a shard that the client has written to and that another node leads. WAIT is then sent to
- * that node. Returns false if there is none. */
-bool forwarding_find_written_shard(const struct session *session, uint32_t *shard);
+/* Returns whether another node leads a shard that the client has written to. WAIT and WAITAOF must
+ * then call forwarding_send_wait, which asks the leaders of all these shards in turn. */
+bool forwarding_has_written_elsewhere(const struct session *session);
+void forwarding_send_wait(struct session *session);
 
 /* To be called for an executed request. If an earlier write of the client in the same shard still
  * waits for its log entry, the reply waits for this entry, too, unless it waits for a later one

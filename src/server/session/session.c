@@ -276,7 +276,7 @@ void session_make_reply_push(struct session *session)
 
 void session_note_write(struct session *session, uint32_t shard)
 {
-    session->written_shards |= 1ULL << (shard % 64);
+    session->written_shards |= shard == SHARD_ALL ? UINT64_MAX : 1ULL << (shard % 64);
 }
 
 void session_end_request(struct session *session, const struct exec_gate *gates, int gate_count)
