@@ -137,6 +137,11 @@ static bool settle(struct stopping *stopping)
                       !is_transferring_leadership(stopping);
     if (!is_settled && !command_wait_timed_out(stopping))
         return false;
+    if (!is_settled)
+        log_write(stopping->options.log, LOG_LEVEL_WARNING,
+                  "Shutdown: requests or transfers of leadership are still without an answer after "
+                  "%d seconds; stopping anyway",
+                  SETTLE_MAX_US / 1000000);
     stopping->phase = STOPPING_FLUSHES;
     stopping->flushing_since_us = stopping->now_us;
     wal_request_sync(stopping->options.wal);

@@ -211,5 +211,17 @@ def a_single_node_stops_during_an_endless_script(_):
             same(later("EXISTS", "lost"), 0)
 
 
+@test(only="quoin")
+def a_single_node_stops_during_an_endless_script_that_has_locked_all_shards(_):
+    with Server(shards=4, cluster_enabled="no", busy_reply_threshold=100) as server, \
+            server.client() as client:
+        client.send("EVAL", "redis.call('DBSIZE') " + ENDLESS[1], *ENDLESS[2:], "endless script")
+        wait_for(lambda: "endless script" in server.log(), 60, "the script")
+        same(server.stop(), 0)
+        assert "without an answer" not in server.log()
+        with server.start().client() as later:
+            same(later("EXISTS", "lost"), 0)
+
+
 resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
 main()

@@ -101,8 +101,8 @@ def events_and_messages_have_the_order_of_their_commands(r, server):
 
 
 def late_script(result):
-    """It starts again twice: for a key of another shard, and to lock all shards. The text is new, so
-    that no node expects this."""
+    """It starts again twice: for a key of another shard, and to lock all shards. The text is new,
+    so that no node expects this."""
     return ["EVAL", f"redis.call('INCR', KEYS[1]) redis.call('INCR', 'b') redis.call('DBSIZE') "
                     f"{result} -- {random.random()}", 1, "a"]
 
@@ -153,7 +153,8 @@ def a_transaction_that_turns_tracking_on_misses_no_change_of_its_reads(r, server
     with server.client(protocol=3) as caching:
         same(transact(caching, "CLIENT TRACKING ON", "MGET c d"), [b"OK", [None, None]])
         ask(r, "SET d 1", "OK")
-        assert caching.read()[1] in (None, [b"d"])
+        while (keys := caching.read()[1]) is not None and b"d" not in keys:
+            continue
 
 
 # --- WATCH ---

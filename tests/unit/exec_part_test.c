@@ -353,6 +353,8 @@ static void overlap_until_deleted(struct part_box *p, uint16_t flags, const char
         abort_attempt(p, last);
         last = next;
     }
+    abort_attempt(p, last);
+    settle(p);
 }
 
 static void a_key_expires_although_the_whole_shard_is_always_locked(void **state)
