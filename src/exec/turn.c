@@ -93,10 +93,9 @@ void exec_begin_turn(struct exec *exec, struct turn_time now)
 void exec_start_background_work(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
-    if (exec->shard_count > 1) {
+    if (exec->shard_count > 1)
         parts_continue(exec->parts.txn_parts);
-        exec_expire_locked_keys(exec);
-    }
+    exec_expire_overdue_keys(exec);
     exec_execute_own_record_writes(exec);
     exec_continue_queue_jobs(exec);
     propose_change_stream(exec);

@@ -50,15 +50,17 @@ struct expiry_scan {
     uint64_t next_row_ms; /* no T row is due before this time; 0: unknown */
     bool is_dense;        /* Many of the objects that were examined last had expired. */
     struct buf due_rows;  /* were read, and wait until the shard may be changed */
-    /* A due key that transactions are reading. Their locks may overlap for ever, so a request must
-     * wait in the queue of the lock. */
+    uint64_t seen_ms;     /* passed_ms before these rows were read */
+    /* A due key that passes might never delete: the locks of its readers may overlap, or it may be
+     * paged out between two passes. A request waits for the lock, and pins the key that it loads.
+     */
     struct {
         struct buf name;
         int database;
         bool is_wanted;
         struct bytes argv[2];
         struct own_request own;
-    } locked;
+    } overdue;
 };
 
 static void delete_due_rows(struct expiry_scan *scan);
@@ -213,50 +215,57 @@ void exec_start_reading_expired_keys(struct exec_shard *es)
         (void)row_scan_read(&scan->rows, scan->is_probing ? 1 : EXPIRY_ROWS_MAX);
 }
 
-/* ---- keys that transactions are reading ---- */
+/* ---- overdue keys ---- */
 
-/* The lookup deletes the key if it has expired. */
+/* The first lookup deletes the key if it has expired, and the second one its expired elements. */
 static void look_up_key(struct call *c)
 {
-    (void)call_find_head(c, c->argv[1]);
+    const struct object *object = call_find_head(c, c->argv[1]);
+    int64_t due_ms = object == NULL ? 0 : hot_earliest_expiry_ms(object);
+    if (due_ms != 0 && due_ms <= c->now_ms)
+        (void)call_peek(c, c->argv[1]);
     reply_ok(&c->reply);
 }
 
 static const struct command LOOKUP_COMMAND = {
     .name = "expire-key",
     .arity = 2,
-    .runs = RUN_INTERNAL | RUN_HEAD_ONLY | RUN_NO_TOUCH,
+    .runs = RUN_INTERNAL | RUN_SUSPENDS | RUN_HEAD_ONLY | RUN_NO_TOUCH,
     .function = look_up_key,
     .key_specs = {{.begin = KEY_BEGIN_INDEX, .begin_index = 1, .step = 1, .flags = KEY_RO}},
 };
 
-/* A part with an exclusive lock deletes the expired key itself. */
-static void note_locked_key(struct exec_shard *es, const struct keyspace *keyspace,
-                            struct bytes name)
+/* A part with an exclusive lock deletes the expired key itself. The choice among several keys is
+ * random, so that a key whose rows cannot be read does not hide the others. */
+static void note_overdue_key(struct exec_shard *es, const struct keyspace *keyspace,
+                             struct bytes name)
 {
     struct expiry_scan *scan = background_of(es)->expiry;
-    if (scan->locked.is_wanted || scan->locked.own.is_active || keyspace_is_internal(keyspace) ||
+    if ((scan->overdue.is_wanted && prng_below(&es->exec->prng, 2) == 0) ||
+        scan->overdue.own.is_active || keyspace_is_internal(keyspace) ||
         exec_is_key_locked_for_change(es, keyspace->database, name))
         return;
-    buf_clear(&scan->locked.name);
-    buf_append(&scan->locked.name, name);
-    scan->locked.database = keyspace->database;
-    scan->locked.is_wanted = true;
+    buf_clear(&scan->overdue.name);
+    buf_append(&scan->overdue.name, name);
+    scan->overdue.database = keyspace->database;
+    scan->overdue.is_wanted = true;
 }
 
-struct request *exec_begin_expiry_of_locked_key(struct exec_shard *es)
+struct request *exec_begin_expiry_of_overdue_key(struct exec_shard *es)
 {
     struct expiry_scan *scan = background_of(es)->expiry;
-    if (scan == NULL || !scan->locked.is_wanted)
+    if (scan == NULL || !scan->overdue.is_wanted)
         return NULL;
-    scan->locked.is_wanted = false;
+    scan->overdue.is_wanted = false;
+    if (!exec_leads(es))
+        return NULL;
     struct request *request =
-        exec_begin_own_request(es->exec, &scan->locked.own, &LOOKUP_COMMAND, NULL);
-    scan->locked.argv[0] = request->argv[0];
-    scan->locked.argv[1] = buf_bytes(&scan->locked.name);
-    request->argv = scan->locked.argv;
+        exec_begin_own_request(es->exec, &scan->overdue.own, &LOOKUP_COMMAND, NULL);
+    scan->overdue.argv[0] = request->argv[0];
+    scan->overdue.argv[1] = buf_bytes(&scan->overdue.name);
+    request->argv = scan->overdue.argv;
     request->argc = 2;
-    request->database = scan->locked.database;
+    request->database = scan->overdue.database;
     return request;
 }
 
@@ -277,13 +286,15 @@ static void delete_due_key(struct exec_shard *es, struct keyspace *keyspace,
 {
     ASSERT(due->kind == ROW_KIND_EXPIRY && due->ksid == keyspace->id);
     if (exec_is_key_locked(es, keyspace, due->name)) {
-        note_locked_key(es, keyspace, due->name);
+        note_overdue_key(es, keyspace, due->name);
         return; /* A later pass reads the row again. */
     }
     uint64_t order = hot_key_order(es->hot, due->slot, due->name);
     struct object *object;
     enum hot_found found = hot_find(es->hot, keyspace, order, due->name, HOT_HEAD, &object);
     if (found == HOT_COLD) {
+        if (due->expire_ms < background_of(es)->expiry->seen_ms)
+            note_overdue_key(es, keyspace, due->name);
         /* The next pass deletes the loaded key. */
         (void)exec_load_key(es, keyspace, order, due->name, object, false);
         return;
@@ -346,6 +357,7 @@ static void take_due_rows(struct expiry_scan *scan)
     ASSERT(scan->is_in_pass);
     struct exec_shard *es = scan->rows.es;
     buf_free(&scan->due_rows);
+    scan->seen_ms = scan->passed_ms;
     scan->due_rows = row_scan_take_rows(&scan->rows);
     if (!scan->rows.read.complete) {
         counters_of(es->exec)->expiry_cuts++;
@@ -398,7 +410,7 @@ void exec_free_expiry_scan(struct exec_shard *es)
         return;
     row_scan_fini(&scan->rows);
     buf_free(&scan->due_rows);
-    buf_free(&scan->locked.name);
-    own_request_clear(&scan->locked.own);
+    buf_free(&scan->overdue.name);
+    own_request_clear(&scan->overdue.own);
     mem_free(scan);
 }

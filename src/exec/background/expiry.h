@@ -7,8 +7,8 @@
  * leads the shard, and no run holds it. */
 void exec_start_reading_expired_keys(struct exec_shard *es);
 
-/* Returns a request that waits for the lock of a due key and then deletes the key, or NULL. The
+/* Returns a request that deletes a due key which passes find locked or cold, or NULL. The
  * caller starts the request (own_request.h). */
-struct request *exec_begin_expiry_of_locked_key(struct exec_shard *es);
+struct request *exec_begin_expiry_of_overdue_key(struct exec_shard *es);
 
 void exec_free_expiry_scan(struct exec_shard *es);

@@ -439,12 +439,11 @@ static bool run_own_request(struct exec *exec, struct request *own)
     return own != NULL && exec_run(exec, own) == EXEC_DONE && exec_end_own_request(exec, own);
 }
 
-void exec_expire_locked_keys(struct exec *exec)
+void exec_expire_overdue_keys(struct exec *exec)
 {
     EXEC_FOR_EACH_ACTIVE(exec, es)
     {
-        if (es->locks.is_used)
-            (void)run_own_request(exec, exec_begin_expiry_of_locked_key(es));
+        (void)run_own_request(exec, exec_begin_expiry_of_overdue_key(es));
     }
 }
 

@@ -14,5 +14,5 @@ void exec_end_aborted_run(struct exec_shard *es);
 /* Starts the next steps of move_driver.h and queue_sampler.h, if they are due. */
 void exec_continue_queue_jobs(struct exec *exec);
 
-/* Starts the requests of exec_begin_expiry_of_locked_key. To be called in each turn. */
-void exec_expire_locked_keys(struct exec *exec);
+/* Starts the requests of exec_begin_expiry_of_overdue_key. To be called in each turn. */
+void exec_expire_overdue_keys(struct exec *exec);
