@@ -23,6 +23,9 @@ enum {
     WRITE_BUFFER_MAX = 4 << 20,
     OPEN_FILES_MIN = 64,
     OPENING_THREADS = 8, /* they mostly wait for the disk */
+    /* The longest time that a start spends on opening tables. It suffices for about 1 GB of tables
+     * in the page cache. */
+    OPEN_TABLES_US = 250000,
     /* Segment size of the write-ahead log after a start on a full disk. */
     SEGMENT_SIZE_FULL = 1 << 20,
 };
@@ -249,6 +252,9 @@ static bool open_shards(struct node *node, struct wal_recovery *recovery, uint64
     });
     if (!open_each_shard(node, recovery, error))
         return false;
+    if (node->options.measure_us != NULL)
+        shard_open_tables(node->shards, node->shard_count, OPEN_TABLES_US,
+                          node->options.measure_us);
     if (node->shard_count > 1)
         node->agenda = agenda_new(node->shards, node->shard_count);
     return true;

@@ -1,6 +1,7 @@
 #include "shard/openings.h"
 
 #include "base/mem.h"
+#include "shard/internal.h"
 
 struct opening {
     struct job job;
@@ -75,4 +76,15 @@ void shard_openings_end(struct shard_openings *openings)
     }
     worker_free(openings->worker);
     mem_free(openings);
+}
+
+void shard_open_tables(struct shard *const *shards, uint32_t count, uint64_t duration_max_us,
+                       uint64_t (*measure_us)(void))
+{
+    uint64_t end_us = measure_us() + duration_max_us;
+    for (bool has_more = true; has_more;) {
+        has_more = false;
+        for (uint32_t id = 0; id < count && measure_us() < end_us; id++)
+            has_more |= store_open_tables(shards[id]->fsm.store);
+    }
 }

@@ -18,3 +18,8 @@ MUST_USE bool shard_openings_next(struct shard_openings *openings, struct shard 
 
 /* Waits for the threads, and closes the shards that shard_openings_next has not returned. */
 void shard_openings_end(struct shard_openings *openings);
+
+/* Opens the tables of LevelDB, for all shards in rotation, until none is closed or duration_max_us
+ * have passed. The first commands then need not open them. REQUIRES: no turn has run yet. */
+void shard_open_tables(struct shard *const *shards, uint32_t count, uint64_t duration_max_us,
+                       uint64_t (*measure_us)(void));

@@ -7,9 +7,9 @@
  * stores an applied index, and always contains exactly the rows of the entries up to this index
  * (L2). FORMAT.md describes the formats.
  *
- * All functions run on the event loop thread and never block, except store_open and store_free.
- * Blocking work is a struct job, which the caller submits to a worker and returns to the store
- * afterwards:
+ * All functions run on the event loop thread and never block, except store_open, store_open_tables
+ * and store_free. Blocking work is a struct job, which the caller submits to a worker and returns
+ * to the store afterwards:
  *
  *      flush        store_flush_begin .. store_flush_end                store worker
  *      read         store_read_begin .. store_read_end                  reader worker
@@ -263,6 +263,10 @@ MUST_USE bool store_find_head(const struct store *store, struct bytes key, struc
 void store_prefetch(const struct store *store, struct bytes key);
 
 /* --- maintenance ---------------------------------------------------------------------------- */
+
+/* Opens a few tables of LevelDB, and returns whether more are closed. Blocks, so it is only for the
+ * start of the process. Maintenance jobs open the tables that remain. */
+bool store_open_tables(struct store *store);
 
 /* Returns the next maintenance job for the store worker, or NULL. The job opens LevelDB again after
  * an error, or makes LevelDB write its memory to a table after a large flush, or reads a slice of

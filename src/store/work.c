@@ -192,6 +192,14 @@ static void run_open_tables_job(struct job *job)
     work->more = kv_open_tables(work->kv);
 }
 
+bool store_open_tables(struct store *store)
+{
+    ASSERT(store->work.kind == WORK_NONE);
+    store->has_closed_tables =
+        store->has_closed_tables && store_is_open(store) && kv_open_tables(store->kv);
+    return store->has_closed_tables;
+}
+
 static void run_reclaim_job(struct job *job)
 {
     const struct work *work = CONTAINER_OF(job, struct work, job);

@@ -372,10 +372,9 @@ static int count_open_tables(const struct fixture *fixture)
     return count;
 }
 
-static void store_opens_its_tables_in_the_background_after_a_start(void **state)
+static void reopen_with_many_tables(struct fixture *fixture)
 {
     enum { TABLES = 12, ROWS = 4000 };
-    struct fixture *fixture = *state;
     must_open(fixture);
     for (uint32_t i = 0; i < TABLES; i++) {
         apply_rows(fixture->store, i * ROWS, ROWS, 400);
@@ -384,6 +383,21 @@ static void store_opens_its_tables_in_the_background_after_a_start(void **state)
     }
     store_free(fixture->store);
     must_open(fixture);
+}
+
+static void store_opens_its_tables_without_a_job_during_a_start(void **state)
+{
+    struct fixture *fixture = *state;
+    reopen_with_many_tables(fixture);
+    while (store_open_tables(fixture->store))
+        continue;
+    assert_true(count_open_tables(fixture) >= 7);
+}
+
+static void store_opens_its_tables_in_the_background_after_a_start(void **state)
+{
+    struct fixture *fixture = *state;
+    reopen_with_many_tables(fixture);
     (void)do_all_work(fixture->store);
     /* A compaction may be replacing tables, but 18 MB need at least this many. The start itself
      * opens two. */
@@ -642,6 +656,7 @@ int main(void)
         TEST(store_refuses_bit_rot_in_the_log_that_leveldb_would_replay),
         TEST(store_with_a_torn_last_batch_opens_as_of_the_one_before),
         TEST(store_pushes_leveldb_memory_out_after_a_flush_of_more_than_a_megabyte),
+        TEST(store_opens_its_tables_without_a_job_during_a_start),
         TEST(store_opens_its_tables_in_the_background_after_a_start),
         TEST(store_flush_fails_when_leveldbs_directory_cannot_be_synced),
         TEST(store_repeats_a_flush_that_leveldb_could_not_write),
