@@ -12,6 +12,13 @@ enum { SMALL_SIZE_MAX = 4096 };
 extern int mallctl(const char *name, void *old, size_t *old_size, void *new, size_t new_size)
     __attribute__((weak));
 
+/* Functions of AddressSanitizer; NULL without it. */
+extern void poison_memory(const void *pointer, size_t size) __asm__("__asan_poison_memory_region")
+    __attribute__((weak));
+extern void unpoison_memory(const void *pointer,
+                            size_t size) __asm__("__asan_unpoison_memory_region")
+    __attribute__((weak));
+
 static void *abort_if_null(void *pointer, size_t size)
 {
     if (__builtin_expect(pointer == NULL, 0))
@@ -66,6 +73,24 @@ char *mem_copy_string(const char *text)
 {
     size_t size = strlen(text) + 1;
     return memcpy(mem_alloc(size), text, size);
+}
+
+void *mem_alloc_aligned(size_t size)
+{
+    ASSERT(size >= sizeof(void *) && (size & (size - 1)) == 0);
+    return abort_if_null(aligned_alloc(size, size), size);
+}
+
+void mem_forbid_access(const void *pointer, size_t size)
+{
+    if (poison_memory != NULL)
+        poison_memory(pointer, size);
+}
+
+void mem_allow_access(const void *pointer, size_t size)
+{
+    if (unpoison_memory != NULL)
+        unpoison_memory(pointer, size);
 }
 
 size_t mem_size(const void *pointer)

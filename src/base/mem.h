@@ -11,6 +11,13 @@ void *mem_zero(size_t size);                   /* zeroed; size > 0 */
 void *mem_realloc(void *pointer, size_t size); /* NULL allocates; size > 0 */
 void mem_free(void *pointer);                  /* NULL is legal */
 char *mem_copy_string(const char *text);       /* the caller frees the copy */
+void *mem_alloc_aligned(size_t size); /* at a multiple of `size`, which is a power of two */
+
+/* For code that divides an allocation itself: AddressSanitizer reports each access to a forbidden
+ * range. Without it, these functions do nothing. */
+void mem_forbid_access(const void *pointer, size_t size);
+void mem_allow_access(const void *pointer, size_t size);
+
 /* Returns true if the allocation is in a block of pages that has more free places than the average
  * block with places of this size. If such an allocation moves, its block may become empty, and the
  * allocator returns it to the kernel. Always false if jemalloc is not linked. */

@@ -110,6 +110,9 @@ void exec_set_limits(struct exec *exec, struct exec_limits limits);
  * effect while a pass is active. */
 void exec_begin_defragmentation(struct exec *exec, bool is_urgent);
 bool exec_is_defragmenting(const struct exec *exec);
+/* Returns the bytes between small objects, which the allocator counts as used. Lent shards are left
+ * out, because their objects cannot move. */
+uint64_t exec_unused_pool_memory(const struct exec *exec);
 
 /* Sets the home of forwarded requests (forward/home.h), to which exec passes all applied entries.
  * To be called once, before the first entry is applied. Borrows it. */

@@ -49,9 +49,10 @@ static void keyspace_free(struct keyspace *keyspace)
             mem_free(object_tail_pointer(object));
         else if (object->encoding == ENCODING_VALUE)
             value_free(object_tail_pointer(object));
-        mem_free(object);
+        object_pool_free(&keyspace->pool, object);
         object = table_next(&keyspace->table, &cursor);
     }
+    ASSERT(keyspace->pool.unused == 0);
     table_free(&keyspace->table);
     paged_values_free(keyspace->paged);
     key_filter_fini(&keyspace->filter);

@@ -18,6 +18,7 @@ struct keyspace *hot_keyspace_new(uint32_t id, int database)
     keyspace->id = id;
     keyspace->database = database;
     keyspace->is_complete = true;
+    object_pool_init(&keyspace->pool);
     key_filter_init(&keyspace->filter);
     return keyspace;
 }

@@ -31,6 +31,7 @@
 #include "keyspace/garbage.h"
 #include "keyspace/object.h"
 #include "keyspace/signals/signals.h"
+#include "keyspace/object_pool.h"
 #include "keyspace/table.h"
 #include "keyspace/use.h"
 #include "types/string/string.h"
@@ -74,6 +75,7 @@ struct keyspace {
     uint32_t id;
     int database; /* the database that currently has this keyspace */
     struct table table;
+    struct object_pool pool;
     bool is_complete;    /* every existing key is in memory */
     bool counts_changed; /* the open entry must write the N row with the counts */
     int64_t keys;        /* number of existing keys, including changes of the open entry */
@@ -610,6 +612,9 @@ static inline void hot_touch_object(const struct hot *hot, struct object *object
 
 /* Returns the bytes of one object, with its complete value. */
 uint64_t hot_object_memory(const struct object *object);
+
+/* Returns the unused bytes in the blocks of small objects. The allocator counts them as used. */
+uint64_t hot_unused_pool_memory(const struct hot *hot);
 
 /* Returns the bytes of objects and tables, which maxmemory limits. */
 uint64_t hot_memory(const struct hot *hot);

@@ -365,9 +365,7 @@ static void turn_into_tombstone(struct hot *hot, struct keyspace *keyspace, stru
 {
     ASSERT(object->encoding == ENCODING_NONE && hot_is_in_open_entry(hot, object));
     update_expiring_count(keyspace, object->has_expire, false);
-    object = hot_change_layout(hot, keyspace, object, 0, 0, 0);
-    object->state = OBJECT_ABSENT;
-    object->type = TYPE_NONE;
+    (void)hot_make_absent(hot, keyspace, object);
     add_to_counts(keyspace, -1, 0);
 }
 

@@ -40,6 +40,9 @@ struct object *hot_object_new(struct keyspace *keyspace, uint64_t order, struct 
 struct object *hot_change_layout(struct hot *hot, struct keyspace *keyspace, struct object *object,
                                  int64_t expire_ms, size_t tail_size, size_t tail_keep);
 
+/* Gives an object without a value the state OBJECT_ABSENT, and no expiry. It may move. */
+struct object *hot_make_absent(struct hot *hot, struct keyspace *keyspace, struct object *object);
+
 /* Gives an object without a value its expiry and its tail, and the state OBJECT_LOADED. */
 struct object *hot_fill_object(struct hot *hot, struct keyspace *keyspace, struct object *object,
                                enum object_type type, enum object_encoding encoding,

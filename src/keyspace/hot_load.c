@@ -101,10 +101,7 @@ struct object *hot_end_load(struct hot *hot, struct keyspace *keyspace, struct o
     object->is_logged = has_row;
     if (!has_row) {
         ASSERT(body.raw == NULL && body.value == NULL);
-        object = hot_change_layout(hot, keyspace, object, 0, 0, 0);
-        object->state = OBJECT_ABSENT;
-        object->type = TYPE_NONE;
-        return object;
+        return hot_make_absent(hot, keyspace, object);
     }
     if (head.type != TYPE_STRING)
         return fill_value(hot, keyspace, object, &head, body.value);

@@ -578,6 +578,7 @@ static void drop_all_objects(struct hot *hot, int database)
     struct keyspace *fresh = mem_alloc(sizeof(*fresh));
     *fresh = *old;
     fresh->table = (struct table){0};
+    object_pool_init(&fresh->pool);
     fresh->memory = 0;
     fresh->paged = NULL;
     fresh->ahead_from = hot->tail;

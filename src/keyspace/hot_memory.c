@@ -31,6 +31,14 @@ uint64_t hot_memory(const struct hot *hot)
     return memory;
 }
 
+uint64_t hot_unused_pool_memory(const struct hot *hot)
+{
+    uint64_t unused = 0;
+    for (int i = 0; i < HOT_KEYSPACES; i++)
+        unused += hot->databases[i]->pool.unused;
+    return unused;
+}
+
 uint64_t hot_token_memory(const struct hot *hot)
 {
     return hot->databases[HOT_TOKENS]->memory + hot->databases[HOT_TOKENS]->table.memory;
@@ -357,7 +365,7 @@ uint64_t hot_page_out_all(struct hot *hot)
 
 uint64_t hot_object_memory(const struct object *object)
 {
-    uint64_t memory = mem_size(object);
+    uint64_t memory = object_allocated_size(object);
     if (object->encoding == ENCODING_RAW)
         memory += string_raw_memory(object_tail_pointer(object));
     else if (object->encoding == ENCODING_SEPARATE)

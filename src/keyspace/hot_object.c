@@ -37,13 +37,17 @@ struct object *hot_object_new(struct keyspace *keyspace, uint64_t order, struct 
                               size_t size)
 {
     ASSERT(key.size <= OBJECT_KEY_MAX && order >> 48 < SLOT_COUNT);
-    ASSERT(size >= hot_object_size(key.size, false, 0));
-    struct object *object = mem_alloc(size);
+    size_t size_min = hot_object_size(key.size, false, 0);
+    ASSERT(size >= size_min);
+    struct object *object = object_pool_alloc(&keyspace->pool, size);
     *object = (struct object){.order = order};
-    write_sizes_and_expiry(object, key.size, 0, 0);
+    /* The tail has no content yet, but the pool needs the size (object_pool.h). */
+    size_t spare = size - size_min;
+    write_sizes_and_expiry(object, key.size,
+                           spare < OBJECT_SHORT_TAIL_MAX ? spare : OBJECT_SHORT_TAIL_MAX, 0);
     if (key.size > 0)
         memcpy(object->data + object_key_offset(object), key.data, key.size);
-    keyspace->memory += mem_size(object);
+    keyspace->memory += object_allocated_size(object);
     table_insert(&keyspace->table, object);
     return object;
 }
@@ -55,15 +59,15 @@ static void replace_object(struct hot *hot, struct keyspace *keyspace, struct ob
     table_replace(&keyspace->table, object, moved);
     if (object->is_ahead)
         hot_slot_of(hot, object)->object = moved;
-    keyspace->memory += mem_size(moved);
-    keyspace->memory -= mem_size(object);
-    mem_free(object);
+    keyspace->memory += object_allocated_size(moved);
+    keyspace->memory -= object_allocated_size(object);
+    object_pool_free(&keyspace->pool, object);
 }
 
 struct object *hot_move_object(struct hot *hot, struct keyspace *keyspace, struct object *object)
 {
-    size_t size = mem_size(object);
-    struct object *moved = memcpy(mem_alloc(size), object, size);
+    size_t size = object_allocated_size(object);
+    struct object *moved = memcpy(object_pool_alloc(&keyspace->pool, size), object, size);
     replace_object(hot, keyspace, object, moved);
     return moved;
 }
@@ -74,10 +78,9 @@ struct object *hot_change_layout(struct hot *hot, struct keyspace *keyspace, str
     ASSERT(tail_keep <= tail_size && tail_keep <= object_tail_size(object));
     const struct bytes key = object_key(object);
     size_t needed = hot_object_size(key.size, expire_ms != 0, tail_size);
-    size_t room = mem_size(object);
     struct object *result = object;
-    if (needed > room || room > 2 * needed + 64) {
-        result = mem_alloc(needed);
+    if (!object_fits(object, needed)) {
+        result = object_pool_alloc(&keyspace->pool, needed);
         *result = *object;
     }
     uint8_t *new_key = (uint8_t *)result + (needed - tail_size - key.size);
@@ -87,6 +90,18 @@ struct object *hot_change_layout(struct hot *hot, struct keyspace *keyspace, str
     if (result != object)
         replace_object(hot, keyspace, object, result);
     return result;
+}
+
+/* A short tail stays as unused bytes, so that the object need not move into the pool. */
+struct object *hot_make_absent(struct hot *hot, struct keyspace *keyspace, struct object *object)
+{
+    enum { SPARE_MAX = 64 };
+    ASSERT(object->encoding == ENCODING_NONE);
+    size_t spare = object_size(object) - hot_object_size(object_key_size(object), false, 0);
+    object = hot_change_layout(hot, keyspace, object, 0, spare <= SPARE_MAX ? spare : 0, 0);
+    object->state = OBJECT_ABSENT;
+    object->type = TYPE_NONE;
+    return object;
 }
 
 struct object *hot_fill_object(struct hot *hot, struct keyspace *keyspace, struct object *object,
@@ -200,8 +215,8 @@ void hot_object_drop(struct hot *hot, struct keyspace *keyspace, struct object *
     ASSERT(!object->is_ahead);
     hot_value_free(hot, keyspace, object);
     table_remove(&keyspace->table, object);
-    size_t size = mem_size(object);
+    size_t size = object_allocated_size(object);
     ASSERT(size <= keyspace->memory);
     keyspace->memory -= size;
-    mem_free(object);
+    object_pool_free(&keyspace->pool, object);
 }

@@ -45,7 +45,7 @@ enum object_state {
 };
 
 enum object_encoding {
-    ENCODING_NONE = 0, /* no tail (ABSENT, LOADING) */
+    ENCODING_NONE = 0, /* the tail has no content (ABSENT, LOADING) */
     ENCODING_EMBEDDED, /* a string: the tail is its bytes */
     ENCODING_INT, /* a string that is the canonical decimal of an int64: the tail is the int64 */
     /* A string whose bytes have an allocation of their own, because the object would otherwise
@@ -129,6 +129,13 @@ static inline size_t object_expiry_offset(const struct object *object)
 static inline size_t object_key_offset(const struct object *object)
 {
     return object_expiry_offset(object) + (object->has_expire ? sizeof(int64_t) : 0);
+}
+
+/* Returns the bytes from the head to the end of the tail. */
+static inline size_t object_size(const struct object *object)
+{
+    struct object_sizes sizes = object_sizes(object);
+    return sizeof(*object) + object_key_offset(object) + sizes.key + sizes.tail;
 }
 
 static inline struct bytes object_key(const struct object *object)

@@ -81,7 +81,7 @@ static void check_fragmentation(struct resident *resident, uint64_t memory_max)
     resident->gaps_checked_us = now_us;
     if (!memory_read_allocator_usage(&usage) || usage.active < usage.allocated)
         return;
-    uint64_t gaps = usage.active - usage.allocated;
+    uint64_t gaps = usage.active - usage.allocated + exec_unused_pool_memory(resident->exec);
     if (gaps < resident->gaps_left)
         resident->gaps_left = gaps;
     bool is_due = now_us - resident->defragmented_us >= PASS_PERIOD_US;

@@ -9,10 +9,20 @@
 #include "base/mem.h"
 #include "keyspace/hot.h"
 
-static const size_t KEY_SIZES[] = {0, 16, OBJECT_LONG_SIZES - 1, OBJECT_LONG_SIZES, 128, 1000};
-static const size_t VALUE_SIZES[] = {
-    0,   1,    OBJECT_SHORT_TAIL_MAX, OBJECT_SHORT_TAIL_MAX + 1, 400,
-    500, 1000, STRING_EMBEDDED_MAX,   STRING_EMBEDDED_MAX + 1};
+static const size_t KEY_SIZES[] = {0,   16,  39, 40, 41, OBJECT_LONG_SIZES - 1, OBJECT_LONG_SIZES,
+                                   128, 1000};
+static const size_t VALUE_SIZES[] = {0,
+                                     1,
+                                     23,
+                                     24,
+                                     25,
+                                     OBJECT_SHORT_TAIL_MAX,
+                                     OBJECT_SHORT_TAIL_MAX + 1,
+                                     400,
+                                     500,
+                                     1000,
+                                     STRING_EMBEDDED_MAX,
+                                     STRING_EMBEDDED_MAX + 1};
 
 struct fixture {
     struct hot *hot;
@@ -92,6 +102,67 @@ static void a_value_just_below_a_size_class_needs_no_larger_one(void **state)
     assert_true(hot_object_memory(object) <= 1024 + 48);
 }
 
+static void a_small_object_wastes_less_than_eight_bytes(void **state)
+{
+    struct fixture *f = *state;
+    hot_open_entry(f->hot, 1);
+    for (size_t size = 0; 32 + size <= POOLED_SIZE_MAX; size++) {
+        f->text[0] = (uint8_t)size;
+        struct object *object = set(f->hot, bytes_of(f->text, 16), bytes_of(f->text + 1, size), 0);
+        assert_in_range(hot_object_memory(object), 32 + size, 32 + size + 7);
+    }
+}
+
+static struct bytes numbered_key(const uint32_t *number)
+{
+    return bytes_of(number, sizeof(*number));
+}
+
+static struct object *find(struct hot *hot, struct bytes key)
+{
+    return table_find(&hot->databases[0]->table, hot_order_of_key(hot, key), key);
+}
+
+/* Each key has a value of another beginning, and all have the same size. */
+static void add_applied_keys(struct fixture *f, uint32_t count)
+{
+    struct buf rows = {0};
+    hot_open_entry(f->hot, 1);
+    for (uint32_t i = 0; i < count; i++)
+        (void)set(f->hot, numbered_key(&i), bytes_of(f->text + i % 23, 34), 0);
+    hot_close_entry(f->hot, &rows);
+    hot_handle_own_applied_entry(f->hot, 1, bytes_of(NULL, 0));
+    while (hot_has_applied_changes(f->hot))
+        hot_release_applied_changes(f->hot);
+    buf_free(&rows);
+}
+
+static void defragmentation_frees_the_blocks_between_small_objects(void **state)
+{
+    enum { KEYS = 20000, KEPT_SHARE = 10, BLOCK = 4096 };
+    struct fixture *f = *state;
+    struct hot *hot = f->hot;
+    struct keyspace *keyspace = hot->databases[0];
+    add_applied_keys(f, KEYS);
+    assert_true(hot_unused_pool_memory(hot) < keyspace->memory / 50 + BLOCK);
+    for (uint32_t i = 0; i < KEYS; i++) {
+        struct bytes key = numbered_key(&i);
+        if (i % KEPT_SHARE != 0)
+            assert_true(hot_drop_key(hot, keyspace, hot_order_of_key(hot, key), key));
+    }
+    assert_true(hot_unused_pool_memory(hot) > 8 * keyspace->memory);
+    for (uint64_t cursor = 0; hot_defragment(hot, keyspace, &cursor, 100);)
+        continue;
+    assert_true(hot_unused_pool_memory(hot) < keyspace->memory / 7 + BLOCK);
+    char scratch[STRING_INT_TEXT_MAX];
+    for (uint32_t i = 0; i < KEYS; i += KEPT_SHARE)
+        assert_true(bytes_equal(string_value(find(hot, numbered_key(&i)), scratch),
+                                bytes_of(f->text + i % 23, 34)));
+    hot_check_invariants(hot);
+    assert_int_equal(hot_page_out_all(hot), KEYS / KEPT_SHARE);
+    assert_int_equal(hot_unused_pool_memory(hot), 0);
+}
+
 static void the_last_use_survives_the_ring_also_when_positions_exceed_32_bits(void **state)
 {
     struct fixture *f = *state;
@@ -124,6 +195,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(key_value_and_expiry_survive_each_change_of_the_layout),
         TEST(a_value_just_below_a_size_class_needs_no_larger_one),
+        TEST(a_small_object_wastes_less_than_eight_bytes),
+        TEST(defragmentation_frees_the_blocks_between_small_objects),
         TEST(the_last_use_survives_the_ring_also_when_positions_exceed_32_bits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

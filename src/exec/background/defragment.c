@@ -2,6 +2,7 @@
 
 #include "exec/background/background.h"
 #include "exec/run/offload.h"
+#include "exec/state/loan.h"
 #include "exec/state/state.h"
 
 enum {
@@ -25,6 +26,16 @@ void exec_begin_defragmentation(struct exec *exec, bool is_urgent)
 bool exec_is_defragmenting(const struct exec *exec)
 {
     return exec->parts.background->defragmentation.is_active;
+}
+
+static uint64_t unused_pool_memory_of_shard(const struct exec_shard *es)
+{
+    return exec_is_lent(es) ? 0 : hot_unused_pool_memory(es->hot);
+}
+
+uint64_t exec_unused_pool_memory(const struct exec *exec)
+{
+    return exec_sum_of_shards(exec, unused_pool_memory_of_shard);
 }
 
 /* Moves on to the next database, and after the last one to the next shard. */
