@@ -118,6 +118,8 @@ static bool check_group(struct call *c, struct bytes key, const struct value *st
 {
     if (stream != NULL && stream_group_find(stream, group) != NULL)
         return true;
+    if (c->is_aborted) /* Each XREADGROUP on a paged stream starts again, on a fiber. */
+        return false;
     call_error(c,
                "NOGROUP No such key '%.*s' or consumer group '%.*s' in XREADGROUP with GROUP "
                "option",
@@ -491,7 +493,7 @@ static void reply_ready_streams(struct call *c, const struct read *read, const b
 {
     size_t mark = reply_defer(&c->reply), given = 0;
     for (int i = 0; i < read->stream_count; i++) {
-        if (!is_ready[i] || !has_entries(c, read, i))
+        if (!is_ready[i] || (given > 0 && !has_entries(c, read, i)))
             continue;
         given++;
         if (read->is_group)

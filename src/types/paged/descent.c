@@ -144,7 +144,7 @@ void descent_unpin(struct paged *paged, const struct descent *path)
     }
 }
 
-bool descent_enter(struct paged *paged, struct descent *path)
+static inline bool enter_page(struct paged *paged, struct descent *path)
 {
     const struct descriptor *descriptor = path->steps[path->level];
     if (descriptor->page == NULL && (path->mode != DESCENT_LOAD || !load_page(paged, path)))
@@ -152,6 +152,11 @@ bool descent_enter(struct paged *paged, struct descent *path)
     if (path->mode != DESCENT_PEEK && paged->pager != NULL)
         page_pin(paged, descriptor->page, descriptor_page_memory(descriptor, path->level));
     return true;
+}
+
+bool descent_enter(struct paged *paged, struct descent *path)
+{
+    return enter_page(paged, path);
 }
 
 /* ---- searches ---- */
@@ -162,7 +167,7 @@ static inline int compare_keys(struct bytes a, struct bytes b)
 {
     size_t shared = a.size < b.size ? a.size : b.size;
     if (shared < sizeof(uint64_t))
-        return bytes_compare(a, b);
+        return shared > 0 && a.data[0] != b.data[0] ? a.data[0] - b.data[0] : bytes_compare(a, b);
     /* The last word may overlap the one before it. */
     size_t at = 0, last = shared - sizeof(uint64_t);
     while (at < last && get_le64(a.data + at) == get_le64(b.data + at))
@@ -174,24 +179,39 @@ static inline int compare_keys(struct bytes a, struct bytes b)
     return (a.size > b.size) - (a.size < b.size);
 }
 
-/* Returns the last child that does not begin after the key, or else the first child. Lists, streams
- * and queues mostly use the ends, so these are tried first. */
-static struct descriptor *child_with_key(struct inner *inner, struct bytes key)
+static inline bool is_before_child(struct bytes key, const struct inner *inner, uint32_t position)
 {
-    struct descriptor *children = inner->children;
+    return compare_keys(key, descriptor_first_key(&inner->children[position])) < 0;
+}
+
+/* Returns the position of the last child that does not begin after the key, or else 0. Lists,
+ * streams and queues mostly use the ends, so these are tried first. */
+static uint32_t search_children(const struct inner *inner, struct bytes key)
+{
     uint32_t low = 1, high = inner->page.width - 1U;
-    if (high == 0 || compare_keys(key, descriptor_first_key(&children[high])) >= 0)
-        return &children[high];
-    if (compare_keys(key, descriptor_first_key(&children[low])) < 0)
-        return &children[0];
+    if (high == 0 || !is_before_child(key, inner, high))
+        return high;
+    if (is_before_child(key, inner, low))
+        return 0;
     while (high - low > 1) {
         uint32_t middle = (low + high) / 2;
-        if (compare_keys(key, descriptor_first_key(&children[middle])) >= 0)
-            low = middle;
-        else
+        if (is_before_child(key, inner, middle))
             high = middle;
+        else
+            low = middle;
     }
-    return &children[low];
+    return low;
+}
+
+/* A command searches the same key several times, and a consumer of a stream continues where the
+ * last one has ended. So the child of the last search is tried first. */
+static inline struct descriptor *child_with_key(struct inner *inner, struct bytes key)
+{
+    uint32_t at = inner->last_position, width = inner->page.width;
+    if (at >= width || (at > 0 && is_before_child(key, inner, at)) ||
+        (at + 1 < width && !is_before_child(key, inner, at + 1)))
+        inner->last_position = search_children(inner, key);
+    return &inner->children[inner->last_position];
 }
 
 static void find_in_leaf(struct descent *path, struct bytes key)
@@ -216,13 +236,13 @@ static void find_in_leaf(struct descent *path, struct bytes key)
     path->is_found = false;
 }
 
-static bool enter_root(struct paged *paged, struct descent *path)
+static inline bool enter_root(struct paged *paged, struct descent *path)
 {
     struct page_tree *tree = &paged->trees[path->order];
     ASSERT(tree->root.count > 0 && tree->height >= path->lowest_level);
     path->level = path->height = tree->height;
     path->steps[path->level] = &tree->root;
-    return (path->mode == DESCENT_PEEK || !is_failed(paged)) && descent_enter(paged, path);
+    return (path->mode == DESCENT_PEEK || !is_failed(paged)) && enter_page(paged, path);
 }
 
 bool descent_to_key(struct paged *paged, struct descent *path, struct bytes key)
@@ -232,7 +252,7 @@ bool descent_to_key(struct paged *paged, struct descent *path, struct bytes key)
     while (path->level > path->lowest_level) {
         path->level--;
         path->steps[path->level] = child_with_key(descent_parent(path, path->level), key);
-        if (!descent_enter(paged, path))
+        if (!enter_page(paged, path))
             return false;
     }
     if (path->level == 0)
@@ -264,7 +284,7 @@ bool descent_to_rank(struct paged *paged, struct descent *path, uint64_t rank)
     while (path->level > path->lowest_level) {
         path->level--;
         path->steps[path->level] = child_with_rank(path->steps[path->level + 1], &rank);
-        if (!descent_enter(paged, path))
+        if (!enter_page(paged, path))
             return false;
     }
     path->at = (uint32_t)rank;

@@ -7,7 +7,7 @@
 enum descent_mode {
     DESCENT_LOAD, /* pins the pages, and causes a fault for a missing page */
     DESCENT_PIN,  /* pins the pages, and ends at a missing page */
-    DESCENT_PEEK, /* ends at a missing page, and changes nothing */
+    DESCENT_PEEK, /* ends at a missing page, and pins nothing */
 };
 
 /* A path from the root. Valid until the value changes. It stays valid during a fault, because its

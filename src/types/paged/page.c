@@ -57,13 +57,6 @@ void descriptor_refresh(struct paged *paged, struct descriptor *descriptor)
     }
 }
 
-size_t descriptor_page_memory(const struct descriptor *descriptor, int level)
-{
-    if (level > 0)
-        return sizeof(struct inner);
-    return sizeof(struct leaf) + descriptor->size + descriptor->count * LEAF_RECORD_HEADER_SIZE;
-}
-
 /* ---- pages ---- */
 
 struct page *page_new(struct paged *paged, int order, int level)
@@ -94,20 +87,17 @@ void page_free(struct paged *paged, struct page *page)
     paged->version++;
 }
 
-void page_pin(struct paged *paged, struct page *page, size_t size)
+void page_add_first_pin(struct paged *paged, struct page *page, size_t size)
 {
     struct pager *pager = paged->pager;
-    if (!page_is_pinned(paged, page)) {
-        page->is_reused |= page->command != 0 && page->command != pager->command;
-        page->command = pager->command;
-        page->pins = 0;
-        page->used_at = pager->clock;
-        page->pinned_size = (uint32_t)size;
-        pager->pinned_size += page->pinned_size;
-        list_remove(&page->recency);
-        list_push_back(&paged->recency, &page->recency);
-    }
-    page->pins += page->pins < UINT32_MAX;
+    page->is_reused |= page->command != 0 && page->command != pager->command;
+    page->command = pager->command;
+    page->pins = 1;
+    page->used_at = pager->clock;
+    page->pinned_size = (uint32_t)size;
+    pager->pinned_size += page->pinned_size;
+    list_remove(&page->recency);
+    list_push_back(&paged->recency, &page->recency);
 }
 
 void page_make_oldest(struct paged *paged, struct page *page)

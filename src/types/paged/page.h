@@ -67,6 +67,7 @@ struct inner {
     /* Since paged_write_changes: a bit for the position of each changed child. All bits are set if
      * children were added or removed. */
     uint64_t changed_children;
+    uint32_t last_position; /* of the child that the last search by key has chosen; only a hint */
     struct descriptor children[PAGE_WIDTH_MAX];
 };
 
@@ -143,7 +144,12 @@ void descriptor_set_first_key(struct paged *paged, struct descriptor *descriptor
 void descriptor_refresh(struct paged *paged, struct descriptor *descriptor);
 
 /* Returns the approximate memory that the page needs. */
-size_t descriptor_page_memory(const struct descriptor *descriptor, int level);
+static inline size_t descriptor_page_memory(const struct descriptor *descriptor, int level)
+{
+    if (level > 0)
+        return sizeof(struct inner);
+    return sizeof(struct leaf) + descriptor->size + descriptor->count * LEAF_RECORD_HEADER_SIZE;
+}
 
 /* ---- pages ---- */
 
@@ -153,14 +159,23 @@ struct page *page_new(struct paged *paged, int order, int level);
 void page_free(struct paged *paged, struct page *page);
 struct bytes page_first_key(const struct page *page);
 
-/* Adds a pin of the command. The first one counts `size` bytes, and marks the page as used. */
-void page_pin(struct paged *paged, struct page *page, size_t size);
+/* Counts `size` bytes for the command, and marks the page as used. REQUIRES: it is not pinned. */
+void page_add_first_pin(struct paged *paged, struct page *page, size_t size);
 /* Makes the page the next one to be dropped. */
 void page_make_oldest(struct paged *paged, struct page *page);
 
 static inline bool page_is_pinned(const struct paged *paged, const struct page *page)
 {
     return paged->pager != NULL && page->command == paged->pager->command && page->pins > 0;
+}
+
+/* Adds a pin of the command. Only the first one counts `size` bytes. */
+static inline void page_pin(struct paged *paged, struct page *page, size_t size)
+{
+    if (page_is_pinned(paged, page))
+        page->pins += page->pins < UINT32_MAX;
+    else
+        page_add_first_pin(paged, page, size);
 }
 
 /* Where the rows that describe changed pages are written. */
