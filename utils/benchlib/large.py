@@ -19,6 +19,7 @@ from .warm import find_successor
 COUNT = 200_000 if QUICK else 10_000_000
 ELEMENT = 100  # bytes
 MEMORY = COUNT * ELEMENT // 20
+FLUSH_BYTES = "4mb"  # what a server with this maxmemory uses
 SMALL = 100  # elements of a small value
 RESTARTS = 3 if QUICK else 7  # for each command
 SAMPLES = 200 if QUICK else 1000
@@ -91,21 +92,26 @@ def command_row(one, text):
 
 
 def queue_rows(one, kind):
-    """The small value is in a server of its own, in which it fits into memory."""
-    rates = {(text, key): [] for text in QUEUES[kind] for key in ("small", "large")}
-    with server("quoin") as roomy:
+    """A small value is in a server of its own, in which it fits into memory. With the default
+    flush-bytes, this server writes the rows of a sample to LevelDB only after the sample."""
+    with server("quoin") as deferring, server("quoin", flush_bytes=FLUSH_BYTES) as flushing:
+        targets = {"large": (one, "large"), "small": (flushing, "small"),
+                   "deferred": (deferring, "small")}
+        rates = {(text, name): [] for text in QUEUES[kind] for name in targets}
         for _ in range(ROUNDS):
-            send_all(roomy, [["DEL", "small"]])
-            fill(roomy, kind, "small", SMALL)
-            for text, key in rates:
+            for roomy in (flushing, deferring):
+                send_all(roomy, [["DEL", "small"]])
+                fill(roomy, kind, "small", SMALL)
+            for text, name in rates:
+                target, key = targets[name]
                 words = ["-c", "50", "-P", "16", *text.format(key=key).split()]
-                target = roomy if key == "small" else one
-                rates[text, key].append(sample(target, words, PUSHES).rate)
-    keep(f"large, rates of a {kind}", {f"{key} {text.split()[0]}": several
-                                       for (text, key), several in rates.items()})
+                rates[text, name].append(sample(target, words, PUSHES).rate)
+    keep(f"large, rates of a {kind}", {f"{name} {text.split()[0]}": several
+                                       for (text, name), several in rates.items()})
     return [(text.split()[0].upper(),
-             *(f"{statistics.median(rates[text, key]):,.0f}" for key in ("small", "large")),
-             ratio_text(rates[text, "small"], rates[text, "large"])) for text in QUEUES[kind]]
+             *(f"{statistics.median(rates[text, name]):,.0f}" for name in targets),
+             *(ratio_text(rates[text, name], rates[text, "large"])
+               for name in ("small", "deferred"))) for text in QUEUES[kind]]
 
 
 def peak_during_export_and_delete(one):
@@ -187,8 +193,11 @@ def large():
     rates, memories = [], []
     for kind in filter(is_wanted, COMMANDS):
         measure(kind, rates, memories)
-    say("\n50 clients send pipelines of 16. The small value is in memory.\n")
-    say_headings("command", "small /s", "large /s", "to small (range)")
+    say("\n50 clients send pipelines of 16. The small value is in memory. Its server flushes as "
+        f"often as that of the large one (flush-bytes {FLUSH_BYTES}). `deferred` is the small value "
+        "with the default, which leaves the work of LevelDB until after the sample.\n")
+    say_headings("command", "large /s", "small /s", "deferred /s", "to small (range)",
+                 "to deferred (range)")
     for cells in rates:
         say_row(*cells)
     say("\nThe resident memory is the larger one after writing the value and at the end, without "
