@@ -10,7 +10,10 @@
 #include "codec/row_key.h"
 #include "store/store_state.h"
 
-enum { LARGE_VALUE_MIN = 512 }; /* kv_values.h stores such values in value files */
+enum {
+    LARGE_VALUE_MIN = 512, /* kv_values.h stores such values in value files */
+    POINTER_SIZE = 40,     /* what LevelDB then has instead of the value, approximately */
+};
 
 static void add_encoded_rows(const struct kv_ops *ops, struct kv_batch *batch, struct bytes rest)
 {
@@ -40,18 +43,30 @@ static bool is_large_element(const struct tree_item *item)
     return item->key.data[0] == ROW_KIND_ELEMENT && item->value.size >= LARGE_VALUE_MIN;
 }
 
+/* Returns how many bytes of the row LevelDB does not get, because they are in a value file. */
+static size_t size_in_value_file(const struct tree_item *item)
+{
+    bool is_large = item->value.size >= LARGE_VALUE_MIN &&
+                    (item->key.data[0] != ROW_KIND_KEY || row_value_is_string(item->value));
+    return is_large ? item->value.size - POINTER_SIZE : 0;
+}
+
 /* Adds the rows to the batch and returns their number.
  *
  * Most rows are added in descending key order. LevelDB's memtable is a skip list, and searches the
  * place of each row from the beginning. So it accepts rows in descending order in half the time of
  * rows in ascending order. Large elements are added in ascending order, because a value file stores
  * them in the order of the batch, and they are read in ascending order. */
-static size_t add_rows(const struct kv_ops *ops, struct kv_batch *batch, const struct tree *rows)
+static size_t add_rows(const struct kv_ops *ops, struct kv_batch *batch,
+                       struct store_frozen *frozen)
 {
+    const struct tree *rows = frozen->buffer->rows;
     struct tree_item item;
     size_t count = 0, large_count = 0;
     struct tree_cursor cursor = tree_last(rows);
+    frozen->values_size = 0;
     for (; tree_previous(&cursor, &item); count++) {
+        frozen->values_size += size_in_value_file(&item);
         if (is_large_element(&item))
             large_count++;
         else
@@ -72,7 +87,7 @@ static size_t add_rows(const struct kv_ops *ops, struct kv_batch *batch, const s
 static void run_flush_job(struct job *job)
 {
     struct store_flush *flush = CONTAINER_OF(job, struct store_flush, job);
-    const struct store_frozen *frozen = flush->frozen;
+    struct store_frozen *frozen = flush->frozen;
     ASSERT(frozen->buffer != NULL && frozen->meta.index == flush->applied_index);
     const struct kv_ops *ops = flush->kv->ops;
     struct kv_batch *batch = ops->batch_new(flush->kv);
@@ -80,7 +95,7 @@ static void run_flush_job(struct job *job)
      * rows again, the row of the entry must remain. */
     add_encoded_rows(ops, batch, buf_bytes(&frozen->edits));
     add_encoded_rows(ops, batch, buf_bytes(&frozen->receipt_rows));
-    flush->row_count = add_rows(ops, batch, frozen->buffer->rows);
+    flush->row_count = add_rows(ops, batch, frozen);
     /* Each flush writes the format version, because the new rows may need it. */
     meta_put_identity(flush->kv, batch, flush->identity);
     meta_put_position(flush->kv, batch, &frozen->meta);
@@ -167,8 +182,10 @@ bool store_flush_begin(struct store *store, struct store_flush *flush)
 static void update_memtable_size(struct store *store, size_t size)
 {
     if (store->memtable_size > store->kv_options.write_buffer_size)
-        store->memtable_size = 0;
-    store->memtable_size += size;
+        store_reset_memtable_size(store);
+    ASSERT(store->frozen.values_size <= size);
+    store->memtable_size += size - store->frozen.values_size;
+    store->memtable_values_size += store->frozen.values_size;
 }
 
 static void release_flushed_rows(struct store *store, size_t row_count)

@@ -452,7 +452,7 @@ void store_reset_after_import(struct store *store, const struct meta *meta)
     store->failures = 0;
     store->flush_failures = 0;
     store->flush_at_ms = 0;
-    store->memtable_size = 0;
+    store_reset_memtable_size(store);
 }
 
 bool store_is_open(const struct store *store)

@@ -53,6 +53,7 @@ struct store_frozen {
     bool edits_name_garbage;
     struct buf receipt_rows; /* see receipts_take_changes */
     struct meta meta;        /* the log position of LevelDB after the flush */
+    size_t values_size;      /* set by the job: the bytes that go to value files */
 };
 
 enum work_kind {
@@ -135,7 +136,8 @@ struct store {
 
     /* Bytes in LevelDB's memory, which LevelDB would have to replay at its next opening. */
     size_t memtable_size;
-    bool has_closed_tables; /* LevelDB was opened with rows, and WORK_OPEN_TABLES is due */
+    size_t memtable_values_size; /* bytes in value files to which these rows point */
+    bool has_closed_tables;      /* LevelDB was opened with rows, and WORK_OPEN_TABLES is due */
     bool sweep_pending;
     bool sweep_again; /* new G rows became durable after the current pass had begun */
     struct sweep sweep;
@@ -192,6 +194,12 @@ MUST_USE enum store_err store_open_generation(const struct store *store, struct 
 /* Reads the receipts of a generation into `receipts`, which must be empty. Blocks. */
 MUST_USE enum store_err store_read_receipts(struct kv *kv, const char *path,
                                             struct receipts *receipts, struct buf *error);
+
+/* To be called when LevelDB has no rows in its memory, or is about to write them to a table. */
+static inline void store_reset_memtable_size(struct store *store)
+{
+    store->memtable_size = store->memtable_values_size = 0;
+}
 
 /* Schedules a sweep, because G rows have become durable. */
 void store_schedule_sweep(struct store *store);

@@ -16,7 +16,8 @@ enum {
      * Otherwise the next start would take long, because LevelDB replays only about 30 MB/s when it
      * opens. */
     MEMTABLE_SIZE_MAX = 1024 * 1024,
-    RETIRED_PER_CALL = 1000, /* maximum number of entries to free at once; takes 0.1 ms */
+    QUIET_SIZE_MAX = 64 * 1024, /* With more unflushed bytes, clients are still writing. */
+    RETIRED_PER_CALL = 1000,    /* maximum number of entries to free at once; takes 0.1 ms */
     /* Pause before the second attempt to open LevelDB; each further pause is twice as long. */
     PAUSE_MS = 100,
     PAUSE_MAX_MS = 5000,
@@ -276,6 +277,15 @@ static bool sweep_edits_are_flushed(const struct store *store)
     return store->sweep.edit_count == 0 && store->frozen.edit_count == 0;
 }
 
+/* A flush of large values adds only their pointers to LevelDB. Under load, each of them would make
+ * a small table, and LevelDB merges every four of these with all tables of level 1: ten times the
+ * bytes, for values of 1 KB. So large values count only when the writes have paused. */
+static bool memtable_is_due(const struct store *store)
+{
+    bool is_quiet = store->is_closing || store_buffered_bytes(store) <= QUIET_SIZE_MAX;
+    return store->memtable_size + (is_quiet ? store->memtable_values_size : 0) > MEMTABLE_SIZE_MAX;
+}
+
 static bool values_are_due(const struct store *store)
 {
     uint64_t wait_ms = store->values_pending ? 0 : VALUES_PERIOD_MS;
@@ -297,8 +307,8 @@ struct job *store_maintenance_begin(struct store *store, uint64_t now_ms)
         return prepare_open_job(store);
     if (store->phase != STORE_PHASE_OPEN || store->lacks_room)
         return NULL;
-    if (store->memtable_size > MEMTABLE_SIZE_MAX) {
-        store->memtable_size = 0;
+    if (memtable_is_due(store)) {
+        store_reset_memtable_size(store);
         store->counters.memtable_writes++;
         return prepare_job(store, WORK_WRITE_MEMTABLE, run_memtable_job);
     }
@@ -370,7 +380,7 @@ static void finish_open_job(struct store *store)
         ASSERT(work->found.index >= store->flushed.index);
         store->phase = STORE_PHASE_OPEN;
         store->kv = work->kv;
-        store->memtable_size = 0; /* LevelDB writes the replayed rows to a table */
+        store_reset_memtable_size(store); /* LevelDB writes the replayed rows to a table */
         store->counters.reopens++;
         return;
     }

@@ -198,6 +198,7 @@ def gets_rotten_rows_anew(choose, reason):
             fill_tables(client)
         cluster.wait_until_equal()
         mark_all(cluster)
+        cluster.restart(victim)  # The start writes a table.
         cluster.kill9(victim)
         rot(choose(cluster.nodes[victim]))
         cluster.restart(victim)

@@ -20,6 +20,7 @@
 #include "base/prng.h"
 #include "codec/rows.h"
 #include "store/kv/kv_leveldb.h"
+#include "store/kv/kv_values.h"
 #include "codec/row_key.h"
 #include "store/store.h"
 
@@ -360,6 +361,33 @@ static void store_pushes_leveldb_memory_out_after_a_flush_of_more_than_a_megabyt
     assert_true(store_disk_bytes(fixture->store) > 500 * 1000);
 }
 
+/* Flushes 2 MB, while the rows of the next flush arrive. */
+static void flush_under_load(struct store *store, uint32_t first, size_t value_size)
+{
+    uint32_t count = (uint32_t)(2000000 / value_size);
+    apply_rows(store, first, count, value_size);
+    assert_int_equal(flush(store), STORE_OK);
+    apply_rows(store, first + count, count / 10, value_size);
+    (void)do_all_work(store);
+}
+
+static void store_makes_no_table_for_each_flush_of_large_values_under_load(void **state)
+{
+    struct fixture *fixture = *state;
+    struct kv_env *inner = fixture->env;
+    fixture->env = kv_values_new(disk_real(), inner, NULL);
+    must_open(fixture);
+    for (uint32_t i = 0; i < 4; i++)
+        flush_under_load(fixture->store, i * 10000, 2000);
+    assert_int_equal(store_counters(fixture->store).memtable_writes, 0);
+    flush_under_load(fixture->store, 40000, 400);
+    assert_int_equal(store_counters(fixture->store).memtable_writes, 1);
+    store_free(fixture->store);
+    fixture->store = NULL;
+    kv_values_free(fixture->env);
+    fixture->env = inner;
+}
+
 /* LevelDB maps each table that it has opened. */
 static int count_open_tables(const struct fixture *fixture)
 {
@@ -656,6 +684,7 @@ int main(void)
         TEST(store_refuses_bit_rot_in_the_log_that_leveldb_would_replay),
         TEST(store_with_a_torn_last_batch_opens_as_of_the_one_before),
         TEST(store_pushes_leveldb_memory_out_after_a_flush_of_more_than_a_megabyte),
+        TEST(store_makes_no_table_for_each_flush_of_large_values_under_load),
         TEST(store_opens_its_tables_without_a_job_during_a_start),
         TEST(store_opens_its_tables_in_the_background_after_a_start),
         TEST(store_flush_fails_when_leveldbs_directory_cannot_be_synced),
