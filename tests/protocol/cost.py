@@ -5,6 +5,8 @@ Each case of cost_cases.py runs with n and with 4n items, on values that are in 
 values that have left it. What counts are the steps of the loop's thread (work.py). A cost that
 grows more than GROWTH_MAX times fails: a linear one grows 4 times, one with the square 16 times.
 Commands whose documentation in Redis says so may cost more; cost_cases.py lists them (DOCUMENTED).
+
+test-timeout: 300
 """
 
 import functools

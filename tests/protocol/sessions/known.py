@@ -235,9 +235,10 @@ REPLIES = [
 ]
 
 # A follower executes CLIENT KILL when the answer arrives. It may have applied the entry by then,
-# and agrees with the reference in this case. So that difference is forgiven, but not demanded.
+# and agrees with the reference in this case. It also agrees if it delays an event until a forwarded
+# transaction has its reply. So these differences are forgiven, but not demanded.
 KNOWN = [(steps, why) for steps, why, forgiver in ROWS + REPLIES
-         if not (OPTIONS.via_follower and forgiver is ends_before_commit)]
+         if not (OPTIONS.via_follower and forgiver in (ends_before_commit, waits_for_nodes))]
 
 
 def forgives(found):
