@@ -76,6 +76,13 @@ bool formation_decode(struct bytes bytes, struct formation *out)
            (!out->founds || members_have_voter(&out->members));
 }
 
+bool formation_is_repeated(struct bytes invitation, const struct identity *identity)
+{
+    struct formation formation;
+    return formation_decode(invitation, &formation) &&
+           formation.cluster_id == identity->cluster_id && formation.store_id == identity->store_id;
+}
+
 /* Returns the request that invites one node to join the cluster. A founder of the cluster gets the
  * original list of voters, even if its first request was lost, because all founders must begin
  * every shard with the same configuration. */

@@ -34,6 +34,10 @@ struct formation {
 void formation_append(struct buf *out, const struct formation *formation);
 MUST_USE bool formation_decode(struct bytes bytes, struct formation *out);
 
+/* Returns whether the node has joined already as this invitation asks. Several members may invite a
+ * node at the same time. */
+bool formation_is_repeated(struct bytes invitation, const struct identity *identity);
+
 /* Invites a node that belongs to no cluster to join the cluster of `identity`. members: the current
  * members. If there is no link to the node, the caller repeats the call when there is one. */
 void formation_send_invitation(struct peers *peers, struct log *log,

@@ -247,19 +247,19 @@ static void receive_invitation_answer(void *ctx, const struct rpc_message *answe
                   (int)(text.size < 200 ? text.size : 200), (const char *)text.data);
 }
 
-static enum rpc_outcome refuse_invitation(void *ctx, const struct rpc_message *request,
+static enum rpc_outcome answer_invitation(void *ctx, const struct rpc_message *request,
                                           struct buf *answer)
 {
-    (void)ctx;
-    (void)request;
-    buf_append_string(answer, "already belongs to a cluster");
+    const struct membership *membership = ctx;
+    if (!formation_is_repeated(request->payload, membership->options.identity))
+        buf_append_string(answer, "already belongs to a cluster");
     return RPC_ANSWERED;
 }
 
 static void register_invitations(struct membership *membership)
 {
     static const struct rpc_handler handler = {.name = "Membership",
-                                               .on_request = refuse_invitation,
+                                               .on_request = answer_invitation,
                                                .on_answer = receive_invitation_answer};
     rpc_register(peers_rpc(membership->options.peers), RPC_FORM, &handler, membership);
 }

@@ -161,6 +161,22 @@ static void an_invitation_has_the_version_of_its_cluster(void **state)
     }
 }
 
+static void a_second_invitation_is_accepted_only_for_the_same_cluster_and_directory(void **state)
+{
+    (void)state;
+    struct formation formation = some_formation();
+    struct buf bytes = form_of(&formation);
+    struct identity joined = {.cluster_id = formation.cluster_id, .store_id = formation.store_id};
+    struct identity other_cluster = joined, other_directory = joined;
+    other_cluster.cluster_id++;
+    other_directory.store_id++;
+    assert_true(formation_is_repeated(buf_bytes(&bytes), &joined));
+    assert_false(formation_is_repeated(buf_bytes(&bytes), &other_cluster));
+    assert_false(formation_is_repeated(buf_bytes(&bytes), &other_directory));
+    assert_false(formation_is_repeated(bytes_of(bytes.data, MEMBERS_AT), &joined));
+    buf_free(&bytes);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -172,6 +188,7 @@ int main(void)
         cmocka_unit_test(founders_of_whom_none_votes_are_refused),
         cmocka_unit_test(any_flipped_bit_is_refused_or_read_as_what_it_says),
         cmocka_unit_test(an_invitation_has_the_version_of_its_cluster),
+        cmocka_unit_test(a_second_invitation_is_accepted_only_for_the_same_cluster_and_directory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
