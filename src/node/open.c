@@ -247,6 +247,7 @@ static bool open_shards(struct node *node, struct wal_recovery *recovery, uint64
         .log = node->log,
         .shards = node->shards,
         .shard_count = node->shard_count,
+        .slot_rules = &node->directory.identity.slot_rules,
         .node_id = node_id(node),
         .start_us = start_us,
     });

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "codec/slot_rules.h"
 
 struct startup {
     struct startup_options options;
@@ -93,6 +94,15 @@ static void log_recovery(const struct startup *startup)
                   startup->options.shard_count);
 }
 
+static void log_key_groups(const struct startup_options *options)
+{
+    struct buf groups = {0};
+    slot_rules_append_groups(&groups, options->slot_rules);
+    log_write(options->log, LOG_LEVEL_NOTICE, "Start: the cluster has key-group %.*s",
+              (int)groups.size, (const char *)groups.data);
+    buf_free(&groups);
+}
+
 /* True if every shard has a leader, which is either this node or a node to which clients can be
  * redirected. */
 static bool all_shards_have_leaders(const struct startup *startup)
@@ -119,6 +129,8 @@ void startup_check_ready(struct startup *startup, uint64_t now_us)
     startup->open_us = now_us - startup->options.start_us;
     if (!startup->options.config->memory_only)
         log_recovery(startup);
+    if (startup->options.slot_rules->group_count > 0)
+        log_key_groups(&startup->options);
     char tls[32] = "";
     if (startup->options.config->tls_port != 0)
         (void)snprintf(tls, sizeof(tls), " and TLS port %lld",

@@ -8,11 +8,14 @@
 #include "metrics/metrics.h"
 #include "shard/shard.h"
 
+struct slot_rules;
+
 struct startup_options { /* all pointers are borrowed */
     const struct config *config;
     struct log *log;
     struct shard *const *shards; /* they may be opened later */
     uint32_t shard_count;
+    const struct slot_rules *slot_rules; /* of the cluster */
     uint64_t node_id;
     uint64_t start_us; /* when the process started, in microseconds since the machine started */
 };

@@ -117,6 +117,7 @@ def a_node_adopts_the_groups_of_its_cluster_or_does_not_join():
         nodes.wait_for_leaders()
         fill(nodes[1])
         check_places(second, CARTS)
+        assert "Start: the cluster has key-group cart: 2\n" in second.log()
 
 
 @test
