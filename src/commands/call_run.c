@@ -31,7 +31,8 @@ static const char *choose_abort_error(const struct call *c)
     if (c->wrong_shard)
         return CALL_CROSS_SLOT;
     if (c->pages.result == CALL_PAGES_TOO_MANY)
-        return "OOM the command needs more of a large value at once than maxmemory allows";
+        return "OOM the command needs more of a large value at once than maxmemory allows; use the "
+               "value in parts, or a hash tag if the keys of the command are in several shards";
     return "IOERR a value could not be read from disk; see the log";
 }
 

@@ -164,7 +164,9 @@ def a_command_that_needs_too_much_memory_fails_and_changes_nothing():
             server.client(timeout=PATIENCE) as client:
         for _ in range(80):
             client("RPUSH", "list", os.urandom(MIB))
-        too_much = "OOM the command needs more of a large value at once than maxmemory allows"
+        too_much = ("OOM the command needs more of a large value at once than maxmemory allows; "
+                    "use the value in parts, or a hash tag if the keys of the command are in "
+                    "several shards")
         ask(client, "LRANGE list 0 -1", E(too_much))
         replies = client.pipeline(("MULTI",), ("LPOP", "list"), ("LRANGE", "list", 0, -1),
                                   ("EXEC",))

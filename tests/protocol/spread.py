@@ -175,6 +175,18 @@ def long_work_and_long_values_give_the_same_results(r):
 
 
 @test(only="quoin")
+def a_copy_between_shards_is_refused_if_its_source_does_not_fit_into_memory(_):
+    too_much = E("OOM the command needs more of a large value at once than maxmemory allows; …")
+    with Server(shards=SHARDS, appendfsync="no", maxmemory="1mb") as server, server.client() as r:
+        for _ in range(40):
+            r("SADD", "a", *[os.urandom(1 << 14) for _ in range(64)])
+        wait_for(lambda: b"paged_values:1\r" in r("INFO", "memory"), 60, "a paged value")
+        asks(r, ("SADD b x", 1), ("SINTERCARD 2 b a", too_much), ("RENAME a c", too_much),
+             ("SADD {a}b x", 1), ("SINTERCARD 2 {a}b a", 0), ("RENAME a {a}c", "OK"),
+             ("SCARD {a}c", 40 * 64))
+
+
+@test(only="quoin")
 def only_a_command_that_copies_more_than_128_mib_is_refused(_):
     too_large = E("ERR the command would copy more than 128 MiB between shards; …")
     with Server(shards=SHARDS, appendfsync="no") as server, server.client() as r:

@@ -293,7 +293,7 @@ static void append_once_error(struct buf *out, const struct refusal *refusal,
     } else {
         buf_append_string(out, "ONCE cannot execute '");
         command_append_name(refusal->command, refusal->container, out);
-        buf_append_string(out, "': the command does not use the keys of one shard");
+        buf_append_string(out, "': it is not a command for keys, such as INCR or EVAL");
     }
 }
 
