@@ -49,7 +49,7 @@ static void keyspace_free(struct keyspace *keyspace)
             mem_free(object_tail_pointer(object));
         else if (object->encoding == ENCODING_VALUE)
             value_free(object_tail_pointer(object));
-        object_pool_free(&keyspace->pool, object);
+        object_pool_free(&keyspace->pool, object, object_size(object));
         object = table_next(&keyspace->table, &cursor);
     }
     ASSERT(keyspace->pool.unused == 0);

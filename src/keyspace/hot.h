@@ -31,7 +31,7 @@
 #include "keyspace/garbage.h"
 #include "keyspace/object.h"
 #include "keyspace/signals/signals.h"
-#include "keyspace/object_pool.h"
+#include "keyspace/pool/object_pool.h"
 #include "keyspace/table.h"
 #include "keyspace/use.h"
 #include "types/string/string.h"

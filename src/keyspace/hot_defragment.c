@@ -56,7 +56,7 @@ static void defragment_object(struct hot *hot, struct keyspace *keyspace, struct
         memcpy(object_tail(object), &tail, sizeof(void *));
     keyspace->memory += hot_object_memory(object);
     keyspace->memory -= before;
-    if (object_pool_is_sparse(&keyspace->pool, object))
+    if (object_pool_is_sparse(&keyspace->pool, object, object_size(object)))
         (void)hot_move_object(hot, keyspace, object);
 }
 

@@ -28,6 +28,12 @@ static inline struct sized_tail sized_tail_of(const void *pointer, uint32_t size
 /* Returns the bytes that an object with these parts needs. */
 size_t hot_object_size(size_t key_size, bool has_expire, size_t tail_size);
 
+/* Returns the bytes that are allocated for the object, without those that its tail points to. */
+static inline size_t object_allocated_size(const struct object *object)
+{
+    return object_pool_allocated_size(object, object_size(object));
+}
+
 /* Creates an object without a value and adds it to the table. Its state is OBJECT_ABSENT, and it is
  * not in the ahead ring. size: the hot_object_size that it will probably get. If that is right, the
  * object does not have to move. */

@@ -61,7 +61,7 @@ static void replace_object(struct hot *hot, struct keyspace *keyspace, struct ob
         hot_slot_of(hot, object)->object = moved;
     keyspace->memory += object_allocated_size(moved);
     keyspace->memory -= object_allocated_size(object);
-    object_pool_free(&keyspace->pool, object);
+    object_pool_free(&keyspace->pool, object, object_size(object));
 }
 
 struct object *hot_move_object(struct hot *hot, struct keyspace *keyspace, struct object *object)
@@ -79,7 +79,7 @@ struct object *hot_change_layout(struct hot *hot, struct keyspace *keyspace, str
     const struct bytes key = object_key(object);
     size_t needed = hot_object_size(key.size, expire_ms != 0, tail_size);
     struct object *result = object;
-    if (!object_fits(object, needed)) {
+    if (!object_pool_fits(object, object_size(object), needed)) {
         result = object_pool_alloc(&keyspace->pool, needed);
         *result = *object;
     }
@@ -218,5 +218,5 @@ void hot_object_drop(struct hot *hot, struct keyspace *keyspace, struct object *
     size_t size = object_allocated_size(object);
     ASSERT(size <= keyspace->memory);
     keyspace->memory -= size;
-    object_pool_free(&keyspace->pool, object);
+    object_pool_free(&keyspace->pool, object, object_size(object));
 }

@@ -181,11 +181,11 @@ bool store_flush_begin(struct store *store, struct store_flush *flush)
  * memtable before a batch if the current one exceeds its size. */
 static void update_memtable_size(struct store *store, size_t size)
 {
-    if (store->memtable_size > store->kv_options.write_buffer_size)
+    if (store->memtable.size > store->kv_options.write_buffer_size)
         store_reset_memtable_size(store);
     ASSERT(store->frozen.values_size <= size);
-    store->memtable_size += size - store->frozen.values_size;
-    store->memtable_values_size += store->frozen.values_size;
+    store->memtable.size += size - store->frozen.values_size;
+    store->memtable.values_size += store->frozen.values_size;
 }
 
 static void release_flushed_rows(struct store *store, size_t row_count)

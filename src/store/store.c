@@ -385,7 +385,7 @@ size_t store_buffered_bytes(const struct store *store)
  * moving living values. */
 uint64_t store_disk_space_needed(const struct store *store)
 {
-    return 2 * (uint64_t)store_buffered_bytes(store) + store->memtable_size;
+    return 2 * (uint64_t)store_buffered_bytes(store) + store->memtable.size;
 }
 
 void store_set_lacks_room(struct store *store, bool lacks_room)

@@ -93,6 +93,12 @@ struct store_preparation {
     bool is_running;
 };
 
+/* The rows in LevelDB's memory, which LevelDB would have to replay at its next opening. */
+struct memtable_estimate {
+    size_t size;
+    size_t values_size; /* bytes in value files to which these rows point */
+};
+
 struct store {
     /* These fields are constant, except that an adopted import replaces generation and path. */
     struct generation_dir dir; /* the store owns dir.path */
@@ -134,10 +140,8 @@ struct store {
     struct meta flushed;
     struct list retired; /* released row buffers, which are freed a few entries at a time */
 
-    /* Bytes in LevelDB's memory, which LevelDB would have to replay at its next opening. */
-    size_t memtable_size;
-    size_t memtable_values_size; /* bytes in value files to which these rows point */
-    bool has_closed_tables;      /* LevelDB was opened with rows, and WORK_OPEN_TABLES is due */
+    struct memtable_estimate memtable;
+    bool has_closed_tables; /* LevelDB was opened with rows, and WORK_OPEN_TABLES is due */
     bool sweep_pending;
     bool sweep_again; /* new G rows became durable after the current pass had begun */
     struct sweep sweep;
@@ -198,7 +202,7 @@ MUST_USE enum store_err store_read_receipts(struct kv *kv, const char *path,
 /* To be called when LevelDB has no rows in its memory, or is about to write them to a table. */
 static inline void store_reset_memtable_size(struct store *store)
 {
-    store->memtable_size = store->memtable_values_size = 0;
+    store->memtable = (struct memtable_estimate){0};
 }
 
 /* Schedules a sweep, because G rows have become durable. */

@@ -283,7 +283,7 @@ static bool sweep_edits_are_flushed(const struct store *store)
 static bool memtable_is_due(const struct store *store)
 {
     bool is_quiet = store->is_closing || store_buffered_bytes(store) <= QUIET_SIZE_MAX;
-    return store->memtable_size + (is_quiet ? store->memtable_values_size : 0) > MEMTABLE_SIZE_MAX;
+    return store->memtable.size + (is_quiet ? store->memtable.values_size : 0) > MEMTABLE_SIZE_MAX;
 }
 
 static bool values_are_due(const struct store *store)

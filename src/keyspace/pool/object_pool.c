@@ -1,7 +1,10 @@
 /* A block is aligned to its size, so the address of an object leads to the header of its block. A
  * block is freed with its last object. */
-#include "keyspace/object_pool.h"
+#include "keyspace/pool/object_pool.h"
 
+#include <string.h>
+
+#include "base/assert.h"
 #include "base/mem.h"
 
 enum { BLOCK_SIZE = 4096 };
@@ -16,19 +19,19 @@ struct block {
     uint16_t freed_offset;
 };
 
-_Static_assert(sizeof(struct block) % _Alignof(struct object) == 0, "the places are aligned");
+_Static_assert(sizeof(struct block) % POOLED_SIZE_STEP == 0, "the places are aligned");
 
-static bool is_pooled(const struct object *object)
+static bool is_pooled(size_t size)
 {
-    return object_size(object) <= POOLED_SIZE_MAX;
+    return size <= POOLED_SIZE_MAX;
 }
 
-static uint16_t offset_in_block(const struct object *object)
+static uint16_t offset_in_block(const void *object)
 {
     return (uint16_t)((uintptr_t)object % BLOCK_SIZE);
 }
 
-static struct block *block_of(const struct object *object)
+static struct block *block_of(const void *object)
 {
     return (struct block *)((uintptr_t)object - offset_in_block(object)); // NOLINT
 }
@@ -69,30 +72,30 @@ static void *take_place(struct block *block)
     return place;
 }
 
-struct object *object_pool_alloc(struct object_pool *pool, size_t size)
+void *object_pool_alloc(struct object_pool *pool, size_t size)
 {
-    ASSERT(size >= sizeof(struct object));
-    if (size > POOLED_SIZE_MAX)
+    ASSERT(size > 0);
+    if (!is_pooled(size))
         return mem_alloc(size);
     size_t steps = (size + POOLED_SIZE_STEP - 1) / POOLED_SIZE_STEP;
     if (list_is_empty(&pool->blocks[steps]))
         add_block(pool, steps);
     struct block *block = CONTAINER_OF(pool->blocks[steps].next, struct block, link);
-    struct object *object = take_place(block);
+    void *object = take_place(block);
     pool->unused -= block->place_size;
     if (is_full(block))
         list_remove(&block->link);
     return object;
 }
 
-void object_pool_free(struct object_pool *pool, struct object *object)
+void object_pool_free(struct object_pool *pool, void *object, size_t size)
 {
-    if (!is_pooled(object)) {
+    if (!is_pooled(size)) {
         mem_free(object);
         return;
     }
     struct block *block = block_of(object);
-    ASSERT(object_size(object) <= block->place_size && block->place_size <= POOLED_SIZE_MAX);
+    ASSERT(size <= block->place_size && block->place_size <= POOLED_SIZE_MAX);
     if (is_full(block))
         list_push_front(&pool->blocks[block->place_size / POOLED_SIZE_STEP], &block->link);
     memcpy(object, &block->freed_offset, sizeof(block->freed_offset));
@@ -107,24 +110,24 @@ void object_pool_free(struct object_pool *pool, struct object *object)
     mem_free(block);
 }
 
-size_t object_allocated_size(const struct object *object)
+size_t object_pool_allocated_size(const void *object, size_t size)
 {
-    return is_pooled(object) ? block_of(object)->place_size : mem_size(object);
+    return is_pooled(size) ? block_of(object)->place_size : mem_size(object);
 }
 
-bool object_fits(const struct object *object, size_t size)
+bool object_pool_fits(const void *object, size_t size, size_t new_size)
 {
-    if (is_pooled(object) != (size <= POOLED_SIZE_MAX))
+    if (is_pooled(size) != is_pooled(new_size))
         return false;
-    size_t room = object_allocated_size(object);
-    return size <= room && room <= 2 * size + 64;
+    size_t room = object_pool_allocated_size(object, size);
+    return new_size <= room && room <= 2 * new_size + 64;
 }
 
 /* The first block receives the moved objects until it is full. So after all objects were examined,
  * at most an eighth of each other block is unused. */
-bool object_pool_is_sparse(const struct object_pool *pool, const struct object *object)
+bool object_pool_is_sparse(const struct object_pool *pool, const void *object, size_t size)
 {
-    if (!is_pooled(object))
+    if (!is_pooled(size))
         return mem_is_sparse(object);
     const struct block *block = block_of(object);
     return block->used < BLOCK_SIZE - BLOCK_SIZE / 8 &&
