@@ -4,6 +4,7 @@
 import atexit
 import contextlib
 import functools
+import itertools
 import os
 import random
 import sys
@@ -332,6 +333,24 @@ def check_transfers(servers, rounds):
     run_threads(*[functools.partial(move, seed) for seed in range(6)])
     same(sum(calls_of(server.client(), "decr") + calls_of(server.client(), "decrby")
              for server in servers) - before, 6 * rounds)
+
+
+@quoin_test
+def a_blocked_command_with_a_token_may_time_out_during_a_flush(server):
+    """Its nil is stored with the token, which is a change of a shard that the flush has locked."""
+    def block(key):
+        with server.client() as client:
+            for number in range(80):
+                seconds = (1 + number % 9) / 1000
+                ask(client, f"ONCE timeout:{key}:{number} BLPOP {key} {seconds}", NULL_ARRAY)
+        ended.append(key)
+
+    def flush():
+        with server.client() as client:
+            for _ in itertools.takewhile(lambda _: len(ended) < len(KEYS), range(2000)):
+                ask(client, "FLUSHALL", "OK")
+    ended = []
+    run_threads(flush, *[functools.partial(block, key) for key in KEYS])
 
 
 @quoin_test

@@ -312,6 +312,14 @@ static struct admission admit_replica_read(struct exec_shard *es, struct request
     return admit_to_run(es);
 }
 
+/* A request that only reports its timeout uses no key. But ONCE stores this reply, and a shard must
+ * have no changes in memory while a whole part is prepared or finished (exec/part/README.md). */
+static bool must_pass_locks(const struct exec_shard *es, const struct request *request)
+{
+    return request->step == NULL && (!exec_only_reports_timeout(request) ||
+                                     (request->token != NULL && exec_is_whole_shard_locked(es)));
+}
+
 /* Decides what happens to a request for one shard. The order of the checks matters. BUSY is checked
  * before every reason to wait, so that a client gets an answer even if a script never ends. Refused
  * writes are checked before the backlog, because the backlog does not shrink on a full disk. */
@@ -330,7 +338,7 @@ static struct admission admit_for_one_shard(struct exec_shard *es, struct reques
         return refuse_during_stall(es, request);
     if (!exec_may_change_shard(es) || !exec_confirm_read(es, request))
         return admit_to_queue(es);
-    if (es->locks.is_used && request->step == NULL && !exec_only_reports_timeout(request)) {
+    if (es->locks.is_used && must_pass_locks(es, request)) {
         enum lock_passage passage = exec_pass_locks(es, request);
         if (passage != LOCKS_PASSED)
             return wait_for_locks(request, passage);
