@@ -726,9 +726,9 @@ void serving_finish_request(struct serving *serving, struct serving_client *clie
 void serving_answer(struct serving *serving, struct serving_client *client, uint64_t number,
                     const struct serving_result *result)
 {
-    ASSERT(number != 0 && number <= client->finished);
     if (client->is_dropped)
         return;
+    ASSERT(number != 0 && number <= client->finished);
     /* The reply may have been replaced since serving_finish_request. */
     size_t size = size_of_result(result);
     bool is_last = number == client->finished || size > client->unanswered;

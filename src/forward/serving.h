@@ -104,7 +104,8 @@ void **serving_executor_data(struct serving_client *client);
 
 /* Returns the next client whose requests must end, or NULL. The executor cancels the request of
  * this client, or waits until it is complete, and then calls serving_release_client. To be called
- * until it returns NULL, before any other request is executed or completed in a turn. */
+ * until it returns NULL, before any other request is executed in a turn. A message of this node's
+ * own home may drop a client later in the turn, and its result is then ignored. */
 struct serving_client *serving_next_dropped_client(struct serving *serving);
 void serving_release_client(struct serving *serving, struct serving_client *client);
 

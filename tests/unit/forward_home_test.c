@@ -626,6 +626,32 @@ static void a_reply_that_is_too_large_becomes_an_error(void **state)
     transport_free(transport);
 }
 
+static void a_request_may_end_after_its_client_was_dropped(void **state)
+{
+    (void)state;
+    struct transport *transport = transport_new();
+    struct serving *serving = serving_new(transport, 1);
+    struct forward_message message;
+    struct buf batch = {0};
+    assert_true(transport_open_link(transport, SELF));
+    struct serving_task task = start_task(serving);
+    struct serving_result result = {.reply = BYTES_LITERAL(":1\r\n")};
+    *serving_executor_data(task.client) = &task;
+    serving_set_leadership(serving, 0, 0);
+    serving_finish_request(serving, task.client, &result);
+    serving_answer(serving, task.client, task.number, &result);
+    assert_ptr_equal(serving_next_dropped_client(serving), task.client);
+    serving_release_client(serving, task.client);
+    assert_true(transport_next_batch(transport, SELF, &batch));
+    for (struct bytes rest = buf_bytes(&batch); rest.size > 0;) {
+        assert_true(forward_message_decode(&rest, &message));
+        assert_int_not_equal(message.kind, FORWARD_ANSWER);
+    }
+    buf_free(&batch);
+    serving_free(serving);
+    transport_free(transport);
+}
+
 /* ---- messages ---- */
 
 static struct forward_message answer_of(uint64_t number, const uint8_t *reply, size_t size)
@@ -904,6 +930,7 @@ int main(void)
         TEST(an_exec_whose_watches_are_lost_selects_no_other_database),
         TEST(a_request_that_is_too_large_gets_an_error),
         cmocka_unit_test(a_reply_that_is_too_large_becomes_an_error),
+        cmocka_unit_test(a_request_may_end_after_its_client_was_dropped),
         cmocka_unit_test(large_messages_delay_only_their_own_client),
         cmocka_unit_test(each_large_message_arrives_although_others_follow_it),
         cmocka_unit_test(a_batch_carries_the_causal_time_if_it_has_changed),
