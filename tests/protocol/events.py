@@ -95,7 +95,8 @@ def every_read_of_a_missing_key_is_an_event(r, server):
     same(r("CONFIG", "SET", "notify-keyspace-events", "Em"), b"OK")
     listener = Listener(server)
     requests = ("GET k", "GETDEL k", "GETEX k", "BITFIELD k GET u8 0", "XACK k g 1-1",
-                "XCLAIM k g c 0 1-1", "XAUTOCLAIM k g c 0 0", "SET k 1 GET", "DEL k", "GETSET k 1")
+                "XCLAIM k g c 0 1-1", "XAUTOCLAIM k g c 0 0", "XAUTOCLAIM k g c x 0", "SET k 1 GET",
+                "DEL k", "GETSET k 1")
     for request in requests:
         r(*request.split())
     same(listener.events(), [("__keyevent@0__:keymiss", "k")] * (len(requests) - 1))

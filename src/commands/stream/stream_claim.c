@@ -270,7 +270,12 @@ void stream_xautoclaim(struct call *c)
     struct xautoclaim xautoclaim;
     const struct value *stream;
     struct found found = {0};
-    if (!parse_xautoclaim(c, &xautoclaim) || !find_stream_with_group(c, &stream))
+    if (!parse_xautoclaim(c, &xautoclaim)) {
+        /* Redis has looked up the key by now, which clients see as the event "keymiss". */
+        call_count_read(c, call_find_head(c, c->argv[1]) != NULL);
+        return;
+    }
+    if (!find_stream_with_group(c, &stream))
         return;
     const struct stream_group *group = stream_group_find(stream, c->argv[2]);
     find_claimable_entries(c, stream, group, &xautoclaim, &found);
