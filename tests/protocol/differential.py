@@ -569,8 +569,7 @@ def main():
     options = parser.parse_args(OPTIONS_REST)
     known = KNOWN + [row for family in FAMILIES for row in family.known]
     known += [] if IS_OLD_REFERENCE else _valkey.KNOWN
-    # Several of them need the small encodings, and one the cursor of SCAN with one shard.
-    known = [] if OPTIONS.paged or OPTIONS.shards else known
+    known = [] if OPTIONS.paged else known  # Several of them need the small encodings.
     print(f"1..{1 + len(known)}")
     failures = 0
     memory = {"maxmemory": "1kb"} if OPTIONS.paged else {}  # pages leave memory after each use
