@@ -8,7 +8,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from nodes import Nodes  # noqa: E402
+from nodes import Nodes, info_of  # noqa: E402
 from quoin import (OPTIONS, PARALLEL_PIPELINES, SEVERAL_SHARDS, E, Server, ask, asks,  # noqa: E402
                    main, same, test, wait_for)
 
@@ -162,6 +162,9 @@ def a_shard_without_victims_gets_room_from_the_shards_of_other_nodes(_):
             asks(r, ("MULTI", "OK"), (("SET", f"{own}in{number}", VALUE), "QUEUED"),
                  ("EXEC", ["OK"]))
         assert 0 < len(r("KEYS", f"{other}*")) < 150
+        # Without a reserve, each of the next writes would wait for a heartbeat of both leaders.
+        wait_for(lambda: int(info_of(r, "everything")["data_size"]) <= 200 * 1024 * 63 // 64,
+                 30, "room for the next writes")
         assert fill(r, 300, f"{own}more") > 0
         asks(r, (f"KEYS {other}*", []), (f"SET {own}last v", OOM))
 

@@ -25,8 +25,9 @@ struct kept_value {
 
 /* Whether the evictions of all nodes reduce the data (evict.c). */
 struct eviction_progress {
-    uint64_t data;    /* of all shards in the last turn */
-    uint64_t last_us; /* when the data last shrank, or were within their limits; 0: no turn yet */
+    uint64_t data;      /* of all shards in the last turn */
+    uint64_t last_us;   /* when the data last shrank, or were within their limits; 0: no turn yet */
+    bool keeps_reserve; /* The data have exceeded their limit, and a shard has no victims. */
 };
 
 /* The part of one shard. Each pointer is NULL until its component is first used. */

@@ -18,9 +18,10 @@ enum {
     /* After an eviction, this part of the limit is free, so that not each request has to evict. */
     RESERVE_SHARE = 1024,
     RESERVE_MAX = 256 << 10,
-    /* Keys that are not in memory are evicted earlier, because this takes longer. */
-    COLD_RESERVE_SHARE = 64,
-    COLD_RESERVE_MAX = 64 << 20,
+    /* Keys are evicted earlier if this takes longer: if they are not in memory, or if they make
+     * room for another shard. */
+    EARLY_RESERVE_SHARE = 64,
+    EARLY_RESERVE_MAX = 64 << 20,
     /* If less than this share of the keys is not in memory, keys in memory are evicted instead. */
     COLD_SHARE_MIN = 8,
     /* If less than this share of the keys has an expiry, and only such keys may be evicted, they
@@ -319,8 +320,10 @@ static bool may_evict_now(const struct exec_shard *es)
 /* ---- shards without victims ---- */
 
 /* The limits apply to all shards together. So a shard that has no key to evict gets room from the
- * others. Returns whether any other shard that this node leads can evict keys. */
-static bool evict_from_other_shards(const struct exec_shard *es, const struct usage *usage)
+ * others, which begin `early` bytes below the limits. Returns whether any other shard that this
+ * node leads can evict keys. */
+static bool evict_from_other_shards(const struct exec_shard *es, const struct usage *usage,
+                                    uint64_t early)
 {
     struct exec *exec = es->exec;
     uint64_t reserve = part_of_limit(exec, RESERVE_SHARE, RESERVE_MAX) / exec->shard_count;
@@ -330,7 +333,7 @@ static bool evict_from_other_shards(const struct exec_shard *es, const struct us
         if (other == es || !may_evict_now(other))
             continue;
         exec_activate(other);
-        struct excess excess = find_excess(other, usage, 0);
+        struct excess excess = find_excess(other, usage, early);
         has_victims |= is_over(excess) && evict_some(other, excess, reserve);
     }
     return has_victims;
@@ -384,14 +387,20 @@ static const struct exec_shard *find_shard_without_victims(const struct exec *ex
 
 /* The writes of a shard without victims wait for the other leaders. These notice the excess when
  * they apply its entries, and also evict from their quiet shards, which the turn would not visit.
+ * The last entry of a leader is applied elsewhere only after its next heartbeat. So after the first
+ * excess they keep a reserve; otherwise each write would wait for two heartbeats.
  * Returns whether keys may have been evicted. */
 static bool evict_for_waiting_shards(const struct exec *exec, const struct usage *usage)
 {
-    if (exec->shard_count == 1 || usage->data <= exec->limits.data_max)
+    struct eviction_progress *progress = &exec->parts.background->eviction_progress;
+    uint64_t early = part_of_limit(exec, EARLY_RESERVE_SHARE, EARLY_RESERVE_MAX);
+    if (exec->shard_count == 1 ||
+        usage->data <= exec->limits.data_max - (progress->keeps_reserve ? early : 0))
         return false;
     const struct exec_shard *waiting = find_shard_without_victims(exec);
+    progress->keeps_reserve = waiting != NULL;
     return waiting != NULL && expects_room_from_others(waiting, usage) &&
-           evict_from_other_shards(waiting, usage);
+           evict_from_other_shards(waiting, usage, early);
 }
 
 static void record_progress(struct exec *exec, const struct usage *usage)
@@ -415,8 +424,8 @@ enum exec_room exec_make_room(struct exec_shard *es)
     uint64_t reserve = part_of_limit(es->exec, RESERVE_SHARE, RESERVE_MAX);
     struct usage usage = measure_usage(es->exec);
     struct excess excess = find_excess(es, &usage, 0);
-    bool evicts =
-        is_over(excess) && (evict_some(es, excess, reserve) || evict_from_other_shards(es, &usage));
+    bool evicts = is_over(excess) &&
+                  (evict_some(es, excess, reserve) || evict_from_other_shards(es, &usage, 0));
     background_of(es)->is_full = !evicts && lacks_room(es, &usage);
     if (background_of(es)->is_full)
         return ROOM_NONE;
@@ -440,7 +449,7 @@ static void keep_room(struct exec_shard *es, const struct usage *usage)
     struct exec *exec = es->exec;
     struct hot_key_counts counts = hot_count_keys(es->hot);
     bool searches = es->hot->policy.is_evicting && should_search_rows(es, &counts);
-    uint64_t reserve = searches ? part_of_limit(exec, COLD_RESERVE_SHARE, COLD_RESERVE_MAX) : 0;
+    uint64_t reserve = searches ? part_of_limit(exec, EARLY_RESERVE_SHARE, EARLY_RESERVE_MAX) : 0;
     struct excess excess = find_excess(es, usage, reserve);
     bool evicts = is_over(excess) && evict_some(es, excess, 0);
     background_of(es)->is_full = !evicts && lacks_room(es, usage);
@@ -458,14 +467,14 @@ void exec_evict_in_background(struct exec *exec)
             exec_evict_found_victims(es);
     }
     if (!has_limit) {
-        exec->parts.background->eviction_progress.last_us = 0;
+        exec->parts.background->eviction_progress = (struct eviction_progress){0};
         return;
     }
     struct usage usage = measure_usage(exec);
     record_progress(exec, &usage);
     if (evict_for_waiting_shards(exec, &usage))
         usage = measure_usage(exec);
-    uint64_t reserve_max = part_of_limit(exec, COLD_RESERVE_SHARE, COLD_RESERVE_MAX);
+    uint64_t reserve_max = part_of_limit(exec, EARLY_RESERVE_SHARE, EARLY_RESERVE_MAX);
     bool is_near_limit = exceeds_limits(exec, &usage, reserve_max);
     EXEC_FOR_EACH_ACTIVE(exec, es)
     {
