@@ -274,6 +274,9 @@ struct gather_plan exec_plan_gather(struct exec *exec, const struct queued *comm
 /* Finds the only shard that the request uses. Returns false if it uses several shards or none. A
  * request without keys that uses a shard, such as ACL SETUSER, uses the first one. */
 bool exec_find_shard(const struct exec *exec, const struct request *request, uint32_t *shard);
+/* Returns whether the request may become a transaction that changes several shards. Any script or
+ * action of SQS may. */
+bool exec_may_write_several_shards(const struct exec *exec, const struct request *request);
 
 uint32_t exec_shard_count(const struct exec *exec);
 

@@ -368,6 +368,18 @@ struct exec *exec_of_call(const struct call *c)
     UNREACHABLE();
 }
 
+bool exec_may_write_several_shards(const struct exec *exec, const struct request *request)
+{
+    (void)exec, (void)request;
+    return false;
+}
+
+uint64_t exec_reported_flush_index(const struct exec *exec, uint32_t shard)
+{
+    (void)exec, (void)shard;
+    return 0;
+}
+
 /* The next three functions need exec_has_transactions. */
 uint64_t exec_name_watches(struct exec *exec, struct watch_set *set)
 {

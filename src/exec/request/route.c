@@ -221,3 +221,12 @@ bool exec_find_shard(const struct exec *exec, const struct request *request, uin
     *shard = route.kind == ROUTE_ONE ? route.shard : 0;
     return route.kind == ROUTE_ONE || (route.kind == ROUTE_ALL && exec->shard_count == 1);
 }
+
+bool exec_may_write_several_shards(const struct exec *exec, const struct request *request)
+{
+    uint32_t shard;
+    if (!exec_has_transactions(exec) || !exec_request_may_write(request))
+        return false;
+    return exec_request_runs_scripts(request) || exec_request_uses_queues(request) ||
+           (exec_request_uses_shards(request) && !exec_find_shard(exec, request, &shard));
+}

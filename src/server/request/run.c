@@ -125,21 +125,6 @@ static const struct wait_kind exec_wait = {.name = "shard",
                                            .is_blocked = is_blocked_in_exec,
                                            .unblock = unblock_in_exec};
 
-/* Only the coordinator learns which shards a transaction changes, and any script or action of SQS
- * may become one. So a later WAIT covers all shards. */
-static void note_writes_over_shards(struct session *session)
-{
-    struct exec *exec = session->sessions->exec;
-    const struct request *request = session->request;
-    uint32_t shard;
-    if (!exec_has_transactions(exec) || session->written_shards == UINT64_MAX ||
-        !exec_request_may_write(request))
-        return;
-    if (exec_request_runs_scripts(request) || exec_request_uses_queues(request) ||
-        (exec_request_uses_shards(request) && !exec_find_shard(exec, request, &shard)))
-        session_note_write(session, SHARD_ALL);
-}
-
 /* Passes the request to exec. EXEC always takes this way, even if no command of the transaction
  * needs a shard. */
 static void pass_to_exec(struct session *session, const struct command *command)
@@ -147,8 +132,10 @@ static void pass_to_exec(struct session *session, const struct command *command)
     ASSERT((command->runs & RUN_LOCAL) == 0);
     struct request *request = session->request;
     request->command = command;
-    if (requests_of(session)->forwarding.has_many_shards)
-        note_writes_over_shards(session);
+    /* Only the coordinator learns which shards it changes, so a later WAIT covers all of them. */
+    if (requests_of(session)->forwarding.has_many_shards && session->written_shards != UINT64_MAX &&
+        exec_may_write_several_shards(session->sessions->exec, request))
+        session_note_write(session, SHARD_ALL);
     if (pipeline_crosses_shards(session) && forwarding_takes_pipelined_request(session))
         return;
     if (pipeline_has_forwarded_requests(session)) {
