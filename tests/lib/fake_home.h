@@ -149,6 +149,12 @@ bool home_has_passed_barrier(const struct home *home)
     return true;
 }
 
+bool home_awaits_culprit(struct home *home, uint64_t client)
+{
+    (void)home, (void)client;
+    return false;
+}
+
 uint64_t home_answered_index(const struct home *home, uint32_t shard)
 {
     (void)home, (void)shard;
