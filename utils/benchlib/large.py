@@ -194,8 +194,8 @@ def large():
     for kind in filter(is_wanted, COMMANDS):
         measure(kind, rates, memories)
     say("\n50 clients send pipelines of 16. The small value is in memory. Its server flushes as "
-        f"often as that of the large one (flush-bytes {FLUSH_BYTES}). `deferred` is the small value "
-        "with the default, which leaves the work of LevelDB until after the sample.\n")
+        f"often as that of the large one (flush-bytes {FLUSH_BYTES}). `deferred` is the small "
+        "value with the default, which leaves the work of LevelDB until after the sample.\n")
     say_headings("command", "large /s", "small /s", "deferred /s", "to small (range)",
                  "to deferred (range)")
     for cells in rates:

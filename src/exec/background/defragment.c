@@ -2,7 +2,6 @@
 
 #include "exec/background/background.h"
 #include "exec/run/offload.h"
-#include "exec/state/loan.h"
 #include "exec/state/state.h"
 
 enum {
