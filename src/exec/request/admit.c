@@ -222,8 +222,10 @@ static struct admission refuse_during_stall(struct exec_shard *es, const struct 
 {
     if (request->wait.block.is_waiting)
         return admit_to_queue(es);
-    if (es->exec->refusal.error != NULL && exec_has_write_command(request))
-        return refuse_request(request, es->exec->refusal.error); /* A full disk is the cause. */
+    /* A full disk is the cause. But its error would deny the effect of a token that was used. */
+    if (es->exec->refusal.error != NULL && exec_has_write_command(request) &&
+        request->token == NULL)
+        return refuse_request(request, es->exec->refusal.error);
     return (struct admission){
         .verdict = ADMIT_REFUSE, .error = es->stall.reason, .error_prefix = "CLUSTERDOWN "};
 }
