@@ -22,7 +22,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from differential import Pair, show, state_of  # noqa: E402
-from quoin import IS_OLD_REFERENCE, OPTIONS_REST, Server, wait_for  # noqa: E402
+from quoin import IS_OLD_REFERENCE, OPTIONS_REST, SEVERAL_SHARDS, Server, wait_for  # noqa: E402
 from resp import ConnectionClosed, Error, typed  # noqa: E402
 
 ACTOR, WAITERS = 0, (1, 2, 3)
@@ -175,15 +175,20 @@ class Stage:
         self.words = {f"<{number}>": number_of for number, number_of in enumerate(self.ids)}
         self.words.update(payloads)
         self.waiting = set()
+        self.expected = set()  # the clients that the reference has released in this step
 
     def close(self):
         for client in (self.control, *self.clients):
             client.close()
 
-    def run(self, steps):
-        """What each step brings: (its reply, [(client, reply that it waited for)])."""
-        return [self.step(who, [self.words.get(word, word) for word in words])
-                for who, words in steps]
+    def run(self, steps, reference=None):
+        """What each step brings: (its reply, [(client, reply that it waited for)]). `reference` is
+        the result of the other server."""
+        results = []
+        for index, (who, words) in enumerate(steps):
+            self.expected = {number for number, _ in reference[index][1]} if reference else set()
+            results.append(self.step(who, [self.words.get(word, word) for word in words]))
+        return results
 
     def step(self, who, words):
         if who in self.waiting:
@@ -208,6 +213,10 @@ class Stage:
         return {who for who in WAITERS if "b" in flags[self.ids[who]]}
 
     def released(self):
+        """A request over several shards is woken by a message, and needs rounds of its own, which
+        DBSIZE does not wait for."""
+        for who in self.expected & self.waiting if SEVERAL_SHARDS else ():
+            self.clients[who].has_input(10)
         done = sorted(self.waiting - self.blocked())
         self.waiting -= set(done)
         return [(who, self.clients[who].read()) for who in done]
@@ -220,17 +229,17 @@ class Stages(Pair):
         super().__init__(redis, quoin)
         self.payloads = payloads_of(redis)
 
-    def play(self, server, steps):
+    def play(self, server, steps, reference=None):
         stage = Stage(server, self.payloads)
         try:
-            return stage.run(steps) + state_of(stage.control, (0, 1))
+            return stage.run(steps, reference) + state_of(stage.control, (0, 1))
         finally:
             stage.close()
 
     def difference(self, steps):
         left = self.play(self.redis, steps)
         try:
-            right = self.play(self.quoin, steps)
+            right = self.play(self.quoin, steps, left)
         except (ConnectionClosed, ConnectionError):
             return len(steps) - 1, left[len(steps) - 1], self.last_words()
         for index, (one, other) in enumerate(zip(left, right)):

@@ -336,7 +336,7 @@ def check_transfers(servers, rounds):
 
 
 @quoin_test
-def a_blocked_command_with_a_token_may_time_out_during_a_flush(server):
+def a_blocked_command_with_a_token_may_time_out_during_a_flush(r, server):
     """Its nil is stored with the token, which is a change of a shard that the flush has locked."""
     def block(key):
         with server.client() as client:
@@ -350,6 +350,7 @@ def a_blocked_command_with_a_token_may_time_out_during_a_flush(server):
             for _ in itertools.takewhile(lambda _: len(ended) < len(KEYS), range(2000)):
                 ask(client, "FLUSHALL", "OK")
     ended = []
+    ask(r, "DBSIZE", 0)
     run_threads(flush, *[functools.partial(block, key) for key in KEYS])
 
 
