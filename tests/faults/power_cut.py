@@ -49,6 +49,12 @@ def write(server, first, last):
             ask(client, ("SET", f"k{number}", f"{number}:{VALUE}"), "OK")
 
 
+def write_at_once(server, first, last):
+    pairs = [word for number in range(first, last) for word in (f"k{number}", f"{number}:{VALUE}")]
+    with server.client() as client:
+        ask(client, ("MSET", *pairs), "OK")
+
+
 def has_all(server, count):
     with server.client() as client:
         values = client.pipeline(*[("GET", f"k{number}") for number in range(count)])
@@ -65,7 +71,7 @@ def die_in_a_flush(disk, server):
         wait_for(lambda: server.info()["unflushed_bytes"] == "0", what="a flush")
         before = log_bytes(server)
         stop_syncing()
-        write(server, 120, 220)
+        write_at_once(server, 120, 220)  # only one flush can begin, and it must have all of them
         wait_for(lambda: log_bytes(server) > before + 1000, what="a flush under way")
         server.kill()
 
