@@ -375,6 +375,14 @@ uint64_t hot_object_memory(const struct object *object)
     return memory;
 }
 
+/* Returns the id of the element rows from which the value of a head is loaded. */
+static uint64_t id_of_head(const struct object *object)
+{
+    if (object->type == TYPE_STRING)
+        return ((const struct string_raw *)object_tail_pointer(object))->object_id;
+    return ((const struct value *)object_tail_pointer(object))->object_id;
+}
+
 /* Checks all objects of a keyspace. Returns the sum of their memory, which must equal
  * keyspace->memory. A page fault may suspend an edit, whose growth is accounted at its end. */
 static uint64_t check_objects(const struct hot *hot, const struct keyspace *keyspace)
@@ -385,6 +393,8 @@ static uint64_t check_objects(const struct hot *hot, const struct keyspace *keys
         memory += hot_object_memory(object);
         if (edit != NULL && edit->object == object)
             memory = memory - value_memory(edit->value) + edit->memory_before;
+        if (object->state == OBJECT_HEAD || object->state == OBJECT_LOADING_BODY)
+            ASSERT(id_of_head(object) != 0); /* No object of hot_load_victim was left. */
         ASSERT(hot_ring_position(hot, object) < hot->tail);
         if (object->is_ahead)
             ASSERT(hot_slot_of(hot, object)->object == object);

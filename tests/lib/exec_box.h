@@ -26,6 +26,7 @@
 #include "server/request/redirect.h"
 #include "shard/internal.h"
 #include "sim_disk.h"
+#include "store/kv/kv_values.h"
 
 #define BOX_UNUSED __attribute__((unused))
 
@@ -34,6 +35,7 @@ enum { BOX_SHARDS_MAX = 4, BOX_QUEUE_MAX = 64, BOX_QUEUE_SIZE = 256 };
 struct exec_box {
     struct disk *disk;
     struct kv_env *kv;
+    struct kv_env *values; /* adds value files to `kv`; NULL: there are none */
     struct wal *wal;
     uint32_t shard_count;
     struct shard *shards[BOX_SHARDS_MAX];
@@ -107,7 +109,7 @@ BOX_UNUSED static void box_open_shard(struct exec_box *box, uint32_t id,
         .wall_us = box->now.wall_us,
         .store = {.dir = dir,
                   .disk = box->disk,
-                  .env = box->kv,
+                  .env = box->values != NULL ? box->values : box->kv,
                   .identity = 9,
                   .due_ms = head_row_earliest_expiry_ms,
                   .shard = id,
@@ -218,9 +220,17 @@ BOX_UNUSED static void box_fini(struct exec_box *box)
 {
     box_close(box);
     command_table_free(box->table);
+    kv_values_free(box->values);
     kv_memory_free(box->kv);
     sim_disk_free(box->disk);
     log_fini(&box->log);
+}
+
+/* From the next start on, values of at least this size are stored in value files. */
+BOX_UNUSED static void box_use_value_files(struct exec_box *box, size_t value_size_min)
+{
+    box->values = kv_values_new(box->disk, box->kv,
+                                &(struct kv_values_options){.value_size_min = value_size_min});
 }
 
 /* `cluster-enabled yes`: the keys of a request must be in one shard. */

@@ -394,6 +394,32 @@ static void a_locked_key_is_not_evicted(void **state)
     assert_string_equal(step(p, attempt, OTHER, "GET {a}k"), OLD);
 }
 
+/* Of a string in a value file, the search for victims reads only the size. */
+static void a_locked_cold_key_keeps_its_value_when_it_is_chosen_for_eviction(void **state)
+{
+    struct part_box *p = *state;
+    box_use_value_files(&p->f->box, 20);
+    part_box_reopen(p);
+    box_serve(&p->f->box);
+    call(p->f, &p->f->a, "SET {a}k long-enough-for-a-value-file");
+    p->f->box.wants_flush = true;
+    box_turns(&p->f->box, 20);
+    struct attempt *attempt = begin_attempt(p, 0);
+    assert_string_equal(step(p, attempt, OTHER, "EXISTS {a}k"), ":1\r\n");
+    assert_int_equal(hot_page_out_all(hot_of(p, OTHER)), 1);
+    p->f->box.limits.data_max = 1;
+    p->f->box.limits.policy = (struct hot_policy){.is_evicting = true, .samples = 5};
+    exec_set_limits(p->f->box.exec, p->f->box.limits);
+    box_turns(&p->f->box, SILENT_TURNS);
+    assert_string_equal(step(p, attempt, OTHER, "GET {a}k"),
+                        "$28\r\nlong-enough-for-a-value-file\r\n");
+    abort_attempt(p, attempt);
+    for (int turns = 0; hot_of(p, OTHER)->databases[0]->keys > 0; turns++) {
+        assert_true(turns < ANSWER_TURNS_MAX);
+        box_turn(&p->f->box);
+    }
+}
+
 static void a_step_does_not_wait_for_the_eviction_of_its_own_keys(void **state)
 {
     struct part_box *p = *state;
@@ -781,6 +807,7 @@ int main(void)
         TEST(a_key_expires_although_it_always_has_a_reader),
         TEST(a_key_is_evicted_although_the_whole_shard_is_always_locked),
         TEST(a_locked_key_is_not_evicted),
+        TEST(a_locked_cold_key_keeps_its_value_when_it_is_chosen_for_eviction),
         TEST(a_step_does_not_wait_for_the_eviction_of_its_own_keys),
         TEST(a_part_ends_with_the_term_of_its_leader),
         TEST(a_silent_part_ends_only_when_its_attempt_has_ended),

@@ -379,14 +379,16 @@ static void handle_victim_slice(struct row_scan *rows, enum store_err err)
 
 /* ---- loading and evicting ---- */
 
-static void evict_object(struct victim_search *search, struct keyspace *keyspace,
+/* Returns false if the key must stay. */
+static bool evict_object(struct victim_search *search, struct keyspace *keyspace,
                          struct object *object)
 {
     if (!hot_may_evict_object(search->rows.es->hot, object) ||
         exec_is_key_locked(search->rows.es, keyspace, object_key(object)))
-        return;
+        return false;
     exec_evict_object(search->rows.es, keyspace, object);
     search->has_evicted = true;
+    return true;
 }
 
 /* Evicts a key that was loaded for this purpose. Returns false if it is still being loaded. A key
@@ -398,7 +400,7 @@ static bool evict_loaded_key(struct victim_search *search, struct keyspace *keys
     enum hot_found found = hot_find(search->rows.es->hot, keyspace, order, name, HOT_HEAD, &object);
     search->has_evicted |= found == HOT_MISSING; /* it was evicted or deleted meanwhile */
     if (found == HOT_PRESENT)
-        evict_object(search, keyspace, object);
+        (void)evict_object(search, keyspace, object);
     return found != HOT_COLD || object == NULL; /* NULL: the load has failed */
 }
 
@@ -462,6 +464,8 @@ static void load_and_evict(struct victim_search *search, struct keyspace *keyspa
     buf_free(&key);
 }
 
+/* The object of hot_load_victim may lack the bytes of its string, and no load can add them. So it
+ * must not stay in memory if the key stays, for instance because a transaction has locked it. */
 static void evict_cold_key(struct victim_search *search, struct keyspace *keyspace,
                            const struct candidate *victim)
 {
@@ -469,10 +473,10 @@ static void evict_cold_key(struct victim_search *search, struct keyspace *keyspa
     if (is_row_valid(search, victim))
         object = hot_load_victim(search->rows.es->hot, keyspace, victim->order, victim->name,
                                  victim->value, victim->value_size);
-    if (object != NULL)
-        evict_object(search, keyspace, object);
-    else
+    if (object == NULL)
         load_and_evict(search, keyspace, victim);
+    else if (!evict_object(search, keyspace, object))
+        (void)hot_drop_key(search->rows.es->hot, keyspace, victim->order, victim->name);
 }
 
 /* Evicts a chosen key, or begins to load it. A key that was used since it was chosen is not
@@ -491,7 +495,7 @@ static void process_victim(struct victim_search *search, const struct candidate 
     if (found == HOT_COLD && object == NULL)
         evict_cold_key(search, keyspace, victim);
     else if (found == HOT_PRESENT && search->reads_expiries)
-        evict_object(search, keyspace, object);
+        (void)evict_object(search, keyspace, object);
 }
 
 /* Returns about how many keys have so many bytes. */
