@@ -3,6 +3,7 @@
 processes are killed. In the end the data are equal, so no command was applied twice or lost.
 QUOIN_SOAK multiplies the rounds."""
 
+import contextlib
 import os
 import random
 import re
@@ -11,10 +12,10 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from all_types import fill  # noqa: E402
+from all_types import FAR_MS, fill  # noqa: E402
 from cluster import BROKEN, Cluster  # noqa: E402
 from following import (FakeMaster, Traffic, catch_up, check_copy, encoded, follow,  # noqa: E402
-                       full_syncs, master_of, replication, wait_for_link)
+                       full_sync, full_syncs, master_of, replication, wait_for_link)
 from nodes import Nodes, shard_line  # noqa: E402
 from quoin import (E, Server, ask, builds_cluster, free_port, main, same, test,  # noqa: E402
                    wait_for)
@@ -105,6 +106,51 @@ def a_cluster_with_several_shards_resumes_after_lost_leaders(_):
 @test(only="quoin")
 def a_cluster_for_cluster_clients_resumes_after_lost_leaders(_):
     follow_through_new_leaders(debian_redis(), SOAK, shards=1)
+
+
+@test(only="quoin")
+def a_transaction_that_is_applied_shard_by_shard_survives_the_loss_of_leaders(_):
+    """The long keys fit into a log entry, but not together with their locks. After the first
+    attempt, the master pauses behind each move, when only its destination has applied it."""
+    count = 1 if SOAK == 1 else 8
+    start = encoded("MULTI", *(f"SET {{a}}{n}{'k' * 60000} 1 PXAT {FAR_MS}" for n in range(7)))
+    move = encoded("INCR a", "INCR b", "RPUSH {b}from x", "RPOPLPUSH {b}from {a}to")
+    stream = start + move * (count + 1) + encoded("RENAME a {b}a", "EXEC")
+
+    def offer_up_to(end):
+        master.offer = lambda offset: b"+CONTINUE\r\n" + stream[offset - 101:end]
+
+    def term():
+        return shard_line(nodes.raft(nodes.leader()))["term"]
+
+    def query(*words):
+        with nodes[nodes.leader()].client(timeout=60) as client:
+            return client(*words)
+
+    with FakeMaster(full_sync()) as master, Nodes(3, appendfsync="no", shards=2, entry_max="1mb",
+                                                  cluster_enabled="no") as nodes:
+        wait_for(lambda: query("MGET", "a", "b") == [None, None], 30, "cluster version 0.4")
+        follow(nodes[1], master)
+        for moves in range(1, count + 1):
+            old_term = term()  # A new leader may take the commands for a whole transaction.
+            offer_up_to(len(start + move * moves))
+            if moves == 1:
+                with contextlib.suppress(OSError):
+                    master.send(stream)
+            else:
+                master.disconnect()
+            wait_for(lambda: query("LLEN", "{a}to") == moves or term() != old_term, 60, "the move")
+            assert moves > 1 or "shard by shard" in nodes[nodes.leader()].log() or \
+                term() != old_term
+            victim = nodes.leader(0 if moves % 2 == 1 else 1)
+            nodes[victim].kill()
+            nodes.start(victim)
+        offer_up_to(len(stream))
+        master.disconnect()
+        wait_for(lambda: replication(nodes[1]).get("slave_repl_offset") == str(100 + len(stream)),
+                 60, "the end of the transaction")
+        wait_for(lambda: query("MGET", "a", "{b}a", "b") == [None, *[b"%d" % (count + 1)] * 2])
+        wait_for(lambda: [query("LLEN", "{a}to"), query("DBSIZE")] == [count + 1, 10])
 
 
 @test(only="quoin")

@@ -140,7 +140,8 @@ def full_sync(*items):
 
 
 class FakeMaster:
-    """Answers each PSYNC with the bytes of `offer`, and then sends what `send` is given."""
+    """Answers each PSYNC with the bytes of `offer`, and then sends what `send` is given. `offer`
+    may be a function of the requested offset."""
 
     def __init__(self, offer):
         self.offer = offer
@@ -172,7 +173,7 @@ class FakeMaster:
                 with self.sending:  # A request is listed before its answer has any effect.
                     self.connection, offer = connection, self.offer
                     self.psyncs.append(request.split(b"\r\n")[4:7:2])
-                    connection.sendall(offer)
+                    connection.sendall(offer(int(self.psyncs[-1][1])) if callable(offer) else offer)
                 return
             connection.sendall(b"-ERR unknown option\r\n")
 

@@ -19,6 +19,7 @@ from quoin import (E, Server, StartFailed, ask, asks, builds_cluster, free_port,
 from references import debian_redis, references  # noqa: E402
 from resp import Client  # noqa: E402
 
+IS_SOAK = bool(os.environ.get("QUOIN_SOAK"))
 READ_ONLY = E("READONLY You can't write against a read only replica.")
 LOADING = E("LOADING Redis is loading the dataset in memory")
 
@@ -262,6 +263,36 @@ def a_transaction_that_is_too_large_for_a_part_is_applied_shard_by_shard(_):
         master.send(encoded("MULTI", "INCR b", "SET a 1 NEWOPTION", "EXEC"))
         wait_for_problem(server, "ERR syntax")
         ask(r, "GET b", b"1")
+
+
+def offer_large_transaction(server, master, megabytes, count):
+    """The transaction creates `count` strings of this size in one shard."""
+    large = encoded("MULTI", "INCR b", "RENAME b c", f"SETRANGE a {megabytes << 20} x",
+                    *(f"BITOP NOT {{a}}{number} a" for number in range(count)), "EXEC")
+    follow(server, master)
+    master.offer = b"+CONTINUE\r\n" + large
+    master.send(large)
+
+
+@test(only="quoin")
+def a_transaction_above_entry_max_stops_the_import_without_an_effect(_):
+    """In the second case, it exceeds the limit of a part before it exceeds entry-max."""
+    for entry_max, megabytes in (("1mb", 1), ("160mb", 70))[:2 if IS_SOAK else 1]:
+        with FakeMaster(full_sync()) as master, quoin(shards=4, entry_max=entry_max) as server:
+            offer_large_transaction(server, master, megabytes, 3)
+            wait_for(lambda: "Import stopped" in server.log(), 60, "the end of the import")
+            wait_for_problem(server, "entry-max")
+            ask(server.client(), "DBSIZE", 0)
+            assert "shard by shard" not in server.log()
+
+
+if IS_SOAK:
+    @test(only="quoin")
+    def a_transaction_that_changes_too_much_for_a_part_is_applied_shard_by_shard(_):
+        with FakeMaster(full_sync()) as master, quoin(shards=4) as server:
+            offer_large_transaction(server, master, 70, 2)
+            wait_for(lambda: server.client(timeout=60)("DBSIZE") == 4, 60, "all keys")
+            assert "shard by shard" in server.log()
 
 
 @test(only="quoin")

@@ -188,7 +188,8 @@ def a_copy_between_shards_is_refused_if_its_source_does_not_fit_into_memory(_):
 
 @test(only="quoin")
 def only_a_command_that_copies_more_than_128_mib_is_refused(_):
-    too_large = E("ERR the command would copy more than 128 MiB between shards; …")
+    too_large = E("ERR the request is too large for a transaction over several shards: a command "
+                  "would copy more than 128 MiB; …")
     with Server(shards=SHARDS, appendfsync="no") as server, server.client() as r:
         asks(r, (["SETRANGE", "a", 128 << 20, "x"], (128 << 20) + 1), ("RENAME a b", too_large),
              ("MULTI", "OK"), ("SET c 1", "QUEUED"), ("BITOP OR b a", "QUEUED"))

@@ -7,6 +7,7 @@
 #include "exec/coordinator/txn.h"
 #include "exec/run/suspend.h"
 #include "exec/state/events.h"
+#include "txn/too_large.h"
 
 /* ---- declaring locks ---- */
 
@@ -66,8 +67,7 @@ void txn_add_step_flags(struct txn *txn, uint16_t flags)
 static bool check_step(struct txn *txn, struct participant *part)
 {
     if (part->locks.size + part->commands.size > TXN_MESSAGE_MAX) {
-        txn_fail(txn, BYTES_LITERAL("ERR the request is too large for a transaction over several "
-                                    "shards"));
+        txn_fail(txn, BYTES_LITERAL(TXN_TOO_LARGE "its commands for one shard exceed 1000 MiB"));
         return false;
     }
     if (!part->is_started)

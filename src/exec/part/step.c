@@ -14,6 +14,7 @@
 #include "keyspace/hot_pages.h"
 #include "keyspace/signals/watch.h"
 #include "script/engine.h"
+#include "txn/too_large.h"
 
 enum {
     PART_SIZE_MAX = 128 << 20,
@@ -402,6 +403,13 @@ static struct session *find_session(const struct part *part, const struct queued
                : coordinators->find_session(coordinators->ctx, part->id);
 }
 
+/* An import applies a transaction shard by shard if PREPARE refuses its size. So its commands run
+ * with the limit that they would have then: if one of them fails, no shard has applied anything. */
+static uint64_t find_entry_size_max(const struct exec *exec, const struct step_input *input)
+{
+    return (input->flags & TXN_IMPORTED) != 0 ? exec->limits.entry_size_max : step_size_max(exec);
+}
+
 static void prepare_call(struct run *run, const struct queued *queued, struct txn_command encoded)
 {
     struct step *step = step_of(run->request);
@@ -429,7 +437,7 @@ static void prepare_call(struct run *run, const struct queued *queued, struct tx
         .keeps_access =
             (step->input.flags & TXN_NO_TOUCH) != 0 || (encoded.flags & TXN_COMMAND_QUIET) != 0,
         .env = &exec->env,
-        .entry_size_max = step_size_max(exec),
+        .entry_size_max = find_entry_size_max(exec, &step->input),
         .gap_size = step->part->gap_size,
         .block_state = may_block ? &step->request.block_state : NULL,
     };
@@ -510,8 +518,7 @@ static void append_result(struct run *run, uint8_t flags)
     if (step->bound.is_exceeded ||
         step->results.size + step->reply.size + step->events.size + step->changes.size >
             RESULTS_SIZE_MAX) {
-        refuse_step(step,
-                    "ERR the reply of one shard to a request over several shards is too large");
+        refuse_step(step, TXN_TOO_LARGE "the reply of one shard exceeds 936 MiB");
         return;
     }
     txn_result_append(&step->results, &(struct txn_result){.flags = result_flags_of(c),

@@ -15,11 +15,6 @@ struct part;
 struct parts;
 struct step;
 
-#define STEP_TOO_LARGE                                                                             \
-    "ERR the changes of this request in one shard exceed entry-max or 128 MB, and it uses "        \
-    "several "                                                                                     \
-    "shards"
-
 /* Returns how many bytes of changes a part may have. */
 uint64_t step_size_max(const struct exec *exec);
 

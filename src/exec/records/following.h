@@ -23,10 +23,10 @@ const char *exec_find_following_error(const struct exec_shard *es, const struct 
  * lock, and is refused only if the shard is still incomplete then. */
 const char *exec_get_early_loading_error(const struct exec *exec);
 
-/* Returns whether this is the command UPSTREAM_JOINT_REQUEST, which has no key of a shard. */
+/* Returns whether this is the command UPSTREAM_JOINT_REQUEST. */
 static inline bool exec_is_joint_batch(const struct command *command)
 {
-    return command_is_upstream_batch(command) && command->key_specs[0].begin == KEY_BEGIN_NONE;
+    return command_is_upstream_batch(command) && strcmp(command->name, UPSTREAM_JOINT_REQUEST) == 0;
 }
 
 /* Returns whether the request is a batch without items after REPLICAOF NO ONE. */

@@ -8,13 +8,14 @@
 #pragma once
 
 #include "commands/call.h"
+#include "txn/too_large.h"
 
 /* A command that needs more bytes of the values of other shards is refused (L12). */
 enum { EXCERPTS_SIZE_MAX = 128 << 20 };
 
 #define EXCERPTS_TOO_LARGE                                                                         \
-    "ERR the command would copy more than 128 MiB between shards; use a hash tag, so that its "    \
-    "keys are in one shard"
+    TXN_TOO_LARGE "a command would copy more than 128 MiB; use a hash tag, so that its keys "      \
+                  "are in one shard"
 
 enum excerpt_kind {
     /* A list with one element for a list, and an empty string for the other types. */

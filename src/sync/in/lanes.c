@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "codec/fields.h"
 #include "os/clock.h"
+#include "txn/too_large.h"
 
 enum {
     /* A batch locks its shard. One of this size with small commands takes about 5 ms. */
@@ -337,22 +338,32 @@ static void handle_failed_command(struct lanes *lanes, struct lane *lane, struct
         (void)attempt_stop(lanes->attempt, "%.*s", (int)error.size, (const char *)error.data);
 }
 
-/* A transaction has lower limits than the batch of one shard. These are the codes of its limits. */
-static bool exceeds_limit(struct bytes error)
+/* Returns whether a transaction has failed for a reason that a repetition would not remove, such as
+ * entry-max. Unlike a batch of one shard, it does not know the command that is the cause. */
+static bool is_lasting_failure(struct bytes error)
 {
     return bytes_start_with(error, BYTES_LITERAL("-ERR ")) ||
            bytes_start_with(error, BYTES_LITERAL("-OOM "));
 }
 
-static void handle_large_joint_batch(struct lanes *lanes, struct bytes error)
+/* Only the limits of a transaction, which are lower than those of one shard, justify giving up its
+ * atomicity. After any other failure, some shards would have their parts, and one would stop. */
+static void handle_failed_joint_batch(struct lanes *lanes, struct bytes line)
 {
     struct lane *lane = &lanes->joint.lane;
+    struct bytes error = bytes_of(line.data + 1, line.size - 1);
+    unsigned long long end = mark_at(lane, 0)->place.offset;
     if (send_smaller_batches(lanes, lane))
         return;
-    lanes->mailbox->divided_end = mark_at(lane, 0)->place.offset;
+    if (!txn_is_too_large(error)) {
+        (void)attempt_stop(lanes->attempt, "the transaction before offset %llu has failed: %.*s",
+                           end, (int)error.size, (const char *)error.data);
+        return;
+    }
+    lanes->mailbox->divided_end = end;
     (void)attempt_fail(lanes->attempt,
                        "the transaction before offset %llu will be applied shard by shard: %.*s",
-                       (unsigned long long)lanes->mailbox->divided_end, ATTEMPT_SHOWN(error));
+                       end, (int)error.size, (const char *)error.data);
 }
 
 static void handle_answer(struct lanes *lanes, uint32_t shard)
@@ -364,8 +375,8 @@ static void handle_answer(struct lanes *lanes, uint32_t shard)
     lane->is_busy = false;
     if (bytes_start_with(line, code)) {
         handle_failed_command(lanes, lane, bytes_of(line.data + code.size, line.size - code.size));
-    } else if (lane == &lanes->joint.lane && exceeds_limit(line)) {
-        handle_large_joint_batch(lanes, line);
+    } else if (lane == &lanes->joint.lane && is_lasting_failure(line)) {
+        handle_failed_joint_batch(lanes, line);
     } else if (!handle_success(lanes, lane, reply)) {
         lanes->has_lost_position = true;
         (void)attempt_fail(lanes->attempt, "shard %u has replied %.*s", shard, ATTEMPT_SHOWN(line));
