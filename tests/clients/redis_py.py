@@ -58,8 +58,9 @@ def a_lock_has_one_owner_at_a_time(server, r):
         for thread in threads:
             thread.join()
         same((db.get("sum"), db.exists("lock")), (b"100", 0))
-        lock, other = db.lock("lock", timeout=0.1), db.lock("lock", timeout=10)
+        lock, other = db.lock("lock", timeout=60), db.lock("lock", timeout=10)
         same((lock.acquire(), other.acquire(blocking=False)), (True, False))
+        same(lock.extend(0.1, replace_ttl=True), True)
         same((other.acquire(blocking_timeout=5), other.extend(10), other.locked()),
              (True, True, True))
         try:

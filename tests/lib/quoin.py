@@ -445,6 +445,16 @@ def wait_for(condition, seconds=10, what="the condition"):
         time.sleep(0.005)
 
 
+def with_enough_time(attempt, ms):
+    """For steps that must be complete before a TTL or another limit of `ms` ends. attempt(ms)
+    returns a false value if the machine was too slow, and is then repeated with twice the time.
+    Returns the time that was enough."""
+    while not attempt(ms):
+        assert ms < 10000, f"{attempt.__name__} has failed even with {ms} ms"
+        ms *= 2
+    return ms
+
+
 def flush(client):
     """Returns when the node has written its applied changes to LevelDB."""
     assert client("RAFT", "SNAPSHOT") == b"OK"

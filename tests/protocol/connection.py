@@ -10,7 +10,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from quoin import E, Server, ask, asks, main, parse_info, same, test  # noqa: E402
-from quoin import wait_for  # noqa: E402
+from quoin import wait_for, with_enough_time  # noqa: E402
 from resp import ConnectionClosed, Map, encode  # noqa: E402
 
 NOT_INT = E("ERR value is not an integer or out of range")
@@ -344,9 +344,13 @@ def the_data_does_not_change_while_writes_are_paused(server, r):
     def expired():
         return server.total("expired_keys")
 
+    def is_paused_in_time(ms):
+        same(r.pipeline(("CLIENT", "UNPAUSE"), ("SET", "kept", 1), ("SET", "brief", 1, "PX", ms),
+                        ("CLIENT", "PAUSE", 60000, "WRITE")), [b"OK"] * 4)
+        return r("EXISTS", "brief")
+
+    with_enough_time(is_paused_in_time, 300)
     before = expired()
-    same(r.pipeline(("SET", "kept", 1), ("SET", "brief", 1, "PX", 300),
-                    ("CLIENT", "PAUSE", 60000, "WRITE")), [b"OK"] * 3)
     wait_for(lambda: r("PTTL", "brief") == -2)
     time.sleep(0.25)  # active expiry would have come twice
     asks(r, ("DBSIZE", 2), ("GET brief", None), ("EXISTS brief kept", 1), ("KEYS *", [b"kept"]),
@@ -484,8 +488,8 @@ def more_than_maxclients_are_refused_with_a_word(_):
 def idle_connections_are_closed_after_timeout(_):
     with Server(timeout=1) as server:
         with server.client() as idle:
-            ask(idle, "PING", "PONG")
             begin = time.monotonic()
+            ask(idle, "PING", "PONG")
             assert idle.is_closed()
             assert 0.5 < time.monotonic() - begin < 8
 

@@ -8,6 +8,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from quoin import E, Server, ask, asks, main, parse_info, same, test, wait_for  # noqa: E402
+from quoin import with_enough_time  # noqa: E402
 
 NOT_INT = E("ERR value is not an integer or out of range")
 MAX, MIN = 9223372036854775807, -9223372036854775808
@@ -121,10 +122,11 @@ def a_key_dies_at_its_time_and_not_before(r):
 
 @test
 def a_replaced_expiry_does_not_delete_the_key(r):
-    asks(r, ("SET k v PX 800", "OK"), ("SET k w", "OK"), ("SET l v PX 800", "OK"),
-         ("PEXPIRE l 100000", 1), ("SET m v PX 800", "OK"), ("PERSIST m", 1),
-         ("SET n v PX 800", "OK"), ("RENAME n o", "OK"), ("SET n new", "OK"))
-    time.sleep(0.9)
+    def are_replaced_in_time(ms):
+        requests = [f"SET k v PX {ms}", "SET k w GET", f"SET l v PX {ms}", "PEXPIRE l 100000",
+                    f"SET m v PX {ms}", "PERSIST m", f"SET n v PX {ms}", "RENAME n o", "SET n new"]
+        return [r(*request.split()) for request in requests][1::2] == [b"v", 1, 1, b"OK"]
+    time.sleep(with_enough_time(are_replaced_in_time, 200) / 1000 + 0.3)
     asks(r, ("GET k", b"w"), ("GET l", b"v"), ("GET m", b"v"), ("GET n", b"new"), ("GET o", None))
 
 

@@ -381,11 +381,12 @@ def claimed(reply):
 def xreadgroup_claims_idle_entries_before_new_entries(r):
     delivered(r, 1)
     r("XREADGROUP", "GROUP", "g", "d", "COUNT", 2, "STREAMS", "s", ">")
-    time.sleep(0.5)
+    for consumer, entry in (("c", "1-0"), ("d", "2-0"), ("d", "3-0")):
+        ask(r, f"XCLAIM s g {consumer} 0 {entry} IDLE 500000 JUSTID", [entry.encode()])
     read = ["XREADGROUP", "GROUP", "g", "e"]
-    same(claimed(r(*read, "COUNT", 2, "CLAIM", 400, "STREAMS", "s", ">")),
+    same(claimed(r(*read, "COUNT", 2, "CLAIM", 400000, "STREAMS", "s", ">")),
          [("1-0", True, 1), ("2-0", True, 1)])
-    same(claimed(r(*read, "COUNT", 2, "CLAIM", 400, "STREAMS", "s", ">")),
+    same(claimed(r(*read, "COUNT", 2, "CLAIM", 400000, "STREAMS", "s", ">")),
          [("3-0", True, 1), ("4-0", False, 0)])
     same(claimed(r(*read, "NOACK", "CLAIM", 100000, "STREAMS", "s", ">")), [("5-0", False, 0)])
     same(pending(r), [("1-0", "e", False, 2), ("2-0", "e", False, 2), ("3-0", "e", False, 2),
@@ -421,15 +422,15 @@ def a_client_blocked_with_claim_gets_entries_that_become_idle(server, r):
         for client in (first, second):
             client.send(*read, 300, "STREAMS", "s", ">")
         wait_for(lambda: b"blocked_clients:3" in r("INFO", "clients"), what="blocked clients")
-        ask(r, "XGROUP SETID s g 4-0", "OK")
-        same(claimed(r("XREADGROUP", "GROUP", "g", "x", "CLAIM", 0, "STREAMS", "s", ">")),
-             [("5-0", False, 0)])
-        wait_for(lambda: first.has_input() or second.has_input(), what="the idle entry")
-        same(claimed((first if first.has_input() else second).read()), [("5-0", True, 1)])
+        # Without the transaction, a blocked client could receive the entry as a new one.
+        asks(r, ("MULTI", "OK"), ("XGROUP SETID s g 4-0", "QUEUED"),
+             ("XREADGROUP GROUP g x CLAIM 0 STREAMS s >", "QUEUED"))
+        same(claimed(r("EXEC")[1]), [("5-0", False, 0)])
+        same(sorted(claimed(client.read()) for client in (first, second)),
+             [[("5-0", True, 1)], [("5-0", True, 2)]])
         assert not patient.has_input()
         ask(r, "XNACK s g SILENT IDS 1 5-0", 1)
-        wait_for(lambda: sum(client.has_input() for client in (first, second, patient)) == 1,
-                 what="the released entry")
+        same([item[0] for item in claimed(patient.read())], ["5-0"])
 
 
 # --- Options of older commands ---

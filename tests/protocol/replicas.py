@@ -10,7 +10,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from nodes import Nodes, Writer, fields, info_of  # noqa: E402
-from quoin import E, ask, asks, is_error, main, same, test, wait_for  # noqa: E402
+from quoin import E, ask, asks, is_error, main, same, test, wait_for, with_enough_time  # noqa: E402
 from resp import NULL_ARRAY, Error  # noqa: E402
 
 NODES = None
@@ -119,10 +119,14 @@ def expired_keys_are_hidden_by_followers_and_deleted_by_the_leader(_):
     with nodes()[nodes().leader()].client() as leader, reader(followers()[0]) as client:
         ask(leader, "DEBUG SET-ACTIVE-EXPIRE 0", "OK")
         before = client("DBSIZE")
-        ask(leader, "SET {a}old v PX 300", "OK")
-        leader("HSET", "{a}fields", "short", "1", "long", "2")
-        leader("HPEXPIRE", "{a}fields", 300, "FIELDS", 1, "short")
-        wait_for(lambda: client("EXISTS", "{a}old", "{a}fields") == 2, what="both at the follower")
+
+        def are_alive_at_the_follower(ms):
+            ask(leader, ("SET", "{a}old", "v", "PX", ms), "OK")
+            leader("HSET", "{a}fields", "short", "1", "long", "2")
+            leader("HPEXPIRE", "{a}fields", ms, "FIELDS", 1, "short")
+            nodes().wait_until_alike()
+            return client("EXISTS", "{a}old", "{a}fields") == 2
+        with_enough_time(are_alive_at_the_follower, 300)
         wait_for(lambda: client("GET", "{a}old") is None, what="the end of the key")
         wait_for(lambda: client("HGETALL", "{a}fields") == [b"long", b"2"], what="of the field")
         asks(client, ("TTL {a}old", -2), ("EXISTS {a}old", 0), ("DBSIZE", before + 2))
@@ -273,6 +277,11 @@ def linearizable_reads_of_followers_show_every_committed_write(_):
 
 @test(only="quoin")
 def a_follower_without_a_leader_answers_no_reads_after_a_while(_):
+    """On a busy machine, a part of the limit may have passed before the measurement begins."""
+    wait_for(lambda: seconds_of_reads_without_a_leader() > 0.3, 30, "reads for most of the limit")
+
+
+def seconds_of_reads_without_a_leader():
     number = followers()[0]
     others = [other for other in nodes().running() if other != number]
     with reader_of_a_current_replica(number) as client:
@@ -285,11 +294,12 @@ def a_follower_without_a_leader_answers_no_reads_after_a_while(_):
             while client("GET", "{a}linear") == b"199":
                 assert time.monotonic() < begin + 5, "the follower still answers"
                 time.sleep(0.01)
-            assert time.monotonic() > begin + 0.3, "the follower has stopped too early"
+            seconds = time.monotonic() - begin
         finally:
             for other in others:
                 os.kill(nodes()[other].pid, signal.SIGCONT)
         wait_for(lambda: client("GET", "{a}linear") == b"199", what="the follower to catch up")
+    return seconds
 
 
 @test(only="quoin")

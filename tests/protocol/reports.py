@@ -17,7 +17,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 from cluster import Cluster  # noqa: E402
 from links import FORWARD  # noqa: E402
 from nodes import Nodes, info_of  # noqa: E402
-from quoin import Server, main, same, test, wait_for  # noqa: E402
+from quoin import Server, main, same, test, wait_for, with_enough_time  # noqa: E402
 from resp import Client, Push  # noqa: E402
 
 PLAIN = {"cluster-enabled": "no", "enable-debug-command": "yes"}
@@ -367,10 +367,11 @@ def noloop_hides_no_expiry_that_an_own_write_has_found(_):
         def scenario(port):
             with Client(port) as other, tracking(port, "NOLOOP") as client:
                 same(other("DEBUG", "SET-ACTIVE-EXPIRE", 0), b"OK")
-                other.pipeline(("SADD", "old", 1), ("PEXPIRE", "old", 300))
-                end = time.monotonic() + 0.31
-                exchange(client, ("SCARD", "old"))
-                wait_for(lambda: time.monotonic() > end)
+
+                def is_read_alive(ms):
+                    other.pipeline(("SADD", "old", 1), ("PEXPIRE", "old", ms))
+                    return 1 in exchange(client, ("SCARD", "old"))
+                time.sleep(with_enough_time(is_read_alive, 100) / 1000 + 0.01)
                 found = exchange(client, write)
                 same(other("DEBUG", "SET-ACTIVE-EXPIRE", 1), b"OK")
                 return found[1:2]

@@ -11,7 +11,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from nodes import Nodes, shard_line  # noqa: E402
-from quoin import E, Server, ask, asks, main, same, test, wait_for  # noqa: E402
+from quoin import E, Server, ask, asks, main, same, test, wait_for, with_enough_time  # noqa: E402
 
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../..")
 POLICY = "maxmemory-policy"
@@ -156,10 +156,11 @@ def an_invalid_value_changes_neither_the_node_nor_the_cluster(_):
 
 @test(only="quoin")
 def without_a_majority_only_the_directives_of_the_node_can_be_set(_):
-    with plain(forward_timeout=300) as nodes:
-        survivor, *others = followers(nodes) + [nodes.leader()]
+    with plain() as nodes:
+        survivor = followers(nodes)[0]
+        others = set(nodes.running()) - {survivor}
         with nodes[survivor].client() as client:
-            ask(client, "CONFIG SET once-max 7", "OK")
+            asks(client, ("CONFIG SET once-max 7", "OK"), ("CONFIG SET forward-timeout 300", "OK"))
             for number in others:
                 nodes[number].kill()
             wait_for(lambda: shard_line(nodes.raft(survivor))["leader"] == "0", what="no leader")
@@ -219,8 +220,13 @@ def a_pause_stops_writes_expiry_and_eviction_on_all_nodes(_):
         spread_leaders(nodes)
         for number in range(12):
             asks(writers[0], (("SET", f"big{number}", "x" * 200_000), "OK"))
-        writers[0].pipeline(*[("SET", f"brief{number}", 1, "PX", 900) for number in range(12)])
-        ask(readers[followers(nodes)[0] - 1], "CLIENT PAUSE 60000 WRITE", "OK")
+
+        def is_paused_in_time(ms):
+            ask(writers[0], "CLIENT UNPAUSE", "OK")
+            writers[0].pipeline(*[("SET", f"brief{number}", 1, "PX", ms) for number in range(12)])
+            ask(readers[followers(nodes)[0] - 1], "CLIENT PAUSE 60000 WRITE", "OK")
+            return readers[0]("EXISTS", "brief0") == 1
+        with_enough_time(is_paused_in_time, 900)
         for number, writer in enumerate(writers):
             writer.send("DEL", f"missing{number}")
         ask(readers[0], "CONFIG SET maxmemory-policy allkeys-lru maxdata 1mb", "OK")

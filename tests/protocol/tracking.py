@@ -11,7 +11,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "../lib"), HERE]
 
 from nodes import Nodes  # noqa: E402
-from quoin import SEVERAL_SHARDS  # noqa: E402
+from quoin import SEVERAL_SHARDS, with_enough_time  # noqa: E402
 from quoin import E, Server, ask, asks, main, parse_info, same, test, wait_for  # noqa: E402
 from resp import Push, encode, typed  # noqa: E402
 
@@ -95,11 +95,16 @@ def a_flush_of_several_shards_sends_one_invalidation(_):
 
 
 @test
-def keys_that_expire_are_invalidated(r, s):
-    track(s)
-    ask(r, "SET k v PX 60", "OK")
-    ask(s, "GET k", b"v")
-    same(s.read(), [b"invalidate", [b"k"]])
+def keys_that_expire_are_invalidated(r, server):
+    def is_read_alive(ms):
+        with server.client() as s:
+            track(s)
+            ask(r, f"SET k{ms} v PX {ms}", "OK")
+            if s("GET", f"k{ms}") != b"v":
+                return False
+            same(s.read(), [b"invalidate", [b"k%d" % ms]])
+            return True
+    with_enough_time(is_read_alive, 60)
 
 
 @test

@@ -8,7 +8,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from quoin import E, Server, ask, asks, main, same, test  # noqa: E402
+from quoin import E, Server, ask, asks, main, same, test, with_enough_time  # noqa: E402
 from resp import NULL_ARRAY  # noqa: E402
 
 NOT_INT = E("ERR value is not an integer or out of range")
@@ -154,10 +154,16 @@ def a_watch_is_for_a_key_of_one_database(server, r):
         asks(r, ("MULTI", "OK"), ("PING", "QUEUED"), ("EXEC", NULL_ARRAY))
 
 
+def watch_until_expired(client, key):
+    def is_watched_alive(ms):
+        asks(client, ("UNWATCH", "OK"), (f"SET {key} 1 PX {ms}", "OK"), (f"WATCH {key}", "OK"))
+        return client("EXISTS", key)
+    time.sleep(with_enough_time(is_watched_alive, 20) / 1000 + 0.01)
+
+
 @test
 def a_watched_key_that_expires_stops_the_block(r):
-    asks(r, ("SET k v PX 500", "OK"), ("WATCH k", "OK"))
-    time.sleep(0.6)
+    watch_until_expired(r, "k")
     ask(r, "GET k", None)
     asks(r, ("MULTI", "OK"), ("PING", "QUEUED"), ("EXEC", NULL_ARRAY))
 
@@ -284,8 +290,7 @@ def a_flush_or_swap_of_a_key_that_was_seen_alive_stops_the_block(server, r):
     try:
         with server.client() as other:
             for request in ("FLUSHDB", "FLUSHALL", "SWAPDB 0 1"):
-                asks(r, ("SET cart 1 PX 20", "OK"), ("WATCH cart", "OK"))
-                time.sleep(0.03)
+                watch_until_expired(r, "cart")
                 other(*request.split())
                 asks(r, ("MULTI", "OK"), ("PING", "QUEUED"), ("EXEC", NULL_ARRAY))
                 ask(r, "FLUSHALL", "OK")
