@@ -5,6 +5,7 @@ Two plain sockets play the nodes of the network, stand-ins (tests/lib/fake_node.
 """
 
 import os
+import select
 import socket
 import struct
 import subprocess
@@ -133,8 +134,8 @@ def slow_ways_are_late_and_stay_in_order():
         same(receive(pair.back, 4), b"slow")
         assert time.monotonic() - begin >= 0.2
         pair.there.sendall(b"one")
-        wait_for(lambda: pair.links.connections and any(
-            connection.there.queue for connection in pair.links.connections))
+        wait_for(lambda: any(connection.there.queue for connection in pair.links.connections)
+                 or select.select([pair.back], [], [], 0)[0])  # The delay may be over already.
         pair.links.heal()
         pair.there.sendall(b"two")
         same(receive(pair.back, 6), b"onetwo")

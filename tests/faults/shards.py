@@ -8,7 +8,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from data_files import is_refused  # noqa: E402
-from nodes import shard_line  # noqa: E402
+from nodes import fields, shard_line  # noqa: E402
 from quoin import E, Server, ask, asks, main, same, test, wait_for  # noqa: E402
 from resp import Error  # noqa: E402
 from writers import Writers  # noqa: E402
@@ -144,13 +144,18 @@ def writes_to_one_of_many_shards_wait_for_no_flush():
             same(client("SET", f"{{k}}{number}", "x" * 1_000_000), b"OK")
 
 
+def increments(server):
+    """The writers have at most 100 requests without a reply."""
+    return int(fields(server.info("commandstats").get("cmdstat_incr", "calls=0"))["calls"])
+
+
 @test
 def every_durability_mode_survives_a_kill():
     for mode in ("always", "everysec", "no"):
         for shards in (1, 4):
             with Server(appendfsync=mode, shards=shards) as server:
                 writers = Writers(server, range(2), keys=5)
-                time.sleep(0.4)
+                wait_for(lambda: increments(server) > 500, 60, "acknowledged writes")
                 server.kill()
                 report = writers.finish()
                 same(report.errors, {})

@@ -9,6 +9,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from quoin import IS_SANITIZED, E, Server, ask, asks, main, parse_info, same, test  # noqa: E402
+from quoin import wait_for  # noqa: E402
 from resp import Client, encode  # noqa: E402
 
 NOTHING = "0" * 40
@@ -120,7 +121,9 @@ def populated_keys_survive_a_crash(_):
 
 @test(only="quoin")
 def a_large_populate_does_not_block_the_loop(server, r):
-    for _ in range(2):  # The second time, all keys exist.
+    def answers_pings(is_empty):  # On a busy machine, this client may miss most of the time.
+        if is_empty:
+            ask(r, "FLUSHALL", "OK")
         with server.client() as other:
             other.send_raw(encode("DEBUG", "POPULATE", "200000", "k", "100"))
             pings = 0
@@ -128,7 +131,9 @@ def a_large_populate_does_not_block_the_loop(server, r):
                 ask(r, "PING", "PONG")
                 pings += 1
             same(other.read(), b"OK")
-        assert pings > 10, pings
+        return pings > 10
+    wait_for(lambda: answers_pings(is_empty=True), 60, "replies while keys are created")
+    wait_for(lambda: answers_pings(is_empty=False), 60, "replies while existing keys are skipped")
     ask(r, "DBSIZE", 200000)
 
 

@@ -239,7 +239,7 @@ def a_client_can_be_unblocked_while_its_request_waits_for_a_script(_):
         client.send("BLPOP", "queue", 0)
         wait_for(lambda: admin("CLIENT", "UNBLOCK", identity) == 1, what="the client to wait")
         time.sleep(0.2)
-        same(killer("SCRIPT", "KILL"), b"OK")
+        wait_for(lambda: killer("SCRIPT", "KILL") == b"OK", what="the script")
         assert isinstance(busy.read(), Error)
         same(client.read(), NULL_ARRAY)
 

@@ -23,9 +23,15 @@ def latency_is_empty_while_the_monitor_is_off(r):
 
 @test
 def latency_shows_slow_commands(r):
+    def records_only_the_long_sleep():  # On a busy machine, any other work may be slow, too.
+        r("LATENCY", "RESET")
+        asks(r, ("CONFIG SET latency-monitor-threshold 40", "OK"), ("DEBUG SLEEP 0.01", "OK"))
+        early = r("LATENCY", "LATEST")
+        asks(r, ("DEBUG SLEEP 0.06", "OK"), ("CONFIG SET latency-monitor-threshold 60000", "OK"))
+        events, samples = r("LATENCY", "LATEST"), r("LATENCY", "HISTORY", "command")
+        return (len(early), len(events), len(samples)) == (0, 1, 1)
     try:
-        asks(r, ("CONFIG SET latency-monitor-threshold 40", "OK"), ("DEBUG SLEEP 0.01", "OK"),
-             ("LATENCY LATEST", []), ("DEBUG SLEEP 0.06", "OK"))
+        wait_for(records_only_the_long_sleep, 30, "exactly one event")
         [[event, second, newest, longest]] = r("LATENCY", "LATEST")
         same((event, newest), (b"command", longest))
         assert abs(second - time.time()) < 5 and 60 <= newest < 1000, (second, newest)

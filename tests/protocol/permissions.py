@@ -396,7 +396,7 @@ def the_first_connection_after_a_start_needs_the_stored_password(_):
 
 @test(only="quoin")
 def a_node_that_starts_alone_can_be_examined_but_trusts_no_stored_user(_):
-    with Cluster(3, forward_timeout=300, user="operator on >pw +@all ~* &*") as cluster:
+    with Cluster(3, user="operator on >pw +@all ~* &*") as cluster:
         leader = cluster.wait_for_leader()
         alone = cluster.followers(leader)[0]
         with cluster.client(leader) as admin:
@@ -406,6 +406,7 @@ def a_node_that_starts_alone_can_be_examined_but_trusts_no_stored_user(_):
             set_user(admin, "default", ">new")
             set_user(admin, "operator", "resetpass", ">new")
         cluster.links.isolate(alone)
+        cluster.nodes[alone].directives["forward-timeout"] = 300
         cluster.restart(alone)
         with cluster.client(alone) as nobody, cluster.client(alone) as operator:
             asks(nobody, ("AUTH anna pw", STALE), ("HELLO 3 AUTH anna pw", STALE), ("PING", "PONG"),
@@ -445,12 +446,13 @@ def a_password_that_may_be_outdated_changes_no_members_and_no_leader(_):
 
 @test(only="quoin")
 def a_password_that_is_only_in_the_log_is_not_replaced_by_the_configuration(_):
-    with Cluster(3, forward_timeout=300, flush_age_ms=3600000) as cluster:
+    with Cluster(3, flush_age_ms=3600000) as cluster:
         leader = cluster.wait_for_leader()
         with cluster.client(leader) as admin:
             set_user(admin, "default", ">pw")
         for number in cluster.nodes:
             cluster.kill9(number)
+        cluster.nodes[leader].directives["forward-timeout"] = 300
         with connect_at_once(cluster.nodes[leader]) as client:
             asks(client, ("INFO", STALE), ("CONFIG GET port", STALE), ("AUTH default any", STALE))
 
@@ -458,11 +460,12 @@ def a_password_that_is_only_in_the_log_is_not_replaced_by_the_configuration(_):
 @test(only="quoin")
 def a_node_that_was_cut_off_for_long_trusts_no_stored_user(_):
     """The node catches up by a snapshot, in which the user has been deleted and created again."""
-    with Cluster(3, forward_timeout=300, log_tail=0) as cluster:
+    with Cluster(3, log_tail=0) as cluster:
         leader = cluster.wait_for_leader()
         away = cluster.followers(leader)[0]
         with cluster.client(leader) as admin, log_in(admin, cluster.client(away)) as anna, \
                 log_in(admin, cluster.client(away), "bob") as bob:
+            ask(bob, "CONFIG SET forward-timeout 300", "OK")
             cluster.links.isolate(away)
             ask(admin, "ACL DELUSER anna", 1)
             set_user(admin, "anna", "on", ">new", *ALL)

@@ -406,10 +406,10 @@ def a_database_chosen_by_a_script_is_its_own(r):
 @test
 def a_script_wakes_blocked_clients(server, r):
     with server.client() as first, server.client() as second:
-        first.send("BLPOP", "q", 0)
-        second.send("BLPOP", "q", 0)
-        while int(server.info("clients")["blocked_clients"]) < 2:
-            time.sleep(0.005)
+        waiting = "blocked_clients" if ON_REDIS else "blocked_requests"
+        for count, client in enumerate((first, second), 1):
+            client.send("BLPOP", "q", 0)
+            wait_for(lambda: server.total(waiting, "clients") == count, what="a blocked client")
         r("EVAL", "redis.call('rpush', KEYS[1], 'x') redis.call('lpop', KEYS[1]) "
                   "redis.call('rpush', KEYS[1], 'a', 'b', 'c')", 1, "q")
         same(first.read(), [b"q", b"a"])
@@ -443,8 +443,7 @@ def an_endless_script_is_reported_and_killed(_):
             server.client() as other, server.client() as waiting:
         ask(other, ["SCRIPT", "KILL"], E("NOTBUSY No scripts in execution right now."))
         r.send("EVAL", "while true do pcall(function() while true do end end) end", 0)
-        waiting.send("GET", FIRST)
-        same(waiting.read(), BUSY.encode())
+        same(wait_for(lambda: waiting("GET", FIRST), what="the script"), BUSY.encode())
         ask(other, ["SET", FIRST, 1], BUSY)
         with server.leader.client() as at_leader:
             ask(at_leader, "PING", "PONG" if SEVERAL_SHARDS else BUSY)
@@ -470,9 +469,7 @@ def a_script_that_has_not_ended_leaves_nothing_after_a_crash(_):
         return
     with Server(busy_reply_threshold=100) as server, server.client() as r, server.client() as other:
         r.send("EVAL", "redis.call('set', 'a', 1) while true do end", 0)
-        if SEVERAL_SHARDS:  # The script begins in shard 0, and locks the key only later.
-            wait_for(lambda: other("GET", "a") is not None, what="BUSY")
-        ask(other, ["GET", "a"], BUSY)
+        same(wait_for(lambda: other("GET", "a"), what="the script"), BUSY.encode())
         server.kill()
         server.start()
         with server.client() as later:

@@ -294,7 +294,8 @@ def a_transaction_reports_the_scripts_that_are_not_stored(r):
 @test(only="quoin")
 def without_a_majority_eval_still_runs(_):
     with Nodes(3) as nodes:
-        survivor, *others = followers(nodes) + [nodes.leader()]
+        survivor = followers(nodes)[0]
+        others = set(nodes.running()) - {survivor}
         with nodes[survivor].client() as client:
             ask(client, "READONLY", "OK")
             ask(client, ["SCRIPT", "LOAD", LOADED], sha(LOADED).encode())
