@@ -21,6 +21,9 @@ enum {
     WRITE_BUFFER_SUM = 64 << 20, /* bytes of LevelDB's write buffers, for all shards together */
     WRITE_BUFFER_MIN = 256 << 10,
     WRITE_BUFFER_MAX = 4 << 20,
+    /* Bytes of flushed rows that LevelDB may keep in memory under load, for all shards together. A
+     * small maxmemory has flushes of 4 MB, and a delayed flush has up to 12 MB. */
+    BUSY_MEMTABLE_SUM = 12 << 20,
     OPEN_FILES_MIN = 64,
     OPENING_THREADS = 8, /* they mostly wait for the disk */
     /* The longest time that a start spends on opening tables. It suffices for about 1 GB of tables
@@ -176,6 +179,7 @@ static struct shard_options make_shard_options(struct node *node, struct wal_rec
                 .due_ms = head_row_earliest_expiry_ms,
                 .write_buffer_size =
                     clamp(WRITE_BUFFER_SUM / node->shard_count, WRITE_BUFFER_MIN, WRITE_BUFFER_MAX),
+                .busy_memtable_size_max = BUSY_MEMTABLE_SUM / node->shard_count,
                 .open_files_max = (uint32_t)clamp(NODE_OPEN_FILES_SUM / node->shard_count,
                                                   OPEN_FILES_MIN, NODE_OPEN_FILES_SUM),
                 /* The first generation is created together with the log. If it is missing later,

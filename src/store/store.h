@@ -66,8 +66,11 @@ struct store_options {
      * there are no T rows. */
     store_due_fn due_ms;
     size_t write_buffer_size; /* see kv_options; 0: default */
-    uint32_t open_files_max;  /* 0: default */
-    bool create;              /* create the first generation instead of returning STORE_ABSENT */
+    /* While clients write, LevelDB may keep this many bytes of flushed rows in memory. A start
+     * after a crash replays them. Less than 1 MiB counts as 1 MiB. */
+    size_t busy_memtable_size_max;
+    uint32_t open_files_max; /* 0: default */
+    bool create;             /* create the first generation instead of returning STORE_ABSENT */
     /* True: if store_open returns STORE_LOST, STORE_DAMAGED or STORE_ABSENT, it also returns a
      * store without rows. */
     bool takes_lost;

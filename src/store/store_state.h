@@ -105,6 +105,7 @@ struct store {
     char generation[GENERATION_NAME_SIZE];
     struct buf path; /* "DIR/generation" with a 0 byte */
     struct kv_options kv_options;
+    size_t busy_memtable_size_max;
     struct meta_identity identity;
 
     enum store_phase phase;

@@ -277,13 +277,17 @@ static bool sweep_edits_are_flushed(const struct store *store)
     return store->sweep.edit_count == 0 && store->frozen.edit_count == 0;
 }
 
-/* A flush of large values adds only their pointers to LevelDB. Under load, each of them would make
- * a small table, and LevelDB merges every four of these with all tables of level 1: ten times the
- * bytes, for values of 1 KB. So large values count only when the writes have paused. */
+/* Under load, LevelDB makes a table by itself when a flush finds its write buffer full. The job is
+ * then needed only after a large flush, and has two costs. It waits for the compaction in progress,
+ * and the next flush waits for the job. It also makes small tables, of which LevelDB merges every
+ * four with all tables of level 1. Large values add only their pointers to LevelDB, so they count
+ * only when the writes have paused. */
 static bool memtable_is_due(const struct store *store)
 {
-    bool is_quiet = store->is_closing || store_buffered_bytes(store) <= QUIET_SIZE_MAX;
-    return store->memtable.size + (is_quiet ? store->memtable.values_size : 0) > MEMTABLE_SIZE_MAX;
+    const struct memtable_estimate *memtable = &store->memtable;
+    if (store->is_closing || store_buffered_bytes(store) <= QUIET_SIZE_MAX)
+        return memtable->size + memtable->values_size > MEMTABLE_SIZE_MAX;
+    return memtable->size > MEMTABLE_SIZE_MAX && memtable->size > store->busy_memtable_size_max;
 }
 
 static bool values_are_due(const struct store *store)

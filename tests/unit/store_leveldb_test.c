@@ -30,6 +30,7 @@ struct fixture {
     char root[PATH_SIZE];
     char dir[PATH_SIZE + 16];
     struct kv_env *env;
+    size_t busy_memtable_size_max;
     struct store *store;
     struct buf error;
 };
@@ -48,6 +49,7 @@ static enum store_err open_as(struct fixture *fixture, uint64_t identity, uint32
                                     .env = fixture->env,
                                     .identity = identity,
                                     .shard = shard,
+                                    .busy_memtable_size_max = fixture->busy_memtable_size_max,
                                     .open_files_max = 100,
                                     .create = create};
     return store_open(&fixture->store, &options, &fixture->error);
@@ -388,6 +390,27 @@ static void store_makes_no_table_for_each_flush_of_large_values_under_load(void 
     fixture->env = inner;
 }
 
+static void store_waits_for_a_table_under_load_only_after_a_large_flush(void **state)
+{
+    struct fixture *fixture = *state;
+    fixture->busy_memtable_size_max = 8 << 20;
+    must_open(fixture);
+    for (uint32_t i = 0; i < 6; i++)
+        flush_under_load(fixture->store, i * 10000, 400);
+    assert_int_equal(store_counters(fixture->store).memtable_writes, 0);
+    assert_true(store_disk_bytes(fixture->store) > 0); /* LevelDB has made tables by itself. */
+
+    apply_rows(fixture->store, 60000, 16000, 400);
+    flush_under_load(fixture->store, 80000, 400);
+    assert_int_equal(store_counters(fixture->store).memtable_writes, 1);
+
+    flush_under_load(fixture->store, 90000, 400);
+    assert_int_equal(store_counters(fixture->store).memtable_writes, 1);
+    assert_int_equal(flush(fixture->store), STORE_OK); /* The writes have paused. */
+    (void)do_all_work(fixture->store);
+    assert_int_equal(store_counters(fixture->store).memtable_writes, 2);
+}
+
 /* LevelDB maps each table that it has opened. */
 static int count_open_tables(const struct fixture *fixture)
 {
@@ -685,6 +708,7 @@ int main(void)
         TEST(store_with_a_torn_last_batch_opens_as_of_the_one_before),
         TEST(store_pushes_leveldb_memory_out_after_a_flush_of_more_than_a_megabyte),
         TEST(store_makes_no_table_for_each_flush_of_large_values_under_load),
+        TEST(store_waits_for_a_table_under_load_only_after_a_large_flush),
         TEST(store_opens_its_tables_without_a_job_during_a_start),
         TEST(store_opens_its_tables_in_the_background_after_a_start),
         TEST(store_flush_fails_when_leveldbs_directory_cannot_be_synced),
