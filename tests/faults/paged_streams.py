@@ -94,4 +94,28 @@ def commands_on_a_large_stream_read_only_the_pages_that_they_need():
                 same(client("XPENDING", "s", "g"), before)
 
 
+@test
+def a_delivery_loads_the_entry_and_the_pending_orders_at_the_same_time():
+    """A fault loads one level of each path that is known. Only the group must be loaded before the
+    other paths. The complete stream is converted, so its pages are the same in each run."""
+    def faults_after_restart(request):
+        with server.restart().client() as client:
+            assert client(*request.split())
+            return counter(client, "page_faults")
+
+    with Server(page_max_elements=8, appendfsync="no") as server:
+        with server.client() as client:
+            ask(client, "XGROUP CREATE s g 0 MKSTREAM", "OK")
+            same(client("EVAL", ADD, 1, "s", 1, 2000, FIELDS[1]), None)
+            client.raw("XREADGROUP", "GROUP", "g", "c", "COUNT", 1003, "STREAMS", "s", ">")
+        server.directives["paged-value-min"] = "1kb"
+        with server.restart().client() as client:
+            same(client("XRANGE", "s", 1, 1), entries(1))
+            wait_for(lambda: counter(client, "paged_values") == 1, 120, "the page index")
+        levels = faults_after_restart("XRANGE s 1 + COUNT 1")
+        assert levels >= 4, levels
+        delivery = faults_after_restart("XREADGROUP GROUP g c COUNT 1 STREAMS s >")
+        assert delivery <= 2 * levels, (delivery, levels)
+
+
 main()

@@ -230,14 +230,13 @@ static bool parse_read(struct call *c, struct read *read)
 
 /* ---- availability ---- */
 
-/* Loads the pages that the delivery of the first new entry changes, so that the edit does not hold
- * the shard meanwhile. Most further entries change the same pages. */
+/* Loads the pages that the delivery of the first new entry uses, so that the edit does not hold the
+ * shard meanwhile. Most further entries change the same pages. */
 static void load_delivery_in_advance(const struct call *c, const struct value *stream,
-                                     const struct read *read, struct stream_id id)
+                                     const struct read *read)
 {
     const struct stream_group *group = stream_group_find(stream, read->group);
-    stream_expect_entry(stream, (struct stream_id){0}); /* for stream_entries_read_after */
-    stream_expect_delivery(group, stream_consumer_find(group, read->consumer), id, c->now_ms);
+    stream_expect_delivery(stream, group, stream_consumer_find(group, read->consumer), c->now_ms);
     stream_await_expected(stream);
 }
 
@@ -252,13 +251,11 @@ static bool has_entries(struct call *c, const struct read *read, int index)
                                             : read->sources[index].after;
     if (!stream_id_increment(&after))
         return false;
+    if (read->is_group && value_is_paged(stream))
+        load_delivery_in_advance(c, stream, read);
     struct stream_walk walk = stream_walk_begin(stream, after, STREAM_ID_MAX, false);
     struct stream_entry entry;
-    if (!stream_next(&walk, &entry))
-        return false;
-    if (read->is_group && value_is_paged(stream))
-        load_delivery_in_advance(c, stream, read, entry.id);
-    return true;
+    return stream_next(&walk, &entry);
 }
 
 /* Looks for pending entries of one stream that can be claimed now. Returns the time after which the

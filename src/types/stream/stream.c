@@ -594,17 +594,27 @@ uint64_t stream_trim_nodes(struct edit *edit, const struct stream_trim *trim)
 
 /* ---- the number of entries that groups have read ---- */
 
+bool stream_continues_count(const struct value *value, struct stream_id last, int64_t read)
+{
+    return read != STREAM_READ_UNKNOWN &&
+           stream_id_compare(last, as_stream(value)->max_deleted_id) >= 0;
+}
+
+/* A paged stream needs only the pages of this entry, and not those of its first one. */
+static bool is_first_entry(const struct value *value, struct stream_id id)
+{
+    if (value_is_paged(value))
+        return stream_paged_count_before(value, id) == 0;
+    return stream_id_compare(id, stream_first_id(value)) == 0;
+}
+
 int64_t stream_entries_read_after(const struct value *value, struct stream_id last, int64_t read,
                                   struct stream_id next)
 {
-    const struct stream *stream = as_stream(value);
-    /* Entries after `last` may be missing: XDEL deletes entries up to max_deleted_id, and a trim
-     * deletes those before first_id. */
-    bool has_gap = stream_id_compare(last, stream->max_deleted_id) < 0 ||
-                   stream_id_compare(last, stream_first_id(value)) < 0;
-    if (read != STREAM_READ_UNKNOWN && !has_gap)
+    /* Before the first entry, a trim may have deleted entries that the group has not read. */
+    if (stream_continues_count(value, last, read) && !is_first_entry(value, next))
         return read + 1;
-    return stream->entries_added > 0 ? stream_entries_read_at(value, next) : read;
+    return as_stream(value)->entries_added > 0 ? stream_entries_read_at(value, next) : read;
 }
 
 int64_t stream_entries_read_at(const struct value *value, struct stream_id id)

@@ -144,7 +144,7 @@ bool stream_lag(const struct value *value, struct stream_id last, int64_t read, 
 int64_t stream_entries_read_at(const struct value *value, struct stream_id id);
 
 /* Returns the new entries_read of a group when an entry is delivered to it. The group has read
- * `read` entries, up to the id `last`, and `next` is the id of the delivered entry. Returns
+ * `read` entries, up to the id `last`, and `next` is the id of the first entry after it. Returns
  * STREAM_READ_UNKNOWN if entries between the two were deleted and the number cannot be
  * determined. */
 int64_t stream_entries_read_after(const struct value *value, struct stream_id last, int64_t read,
@@ -284,10 +284,10 @@ uint32_t stream_remove_references(struct edit *edit, struct stream_id id);
 void stream_expect_entry(const struct value *value, struct stream_id id);
 /* For stream_pending_remove, or for stream_pending_put of an entry that is already pending. */
 void stream_expect_pending(const struct stream_group *group, struct stream_id id);
-/* For stream_pending_put, and the rows of the group and of the consumer, which may be NULL. */
-void stream_expect_delivery(const struct stream_group *group,
-                            const struct stream_consumer *consumer, struct stream_id id,
-                            int64_t delivered_ms);
+/* For delivering the next entry of the group: for reading it, for stream_entries_read_after and
+ * stream_pending_put, and for the rows of the group and of the consumer, which may be NULL. */
+void stream_expect_delivery(const struct value *value, const struct stream_group *group,
+                            const struct stream_consumer *consumer, int64_t delivered_ms);
 void stream_await_expected(const struct value *value);
 
 /* ---- the message history: see stream_history.h ---- */

@@ -341,7 +341,8 @@ bool stream_load_groups(const struct value *value)
     if (paging == NULL || paging->has_groups)
         return true;
     struct stream loaded = {.value.type = TYPE_STREAM, .first_unused = stream->first_unused};
-    struct paged_cursor cursor = stream_seek_kind(paging, STREAM_ROW_GROUP);
+    /* The groups follow the entries. A search by key could also load the page before them. */
+    struct paged_cursor cursor = paged_seek_rank(paging->paged, PAGED_ELEMENTS, value->count);
     struct paged_row row;
     bool is_valid = true;
     while (is_valid && paged_next(&cursor, &row) && row.key.data[0] <= STREAM_ROW_CONSUMER)

@@ -60,6 +60,10 @@ void stream_free(struct value *value);
 struct stream_id stream_first_id(const struct value *value); /* 0-0 if the stream is empty */
 void stream_groups_free(struct stream *stream);
 
+/* Returns whether a group that has read `read` entries, up to the id `last`, can count on from
+ * there: the number is known, and XDEL has deleted no later entry. Defined in stream.c. */
+bool stream_continues_count(const struct value *value, struct stream_id last, int64_t read);
+
 /* Adds an entry in memory, to the last node or to a new one. The caller writes the row. Defined in
  * stream.c. */
 void stream_add_entry(struct stream *stream, struct stream_id id, const struct bytes *pairs,

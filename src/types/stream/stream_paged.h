@@ -59,6 +59,7 @@ size_t stream_paged_memory(const struct stream *stream);
 void stream_paged_begin_walk(struct stream_walk *walk);
 bool stream_paged_step(struct stream_walk *walk, struct stream_entry *entry);
 bool stream_paged_find(const struct value *value, struct stream_id id, struct stream_entry *entry);
+uint64_t stream_paged_count_before(const struct value *value, struct stream_id id); /* entries */
 
 /* Deletes an entry, but neither describes this nor changes max_deleted_id. */
 bool stream_paged_remove(struct edit *edit, struct stream_id id);

@@ -18,6 +18,12 @@ bool stream_paged_find(const struct value *value, struct stream_id id, struct st
     return true;
 }
 
+uint64_t stream_paged_count_before(const struct value *value, struct stream_id id)
+{
+    uint8_t key[STREAM_ENTRY_KEY];
+    return paged_rank(stream_paged_of(value), PAGED_ELEMENTS, stream_entry_key(key, id));
+}
+
 /* A consumer that waits for new entries needs no page. */
 static bool is_beyond_last_id(const struct stream_walk *walk)
 {

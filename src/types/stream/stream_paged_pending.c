@@ -229,11 +229,18 @@ void stream_expect_pending(const struct stream_group *group, struct stream_id id
     paged_expect_delete(group->paged, stream_pending_key(key, group->number, id));
 }
 
-void stream_expect_delivery(const struct stream_group *group,
-                            const struct stream_consumer *consumer, struct stream_id id,
-                            int64_t delivered_ms)
+/* The id of the entry is unknown until its page is loaded. The lowest possible id nearly always
+ * leads to the same pages, so all orders can be loaded at the same time. */
+void stream_expect_delivery(const struct value *value, const struct stream_group *group,
+                            const struct stream_consumer *consumer, int64_t delivered_ms)
 {
-    uint8_t key[STREAM_PENDING_KEY], value[STREAM_PENDING_SIZE];
+    struct stream_id id = group->last_id;
+    if (stream_id_compare(id, stream_last_id(value)) >= 0 || !stream_id_increment(&id))
+        return;
+    stream_expect_entry(value, id);
+    if (!stream_continues_count(value, group->last_id, group->entries_read))
+        stream_expect_entry(value, (struct stream_id){0}); /* for stream_entries_read_at */
+    uint8_t key[STREAM_PENDING_KEY], row[STREAM_PENDING_SIZE];
     const struct stream_pending pending = {.id = id,
                                            .consumer = consumer == NULL ? 0 : consumer->number,
                                            .delivered_ms = delivered_ms};
@@ -241,5 +248,5 @@ void stream_expect_delivery(const struct stream_group *group,
     paged_expect_key(group->paged, PAGED_ELEMENTS,
                      stream_consumer_key(key, group->number, pending.consumer));
     paged_expect_put(group->paged, (struct paged_row){stream_pending_key(key, group->number, id),
-                                                      stream_encode_pending(value, &pending)});
+                                                      stream_encode_pending(row, &pending)});
 }
