@@ -13,10 +13,11 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
+from data_files import index_memory  # noqa: E402
 from following import master_of, replication  # noqa: E402
 from quoin import Server, main, same, test, wait_for  # noqa: E402
 from references import debian_redis  # noqa: E402
-from work import steps  # noqa: E402
+from work import settle, steps  # noqa: E402
 
 MIB = 1 << 20
 SOAK = bool(os.environ.get("QUOIN_SOAK"))
@@ -125,6 +126,28 @@ def every_type_stays_below_the_limit(_):
                          members, scores, stream):
                 write(client, curve, kind, DATA * MIB // 4)
         curve.check()
+
+
+ADD_LONG_MEMBERS = """
+for i = ARGV[1], ARGV[1] + 999 do
+    redis.call('ZADD', KEYS[1], i, string.format('%08d', i) .. string.rep('x', 92))
+end"""
+
+
+@test
+def the_indexes_of_leveldb_need_several_bytes_for_a_long_member(_):
+    """LevelDB cannot shorten the names in its index if they differ only by 1 in one byte. A paged
+    sorted set has each member in two rows."""
+    count = 60000
+    with Server(maxmemory="2mb", appendfsync="no") as server:
+        with server.client(timeout=60) as client:
+            for first in range(0, count, 1000):
+                same(client("EVAL", ADD_LONG_MEMBERS, 1, "z", first), None)
+            wait_for(lambda: server.info("memory")["paged_values"] == "1", 60, "the page index")
+            settle(client)
+        server.restart()  # The start writes the last rows to a table.
+        # During a compaction, rows are in two tables.
+        wait_for(lambda: 2 * count < index_memory(server) <= 7 * count, 60, "the size of the guide")
 
 
 FILL_COLLECTIONS = """

@@ -2,6 +2,7 @@
 
 import contextlib
 import glob
+import io
 import os
 import pathlib
 import struct
@@ -9,6 +10,8 @@ import struct
 from quoin import StartFailed
 
 BATCH_HEADER = 56  # of src/wal/FORMAT.md
+TABLE_FOOTER = 48  # bytes at the end of a table of LevelDB
+TABLE_MAGIC = struct.pack("<Q", 0xdb4775248b80fb57)
 
 
 def examine_files(function, pattern):
@@ -41,6 +44,32 @@ def files(server, ending):
 def value_files(server):
     """The files with large values, by src/store/FORMAT.md."""
     return [path for path in files(server, "") if os.path.basename(path).startswith("values-")]
+
+
+def index_memory(server):
+    """The bytes that LevelDB needs in memory for the indexes of its tables, if all are open."""
+    return sum(size for path in files(server, ".ldb")
+               for size in examine_files(index_size, glob.escape(path)).values())
+
+
+def index_size(path):
+    """The uncompressed size of the index block of a table, by LevelDB's doc/table_format.md. A
+    table that is still being written has no footer, and counts as 0."""
+    with open(path, "rb") as file:
+        file.seek(max(0, os.fstat(file.fileno()).st_size - TABLE_FOOTER))
+        footer = io.BytesIO(file.read(TABLE_FOOTER))
+        if not footer.getvalue().endswith(TABLE_MAGIC):
+            return 0
+        _, _, offset, size = (read_varint(footer) for _ in range(4))
+        file.seek(offset + size)
+        is_compressed = file.read(1) != b"\0"
+        file.seek(offset)
+        return read_varint(file) if is_compressed else size  # Snappy begins with the size.
+
+
+def read_varint(file):
+    byte = file.read(1)[0]
+    return byte if byte < 128 else byte - 128 + (read_varint(file) << 7)
 
 
 def batches(path):

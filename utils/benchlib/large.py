@@ -7,6 +7,7 @@ import statistics
 import time
 
 from admin import admin, url
+from data_files import index_memory
 from peak_memory import PeakMemory
 from quoin import wait_for
 from resp import Error
@@ -20,6 +21,7 @@ COUNT = 200_000 if QUICK else 10_000_000
 ELEMENT = 100  # bytes
 MEMORY = COUNT * ELEMENT // 20
 FLUSH_BYTES = "4mb"  # what a server with this maxmemory uses
+BOUND = MEMORY * 1.25 + 96 * MIB  # of conf/guide/memory.md
 SMALL = 100  # elements of a small value
 RESTARTS = 3 if QUICK else 7  # for each command
 SAMPLES = 200 if QUICK else 1000
@@ -122,19 +124,27 @@ def peak_during_export_and_delete(one):
     return peak.size
 
 
+def memory_cells(samples):
+    """Each sample is the resident memory, and the part of it that LevelDB's indexes need."""
+    resident, indexes = max(samples, key=lambda sizes: sizes[0] - sizes[1])
+    rest = resident - indexes
+    return (f"{resident / MIB:.0f}", f"{indexes / MIB:.0f}", f"{rest / MIB:.0f}",
+            f"**{rest / BOUND:.2f}**")
+
+
 def measure(kind, rates, memories):
     with server("quoin", maxmemory=MEMORY, warm_keys="no") as one:
         begin = time.monotonic()
         fill(one, kind, "large", COUNT)
         seconds = time.monotonic() - begin
-        resident = one.rss_bytes("RssAnon")
+        samples = [(one.rss_bytes("RssAnon"), index_memory(one))]
         for name in ["first", *range(RESTARTS)]:
             fill(one, kind, f"small:{name}", SMALL)
         for text in COMMANDS[kind]:
             command_row(one, text)
         rates += queue_rows(one, kind) if kind in QUEUES else []
-        resident = max(resident, one.rss_bytes("RssAnon"))
-        memories.append((kind, f"{COUNT / seconds:,.0f}", f"{resident / MIB:.0f}",
+        samples.append((one.rss_bytes("RssAnon"), index_memory(one)))
+        memories.append((kind, f"{COUNT / seconds:,.0f}", *memory_cells(samples),
                          f"{peak_during_export_and_delete(one) / MIB:.0f}"))
 
 
@@ -200,10 +210,12 @@ def large():
                  "to deferred (range)")
     for cells in rates:
         say_row(*cells)
-    say("\nThe resident memory is the larger one after writing the value and at the end, without "
-        "mapped files. The peak is sampled during a backup, SAVE and DEL. "
-        f"The guide's bound is {MEMORY * 1.25 / MIB + 96:.0f} MB.\n")
-    say_headings("type", "elements written /s", "resident MB", "peak MB")
+    say(f"\nThe guide's bound of {BOUND / MIB:.0f} MB excludes mapped files and the indexes of "
+        "LevelDB, whose size is read from its tables. `rest` is the resident memory without both. "
+        "It is sampled after writing the value and at the end, and the table has the larger sample. "
+        "The peak includes the indexes, and is sampled during a backup, SAVE and DEL.\n")
+    say_headings("type", "elements written /s", "resident MB", "indexes MB", "rest MB",
+                 "rest to bound", "peak MB")
     for cells in memories:
         say_row(*cells)
     if is_wanted("in a cluster"):
