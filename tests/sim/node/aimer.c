@@ -9,7 +9,13 @@
 
 _Static_assert((int)AIMER_SHARDS_MAX >= (int)CLUSTER_SHARDS_MAX, "a place for each shard");
 
-enum { FAULT_US_MAX = 2500000, PAUSE_US_MAX = 1500000, PATIENCE_US = 1000000 };
+enum {
+    FAULT_US_MAX = 2500000,
+    PAUSE_US_MAX = 1500000,
+    GENTLE_US_MAX = 800000, /* of a fault or a pause; a silent part sends a query in 300 ms */
+    PATIENCE_US = 1000000,
+    IDLE_US = 20000,
+};
 
 enum aimed_fault {
     AIMED_CRASH,
@@ -23,19 +29,24 @@ enum aimed_fault {
     AIMED_FAULTS,
 };
 
-void aimer_init(struct aimer *aimer)
-{
-    *aimer = (struct aimer){.is_drawn = true, .row_kind = ROW_KIND_PREPARED};
-}
-
 static void draw_aim(struct aimer *aimer, struct prng *prng, uint64_t next_at_us)
 {
-    static const uint8_t kinds[] = {0, ROW_KIND_PREPARED, ROW_KIND_PREPARED, ROW_KIND_DECISION};
+    static const enum aimer_aim aims[] = {AIMER_LOCK, AIMER_IDLE_PART, AIMER_IDLE_PART,
+                                          AIMER_ROW,  AIMER_ROW,       AIMER_ROW};
     aimer->next_at_us = next_at_us;
-    aimer->row_kind = kinds[prng_below(prng, COUNT_OF(kinds))];
+    aimer->aim = aims[prng_below(prng, COUNT_OF(aims))];
+    aimer->row_kind = prng_below(prng, 3) == 0 ? ROW_KIND_DECISION : ROW_KIND_PREPARED;
     aimer->is_delete = prng_below(prng, aimer->row_kind == ROW_KIND_DECISION ? 5 : 2) == 0;
     aimer->is_applied = prng_below(prng, 3) == 0;
+    if (aimer->is_gentle) /* No reply waits for the other steps. */
+        aimer->is_delete = aimer->is_applied = false;
     memset(aimer->seen, 0xff, sizeof(aimer->seen));
+}
+
+void aimer_init(struct aimer *aimer, struct prng *prng, bool is_gentle)
+{
+    *aimer = (struct aimer){.is_drawn = true, .is_gentle = is_gentle};
+    draw_aim(aimer, prng, 0);
 }
 
 static bool has_row(const struct aimer *aimer, const struct entry *entry)
@@ -52,12 +63,14 @@ static bool has_row(const struct aimer *aimer, const struct entry *entry)
 /* Returns whether the leader has taken the step since the last call. */
 static bool takes_step(struct aimer *aimer, const struct node *node, uint32_t id)
 {
+    if (aimer->aim == AIMER_IDLE_PART)
+        return auditor_finds_idle_part(node, id, IDLE_US);
     struct shard *shard = node->shards[id];
     uint64_t before = aimer->seen[id];
-    aimer->seen[id] = aimer->row_kind == 0 ? auditor_count_locks(node, id)
-                      : aimer->is_applied  ? shard_applied_index(shard)
-                                           : shard_last_index(shard);
-    if (aimer->row_kind == 0)
+    aimer->seen[id] = aimer->aim == AIMER_LOCK ? auditor_count_locks(node, id)
+                      : aimer->is_applied      ? shard_applied_index(shard)
+                                               : shard_last_index(shard);
+    if (aimer->aim == AIMER_LOCK)
         return aimer->seen[id] > before;
     for (uint64_t index = aimer->seen[id]; index > before && index > shard->log.base; index--) {
         if (has_row(aimer, entry_log_at(&shard->log, index)))
@@ -66,10 +79,12 @@ static bool takes_step(struct aimer *aimer, const struct node *node, uint32_t id
     return false;
 }
 
-static void strike(struct cluster *cluster, uint32_t shard, int node, uint64_t us)
+static void strike(struct cluster *cluster, enum aimed_fault fault, uint32_t shard, uint64_t us)
 {
     struct prng *prng = &cluster->modes.prng;
-    enum aimed_fault fault = (enum aimed_fault)prng_below(prng, AIMED_FAULTS);
+    int node = cluster_leader(cluster, shard);
+    if (node < 0)
+        return;
     cluster_trace(cluster, "fault: kind %d is aimed at node %d, which leads shard %u, for %llu us",
                   (int)fault, node + 1, shard, (unsigned long long)us);
     switch (fault) {
@@ -93,7 +108,8 @@ static void strike(struct cluster *cluster, uint32_t shard, int node, uint64_t u
         break;
     case AIMED_DELAY_MESSAGES:
         wires_stall(&cluster->wires, node, PEERS_FORWARD, us);
-        cluster_transfer(cluster, (uint32_t)prng_below(prng, cluster->shards));
+        if (prng_below(prng, 2) == 0) /* The messages may arrive at a former leader. */
+            cluster_transfer(cluster, (uint32_t)prng_below(prng, cluster->shards));
         break;
     case AIMED_RESET:
         wires_reset(&cluster->wires, node, PEERS_FORWARD);
@@ -103,6 +119,30 @@ static void strike(struct cluster *cluster, uint32_t shard, int node, uint64_t u
         cluster_transfer(cluster, shard);
         break;
     }
+}
+
+/* Both functions return the time until the next fault. `id` is the shard that has taken the step.
+ */
+static uint64_t strike_hard(struct cluster *cluster, uint32_t id)
+{
+    struct prng *prng = &cluster->modes.prng;
+    uint32_t shard = prng_below(prng, 2) == 0 ? id : (uint32_t)prng_below(prng, cluster->shards);
+    uint64_t us = prng_below(prng, FAULT_US_MAX);
+    strike(cluster, (enum aimed_fault)prng_below(prng, AIMED_FAULTS), shard, us);
+    return prng_below(prng, us / 2 + PAUSE_US_MAX);
+}
+
+static uint64_t strike_gently(struct cluster *cluster, enum aimer_aim aim, uint32_t id)
+{
+    struct prng *prng = &cluster->modes.prng;
+    uint64_t us = aim == AIMER_IDLE_PART ? 0 : prng_below(prng, GENTLE_US_MAX);
+    if (aim == AIMER_IDLE_PART)
+        strike(cluster, AIMED_TRANSFER, id, us);
+    else if (aim == AIMER_ROW && prng_below(prng, 3) == 0)
+        strike(cluster, AIMED_DELAY_COMMITS, id, us);
+    else
+        strike(cluster, AIMED_DELAY_MESSAGES, id, us);
+    return us + prng_below(prng, GENTLE_US_MAX / 2);
 }
 
 void aimer_step(struct aimer *aimer, struct cluster *cluster)
@@ -116,12 +156,9 @@ void aimer_step(struct aimer *aimer, struct cluster *cluster)
         int leader = cluster_leader(cluster, id);
         if (leader < 0 || !takes_step(aimer, cluster->nodes[leader].world.node, id))
             continue;
-        uint32_t shard =
-            prng_below(prng, 2) == 0 ? id : (uint32_t)prng_below(prng, cluster->shards);
-        uint64_t us = prng_below(prng, FAULT_US_MAX);
-        if (cluster_leader(cluster, shard) >= 0)
-            strike(cluster, shard, cluster_leader(cluster, shard), us);
-        draw_aim(aimer, prng, cluster->now_us + prng_below(prng, us / 2 + PAUSE_US_MAX));
+        uint64_t pause_us =
+            aimer->is_gentle ? strike_gently(cluster, aimer->aim, id) : strike_hard(cluster, id);
+        draw_aim(aimer, prng, cluster->now_us + pause_us);
         return;
     }
 }

@@ -4,7 +4,8 @@
 #include "codec/row_key.h"
 #include "codec/rows.h"
 #include "codec/txn_rows.h"
-#include "exec/part/parts.h"
+#include "exec/part/part.h"
+#include "exec/part/step.h"
 #include "exec/state/state.h"
 #include "node/internal.h"
 
@@ -93,6 +94,93 @@ void auditor_check(const struct auditor *auditor, struct cluster *cluster)
                 check_part(auditor, cluster, row, shard);
         }
     }
+}
+
+/* ---- the parts in memory ---- */
+
+struct lock_wait {
+    struct txn_id waiter, holder;
+    uint32_t shard;
+};
+
+/* The parts of an attempt that has ended keep their locks until the abort arrives. */
+static bool is_running(const struct cluster *cluster, struct txn_id id)
+{
+    for (int i = 0; i < cluster->node_count; i++) {
+        if (!cluster->nodes[i].is_running)
+            continue;
+        const struct parts *parts = cluster->nodes[i].world.node->exec->parts.txn_parts;
+        if (parts->coordinators.is_running(parts->coordinators.ctx, id))
+            return true;
+    }
+    return false;
+}
+
+static void append_waits_of(const struct part *waiter, struct buf *waits)
+{
+    const struct list *all = &waiter->parts->all;
+    for (const struct list *at = all->next; at != all; at = at->next) {
+        const struct part *holder = CONTAINER_OF(at, struct part, link);
+        const struct lock_wait wait = {waiter->id, holder->id, shard_of_part(waiter)->id};
+        if (shard_of_part(holder) == shard_of_part(waiter) &&
+            locks_is_delayed_by(&waiter->locks.owner, &holder->locks.owner))
+            buf_append(waits, bytes_of(&wait, sizeof(wait)));
+    }
+}
+
+static void append_waits(const struct cluster *cluster, const struct node *node, struct buf *waits)
+{
+    const struct list *all = &node->exec->parts.txn_parts->all;
+    for (const struct list *at = all->next; at != all; at = at->next) {
+        const struct part *part = CONTAINER_OF(at, struct part, link);
+        if (part->locks.waiting != NULL && is_running(cluster, part->id))
+            append_waits_of(part, waits);
+    }
+}
+
+static bool is_waiter(const struct lock_wait *waits, size_t count, struct txn_id id)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (txn_id_equal(waits[i].waiter, id))
+            return true;
+    }
+    return false;
+}
+
+/* Removes each wait for a transaction that does not wait. Only a cycle leaves any waits. */
+void auditor_check_waits(struct cluster *cluster)
+{
+    struct buf all = {0};
+    for (int i = 0; i < cluster->node_count; i++) {
+        if (cluster->nodes[i].is_running)
+            append_waits(cluster, cluster->nodes[i].world.node, &all);
+    }
+    struct lock_wait *waits = (void *)all.data;
+    size_t count = all.size / sizeof(*waits);
+    for (size_t i = 0; i < count;) {
+        if (is_waiter(waits, count, waits[i].holder)) {
+            i++;
+            continue;
+        }
+        waits[i] = waits[--count];
+        i = 0;
+    }
+    if (count > 0)
+        report(cluster, waits[0].waiter, waits[0].shard, "its wait for a lock is a deadlock");
+    buf_free(&all);
+}
+
+bool auditor_finds_idle_part(const struct node *node, uint32_t shard, uint64_t us)
+{
+    const struct list *all = &node->exec->parts.txn_parts->all;
+    for (const struct list *at = all->next; at != all; at = at->next) {
+        const struct part *part = CONTAINER_OF(at, struct part, link);
+        if (shard_of_part(part)->id == shard && part->id.shard != shard &&
+            part->state == PART_ACTIVE && !step_is_open(part->step) &&
+            part->active_us + us <= node->exec->now.boot_us)
+            return true;
+    }
+    return false;
 }
 
 uint64_t auditor_count_locks(const struct node *node, uint32_t shard)

@@ -2,7 +2,9 @@
  *
  *   - Each position in a D row names an entry with a P row of the same transaction.
  *   - The times of a P row, the decision, the finish and the deletion of the D row increase (L15).
- *   - No row is written twice. */
+ *   - No row is written twice.
+ *
+ * It also examines the parts in the memory of the nodes. */
 #pragma once
 
 #include "base/buf.h"
@@ -22,6 +24,13 @@ void auditor_note_entry(struct auditor *auditor, struct cluster *cluster, uint32
 /* REQUIRES: all entries were noted, and no transaction runs. */
 void auditor_check(const struct auditor *auditor, struct cluster *cluster);
 
+/* Checks that no transactions wait for each other in a cycle. The timeout of their waits would end
+ * such a deadlock with an error that clients must accept in most runs. Call in each step. */
+void auditor_check_waits(struct cluster *cluster);
+
+/* Returns whether the node has a part in the shard that has waited this long for its next message,
+ * is not prepared, and is not the part in the first shard. */
+bool auditor_finds_idle_part(const struct node *node, uint32_t shard, uint64_t us);
 /* Returns the number of key locks that the node has in the shard. */
 uint64_t auditor_count_locks(const struct node *node, uint32_t shard);
 /* Returns whether no member has a part, a decision, a lock or a request that waits for one. */

@@ -259,7 +259,7 @@ static bool draws_short_timeout(const struct cluster *cluster)
     if (node_mutant_planted != NODE_MUTANT_none)
         return false;
 #endif
-    return !cluster->storm.is_drawn && cluster->seed % 5 == 0;
+    return !cluster->storm.is_drawn && !cluster->is_gentle && cluster->seed % 5 == 0;
 }
 
 static void shorten_timeout(struct cluster *cluster)
@@ -277,7 +277,8 @@ static void shorten_timeout(struct cluster *cluster)
 /* Planted bugs get lost disks only if they need them. */
 static bool draws_wipes(const struct cluster *cluster)
 {
-    if (cluster->storm.is_drawn || cluster->options.replace > 0 || cluster->founders < 3)
+    if (cluster->storm.is_drawn || cluster->is_gentle || cluster->options.replace > 0 ||
+        cluster->founders < 3)
         return false;
 #ifdef NODE_MUTANTS
     if (node_mutant_planted != NODE_MUTANT_none)
@@ -298,25 +299,40 @@ static void allow_wipes(struct cluster *cluster)
     }
 }
 
+static void draw_size(struct cluster *cluster, enum mode mode)
+{
+    static const uint64_t counts[] = {1, 3, 3, 3, 3, 3, 3, 5};
+    cluster->founders = (int)draw_of(&cluster->prng, counts, COUNT_OF(counts));
+    cluster->shards = (uint32_t)prng_between(&cluster->prng, 1, CLUSTER_SHARDS_MAX);
+    if (cluster->is_gentle || (mode == MODE_TRANSACTIONS && cluster->shards == 1))
+        cluster->shards = CLUSTER_SHARDS_MAX;
+    if (cluster->is_gentle)
+        cluster->founders = 3;
+    if (NODE_MUTANT(runs_delay_earlier_writes))
+        cluster->founders = 1;
+    cluster->node_count = cluster->founders;
+}
+
+static bool draws_replacements(struct cluster *cluster)
+{
+    return !cluster->is_gentle &&
+           (prng_chance(&cluster->prng, REPLACING_PER_MILLION) ||
+            NODE_MUTANT(newer_views_are_ignored) || NODE_MUTANT(replaced_disks_count));
+}
+
 static void begin(struct cluster *cluster, uint64_t seed, bool is_traced, bool is_storm,
                   enum mode mode)
 {
-    static const uint64_t counts[] = {1, 3, 3, 3, 3, 3, 3, 5};
     *cluster = (struct cluster){
         .seed = seed, .is_traced = is_traced, .storm.is_drawn = is_storm, .now_us = 1};
     cluster->prng = prng_init(seed * 0x9e3779b97f4a7c15 + 3);
     struct prng *prng = &cluster->prng;
-    cluster->founders = cluster->node_count = (int)draw_of(prng, counts, COUNT_OF(counts));
-    cluster->shards = (uint32_t)prng_between(prng, 1, CLUSTER_SHARDS_MAX);
-    if (mode == MODE_TRANSACTIONS && cluster->shards == 1)
-        cluster->shards = CLUSTER_SHARDS_MAX;
-    if (NODE_MUTANT(runs_delay_earlier_writes))
-        cluster->founders = cluster->node_count = 1;
+    cluster->is_gentle = mode == MODE_TRANSACTIONS && !is_storm && seed % 4 == 2;
+    draw_size(cluster, mode);
     cluster->options = draw_options(prng);
     if (is_storm)
         storm_limit_cluster(cluster);
-    else if (prng_chance(prng, REPLACING_PER_MILLION) || NODE_MUTANT(newer_views_are_ignored) ||
-             NODE_MUTANT(replaced_disks_count))
+    else if (draws_replacements(cluster))
         draw_replacements(cluster);
     begin_nodes(cluster);
     begin_wires(cluster);

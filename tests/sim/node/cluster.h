@@ -71,6 +71,9 @@ struct cluster_node {
 struct cluster {
     uint64_t seed;
     bool is_traced, is_quiet;
+    /* A run for transactions in which all shards work most of the time: it has three nodes, three
+     * shards, and only the faults of a gentle aimer. */
+    bool is_gentle;
     struct prng prng;
     struct cluster_options options;
     int node_count; /* number of machines: the first members, and spares for new members */

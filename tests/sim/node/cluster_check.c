@@ -130,6 +130,7 @@ static void check_entry(struct cluster *cluster, int node, uint32_t id, const st
             pipeliners_note_entry(cluster, id, entry);
             cutters_note_entry(cluster, id, entry);
             historian_note_entry(&cluster->modes.historian, id, entry);
+            inspectors_note_entry(&cluster->modes.inspectors, id, entry);
             auditor_note_entry(&cluster->auditor, cluster, id, entry);
             if (!cluster->history.has_evictions)
                 check_tokens(cluster, id, entry);

@@ -103,20 +103,29 @@ static void remove_random_faults(struct cluster *cluster)
         storm_limit_world(&cluster->nodes[i].world.options);
 }
 
+/* `drawn` is a random number below 8. */
+static void prepare_faults_of_transactions(struct cluster *cluster, uint64_t drawn)
+{
+    struct modes *modes = &cluster->modes;
+    if (cluster->is_gentle || drawn < 5)
+        remove_random_faults(cluster);
+    if (cluster->is_gentle || drawn != 0 || !bystander_init(&modes->bystander, cluster))
+        aimer_init(&modes->aimer, &modes->prng, cluster->is_gentle);
+    if (!cluster->is_gentle && drawn == 2) /* Leaders change between two steps of one part. */
+        cluster->options.transfer = 50000;
+}
+
 static void prepare_transactions(struct cluster *cluster)
 {
     struct modes *modes = &cluster->modes;
     bool is_storm = cluster->storm.is_drawn;
-    uint64_t drawn = NODE_MUTANT(txn_new_leader_prepares) ? 2 : prng_below(&modes->prng, 8);
+    uint64_t drawn = prng_below(&modes->prng, 8);
     enum teller_reach reach = (enum teller_reach)prng_below(&modes->prng, TELLER_REACHES);
-    if (!is_storm && drawn < 5)
-        remove_random_faults(cluster);
-    if (!is_storm && drawn == 0 && bystander_init(&modes->bystander, cluster))
-        reach = TELLER_KEYS; /* A request for whole shards may delay all others. */
-    else if (!is_storm)
-        aimer_init(&modes->aimer);
-    if (!is_storm && drawn == 2) /* Leaders change between two steps of one part. */
-        cluster->options.transfer = 50000;
+    if (!is_storm)
+        prepare_faults_of_transactions(cluster, drawn);
+    /* A request for whole shards may delay all others. */
+    if (modes->bystander.is_drawn || (cluster->is_gentle && drawn < 6))
+        reach = TELLER_KEYS;
     cluster->caller_count = 1; /* The other clients take the place of the callers. */
     historian_init(&modes->historian, cluster->seed % 3 == 0);
     if (drawn % 3 == 1 && !is_storm) {
@@ -134,6 +143,8 @@ static void prepare_transactions(struct cluster *cluster)
         porters_init(&modes->porters);
     if (reach != TELLER_EVERYTHING && cluster->seed % 3 == 1 && cluster->shards > 1)
         twins_init(&modes->twins, cluster);
+    if (cluster->is_gentle || prng_below(&modes->prng, 3) == 0)
+        inspectors_init(&modes->inspectors, cluster);
 }
 
 void modes_init(struct cluster *cluster, enum mode mode)
@@ -182,7 +193,10 @@ void modes_step(struct cluster *cluster)
     historian_step(&modes->historian, cluster);
     twins_step(&modes->twins, cluster);
     jugglers_step(&modes->jugglers, cluster);
+    inspectors_step(&modes->inspectors, cluster);
     aimer_step(&modes->aimer, cluster);
+    if (modes->mode == MODE_TRANSACTIONS)
+        auditor_check_waits(cluster);
 }
 
 void modes_hang_up(struct cluster *cluster, int node)
@@ -203,6 +217,7 @@ void modes_hang_up(struct cluster *cluster, int node)
     porters_hang_up(&modes->porters, node);
     twins_hang_up(&modes->twins, node);
     jugglers_hang_up(&modes->jugglers, node);
+    inspectors_hang_up(&modes->inspectors, node);
     bystander_hang_up(&modes->bystander, node);
 }
 
@@ -216,7 +231,8 @@ bool modes_are_idle(const struct cluster *cluster)
     for (int i = 0; i < MODES_CACHES; i++)
         is_waiting |= modes->caches[i].replies > 0;
     return !is_waiting && jugglers_are_idle(&modes->jugglers) &&
-           tellers_are_idle(&modes->tellers) && porters_are_idle(&modes->porters);
+           tellers_are_idle(&modes->tellers) && porters_are_idle(&modes->porters) &&
+           inspectors_are_idle(&modes->inspectors);
 }
 
 void modes_read_back(struct cluster *cluster)

@@ -8,6 +8,7 @@
 #include "counter.h"
 #include "porter.h"
 #include "historian.h"
+#include "inspector.h"
 #include "juggler.h"
 #include "messenger.h"
 #include "reader.h"
@@ -20,7 +21,7 @@ enum mode {
     MODE_REPLICAS, /* READONLY, WATCH and CLIENT TRACKING: readers and caches */
     MODE_EVICTION, /* ONCE while keys are evicted: a repeater */
     MODE_QUEUES,   /* SQS: messengers */
-    /* Requests over several shards: tellers, porters and a bystander, with aimed faults. */
+    /* Requests over several shards: tellers, inspectors, porters and others, with aimed faults. */
     MODE_TRANSACTIONS,
 };
 
@@ -41,6 +42,7 @@ struct modes {
     struct aimer aimer;
     struct historian historian;
     struct twins twins;
+    struct inspectors inspectors;
     uint64_t checked; /* number of replies that were compared with earlier ones */
 };
 
