@@ -3,7 +3,6 @@
  *
  * A held slot is what the ring slot of the object would be. So a key has one K row however many
  * steps have changed it, and releasing an object only moves its slot into the ring. */
-#include "base/mutants.h"
 #include "keyspace/hot_held.h"
 #include "keyspace/hot_internal.h"
 
@@ -44,8 +43,7 @@ void hot_hold_object(struct hot *hot, struct hot_slot slot)
     struct object *object = slot.object;
     slot.access = hot_access(hot, object);
     if (object->is_ahead) {
-        ASSERT(hot_slot_of(hot, object)->index <= hot->released ||
-               NODE_MUTANT(txn_part_reads_uncommitted));
+        ASSERT(hot_slot_of(hot, object)->index <= hot->released);
         hot_slot_of(hot, object)->object = NULL;
     }
     struct held_changes *owner = hot->held.active;

@@ -179,8 +179,10 @@ void decisions_answer_query(struct decisions *decisions, uint64_t node,
         return;
     if (decision != NULL && decision->state != DECISION_PROPOSED)
         send_commit(decisions, decision, node, query->shard);
-    if (decision != NULL || (coordinators->is_running(coordinators->ctx, query->id) &&
-                             !NODE_MUTANT(txn_running_is_aborted)))
+    /* The planted bug spares the part in the first shard, whose abort would prevent the commit. */
+    bool ignores_attempt = NODE_MUTANT(txn_running_is_aborted) && query->shard != query->id.shard;
+    if (decision != NULL ||
+        (coordinators->is_running(coordinators->ctx, query->id) && !ignores_attempt))
         return;
     (void)txn_wire_send(
         decisions->wire, node,

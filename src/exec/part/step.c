@@ -687,12 +687,13 @@ static bool has_unapplied_keys(struct step *step, const struct hot *hot)
     struct txn_lock lock;
     if (step->input.last_change_index == 0)
         step->input.last_change_index = hot_last_change_index(hot) + 1;
-    if (hot_last_change_index(hot) == 0 || NODE_MUTANT(txn_part_reads_uncommitted))
+    if (hot_last_change_index(hot) == 0)
         return false;
     for (struct bytes rest = buf_bytes(&step->input.locks); txn_lock_next(&rest, &lock);) {
         uint64_t index = lock.keyspace == HOT_QUEUES ? step->input.last_change_index - 1
                                                      : find_change_index(hot, lock);
-        if (index > hot->released)
+        bool is_ignored = NODE_MUTANT(txn_part_reads_uncommitted) && !lock.is_exclusive;
+        if (index > hot->released && !is_ignored)
             return true;
     }
     return hot->map_index > hot->released;

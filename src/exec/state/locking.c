@@ -316,7 +316,9 @@ static bool ignores_locks_of_keys(const struct exec *exec, const struct request 
 
 enum lock_passage exec_pass_locks(struct exec_shard *es, struct request *request)
 {
-    if (NODE_MUTANT(txn_commands_ignore_locks))
+    /* Held objects and whole parts have further guards, which would hide the planted bug. */
+    if (NODE_MUTANT(txn_commands_ignore_locks) && es->hot->held.count == 0 &&
+        !exec_is_whole_shard_locked(es))
         return LOCKS_PASSED;
     bool may_write = exec_request_may_write(request);
     struct lock_request locks = {.keys = list_locks(es->exec, request, may_write)};
