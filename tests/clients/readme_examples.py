@@ -148,7 +148,7 @@ def several_shards_execute_the_default_pipeline_of_redis_py(_):
 
 @test
 def a_follower_loads_a_value_again_after_each_write(_):
-    with Nodes(3, cluster_enabled="no") as nodes:
+    with Nodes(3, cluster_enabled="no") as nodes, nodes.stable_leaders():
         follower = nodes[nodes.leader() % 3 + 1]
         with follower.client() as client:
             ask(client, "READONLY", "OK")
@@ -161,7 +161,7 @@ def a_follower_loads_a_value_again_after_each_write(_):
 def info_has_each_field_of_the_table_for_monitoring(_):
     rows = re.findall(r"^\| (raft|persistence|memory|stats) \| ([^|]*) \|", readme.text(), re.M)
     assert len(rows) > 10, rows
-    with Nodes(3) as nodes, nodes[nodes.leader()].client() as client:
+    with Nodes(3) as nodes, nodes[nodes.leader()].client() as client, nodes.stable_leaders():
         for section, fields in rows:
             info = client("INFO", section).decode()
             for field in re.findall(r"`([^`]+)`", fields):

@@ -235,6 +235,9 @@ class Cluster:
         if server.has_died():
             raise AssertionError(f"node {number}: {server.last_words()}")
 
+    def stable_leaders(self):
+        return quoin.stable_leaders(self.nodes.values())
+
     def followers(self, leader):
         return [number for number in self.nodes if number != leader]
 

@@ -92,6 +92,11 @@ class Companions:
             assert time.monotonic() < deadline, f"the leaders are {leaders}\n{self.last_words()}"
             time.sleep(0.005)
 
+    def has_other_leaders(self):
+        """Whether node 1 reports that a shard has lost its leader of LEADERS."""
+        return any(leader != LEADERS[shard % len(LEADERS)] for shard, leader in
+                   enumerate(field_of_shards(self.call(FRONT, "INFO", "raft"), "leader")))
+
     def wait_until_applied(self, client):
         """Returns when node 1, which `client` is connected to, has applied all present entries."""
         infos = [client("INFO", "raft"), *(self.call(node, "INFO", "raft") for node in LEADERS[:2])]

@@ -5,10 +5,11 @@
         nodes[2].kill()
 """
 
+import functools
 import threading
 import time
 
-from quoin import Server, free_port, parse_info, wait_for
+from quoin import Server, free_port, parse_info, stable_leaders, wait_for
 from resp import Client, ConnectionClosed, Error
 
 SECRET = "tests-of-this-file"
@@ -139,6 +140,9 @@ class Nodes:
             return None
         return wait_for(look, 30, f"a leader of shard {shard}")
 
+    def stable_leaders(self):
+        return stable_leaders([self.servers[number] for number in self.running()])
+
     def wait_for_leaders(self):
         """Until every running node knows who leads each shard."""
         shards = int(self.directives.get("shards", 1))
@@ -253,6 +257,17 @@ class Writer:
         found = int(self.nodes.on_leader("GET", self.counter))
         assert self.acknowledged <= found <= self.sent, (self.acknowledged, found, self.sent)
         assert self.acknowledged > 0, self.errors
+
+
+def needs_stable_leaders(nodes):
+    """Puts a whole test into stable_leaders. nodes() returns the Nodes that the tests share."""
+    def decorate(function):
+        @functools.wraps(function)
+        def run(*arguments):
+            with nodes().stable_leaders():
+                function(*arguments)
+        return run
+    return decorate
 
 
 def free_ports(count):

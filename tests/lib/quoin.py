@@ -29,11 +29,13 @@ import argparse
 import atexit
 import binascii
 import collections
+import contextlib
 import ctypes
 import functools
 import inspect
 import os
 import random
+import re
 import shutil
 import signal
 import socket
@@ -53,6 +55,7 @@ PR_SET_PDEATHSIG = 1
 START_SECONDS = 30
 STOP_SECONDS = 30
 SLOTS = 16384
+REPEATS_MAX = 2  # of a test, after unplanned elections
 
 # What only Quoin knows; left out for others.
 QUOIN_ONLY = {"shards", "wal-segment-size", "flush-bytes", "flush-age-ms", "entry-max",
@@ -173,10 +176,18 @@ class Server:
     def __enter__(self):
         return self
 
-    def __exit__(self, kind, *_):
+    def __exit__(self, kind, failure, _):
         if kind is not None and self.has_died():
             LAST_WORDS.append(self.last_words())
+        is_unplanned = isinstance(failure, AssertionError) and self.has_other_leaders()
         self.delete()
+        if is_unplanned:
+            raise UnplannedElection from failure
+
+    def has_other_leaders(self):
+        """With --via-follower: all nodes run, but an election has made `leaders` wrong."""
+        return bool(self.companions) and self in SERVERS and not self.has_died() and \
+            self.companions.has_other_leaders()
 
     def has_died(self):
         """Ended without being told to."""
@@ -455,6 +466,40 @@ def with_enough_time(attempt, ms):
     return ms
 
 
+class UnplannedElection(Exception):
+    """Makes the runner repeat a test."""
+
+
+@contextlib.contextmanager
+def stable_leaders(servers):
+    """For steps that need the present leaders, and that do not change them. A stall of 300 ms may
+    cause an election at any time. If the steps fail after an election, the test is repeated. So
+    this is not for a check that must also hold during elections."""
+    before = leaderships(servers)
+    try:
+        yield
+    except Exception as failure:
+        if leaderships(servers) not in (before, None):
+            raise UnplannedElection from failure
+        raise
+
+
+def leaderships(servers):
+    """The set of (port, shard, term) of all leaders. None if a node does not answer."""
+    found = set()
+    for server in servers:
+        try:
+            with server.client(timeout=5) as client:
+                info = client("INFO", "raft")
+        except (OSError, ConnectionClosed):
+            return None
+        if isinstance(info, Error):
+            return None
+        found |= {(server.port, *pair) for pair in
+                  re.findall(rb"^shard(\d+):role=leader,.*?\bterm=(\d+)", info, re.MULTILINE)}
+    return found
+
+
 def flush(client):
     """Returns when the node has written its applied changes to LevelDB."""
     assert client("RAFT", "SNAPSHOT") == b"OK"
@@ -669,19 +714,35 @@ class Shared:
         self.directives = directives
         self.server = None
 
-    def run(self, function):
+    def run(self, function, repeats=REPEATS_MAX):
         """None, or what went wrong."""
         clients = []
         try:
-            function(*[self.argument(name, clients)
-                       for name in inspect.signature(function).parameters])
+            self.call(function, clients)
             self.check_alive()
             return None
+        except UnplannedElection as election:
+            if repeats == 0:
+                return traceback.format_exc() + self.last_words()
+            print(f"# note: {function.__name__} is repeated, because it has failed after an "
+                  f"election: {shorten(election.__cause__)}")
+            LAST_WORDS.clear()
         except Exception:
             return traceback.format_exc() + self.last_words()
         finally:
             for client in clients:
                 client.close()
+        return self.run(function, repeats - 1)
+
+    def call(self, function, clients):
+        try:
+            function(*[self.argument(name, clients)
+                       for name in inspect.signature(function).parameters])
+        except AssertionError as failure:
+            if uses_shared_server(function) and self.server and self.server.has_other_leaders():
+                self.stop()
+                raise UnplannedElection from failure
+            raise
 
     def argument(self, name, clients):
         if name not in SHARED:

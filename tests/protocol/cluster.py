@@ -8,7 +8,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from nodes import Nodes, Writer, fields, info_of, shard_line  # noqa: E402
+from nodes import Nodes, Writer, fields, info_of, needs_stable_leaders, shard_line  # noqa: E402
 from quoin import E, Server, ask, asks, is_error, main, same, test, wait_for  # noqa: E402
 from resp import Client, Map, Verbatim  # noqa: E402
 
@@ -98,6 +98,7 @@ def nodes():
 
 
 @test(only="quoin")
+@needs_stable_leaders(nodes)
 def requests_for_a_shard_led_elsewhere_are_moved_there(_):
     for number in nodes().running():
         with nodes()[number].client() as client:
@@ -140,6 +141,7 @@ def slots_list_the_leader_and_then_the_nodes_that_lead_no_shard(_):
 
 
 @test(only="quoin")
+@needs_stable_leaders(nodes)
 def shards_have_redis_fields_in_redis_order(_):
     order = [b"id", b"port", b"ip", b"endpoint", b"role", b"replication-offset", b"health"]
     with nodes()[1].client() as client, nodes()[1].client(protocol=3) as client3:
@@ -223,6 +225,7 @@ def cluster_info_and_links_report_the_state(_):
 
 
 @test(only="quoin")
+@needs_stable_leaders(nodes)
 def keys_of_a_slot_are_counted_and_listed_by_its_leader(_):
     with nodes()[1].client() as client:
         slot = slot_of(client, "t")

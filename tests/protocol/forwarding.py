@@ -10,7 +10,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from nodes import Nodes  # noqa: E402
+from nodes import Nodes, needs_stable_leaders  # noqa: E402
 from quoin import Server, main, same, test, wait_for  # noqa: E402
 from resp import NULL_ARRAY, Client, ConnectionClosed, Error, Push, typed  # noqa: E402
 
@@ -69,6 +69,7 @@ def replies_through(number, database, protocol, at_once):
 
 
 @test(only="quoin")
+@needs_stable_leaders(nodes)
 def a_follower_replies_like_the_leader(_):
     leader = nodes().leader()
     for protocol in (2, 3):
@@ -80,6 +81,7 @@ def a_follower_replies_like_the_leader(_):
 
 
 @test(only="quoin")
+@needs_stable_leaders(nodes)
 def a_readonly_client_gets_its_own_writes_and_can_use_watch(_):
     with nodes()[follower()].client() as client:
         same(client("READONLY"), b"OK")
@@ -129,6 +131,7 @@ def the_home_refuses_an_argument_above_the_limit_and_forwards_nothing_of_it(_):
 
 
 @test(only="quoin")
+@needs_stable_leaders(nodes)
 def the_query_limit_of_the_leader_does_not_apply_to_clients_of_other_nodes(_):
     leader = nodes().leader()
     configure(leader, "client-query-buffer-limit", "1mb")
@@ -157,6 +160,7 @@ def a_blocked_client_receives_an_element_that_is_pushed_through_another_node(_):
 
 
 @test(only="quoin")
+@needs_stable_leaders(nodes)
 def only_its_own_node_closes_a_client(_):
     leader = nodes().leader()
     with nodes()[follower()].client() as client, nodes()[leader].client() as admin:
@@ -245,6 +249,7 @@ def a_client_can_be_unblocked_while_its_request_waits_for_a_script(_):
 
 
 @test(only="quoin")
+@needs_stable_leaders(nodes)
 def a_client_that_waits_for_copies_can_be_unblocked(_):
     number = follower()
     with nodes()[number].client(timeout=10) as client, nodes()[number].client() as admin:
@@ -266,6 +271,7 @@ def a_blocked_client_that_disconnects_takes_no_element(_):
 
 
 @test(only="quoin")
+@needs_stable_leaders(nodes)
 def keys_read_through_a_follower_are_tracked(_):
     with Client(nodes().port(follower()), protocol=3) as client, \
             nodes()[nodes().leader()].client() as writer:

@@ -50,7 +50,7 @@ def every_node_is_the_master(_):
 
 @test(only="quoin")
 def operators_still_see_who_leads(_):
-    with Nodes(3, cluster_enabled="no") as nodes:
+    with Nodes(3, cluster_enabled="no") as nodes, nodes.stable_leaders():
         leader = nodes.leader()
         for number in nodes.running():
             same(shard_line(nodes.raft(number))["leader"], str(leader))

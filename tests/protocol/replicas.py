@@ -9,7 +9,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from nodes import Nodes, Writer, fields, info_of  # noqa: E402
+from nodes import Nodes, Writer, fields, info_of, needs_stable_leaders  # noqa: E402
 from quoin import E, ask, asks, is_error, main, same, test, wait_for, with_enough_time  # noqa: E402
 from resp import NULL_ARRAY, Error  # noqa: E402
 
@@ -44,6 +44,7 @@ def moved(slot=None):
 # --- Reads ---
 
 @test(only="quoin")
+@needs_stable_leaders(nodes)
 def a_readonly_connection_reads_from_a_follower(_):
     nodes().on_leader("SET", "{a}k", "v", "EX", 1000)
     nodes().on_leader("HSET", "{a}h", *BIG)
@@ -67,6 +68,7 @@ def a_readonly_connection_reads_from_a_follower(_):
 
 
 @test(only="quoin")
+@needs_stable_leaders(nodes)
 def a_replica_cannot_be_populated(_):
     with reader(followers()[0]) as r:
         wait_for(lambda: isinstance(r("DBSIZE"), int), what="a replica that can be read")
@@ -75,6 +77,7 @@ def a_replica_cannot_be_populated(_):
 
 
 @test(only="quoin")
+@needs_stable_leaders(nodes)
 def writes_and_blocking_commands_are_sent_to_the_leader(_):
     with reader(followers()[0]) as client:
         for words in ("SET {a}k x", "DEL {a}k", "GETEX {a}k", "GETDEL {a}k", "SORT {a}l STORE {a}m",
@@ -89,6 +92,7 @@ def writes_and_blocking_commands_are_sent_to_the_leader(_):
 
 
 @test(only="quoin")
+@needs_stable_leaders(nodes)
 def transactions_and_scripts_that_read_run_at_a_follower(_):
     script = "return redis.call('LRANGE',KEYS[1],0,-1)"
     with reader(followers()[0]) as client:
@@ -115,6 +119,7 @@ def a_transaction_that_needs_no_shard_runs_anywhere(_):
 
 
 @test(only="quoin")
+@needs_stable_leaders(nodes)
 def expired_keys_are_hidden_by_followers_and_deleted_by_the_leader(_):
     with nodes()[nodes().leader()].client() as leader, reader(followers()[0]) as client:
         ask(leader, "DEBUG SET-ACTIVE-EXPIRE 0", "OK")
@@ -195,6 +200,7 @@ def a_watch_at_a_replica_allows_no_write_and_own_writes_outlast_the_leadership(_
 # --- What tools see ---
 
 @test(only="quoin")
+@needs_stable_leaders(nodes)
 def one_node_reports_the_role_master(_):
     leader = nodes().leader()
     nodes().wait_until_alike()
@@ -315,7 +321,7 @@ def the_nodes_are_stopped(_):
 
 @test(only="quoin")
 def clients_without_slots_can_ask_for_another_redirect(_):
-    with Nodes(3, cluster_enabled="no") as plain:
+    with Nodes(3, cluster_enabled="no") as plain, plain.stable_leaders():
         leader = plain.leader()
         plain.on_leader("SET", "a", "v")
         plain.wait_until_alike()

@@ -16,7 +16,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 from cluster import Cluster  # noqa: E402
 from links import FORWARD  # noqa: E402
-from nodes import Nodes, info_of  # noqa: E402
+from nodes import Nodes, info_of, needs_stable_leaders  # noqa: E402
 from quoin import Server, main, same, test, wait_for, with_enough_time  # noqa: E402
 from resp import Client, Push  # noqa: E402
 
@@ -56,8 +56,9 @@ def run(port, scenario, settings):
 def compare(scenario, **settings):
     """Returns the result of scenario(port), which is the same on both kinds of nodes."""
     settings = {name.replace("_", "-"): value for name, value in settings.items()}
-    forwarded = run(follower_port(), scenario, settings)
-    same(forwarded, run(RUNNING["single"].port, scenario, settings))
+    with nodes().stable_leaders():
+        forwarded = run(follower_port(), scenario, settings)
+        same(forwarded, run(RUNNING["single"].port, scenario, settings))
     return forwarded
 
 
@@ -214,6 +215,7 @@ def a_denial_inside_a_script_is_logged_at_the_home(_):
 
 
 @test(only="quoin")
+@needs_stable_leaders(nodes)
 def the_home_does_not_log_the_denial_of_a_blocked_request(_):
     def scenario(port):
         with Client(port) as admin, Client(port) as client, \
@@ -231,6 +233,7 @@ def the_home_does_not_log_the_denial_of_a_blocked_request(_):
 
 
 @test(only="quoin")
+@needs_stable_leaders(nodes)
 def info_keyspace_lacks_the_writes_of_its_own_forwarded_transaction(_):
     def scenario(port):
         with Client(port) as client:
@@ -257,7 +260,7 @@ def a_long_user_name_does_not_get_the_rights_of_its_prefix(_):
 
 @test(only="quoin")
 def a_command_for_several_shards_is_counted_once(_):
-    with Nodes(3, shards=4, **PLAIN) as sharded:
+    with Nodes(3, shards=4, **PLAIN) as sharded, sharded.stable_leaders():
         sharded.wait_for_leaders()
         number = next(number for number in sharded.running() if number != sharded.leader())
         with tracking(sharded.port(number)) as client:
@@ -277,7 +280,8 @@ def a_command_for_several_shards_is_counted_once(_):
 @test(only="quoin")
 def keys_that_a_replica_reads_are_not_evicted(_):
     for limits in [{"maxmemory": "6mb"}, {"maxmemory": "4mb", "maxdata": "6mb"}]:
-        with Nodes(3, maxmemory_policy="allkeys-lru", **limits, **PLAIN) as cache:
+        with Nodes(3, maxmemory_policy="allkeys-lru", **limits, **PLAIN) as cache, \
+                cache.stable_leaders():
             leader = cache.leader()
             with cache[leader].client() as writer, cache[leader % 3 + 1].client() as reader:
                 keys = [f"read{number}" for number in range(30)]
@@ -399,6 +403,7 @@ def a_change_that_the_read_has_seen_causes_no_invalidation(_):
 
 
 @test(only="quoin")
+@needs_stable_leaders(nodes)
 def too_many_reads_for_a_report_invalidate_the_whole_cache(_):
     with tracking(follower_port()) as client:
         script = "for i = 1, 12000 do redis.call('GET', string.rep('k', 100) .. i) end"
@@ -422,7 +427,7 @@ def a_message_to_the_own_connection_follows_the_reply(_):
 
 @test(only="quoin")
 def a_result_from_a_receipt_has_its_report(_):
-    with Cluster(3, cluster_enabled="no") as cluster:
+    with Cluster(3, cluster_enabled="no") as cluster, cluster.stable_leaders():
         leader = cluster.wait_for_leader()
         home = next(number for number in cluster.nodes if number != leader)
         with tracking(cluster.nodes[home].port) as client:
@@ -464,7 +469,7 @@ def requests_that_are_repeated_at_a_new_leader_are_counted_once(_):
 @test(only="quoin")
 def broadcasts_that_overtake_a_reply_are_followed_by_an_invalidation_of_all_keys(_):
     read = "redis.log(redis.LOG_WARNING, 'has read k') return redis.call('GET', KEYS[1])"
-    with Cluster(3, cluster_enabled="no") as cluster:
+    with Cluster(3, cluster_enabled="no") as cluster, cluster.stable_leaders():
         leader = cluster.wait_for_leader()
         home = next(number for number in cluster.nodes if number != leader)
         with tracking(cluster.nodes[home].port, "BCAST") as client, \
@@ -483,7 +488,7 @@ def broadcasts_that_overtake_a_reply_are_followed_by_an_invalidation_of_all_keys
 
 @test(only="quoin")
 def a_broadcast_that_overtakes_the_reply_of_a_blocked_read_is_repeated(_):
-    with Cluster(3, cluster_enabled="no") as cluster:
+    with Cluster(3, cluster_enabled="no") as cluster, cluster.stable_leaders():
         leader = cluster.wait_for_leader()
         home = cluster.followers(leader)[0]
         message = [b"invalidate", [b"s"]]
@@ -503,7 +508,7 @@ def a_broadcast_that_overtakes_the_reply_of_a_blocked_read_is_repeated(_):
 
 @test(only="quoin", waits=True)
 def a_node_that_is_cut_off_invalidates_all_keys(_):
-    with Cluster(3, cluster_enabled="no") as cluster:
+    with Cluster(3, cluster_enabled="no") as cluster, cluster.stable_leaders():
         leader = cluster.wait_for_leader()
         cut, healthy = (number for number in cluster.nodes if number != leader)
         with tracking(cluster.nodes[healthy].port) as spared, \

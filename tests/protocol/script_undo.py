@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Scripts that are killed or refused halfway are undone, through whichever node they are killed."""
 
+import contextlib
 import os
 import signal
 import sys
@@ -176,7 +177,8 @@ def the_memory_only_mode_undoes_nothing(_):
 
 @test(only="quoin")
 def any_node_kills_the_scripts_of_the_leader_and_of_replicas(_):
-    with Nodes(3, busy_reply_threshold=20, **{"cluster-enabled": "no"}) as nodes:
+    with Nodes(3, busy_reply_threshold=20, **{"cluster-enabled": "no"}) as nodes, \
+            nodes.stable_leaders():
         home, other = followers(nodes)
         with nodes[home].client() as s, nodes[other].client() as r, nodes[home].client() as reader:
             asks(r, ("SCRIPT KILL", NOTBUSY), (["FUNCTION", "LOAD", LIBRARY], b"l"),
@@ -223,9 +225,10 @@ def a_killed_script_is_not_repeated_when_its_leader_fails(_):
 
 @test(only="quoin")
 def one_kill_ends_the_scripts_of_all_shards_of_a_redis_cluster(_):
-    with Nodes(3, shards=3, busy_reply_threshold=20) as nodes:
+    with Nodes(3, shards=3, busy_reply_threshold=20) as nodes, contextlib.ExitStack() as stack:
         wait_for(lambda: len({nodes.leader(shard) for shard in range(3)}) == 3, seconds=60,
                  what="one shard for each node")
+        stack.enter_context(nodes.stable_leaders())
         leaders = [nodes.leader(shard) for shard in range(3)]
         keys = ("b", "c", "a")  # one key of each shard
         clients = [nodes[number].client() for number in leaders]

@@ -217,7 +217,7 @@ def a_forwarded_transaction_runs_the_script_that_it_has_loaded(_):
 @test(only="quoin")
 def scripts_are_stored_for_a_user_with_few_rights(_):
     """The leader executes the record write although the default user may do nothing."""
-    with Nodes(3, cluster_enabled="no") as nodes:
+    with Nodes(3, cluster_enabled="no") as nodes, nodes.stable_leaders():
         leader, follower = nodes.leader(), followers(nodes)[0]
         with nodes[follower].client() as client:
             ask(client, "ACL SETUSER app on >p ~* -@all +eval +script|load +script|exists", "OK")
