@@ -57,7 +57,7 @@ static struct store *store_new(const struct store_options *options)
                                                                      ? options->write_buffer_size
                                                                      : WRITE_BUFFER_DEFAULT,
                                             .open_files_max = options->open_files_max};
-    store->busy_memtable_size_max = options->busy_memtable_size_max;
+    store->memtable.busy_size_max = options->busy_memtable_size_max;
     store->identity =
         (struct meta_identity){.identity = options->identity, .shard = options->shard};
     store->active = row_buffer_new();

@@ -96,7 +96,8 @@ struct store_preparation {
 /* The rows in LevelDB's memory, which LevelDB would have to replay at its next opening. */
 struct memtable_estimate {
     size_t size;
-    size_t values_size; /* bytes in value files to which these rows point */
+    size_t values_size;   /* bytes in value files to which these rows point */
+    size_t busy_size_max; /* store_options.busy_memtable_size_max */
 };
 
 struct store {
@@ -105,7 +106,6 @@ struct store {
     char generation[GENERATION_NAME_SIZE];
     struct buf path; /* "DIR/generation" with a 0 byte */
     struct kv_options kv_options;
-    size_t busy_memtable_size_max;
     struct meta_identity identity;
 
     enum store_phase phase;
@@ -203,7 +203,7 @@ MUST_USE enum store_err store_read_receipts(struct kv *kv, const char *path,
 /* To be called when LevelDB has no rows in its memory, or is about to write them to a table. */
 static inline void store_reset_memtable_size(struct store *store)
 {
-    store->memtable = (struct memtable_estimate){0};
+    store->memtable.size = store->memtable.values_size = 0;
 }
 
 /* Schedules a sweep, because G rows have become durable. */

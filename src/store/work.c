@@ -287,7 +287,7 @@ static bool memtable_is_due(const struct store *store)
     const struct memtable_estimate *memtable = &store->memtable;
     if (store->is_closing || store_buffered_bytes(store) <= QUIET_SIZE_MAX)
         return memtable->size + memtable->values_size > MEMTABLE_SIZE_MAX;
-    return memtable->size > MEMTABLE_SIZE_MAX && memtable->size > store->busy_memtable_size_max;
+    return memtable->size > MEMTABLE_SIZE_MAX && memtable->size > memtable->busy_size_max;
 }
 
 static bool values_are_due(const struct store *store)
