@@ -1,6 +1,5 @@
 """What several shards cost: processor time, pipelines, requests over shards, cuts, job queues."""
 
-import binascii
 import contextlib
 import os
 import statistics
@@ -12,22 +11,21 @@ from .forward import Writer
 from .nodes import READY_SECONDS, QuoinNodes
 
 from programs import Background, check_node_packages, find  # noqa: E402 (base has found them)
-from quoin import wait_for  # noqa: E402
+from quoin import parse_info, shard_of, wait_for  # noqa: E402
 
 MANY = 64  # shards of the rows about processor time
 SHARDS = 16  # of all other rows
 VALUE = 64
 KEYS = 10  # of an MGET or MSET
-JOB_ROUNDS = min(ROUNDS, 1 if QUICK else 3)
 RANDOM = f"-d {VALUE} -r {LARGE_KEYS}"
 MGET = "MGET" + " key:__rand_int__" * KEYS
 MSET = "MSET" + f" key:__rand_int__ {'x' * VALUE}" * KEYS
 
 
-def compare_row(what, unit, target, first, second, rounds=ROUNDS):
+def compare_row(what, unit, target, first, second):
     """Calls both functions in turn, and prints the ratio of their results."""
     samples = {"first": [], "second": []}
-    for _ in range(rounds):
+    for _ in range(ROUNDS):
         samples["first"].append(first())
         samples["second"].append(second())
     keep(f"shards, {what}", samples, unit=unit)
@@ -106,12 +104,14 @@ def processor_time():
 
 # --- Pipelines, and requests over shards ----------------------------------------------------------
 
+def leads(nodes, one, key):
+    return nodes.raft(one)[shard_of(key, nodes.shards)]["role"] == "leader"
+
+
 def forwarded_key(nodes, one):
     """Returns a key whose shard another node leads."""
-    roles = [line["role"] for line in nodes.raft(one)]
-    keys = (b"key:%012d" % number for number in range(LARGE_KEYS))
-    return next(key for key in keys
-                if roles[binascii.crc_hqx(key, 0) % 16384 * SHARDS // 16384] != "leader").decode()
+    keys = (f"key:{number:012}" for number in range(LARGE_KEYS))
+    return next(key for key in keys if not leads(nodes, one, key))
 
 
 def latency_row(one, what, target, single, text, pipeline=1):
@@ -183,9 +183,16 @@ def requests_over_shards():
 
 
 # --- Job queues. Each class starts the programs of a library, and counts the completed jobs. ------
+# `group` is the text that the default key groups hash for the keys of the queue.
+
+def calls_of(client, command):
+    """A node counts the commands of its own clients, so this request is never forwarded."""
+    line = parse_info(client("INFO", "commandstats")).get(f"cmdstat_{command}", "calls=0")
+    return int(line.split(",")[0].removeprefix("calls="))
+
 
 class BullMQ:
-    jobs, target, database, progress = 5000, "≥ 0.9", 0, ("ZCARD", "bull:bench:completed")
+    jobs, target, group = 2000, "≥ 0.9", "bull:bench"
     program = os.path.join(ROOT, "utils/benchlib/bullmq_load.mjs")
 
     def check(self):
@@ -197,9 +204,12 @@ class BullMQ:
     def producer(self, port, count):
         return Background("node", self.program, "add", port, count)
 
+    def completed(self, client):
+        return client("ZCARD", "bull:bench:completed")
+
 
 class Sidekiq:
-    jobs, target, database, progress = 3000, "", 0, ("HLEN", "runs")
+    jobs, target, group = 1000, "", "queue"
 
     def check(self):
         find("sidekiq")
@@ -213,9 +223,12 @@ class Sidekiq:
     def producer(self, port, count):
         return self.start(port, "ruby", "sidekiq_jobs.rb", "Count", *range(count))
 
+    def completed(self, client):
+        return calls_of(client, "hincrby")
+
 
 class Celery:
-    jobs, target, database, progress = 600, "", 1, ("DBSIZE",)  # The database has the results.
+    jobs, target, group = 400, "", "celery"
 
     def check(self):
         with Background("/usr/bin/python3", "-c", "import celery") as python:
@@ -229,34 +242,54 @@ class Celery:
         program = f"from celery_tasks import add\nfor n in range({count}): add.delay(n, n)"
         return Background("/usr/bin/python3", "-c", program, PORT=port)
 
+    def completed(self, client):
+        return calls_of(client, "setex")  # of the results
 
-def jobs_per_second(library, nodes):
-    """The time begins with the first completed job, so it excludes the start of the programs."""
-    count = library.jobs // (5 if QUICK else 1)
-    with nodes.awake(), nodes.servers[0].client() as client:
-        assert client.pipeline(("FLUSHALL",), ("SELECT", library.database)) == [b"OK", b"OK"]
+
+def jobs_per_second(library, one):
+    """The time begins with the first completed job, so it excludes the start of the producer."""
+    count = library.jobs // (2 if QUICK else 1)
+    with one.client() as client:
+        before = library.completed(client)
 
         def wait_for_jobs(least):
             deadline = time.monotonic() + 2 * READY_SECONDS
-            while (done := client(*library.progress)) < least:
+            while (done := library.completed(client) - before) < least:
                 assert time.monotonic() < deadline, f"only {done} of {count} jobs are complete"
-                time.sleep(0.02)
+                time.sleep(0.01)
             return done, time.monotonic()
-        with library.worker(nodes.ports()[0]), library.producer(nodes.ports()[0], count):
+        with library.producer(one.port, count):
             first, begin = wait_for_jobs(1)
             last, end = wait_for_jobs(count)
-        return (last - first) / (end - begin)
+    return (last - first) / (end - begin)
 
 
-def job_row(library, one, many):
-    name = type(library).__name__
+@contextlib.contextmanager
+def job_sampler(library, nodes, is_at_leader):
+    """Starts a worker at the leader of the queue's shard, or at a follower. Yields a function that
+    measures the rate there."""
+    def has_role(one):
+        return leads(nodes, one, library.group) == is_at_leader
+    one = next(filter(has_role, nodes.servers))
+    with one.client() as client:
+        assert client("FLUSHALL") == b"OK"
+    with library.worker(one.port):
+        jobs_per_second(library, one)  # The first jobs of a worker are slower.
+        yield lambda: jobs_per_second(library, one)
+    assert has_role(one), "the shard of the queue has changed its leader"
+
+
+def job_row(library, is_at_leader, clusters):
+    what = f"{type(library).__name__}, at {'the leader' if is_at_leader else 'a follower'}"
     try:
         library.check()
     except AssertionError:
-        say_row(name, "is not installed", "", "", "", "")
+        say_row(what, "is not installed", "", "", "", "")
         return
-    compare_row(name, "jobs /s", library.target, lambda: jobs_per_second(library, one),
-                lambda: jobs_per_second(library, many), JOB_ROUNDS)
+    with contextlib.ExitStack() as stack:
+        samplers = [stack.enter_context(job_sampler(library, nodes, is_at_leader))
+                    for nodes in clusters]
+        compare_row(what, "jobs /s", library.target, *samplers)
 
 
 def job_queues():
@@ -264,13 +297,18 @@ def job_queues():
     if not libraries:
         return
     say_table(f"Job queues with {SHARDS} shards",
-              "A producer and a worker use one of three nodes, with the default key groups.",
-              "1 shard", f"{SHARDS} shards")
+              "A producer and a worker use one of three nodes, with the default key groups. In "
+              "both columns, this node has the role that the row names in the shard of the queue. "
+              "BullMQ uses only this shard. Sidekiq and Celery also have keys in other shards, "
+              "whose leaders may be anywhere, whereas a single shard has all keys at one leader. "
+              "So for these two, the leader's row favours one shard, and the follower's row "
+              f"favours {SHARDS}. A client that picks its node at random gets a follower in two of "
+              "three cases.", "1 shard", f"{SHARDS} shards")
+    # The idle cluster is not paused, because it would elect other leaders afterwards.
     with cluster(1) as one, cluster(SHARDS) as many:
-        one.pause()
-        many.pause()
         for library in libraries:
-            job_row(library, one, many)
+            for is_at_leader in (True, False):
+                job_row(library, is_at_leader, (one, many))
 
 
 def shards():
