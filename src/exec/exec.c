@@ -235,7 +235,6 @@ void exec_set_home(struct exec *exec, struct home *home)
 void exec_connect_transactions(struct exec *exec, struct rpc *rpc)
 {
     txn_wire_connect(exec->parts.txn_wire, rpc);
-    parts_group_finishes(exec->parts.txn_parts);
 }
 
 void exec_send_transaction_messages(struct exec *exec)

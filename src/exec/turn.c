@@ -305,8 +305,7 @@ bool exec_has_work(const struct exec *exec)
 bool exec_resumes_run_next_turn(const struct exec *exec)
 {
     return !list_is_empty(&exec->queues.next_turn) ||
-           coordinators_have_delays(exec->parts.coordinators) ||
-           parts_have_delays(exec->parts.txn_parts);
+           coordinators_have_delays(exec->parts.coordinators);
 }
 
 bool exec_wants_flush(const struct exec *exec)

@@ -716,67 +716,17 @@ static void an_older_cluster_gets_no_row_of_a_part(void **state)
     assert_string_equal(get(p), OLD);
 }
 
-/* ---- the finishes of a node with links (finish_group.h) ---- */
-
-/* Returns after the turn in which the part has received its outcome. A turn takes 1 ms. */
-static void commit_change(struct part_box *p)
+static void a_part_unlocks_in_the_turn_in_which_it_receives_its_outcome(void **state)
 {
+    struct part_box *p = *state;
     struct attempt *attempt = prepare_change(p);
     decide(p, attempt);
     for (int turns = 0; part_find(parts_of(p), attempt->id, OTHER)->state < PART_DECIDED; turns++) {
         assert_true(turns < ANSWER_TURNS_MAX);
         box_turn(&p->f->box);
     }
-}
-
-static void a_finish_shares_the_next_entry(void **state)
-{
-    struct part_box *p = *state;
-    parts_group_finishes(parts_of(p));
-    commit_change(p);
-    assert_true(parts_have_delays(parts_of(p)) && exec_resumes_run_next_turn(p->f->box.exec));
-    uint64_t index = shard_last_index(shard_of(p->f, OTHER));
-    send(p->f, &p->f->b, "SET {a}other 1");
-    assert_false(parts_have_delays(parts_of(p)));
-    settle(p);
-    assert_int_equal(shard_last_index(shard_of(p->f, OTHER)), index + 1);
-    assert_string_equal(get(p), NEW);
-}
-
-static void a_finish_waits_only_briefly_for_another_entry(void **state)
-{
-    struct part_box *p = *state;
-    parts_group_finishes(parts_of(p));
-    commit_change(p);
-    assert_int_equal(parts_count(parts_of(p)).locks, 1);
-    box_turns(&p->f->box, FINISH_DELAY_US / 1000);
     assert_int_equal(parts_count(parts_of(p)).locks, 0);
-}
-
-static void a_request_for_a_locked_key_ends_the_delays_for_a_while(void **state)
-{
-    struct part_box *p = *state;
-    parts_group_finishes(parts_of(p));
-    commit_change(p);
-    send(p->f, &p->f->b, "GET {a}k");
-    assert_false(parts_have_delays(parts_of(p)));
-    assert_string_equal(await_reply(p, &p->f->b), NEW);
-    commit_change(p);
-    assert_false(parts_have_delays(parts_of(p)));
-    box_turns(&p->f->box, FINISH_PAUSE_US / 1000);
-    commit_change(p);
-    assert_true(parts_have_delays(parts_of(p)));
-}
-
-static void a_finish_is_not_delayed_while_a_client_is_blocked(void **state)
-{
-    struct part_box *p = *state;
-    parts_group_finishes(parts_of(p));
-    send_and_see_it_wait(p, &p->f->b, "BLPOP {a}list 0");
-    commit_change(p);
-    assert_false(parts_have_delays(parts_of(p)));
-    call(p->f, &p->f->a, "LPUSH {a}list x");
-    (void)await_reply(p, &p->f->b);
+    assert_string_equal(get(p), NEW);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -826,10 +776,7 @@ int main(void)
         TEST(a_script_of_the_old_version_does_not_see_a_held_change),
         TEST(a_replica_of_the_old_version_runs_no_script_beside_a_prepared_part),
         TEST(an_older_cluster_gets_no_row_of_a_part),
-        TEST(a_finish_shares_the_next_entry),
-        TEST(a_finish_waits_only_briefly_for_another_entry),
-        TEST(a_request_for_a_locked_key_ends_the_delays_for_a_while),
-        TEST(a_finish_is_not_delayed_while_a_client_is_blocked),
+        TEST(a_part_unlocks_in_the_turn_in_which_it_receives_its_outcome),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

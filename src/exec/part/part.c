@@ -352,9 +352,7 @@ void part_decide(struct part *part, bool commits, struct bytes positions)
     part->owes_vote = false;
     part->commits = commits;
     buf_append(&part->positions, positions);
-    enter_state(part, PART_DECIDED);
-    if (!finish_group_add(&part->parts->finishes, part))
-        enter_waiting_state(part, PART_DECIDED);
+    enter_waiting_state(part, PART_DECIDED);
 }
 
 void part_continue(struct part *part)

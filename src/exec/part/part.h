@@ -7,12 +7,10 @@
  *     +--abort--> ENDING --------------------------------------------------------------> (freed) |
  *     +--parts_commit--------------------------------------------------------------------^ <-----+
  *
- * ASKED, DECIDED and ENDING wait until the shard can be used. DECIDED may first wait for another
- * entry (finish_group.h). */
+ * ASKED, DECIDED and ENDING wait until the shard can be used. */
 #pragma once
 
 #include "base/hash_index.h"
-#include "exec/part/finish_group.h"
 #include "exec/part/parts.h"
 #include "exec/state/state.h"
 #include "keyspace/hot_held.h"
@@ -30,7 +28,7 @@ enum part_state {
 struct part {
     struct hash_node by_id;
     struct list link;         /* parts->all */
-    struct list waiting_link; /* parts->waiting, or parts->finishes */
+    struct list waiting_link; /* parts->waiting */
     struct parts *parts;
     struct txn_id id;
     enum part_state state;
@@ -65,7 +63,6 @@ struct parts {
     struct list all;
     struct list waiting; /* the parts that wait until their shard can be used */
     struct list steps;   /* also those whose part has ended */
-    struct finish_group finishes;
     struct decisions *decisions;
     bool has_busy_runs; /* In this turn, the run of a whole part refuses requests with BUSY. */
     uint64_t background_count; /* how often the background work of a turn has begun */

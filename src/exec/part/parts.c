@@ -207,7 +207,6 @@ struct parts *parts_new(struct exec *exec, struct txn_wire *wire,
     list_init(&parts->all);
     list_init(&parts->waiting);
     list_init(&parts->steps);
-    finish_group_init(&parts->finishes);
     txn_wire_set_parts(wire, (struct txn_receiver){handle_message, handle_link_down, parts});
     return parts;
 }
@@ -324,19 +323,8 @@ void parts_continue(struct parts *parts)
         check_silent_parts(parts);
         decisions_repeat(parts->decisions);
     }
-    finish_group_take_due(&parts->finishes, parts->exec, &parts->waiting);
     parts_use_free_shards(parts);
     decisions_continue(parts->decisions);
-}
-
-void parts_group_finishes(struct parts *parts)
-{
-    finish_group_enable(&parts->finishes);
-}
-
-bool parts_have_delays(const struct parts *parts)
-{
-    return !list_is_empty(&parts->finishes.parts);
 }
 
 struct parts_counts parts_count(const struct parts *parts)

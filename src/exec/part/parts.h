@@ -72,11 +72,6 @@ bool parts_lock_key_of_call(const struct exec_shard *es, const struct call *c);
 void parts_continue(struct parts *parts);
 void parts_use_free_shards(struct parts *parts);
 
-/* From now on, a finish may wait for another entry (finish_group.h). For a node with links. */
-void parts_group_finishes(struct parts *parts);
-/* Returns whether a finish waits, so that the loop may sleep only briefly. */
-bool parts_have_delays(const struct parts *parts);
-
 /* To be called with the rows of each applied entry after hot memory has them, and with the P and D
  * rows of LevelDB at a start. Returns whether there was a P or D row. parts_replace_rows is for
  * those of a snapshot. */
