@@ -93,6 +93,11 @@ struct store_counters shard_store_counters(const struct shard *shard)
     return store_counters(shard->fsm.store);
 }
 
+uint64_t shard_take_new_expiry_ms(struct shard *shard)
+{
+    return store_take_new_expiry_ms(shard->fsm.store);
+}
+
 /* ---- errors ---- */
 
 enum store_err shard_store_error(const struct shard *shard, const char **text)

@@ -342,6 +342,7 @@ struct shard_buffer {
 };
 struct shard_buffer shard_buffer(const struct shard *shard);
 struct store_counters shard_store_counters(const struct shard *shard);
+uint64_t shard_take_new_expiry_ms(struct shard *shard); /* see store_take_new_expiry_ms */
 
 /* Returns STORE_OK, or the reason why LevelDB is not open or its flushes fail. *text has the
  * details of this reason. */

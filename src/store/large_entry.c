@@ -109,7 +109,7 @@ void store_drop_preparation(struct store *store)
     store->preparation = (struct store_preparation){0};
 }
 
-size_t store_add_rows(struct store *store, struct entry *entry)
+struct row_counts store_add_rows(struct store *store, struct entry *entry)
 {
     struct store_preparation *preparation = &store->preparation;
     ASSERT(!preparation->is_running);
@@ -118,7 +118,7 @@ size_t store_add_rows(struct store *store, struct entry *entry)
     ASSERT(preparation->entry == entry && preparation->base == store->active->rows);
     row_buffer_replace_rows(store->active, preparation->rows, entry, &preparation->counts);
     preparation->rows = NULL;
-    size_t ignored = preparation->counts.ignored;
+    struct row_counts counts = preparation->counts;
     store_drop_preparation(store);
-    return ignored;
+    return counts;
 }

@@ -29,7 +29,8 @@ struct layer {
     struct buffered_row *rows;
     size_t count;
     size_t capacity;
-    struct bytes bound; /* empty: the layer is complete */
+    struct bytes bound;     /* empty: the layer is complete */
+    struct bytes following; /* of a complete layer: the first key after the range, if any */
 };
 
 struct store_read_source {
@@ -59,8 +60,10 @@ static void add_buffered_rows_of_range(struct layer *layer, const struct store_r
     size_t size = 0;
     size_t count_max = read->rows_max;
     while (tree_next(&cursor, &item)) {
-        if (read->to.size > 0 && bytes_compare(item.key, read->to) >= 0)
+        if (read->to.size > 0 && bytes_compare(item.key, read->to) >= 0) {
+            layer->following = item.key;
             return;
+        }
         if (layer->count == count_max || size >= read->bytes_max) {
             layer->bound = item.key;
             return;
@@ -292,6 +295,22 @@ static bool add_lowest_row(struct merge *merge)
     return read->err == STORE_OK;
 }
 
+/* The merge has stopped at the first row after the range, so nothing more is read. The key may be
+ * that of a buffered delete. */
+static void report_following_key(const struct merge *merge)
+{
+    const struct store_read_source *source = merge->read->source;
+    struct bytes lowest, value;
+    if (!source->kv->ops->head(merge->iterator, &lowest, &value))
+        lowest = bytes_of(NULL, 0);
+    for (size_t i = 0; i < COUNT_OF(source->layers); i++) {
+        struct bytes key = source->layers[i].following;
+        if (key.size > 0 && is_before_bound(key, lowest))
+            lowest = key;
+    }
+    buf_append(&merge->read->following, lowest);
+}
+
 static void read_range(struct store_read *read)
 {
     struct store_read_source *source = read->source;
@@ -302,6 +321,8 @@ static void read_range(struct store_read *read)
     read->complete = true;
     while (add_lowest_row(&merge))
         ;
+    if (read->err == STORE_OK && read->complete && !read->is_count_known)
+        report_following_key(&merge);
     if (read->err == STORE_OK)
         read->err = store_err_from_kv(ops->iterator_err(merge.iterator, &read->error));
     ops->iterator_free(merge.iterator);
@@ -333,6 +354,7 @@ bool store_read_begin(struct store *store, struct store_read *read)
     buf_clear(&read->rows);
     buf_clear(&read->value_sizes);
     buf_clear(&read->next);
+    buf_clear(&read->following);
     buf_clear(&read->error);
     read->row_count = 0;
     read->complete = false;
@@ -399,5 +421,6 @@ void store_read_fini(struct store_read *read)
     buf_free(&read->rows);
     buf_free(&read->value_sizes);
     buf_free(&read->next);
+    buf_free(&read->following);
     buf_free(&read->error);
 }

@@ -30,10 +30,38 @@ static void retain_entry(struct row_buffer *buffer, struct entry *entry)
         buffer->entries = mem_realloc(buffer->entries, capacity * sizeof(struct entry *));
         buffer->entry_capacity = capacity;
     }
-    ASSERT(buffer->entry_count == 0 ||
-           buffer->entries[buffer->entry_count - 1]->index < entry->index);
+    ASSERT(buffer->entry_count == 0 || buffer->last_index < entry->index);
+    buffer->last_index = entry->index;
     buffer->entries[buffer->entry_count++] = entry_retain(entry);
     buffer->payload_size += entry->size;
+}
+
+static void note_new_expiry(struct row_counts *counts, struct bytes row_key)
+{
+    struct row_key key;
+    if (row_key_decode(row_key, &key) &&
+        (counts->expiry_ms == 0 || key.expire_ms < counts->expiry_ms))
+        counts->expiry_ms = key.expire_ms > 0 ? key.expire_ms : 1;
+}
+
+/* Returns whether the row belongs into the buffer. */
+static bool count_row(struct row_counts *counts, const struct row *row)
+{
+    uint8_t kind = row->key.data[0];
+    if (kind == ROW_KIND_REQUEST || kind == ROW_KIND_CHANGES || kind == ROW_KIND_FINISH)
+        return false; /* These rows are for the receipts, and for the readers of the log. */
+    counts->rows++;
+    if (kind == ROW_KIND_KEY) {
+        counts->key_rows++;
+    } else if (meta_is_reserved_key(row->key)) {
+        counts->ignored++;
+        return false;
+    } else if (kind == ROW_KIND_SWEEP && row->op != ROW_DELETE) {
+        counts->names_garbage = true;
+    } else if (kind == ROW_KIND_EXPIRY && row->op != ROW_DELETE) {
+        note_new_expiry(counts, row->key);
+    }
+    return true;
 }
 
 void row_buffer_collect_rows(struct tree *tree, const struct entry *entry,
@@ -46,18 +74,9 @@ void row_buffer_collect_rows(struct tree *tree, const struct entry *entry,
     struct row row;
     enum rows_err err;
     while ((err = rows_next(&rest, &row)) == ROWS_OK) {
-        if (row.key.data[0] == ROW_KIND_REQUEST || row.key.data[0] == ROW_KIND_CHANGES)
-            continue; /* for the receipts and for the change stream */
-        if (row.key.data[0] == ROW_KIND_FINISH)
-            continue; /* only for the readers of the log */
-        counts->rows++;
-        counts->key_rows += row.key.data[0] == ROW_KIND_KEY;
-        if (meta_is_reserved_key(row.key)) {
-            counts->ignored++;
+        if (!count_row(counts, &row))
             continue;
-        }
         bool deleted = row.op == ROW_DELETE;
-        counts->names_garbage |= row.key.data[0] == ROW_KIND_SWEEP && !deleted;
         items[count++] = (struct tree_item){.key = row.key, .value = row.value, .flag = deleted};
         if (count == ROWS_AT_ONCE) {
             tree_put_all(tree, items, count);
@@ -78,12 +97,12 @@ static void add_entry(struct row_buffer *buffer, struct entry *entry,
     retain_entry(buffer, entry);
 }
 
-size_t row_buffer_add(struct row_buffer *buffer, struct entry *entry)
+struct row_counts row_buffer_add(struct row_buffer *buffer, struct entry *entry)
 {
     struct row_counts counts = {0};
     row_buffer_collect_rows(buffer->rows, entry, &counts);
     add_entry(buffer, entry, &counts);
-    return counts.ignored;
+    return counts;
 }
 
 void row_buffer_replace_rows(struct row_buffer *buffer, struct tree *rows, struct entry *entry,

@@ -18,6 +18,7 @@ struct row_buffer {
     struct entry **entries;
     size_t entry_count;
     size_t entry_capacity;
+    uint64_t last_index; /* of the newest entry */
     size_t payload_size; /* payload bytes of the entries */
     /* Number of rows in the entries. Replaced rows are included, because a restart would read them
      * as well. */
@@ -28,17 +29,17 @@ struct row_buffer {
 
 struct row_buffer *row_buffer_new(void); /* returns an empty buffer with one reference */
 
-/* Adds the rows of an entry of kind ROWS and retains the entry. Returns how many rows were ignored
- * because only the store may write their keys (FORMAT.md). */
-size_t row_buffer_add(struct row_buffer *buffer, struct entry *entry);
-
 /* The rows that row_buffer_collect_rows has found in an entry. */
 struct row_counts {
     size_t rows; /* replaced and ignored rows are included */
     size_t key_rows;
     size_t ignored; /* rows whose keys only the store may write (FORMAT.md) */
     bool names_garbage;
+    uint64_t expiry_ms; /* the earliest time of a new T row; 0: there is none */
 };
+
+/* Adds the rows of an entry of kind ROWS and retains the entry. */
+struct row_counts row_buffer_add(struct row_buffer *buffer, struct entry *entry);
 
 /* row_buffer_add consists of these two steps. Any thread may call the first one, which adds the
  * rows of the entry to a tree that no other thread uses. The second one, on the event loop,

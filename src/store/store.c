@@ -319,14 +319,14 @@ static bool has_only_protocol_rows(const struct entry *entry)
 
 static void apply_rows(struct store *store, struct entry *entry)
 {
-    const struct row_buffer *active = store->active;
-    size_t rows_before = active->row_count, keys_before = active->key_row_count;
-    store->counters.refused_rows += store_add_rows(store, entry);
-    size_t keys = active->key_row_count - keys_before;
-    if (keys > 0)
-        store->counters.changes += keys;
-    else if (active->row_count > rows_before && !has_only_protocol_rows(entry))
+    struct row_counts counts = store_add_rows(store, entry);
+    store->counters.refused_rows += counts.ignored;
+    if (counts.key_rows > 0)
+        store->counters.changes += counts.key_rows;
+    else if (counts.rows > 0 && !has_only_protocol_rows(entry))
         store->counters.changes++;
+    if (counts.expiry_ms != 0 && counts.expiry_ms < store->new_expiry_ms)
+        store->new_expiry_ms = counts.expiry_ms;
     store->applied.stamp_us = entry_stamp_us(entry);
     receipts_apply(store->receipts, entry->term, entry->index, entry_rows(entry));
 }
@@ -355,6 +355,13 @@ void store_apply(struct store *store, struct entry *entry)
     store->applied.index = entry->index;
     store->applied.term = entry->term;
     store_free_retired_buffers(store, RETIRED_PER_APPLY);
+}
+
+uint64_t store_take_new_expiry_ms(struct store *store)
+{
+    uint64_t expiry_ms = store->new_expiry_ms;
+    store->new_expiry_ms = UINT64_MAX;
+    return expiry_ms;
 }
 
 static enum store_found find_in_buffer(const struct row_buffer *buffer, struct bytes key,
@@ -444,6 +451,7 @@ void store_reset_after_import(struct store *store, const struct meta *meta)
     sweep_discard(&store->sweep);
     store->sweep_pending = true;
     store->sweep_again = false;
+    store->new_expiry_ms = 0;
     meta_copy(&store->applied, meta);
     meta_copy(&store->flushed, meta);
     store->phase = STORE_PHASE_OPEN;

@@ -148,6 +148,11 @@ size_t store_buffered_key_rows(const struct store *store);
 /* Returns the memory of both buffers, including their indexes, in bytes. */
 size_t store_buffer_memory(const struct store *store);
 
+/* Returns a time before which no T row is due that the store has received since the last call;
+ * UINT64_MAX if it has received none. Returns 0 if the time is unknown, because the store was
+ * opened, or an import has replaced its rows. */
+uint64_t store_take_new_expiry_ms(struct store *store);
+
 /* --- flushing ------------------------------------------------------------------------------- */
 
 struct store_flush {
@@ -240,6 +245,9 @@ struct store_read {
      * `rows` is empty. */
     bool complete;
     struct buf next;
+    /* After a complete range without is_count_known: no row exists from `to` up to this key. Empty:
+     * no row follows the range. */
+    struct buf following;
 
     struct store_read_source *source; /* only the store uses this field */
 };

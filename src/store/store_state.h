@@ -133,6 +133,7 @@ struct store {
 
     struct row_buffer *active;
     struct receipts *receipts; /* of all applied entries */
+    uint64_t new_expiry_ms;    /* see store_take_new_expiry_ms */
     size_t small_rows_max;     /* entries with more rows are prepared */
     struct store_preparation preparation;
     struct store_frozen frozen;
@@ -183,9 +184,8 @@ void store_reset_after_import(struct store *store, const struct meta *meta);
  * few at a time. */
 void store_release_buffer(struct store *store, struct row_buffer *buffer);
 
-/* Adds the rows of the entry to the active row buffer, or uses the result of its preparation.
- * Returns how many rows were ignored. */
-size_t store_add_rows(struct store *store, struct entry *entry);
+/* Adds the rows of the entry to the active row buffer, or uses the result of its preparation. */
+struct row_counts store_add_rows(struct store *store, struct entry *entry);
 /* Forgets the result of a preparation, because the rows were replaced or the store is closed. */
 void store_drop_preparation(struct store *store);
 

@@ -265,6 +265,52 @@ static void cold_keys_expire_by_their_hints_without_anyone_asking(void **state)
     fixture_free(f);
 }
 
+/* Writes other keys for this time, and returns how often the store was read meanwhile. */
+static uint64_t count_reads_while_writing(struct fixture *f, int duration_ms, const char *write)
+{
+    const struct shard *shard = f->box.exec->shards[0].shard;
+    uint64_t reads = shard_store_counters(shard).reads;
+    for (int ms = 0; ms < duration_ms; ms += 50) {
+        call(f, &f->a, write);
+        box_turns(&f->box, 50);
+    }
+    return shard_store_counters(shard).reads - reads;
+}
+
+static void no_hints_are_read_until_one_is_due(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(1);
+    box_turns(&f->box, 300);
+    assert_int_equal(count_reads_while_writing(f, 1000, "SET a v"), 0);
+    assert_int_equal(count_reads_while_writing(f, 1000, "SET a v EX 1000"), 0);
+    call(f, &f->a, "SET soon v PX 1000");
+    assert_int_equal(count_reads_while_writing(f, 500, "SET b v"), 0);
+    box_turns(&f->box, 700);
+    assert_int_equal(exec_counters(f->box.exec).expired_keys, 1);
+    box_turns(&f->box, 200);
+    assert_int_equal(count_reads_while_writing(f, 1000, "SET b v"), 0);
+    fixture_free(f);
+}
+
+/* The store reports only the earliest of the new hints, so a pass must find each later one. */
+static void each_pass_finds_the_next_hint_in_memory_or_on_disk(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(1);
+    call(f, &f->a, "SET stored v PX 200000");
+    box_restart(&f->box);
+    box_turns(&f->box, 300);
+    call(f, &f->a, "SET first v PX 100000");
+    call(f, &f->a, "SET last v PX 300000");
+    for (uint64_t expired = 1; expired <= 3; expired++) {
+        f->box.now.wall_us += 100000000;
+        box_turns(&f->box, 500);
+        assert_int_equal(exec_counters(f->box.exec).expired_keys, expired);
+    }
+    fixture_free(f);
+}
+
 /* The first pass over the hints loads the keys, the second one deletes them. */
 static void keys_that_expired_while_no_process_ran_are_deleted_soon(void **state)
 {
@@ -384,6 +430,8 @@ int main(void)
         cmocka_unit_test(keys_are_the_rows_overlaid_by_what_is_not_applied),
         cmocka_unit_test(keys_shows_a_changed_head_whose_body_is_loading),
         cmocka_unit_test(cold_keys_expire_by_their_hints_without_anyone_asking),
+        cmocka_unit_test(no_hints_are_read_until_one_is_due),
+        cmocka_unit_test(each_pass_finds_the_next_hint_in_memory_or_on_disk),
         cmocka_unit_test(keys_that_expired_while_no_process_ran_are_deleted_soon),
         cmocka_unit_test(a_reply_that_finds_a_key_expired_waits_for_its_deletion),
         cmocka_unit_test(stale_hints_go_and_take_no_key_with_them),

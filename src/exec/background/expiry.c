@@ -3,7 +3,10 @@
  * For each TTL there is a T row. It contains the time of expiry and the name of the key that
  * expires, or that has an expiring element. The leader reads the T rows whose time has passed, in
  * the order of their time, and proposes the deletes. If the key has another TTL now, the leader
- * deletes only the T row. Followers never delete a key because of its TTL (L10). */
+ * deletes only the T row. Followers never delete a key because of its TTL (L10).
+ *
+ * No rows are read until one is due. Each pass ends at the next T row, and the store reports the
+ * earliest time of the T rows that it receives later. */
 #include "exec/background/expiry.h"
 
 #include "base/mem.h"
@@ -27,7 +30,6 @@ enum {
     EXPIRY_MARGIN_MS = 10000,     /* Two successive passes overlap by this much time. */
     EXPIRY_FULL_PERIOD = 256,     /* Of 256 passes, the first two start at the oldest T row. */
     EXPIRY_DAMAGED_US = 10000000, /* pause after a read that found damaged rows */
-    EXPIRY_HORIZON_MS = 10000,    /* how far a probe looks ahead */
     /* The memory-only mode examines this many objects per millisecond, which takes about 2 % of the
      * processor time. If more than a quarter of them have expired, each turn examines
      * EXAMINED_DENSE objects. */
@@ -42,12 +44,8 @@ struct expiry_scan {
     uint64_t due_us;    /* time of the next read, in microseconds since boot */
     uint64_t passed_ms; /* Finished passes have read every T row with a time before this one. */
     uint64_t passes;
-    bool is_in_pass; /* A pass is active, and `from` is where its next read starts. */
-    /* An idle shard reads no T rows until one is due. It finds that time with a probe, which reads
-     * the next T row. The result is valid while the applied index is `read_index`. */
-    bool is_probing;
-    uint64_t read_index;  /* the applied index at the last read */
-    uint64_t next_row_ms; /* no T row is due before this time; 0: unknown */
+    bool is_in_pass;      /* A pass is active, and `from` is where its next read starts. */
+    uint64_t next_row_ms; /* no T row is due before this time */
     bool is_dense;        /* Many of the objects that were examined last had expired. */
     struct buf due_rows;  /* were read, and wait until the shard may be changed */
     uint64_t seen_ms;     /* passed_ms before these rows were read */
@@ -100,20 +98,23 @@ static void begin_expiry_pass(struct expiry_scan *scan, bool is_full, uint64_t t
     row_key_append_expiry(&scan->rows.to, to_ms, 0, 0, bytes_of(NULL, 0));
 }
 
-/* Prepares a pass or a probe. Returns false if neither is necessary. */
-static bool prepare_read(struct expiry_scan *scan)
+static void expect_row_at(struct expiry_scan *scan, uint64_t time_ms)
+{
+    scan->next_row_ms = time_ms < scan->next_row_ms ? time_ms : scan->next_row_ms;
+}
+
+/* Begins a pass if a T row may be due. Returns whether it has. */
+static bool begin_pass_if_due(struct expiry_scan *scan)
 {
     const struct exec_shard *es = scan->rows.es;
-    uint64_t now_ms = es->now_us / 1000, index = shard_applied_index(es->shard);
+    uint64_t now_ms = es->now_us / 1000;
     bool is_full = scan->passes++ % EXPIRY_FULL_PERIOD < 2;
-    bool is_idle = !is_full && index == scan->read_index;
-    if (is_idle && now_ms < scan->next_row_ms)
+    expect_row_at(scan, shard_take_new_expiry_ms(es->shard));
+    if (!is_full && now_ms < scan->next_row_ms)
         return false;
-    scan->is_probing = is_idle && scan->next_row_ms == 0;
-    scan->read_index = index;
-    scan->next_row_ms = 0;
-    begin_expiry_pass(scan, is_full, now_ms + (scan->is_probing ? EXPIRY_HORIZON_MS : 1));
-    scan->is_in_pass = !scan->is_probing;
+    begin_expiry_pass(scan, is_full, now_ms + 1);
+    scan->next_row_ms = UINT64_MAX;
+    scan->is_in_pass = true;
     return true;
 }
 
@@ -211,8 +212,8 @@ void exec_start_reading_expired_keys(struct exec_shard *es)
         return;
     }
     scan->due_us = agenda_next_review_us(exec->now.boot_us);
-    if (scan->is_in_pass || prepare_read(scan))
-        (void)row_scan_read(&scan->rows, scan->is_probing ? 1 : EXPIRY_ROWS_MAX);
+    if (scan->is_in_pass || begin_pass_if_due(scan))
+        (void)row_scan_read(&scan->rows, EXPIRY_ROWS_MAX);
 }
 
 /* ---- overdue keys ---- */
@@ -351,6 +352,15 @@ static void delete_due_rows(struct expiry_scan *scan)
     delays_of(exec)->expiry_us += took_us;
 }
 
+/* Returns the time of the row that follows a complete read. That of a damaged T row is unknown. */
+static uint64_t time_of_following_row(const struct store_read *read)
+{
+    struct row_key key;
+    if (read->following.size == 0 || read->following.data[0] != ROW_KIND_EXPIRY)
+        return UINT64_MAX;
+    return row_key_decode(buf_bytes(&read->following), &key) ? key.expire_ms : 0;
+}
+
 /* If the read stopped at its limit, the next one starts at once where this one ended. */
 static void take_due_rows(struct expiry_scan *scan)
 {
@@ -359,6 +369,8 @@ static void take_due_rows(struct expiry_scan *scan)
     buf_free(&scan->due_rows);
     scan->seen_ms = scan->passed_ms;
     scan->due_rows = row_scan_take_rows(&scan->rows);
+    if (scan->due_rows.size > 0)
+        expect_row_at(scan, 0); /* The rows of cold and locked keys remain for the next pass. */
     if (!scan->rows.read.complete) {
         counters_of(es->exec)->expiry_cuts++;
         row_scan_advance(&scan->rows);
@@ -370,20 +382,7 @@ static void take_due_rows(struct expiry_scan *scan)
     ASSERT(is_key);
     scan->passed_ms = end.expire_ms;
     scan->is_in_pass = false;
-}
-
-/* If the probe has failed, or has found a row that is due, a pass begins at once. */
-static void end_probe(struct expiry_scan *scan, enum store_err err)
-{
-    struct bytes rows = buf_bytes(&scan->rows.read.rows);
-    struct row row = {.key = buf_bytes(&scan->rows.to)};
-    struct row_key next;
-    bool is_known = err == STORE_OK &&
-                    (rows.size > 0 ? rows_next(&rows, &row) == ROWS_OK : scan->rows.read.complete);
-    scan->next_row_ms =
-        is_known && row_key_decode(row.key, &next) && next.expire_ms > 0 ? next.expire_ms : 1;
-    if (scan->next_row_ms <= scan->rows.es->now_us / 1000)
-        scan->due_us = scan->rows.es->exec->now.boot_us;
+    expect_row_at(scan, time_of_following_row(&scan->rows.read));
 }
 
 static void handle_expiry_slice(struct row_scan *rows, enum store_err err)
@@ -391,10 +390,6 @@ static void handle_expiry_slice(struct row_scan *rows, enum store_err err)
     struct expiry_scan *scan = CONTAINER_OF(rows, struct expiry_scan, rows);
     struct exec_shard *es = rows->es;
     struct exec *exec = es->exec;
-    if (scan->is_probing) {
-        end_probe(scan, err);
-        return;
-    }
     if (err == STORE_OK && exec_leads(es)) {
         take_due_rows(scan);
         delete_due_rows(scan);
