@@ -87,14 +87,24 @@ static void release_entry(struct entry_log *log, uint64_t index)
     *slot = (struct entry_slot){0};
 }
 
+/* Only one payload is read, because those of old entries are not in the processor's cache. */
+static uint64_t find_newest_stamp_us(const struct entry_log *log, uint64_t through)
+{
+    for (uint64_t index = through; index > log->base; index--) {
+        const struct entry *entry = entry_log_at(log, index);
+        if (entry->kind == ENTRY_ROWS)
+            return entry_stamp_us(entry);
+    }
+    return log->base_us;
+}
+
 void entry_log_compact(struct entry_log *log, uint64_t through)
 {
     ASSERT(through <= log->last);
+    log->base_us = find_newest_stamp_us(log, through);
     while (log->base < through) {
         uint64_t index = log->base + 1;
         log->start = total_bytes_up_to(log, index);
-        if (entry_log_at(log, index)->kind == ENTRY_ROWS)
-            log->base_us = entry_stamp_us(entry_log_at(log, index));
         release_entry(log, index);
         log->base = index;
     }
