@@ -391,6 +391,35 @@ static void store_ignores_rows_of_its_own_names_in_entries(void **state)
     assert_range(fixture->store, "Md", "Me", 10, 1000, "Mdatabases=map ", NULL);
 }
 
+static void assert_following(struct store *store, const char *to, const char *expected)
+{
+    struct store_read read = {.to = bytes_of_string(to), .rows_max = 100, .bytes_max = 10000};
+    run_read(store, &read);
+    assert_true(read.complete);
+    assert_true(bytes_equal(buf_bytes(&read.following), bytes_of_string(expected)));
+    store_read_fini(&read);
+}
+
+static void store_reports_the_key_after_a_range_from_each_layer(void **state)
+{
+    struct fixture *fixture = *state;
+    struct store_flush job = {0};
+    must_open(fixture);
+    apply_put(fixture->store, "Tb", "");
+    assert_int_equal(flush(fixture->store), STORE_OK);
+    apply_put(fixture->store, "Tc", "");
+    assert_true(store_flush_begin(fixture->store, &job));
+    apply_put(fixture->store, "Ta", "");
+    apply_put(fixture->store, "Td", "");
+    assert_following(fixture->store, "T", "Ta");
+    assert_following(fixture->store, "Tb", "Tb");
+    assert_following(fixture->store, "Tb1", "Tc");
+    assert_following(fixture->store, "Tc1", "Td");
+    assert_following(fixture->store, "Te", "");
+    store_flush_cancel(fixture->store, &job);
+    store_flush_fini(&job);
+}
+
 static void store_flush_is_due_at_its_bytes_and_not_one_below(void **state)
 {
     struct fixture *fixture = *state;
@@ -955,6 +984,7 @@ int main(void)
         TEST(an_older_format_is_opened_and_gets_its_new_number_with_the_first_flush),
         TEST(store_meta_matches_the_format_document),
         TEST(store_ignores_rows_of_its_own_names_in_entries),
+        TEST(store_reports_the_key_after_a_range_from_each_layer),
         TEST(store_flush_is_due_at_its_bytes_and_not_one_below),
         TEST(store_flush_covers_what_was_applied_when_it_began),
         TEST(store_applies_a_large_entry_after_a_helper_has_prepared_it),
