@@ -364,6 +364,23 @@ static void a_command_that_is_aborted_while_it_loads_its_key_has_no_event(void *
     fixture_free(f);
 }
 
+/* Otherwise the next leader would not repeat the request, although the delay was not its fault. */
+static void a_script_whose_undo_waits_for_a_commit_is_no_culprit(void **state)
+{
+    (void)state;
+    struct fixture *f = new_fixture();
+    f->box.limits.busy_threshold_us = 100000;
+    exec_set_limits(f->box.exec, f->box.limits);
+    write_ahead(f, &f->b, "SET earlier 1");
+    send(f, &f->a, TOO_LARGE);
+    box_turns(&f->box, 200);
+    assert_false(f->a.is_done);
+    assert_false(f->a.request.result.is_culprit);
+    lose(f, 0);
+    box_wait(&f->box, &f->a);
+    fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -375,6 +392,7 @@ int main(void)
         cmocka_unit_test(an_undone_transaction_has_no_events_and_leaves_watches_intact),
         cmocka_unit_test(a_killed_request_stores_no_token),
         cmocka_unit_test(a_command_that_is_aborted_while_it_loads_its_key_has_no_event),
+        cmocka_unit_test(a_script_whose_undo_waits_for_a_commit_is_no_culprit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -69,7 +69,8 @@ static bool is_computing(const struct run *run)
 {
     if (run->lend != NULL && exec_is_lent(run->shard))
         return true;
-    return run->has_scripts && run->request->wait.loads_left == 0 && !run->awaits_shards;
+    return run->has_scripts && run->request->wait.loads_left == 0 && !run->awaits_shards &&
+           !run->suspicion.awaits_log;
 }
 
 void exec_end_step(struct culprits *culprits, struct request *outer)

@@ -35,6 +35,7 @@ struct culprits {
 /* The part of a run that belongs to this component. */
 struct run_suspicion {
     uint64_t busy_us; /* time as a script or on a helper thread */
+    bool awaits_log;  /* The run is suspended until entries are committed or flushed. */
     bool delays_stop; /* the run had begun when the node began to stop */
 };
 

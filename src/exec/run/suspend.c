@@ -93,6 +93,14 @@ enum run_wake exec_wait_for_next_turn(struct run *run, enum run_keeps keeps)
     return exec_suspend(run, keeps);
 }
 
+enum run_wake exec_wait_for_log(struct run *run)
+{
+    run->suspicion.awaits_log = true;
+    enum run_wake wake = exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING);
+    run->suspicion.awaits_log = false;
+    return wake;
+}
+
 enum run_wake exec_wait_for_other_shards(struct run *run)
 {
     ASSERT(exec_txn_of_run(run) != NULL);
@@ -147,7 +155,7 @@ enum run_wake exec_wait_until_committed(struct run *run)
     /* The wait for an entry that is not proposed would not end. */
     ASSERT(run->call.shard.gate <= shard_last_index(es->shard));
     while (shard_applied_index(es->shard) < run->call.shard.gate && !es->stall.is_commit) {
-        if (exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED)
+        if (exec_wait_for_log(run) == RUN_ABORTED)
             return RUN_ABORTED;
     }
     exec_open_entry(es);
@@ -175,7 +183,7 @@ enum run_wake exec_wait_until_flushed(struct run *run)
     enum run_wake wake = RUN_WOKEN;
     run->exec->parts.runs->wants_flush = true;
     while (wake == RUN_WOKEN && !is_everything_flushed(run))
-        wake = exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING);
+        wake = exec_wait_for_log(run);
     run->exec->parts.runs->wants_flush = false;
     return wake;
 }

@@ -27,9 +27,13 @@ enum run_keeps {
 /* Suspends the run until exec_make_request_ready is called for its request. */
 MUST_USE enum run_wake exec_suspend(struct run *run, enum run_keeps keeps);
 
-/* Suspends the run until the next turn. Used to wait for something that wakes no run: a flush, a
- * full job queue, or a LevelDB that is being reopened. */
+/* Suspends the run until the next turn. Used to wait for something that wakes no run: a full
+ * job queue, or a LevelDB that is being reopened. */
 MUST_USE enum run_wake exec_wait_for_next_turn(struct run *run, enum run_keeps keeps);
+
+/* The same for a run that waits until entries are committed or flushed. This time does not count as
+ * the run's own, so a slow disk or network makes no culprit of it (culprits.h). */
+MUST_USE enum run_wake exec_wait_for_log(struct run *run);
 
 /* For a coordinator. exec_wait_for_other_shards is exec_suspend for a time that does not count as
  * the run's own. exec_wait_for_own_shard returns when the holder of the first shard has ended,

@@ -85,7 +85,7 @@ static bool wait_for_earlier_changes(struct run *run)
     const struct shard *shard = run->shard->shard;
     exec_separate_earlier_changes(run);
     while (shard_applied_index(shard) < shard_last_index(shard)) {
-        if (exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED)
+        if (exec_wait_for_log(run) == RUN_ABORTED)
             return false;
     }
     return true;
