@@ -146,6 +146,7 @@ static void freeze_active_buffer(struct store *store)
     ASSERT(frozen->buffer == NULL && frozen->edit_count == 0 && frozen->edits.size == 0);
     frozen->buffer = store->active;
     store->active = row_buffer_new();
+    store->active->new_expiry_ms = frozen->buffer->new_expiry_ms;
     meta_copy(&frozen->meta, &store->applied);
     if (!NODE_MUTANT(flushes_lack_receipts))
         receipts_take_changes(store->receipts, &frozen->receipt_rows);

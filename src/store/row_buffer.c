@@ -93,6 +93,8 @@ static void add_entry(struct row_buffer *buffer, struct entry *entry,
     buffer->row_count += counts->rows;
     buffer->key_row_count += counts->key_rows;
     buffer->names_garbage |= counts->names_garbage;
+    if (counts->expiry_ms != 0 && counts->expiry_ms < buffer->new_expiry_ms)
+        buffer->new_expiry_ms = counts->expiry_ms;
     ASSERT(tree_count_max(buffer->rows) <= buffer->row_count);
     retain_entry(buffer, entry);
 }

@@ -25,6 +25,9 @@ struct row_buffer {
     size_t row_count;
     size_t key_row_count; /* how many of these are K rows */
     bool names_garbage;   /* the buffer has a new G row, which names rows to sweep */
+    /* The earliest time of the T rows since store_take_new_expiry_ms; at first 0. A flush passes it
+     * on to the next active buffer. */
+    uint64_t new_expiry_ms;
 };
 
 struct row_buffer *row_buffer_new(void); /* returns an empty buffer with one reference */

@@ -325,8 +325,6 @@ static void apply_rows(struct store *store, struct entry *entry)
         store->counters.changes += counts.key_rows;
     else if (counts.rows > 0 && !has_only_protocol_rows(entry))
         store->counters.changes++;
-    if (counts.expiry_ms != 0 && counts.expiry_ms < store->new_expiry_ms)
-        store->new_expiry_ms = counts.expiry_ms;
     store->applied.stamp_us = entry_stamp_us(entry);
     receipts_apply(store->receipts, entry->term, entry->index, entry_rows(entry));
 }
@@ -359,8 +357,8 @@ void store_apply(struct store *store, struct entry *entry)
 
 uint64_t store_take_new_expiry_ms(struct store *store)
 {
-    uint64_t expiry_ms = store->new_expiry_ms;
-    store->new_expiry_ms = UINT64_MAX;
+    uint64_t expiry_ms = store->active->new_expiry_ms;
+    store->active->new_expiry_ms = UINT64_MAX;
     return expiry_ms;
 }
 
@@ -451,7 +449,6 @@ void store_reset_after_import(struct store *store, const struct meta *meta)
     sweep_discard(&store->sweep);
     store->sweep_pending = true;
     store->sweep_again = false;
-    store->new_expiry_ms = 0;
     meta_copy(&store->applied, meta);
     meta_copy(&store->flushed, meta);
     store->phase = STORE_PHASE_OPEN;

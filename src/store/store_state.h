@@ -133,7 +133,6 @@ struct store {
 
     struct row_buffer *active;
     struct receipts *receipts; /* of all applied entries */
-    uint64_t new_expiry_ms;    /* see store_take_new_expiry_ms */
     size_t small_rows_max;     /* entries with more rows are prepared */
     struct store_preparation preparation;
     struct store_frozen frozen;

@@ -420,6 +420,29 @@ static void store_reports_the_key_after_a_range_from_each_layer(void **state)
     store_flush_fini(&job);
 }
 
+static void apply_expiry_row(struct store *store, enum row_op op, uint64_t time_ms)
+{
+    struct buf key = {0};
+    struct rows rows = rows_begin();
+    row_key_append_expiry(&key, time_ms, 1, 0, BYTES_LITERAL("k"));
+    rows_append(&rows.payload, op, buf_bytes(&key), bytes_of(NULL, 0));
+    apply(store, ENTRY_ROWS, rows.payload);
+    buf_free(&key);
+}
+
+static void store_reports_the_earliest_new_expiry_once_even_after_a_flush(void **state)
+{
+    struct fixture *fixture = *state;
+    must_open(fixture);
+    assert_int_equal(store_take_new_expiry_ms(fixture->store), 0);
+    apply_expiry_row(fixture->store, ROW_DELETE, 100);
+    apply_expiry_row(fixture->store, ROW_PUT, 200);
+    assert_int_equal(flush(fixture->store), STORE_OK);
+    apply_expiry_row(fixture->store, ROW_PUT, 300);
+    assert_int_equal(store_take_new_expiry_ms(fixture->store), 200);
+    assert_int_equal(store_take_new_expiry_ms(fixture->store), UINT64_MAX);
+}
+
 static void store_flush_is_due_at_its_bytes_and_not_one_below(void **state)
 {
     struct fixture *fixture = *state;
@@ -985,6 +1008,7 @@ int main(void)
         TEST(store_meta_matches_the_format_document),
         TEST(store_ignores_rows_of_its_own_names_in_entries),
         TEST(store_reports_the_key_after_a_range_from_each_layer),
+        TEST(store_reports_the_earliest_new_expiry_once_even_after_a_flush),
         TEST(store_flush_is_due_at_its_bytes_and_not_one_below),
         TEST(store_flush_covers_what_was_applied_when_it_began),
         TEST(store_applies_a_large_entry_after_a_helper_has_prepared_it),
