@@ -4,6 +4,7 @@
 #include <math.h>
 
 #include "base/number.h"
+#include "codec/resp/resp_size.h"
 #include "script/internal.h"
 #include "script/ticks.h"
 
@@ -11,29 +12,41 @@ enum { SLOTS = 8 }; /* slots of the Lua stack that each level of nesting needs *
 
 /* ---- from replies to values ---- */
 
-static struct bytes read_line(struct bytes *rest)
+/* In a request over several shards, a reply may come from another node (L11). Raises a Lua error.
+ */
+static void check_reply(lua_State *lua, bool is_valid)
 {
-    ASSERT(rest->size > 0);
-    const uint8_t *end = memchr(rest->data, '\r', rest->size);
-    ASSERT(end != NULL);
-    struct bytes line = bytes_of(rest->data, (size_t)(end - rest->data));
-    *rest = bytes_of(end + 2, rest->size - line.size - 2);
+    if (!is_valid)
+        luaL_error(lua, "the reply of a command is malformed");
+}
+
+/* Returns the line with its first byte, which is the type of the reply. */
+static struct bytes read_line(lua_State *lua, struct bytes *rest)
+{
+    struct bytes line = {0};
+    check_reply(lua, resp_take_line(rest, &line));
     return line;
 }
 
-static int64_t parse_int(struct bytes line)
+static int64_t parse_int(lua_State *lua, struct bytes line)
 {
-    int64_t value;
-    bool is_int = number_parse_i64(line, &value);
-    ASSERT(is_int);
+    int64_t value = 0;
+    check_reply(lua, number_parse_i64(line, &value));
     return value;
 }
 
-static struct bytes read_bulk(struct bytes *rest, int64_t size)
+/* Parses a number of bytes or elements, which `rest` must be able to contain. */
+static int64_t parse_count(lua_State *lua, struct bytes line, struct bytes rest)
 {
-    ASSERT(size >= 0);
-    struct bytes bulk = bytes_of(rest->data, (size_t)size);
-    ASSERT(rest->size >= bulk.size + 2);
+    int64_t count = parse_int(lua, line);
+    check_reply(lua, count >= 0 && (uint64_t)count <= rest.size);
+    return count;
+}
+
+static struct bytes read_bulk(lua_State *lua, struct bytes line, struct bytes *rest)
+{
+    struct bytes bulk = bytes_of(rest->data, (size_t)parse_count(lua, line, *rest));
+    check_reply(lua, rest->size >= bulk.size + 2);
     *rest = bytes_of(rest->data + bulk.size + 2, rest->size - bulk.size - 2);
     return bulk;
 }
@@ -82,7 +95,7 @@ static void push_map_or_set(lua_State *lua, struct bytes *rest, int64_t count, u
 
 static void push_verbatim(lua_State *lua, struct bytes bulk)
 {
-    ASSERT(bulk.size >= 4);
+    check_reply(lua, bulk.size >= 4);
     lua_createtable(lua, 0, 1);
     push_typed_text(lua, "format", bytes_of(bulk.data, 3));
     lua_pushlstring(lua, (const char *)bulk.data + 4, bulk.size - 4);
@@ -93,10 +106,8 @@ static void push_verbatim(lua_State *lua, struct bytes bulk)
 static void push_double(lua_State *lua, struct bytes line)
 {
     double value = NAN;
-    if (!bytes_is_word(line, "nan")) {
-        bool is_double = number_parse_double(line, &value);
-        ASSERT(is_double);
-    }
+    if (!bytes_is_word(line, "nan"))
+        check_reply(lua, number_parse_double(line, &value));
     lua_createtable(lua, 0, 1);
     lua_pushnumber(lua, value);
     lua_setfield(lua, -2, "double");
@@ -105,10 +116,8 @@ static void push_double(lua_State *lua, struct bytes line)
 void script_push_reply(lua_State *lua, struct bytes *rest, uint8_t protocol)
 {
     luaL_checkstack(lua, SLOTS, "a reply is nested too deeply");
-    ASSERT(rest->size > 0);
-    uint8_t kind = rest->data[0];
-    *rest = bytes_of(rest->data + 1, rest->size - 1);
-    struct bytes line = read_line(rest);
+    struct bytes head = read_line(lua, rest), line = bytes_of(head.data + 1, head.size - 1);
+    uint8_t kind = head.data[0];
     bool is_null = line.size == 2 && line.data[0] == '-'; /* the reply $-1 or *-1 */
     switch (kind) {
     case '+':
@@ -118,13 +127,13 @@ void script_push_reply(lua_State *lua, struct bytes *rest, uint8_t protocol)
         push_typed_text(lua, "err", line);
         return;
     case ':':
-        lua_pushnumber(lua, (lua_Number)parse_int(line));
+        lua_pushnumber(lua, (lua_Number)parse_int(lua, line));
         return;
     case '_':
         push_null(lua, protocol);
         return;
     case '#':
-        lua_pushboolean(lua, line.data[0] == 't');
+        lua_pushboolean(lua, bytes_equal(line, BYTES_LITERAL("t")));
         return;
     case ',':
         push_double(lua, line);
@@ -133,26 +142,26 @@ void script_push_reply(lua_State *lua, struct bytes *rest, uint8_t protocol)
         push_typed_text(lua, "big_number", line);
         return;
     case '=':
-        push_verbatim(lua, read_bulk(rest, parse_int(line)));
+        push_verbatim(lua, read_bulk(lua, line, rest));
         return;
     case '%':
     case '~':
-        push_map_or_set(lua, rest, parse_int(line), protocol, kind == '%');
+        push_map_or_set(lua, rest, parse_count(lua, line, *rest), protocol, kind == '%');
         return;
     case '$':
     case '*':
     case '>':
         break;
     default:
-        UNREACHABLE();
+        check_reply(lua, false);
     }
     if (is_null) {
         push_null(lua, protocol);
     } else if (kind == '$') {
-        struct bytes bulk = read_bulk(rest, parse_int(line));
+        struct bytes bulk = read_bulk(lua, line, rest);
         lua_pushlstring(lua, (const char *)bulk.data, bulk.size);
     } else {
-        push_array(lua, rest, parse_int(line), protocol);
+        push_array(lua, rest, parse_count(lua, line, *rest), protocol);
     }
 }
 

@@ -183,7 +183,9 @@ void txn_end_attempt(struct txn *txn, enum txn_end end, uint32_t shard)
 
 void txn_fail(struct txn *txn, struct bytes error)
 {
-    exec_fail_run(txn_run(txn), error);
+    /* The text may come from another node (L11). */
+    exec_fail_run(txn_run(txn),
+                  error.size > 0 ? error : BYTES_LITERAL("ERR the request was ended"));
     txn_end_attempt(txn, TXN_END_FINAL, txn->first->id);
 }
 

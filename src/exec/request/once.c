@@ -272,9 +272,9 @@ void exec_end_once(struct once_reply *once, struct exec_shard *es, const struct 
     if (has_reply(request, c) && once->bound.is_exceeded) {
         /* The client is closed, because its reply is cut. */
         reply_bound_set_exceeded(c->reply.bound, true);
-    } else if (has_reply(request, c)) {
-        bool is_valid = resp_convert(&c->reply, buf_bytes(&once->stored));
-        ASSERT(is_valid);
+    } else if (has_reply(request, c) && !resp_convert(&c->reply, buf_bytes(&once->stored))) {
+        ASSERT(request->wait.txn != NULL); /* The reply is that of another node (L11). */
+        call_error(c, "ERR The command was executed, but a shard has sent an invalid reply");
     }
     buf_free(&once->stored);
 }
