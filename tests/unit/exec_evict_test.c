@@ -460,6 +460,33 @@ static void a_shard_without_victims_gets_room_from_the_others(void **state)
     fixture_free(f);
 }
 
+/* The keys of the other shard have filled the memory first. */
+static void check_room_for_new_keys(bool uses_old_keys, int new_min, int new_max)
+{
+    struct fixture *f = fixture_new(2);
+    limit_memory(f, HOT_ORDER_RECENCY, false);
+    set_all(f, "{a}", 0, 100, "");
+    for (int i = 0; i < 400; i++) {
+        char line[100];
+        wait_a_second(f);
+        set_all(f, "{b}", i, i + 1, "");
+        for (int j = 0; j < 10 && uses_old_keys; j++) {
+            (void)snprintf(line, sizeof(line), "GET {a}%d", i % 10 * 10 + j);
+            call(f, &f->b, line);
+        }
+    }
+    assert_in_range(count(f, "{b}", 400), new_min, new_max);
+    assert_true(exec_hot_memory(f->box.exec) <= LIMIT + 2000);
+    fixture_free(f);
+}
+
+static void a_shard_gets_the_room_of_unused_keys_of_another_one(void **state)
+{
+    (void)state;
+    check_room_for_new_keys(false, 110, 180);
+    check_room_for_new_keys(true, 10, 70);
+}
+
 /* Only 20 of 10,000 keys may be evicted. The other keys must not be read to find them. */
 static void few_keys_with_an_expiry_are_found_quickly(void **state)
 {
@@ -509,6 +536,7 @@ int main(void)
         cmocka_unit_test(a_repeated_request_uses_its_token),
         cmocka_unit_test(lost_evictions_are_forgotten),
         cmocka_unit_test(a_shard_without_victims_gets_room_from_the_others),
+        cmocka_unit_test(a_shard_gets_the_room_of_unused_keys_of_another_one),
         cmocka_unit_test(few_keys_with_an_expiry_are_found_quickly),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

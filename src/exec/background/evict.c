@@ -244,20 +244,22 @@ static uint64_t evict_and_measure(struct exec_shard *es, const struct hot_victim
     return difference(before, keyspace->memory) + tombstone;
 }
 
-/* Evicts keys in memory with about this many bytes. Returns false if it found no key. */
-static bool evict_from_memory(struct exec_shard *es, uint64_t bytes)
+/* Evicts keys in memory whose score is at least score_min, until it has subtracted all of *bytes.
+ * `eviction` has the budget of the turn. Returns false if it found no further such key. */
+static bool evict_from_memory(struct exec_shard *es, struct eviction *eviction, uint64_t score_min,
+                              uint64_t *bytes)
 {
-    struct eviction *eviction = get_eviction(es);
-    uint64_t freed = 0;
-    while (freed < bytes && eviction->left > 0) {
+    while (*bytes > 0 && eviction->left > 0) {
         struct hot_victim victims[HOT_VICTIMS_MAX];
         uint32_t count = hot_choose_victims(es->hot, prng_next(&es->exec->prng),
-                                            keys_with_size(es, bytes - freed), victims);
+                                            keys_with_size(es, *bytes), victims);
         if (count == 0)
             return false;
-        for (uint32_t i = 0; i < count && freed < bytes && eviction->left > 0; i++) {
+        for (uint32_t i = 0; i<count && * bytes> 0 && eviction->left > 0; i++) {
+            if (victims[i].score < score_min)
+                return false;
             if (!exec_is_key_locked(es, victims[i].keyspace, object_key(victims[i].object)))
-                freed += evict_and_measure(es, &victims[i]);
+                *bytes = difference(*bytes, evict_and_measure(es, &victims[i]));
             eviction->left--;
         }
     }
@@ -277,6 +279,40 @@ static bool should_search_rows(const struct exec_shard *es, const struct hot_key
     return cold > 0 && cold * COLD_SHARE_MIN >= counts->all;
 }
 
+/* Returns whether evictions can be written to the log now, clients are not paused, and the shard
+ * follows no upstream, whose later commands need all keys. */
+static bool may_evict_now(const struct exec_shard *es)
+{
+    const struct exec *exec = es->exec;
+    return exec_may_change_shard(es) && exec->refusal.error == NULL && !exec->env.keeps_expired &&
+           !exec_follows_upstream(es) && !exec_is_whole_shard_locked(es) &&
+           shard_backlog_bytes(es->shard) < exec->limits.backlog_max;
+}
+
+/* The policy applies to all keys together. If each shard evicted only its own keys, it would keep
+ * the size that it had when the limit was reached, however much it is used later. So a random other
+ * shard first gives up the keys that are worse than the next victim of this one. Returns how many
+ * of the bytes remain. */
+static uint64_t evict_worse_keys_of_other_shard(struct exec_shard *es, uint64_t bytes)
+{
+    struct exec *exec = es->exec;
+    if (exec->shard_count == 1)
+        return bytes;
+    uint64_t distance = 1 + prng_next(&exec->prng) % (exec->shard_count - 1);
+    struct exec_shard *other = &exec->shards[(es->id + distance) % exec->shard_count];
+    if (!may_evict_now(other))
+        return bytes;
+    struct hot_key_counts counts = hot_count_keys(other->hot);
+    struct hot_victim own;
+    if (counts.in_memory == 0 || should_search_rows(other, &counts) ||
+        hot_choose_victims(es->hot, prng_next(&exec->prng), 1, &own) == 0)
+        return bytes;
+    exec_activate(other);
+    if (own.score < UINT64_MAX)
+        (void)evict_from_memory(other, get_eviction(es), own.score + 1, &bytes);
+    return bytes;
+}
+
 /* Evicts some keys, or starts to search for them. Returns false if no key can be evicted. */
 static bool evict_some(struct exec_shard *es, struct excess excess, uint64_t reserve)
 {
@@ -290,13 +326,16 @@ static bool evict_some(struct exec_shard *es, struct excess excess, uint64_t res
     bool searches =
         should_search_rows(es, &counts) && (excess.memory == 0 || policy->only_expiring);
     uint64_t wanted = (excess.memory > excess.data ? excess.memory : excess.data) + reserve;
-    if (!searches && evict_from_memory(es, wanted))
+    if (!searches)
+        wanted = evict_worse_keys_of_other_shard(es, wanted);
+    if (!searches && evict_from_memory(es, get_eviction(es), 0, &wanted))
         return true;
     if (es->hot->is_only_copy)
         return !policy->only_expiring;
     /* A sample of objects may contain no victim although there are some: the others may be pinned
      * or already deleted, or only few keys may have an expiry. */
-    return exec_search_victims(es, wanted) || (searches && evict_from_memory(es, wanted)) ||
+    return exec_search_victims(es, wanted) ||
+           (searches && evict_from_memory(es, get_eviction(es), 0, &wanted)) ||
            !policy->only_expiring;
 }
 
@@ -305,16 +344,6 @@ static bool has_checked_room(const struct exec_shard *es, const struct eviction 
 {
     return es->hot->is_open && eviction->checked_index == es->hot->open_index &&
            es->hot->open_size < eviction->checked_until;
-}
-
-/* Returns whether evictions can be written to the log now, clients are not paused, and the shard
- * follows no upstream, whose later commands need all keys. */
-static bool may_evict_now(const struct exec_shard *es)
-{
-    const struct exec *exec = es->exec;
-    return exec_may_change_shard(es) && exec->refusal.error == NULL && !exec->env.keeps_expired &&
-           !exec_follows_upstream(es) && !exec_is_whole_shard_locked(es) &&
-           shard_backlog_bytes(es->shard) < exec->limits.backlog_max;
 }
 
 /* ---- shards without victims ---- */
