@@ -4,8 +4,13 @@
 
 /* All commands and categories that VERSION_OLDEST lacks. A name includes its subcommands. */
 static const struct acl_new_command new_commands[] = {
-    {"hotkeys", VERSION_0_2}, {"observe", VERSION_0_2}, {"accesskey", VERSION_0_3},
-    {"sqs", VERSION_0_3},     {"@sqs", VERSION_0_3},    {"observe|conflicts", VERSION_0_4},
+    {"hotkeys", VERSION_0_2},
+    {"observe", VERSION_0_2},
+    {"accesskey", VERSION_0_3},
+    {"sqs", VERSION_0_3},
+    {"@sqs", VERSION_0_3},
+    {"observe|conflicts", VERSION_0_4},
+    {"observe|keyshard", VERSION_0_4},
 };
 
 /* The description has rules in lower case, such as " +get -config|set". */

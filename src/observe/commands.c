@@ -70,6 +70,8 @@ static void observe_help(struct call *c)
         "    Return the biggest keys that were found so far. Searches for a minute.",
         "CONFLICTS",
         "    Return the keys at which requests over several shards had to start again.",
+        "KEYSHARD <key>",
+        "    Return the number of the shard that has the key, or would have it.",
         "NODE <node> <command> [<argument> ...]",
         "    Run a command that shows the state of a node, such as INFO, on that node.",
         NULL,
@@ -94,6 +96,8 @@ static const struct argument history_arguments[] = {
      .flags = ARG_OPTIONAL},
     ARGUMENTS_END,
 };
+
+static const struct argument keyshard_arguments[] = {ARGUMENT("key", ARG_STRING), ARGUMENTS_END};
 
 static const struct argument node_arguments[] = {
     ARGUMENT("node", ARG_INTEGER),
@@ -140,6 +144,18 @@ static const struct command observe_subcommands[] = {
     {SHOWING_ROW("node", -4, observe_node_command), .arguments = node_arguments,
      .complexity = "That of the command",
      .summary = "Runs a command that shows the state of a node on any member."},
+    {
+        .name = "keyshard",
+        .summary = "Returns the shard of a key.",
+        .complexity = "O(N) where N is the size of the key",
+        .since = "7.2.0",
+        .group = GROUP_SERVER,
+        .arity = 3,
+        .flags = CMD_LOADING | CMD_STALE,
+        .runs = RUN_LOCAL,
+        .function = observe_keyshard_command,
+        .arguments = keyshard_arguments,
+    },
     {
         .name = "help",
         .summary = "Explains the subcommands.",

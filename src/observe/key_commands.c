@@ -80,6 +80,12 @@ void observe_conflicts_command(struct call *c)
     }
 }
 
+void observe_keyshard_command(struct call *c)
+{
+    const struct observe *observe = call_context(c);
+    reply_int(&c->reply, exec_find_shard_of_key(observe->cluster.exec, c->argv[2]));
+}
+
 void observe_bigkeys_command(struct call *c)
 {
     const struct observe *observe = call_context(c);

@@ -42,8 +42,9 @@ def check_places(server, hashed):
         start = client("CHANGES", "NOW")[0]
         for key, part in hashed.items():
             def applied():
-                line = shard_line(server.info("raft"), slot(part) * SHARDS // 16384)
-                return int(line["applied"])
+                return int(shard_line(server.info("raft"), shard)["applied"])
+            shard = slot(part) * SHARDS // 16384
+            ask(client, ("OBSERVE", "KEYSHARD", key), shard)
             before = applied()
             ask(client, ("SET", key, key, "GET"), key.encode())
             wait_for(lambda: applied() > before, PATIENCE)

@@ -571,7 +571,7 @@ EXEMPT = {
         client|getname client|getredir client|id client|info client|no-evict client|no-touch
         client|pause client|caching client|capa client|reply client|setinfo client|trackinginfo
         pubsub|help pubsub|numpat client|setname client|unblock client|unpause memory|usage
-        client|explain monitor""",
+        client|explain monitor observe|keyshard""",
     "answered from tables of a fixed size": """
         acl|cat acl|genpass acl|help acl|whoami client|help cluster|help command|count command|help
         function|help command|list config|help config|resetstat config|rewrite config|set

@@ -69,6 +69,7 @@ static const struct difference {
     {"observe|bigkeys", "row", "of Quoin alone"},
     {"observe|conflicts", "row", "of Quoin alone"},
     {"observe|hotkeys", "row", "of Quoin alone"},
+    {"observe|keyshard", "row", "of Quoin alone"},
     {"observe|slots", "row", "of Quoin alone"},
     {"accesskey", "row", "of Quoin alone"},
     {"accesskey|create", "row", "of Quoin alone"},
