@@ -150,6 +150,15 @@ def a_command_without_keys_has_no_effect_if_its_transaction_fails(r, server):
 
 
 @quoin_test
+def auth_in_a_transaction_drops_no_right_of_its_other_commands(r, server):
+    ask(r, "ACL SETUSER reader on nopass +get ~*", "OK")
+    with server.client() as client:
+        same(transact(client, "AUTH reader x", "MSET a 1 b 1"), [b"OK", b"OK"])
+        asks(client, ("GET b", b"1"), ("SET b 2", E("NOPERM …")))
+    ask(r, "ACL DELUSER reader", 1)
+
+
+@quoin_test
 def a_transaction_that_turns_tracking_on_misses_no_change_of_its_reads(r, server):
     with server.client(protocol=3) as caching:
         same(transact(caching, "CLIENT TRACKING ON", "MGET c d"), [b"OK", [None, None]])
@@ -471,6 +480,27 @@ def a_function_may_be_undone_while_its_library_is_being_replaced(_):
             assert b"entry-max" in caller("FCALL", "fill", 2, "b", "c")
             same(loader.read(), b"large")
         ask(caller, "MGET b c", [b"0", b"0"])
+
+
+@quoin_test
+def a_script_does_not_change_whether_its_client_reads_replicas(_):
+    def is_readonly(client):
+        return "r" in client("CLIENT", "INFO").decode().split(" flags=")[1].split()[0]
+    for server in nodes().servers.values():
+        with server.client() as client:
+            ask(client, late_script("return redis.call('READONLY')"), "OK")
+            assert not is_readonly(client)
+            asks(client, ("READONLY", "OK"), (late_script("return redis.call('READWRITE')"), "OK"))
+            assert is_readonly(client)
+
+
+@quoin_test
+def wait_in_a_transaction_counts_the_copies_of_the_writes_before_it(_):
+    """After the other commands, it would find their entry open, and count no copy."""
+    def count():
+        with nodes()[nodes().leader(0)].client() as client:
+            return transact(client, "MSET b 0 a 0", "WAIT 2 0")[1]
+    wait_for(lambda: count() == 2, 60, "two copies")
 
 
 @quoin_test

@@ -7,7 +7,8 @@
 
 /* READONLY and READWRITE: sets whether a node that does not lead a shard may answer reads of this
  * client. exec/request/replica.c executes these reads. READONLY works in every cluster. On a single
- * node without cluster-enabled, it returns the error of Redis. */
+ * node without cluster-enabled, it returns the error of Redis. As in Redis, a script cannot change
+ * the connection: it may be undone, start again, or run for a client of another node. */
 static void set_readonly(struct call *c, bool is_readonly)
 {
     const struct sessions *sessions = c->session->sessions;
@@ -15,7 +16,8 @@ static void set_readonly(struct call *c, bool is_readonly)
         call_error(c, "ERR This instance has cluster support disabled");
         return;
     }
-    session_set_option(c->session, SESSION_READONLY, is_readonly);
+    if (!c->in_script)
+        session_set_option(c->session, SESSION_READONLY, is_readonly);
     reply_ok(&c->reply);
 }
 
