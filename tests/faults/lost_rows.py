@@ -101,6 +101,27 @@ def comes_back(cluster, victim, reason):
     cluster.wait_until_equal()
 
 
+@test(waits=True)
+def requests_for_all_shards_wait_while_no_node_can_lead_the_shard_of_the_users(_):
+    """Only node 3 has the rows of shard 0, and it is down. The key is in shard 1."""
+    with Cluster(3, shards=2, cluster_enabled="no", forward_timeout=500) as cluster:
+        def get():
+            with cluster.client(1, timeout=60) as client:
+                return client("GET", "a")
+        fill(cluster, "old")
+        mark_all(cluster)
+        for number in cluster.nodes:
+            cluster.kill9(number)
+        for number in (1, 2):
+            shutil.rmtree(shard_dir(cluster.nodes[number]))
+            cluster.nodes[number].start(wait=False)
+        cluster.wait_for_leader(shard=1)
+        cluster.wait_until_answers(1)
+        wait_for(lambda: b"that its users are up to date" in get(), 60, "the error")
+        cluster.start()
+        wait_for(lambda: get() is None, 60, "an answer")
+
+
 @test
 def each_loss_of_rows_is_repaired_and_logged(_):
     with Cluster(3) as cluster:

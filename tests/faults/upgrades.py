@@ -152,6 +152,25 @@ def flushes_of_several_shards_work_while_the_version_rises():
             client.close()
 
 
+@test
+def only_a_transaction_without_keys_can_lose_its_token_when_the_version_rises():
+    """Its token was in the shard of the watched key, and is in shard 0 afterwards."""
+    def run(client, token, *command):
+        return client.pipeline(["WATCH", "a"], ["MULTI"], ["TIME"], command,
+                               ["ONCE", token, "EXEC"])[-1]
+    commands = {"keyless": ("PUBLISH", "c", "m"), "with-key": ("INCR", "{a}n")}
+    with Server(shards=2, cluster_version_max="0.3") as server, server.client() as client:
+        def run_all():
+            return [run(client, token, *command) for token, command in commands.items()]
+        first = run_all()
+        same(run_all(), first)
+        ask(client, "CONFIG SET cluster-version-max newest", "OK")
+        wait_for_upgrade([server], NEWEST, "complete")
+        second = run_all()
+        same([new == old for new, old in zip(second, first)], [False, True])
+        same(run_all(), second)
+
+
 def rise_and_keep_last_identity(nodes):
     """Returns the file that node 1 would have if it had crashed just before the version rose."""
     obstacle = os.path.join(nodes[3].data, "quoin.id.tmp")

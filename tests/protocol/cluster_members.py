@@ -8,6 +8,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
+from cluster import Cluster  # noqa: E402
 from nodes import SECRET, Nodes, Writer, fields, free_ports, shard_line  # noqa: E402
 from quoin import (E, Server, StartFailed, ask, free_port, main, same, test,  # noqa: E402
                    wait_for)
@@ -51,6 +52,30 @@ def one_node_grows_to_three_under_writes_with_nothing_copied(_):
         same(seen[1][2], b"999" * 100)
         nodes[nodes.leader()].kill()
         same(nodes.on_leader("GET", "big0"), b"0" * 100)
+
+
+@test(only="quoin")
+def a_node_that_two_members_invite_at_once_refuses_neither(_):
+    """Node 3 is killed before the founder's invitation arrives, and then links to both members."""
+    def invitations(server):
+        return server.log().count("Formation: invited node 3")
+
+    def is_invited_twice():
+        with Cluster(3, start=False, loglevel="verbose", appendfsync="no") as cluster:
+            members = [cluster.nodes[1], cluster.nodes[2]]
+            for number in (1, 2):
+                cluster.links.slow(number, 3, 0.1)
+            for server in cluster.nodes.values():
+                server.start(wait=False)
+            wait_for(lambda: invitations(members[0]) > 0, 60, "the foundation")
+            cluster.kill9(3)
+            cluster.wait_for_leader()
+            before = [invitations(server) for server in members]
+            cluster.start()
+            cluster.wait_until_equal()
+            assert not any("refused to join" in server.log() for server in members)
+            return all(invitations(server) > old for server, old in zip(members, before))
+    wait_for(is_invited_twice, 120, "two invitations")
 
 
 @test(only="quoin")

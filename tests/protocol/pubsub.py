@@ -164,6 +164,17 @@ def transactions_and_scripts_publish(r, s):
     same(s.read(), [b"message", b"a", b"four"])
 
 
+@test(only="quoin", single_node="Commands for the connection in a transaction")
+def a_message_of_a_transaction_reaches_those_who_are_subscribed_at_its_commit(r3, s):
+    subscribe(s, "SUBSCRIBE", "c")
+    subscribe(r3, "SUBSCRIBE", "c")
+    replies = r3.pipeline(["MULTI"], ["MSET", "a", 1, "b", 1], ["PUBLISH", "c", "x"],
+                          ["UNSUBSCRIBE"], ["EXEC"])
+    same(replies[-1], [b"OK", 2, [b"unsubscribe", b"c", 0]])
+    same(s.read(), [b"message", b"c", b"x"])
+    ask(r3, "PING", "PONG")
+
+
 @test
 def numbers_of_subscribers_are_an_array_in_resp3_too(r3, s):
     subscribe(s, "SUBSCRIBE", "news")

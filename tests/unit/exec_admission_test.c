@@ -37,6 +37,26 @@ static void writes_wait_while_the_backlog_is_full_and_reads_do_not(void **state)
     box_fini(&box);
 }
 
+/* The error of a full disk would tell the client that its request has had no effect. */
+static void a_repeated_token_gets_clusterdown_while_its_shard_is_stalled(void **state)
+{
+    (void)state;
+    const struct bytes token = BYTES_LITERAL("t");
+    struct fixture *f = fixture_new(1);
+    f->box.limits.tokens_max = 10;
+    f->box.limits.token_ttl_ms = 1000000;
+    exec_set_limits(f->box.exec, f->box.limits);
+    f->a.token = &token;
+    assert_string_equal(call(f, &f->a, "INCR n"), ":1\r\n");
+    exec_refuse_writes(f->box.exec, "MISCONF full", 0);
+    exec_set_stall(f->box.exec, 0, (struct exec_stall){"stalled", true});
+    assert_string_equal(call(f, &f->a, "INCR n"), "-CLUSTERDOWN stalled\r\n");
+    assert_string_equal(call(f, &f->b, "INCR n"), "-MISCONF full\r\n");
+    exec_set_stall(f->box.exec, 0, (struct exec_stall){0});
+    assert_string_equal(call(f, &f->a, "INCR n"), ":1\r\n");
+    fixture_free(f);
+}
+
 /* ---- scripts on a replica ---- */
 
 /* Between two readings a script uses up its share of a turn. */
@@ -226,6 +246,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(writes_wait_while_the_backlog_is_full_and_reads_do_not),
+        cmocka_unit_test(a_repeated_token_gets_clusterdown_while_its_shard_is_stalled),
         cmocka_unit_test(a_long_script_on_a_replica_makes_other_reads_busy),
         cmocka_unit_test(a_walk_over_a_replica_waits_for_the_run_that_holds_it),
         cmocka_unit_test(a_script_with_a_first_line_that_allows_writes_is_sent_to_the_leader),
