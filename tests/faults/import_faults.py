@@ -3,7 +3,6 @@
 processes are killed. In the end the data are equal, so no command was applied twice or lost.
 QUOIN_SOAK multiplies the rounds."""
 
-import contextlib
 import os
 import random
 import re
@@ -116,9 +115,11 @@ def a_transaction_that_is_applied_shard_by_shard_survives_the_loss_of_leaders(_)
     start = encoded("MULTI", *(f"SET {{a}}{n}{'k' * 60000} 1 PXAT {FAR_MS}" for n in range(7)))
     move = encoded("INCR a", "INCR b", "RPUSH {b}from x", "RPOPLPUSH {b}from {a}to")
     stream = start + move * (count + 1) + encoded("RENAME a {b}a", "EXEC")
+    first_end = iter([len(stream)])
 
     def offer_up_to(end):
-        master.offer = lambda offset: b"+CONTINUE\r\n" + stream[offset - 101:end]
+        master.offer = lambda offset: b"+CONTINUE\r\n" + stream[offset - 101:next(first_end, end)]
+        master.disconnect()
 
     def term():
         return shard_line(nodes.raft(nodes.leader()))["term"]
@@ -130,23 +131,18 @@ def a_transaction_that_is_applied_shard_by_shard_survives_the_loss_of_leaders(_)
     with FakeMaster(full_sync()) as master, Nodes(3, appendfsync="no", shards=2, entry_max="1mb",
                                                   cluster_enabled="no") as nodes:
         wait_for(lambda: query("MGET", "a", "b") == [None, None], 30, "cluster version 0.4")
+        old_term = term()  # A new leader may wait for the end of the transaction instead.
         follow(nodes[1], master)
         for moves in range(1, count + 1):
-            old_term = term()  # A new leader may take the commands for a whole transaction.
             offer_up_to(len(start + move * moves))
-            if moves == 1:
-                with contextlib.suppress(OSError):
-                    master.send(stream)
-            else:
-                master.disconnect()
             wait_for(lambda: query("LLEN", "{a}to") == moves or term() != old_term, 60, "the move")
             assert moves > 1 or "shard by shard" in nodes[nodes.leader()].log() or \
                 term() != old_term
             victim = nodes.leader(0 if moves % 2 == 1 else 1)
             nodes[victim].kill()
             nodes.start(victim)
+            old_term = term()
         offer_up_to(len(stream))
-        master.disconnect()
         wait_for(lambda: replication(nodes[1]).get("slave_repl_offset") == str(100 + len(stream)),
                  60, "the end of the transaction")
         wait_for(lambda: query("MGET", "a", "{b}a", "b") == [None, *[b"%d" % (count + 1)] * 2])
