@@ -86,8 +86,8 @@ def waitaof_covers_the_earlier_writes_of_its_pipeline(_):
 
 @test(only="quoin")
 def waitaof_gives_up_in_time(server, r):
+    asks(r, ("SET k v", "OK"), (("WAITAOF", 1, replicas_of(server), 0), [1, replicas_of(server)]))
     begin = time.monotonic()
-    ask(r, "SET k v", "OK")
     ask(r, "WAITAOF 1 3 200", [1, replicas_of(server)])
     assert 0.15 < time.monotonic() - begin < 5
     asks(r, ("WAIT 3 1", replicas_of(server)), ("PING", "PONG"))
