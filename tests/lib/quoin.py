@@ -520,7 +520,7 @@ def ask(client, request, expected):
     """Sends a request (a str is split at blanks) and compares the reply, kind and content.
 
     Expected: str a simple string, E an error, bytes a bulk string, int, None, NULL_ARRAY, list,
-    and the RESP3 kinds of resp.py.
+    and the RESP3 kinds of resp.py. A TTL may be less by the rounded age of the connection.
     """
     words = request.split() if isinstance(request, str) else request
     found = client(*words)
@@ -530,6 +530,8 @@ def ask(client, request, expected):
             return found
         except AssertionError as error:
             raise AssertionError(f"{shorten(request)}: {error}") from None
+    if words[0] == "TTL" and type(found) is type(expected) is int and 0 < found < expected:
+        expected = max(found, expected - round(time.monotonic() - client.begin))
     assert typed(found) == typed(wire(expected)), \
         f"{shorten(request)}: found {shorten(found)}, expected {shorten(expected)}"
     return found

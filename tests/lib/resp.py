@@ -7,6 +7,7 @@ Verbatim, BigNumber. Simple, Error, Verbatim and Double compare like the text th
 """
 
 import socket
+import time
 
 # recv() allocates this size first. From 128 KiB on, malloc maps and unmaps memory for each call.
 RECEIVE_SIZE = 120 << 10
@@ -107,6 +108,7 @@ class Client:
         self.socket.settimeout(timeout)
         self.buffer = bytearray()
         self.at = 0
+        self.begin = time.monotonic()
         try:
             self.socket.connect(path if path else (host, port))
             if not path:

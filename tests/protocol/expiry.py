@@ -80,8 +80,10 @@ def times_beyond_64_bits_are_refused(r):
 
 @test
 def ttl_rounds_to_the_nearest_second(r):
-    asks(r, ("SET k v PX 100400", "OK"), ("TTL k", 100), ("SET k v PX 100900", "OK"),
-         ("TTL k", 101))
+    """No time passes within a transaction."""
+    for ms, seconds in ((100400, 100), (100900, 101)):
+        replies = r.pipeline(("MULTI",), ("SET", "k", "v", "PX", ms), ("TTL", "k"), ("EXEC",))
+        same(replies[-1], [b"OK", seconds])
 
 
 @test
