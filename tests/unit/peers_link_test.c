@@ -355,10 +355,12 @@ static void a_long_stream_arrives_complete(void **state)
 static void pulses_are_sent_while_the_loop_is_busy_until_busy_max(void **state)
 {
     (void)state;
+    /* The links survive a stall of the machine that is shorter than SILENT_US. */
+    enum { SILENT_US = 600000, TURN_US = 2 * SILENT_US, BUSY_MAX_US = TURN_US + 100000 };
     box.nodes[0].options.has_thread = true;
-    box.nodes[0].options.busy_max_us = 400000;
+    box.nodes[0].options.busy_max_us = BUSY_MAX_US;
     for (size_t i = 0; i < 2; i++)
-        box.nodes[i].options.silent_us = 150000;
+        box.nodes[i].options.silent_us = SILENT_US;
     box_open_all(&box);
     UNTIL(box_all_linked(&box));
     peers_set_leadership(box.nodes[0].peers, 4, 6);
@@ -366,7 +368,7 @@ static void pulses_are_sent_while_the_loop_is_busy_until_busy_max(void **state)
         box_turns(&box);
     forget();
     uint64_t busy_since_us = clock_boot_us();
-    while (clock_boot_us() - busy_since_us < 300000) {
+    while (clock_boot_us() - busy_since_us < TURN_US) {
         box_turn(&box, 1);
         assert_int_equal(box_count(&box, 1, PEERS_IN_LINK_DOWN), 0);
     }
@@ -381,7 +383,7 @@ static void pulses_are_sent_while_the_loop_is_busy_until_busy_max(void **state)
         box_turn(&box, 1);
         assert_true(clock_boot_us() - busy_since_us < BOX_PATIENCE_US);
     }
-    assert_true(clock_boot_us() - busy_since_us >= 300000 + 400000);
+    assert_true(clock_boot_us() - busy_since_us >= TURN_US + BUSY_MAX_US);
 }
 
 /* The thread and the loop write to the same links all the time. Frames must not be mixed or
