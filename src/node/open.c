@@ -24,6 +24,9 @@ enum {
     /* Bytes of flushed rows that LevelDB may keep in memory under load, for all shards together. A
      * small maxmemory has flushes of 4 MB, and a delayed flush has up to 12 MB. */
     BUSY_MEMTABLE_SUM = 12 << 20,
+    /* A start on a full disk writes up to two memtables into the space of the ballast, which is a
+     * twelfth of a small disk (health/ballast.c). */
+    BUSY_MEMTABLE_DISK_SHARE = 24,
     OPEN_FILES_MIN = 64,
     OPENING_THREADS = 8, /* they mostly wait for the disk */
     /* The longest time that a start spends on opening tables. It suffices for about 1 GB of tables
@@ -149,6 +152,12 @@ static bool may_have_other_members(const struct node *node, const struct wal_rec
            (bytes->size > 0 && members_decode(buf_bytes(bytes), &marked) && marked.count > 1);
 }
 
+static size_t busy_memtable_sum(const struct node *node)
+{
+    uint64_t share = node->limits.disk_size / BUSY_MEMTABLE_DISK_SHARE;
+    return share == 0 || share > BUSY_MEMTABLE_SUM ? BUSY_MEMTABLE_SUM : (size_t)share;
+}
+
 /* The result borrows `members`, and `dir`, which gets the path. */
 static struct shard_options make_shard_options(struct node *node, struct wal_recovery *recovery,
                                                uint32_t id, struct bytes members, struct buf *dir)
@@ -179,7 +188,7 @@ static struct shard_options make_shard_options(struct node *node, struct wal_rec
                 .due_ms = head_row_earliest_expiry_ms,
                 .write_buffer_size =
                     clamp(WRITE_BUFFER_SUM / node->shard_count, WRITE_BUFFER_MIN, WRITE_BUFFER_MAX),
-                .busy_memtable_size_max = BUSY_MEMTABLE_SUM / node->shard_count,
+                .busy_memtable_size_max = busy_memtable_sum(node) / node->shard_count,
                 .open_files_max = (uint32_t)clamp(NODE_OPEN_FILES_SUM / node->shard_count,
                                                   OPEN_FILES_MIN, NODE_OPEN_FILES_SUM),
                 /* The first generation is created together with the log. If it is missing later,
