@@ -99,6 +99,12 @@
     X(txn_decisions_lack_changes_of_parts)                                                         \
     /* L15: A replica read does not wait for the other entries of an applied transaction. */       \
     X(txn_replicas_do_not_wait)                                                                    \
+    /* L15: A home does not wait for the entries that the parts of a request have read. */         \
+    X(txn_reports_lack_positions_of_parts)                                                         \
+    /* L15: A home does not wait for an entry that was not applied when a request read it. */      \
+    X(txn_reports_lack_positions_of_gates)                                                         \
+    /* L15: A coordinator replies to its own client with a cache, however much its node lags. */   \
+    X(txn_coordinators_reply_to_caches_at_once)                                                    \
     /* A restarted replica serves reads before it has caught up, so clients see old data. */       \
     X(replicas_answer_at_once)                                                                     \
     /* With replica-read linearizable, a replica answers without a new ReadIndex round. */         \

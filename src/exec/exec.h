@@ -90,6 +90,8 @@ struct exec_callbacks {
     /* Called before a transaction over several shards sends a command that only reads. Its keys may
      * change again before the request is complete. May be NULL. */
     void (*read)(void *context, struct session *session, const struct queued *command);
+    /* Returns whether the client receives invalidations (CLIENT TRACKING). NULL: no client does. */
+    bool (*has_cache)(const struct session *session);
     /* Called when a transaction over several shards that this node coordinates must start again,
      * because an older one has locked this key. May be NULL. */
     void (*conflict)(void *context, struct bytes key);

@@ -9,6 +9,7 @@ enum { VALUE_HEAD = 5 };
 void effect_set_report(struct effect *effect, struct forward_report report, size_t room)
 {
     effect->report = report;
+    effect->report.positions = (struct bytes){0};
     if (report.commands.size <= room && report.commands.size <= EFFECT_COMMANDS_MAX)
         return;
     report_drop_commands(&effect->report);
@@ -25,6 +26,7 @@ static uint8_t *put_bytes(uint8_t *at, struct bytes bytes)
 void effect_append_row(struct buf *rows, const struct effect *effect)
 {
     ASSERT(effect->home != 0 && effect->incarnation != 0 && effect->number != 0);
+    ASSERT(effect->report.positions.size == 0);
     struct buf key = {0};
     row_key_append_request(&key, effect->home, effect->incarnation, effect->number);
     uint8_t head[VALUE_HEAD + REPORT_HEAD_MAX];

@@ -37,7 +37,8 @@ struct effect {
     struct bytes reply;
 };
 
-/* Sets effect->report. Its commands are left out if they exceed `room` or EFFECT_COMMANDS_MAX. */
+/* Sets effect->report, without its positions. Its commands are left out if they exceed `room` or
+ * EFFECT_COMMANDS_MAX. */
 void effect_set_report(struct effect *effect, struct forward_report report, size_t room);
 
 void effect_append_row(struct buf *rows, const struct effect *effect);

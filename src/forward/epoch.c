@@ -361,35 +361,64 @@ static bool must_wait_for_entry(const struct home_shard *shard, uint64_t index)
     return index > shard->applied && shard->late_index <= shard->applied;
 }
 
-/* With several shards, a client cache must also wait for the entries that a read has seen. They may
- * name the other parts of a transaction, whose keys are then invalidated with the reply (L15). */
-static uint64_t awaited_index(const struct home *home, const struct home_answer *answer)
+/* Finds an entry for which the result must wait: that of its effect, or one that its reply shows.
+ * Such an entry names the other parts of its transactions, whose keys are then invalidated with the
+ * reply (L15). Ignores shards that do not exist (L11). */
+static bool find_awaited_entry(const struct home *home, const struct home_request *request,
+                               const struct home_answer *answer, struct txn_position *entry)
 {
-    bool awaits_seen = home->options.shard_count > 1 && answer->report.seen > answer->index;
-    return awaits_seen ? answer->report.seen : answer->index;
+    struct bytes rest = answer->report.positions;
+    *entry = (struct txn_position){request->shard->id, answer->index};
+    do {
+        if (entry->shard < home->options.shard_count &&
+            must_wait_for_entry(&home->shards[entry->shard], entry->index))
+            return true;
+    } while (txn_position_next(&rest, entry));
+    return false;
 }
 
-/* Ends the request with this result, as soon as this node has applied its entry. */
+/* Lets the stored result wait for its next entry, or ends the request if there is none. */
+static void await_next_entry(struct home *home, struct home_request *request)
+{
+    struct txn_position entry;
+    if (!find_awaited_entry(home, request, &request->answer, &entry)) {
+        home_end_request(home, request, NULL);
+        return;
+    }
+    struct list *unapplied = &home->shards[entry.shard].unapplied, *next = unapplied;
+    while (next->prev != unapplied &&
+           CONTAINER_OF(next->prev, struct home_request, by_apply)->answered_us >
+               request->answered_us)
+        next = next->prev;
+    request->awaited_index = entry.index;
+    list_push_back(next, &request->by_apply);
+}
+
+/* Ends the request with this result, as soon as this node has applied its entries. */
 static void end_when_applied(struct home *home, struct home_request *request,
                              const struct home_answer *answer)
 {
     home_store_result(home, request, answer);
     request->is_committed = true;
     request->answered_us = home->now_us;
-    list_push_back(&request->shard->unapplied, &request->by_apply);
+    await_next_entry(home, request);
 }
 
-/* Ends the answered requests whose entries are applied, or that have waited for too long. */
+/* Continues the results whose entries of this shard are applied, or that have waited for too long.
+ */
 static void end_applied_requests(struct home *home, struct home_shard *shard)
 {
     while (!list_is_empty(&shard->unapplied)) {
         struct home_request *first =
             CONTAINER_OF(shard->unapplied.next, struct home_request, by_apply);
-        if (home->now_us - first->answered_us >= HOME_APPLY_WAIT_US)
-            shard->late_index = awaited_index(home, &first->answer);
-        if (must_wait_for_entry(shard, awaited_index(home, &first->answer)))
+        bool is_late = home->now_us - first->answered_us >= HOME_APPLY_WAIT_US;
+        struct txn_position entry;
+        while (is_late && find_awaited_entry(home, first, &first->answer, &entry))
+            home->shards[entry.shard].late_index = entry.index;
+        if (must_wait_for_entry(shard, first->awaited_index))
             return;
-        home_end_request(home, first, NULL);
+        list_remove(&first->by_apply);
+        await_next_entry(home, first);
     }
 }
 
@@ -506,13 +535,11 @@ static void handle_answer(struct home *home, const struct forward_message *messa
         .index = message->index,
         .watch = message->epoch,
     };
-    if ((request->wishes & REPORT_WISH_COMMIT) != 0 &&
-        must_wait_for_entry(request->shard, awaited_index(home, &answer)) &&
-        home_is_sent(request) && list_is_empty(&request->by_apply)) {
+    if ((request->wishes & REPORT_WISH_COMMIT) != 0 && home_is_sent(request) &&
+        list_is_empty(&request->by_apply))
         end_when_applied(home, request, &answer);
-        return;
-    }
-    home_end_request(home, request, &answer);
+    else
+        home_end_request(home, request, &answer);
     home_send_pending_requests(home);
 }
 

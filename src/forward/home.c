@@ -32,6 +32,7 @@ static void free_request(struct home_request *request)
     buf_free(&request->bytes);
     buf_free(&request->reply);
     buf_free(&request->commands);
+    buf_free(&request->positions);
     mem_free(request);
 }
 
@@ -229,6 +230,9 @@ void home_store_result(struct home *home, struct home_request *request,
     buf_clear(&request->commands);
     buf_append(&request->commands, answer->report.commands);
     stored->report.commands = buf_bytes(&request->commands);
+    buf_clear(&request->positions);
+    buf_append(&request->positions, answer->report.positions);
+    stored->report.positions = buf_bytes(&request->positions);
     if (request->is_committed)
         buf_free(&request->reply);
     size_t at = transport_take_payload(home->options.transport, answer->reply, &request->reply);

@@ -44,9 +44,8 @@ enum {
     /* The last defence if no notice explains why nodes fail: a request that was under way to so
      * many lost nodes is not repeated, unless it may block. */
     HOME_LOST_NODES_MAX = 5,
-    /* REPORT_WISH_COMMIT: a result waits at most this long until this node has applied its entry.
-     * Then no result of the shard waits until this entry is applied.
-     */
+    /* REPORT_WISH_COMMIT: a result waits at most this long until this node has applied its entry
+     * and its positions. Then no result waits for a shard until the late entry is applied there. */
     HOME_APPLY_WAIT_US = 1000 * 1000,
     /* While requests end, the home reports the open ones at this interval (FORWARD_OPEN). */
     HOME_CONFIRM_EVERY_US = 100 * 1000,
@@ -90,7 +89,7 @@ struct home_answer {
      * entry is committed, but this node may not have applied it yet. */
     uint32_t shard;
     uint64_t term, index;
-    /* What the request has done. Its commands are valid as long as `reply`. All zero if the home
+    /* What the request has done. Its bytes are valid as long as `reply`. All zero if the home
      * has created the result. */
     struct forward_report report;
     struct forward_note note;

@@ -30,7 +30,9 @@ struct home_shard {
     uint64_t barrier_index;  /* answered_index at the last home_set_barrier */
     /* A result has waited in vain for this entry. Until it is applied, no other result waits. */
     uint64_t late_index;
-    struct list unapplied; /* answered requests that wait until their entries are applied */
+    /* Answered requests, of any shard, that wait for an entry of this one; the oldest answer first.
+     */
+    struct list unapplied;
     struct {
         uint64_t index, client;
         bool runs_script;
@@ -75,10 +77,11 @@ struct home_request {
     struct hash_node by_number;
     struct home_client *client;
     struct home_shard *shard;
-    struct buf bytes;           /* the encoded request */
-    struct buf reply, commands; /* the memory of answer.reply and answer.report.commands */
-    struct list by_apply;       /* shard->unapplied */
-    uint64_t answered_us;       /* when the request was added to that list */
+    struct buf bytes;                      /* the encoded request */
+    struct buf reply, commands, positions; /* the memory of answer.reply and answer.report */
+    struct list by_apply;                  /* `unapplied` of a shard */
+    uint64_t awaited_index;                /* the entry of that shard */
+    uint64_t answered_us;                  /* when the result began to wait for entries */
     uint64_t arrived_us;
     uint64_t leaderless_us; /* shard->leaderless_us when the client sent the request */
     uint64_t epoch;         /* the request was last sent in this epoch; 0: never */
@@ -88,7 +91,7 @@ struct home_request {
      * reply was too large for the entry. */
     bool is_unknowable;
     /* The result is committed and stored in `answer`. But the home still waits until it has applied
-     * the entry (REPORT_WISH_COMMIT), or for the leader's answer (log_search.c). */
+     * the entries (REPORT_WISH_COMMIT), or for the leader's answer (log_search.c). */
     bool is_committed;
     bool runs_script;
     bool is_parallel; /* as in struct forward_request */

@@ -68,6 +68,7 @@ void forward_message_encode(struct buf *out, const struct forward_message *messa
     if ((has & REPORT) != 0) {
         out->size += report_encode_head(&message->report, buf_reserve(out, REPORT_HEAD_MAX));
         buf_append(out, message->report.commands);
+        buf_append(out, message->report.positions);
     }
     buf_append(out, message->payload);
     put_le32(out->data + begin, (uint32_t)(out->size - begin - sizeof(uint32_t)));

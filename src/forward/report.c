@@ -195,19 +195,46 @@ void report_add_command(struct report_writer *writer, const struct report_comman
     sum->busy_us += command->busy_us;
 }
 
+void report_add_position(struct report_writer *writer, struct txn_position position)
+{
+    struct buf *all = &writer->positions;
+    struct bytes rest = buf_bytes(all);
+    if (!report_needs_positions(writer))
+        return;
+    for (struct txn_position known; txn_position_next(&rest, &known);) {
+        if (known.shard != position.shard)
+            continue;
+        if (known.index >= position.index)
+            return;
+        all->size -= TXN_POSITION_SIZE;
+        memmove(all->data + all->size - rest.size, rest.data, rest.size);
+        break;
+    }
+    ASSERT(all->size < (size_t)REPORT_POSITIONS_MAX * TXN_POSITION_SIZE);
+    txn_position_append(all, position);
+}
+
+void report_omit_positions(struct report_writer *writer)
+{
+    writer->wishes.flags &= (uint8_t)~REPORT_WISH_POSITIONS;
+    buf_clear(&writer->positions);
+}
+
 struct forward_report report_writer_finish(struct report_writer *writer)
 {
     if (writer->sums.size > 0)
         write_sums(writer);
     writer->report.commands = buf_bytes(&writer->commands);
+    writer->report.positions = buf_bytes(&writer->positions);
     return writer->report;
 }
 
 void report_writer_reset(struct report_writer *writer, struct report_wishes wishes)
 {
-    if (writer->commands.capacity + writer->sums.capacity > KEPT_MAX)
+    if (writer->commands.capacity + writer->positions.capacity + writer->sums.capacity > KEPT_MAX)
         report_writer_free(writer);
     buf_clear(&writer->commands);
+    buf_clear(&writer->positions);
     buf_clear(&writer->sums);
     writer->wishes = wishes;
     writer->report = (struct forward_report){0};
@@ -217,6 +244,7 @@ void report_writer_reset(struct report_writer *writer, struct report_wishes wish
 void report_writer_free(struct report_writer *writer)
 {
     buf_free(&writer->commands);
+    buf_free(&writer->positions);
     buf_free(&writer->sums);
 }
 
@@ -230,18 +258,26 @@ void report_drop_commands(struct forward_report *report)
 /* ---- the encoding ---- */
 
 /* These flags exist only in the encoding. */
-enum { HAS_SEEN = 1 << 6, HAS_COMMANDS = 1 << 7 };
+enum { HAS_POSITIONS = 1 << 5, HAS_SEEN = 1 << 6, HAS_COMMANDS = 1 << 7 };
+
+static uint8_t encode_flags(const struct forward_report *report)
+{
+    return (uint8_t)(report->flags | (report->positions.size > 0 ? HAS_POSITIONS : 0) |
+                     (report->seen != 0 ? HAS_SEEN : 0) |
+                     (report->commands.size > 0 ? HAS_COMMANDS : 0));
+}
 
 size_t report_encode_head(const struct forward_report *report, uint8_t head[static REPORT_HEAD_MAX])
 {
     ASSERT(report->commands.size <= REPORT_COMMANDS_MAX);
-    head[0] = (uint8_t)(report->flags | (report->seen != 0 ? HAS_SEEN : 0) |
-                        (report->commands.size > 0 ? HAS_COMMANDS : 0));
+    head[0] = encode_flags(report);
     uint8_t *at = write_number(head + 1, report->busy_us);
     at = write_number(at, report->hits);
     at = write_number(at, report->misses);
     if (report->seen != 0)
         at = write_number(at, report->seen);
+    if (report->positions.size > 0)
+        at = write_number(at, report->positions.size / TXN_POSITION_SIZE);
     if (report->commands.size > 0)
         at = write_number(at, report->commands.size);
     return (size_t)(at - head);
@@ -287,11 +323,11 @@ struct forward_report report_decode(struct fields *fields)
         return report;
     if ((flags & HAS_SEEN) != 0)
         report.seen = read_number(fields, UINT64_MAX);
+    uint64_t count = (flags & HAS_POSITIONS) != 0 ? read_number(fields, REPORT_POSITIONS_MAX) : 0;
     if ((flags & HAS_COMMANDS) != 0)
         report.commands = read_bytes(fields, read_number(fields, REPORT_COMMANDS_MAX));
-    int expected = report.flags | (report.seen != 0 ? HAS_SEEN : 0) |
-                   (report.commands.size > 0 ? HAS_COMMANDS : 0);
-    if (flags == expected && are_valid_commands(report.commands))
+    report.positions = read_bytes(fields, count * TXN_POSITION_SIZE);
+    if (flags == encode_flags(&report) && are_valid_commands(report.commands))
         return report;
     refuse(fields);
     return (struct forward_report){0};

@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/buf.h"
+#include "codec/txn_rows.h"
 
 struct fields;
 
@@ -17,7 +18,8 @@ enum {
     /* Maximum bytes of the single commands of a report. Further commands are added up by name. */
     REPORT_SINGLES_MAX = 1 << 20,
     REPORT_COMMANDS_MAX = REPORT_SINGLES_MAX + (64 << 10), /* with the sums */
-    REPORT_HEAD_MAX = 48, /* maximum bytes of an encoded report without its commands */
+    REPORT_POSITIONS_MAX = 1024,                           /* one for each shard */
+    REPORT_HEAD_MAX = 48, /* maximum bytes of an encoded report without commands and positions */
     /* A command that is too large for the report keeps this many arguments of this size. */
     REPORT_SHORT_ARGC = 32,
     REPORT_SHORT_SIZE = 128,
@@ -34,7 +36,10 @@ enum report_wish {
     REPORT_WISH_OWN_ENTRY = 1 << 3,
     /* From cluster version 0.4 on: the shard keeps the result as a receipt (home.h). */
     REPORT_WISH_RECEIPT = 1 << 4,
-    REPORT_WISHES = (1 << 5) - 1,
+    /* CLIENT TRACKING with transactions over several shards: the report has `positions`. The home
+     * returns the result only when it has applied them, and the leaders announce their commits. */
+    REPORT_WISH_POSITIONS = 1 << 5,
+    REPORT_WISHES = (1 << 6) - 1,
 };
 
 struct report_wishes {
@@ -61,6 +66,10 @@ struct forward_report {
      */
     uint64_t seen;
     struct bytes commands; /* for report_next_command; borrowed */
+    /* With REPORT_WISH_POSITIONS: for each shard that the request has used, a committed entry. The
+     * reply shows no change of a later one. For txn_position_next; borrowed. Empty: unknown, as in
+     * each S row. */
+    struct bytes positions;
 };
 
 enum report_command_flag {
@@ -92,8 +101,8 @@ struct report_command {
 /* Collects the report of one request. All zero is valid. */
 struct report_writer {
     struct report_wishes wishes;
-    struct forward_report report; /* `commands` is set by report_writer_finish */
-    struct buf commands;
+    struct forward_report report; /* report_writer_finish sets its bytes */
+    struct buf commands, positions;
     struct buf sums;
     bool is_full; /* A command was too much for REPORT_SINGLES_MAX, so all later ones are sums. */
 };
@@ -113,6 +122,16 @@ static inline void report_set_seen(struct report_writer *writer, uint64_t index)
     if ((writer->wishes.flags & REPORT_WISH_READS) != 0)
         writer->report.seen = index;
 }
+
+static inline bool report_needs_positions(const struct report_writer *writer)
+{
+    return (writer->wishes.flags & REPORT_WISH_POSITIONS) != 0;
+}
+
+/* Raises the position of this shard. No effect unless report_needs_positions. O(positions). */
+void report_add_position(struct report_writer *writer, struct txn_position position);
+/* To be called if nobody knows which entries the reply shows. The report then has no positions. */
+void report_omit_positions(struct report_writer *writer);
 
 /* flags: enum report_flag, which are added. */
 static inline void report_set_outcome(struct report_writer *writer, uint64_t busy_us, uint8_t flags)
@@ -135,7 +154,8 @@ struct forward_report report_writer_finish(struct report_writer *writer);
 /* Removes the commands, and marks the report as incomplete if it had any. */
 void report_drop_commands(struct forward_report *report);
 
-/* Writes everything but the bytes of report->commands, which must follow. Returns the size. */
+/* Writes everything but the bytes of report->commands and report->positions, which must follow in
+ * this order. Returns the size. */
 size_t report_encode_head(const struct forward_report *report,
                           uint8_t head[static REPORT_HEAD_MAX]);
 

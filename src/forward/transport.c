@@ -165,7 +165,8 @@ void transport_send(struct transport *transport, uint64_t node, uint64_t client,
     if (channel == NULL)
         return;
     struct stream *stream = find_stream(channel, client);
-    size_t size = message->payload.size + message->report.commands.size;
+    size_t size =
+        message->payload.size + message->report.commands.size + message->report.positions.size;
     if (stream == NULL && size > TRANSPORT_PART)
         stream = add_stream(channel, client);
     if (stream == NULL) {

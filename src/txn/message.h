@@ -20,8 +20,10 @@ enum { TXN_MESSAGE_MAX = 1000 << 20 }; /* maximum bytes of the locks and the pay
 #define TXN_TIME_MAX_US (UINT64_C(1) << 62) /* calculations with a later time could overflow */
 
 enum txn_kind {
-    TXN_STEP = 1,    /* flags, age, term, time_us, locks, payload: commands */
-    TXN_RESULT = 2,  /* status, flags, term, payload: results, or as the status says */
+    TXN_STEP = 1, /* flags, age, term, time_us, locks, payload: commands */
+    /* status, flags, term, index: the results show no later entry; payload: results, or as the
+     * status says */
+    TXN_RESULT = 2,
     TXN_PREPARE = 3, /* term */
     TXN_VOTE = 4, /* status, index: of the P row, or 0 if the part has only read; payload: error */
     /* flags, payload: the value of the F row. An abort also ends a part that is not prepared, a
@@ -64,6 +66,9 @@ enum txn_flag {
     TXN_ENDS_WAIT = 1 << 8,
     TXN_IN_FUNCTION = 1 << 9, /* BUSY: the script is a function of FCALL */
     TXN_IMPORTED = 1 << 10,   /* STEP: an upstream has sent the commands, which ignore expiry */
+    /* STEP: the home of the request waits until it has applied the index of the RESULT. So the part
+     * announces the commit at once. */
+    TXN_ANNOUNCES = 1 << 11,
 };
 
 /* Orders transactions for wait-die. It is the same for all attempts of a request. */

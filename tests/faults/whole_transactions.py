@@ -214,24 +214,33 @@ def readers_and_files_have_whole_transactions_of_an_upstream(_):
 
 
 class Cache:
-    """A client with CLIENT TRACKING."""
+    """A client with CLIENT TRACKING. `receiver` is the connection for REDIRECT."""
 
-    def __init__(self, client):
-        self.client, self.values = client, {}
-        same(client("CLIENT", "TRACKING", "ON"), b"OK")
+    def __init__(self, client, *options, receiver=None):
+        self.client, self.receiver, self.values = client, receiver or client, {}
+        if receiver:
+            options += (receiver("CLIENT", "ID"),)
+        same(client("CLIENT", "TRACKING", "ON", *options), b"OK")
 
-    def call(self, *words):
-        self.client.send(*words)
-        while isinstance(reply := self.client.read(), Push):
+    def receive(self, client=None):
+        while isinstance(reply := (client or self.client).read(), Push):
             for key in reply[1] or list(self.values):
                 self.values.pop(key, None)
         return reply
 
+    def call(self, *words):
+        self.client.send(*words)
+        return self.receive()
+
+    def settle(self):
+        """Returns the cache after the messages that the server has sent with the last reply."""
+        self.receiver.send("PING")
+        self.receive(self.receiver)
+        return dict(self.values)
+
     def read(self, key):
-        """Returns the cache after the messages that the server has sent with the reply."""
         value = self.values[key] = int(self.call("GET", key))
-        self.call("PING")
-        return value, dict(self.values)
+        return value, self.settle()
 
 
 @test
@@ -280,38 +289,130 @@ def cluster_with_two_leaders(disk=None, **directives):
             yield cluster, r
 
 
+AT_HOME, ELSEWHERE = b"c", b"d"  # the slots 7365 and 11298
+READ_LOW = "return redis.call('GET', 'b')"
+STORED = "EVAL", "redis.call('INCR', KEYS[1]) " + READ_LOW, 1
+
+
 @contextlib.contextmanager
-def cache_at_a_lagging_node():
-    """The cache has the old value of HIGH. Its node still forwards requests, but has no entry of
-    the transaction that has raised both keys."""
-    with cluster_with_two_leaders() as (cluster, r), cluster.client(3, protocol=3) as tracked:
-        cache = Cache(tracked)
-        cache.read(HIGH)
-        for leader in (1, 2):
-            cluster.links.cut_channel(leader, 3, APPEND)
-        same(r.pipeline(*RAISE_BOTH)[-1], [1, 1])
-        yield cluster, cache
+def cluster_with_three_leaders(**directives):
+    """Node 1 leads the shards of LOW and HIGH, node 2 that of ELSEWHERE, and node 3 that of
+    AT_HOME. Also yields a function that connects to node 3."""
+    with Cluster(3, shards=4, replica_staleness_max=3600000, **directives) as cluster, \
+            contextlib.ExitStack() as stack:
+        for shard, leader in enumerate((1, 3, 2, 1)):
+            cluster.transfer(leader, shard=shard)
+        r = stack.enter_context(cluster.client(1))
+        same(r("MSET", LOW, 0, HIGH, 0), b"OK")
+        for shard in range(4):
+            cluster.wait_until_equal(shard=shard)
+        yield cluster, r, lambda: stack.enter_context(cluster.client(3, protocol=3))
+
+
+def requests_that_show_low():
+    """Options of CLIENT TRACKING, requests, and the last reply after LOW was raised to 1."""
+    yield (), [("GET", LOW)], b"1"
+    yield (), [("SET", LOW, 5, "NX", "GET")], b"1"
+    yield (), [("KEYS", "{b}new")], [b"{b}new"]
+    yield (), [("MGET", LOW, ELSEWHERE)], [b"1", None]
+    for options in (("BCAST",), ("OPTIN",), ("NOLOOP",)):
+        yield options, [("GET", LOW)], b"1"
+    for first in (ELSEWHERE, AT_HOME):
+        counter = b"{%s}counter" % first
+        for options in ((), ("BCAST",), ("OPTIN",), ("REDIRECT",)):
+            yield options, [("MGET", first, LOW)], [None, b"1"]
+        yield (), [("READONLY",), ("MGET", first, LOW)], [None, b"1"]
+        yield (), [("WATCH", first), ("MULTI",), ("GET", first), ("GET", LOW), ("EXEC",)], \
+            [None, b"1"]
+        yield (), [("MULTI",), ("SET", counter, 1), ("GET", LOW), ("EXEC",)], [b"OK", b"1"]
+        yield (), [("EVAL", READ_LOW + " -- %r" % first, 1, first)], b"1"
+        yield (), [("ONCE", first, *STORED, counter)], b"1"
+        yield (), [("XREAD", "BLOCK", 0, "STREAMS", first, "{b}new", 0, 0)], \
+            [(b"{b}new", [[b"1-1", [b"f", b"v"]]])]
+    # The decision clears the caches of all clients of node 3, so this request is the last one.
+    yield (), [("MULTI",), ("DEL", b"{c}counter"), ("INCR", LOW), ("INCR", HIGH), ("EXEC",)], \
+        [1, 2, 2]
+
+
+def cache_with_high(connect, options=()):
+    cache = Cache(connect(), *options, receiver=connect() if "REDIRECT" in options else None)
+    if "OPTIN" in options:
+        same(cache.call("CLIENT", "CACHING", "YES"), b"OK")
+    cache.read(HIGH)
+    return cache
+
+
+def keeps_cache_if_the_log_arrives(r, connect):
+    cache = cache_with_high(connect)
+    for first in (LOW, ELSEWHERE, AT_HOME):
+        value = b"%d" % r("INCR", "{b}alone")
+        same(cache.call("MGET", first, "{b}alone", ELSEWHERE)[1], value)
+    return HIGH in cache.settle()
+
+
+def check_caches_of_a_lagging_node():
+    """Node 3 still forwards and coordinates requests, but gets no entry of the transaction. Returns
+    whether most caches had the old value of HIGH until their request."""
+    with cluster_with_three_leaders() as (cluster, r, connect):
+        assert any(keeps_cache_if_the_log_arrives(r, connect) for _ in range(8))
+        cases = [(cache_with_high(connect, case[0]), *case) for case in requests_that_show_low()]
+        blocked = cache_with_high(connect)
+        blocked.client.send("BLPOP", "{b}list", ELSEWHERE, 0)
+        cluster.links.cut_channel(1, 3, APPEND)
+        same(r.pipeline(("MULTI",), ("INCR", LOW), ("INCR", HIGH), ("RPUSH", "{b}list", "x"),
+                        ("XADD", "{b}new", "1-1", "f", "v"), ("EXEC",))[-1], [1, 1, 1, b"1-1"])
+        same(blocked.receive(), [b"{b}list", b"x"])
+        stale = ["BLPOP"] if HIGH in blocked.settle() else []
+        for first in (ELSEWHERE, AT_HOME):
+            same(r("ONCE", first, *STORED, b"{%s}counter" % first), b"1")
+        old_count = 0
+        for cache, options, requests, reply in cases:
+            old_count += HIGH in cache.settle()
+            same([cache.call(*words) for words in requests][-1], reply)
+            stale += [(options, requests)] if HIGH in cache.settle() else []
+        assert not stale, stale
+        return old_count > len(cases) / 2
 
 
 @test
-def a_node_that_lags_clears_the_cache_with_a_reply_that_is_ahead_of_it(_):
-    with cache_at_a_lagging_node() as (_, cache):
-        value, cached = cache.read(LOW)
-        same((value, cached.get(HIGH)), (1, None))
+def each_reply_that_shows_a_transaction_comes_with_the_invalidation_of_its_other_key(_):
+    """A new leader may clear the caches earlier, so there are several attempts."""
+    assert any(check_caches_of_a_lagging_node() for _ in range(8))
 
 
 @test
-def a_reply_from_several_shards_may_precede_the_invalidation_of_another_key(_):
-    """A new leader may clear the cache earlier, so there are several attempts."""
-    def keeps_old_value():
-        with cache_at_a_lagging_node() as (cluster, cache):
-            same(cache.call("MGET", LOW, b"{a}other"), [b"1", None])
-            cache.call("PING")
-            is_kept = HIGH in cache.values
-            cluster.links.heal()
-            wait_for(lambda: cache.call("PING") and HIGH not in cache.values, 30, "the message")
-            return is_kept
-    assert any(keeps_old_value() for _ in range(8))
+def a_flush_is_reported_again_to_a_replica_that_a_script_was_reading(_):
+    """The script keeps node 3 from applying the flush in its shard, and may read an old value."""
+    def receive_flush():
+        same(tracked.read(), [b"invalidate", None])
+    with cluster_with_three_leaders(busy_reply_threshold=10) as (_, r, connect):
+        tracked, script, other = connect(), connect(), connect()
+        for client in (script, other):
+            same(client.pipeline(("READONLY",), ("GET", HIGH)), [b"OK", b"0"])
+        same(tracked("CLIENT", "TRACKING", "ON"), b"OK")
+        script.send("EVAL_RO", "while true do redis.call('GET', KEYS[1]) end", 1, HIGH)
+        wait_for(lambda: isinstance(other("GET", HIGH), Error), 30, "the error BUSY")
+        same(r("FLUSHALL"), b"OK")
+        receive_flush()
+        same(other("SCRIPT", "KILL"), b"OK")
+        receive_flush()
+
+
+@test
+def no_broadcast_overtakes_the_value_that_a_transaction_has_read(_):
+    """LOW is unlocked when its part has voted, and changes before the decision is committed."""
+    with Server(shards=4, appendfsync="no") as server, server.client() as r, \
+            server.client(protocol=3) as tracked:
+        cache = Cache(tracked, "BCAST")
+        for _ in range(10):
+            for words in (("MULTI",), ("INCR", HIGH), ("INCR", AT_HOME), ("GET", LOW),
+                          ("EVAL", "for _ = 1, 3e6 do end", 0)):
+                cache.call(*words)
+            tracked.send("EXEC")
+            wait_for(lambda: b"txn_locks:0" not in r("INFO") or tracked.has_input(0), 30, "locks")
+            newest = r("INCR", LOW)
+            cache.values[LOW] = int(cache.receive()[2] or 0)
+            same(cache.settle().get(LOW, newest), newest)
 
 
 def recover(cluster):

@@ -185,7 +185,7 @@ static void try_report(struct bytes in)
     if (fields.is_short)
         return;
     size_t size = report_encode_head(&report, head);
-    ASSERT(size + report.commands.size + fields.rest.size == in.size);
+    ASSERT(size + report.commands.size + report.positions.size + fields.rest.size == in.size);
     ASSERT(memcmp(head, in.data, size) == 0);
     (void)count_commands(report.commands);
 }
@@ -209,6 +209,7 @@ static void try_writer(struct bytes in)
                                          .argv = argv,
                                          .argc = choice % 3};
         report_add_command(&writer, &command, in.data + choice % in.size, choice >= 128);
+        report_add_position(&writer, (struct txn_position){choice % 8, word.size});
     }
     struct forward_message message = {.kind = FORWARD_ANSWER,
                                       .report = report_writer_finish(&writer)};

@@ -15,6 +15,7 @@
 #include "placement/gather.h"
 #include "exec/executor.h"
 #include "exec/records/stored_scripts.h"
+#include "exec/state/effects.h"
 #include "script/engine.h"
 
 enum { FAKE_SHARDS = 4, FAKE_KEYS_MAX = 256, FAKE_WAITING_MAX = 64, FAKE_SLOT = 7 };
@@ -372,6 +373,13 @@ bool exec_may_write_several_shards(const struct exec *exec, const struct request
 {
     (void)exec, (void)request;
     return false;
+}
+
+void exec_report_positions(struct exec *exec, const struct exec_origin *origin,
+                           const struct exec_gate *gates, int gate_count)
+{
+    (void)exec, (void)origin, (void)gates, (void)gate_count;
+    UNREACHABLE(); /* Only a home with exec_has_transactions has this wish. */
 }
 
 uint64_t exec_reported_flush_index(const struct exec *exec, uint32_t shard)

@@ -34,7 +34,7 @@ static int begin(void **state)
     struct home_options options = {.transport = f->transport,
                                    .node = SELF,
                                    .incarnation = 5,
-                                   .shard_count = 1,
+                                   .shard_count = 3,
                                    .timeout_us = TIMEOUT_US};
     f->home = home_new(&options);
     f->now_us = 1;
@@ -291,6 +291,68 @@ static void a_result_waits_for_its_entry_unless_this_node_lags(void **state)
     expect_no_answer(f);
     home_set_leader(f->home, 0, 0, 1);
     expect_answer(f, number, HOME_ANSWERED);
+}
+
+/* Sends a read of a new client, whose reply shows the shards 1 and 2 up to these indexes. */
+static uint64_t send_read_of_other_shards(struct fixture *f, uint64_t epoch, uint64_t first,
+                                          uint64_t second)
+{
+    struct bytes word = BYTES_LITERAL("mget");
+    struct forward_command command = {.argv = &word, .argc = 1};
+    struct forward_request request = {.flags = FORWARD_IS_READ,
+                                      .protocol = 2,
+                                      .wishes.flags = REPORT_WISH_COMMIT | REPORT_WISH_POSITIONS,
+                                      .commands = &command,
+                                      .command_count = 1};
+    struct report_writer writer = {.wishes = request.wishes};
+    report_add_position(&writer, (struct txn_position){1, 0});
+    report_add_position(&writer, (struct txn_position){3, 1}); /* This shard does not exist. */
+    report_add_position(&writer, (struct txn_position){1, first});
+    report_add_position(&writer, (struct txn_position){2, second});
+    report_add_position(&writer, (struct txn_position){2, 0});
+    struct forward_message answer = {
+        .kind = FORWARD_ANSWER,
+        .epoch = epoch,
+        .number = home_send(f->home, 0, CLIENT + home_request_count(f->home), &request),
+        .report = report_writer_finish(&writer),
+        .payload = BYTES_LITERAL("*0\r\n")};
+    assert_int_equal(answer.report.positions.size, 3 * TXN_POSITION_SIZE);
+    assert_true(home_receive(f->home, LEADER, &answer));
+    report_writer_free(&writer);
+    return answer.number;
+}
+
+static void a_result_waits_for_each_shard_that_it_shows_and_for_no_other(void **state)
+{
+    struct fixture *f = *state;
+    struct bytes no_rows = {0};
+    uint64_t epoch = enter(f, 1, 0), number = send_read_of_other_shards(f, epoch, 2, 1);
+    home_apply_entry(f->home, 1, 1, 1, no_rows);
+    expect_no_answer(f);
+    expect_answer(f, send_read_of_other_shards(f, epoch, 1, 0), HOME_ANSWERED);
+    home_apply_entry(f->home, 1, 1, 2, no_rows);
+    expect_no_answer(f);
+    home_apply_entry(f->home, 2, 1, 1, no_rows);
+    expect_answer(f, number, HOME_ANSWERED);
+}
+
+static void the_waits_of_a_result_for_several_shards_have_one_limit(void **state)
+{
+    struct fixture *f = *state;
+    struct bytes no_rows = {0};
+    uint64_t epoch = enter(f, 1, 0), older = send_read_of_other_shards(f, epoch, 1, 1);
+    pass_time(f, HOME_APPLY_WAIT_US - 1);
+    uint64_t newer = send_read_of_other_shards(f, epoch, 0, 1);
+    home_apply_entry(f->home, 1, 1, 1, no_rows);
+    expect_no_answer(f);
+    pass_time(f, 1);
+    expect_answer(f, older, HOME_ANSWERED);
+    expect_answer(f, newer, HOME_ANSWERED);
+    home_apply_entry(f->home, 2, 1, 1, no_rows);
+    older = send_read_of_other_shards(f, epoch, 2, 2);
+    pass_time(f, HOME_APPLY_WAIT_US);
+    expect_answer(f, older, HOME_ANSWERED);
+    expect_answer(f, send_read_of_other_shards(f, epoch, 3, 3), HOME_ANSWERED);
 }
 
 static void requests_that_are_not_in_the_log_are_sent_again_in_order(void **state)
@@ -915,6 +977,8 @@ int main(void)
         TEST(a_silent_link_ends_a_request_with_the_result_from_the_log),
         TEST(short_silences_of_a_link_do_not_add_up_for_a_blocked_request),
         TEST(a_result_waits_for_its_entry_unless_this_node_lags),
+        TEST(a_result_waits_for_each_shard_that_it_shows_and_for_no_other),
+        TEST(the_waits_of_a_result_for_several_shards_have_one_limit),
         TEST(requests_that_are_not_in_the_log_are_sent_again_in_order),
         TEST(a_blocked_request_is_sent_to_each_leader_with_its_first_state),
         TEST(a_late_report_of_a_blocked_request_is_ignored),

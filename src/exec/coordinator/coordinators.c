@@ -7,6 +7,7 @@
 #include "base/mutants.h"
 #include "codec/fields.h"
 #include "exec/coordinator/txn.h"
+#include "forward/report.h"
 
 /* So many transactions keep their memory for later requests, without the buffers that are larger
  * than KEPT_SIZE_MAX. */
@@ -73,6 +74,9 @@ static void handle_result(struct txn *txn, struct participant *from,
     from->has_changes |= has_changes;
     from->is_described = (message->flags & TXN_DESCRIBED) != 0;
     txn->lacks_changes |= has_changes && !from->is_described;
+    const struct exec_origin *origin = txn->request->origin;
+    if (origin != NULL && !NODE_MUTANT(txn_reports_lack_positions_of_parts))
+        report_add_position(origin->report, (struct txn_position){from->shard, message->index});
 }
 
 /* Messages of attempts that have ended are ignored. Their parts have received an abort. */

@@ -548,11 +548,14 @@ static void send_results(struct step *step)
                             : held_has_objects(&part->held) || part->position.size > 0;
     part->active_us = part->parts->exec->now.boot_us;
     step->is_open = false;
+    if ((step->input.flags & TXN_ANNOUNCES) != 0)
+        shard_announce_new_commit(step->es->shard, part->active_us);
     part_send(part,
               (struct txn_message){.kind = TXN_RESULT,
                                    .flags = (uint16_t)((part->has_changes ? TXN_HAS_CHANGES : 0) |
                                                        (is_described(step) ? TXN_DESCRIBED : 0)),
                                    .term = part->term,
+                                   .index = shard_applied_index(step->es->shard),
                                    .payload = buf_bytes(&step->results)});
     buf_free(&step->results);
     if (NODE_MUTANT(txn_reader_unlocks_early) && !part->has_changes && !part->held.is_whole)

@@ -99,10 +99,20 @@ static uint64_t needed_for_transactions_us(const struct exec_shard *es,
     uint64_t arrived_us = request->wait.replica_since_us;
     if (es->exec->shard_count == 1 || NODE_MUTANT(txn_replicas_do_not_wait))
         return 0;
-    if (freshness->needed_index > shard_applied_index(es->shard) ||
+    if (freshness->transactions.needed_index > shard_applied_index(es->shard) ||
         freshness->snapshot_us > arrived_us)
         return arrived_us;
     return freshness->snapshot_us;
+}
+
+/* A replica reports the keys of a large entry in the turns after it has applied the entry. Until
+ * then, a client must not read one of them while it caches another. */
+static bool lacks_invalidations(const struct exec_shard *es, const struct request *request)
+{
+    const struct exec *exec = es->exec;
+    return exec->tracks_changes && request->can_be_forwarded &&
+           exec_reported_index(exec, es->id) < shard_applied_index(es->shard) &&
+           exec->callbacks.has_cache != NULL && exec->callbacks.has_cache(request->session);
 }
 
 enum freshness_verdict exec_check_freshness(struct exec_shard *es, struct request *request)
@@ -110,6 +120,8 @@ enum freshness_verdict exec_check_freshness(struct exec_shard *es, struct reques
     ASSERT(!exec_leads(es));
     struct freshness *freshness = freshness_of(es);
     exec_activate(es);
+    if (lacks_invalidations(es, request))
+        return FRESHNESS_LATE;
     uint64_t now_us = es->exec->now.boot_us, fresh_us = fresh_as_of_us(es);
     request_note_replica_check(request, now_us);
     uint64_t wanted_us = later_of(needed_us(es, request), needed_for_transactions_us(es, request));

@@ -22,6 +22,7 @@
  * All times are in microseconds since boot. executor.h declares the functions for node/. */
 #pragma once
 
+#include "exec/replica/txn_positions.h"
 #include "exec/state/state.h"
 
 /* The answer to a ReadIndex round: no entry above `commit` was committed before round_us. */
@@ -37,12 +38,8 @@ struct freshness {
     uint64_t begun_us;   /* the last round */
     uint64_t wanted_us;  /* Reads need a round that begins at this time or later. */
     uint64_t pending_us; /* an early round that was not complete when the last one began */
-    /* This node has applied an entry of another shard whose transaction has an entry here. */
-    uint64_t needed_index;
-    /* The P or D row in this shard of the newest flush that was reported (txn_positions.h). */
-    uint64_t flush_index;
-    bool repeats_flush_report; /* A run was reading the older rows when the flush was reported. */
-    uint64_t snapshot_us;      /* when this node received the last snapshot of any shard */
+    struct txn_positions transactions;
+    uint64_t snapshot_us; /* when this node received the last snapshot of any shard */
     /* Committed entries are not applied yet, because a suspended run reads the replica. */
     bool has_deferred;
 };

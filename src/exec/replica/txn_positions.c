@@ -5,6 +5,11 @@
 #include "exec/state/events.h"
 #include "exec/state/state.h"
 
+static struct txn_positions *positions_of(const struct exec_shard *es)
+{
+    return &freshness_of(es)->transactions;
+}
+
 /* An entry that is not known to be committed may be one that a later leader replaces. So only its
  * P or D row shows that it is the entry of the transaction. */
 static bool has_transaction(const struct entry *entry, struct txn_id id)
@@ -37,11 +42,11 @@ static void note_positions(struct exec *exec, const struct txn_change *change, b
         if (at.shard >= exec->shard_count)
             continue; /* L11 */
         struct exec_shard *es = &exec->shards[at.shard];
-        struct freshness *freshness = freshness_of(es);
-        if (at.index <= shard_applied_index(es->shard) || at.index == freshness->needed_index)
+        struct txn_positions *known = positions_of(es);
+        if (at.index <= exec_reported_index(exec, at.shard) || at.index == known->needed_index)
             continue;
-        if (at.index > freshness->needed_index)
-            freshness->needed_index = at.index;
+        if (at.index > known->needed_index)
+            known->needed_index = at.index;
         if (reports_keys)
             report_early(es, at.index, change->id);
     }
@@ -64,11 +69,11 @@ static uint64_t find_position(const struct txn_change *change, uint32_t shard, u
  * flush. So the flush is reported again when this shard applies it. */
 static void mark_flush_as_reported(struct exec_shard *es, uint64_t index)
 {
-    struct freshness *freshness = freshness_of(es);
-    if (index <= freshness->flush_index)
+    struct txn_positions *known = positions_of(es);
+    if (index <= known->flush_index)
         return;
-    freshness->flush_index = index;
-    freshness->repeats_flush_report |= es->holder != NULL && index > shard_applied_index(es->shard);
+    known->flush_index = index;
+    known->repeats_flush_report |= es->holder != NULL && index > shard_applied_index(es->shard);
 }
 
 /* The report names the decision, because this is the entry that the reply to the flush names. */
@@ -76,11 +81,11 @@ static void report_flush_once(struct exec_shard *es, uint64_t index,
                               const struct txn_change *change)
 {
     struct exec *exec = es->exec;
-    struct freshness *freshness = freshness_of(es);
+    struct txn_positions *known = positions_of(es);
     uint64_t own_index = find_position(change, es->id, index);
-    if (own_index <= freshness->flush_index && !freshness->repeats_flush_report)
+    if (own_index <= known->flush_index && !known->repeats_flush_report)
         return;
-    freshness->repeats_flush_report = false;
+    known->repeats_flush_report = false;
     mark_flush_as_reported(es, own_index);
     struct txn_position decision = {es->id, index};
     struct bytes positions = change->positions;
@@ -97,7 +102,7 @@ static void report_flush_once(struct exec_shard *es, uint64_t index,
 
 uint64_t exec_reported_flush_index(const struct exec *exec, uint32_t shard)
 {
-    return freshness_of(&exec->shards[shard])->flush_index;
+    return positions_of(&exec->shards[shard])->flush_index;
 }
 
 /* An entry with a flush has no changes from before the flush (exec/commands/flush.c). So only its

@@ -7,6 +7,8 @@
  *     the part is complete, or its P row sends the read to the leader.
  *   - CLIENT TRACKING receives the keys of the entry at once. If the log of this node does not
  *     have the entry yet, all keys count as changed.
+ *   - A reply of another leader waits until the entries that it shows are applied here
+ *     (REPORT_WISH_POSITIONS). So the rule above also covers forwarded requests.
  *   - A flush or SWAPDB is reported once for all shards, with the first D or F row that this node
  *     applies. All its parts are locked or complete by then, so no later read shows older data. */
 #pragma once
@@ -16,6 +18,14 @@
 
 struct exec;
 struct exec_shard;
+
+/* What the D and F rows of all shards have shown about one shard. All zero is valid. */
+struct txn_positions {
+    /* This node has applied an entry of another shard whose transaction has this entry here. */
+    uint64_t needed_index;
+    uint64_t flush_index;      /* the P or D row of the newest flush that was reported */
+    bool repeats_flush_report; /* A run was reading the older rows when the flush was reported. */
+};
 
 /* To be called with the rows of each applied entry that has P or D rows. Returns true if
  * they commit a flush or SWAPDB over several shards, which the caller must not report. O(rows). */

@@ -510,6 +510,22 @@ static struct admission check_upstream_of_all(const struct exec *exec,
     return admission;
 }
 
+/* Returns whether this node leads the first shard, but must forward the request to itself. The
+ * reply may show entries of other leaders, and only the home can delay it until this node has sent
+ * their invalidations (L15). The stored reply of a script may show such entries, too. A culprit
+ * must not be forwarded. */
+static bool needs_home(const struct exec *exec, const struct request *request, struct route route)
+{
+    bool may_show_other_shards =
+        route.kind == ROUTE_SEVERAL ||
+        (request->token != NULL && route.kind == ROUTE_ONE && exec_request_runs_scripts(request));
+    return may_show_other_shards && request->can_be_forwarded &&
+           exec->callbacks.has_cache != NULL && exec->callbacks.has_cache(request->session) &&
+           exec_leads(&exec->shards[route.shard]) && exec_has_transactions(exec) &&
+           !exec_is_single_node(exec) && !request->result.is_culprit &&
+           !NODE_MUTANT(txn_coordinators_reply_to_caches_at_once);
+}
+
 struct admission exec_admit(struct exec *exec, struct request *request, struct route route)
 {
     ASSERT(request->wait.run == NULL && request->result.redirect.reason == EXEC_REDIRECT_NONE);
@@ -522,6 +538,10 @@ struct admission exec_admit(struct exec *exec, struct request *request, struct r
         return (struct admission){.verdict = ADMIT_REFUSE,
                                   .error = "IOERR a value could not be read from disk; see the log",
                                   .error_prefix = ""};
+    if (needs_home(exec, request, route))
+        return redirect_request(request, (struct exec_redirect){.reason = EXEC_REDIRECT_LEADER,
+                                                                .shard = route.shard,
+                                                                .leader = ""});
     switch (route.kind) {
     case ROUTE_ONE:
         return check_upstream(request, admit_for_one_shard(&exec->shards[route.shard], request));

@@ -33,6 +33,7 @@
 #include "exec/state/load.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
+#include "forward/report.h"
 #include "keyspace/hot_pages.h"
 #include "os/crash.h"
 #include "txn/wire.h"
@@ -202,6 +203,10 @@ static enum exec_result run_request_with_token(struct request *request, enum rou
         return admission->verdict == ADMIT_RUN ? run_with_keys(es, request, kind)
                                                : complete_with_error(es->exec, request, admission);
     case ONCE_REPEATED:
+        /* The stored reply may show any shard that the first execution has read. */
+        if (request->origin != NULL &&
+            (kind == ROUTE_SEVERAL || exec_request_runs_scripts(request)))
+            report_omit_positions(request->origin->report);
         return exec_complete_with_gate(es, request, index);
     case ONCE_LOADING:
         return exec_wait_for_joined_loads(request);

@@ -260,7 +260,9 @@ static enum txn_scope find_scope(const struct request *request)
 static uint16_t find_step_flags(const struct request *request)
 {
     bool makes_room = request->queue == NULL && (request->command->runs & RUN_MAKES_ROOM) != 0;
+    bool announces = request->origin != NULL && report_needs_positions(request->origin->report);
     return (uint16_t)((exec_has_flagged_write(request) && !makes_room ? TXN_WRITES : 0) |
+                      (announces ? TXN_ANNOUNCES : 0) |
                       (exec_request_adds_data(request) ? TXN_ADDS_DATA : 0));
 }
 

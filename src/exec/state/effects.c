@@ -6,6 +6,8 @@
 #include "forward/effect.h"
 #include "forward/report.h"
 
+_Static_assert((int)REPORT_POSITIONS_MAX >= (int)EXEC_SHARDS_MAX, "a request may use all shards");
+
 /* Returns whether the request may have changed something in the open entry. */
 static bool may_have_changes(const struct exec_shard *es, const struct request *request)
 {
@@ -37,15 +39,29 @@ static bool owns_entry(const struct exec_shard *es, const struct request *reques
 void exec_begin_forwarded(struct exec_shard *es, const struct request *request)
 {
     report_set_seen(request->origin->report, shard_applied_index(es->shard));
-    if (is_wished(request, REPORT_WISH_READS) && es->exec->shard_count > 1 && exec_leads(es)) {
-        /* The home waits until it has applied what the request sees. */
-        shard_announce_new_commit(es->shard, es->exec->now.boot_us);
-        es->effects.announced_index = shard_last_index(es->shard) + es->hot->is_open;
-    }
     if (!is_wished(request, REPORT_WISH_OWN_ENTRY) || !exec_request_may_write(request))
         return;
     exec_close_entry(es);
     es->effects.owner = describe_owner(es, request);
+}
+
+static void add_position(struct exec_shard *es, struct report_writer *report, uint64_t index)
+{
+    report_add_position(report, (struct txn_position){es->id, index});
+    if (index > es->effects.announced_index)
+        es->effects.announced_index = index;
+    if (index <= shard_applied_index(es->shard) && exec_leads(es))
+        shard_announce_new_commit(es->shard, es->exec->now.boot_us);
+}
+
+void exec_report_positions(struct exec *exec, const struct exec_origin *origin,
+                           const struct exec_gate *gates, int gate_count)
+{
+    struct exec_shard *es = &exec->shards[origin->shard];
+    ASSERT(report_needs_positions(origin->report));
+    add_position(es, origin->report, shard_applied_index(es->shard));
+    for (int i = 0; i < gate_count && !NODE_MUTANT(txn_reports_lack_positions_of_gates); i++)
+        add_position(&exec->shards[gates[i].shard], origin->report, gates[i].index);
 }
 
 /* Adds the report, as far as the entry has room for it. */

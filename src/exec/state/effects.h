@@ -31,6 +31,12 @@ struct effect_facts {
  * what its home wishes (forward/report.h). */
 void exec_begin_forwarded(struct exec_shard *es, const struct request *request);
 
+/* Completes the positions in the report of a forwarded request, whose reply waits for these gates,
+ * and announces their commits. Its coordinator has added the positions of the parts.
+ * REQUIRES: report_needs_positions. */
+void exec_report_positions(struct exec *exec, const struct exec_origin *origin,
+                           const struct exec_gate *gates, int gate_count);
+
 /* To be called when a request is complete, before the open entry can close. If another node has
  * forwarded the request, and the entry at `index` is open and may contain its changes, the entry
  * also gets the result of the request, and closes if the home wishes this. No effect for all other

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/mutants.h"
 #include "exec/records/writer.h"
+#include "exec/state/effects.h"
 #include "forward/serving.h"
 #include "server/request/lifetime.h"
 #include "server/request/requests.h"
@@ -35,7 +36,7 @@ struct gated_result {
     struct list link;
     uint64_t number;
     struct serving_result result;
-    struct buf reply, commands; /* the memory of result.reply and result.report.commands */
+    struct buf reply, commands, positions; /* the memory of result.reply and result.report */
     /* The request may have caused messages or events, which must reach the other nodes before the
      * next request of the client causes any (server/request/order.h). They are sent up to
      * message_epoch; 0: not all of them are sent yet. */
@@ -128,6 +129,7 @@ static void free_result(struct gated_result *gated)
     list_remove(&gated->link);
     buf_free(&gated->reply);
     buf_free(&gated->commands);
+    buf_free(&gated->positions);
     mem_free(gated);
 }
 
@@ -407,6 +409,8 @@ static void keep_result(struct proxy *proxy, const struct serving_result *result
     buf_append(&gated->reply, result->reply);
     buf_append(&gated->commands, result->report.commands);
     gated->result.report.commands = buf_bytes(&gated->commands);
+    buf_append(&gated->positions, result->report.positions);
+    gated->result.report.positions = buf_bytes(&gated->positions);
     gated->has_messages =
         order_take_sent_messages(proxy->session) && !NODE_MUTANT(results_overtake_messages);
     gated->gate_count = gate_count;
@@ -425,6 +429,8 @@ static void end_request(struct session *session, const struct exec_gate *gates, 
     if (output_is_truncated(&session->output))
         reply = bytes_of_string(SERVING_LARGE_REPLY);
     list_remove(&proxy->blocked_link);
+    if (report_needs_positions(&proxy->report))
+        exec_report_positions(session->sessions->exec, &proxy->origin, gates, gate_count);
     struct serving_result result = {
         .reply = reply,
         .report = report_writer_finish(&proxy->report),
@@ -494,6 +500,7 @@ static bool replace_stalled_result(const struct proxies *proxies, struct gated_r
     gated->reply = error;
     gated->result.has_failed = true;
     report_drop_commands(&gated->result.report); /* They show uncommitted changes (L1). */
+    gated->result.report.positions = (struct bytes){0};
     gated->result.term = gated->result.index = 0;
     return true;
 }

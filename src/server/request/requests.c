@@ -38,12 +38,21 @@ static void handle_inner_command(void *context, const struct exec_inner *inner)
     command_stats_record_inner(inner);
 }
 
+/* No message may overtake the value that it invalidates. */
 static void handle_read(void *context, struct session *session, const struct queued *command)
 {
     const struct requests *requests = context;
-    if (session->tracking != NULL)
-        tracking_record_command(requests->tracking, session, command->command, command->argv,
-                                command->argc, NULL);
+    if (session->tracking == NULL)
+        return;
+    tracking_record_command(requests->tracking, session, command->command, command->argv,
+                            command->argc, NULL);
+    if (session->tracking->is_broadcast)
+        output_delay_pushes(&session->output);
+}
+
+static bool has_cache(const struct session *session)
+{
+    return session->tracking != NULL;
 }
 
 static void handle_script(void *context, const struct exec_inner *inner)
@@ -93,6 +102,7 @@ void requests_init(struct requests *requests, const struct requests_options *opt
                                        .inner = handle_inner_command,
                                        .script = handle_script,
                                        .read = handle_read,
+                                       .has_cache = has_cache,
                                        .blocked = handle_block,
                                        .conflict = handle_conflict,
                                        .context = requests};

@@ -38,12 +38,21 @@ static bool may_be_overtaken_by_broadcasts(const struct session *session)
            (session->request->command->flags & flags) == flags;
 }
 
+/* Returns whether the reply to the current request may show one part of a transaction over several
+ * shards, while the client caches another part (L15). The request need not be a tracked read. */
+static bool needs_positions(const struct session *session)
+{
+    return session->tracking != NULL && exec_has_transactions(session->sessions->exec) &&
+           (session->request->command->runs & RUN_LOCAL) == 0;
+}
+
 /* The writes of all clients wait for their invalidations, because an application may write with one
  * connection and cache with another. */
 static uint8_t find_tracking_wishes(const struct session *session, bool only_reads)
 {
     bool needs_reads = tracking_records_reads(session) || may_be_overtaken_by_broadcasts(session);
-    uint8_t wishes = needs_reads ? REPORT_WISH_READS : 0;
+    uint8_t wishes = (uint8_t)((needs_reads ? REPORT_WISH_READS : 0) |
+                               (needs_positions(session) ? REPORT_WISH_POSITIONS : 0));
     bool is_noloop = session->tracking != NULL && session->tracking->is_noloop;
     if (NODE_MUTANT(forwarded_writes_invalidate_late))
         return wishes;
@@ -104,6 +113,7 @@ struct replay {
     struct bytes rest; /* the commands that were not passed yet */
     struct buf memory;
     bool has_early_reads; /* see records_reads_early */
+    bool needs_positions; /* as before the commands of this node, which may turn tracking on */
     bool lacks_reads;     /* The report does not name all keys that were read. */
 };
 
@@ -249,10 +259,23 @@ void results_record_pipelined(struct session *session, const struct home_answer 
 
 /* ---- requests for which the session waits ---- */
 
+/* Returns whether the reply may show an entry whose invalidations this node has not sent. A result
+ * has no positions if it comes from a receipt, or repeats a stored reply. */
+static bool may_be_ahead(const struct exec *exec, const struct home_answer *answer)
+{
+    struct bytes rest = answer->report.positions;
+    if (rest.size == 0)
+        return answer->result == HOME_ANSWERED && (answer->report.flags & REPORT_IS_REFUSED) == 0;
+    for (struct txn_position at; txn_position_next(&rest, &at);) {
+        if (at.shard >= exec_shard_count(exec) || at.index > exec_reported_index(exec, at.shard))
+            return true;
+    }
+    return false;
+}
+
 /* Returns whether the cache of the session's client may contain a value for which it gets no
  * invalidation in time: the report lacks reads, a broadcast has overtaken the value that it
- * invalidates, or an entry that the request has written or read is not applied here. An entry that
- * was only read matters because it may belong to a transaction over several shards (L15). */
+ * invalidates, or an entry that the request has written or read is not applied here. */
 static bool may_miss_invalidations(const struct replay *replay)
 {
     struct session *session = replay->session;
@@ -262,9 +285,9 @@ static bool may_miss_invalidations(const struct replay *replay)
     if (replay->lacks_reads && tracking_records_reads(session))
         return true;
     const struct exec *exec = session->sessions->exec;
-    uint64_t reported_index = exec_reported_index(exec, answer->shard);
-    bool has_read_ahead = answer->report.seen > reported_index && exec_has_transactions(exec);
-    return (answer->index > reported_index || has_read_ahead) &&
+    if (replay->needs_positions && may_be_ahead(exec, answer))
+        return true;
+    return answer->index > exec_reported_index(exec, answer->shard) &&
            !NODE_MUTANT(forwarded_writes_invalidate_late);
 }
 
@@ -285,6 +308,7 @@ static struct replay begin_awaited_replay(struct session *session, const struct 
 {
     struct replay replay = begin_replay(session, answer);
     replay.has_early_reads = session->tracking != NULL && records_reads_early(session);
+    replay.needs_positions = needs_positions(session);
     return replay;
 }
 

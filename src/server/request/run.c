@@ -41,6 +41,17 @@ static void execute_without_shard(struct session *session, const struct command 
     session_set_database(session, call.database);
 }
 
+/* A broadcast may have overtaken the value that it invalidates. And a culprit over several shards
+ * has not passed the home, so its reply may show entries that this node has not applied (L15). */
+static bool local_reply_may_miss_invalidations(struct session *session)
+{
+    const struct exec *exec = session->sessions->exec;
+    if (session->tracking->is_broadcast && output_take_overflow(&session->output))
+        return true;
+    return session->request->result.is_culprit && exec_has_transactions(exec) &&
+           !exec_is_single_node(exec);
+}
+
 static void finish_exec_request(struct session *session)
 {
     struct request *request = session->request;
@@ -64,6 +75,8 @@ static void finish_exec_request(struct session *session)
         tracking_record_command(tracking, session, request->command, request->argv, request->argc,
                                 request->result.gate_count == 0 ? NULL : &request->result.gates[0]);
     }
+    if (session->tracking != NULL && local_reply_may_miss_invalidations(session))
+        tracking_invalidate_cache(session);
     int database = session->database;
     session_set_database(session, request->result.database);
     command_stats_record_request(session);

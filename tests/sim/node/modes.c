@@ -115,6 +115,13 @@ static void prepare_faults_of_transactions(struct cluster *cluster, uint64_t dra
         cluster->options.transfer = 50000;
 }
 
+static bool draws_twins(const struct cluster *cluster)
+{
+    return cluster->seed % 3 == 1 || NODE_MUTANT(txn_reports_lack_positions_of_parts) ||
+           NODE_MUTANT(txn_reports_lack_positions_of_gates) ||
+           NODE_MUTANT(txn_coordinators_reply_to_caches_at_once);
+}
+
 static void prepare_transactions(struct cluster *cluster)
 {
     struct modes *modes = &cluster->modes;
@@ -141,7 +148,7 @@ static void prepare_transactions(struct cluster *cluster)
     tellers_init(&modes->tellers, cluster, reach);
     if (reach != TELLER_EVERYTHING)
         porters_init(&modes->porters);
-    if (reach != TELLER_EVERYTHING && cluster->seed % 3 == 1 && cluster->shards > 1)
+    if (reach != TELLER_EVERYTHING && draws_twins(cluster) && cluster->shards > 1)
         twins_init(&modes->twins, cluster);
     if (cluster->is_gentle || prng_below(&modes->prng, 3) == 0)
         inspectors_init(&modes->inspectors, cluster);
