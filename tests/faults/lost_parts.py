@@ -82,7 +82,8 @@ def migrate_deletes_nothing_and_is_not_repeated_after_the_loss_of_a_link_or_lead
         with placed_cluster() as (_, connect), socket.create_server(("127.0.0.1", 0)) as target:
             r = connect(3)
             target.settimeout(PATIENCE)
-            r.send("MIGRATE", *target.getsockname(), "", 0, 1000 * PATIENCE, "KEYS", A, B)
+            # After an election, the fault may miss the request. Its timeout must then end first.
+            r.send("MIGRATE", *target.getsockname(), "", 0, 250 * PATIENCE, "KEYS", A, B)
             with target.accept()[0], target.accept()[0]:
                 fault()
                 reply = r.read()

@@ -140,8 +140,13 @@ def several_shards_get_the_members_of_the_first_and_lose_them_again(_):
                 wait_for(lambda: f"shard{shard}_peer{other}" in nodes.raft(leader) and
                          "role=voter" in nodes.raft(leader)[f"shard{shard}_peer{other}"],
                          seconds=20, what=f"node {other} votes in shard {shard}")
-        away = next(n for n in (2, 3) if n != nodes.leader())
-        same(nodes.ask_leader("RAFT", "REMOVE", away), b"OK")
+
+        def remove_follower():  # It may have become the leader meanwhile.
+            number = next(n for n in (2, 3) if n != nodes.leader())
+            reply = nodes.on_leader("RAFT", "REMOVE", number)
+            assert reply == b"OK" or b"leads shard 0" in reply, reply
+            return reply == b"OK" and number
+        away = wait_for(remove_follower, seconds=20, what="the removal")
         nodes.wait_for_role(away, None, seconds=30)
         for shard in range(4):
             assert nodes.leader(shard) != away, "who is being removed leads nothing any more"
@@ -269,9 +274,10 @@ def a_member_whose_directory_was_emptied_is_refused_until_it_is_a_learner(_):
             return member["store-id"] != before
         wait_for(is_replaced, seconds=20, what="the new store id in the member list")
         nodes.wait_for_role(lost, b"voter")
-        log = nodes[leader].log()
+        other, = set(nodes.formed) - {leader, lost}  # It continues after an election.
+        log = nodes[leader].log() + nodes[other].log()
         assert log.index(f"demoting node {lost}") < log.index(f"node {lost} joins as a learner")
-        nodes[leader].kill()
+        nodes[nodes.leader()].kill()
         same(nodes.on_leader("GET", "a"), b"1")
 
 
