@@ -27,6 +27,7 @@
     X(read_confirmed_by_older_round)                                                               \
     X(two_open_changes)                                                                            \
     X(change_before_noop)                                                                          \
+    X(learners_get_entries_early)                                                                  \
     X(lost_entries_stay_acknowledged)                                                              \
     X(amnesiac_votes)                                                                              \
     X(amnesiac_acknowledges)

@@ -38,11 +38,22 @@ static bool has_room_for_entries(const struct raft *raft, const struct raft_peer
     return !peer->is_paused && !raft_window_is_full(raft, peer);
 }
 
+/* A learner gets no entries until the no-op is committed. Otherwise it could have a newer log than
+ * all voters that outlive this leader. A voter with an uncommitted promotion of that learner would
+ * need its vote and never get it, and the learner itself does not campaign. */
+static bool must_wait_for_noop(const struct raft *raft, const struct raft_peer *peer)
+{
+    return !peer->is_voter && raft->commit < raft->leadership.noop &&
+           !RAFT_MUTANT(raft, learners_get_entries_early);
+}
+
 /* Returns whether an append must be sent to the peer now. If append_due is set, it is sent even if
  * the window is full: without entries, it only requests an acknowledgement. */
 static bool append_is_due(const struct raft *raft, const struct raft_peer *peer)
 {
     ASSERT(peer->next > peer->match);
+    if (must_wait_for_noop(raft, peer))
+        return false;
     switch (peer->state) {
     case RAFT_PROBE:
         return !peer->is_waiting && !peer->is_paused;

@@ -194,3 +194,85 @@ void raft_net_check(struct raft_net *net, uint32_t n)
     }
     check_leases(net);
 }
+
+/* ---- an election is always possible ---- */
+
+/* What a node knows after a restart. */
+struct stored_state {
+    raft_index last;
+    raft_term last_term;
+    uint32_t config, config_before; /* positions in net->configs; 0: none */
+};
+
+static struct stored_state read_stored_state(const struct raft_net_node *node)
+{
+    struct stored_state state = {node->disk_last, node->disk_base.term, node->disk_base.config, 0};
+    for (raft_index index = node->disk_base.index + 1; index <= node->disk_last; index++) {
+        state.last_term = node->disk[index].term;
+        if (node->disk[index].config != 0) {
+            state.config_before = state.config;
+            state.config = node->disk[index].config;
+        }
+    }
+    return state;
+}
+
+static bool is_voter_of(const struct raft_net *net, uint32_t config, raft_node id)
+{
+    for (uint32_t i = 0; config != 0 && i < net->configs[config].count; i++)
+        if (net->configs[config].at[i].id == id)
+            return net->configs[config].at[i].is_voter;
+    return false;
+}
+
+/* Returns whether the nodes in `nodes` (one bit for each position) are a quorum. */
+static bool is_quorum(const struct raft_net *net, uint32_t config, uint32_t nodes)
+{
+    uint32_t voters = 0, present = 0;
+    for (uint32_t i = 0; i < net->configs[config].count; i++) {
+        const struct raft_member *member = &net->configs[config].at[i];
+        voters += member->is_voter;
+        present += member->is_voter && (nodes >> raft_net_position(net, member->id) & 1) != 0;
+    }
+    return present * 2 > voters;
+}
+
+static bool can_win(const struct raft_net *net, const struct stored_state *states, uint32_t n,
+                    uint32_t nodes)
+{
+    const struct stored_state *own = &states[n];
+    for (uint32_t m = 0; m < net->node_count; m++)
+        if (states[m].last_term > own->last_term ||
+            (states[m].last_term == own->last_term && states[m].last > own->last))
+            nodes &= ~(1U << m);
+    return (is_voter_of(net, own->config, net->nodes[n].id) ||
+            is_voter_of(net, own->config_before, net->nodes[n].id)) &&
+           is_quorum(net, own->config, nodes);
+}
+
+/* Returns whether the nodes are a quorum of each of their configurations, but none can win. */
+static bool are_stuck(const struct raft_net *net, const struct stored_state *states, uint32_t nodes)
+{
+    bool has_config = false;
+    for (uint32_t n = 0; n < net->node_count; n++) {
+        if ((nodes >> n & 1) == 0 || states[n].config == 0)
+            continue;
+        if (!is_quorum(net, states[n].config, nodes) || can_win(net, states, n, nodes))
+            return false;
+        has_config = true;
+    }
+    return has_config;
+}
+
+void raft_net_check_elections(struct raft_net *net)
+{
+    struct stored_state states[RAFT_NET_NODES_MAX];
+    for (uint32_t n = 0; n < net->node_count; n++) {
+        if (net->nodes[n].promises_lost || net->nodes[n].rows_lost)
+            return;
+        states[n] = read_stored_state(&net->nodes[n]);
+    }
+    for (uint32_t n = 0; n < net->node_count; n++)
+        require(net, n, !are_stuck(net, states, ((1U << net->node_count) - 1) & ~(1U << n)),
+                "the others could not elect a leader without this node");
+}

@@ -11,3 +11,7 @@ void raft_net_check_entry(struct raft_net *net, uint32_t n, raft_index index);
 void raft_net_check_commit(struct raft_net *net, uint32_t n, const struct raft_ready *ready);
 void raft_net_check_message(struct raft_net *net, uint32_t n, const struct raft_message *message);
 void raft_net_check_read(struct raft_net *net, uint32_t n, raft_index must_see);
+/* If any one node failed now and the others restarted, they could elect a leader, provided that
+ * they are a quorum of each of their configurations. REQUIRES: no node has lost acknowledged
+ * entries. */
+void raft_net_check_elections(struct raft_net *net);

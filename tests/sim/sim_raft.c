@@ -22,6 +22,7 @@
 
 #include "raft/mutants.h"
 #include "raft_net.h"
+#include "raft_net_check.h"
 #include "raft_net_faults.h"
 
 enum {
@@ -503,6 +504,8 @@ static void run_event(struct sim *sim, void (*do_act)(struct sim *sim))
         return;
     case EVENT_STORE:
         (void)raft_net_store(sim->net, event.which);
+        if (!sim->is_healthy)
+            raft_net_check_elections(sim->net);
         return;
     case EVENT_WAKE:
         raft_net_tick(sim->net, event.which);

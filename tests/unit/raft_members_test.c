@@ -191,6 +191,31 @@ static void raft_voter_removed_by_an_uncommitted_change_still_campaigns(void **s
     assert_int_equal(commit(net, 1), last(net, 1));
 }
 
+/* Node 2 keeps a promotion of node 4 that nobody else has, so it needs the vote of node 4. It
+ * refuses the shorter log of node 3. So node 4 must not have an entry of the lost leader 1. */
+static void raft_uncommitted_promotion_does_not_prevent_an_election(void **state)
+{
+    struct raft_net *net = form_led(state, 4, 3);
+    assert_int_equal(raft_net_change(net, 0, RAFT_ADD_LEARNER, 4), RAFT_OK);
+    settle_well(net, 0);
+    raft_net_elect(net, 1, 0);
+    settle_well(net, 0);
+    assert_int_equal(raft_net_change(net, 1, RAFT_PROMOTE, 4), RAFT_OK);
+    drop_all(net);
+    raft_net_crash(net, 1, UINT32_MAX);
+    raft_net_advance_time(net, 2 * net->options.config.election_max_us);
+    raft_net_tick(net, 0);
+    while (!leads(net, 0))
+        raft_net_deliver(net, 0);
+    raft_net_deliver_all_without(net, 0x4);
+    raft_net_crash(net, 0, UINT32_MAX);
+    raft_net_start(net, 1);
+    assert_int_equal(voters(net, 1), 4);
+    raft_net_run(net, 10 * net->options.config.election_max_us, 0);
+    assert_true(leads(net, 1));
+    assert_int_equal(commit(net, 3), last(net, 1));
+}
+
 /* 4.2.3: a removed node that does not know about its removal causes no election. */
 static void raft_removed_server_does_not_disturb(void **state)
 {
@@ -265,6 +290,7 @@ int main(void)
         TEST(raft_refuses_a_change_before_its_noop_is_committed),
         TEST(raft_leader_that_removes_itself_leads_until_that_is_committed),
         TEST(raft_voter_removed_by_an_uncommitted_change_still_campaigns),
+        TEST(raft_uncommitted_promotion_does_not_prevent_an_election),
         TEST(raft_removed_server_does_not_disturb),
         TEST(raft_changes_that_make_no_sense_are_refused),
         TEST(raft_takes_members_up_to_the_maximum),
