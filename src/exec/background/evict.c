@@ -255,7 +255,7 @@ static bool evict_from_memory(struct exec_shard *es, struct eviction *eviction, 
                                             keys_with_size(es, *bytes), victims);
         if (count == 0)
             return false;
-        for (uint32_t i = 0; i<count && * bytes> 0 && eviction->left > 0; i++) {
+        for (uint32_t i = 0; i < count && *bytes != 0 && eviction->left > 0; i++) {
             if (victims[i].score < score_min)
                 return false;
             if (!exec_is_key_locked(es, victims[i].keyspace, object_key(victims[i].object)))
