@@ -115,11 +115,25 @@ static void prepare_faults_of_transactions(struct cluster *cluster, uint64_t dra
         cluster->options.transfer = 50000;
 }
 
-static bool draws_twins(const struct cluster *cluster)
+static bool has_mutant_of_caches(void)
 {
-    return cluster->seed % 3 == 1 || NODE_MUTANT(txn_reports_lack_positions_of_parts) ||
+    return NODE_MUTANT(txn_reports_lack_positions_of_parts) ||
            NODE_MUTANT(txn_reports_lack_positions_of_gates) ||
            NODE_MUTANT(txn_coordinators_reply_to_caches_at_once);
+}
+
+/* Only twins, and cuts that are too short for an election. So a node lags behind one leader, while
+ * another leader coordinates its requests. */
+static void prepare_lagging_caches(struct cluster *cluster)
+{
+    remove_random_faults(cluster);
+    cluster->options.step_us_max = 2000;
+    cluster->options.transfer = 2000;
+    cluster->wires.options = (struct wires_options){
+        .delay_us_max = 1000, .redial_us_max = 20000, .cut_one_way = 50000, .cut_us_max = 100000};
+    cluster->caller_count = 1;
+    forbid_evictions(cluster);
+    twins_init(&cluster->modes.twins, cluster);
 }
 
 static void prepare_transactions(struct cluster *cluster)
@@ -128,6 +142,10 @@ static void prepare_transactions(struct cluster *cluster)
     bool is_storm = cluster->storm.is_drawn;
     uint64_t drawn = prng_below(&modes->prng, 8);
     enum teller_reach reach = (enum teller_reach)prng_below(&modes->prng, TELLER_REACHES);
+    if (!is_storm && cluster->shards > 2 && (cluster->seed % 24 == 1 || has_mutant_of_caches())) {
+        prepare_lagging_caches(cluster);
+        return;
+    }
     if (!is_storm)
         prepare_faults_of_transactions(cluster, drawn);
     /* A request for whole shards may delay all others. */
@@ -148,7 +166,7 @@ static void prepare_transactions(struct cluster *cluster)
     tellers_init(&modes->tellers, cluster, reach);
     if (reach != TELLER_EVERYTHING)
         porters_init(&modes->porters);
-    if (reach != TELLER_EVERYTHING && draws_twins(cluster) && cluster->shards > 1)
+    if (reach != TELLER_EVERYTHING && cluster->seed % 3 == 1 && cluster->shards > 1)
         twins_init(&modes->twins, cluster);
     if (cluster->is_gentle || prng_below(&modes->prng, 3) == 0)
         inspectors_init(&modes->inspectors, cluster);

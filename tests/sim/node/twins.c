@@ -10,7 +10,9 @@ enum { WRITE_CHANCE = 100000, CACHE_CHANCE = 300000 };
 
 void twins_init(struct twins *twins, const struct cluster *cluster)
 {
-    twins->are_drawn = true;
+    /* The reads of one cache make the leaders announce commits, and so hide the faults of others.
+     */
+    twins->client_count = 1 + TWIN_READERS + (cluster->seed / 24 % 2 == 0 ? 1 : TWIN_CACHES);
     counter_init(&twins->counters[0], cluster, 0);
     counter_init(&twins->counters[1], cluster, cluster->shards - 1);
     counter_init(&twins->middle, cluster, cluster->shards / 2);
@@ -158,7 +160,7 @@ static void send_next(struct twins *twins, struct twin_client *client, struct pr
 void twins_step(struct twins *twins, struct cluster *cluster)
 {
     struct prng *prng = &cluster->modes.prng;
-    for (size_t i = 0; twins->are_drawn && i < COUNT_OF(twins->clients); i++) {
+    for (size_t i = 0; i < twins->client_count; i++) {
         struct twin_client *client = &twins->clients[i];
         uint32_t shard = is_cache(twins, client) ? twins->middle.shard : 0;
         if (client->talk.client == NULL &&

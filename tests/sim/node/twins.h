@@ -26,7 +26,7 @@ struct twin_client {
 };
 
 struct twins {
-    bool are_drawn;
+    size_t client_count;        /* 0: the run has no twins */
     struct counter counters[2]; /* Their keys are the hash tags. */
     struct counter middle;      /* in a shard between them, if there is one */
     struct twin_client clients[1 + TWIN_READERS + TWIN_CACHES]; /* The first one is the writer. */
