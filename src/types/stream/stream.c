@@ -594,12 +594,6 @@ uint64_t stream_trim_nodes(struct edit *edit, const struct stream_trim *trim)
 
 /* ---- the number of entries that groups have read ---- */
 
-bool stream_continues_count(const struct value *value, struct stream_id last, int64_t read)
-{
-    return read != STREAM_READ_UNKNOWN &&
-           stream_id_compare(last, as_stream(value)->max_deleted_id) >= 0;
-}
-
 /* A paged stream needs only the pages of this entry, and not those of its first one. */
 static bool is_first_entry(const struct value *value, struct stream_id id)
 {

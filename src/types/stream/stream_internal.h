@@ -61,8 +61,13 @@ struct stream_id stream_first_id(const struct value *value); /* 0-0 if the strea
 void stream_groups_free(struct stream *stream);
 
 /* Returns whether a group that has read `read` entries, up to the id `last`, can count on from
- * there: the number is known, and XDEL has deleted no later entry. Defined in stream.c. */
-bool stream_continues_count(const struct value *value, struct stream_id last, int64_t read);
+ * there: the number is known, and XDEL has deleted no later entry. */
+static inline bool stream_continues_count(const struct value *value, struct stream_id last,
+                                          int64_t read)
+{
+    return read != STREAM_READ_UNKNOWN &&
+           stream_id_compare(last, as_stream(value)->max_deleted_id) >= 0;
+}
 
 /* Adds an entry in memory, to the last node or to a new one. The caller writes the row. Defined in
  * stream.c. */

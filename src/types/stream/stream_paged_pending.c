@@ -235,7 +235,7 @@ void stream_expect_delivery(const struct value *value, const struct stream_group
                             const struct stream_consumer *consumer, int64_t delivered_ms)
 {
     struct stream_id id = group->last_id;
-    if (stream_id_compare(id, stream_last_id(value)) >= 0 || !stream_id_increment(&id))
+    if (stream_id_compare(id, as_stream(value)->last_id) >= 0 || !stream_id_increment(&id))
         return;
     stream_expect_entry(value, id);
     if (!stream_continues_count(value, group->last_id, group->entries_read))
