@@ -183,6 +183,21 @@ bool auditor_finds_idle_part(const struct node *node, uint32_t shard, uint64_t u
     return false;
 }
 
+bool auditor_finds_whole_part(const struct cluster *cluster, uint32_t shard)
+{
+    int leader = cluster_leader(cluster, shard);
+    if (leader < 0)
+        return false;
+    const struct list *all = &cluster->nodes[leader].world.node->exec->parts.txn_parts->all;
+    for (const struct list *at = all->next; at != all; at = at->next) {
+        const struct part *part = CONTAINER_OF(at, struct part, link);
+        if (shard_of_part(part)->id == shard && part->held.is_whole &&
+            is_running(cluster, part->id))
+            return true;
+    }
+    return false;
+}
+
 uint64_t auditor_count_locks(const struct node *node, uint32_t shard)
 {
     return locks_count(node->exec->shards[shard].locks.table);

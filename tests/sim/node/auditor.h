@@ -31,6 +31,8 @@ void auditor_check_waits(struct cluster *cluster);
 /* Returns whether the node has a part in the shard that has waited this long for its next message,
  * is not prepared, and is not the part in the first shard. */
 bool auditor_finds_idle_part(const struct node *node, uint32_t shard, uint64_t us);
+/* Returns whether a running transaction holds or awaits the lock of the whole shard. */
+bool auditor_finds_whole_part(const struct cluster *cluster, uint32_t shard);
 /* Returns the number of key locks that the node has in the shard. */
 uint64_t auditor_count_locks(const struct node *node, uint32_t shard);
 /* Returns whether no member has a part, a decision, a lock or a request that waits for one. */

@@ -313,7 +313,11 @@ static void receive(struct caller *caller)
 /* ---- steps ---- */
 
 /* In a storm, each request is answered soon after all nodes work again, or after its timeout if it
- * is blocked. A new leader continues to count the time of a blocked request. */
+ * is blocked. A new leader continues to count the time of a blocked request.
+ *
+ * The time behind a transaction for the whole shard does not count: that transaction first waits
+ * for all holders of locks, and a script may need any number of round trips. A request that starves
+ * there gets CLUSTERDOWN, which is a violation as well. */
 static void check_progress(struct caller *caller, uint64_t step_us)
 {
     enum { LATE_US_MAX = 2500000 };
@@ -322,7 +326,9 @@ static void check_progress(struct caller *caller, uint64_t step_us)
         return;
     struct caller_due *due = &caller->due[0];
     uint64_t begin_us = due->since_us > caller->replied_us ? due->since_us : caller->replied_us;
-    if (cluster->now_us - begin_us > (uint64_t)due->act.timeout_ms * 1000)
+    uint32_t shard = thing_shard(thing_of(caller, due->thing), cluster->shards);
+    if (cluster->now_us - begin_us > (uint64_t)due->act.timeout_ms * 1000 &&
+        !auditor_finds_whole_part(cluster, shard))
         due->late_us += step_us;
     if (due->late_us > LATE_US_MAX)
         wrong(caller, due, BYTES_LITERAL("nothing, although all nodes work"));

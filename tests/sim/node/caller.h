@@ -30,7 +30,7 @@ struct caller_due {
     bool had_error;
     bool is_repeated; /* An earlier request with the same token may have had an effect. */
     uint64_t since_us;
-    /* Time that the answer is late, without the time in which not all nodes work. */
+    /* Time that the answer is late while all nodes work and no transaction locks its shard. */
     uint64_t late_us;
 };
 

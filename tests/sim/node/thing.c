@@ -1,7 +1,9 @@
 #include "thing.h"
 
 #include "base/number.h"
+#include "codec/slot.h"
 #include "op.h"
+#include "placement/router.h"
 
 enum { MILLION = 1000000, VALUE_DIGITS = 3 };
 
@@ -195,6 +197,15 @@ static void number_word(struct buf *out, int64_t number)
 static void append_key(const struct thing *thing, int key, struct buf *out)
 {
     buf_printf(out, "{%d}%c", thing->number, 'a' + key);
+}
+
+uint32_t thing_shard(const struct thing *thing, uint32_t shard_count)
+{
+    struct buf name = {0};
+    append_key(thing, 0, &name);
+    uint16_t slot = slot_of_key(NULL, buf_bytes(&name));
+    buf_free(&name);
+    return router_shard_of_slot(shard_count, slot);
 }
 
 static void key_word(struct buf *out, const struct thing *thing, int key)

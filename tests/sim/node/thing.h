@@ -125,6 +125,8 @@ struct thing {
     uint8_t writes; /* number of values used so far */
 };
 
+uint32_t thing_shard(const struct thing *thing, uint32_t shard_count);
+
 /* Draws the next act on a thing. Each write gets a new value. */
 struct act thing_draw(struct thing *thing, struct prng *prng);
 struct act thing_draw_read(const struct thing *thing, struct prng *prng);
