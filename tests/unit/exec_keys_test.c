@@ -325,6 +325,39 @@ static void keys_that_expired_while_no_process_ran_are_deleted_soon(void **state
     fixture_free(f);
 }
 
+/* No pass runs during CLIENT PAUSE, for instance. The next one only loads the key. */
+static void a_cold_key_is_deleted_soon_after_a_long_time_without_passes(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(1);
+    call(f, &f->a, "SET k v PX 20000");
+    box_restart(&f->box);
+    box_turns(&f->box, 500);
+    f->box.now.wall_us += 60000000;
+    box_turns(&f->box, 500);
+    assert_int_equal(exec_counters(f->box.exec).expired_keys, 1);
+    fixture_free(f);
+}
+
+/* The same happens to the keys of a long script over several shards. */
+static void a_hint_that_is_applied_long_after_its_time_is_read_soon(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(1);
+    call(f, &f->a, "SET other v PX 55000");
+    box_turns(&f->box, 500);
+    f->box.holds_wal = true;
+    send(f, &f->a, "SET late v PX 100");
+    f->box.now.wall_us += 60000000;
+    box_turns(&f->box, 500);
+    assert_int_equal(exec_counters(f->box.exec).expired_keys, 1);
+    f->box.holds_wal = false;
+    box_wait(&f->box, &f->a);
+    box_turns(&f->box, 500);
+    assert_int_equal(exec_counters(f->box.exec).expired_keys, 2);
+    fixture_free(f);
+}
+
 static void a_reply_that_finds_a_key_expired_waits_for_its_deletion(void **state)
 {
     (void)state;
@@ -433,6 +466,8 @@ int main(void)
         cmocka_unit_test(no_hints_are_read_until_one_is_due),
         cmocka_unit_test(each_pass_finds_the_next_hint_in_memory_or_on_disk),
         cmocka_unit_test(keys_that_expired_while_no_process_ran_are_deleted_soon),
+        cmocka_unit_test(a_cold_key_is_deleted_soon_after_a_long_time_without_passes),
+        cmocka_unit_test(a_hint_that_is_applied_long_after_its_time_is_read_soon),
         cmocka_unit_test(a_reply_that_finds_a_key_expired_waits_for_its_deletion),
         cmocka_unit_test(stale_hints_go_and_take_no_key_with_them),
         cmocka_unit_test(time_does_not_run_back_over_a_restart),

@@ -41,8 +41,9 @@ enum {
 
 struct expiry_scan {
     struct row_scan rows;
-    uint64_t due_us;    /* time of the next read, in microseconds since boot */
-    uint64_t passed_ms; /* Finished passes have read every T row with a time before this one. */
+    uint64_t due_us;       /* time of the next read, in microseconds since boot */
+    uint64_t passed_ms;    /* Finished passes have read every T row with a time before this one. */
+    uint64_t read_once_ms; /* T rows from this time on may have been read only once. */
     uint64_t passes;
     bool is_in_pass;      /* A pass is active, and `from` is where its next read starts. */
     uint64_t next_row_ms; /* no T row is due before this time */
@@ -83,15 +84,17 @@ static struct expiry_scan *get_expiry_scan(struct exec_shard *es)
 /* Starts a new pass: sets the range of T rows that it reads. T rows are sorted by time, so all rows
  * before the current time are due. Rows that earlier passes have deleted remain in LevelDB as
  * tombstones until a compaction, and reading them costs time. Therefore a pass usually starts
- * shortly before the end of the previous one, not at the oldest row. This overlap covers T rows
- * that were applied late, and cold keys, which one pass loads and the next one deletes. Keys that
- * expired long ago, while no node ran, are loaded by the first full pass and deleted by the second
- * one. */
-static void begin_expiry_pass(struct expiry_scan *scan, bool is_full, uint64_t to_ms)
+ * shortly before the rows that it or the previous pass reads for the first time, not at the oldest
+ * row. Each row needs two passes, because the first one only loads a cold key. new_ms is the
+ * earliest time of the rows that were applied since the previous pass, and may be long ago. */
+static void begin_expiry_pass(struct expiry_scan *scan, bool is_full, uint64_t new_ms,
+                              uint64_t to_ms)
 {
     ASSERT(!scan->is_in_pass);
-    is_full |= scan->passed_ms < EXPIRY_MARGIN_MS;
-    uint64_t from_ms = is_full ? 0 : scan->passed_ms - EXPIRY_MARGIN_MS;
+    uint64_t unread_ms = new_ms < scan->passed_ms ? new_ms : scan->passed_ms;
+    uint64_t first_ms = unread_ms < scan->read_once_ms ? unread_ms : scan->read_once_ms;
+    uint64_t from_ms = is_full || first_ms < EXPIRY_MARGIN_MS ? 0 : first_ms - EXPIRY_MARGIN_MS;
+    scan->read_once_ms = unread_ms;
     buf_clear(&scan->rows.from);
     buf_clear(&scan->rows.to);
     row_key_append_expiry(&scan->rows.from, from_ms, 0, 0, bytes_of(NULL, 0));
@@ -109,10 +112,11 @@ static bool begin_pass_if_due(struct expiry_scan *scan)
     const struct exec_shard *es = scan->rows.es;
     uint64_t now_ms = es->now_us / 1000;
     bool is_full = scan->passes++ % EXPIRY_FULL_PERIOD < 2;
-    expect_row_at(scan, shard_take_new_expiry_ms(es->shard));
+    uint64_t new_ms = shard_take_new_expiry_ms(es->shard);
+    expect_row_at(scan, new_ms);
     if (!is_full && now_ms < scan->next_row_ms)
         return false;
-    begin_expiry_pass(scan, is_full, now_ms + 1);
+    begin_expiry_pass(scan, is_full, new_ms, now_ms + 1);
     scan->next_row_ms = UINT64_MAX;
     scan->is_in_pass = true;
     return true;
