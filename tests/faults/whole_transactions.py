@@ -399,6 +399,17 @@ def a_flush_is_reported_again_to_a_replica_that_a_script_was_reading(_):
 
 
 @test
+def the_keys_that_a_script_over_shards_reads_are_invalidated_with_its_reply(_):
+    script = "return redis.call('MGET', KEYS[1], KEYS[2])"
+    with cluster_with_two_leaders() as (cluster, _):
+        for number in cluster.nodes:
+            with cluster.client(number, protocol=3) as tracked:
+                cache = Cache(tracked)
+                cache.values = dict(zip((LOW, HIGH), cache.call("EVAL_RO", script, 2, LOW, HIGH)))
+                same(cache.settle(), {})
+
+
+@test
 def no_broadcast_overtakes_the_value_that_a_transaction_has_read(_):
     """LOW is unlocked when its part has voted, and changes before the decision is committed."""
     with Server(shards=4, appendfsync="no") as server, server.client() as r, \
