@@ -117,6 +117,21 @@ static void readers_do_not_overtake_a_waiting_command(void **state)
     end(&f);
 }
 
+static void no_later_request_overtakes_one_that_waits_for_the_whole_shard(void **state)
+{
+    (void)state;
+    struct fixture f;
+    begin(&f);
+    assert_int_equal(acquire(f.locks, &f.old, "A", false), LOCK_GRANTED);
+    assert_int_equal(acquire(f.locks, &f.middle, "*", true), LOCK_WAITS);
+    assert_false(pass(f.locks, &f.young, "b"));
+    locks_release(f.locks, &f.old);
+    assert_int_equal(acquire(f.locks, &f.middle, "*", true), LOCK_GRANTED);
+    locks_release(f.locks, &f.middle);
+    assert_true(pass(f.locks, &f.young, "b"));
+    end(&f);
+}
+
 static void locks_of_the_shard_conflict_with_those_of_keys(void **state)
 {
     (void)state;
@@ -261,6 +276,7 @@ int main(void)
         cmocka_unit_test(the_older_waits_and_the_younger_dies),
         cmocka_unit_test(everybody_may_wait_for_a_prepared_part),
         cmocka_unit_test(readers_do_not_overtake_a_waiting_command),
+        cmocka_unit_test(no_later_request_overtakes_one_that_waits_for_the_whole_shard),
         cmocka_unit_test(locks_of_the_shard_conflict_with_those_of_keys),
         cmocka_unit_test(random_transactions_exclude_each_other_and_all_end),
     };
