@@ -47,10 +47,12 @@ def a_start_is_repeated_if_the_port_of_another_node_is_taken():
 
 
 @test(only="quoin")
-def a_follower_queues_a_write_that_its_leader_will_refuse(r):
-    asks(r, ("SET k v", "OK"), ("CONFIG SET maxdata 1", "OK"), ("MULTI", "OK"),
-         ("SET {k}x y", "QUEUED"), ("EXEC", E("EXECABORT Transaction discarded because of: OOM…")),
-         ("CONFIG SET maxdata 0", "OK"))
+def a_follower_queues_a_write_that_its_leader_will_refuse():
+    """With more shards, the node would lead some, and refuse the write as soon as they are full."""
+    with Server(shards=1) as server, server.client() as r:
+        asks(r, ("SET k v", "OK"), ("CONFIG SET maxdata 1", "OK"), ("MULTI", "OK"),
+             ("SET {k}x y", "QUEUED"),
+             ("EXEC", E("EXECABORT Transaction discarded because of: OOM…")))
 
 
 @test(only="quoin")
