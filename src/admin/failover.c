@@ -11,8 +11,8 @@ struct failover {
 };
 
 /* Parses FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]. Returns false after an
- * error reply. A transfer of leadership has its own timeout, an election timeout, so the number of
- * milliseconds has no effect. */
+ * error reply. A transfer of leadership has its own timeout, so the number of milliseconds has no
+ * effect. */
 static bool parse_failover(struct call *c, struct failover *failover)
 {
     int64_t timeout_ms;

@@ -27,6 +27,7 @@ struct health_limits {
     uint64_t disk_reserve;
     uint64_t segment_size; /* bytes of a new segment of the write-ahead log */
     uint64_t wait_max_us;  /* the directive forward-timeout; 0: writes wait without a limit */
+    uint64_t election_timeout_us; /* a shorter stall of the log is no sickness */
 };
 
 struct health_options {

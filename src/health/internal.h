@@ -136,8 +136,9 @@ void ballast_reserve_again(struct health *health);
 /* ---- stall.c ---- */
 
 /* Updates stall->is_stalled. Returns true if it has changed. log_is_busy: a write or sync of the
- * log is in progress. */
-bool stall_update(struct stall *stall, uint64_t now_us, bool log_is_busy);
+ * log is in progress. It may take a second, or election_timeout_us if that is longer. */
+bool stall_update(struct stall *stall, uint64_t now_us, bool log_is_busy,
+                  uint64_t election_timeout_us);
 
 void stall_step(struct health *health);
 /* True if the flushes of the shard have failed for some time, or do not end. */

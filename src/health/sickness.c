@@ -18,7 +18,8 @@ enum {
     /* A dead connection makes the nodes at both ends sick. The leader waits this long for the
      * report of the other one, so that it does not choose this node as its successor. */
     REPORT_US = 250000,
-    /* After a start or an outage, the first shard may get its leader later than the others. */
+    /* After a start or an outage, the first shard may get its leader later than the others. So
+     * users may be old for this long, or for the longest election timeout if that is longer. */
     OLD_USERS_US = 1500000,
     CONTACT_US = 500000, /* an answer of a voter that is older than this says nothing */
 };
@@ -79,7 +80,8 @@ static bool has_old_users(struct health *health, uint32_t id)
     struct shard_sickness *sickness = &health->shards[id].sickness;
     if (id == 0 || !health->are_users_old || shard_leader(health->subjects.shards[id]) == 0)
         sickness->users_fit_us = health->now_us;
-    return health->now_us - sickness->users_fit_us > OLD_USERS_US;
+    uint64_t old_us = health->now_us - sickness->users_fit_us;
+    return old_us > OLD_USERS_US && old_us > 2 * health->limits.election_timeout_us;
 }
 
 static enum sickness find_cause(struct health *health, uint32_t id)

@@ -24,15 +24,18 @@ static bool update(struct stall *stall, uint64_t now_us, bool is_busy, uint64_t 
     return has_changed;
 }
 
-bool stall_update(struct stall *stall, uint64_t now_us, bool log_is_busy)
+bool stall_update(struct stall *stall, uint64_t now_us, bool log_is_busy,
+                  uint64_t election_timeout_us)
 {
-    return update(stall, now_us, log_is_busy, LOG_STALL_US);
+    return update(stall, now_us, log_is_busy,
+                  election_timeout_us > LOG_STALL_US ? election_timeout_us : LOG_STALL_US);
 }
 
 /* A node whose log is stalled must not campaign at all, because it cannot store its vote. */
 static void watch_log(struct health *health)
 {
-    if (!stall_update(&health->log_stall, health->now_us, wal_is_busy(health->subjects.wal)))
+    if (!stall_update(&health->log_stall, health->now_us, wal_is_busy(health->subjects.wal),
+                      health->limits.election_timeout_us))
         return;
     bool is_stalled = health->log_stall.is_stalled;
     log_write_limited(

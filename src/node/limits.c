@@ -226,6 +226,7 @@ static struct health_limits health_limits_of(const struct limits *limits)
         .disk_reserve = config_disk_reserve(limits->config, limits->disk_size, limits->memory_max),
         .segment_size = config_segment_size(limits->config, limits->disk_size),
         .wait_max_us = (uint64_t)limits->config->forward_timeout_ms * 1000,
+        .election_timeout_us = limits->election_timeout_us,
     };
 }
 
@@ -250,6 +251,7 @@ void limits_update(struct limits *limits, uint16_t cluster_version)
     limits->backlog_max = backlog_max_of(limits);
     limits->log_tail = log_tail_of(limits);
     limits->sync = sync_mode_of(config);
+    limits->election_timeout_us = (uint64_t)config->election_timeout_ms * 1000;
     limits->transfer = transfer_limits_of(limits);
     limits->health = health_limits_of(limits);
 }

@@ -21,6 +21,7 @@ struct limits {
     uint64_t backlog_max; /* with more unflushed data, the writes of a shard wait */
     uint64_t log_tail;    /* old log entries that all shards keep for slow followers */
     enum wal_sync sync;
+    uint64_t election_timeout_us;
     struct transfer_limits transfer;
     struct health_limits health;
 };

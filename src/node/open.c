@@ -54,8 +54,10 @@ void node_apply_config(struct node *node)
     announce_address(node);
     limits_update(&node->limits, node->directory.identity.version.used);
     exec_set_limits(node->exec, limits_for_exec(&node->limits, node->options.long_work_min));
-    for (uint32_t id = 0; id < node->shard_count; id++)
+    for (uint32_t id = 0; id < node->shard_count; id++) {
         shard_set_apply_backlog_max(node->shards[id], node->limits.backlog_max);
+        shard_set_election_timeout(node->shards[id], node->limits.election_timeout_us);
+    }
     if (wal_sync_mode(node->wal) != node->limits.sync)
         wal_set_sync_mode(node->wal, node->limits.sync);
     log_set_level(node->log, (enum log_level)node->config->loglevel);
@@ -208,6 +210,8 @@ static bool open_next_shard(struct node *node, struct shard_openings *openings, 
     bool is_open = shard_openings_next(openings, &node->shards[id], &duration_us, error);
     startup_record_open(node->startup, id, duration_us);
     ASSERT(is_open == (node->shards[id] != NULL)); /* node_close closes what is open. */
+    if (is_open)
+        shard_set_election_timeout(node->shards[id], node->limits.election_timeout_us);
     if (is_open && error->size > 0) {
         log_write(node->log, LOG_LEVEL_WARNING, "Shard %u: recovery: %s%.*s", id,
                   shard_has_lost_rows(node->shards[id])

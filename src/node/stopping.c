@@ -69,6 +69,16 @@ static bool transfer_all_leaderships(struct stopping *stopping)
     return is_done;
 }
 
+/* A leader without a majority can neither commit nor transfer, so it stops only after it has
+ * stepped down. A long election-timeout must not delay this. */
+static void shorten_timeouts_of_led_shards(const struct stopping *stopping)
+{
+    for (uint32_t id = 0; id < stopping->options.shard_count; id++) {
+        if (shard_lead_term(stopping->options.shards[id]) != 0)
+            shard_set_election_timeout(stopping->options.shards[id], SHARD_ELECTION_MIN_US);
+    }
+}
+
 /* A stopping node waits for its transfers: if it stopped in the middle of one, the shard would have
  * no leader until an election timeout. */
 static bool is_transferring_leadership(const struct stopping *stopping)
@@ -131,6 +141,7 @@ static bool settle(struct stopping *stopping)
         stopping->settling_since_us = stopping->now_us;
         exec_begin_stopping(stopping->options.exec);
     }
+    shorten_timeouts_of_led_shards(stopping);
     bool has_handed_over = transfer_all_leaderships(stopping);
     bool has_answered = server_close_connections(stopping->options.server, true);
     bool is_settled = has_handed_over && has_answered && exec_is_idle(stopping->options.exec) &&

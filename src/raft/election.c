@@ -4,7 +4,7 @@
  *     FOLLOWER ----------> PRE_CANDIDATE ------------> CANDIDATE ------------------> LEADER
  *        ^  \__________________ TIMEOUT_NOW ______________^                            |
  *        |<------------------ a leader of the term, or a higher term ------------------|
- *        |<---------------- no contact to a quorum for election_max_us ----------------|
+ *        |<---------------- no contact to a quorum for timeout_max_us -----------------|
  *
  * Vote stickiness protects the leader's lease (L9, lease.c): a node that had contact to a leader
  * within election_min_us refuses every vote and pre-vote. A restarted node does not remember its
@@ -408,6 +408,18 @@ void raft_set_electable(struct raft *raft, bool is_electable)
 {
     ASSERT(!raft->in_ready);
     raft->is_electable = is_electable;
+}
+
+void raft_set_election_timeout(struct raft *raft, uint64_t timeout_us)
+{
+    const struct raft_config *config = &raft->config;
+    ASSERT(!raft->in_ready && timeout_us >= config->election_min_us);
+    if (timeout_us == raft->timeout_min_us)
+        return;
+    raft->timeout_min_us = timeout_us;
+    raft->timeout_max_us = timeout_us * config->election_max_us / config->election_min_us;
+    if (!raft_is_lone_voter(raft)) /* After its start, a lone voter campaigns at once. */
+        raft_restart_election_timer(raft);
 }
 
 void raft_set_sickness(struct raft *raft, uint8_t sickness)

@@ -214,6 +214,7 @@ struct raft_rounds {
 struct raft {
     struct raft_config config;
     uint64_t lease_us; /* election_min_us minus the largest clock drift (lease.c) */
+    uint64_t timeout_min_us, timeout_max_us; /* see raft_set_election_timeout */
     struct prng prng;
     uint64_t now_us;
     uint64_t started_us;

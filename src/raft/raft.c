@@ -74,6 +74,8 @@ struct raft *raft_new(const struct raft_config *config, const struct raft_restor
     struct raft *raft = mem_zero(sizeof(*raft));
     raft->config = *config;
     raft->lease_us = compute_lease_us(config);
+    raft->timeout_min_us = config->election_min_us;
+    raft->timeout_max_us = config->election_max_us;
     raft->prng = prng_init(config->seed);
     raft->now_us = raft->started_us = now_us;
     raft->is_electable = true;
@@ -232,8 +234,7 @@ struct raft_accepted raft_step(struct raft *raft, uint64_t now_us,
  * for one. */
 static void tick_leader(struct raft *raft)
 {
-    if (raft->leadership.has_resigned ||
-        !raft_quorum_is_in_contact(raft, raft->config.election_max_us)) {
+    if (raft->leadership.has_resigned || !raft_quorum_is_in_contact(raft, raft->timeout_max_us)) {
         raft_become_follower(raft, raft->hard.term, 0);
         return;
     }

@@ -106,7 +106,7 @@ struct raft_config {
     raft_node id;
     /* The shortest election timeout; must be longer than heartbeat_us. A node that received a
      * message from a leader refuses votes for this long. The lease of the leader depends on this
-     * (lease.c). */
+     * (lease.c), so all members need the same value. See also raft_set_election_timeout. */
     uint64_t election_min_us;
     /* The upper limit of the random election timeout; must be longer than election_min_us. A leader
      * without contact to a quorum for this long steps down. */
@@ -503,6 +503,13 @@ void raft_set_rows_lost(struct raft *raft);
 /* Sets whether this node may campaign; initially it may. A follower with a long apply backlog
  * should not lead (L6). */
 void raft_set_electable(struct raft *raft, bool is_electable);
+
+/* Replaces election_min_us by timeout_us, and raises election_max_us by the same factor, for two
+ * waits only: until this node campaigns, and until it steps down as a leader without a quorum. No
+ * law depends on these waits, so each member may have another value at any time. The lease, the
+ * refusal of votes and transfers keep the configured times. A new value restarts the running wait.
+ * REQUIRES: timeout_us >= election_min_us. */
+void raft_set_election_timeout(struct raft *raft, uint64_t timeout_us);
 
 /* Sets how badly this node would lead: from 0 (healthy) to RAFT_SICKNESS_MAX. The leader receives
  * the number with each answer. Without a leader, this node lets so many election timeouts pass

@@ -16,12 +16,16 @@ void raft_count_refused_message(struct raft *raft)
 
 /* Starts a new random election timeout. It is random so that votes are rarely split twice (thesis
  * 3.4). It is at least election_min_us, because the lease of the last leader can be valid until
- * then, and this node must neither vote for another leader nor campaign. */
+ * then, and this node must neither vote for another leader nor campaign. A lone voter waits for no
+ * other node, so a longer timeout does not apply to it. */
 void raft_restart_election_timer(struct raft *raft)
 {
-    raft->election_deadline_us =
-        raft->now_us +
-        prng_between(&raft->prng, raft->config.election_min_us, raft->config.election_max_us - 1);
+    uint64_t min_us = raft->timeout_min_us, max_us = raft->timeout_max_us;
+    if (min_us > raft->config.election_min_us && raft_is_lone_voter(raft)) {
+        min_us = raft->config.election_min_us;
+        max_us = raft->config.election_max_us;
+    }
+    raft->election_deadline_us = raft->now_us + prng_between(&raft->prng, min_us, max_us - 1);
 }
 
 /* ---- terms and roles ---- */

@@ -38,6 +38,12 @@ void shard_set_electable(struct shard *shard, bool is_electable)
     raft_set_electable(shard->raft, is_electable);
 }
 
+void shard_set_election_timeout(struct shard *shard, uint64_t timeout_us)
+{
+    raft_set_election_timeout(shard->raft, timeout_us);
+    shard_note_core_input(shard); /* The deadline may be earlier now. */
+}
+
 void shard_set_sickness(struct shard *shard, uint8_t sickness)
 {
     raft_set_sickness(shard->raft, sickness);

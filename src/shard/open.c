@@ -7,8 +7,6 @@
 #include "shard/internal.h"
 
 enum {
-    ELECTION_MIN_US = 300000,
-    ELECTION_MAX_US = 600000,
     CLOCK_DRIFT_PPM = 1000,
     APPEND_ENTRIES_MAX = 256,
     INFLIGHT_MAX = 64,
@@ -172,8 +170,8 @@ static struct raft *new_raft(const struct shard *shard, const struct shard_optio
         terms[i] = group->entries[i]->term;
     struct raft_config config = {
         .id = options->node_id,
-        .election_min_us = ELECTION_MIN_US,
-        .election_max_us = ELECTION_MAX_US,
+        .election_min_us = SHARD_ELECTION_MIN_US,
+        .election_max_us = 2 * (uint64_t)SHARD_ELECTION_MIN_US,
         .heartbeat_us = SHARD_HEARTBEAT_US,
         .clock_drift_ppm = CLOCK_DRIFT_PPM,
         .append_entries_max = APPEND_ENTRIES_MAX,

@@ -21,6 +21,9 @@
 enum {
     SHARD_NODE_ID = 1,          /* the node number if the directive `node` is not set */
     SHARD_HEARTBEAT_US = 50000, /* interval between two heartbeats of a leader */
+    /* The lowest election timeout. Leases rely on this time at the voters of all releases (L9), so
+     * it must not change. */
+    SHARD_ELECTION_MIN_US = 300000,
 };
 
 /* After a flush, the shard writes first a new mark and then a new log start to the WAL (L3). This
@@ -186,6 +189,9 @@ bool shard_may_execute(const struct shard *shard);
 /* Sets whether this node may campaign for leadership. It may at the start, and may not while its
  * disk is stalled. */
 void shard_set_electable(struct shard *shard, bool is_electable);
+
+/* See raft_set_election_timeout. REQUIRES: timeout_us >= SHARD_ELECTION_MIN_US. */
+void shard_set_election_timeout(struct shard *shard, uint64_t timeout_us);
 
 /* Sets how badly this node would lead the shard; see raft_set_sickness and health/health.h. */
 void shard_set_sickness(struct shard *shard, uint8_t sickness);

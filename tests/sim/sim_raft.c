@@ -27,7 +27,8 @@
 
 enum {
     MILLION = 1000000,
-    LIVENESS_ELECTIONS_MAX = 80, /* the longest liveness phase, in units of election_max_us */
+    LIVENESS_ELECTIONS_MAX = 80, /* the longest liveness phase, in election timeouts */
+    TIMEOUT_DOUBLINGS_MAX = 2,
     ENTRIES_MAX = 600,
     NEVER = -1,
 };
@@ -36,6 +37,8 @@ struct sim {
     struct raft_net *net;
     struct prng prng;
     struct raft_faults options;
+    bool varies_timeouts;
+    struct prng timeout_prng;
     uint64_t action_due_us;
     uint32_t actions_left;
     raft_term watched_term;                              /* the newest term that has had a leader */
@@ -405,6 +408,17 @@ static void give_up_installs(struct sim *sim)
                                             net->nodes[m].id);
 }
 
+/* Gives the nodes different election timeouts, which change at any time. A restart resets them. */
+static void change_timeouts(struct sim *sim)
+{
+    struct prng *prng = &sim->timeout_prng;
+    uint32_t n = (uint32_t)prng_below(prng, sim->net->node_count);
+    uint64_t min_us = sim->net->options.config.election_min_us;
+    if (sim->varies_timeouts && is_up(sim, n) && prng_chance(prng, 50000))
+        raft_set_election_timeout(sim->net->nodes[n].raft,
+                                  min_us << prng_below(prng, TIMEOUT_DOUBLINGS_MAX + 1));
+}
+
 static void act(struct sim *sim)
 {
     sim->action_due_us = sim->net->now_us + 1 + prng_below(&sim->prng, 2 * sim->options.action_us);
@@ -414,6 +428,7 @@ static void act(struct sim *sim)
     act_on_disks(sim);
     act_as_client(sim);
     act_as_operator(sim);
+    change_timeouts(sim);
     give_up_installs(sim);
 }
 
@@ -602,7 +617,9 @@ static void run_liveness(struct sim *sim)
     heal(sim);
     raft_index through = net->committed_last;
     bool has_proposed = false;
-    uint64_t end_us = net->now_us + LIVENESS_ELECTIONS_MAX * net->options.config.election_max_us;
+    uint64_t timeout_us = net->options.config.election_max_us
+                          << (sim->varies_timeouts ? TIMEOUT_DOUBLINGS_MAX : 0);
+    uint64_t end_us = net->now_us + LIVENESS_ELECTIONS_MAX * timeout_us;
     while (!has_proposed || !has_converged(sim, through)) {
         if (net->now_us > end_us) {
             fprintf(stderr, "# no progress in health after %" PRIu64 " us, committed %" PRIu64 "\n",
@@ -637,6 +654,8 @@ static uint64_t run_seed(struct raft_net *net, uint64_t seed, int mutant, bool i
 {
     struct sim sim = {.net = net, .prng = prng_init(seed), .ambush_due_us = UINT64_MAX};
     sim.options = raft_faults_draw(&sim.prng);
+    sim.timeout_prng = prng_init(seed << 32);
+    sim.varies_timeouts = prng_chance(&sim.timeout_prng, 250000);
     struct raft_net_options options = raft_faults_draw_net(&sim.prng, &sim.options, seed);
 #ifdef RAFT_MUTANTS
     options.config.mutant = mutant;

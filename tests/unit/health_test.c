@@ -56,14 +56,24 @@ static void a_log_job_of_more_than_a_second_is_a_stall_until_it_completes(void *
 {
     (void)state;
     struct stall stall = {0};
-    assert_false(stall_update(&stall, 5000000, false));
-    assert_false(stall_update(&stall, 6000000, true));
+    assert_false(stall_update(&stall, 5000000, false, 300000));
+    assert_false(stall_update(&stall, 6000000, true, 300000));
     assert_false(stall.is_stalled);
-    assert_true(stall_update(&stall, 6000001, true));
+    assert_true(stall_update(&stall, 6000001, true, 300000));
     assert_true(stall.is_stalled);
-    assert_false(stall_update(&stall, 7000000, true));
-    assert_true(stall_update(&stall, 7000001, false));
+    assert_false(stall_update(&stall, 7000000, true, 300000));
+    assert_true(stall_update(&stall, 7000001, false, 300000));
     assert_false(stall.is_stalled);
+}
+
+static void a_log_job_is_no_stall_within_the_election_timeout(void **state)
+{
+    (void)state;
+    struct stall stall = {0};
+    assert_false(stall_update(&stall, 5000000, false, 3000000));
+    assert_false(stall_update(&stall, 8000000, true, 3000000));
+    assert_true(stall_update(&stall, 8000001, true, 3000000));
+    assert_true(stall.is_stalled);
 }
 
 /* ---- effects in a group of three nodes ---- */
@@ -261,6 +271,7 @@ int main(void)
         cmocka_unit_test(a_full_log_or_store_refuses_writes_whatever_is_free),
         cmocka_unit_test(the_ballast_is_a_twelfth_of_the_disk_within_bounds),
         cmocka_unit_test(a_log_job_of_more_than_a_second_is_a_stall_until_it_completes),
+        cmocka_unit_test(a_log_job_is_no_stall_within_the_election_timeout),
         cmocka_unit_test(a_leader_with_a_stalled_disk_is_replaced_and_does_not_campaign),
         cmocka_unit_test(damaged_rows_of_a_leader_are_discarded_after_its_leadership),
         cmocka_unit_test(damaged_rows_of_a_single_node_are_kept),

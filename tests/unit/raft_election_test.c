@@ -299,6 +299,67 @@ static void raft_leader_without_a_quorum_steps_down(void **state)
     assert_int_equal(raft_leader(raft_net_raft(net, 0)), 0);
 }
 
+static void raft_longer_timeout_delays_the_campaign_until_it_is_lowered(void **state)
+{
+    struct raft_net *net = form_led(state, 3, 3);
+    const struct raft_config *config = &net->options.config;
+    for (uint32_t n = 1; n < 3; n++)
+        raft_set_election_timeout(raft_net_raft(net, n), 10 * config->election_min_us);
+    raft_net_run(net, 9 * config->election_min_us, 0x1);
+    assert_int_equal(raft_leader(raft_net_raft(net, 1)), 1);
+    assert_int_equal(raft_leader(raft_net_raft(net, 2)), 1);
+    raft_set_election_timeout(raft_net_raft(net, 2), 100 * config->election_min_us);
+    raft_set_election_timeout(raft_net_raft(net, 1), 100 * config->election_min_us);
+    raft_net_run(net, 10 * config->election_max_us, 0x1);
+    assert_int_equal(raft_leader(raft_net_raft(net, 1)), 1);
+    raft_set_election_timeout(raft_net_raft(net, 1), config->election_min_us);
+    raft_net_run(net, 2 * config->election_max_us, 0x1);
+    assert_true(leads(net, 1));
+}
+
+/* Each CONFIG SET passes the value again. This must not prevent elections. */
+static void raft_unchanged_timeout_keeps_the_timer(void **state)
+{
+    struct raft_net *net = form_led(state, 3, 3);
+    struct raft *raft = raft_net_raft(net, 1);
+    uint64_t deadline_us = raft_deadline(raft);
+    raft_set_election_timeout(raft, net->options.config.election_min_us);
+    assert_int_equal(raft_deadline(raft), deadline_us);
+}
+
+/* L9: the other voters may have a shorter timeout, and elect a second leader meanwhile. */
+static void raft_longer_timeout_delays_stepping_down_but_keeps_the_lease_short(void **state)
+{
+    struct raft_net *net = form_led(state, 3, 3);
+    const struct raft_config *config = &net->options.config;
+    struct raft *raft = raft_net_raft(net, 0);
+    raft_set_election_timeout(raft, 10 * config->election_min_us);
+    raft_net_run(net, config->election_min_us, 0);
+    assert_true(raft_has_lease(raft, raft_net_clock(net, 0)));
+    raft_net_run(net, config->election_min_us, 0x1);
+    assert_false(raft_has_lease(raft, raft_net_clock(net, 0)));
+    raft_net_run(net, 9 * config->election_max_us, 0x1);
+    raft_net_tick(net, 0);
+    assert_true(leads(net, 0) && (leads(net, 1) || leads(net, 2)));
+    raft_net_run(net, config->election_max_us, 0x1);
+    raft_net_tick(net, 0);
+    assert_false(leads(net, 0));
+}
+
+static void raft_longer_timeout_does_not_delay_a_lone_voter(void **state)
+{
+    struct raft_net *net = form(state, 1, 1);
+    const struct raft_config *config = &net->options.config;
+    struct raft *raft = raft_net_raft(net, 0);
+    raft_set_election_timeout(raft, 100 * config->election_min_us);
+    assert_int_equal(raft_deadline(raft), raft_net_clock(net, 0));
+    raft_net_run(net, config->election_min_us, 0);
+    raft_resign(raft);
+    raft_net_run(net, 2 * config->election_max_us, 0);
+    assert_true(leads(net, 0));
+    assert_int_equal(term(net, 0), 2);
+}
+
 /* L6: a follower with a large backlog of entries votes, but does not become a candidate. */
 static void raft_unelectable_follower_votes_but_does_not_campaign(void **state)
 {
@@ -462,6 +523,10 @@ int main(void)
         TEST(raft_voter_is_quiet_for_an_election_timeout_after_its_start),
         TEST(raft_transfer_lifts_stickiness),
         TEST(raft_leader_without_a_quorum_steps_down),
+        TEST(raft_longer_timeout_delays_the_campaign_until_it_is_lowered),
+        TEST(raft_unchanged_timeout_keeps_the_timer),
+        TEST(raft_longer_timeout_delays_stepping_down_but_keeps_the_lease_short),
+        TEST(raft_longer_timeout_does_not_delay_a_lone_voter),
         TEST(raft_unelectable_follower_votes_but_does_not_campaign),
         TEST(raft_node_without_promises_neither_votes_nor_acknowledges),
         TEST(raft_node_without_rows_votes_and_stores_and_is_reinstalled),

@@ -17,6 +17,8 @@ RANGES = {
     "maxclients": (200, 10000), "tcp-backlog": (128, 1024),
     # A request may wait so long, and must not count as hanging.
     "forward-timeout": (100, 5000),
+    # Each fault may cost several elections.
+    "election-timeout": (300, 600),
 }
 
 # The features that meet in every round, each with the values from which one is drawn.

@@ -185,6 +185,8 @@ static void set_config(struct world *world)
     config->log_tail = world->options.log_tail;
     config->flush_bytes = world->options.flush_bytes;
     config->warm_keys = world->seed % 5 != 0;
+    if (world->seed % 7 == 0)
+        config->election_timeout_ms += 50 * (int64_t)world->number;
     config->read_lease = !world->options.reads_need_quorum;
 }
 
