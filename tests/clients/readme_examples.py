@@ -161,7 +161,7 @@ def a_follower_loads_a_value_again_after_each_write(_):
 def info_has_each_field_of_the_table_for_monitoring(_):
     rows = re.findall(r"^\| (raft|persistence|memory|stats) \| ([^|]*) \|", readme.text(), re.M)
     assert len(rows) > 10, rows
-    with Nodes(3) as nodes, nodes[nodes.leader()].client() as client, nodes.stable_leaders():
+    with Nodes(3) as nodes, nodes.stable_leaders(), nodes[nodes.leader()].client() as client:
         for section, fields in rows:
             info = client("INFO", section).decode()
             for field in re.findall(r"`([^`]+)`", fields):

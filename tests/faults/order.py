@@ -38,6 +38,15 @@ def has_no_message(subscriber):
     same(subscriber("PING"), [b"pong", b""])
 
 
+def isolate_and_execute(cluster, leader, *clients_and_requests):
+    """Each list of requests has a write, which the leader executes but cannot commit."""
+    cluster.links.isolate(leader)
+    for client, requests in clients_and_requests:
+        last = cluster.shard(leader)["last"]
+        send(client, *requests)
+        wait_for(lambda: cluster.shard(leader)["last"] != last, PATIENCE, "the entry")
+
+
 def mixed_requests(rounds, tags):
     """Writes and all kinds of messages, and the texts that a subscriber must receive."""
     requests, texts = [], []
@@ -162,15 +171,16 @@ def nothing_overtakes_a_lost_write_even_if_nobody_waits_for_its_reply(_):
 @test(only="quoin")
 def effects_outside_of_the_log_are_neither_early_nor_repeated(_):
     with Cluster(3, **{"forward-timeout": 60000}) as cluster, Server() as target:
-        leader = cluster.wait_for_leader()
-        with cluster.client(leader, timeout=PATIENCE) as migrator, target.client() as at_target, \
-                cluster.client(leader, timeout=PATIENCE) as operator:
+        with cluster.stable_leaders():
+            leader = cluster.wait_for_leader()
+            migrator, operator = (cluster.client(leader, timeout=PATIENCE) for _ in range(2))
             same(migrator("SET", "moved", 1), b"OK")
-            cluster.links.isolate(leader)
-            send(migrator, ("SET", "first", 1),
-                 ("MIGRATE", "127.0.0.1", target.port, "moved", 0, 30000))
-            send(operator, ("MULTI",), ("CONFIG", "SET", "timeout", 777), ("SET", "a", 1),
-                 ("EXEC",))
+            migrate = ("MIGRATE", "127.0.0.1", target.port, "moved", 0, 30000)
+            isolate_and_execute(
+                cluster, leader, (migrator, [("SET", "first", 1), migrate]),
+                (operator, [("MULTI",), ("CONFIG", "SET", "timeout", 777), ("SET", "a", 1),
+                            ("EXEC",)]))
+        with migrator, operator, target.client() as at_target:
             new = cluster.wait_for_leader(other_than=leader)
             same(at_target("GET", "moved"), None)
             cluster.links.heal()
@@ -185,14 +195,15 @@ def effects_outside_of_the_log_are_neither_early_nor_repeated(_):
 @test(only="quoin")
 def a_lost_write_that_is_not_repeated_stops_messages_and_muted_connections(_):
     with Cluster(3, **{"cluster-enabled": "yes"}) as cluster:
-        leader = cluster.wait_for_leader()
-        clients = [cluster.client(leader, timeout=PATIENCE) for _ in range(3)]
-        subscriber, publisher, muted = clients
-        subscribe(subscriber)
-        same(publisher("SET", "k", "old"), b"OK")
-        cluster.links.isolate(leader)
-        send(publisher, ("SET", "k", "new"), ("PUBLISH", "changed", "k"))
-        send(muted, ("CLIENT", "REPLY", "SKIP"), ("SET", "a", 1), ("PING",))
+        with cluster.stable_leaders():
+            leader = cluster.wait_for_leader()
+            clients = [cluster.client(leader, timeout=PATIENCE) for _ in range(3)]
+            subscriber, publisher, muted = clients
+            subscribe(subscriber)
+            same(publisher("SET", "k", "old"), b"OK")
+            isolate_and_execute(
+                cluster, leader, (publisher, [("SET", "k", "new"), ("PUBLISH", "changed", "k")]),
+                (muted, [("CLIENT", "REPLY", "SKIP"), ("SET", "a", 1), ("PING",)]))
         cluster.wait_for_leader(other_than=leader)
         cluster.links.heal()
         assert isinstance(publisher.read(), Error)

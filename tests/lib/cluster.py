@@ -236,7 +236,7 @@ class Cluster:
             raise AssertionError(f"node {number}: {server.last_words()}")
 
     def stable_leaders(self):
-        return quoin.stable_leaders(self.nodes.values())
+        return quoin.stable_leaders(self.nodes)
 
     def followers(self, leader):
         return [number for number in self.nodes if number != leader]

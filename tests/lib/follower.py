@@ -9,11 +9,11 @@ because the nodes balance their leaderships.
 """
 
 import os
-import re
 import shutil
 import time
 
-from resp import Client, ConnectionClosed, Error
+from leaders import field_of_shards, in_turn, keep_leaders
+from resp import Client, ConnectionClosed
 
 FRONT = 1
 LEADERS = (2, 3, FRONT)
@@ -72,30 +72,17 @@ class Companions:
     def words(self, node):
         members = ",".join(f"{number}=127.0.0.1:{port}@{peer_port}"
                            for number, (port, peer_port) in sorted(self.ports.items()))
+        # CONFIG REWRITE may have stored the long election-timeout, which would delay the start.
         return ["--node", str(node), "--cluster", members, "--cluster-secret", "via-follower",
-                "--cluster-port", str(self.ports[node][1])]
+                "--cluster-port", str(self.ports[node][1]), "--election-timeout", "300"]
 
     def place_leaders(self):
-        """Returns when node 1 knows that each shard has its leader of LEADERS. If a test has
-        locked INFO away from the default user, the elected leaders stay."""
-        deadline = time.monotonic() + LEADER_SECONDS
-        while not isinstance(info := self.call(FRONT, "INFO", "raft"), Error):
-            leaders = field_of_shards(info, "leader")  # 0: none
-            wrong = [(shard, leader) for shard, leader in enumerate(leaders)
-                     if leader != LEADERS[shard % len(LEADERS)]]
-            if leaders and not wrong:
-                self.call(FRONT, "CONFIG", "GET", "shards")  # waits until it knows the users
-                return
-            for shard, leader in wrong:
-                if leader:
-                    self.call(leader, "RAFT", "TRANSFER", shard, LEADERS[shard % len(LEADERS)])
-            assert time.monotonic() < deadline, f"the leaders are {leaders}\n{self.last_words()}"
-            time.sleep(0.005)
-
-    def has_other_leaders(self):
-        """Whether node 1 reports that a shard has lost its leader of LEADERS."""
-        return any(leader != LEADERS[shard % len(LEADERS)] for shard, leader in
-                   enumerate(field_of_shards(self.call(FRONT, "INFO", "raft"), "leader")))
+        """Returns when each shard has its leader of LEADERS for good, and node 1 knows the users.
+        If a test has locked INFO away from the default user, the elected leaders stay."""
+        try:
+            keep_leaders(self.call, sorted(LEADERS), lambda leaders: in_turn(LEADERS, leaders))
+        except AssertionError as failure:
+            raise AssertionError(f"{failure}\n{self.last_words()}") from None
 
     def wait_until_applied(self, client):
         """Returns when node 1, which `client` is connected to, has applied all present entries."""
@@ -152,8 +139,3 @@ def copy_without_own_resources(path, directory):
     with open(path) as original, open(copy_path, "w") as copy:
         copy.writelines(line for line in original if line.split(" ")[0] not in OF_ONE_PROCESS)
     return copy_path
-
-
-def field_of_shards(info, name):
-    """This number of each shard, from the text of INFO raft."""
-    return list(map(int, re.findall(rf"^shard\d+:.*\b{name}=(\d+)", info.decode(), re.MULTILINE)))

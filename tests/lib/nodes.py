@@ -141,7 +141,7 @@ class Nodes:
         return wait_for(look, 30, f"a leader of shard {shard}")
 
     def stable_leaders(self):
-        return stable_leaders([self.servers[number] for number in self.running()])
+        return stable_leaders({number: self.servers[number] for number in self.running()})
 
     def wait_for_leaders(self):
         """Until every running node knows who leads each shard."""

@@ -35,7 +35,6 @@ import functools
 import inspect
 import os
 import random
-import re
 import shutil
 import signal
 import socket
@@ -48,6 +47,7 @@ import traceback
 sys.dont_write_bytecode = True  # before the import below, which would write it
 
 from follower import LEADERS, BuildsCluster, Companions  # noqa: E402
+from leaders import balanced, keep_leaders  # noqa: E402
 from resp import Client, ConnectionClosed, Error, Simple, typed  # noqa: E402
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -55,7 +55,6 @@ PR_SET_PDEATHSIG = 1
 START_SECONDS = 30
 STOP_SECONDS = 30
 SLOTS = 16384
-REPEATS_MAX = 2  # of a test, after unplanned elections
 
 # What only Quoin knows; left out for others.
 QUOIN_ONLY = {"shards", "wal-segment-size", "flush-bytes", "flush-age-ms", "entry-max",
@@ -176,18 +175,10 @@ class Server:
     def __enter__(self):
         return self
 
-    def __exit__(self, kind, failure, _):
+    def __exit__(self, kind, *_):
         if kind is not None and self.has_died():
             LAST_WORDS.append(self.last_words())
-        is_unplanned = isinstance(failure, AssertionError) and self.has_other_leaders()
         self.delete()
-        if is_unplanned:
-            raise UnplannedElection from failure
-
-    def has_other_leaders(self):
-        """With --via-follower: all nodes run, but an election has made `leaders` wrong."""
-        return bool(self.companions) and self in SERVERS and not self.has_died() and \
-            self.companions.has_other_leaders()
 
     def has_died(self):
         """Ended without being told to."""
@@ -466,38 +457,23 @@ def with_enough_time(attempt, ms):
     return ms
 
 
-class UnplannedElection(Exception):
-    """Makes the runner repeat a test."""
-
-
 @contextlib.contextmanager
 def stable_leaders(servers):
-    """For steps that need the present leaders, and that do not change them. A stall of 300 ms may
-    cause an election at any time. If the steps fail after an election, the test is repeated. So
-    this is not for a check that must also hold during elections."""
-    before = leaderships(servers)
+    """Within these steps no stall moves a leader. `servers` has all nodes by their numbers. Ask
+    for the leaders only inside, because they may be moved at first. Afterwards, elections are as
+    fast as before, at the nodes that still accept CONFIG SET from the default user."""
+    def call(node, *words):
+        with contextlib.suppress(OSError, ConnectionClosed), servers[node].client() as client:
+            return client(*words)
+        return b""
+    nodes = list(servers)
+    before = {node: call(node, "CONFIG", "GET", "election-timeout") for node in nodes}
     try:
+        assert keep_leaders(call, nodes, lambda leaders: balanced(nodes, leaders)), before
         yield
-    except Exception as failure:
-        if leaderships(servers) not in (before, None):
-            raise UnplannedElection from failure
-        raise
-
-
-def leaderships(servers):
-    """The set of (port, shard, term) of all leaders. None if a node does not answer."""
-    found = set()
-    for server in servers:
-        try:
-            with server.client(timeout=5) as client:
-                info = client("INFO", "raft")
-        except (OSError, ConnectionClosed):
-            return None
-        if isinstance(info, Error):
-            return None
-        found |= {(server.port, *pair) for pair in
-                  re.findall(rb"^shard(\d+):role=leader,.*?\bterm=(\d+)", info, re.MULTILINE)}
-    return found
+    finally:
+        for node, setting in before.items():
+            call(node, "CONFIG", "SET", *setting)
 
 
 def flush(client):
@@ -716,35 +692,19 @@ class Shared:
         self.directives = directives
         self.server = None
 
-    def run(self, function, repeats=REPEATS_MAX):
+    def run(self, function):
         """None, or what went wrong."""
         clients = []
         try:
-            self.call(function, clients)
+            function(*[self.argument(name, clients)
+                       for name in inspect.signature(function).parameters])
             self.check_alive()
             return None
-        except UnplannedElection as election:
-            if repeats == 0:
-                return traceback.format_exc() + self.last_words()
-            print(f"# note: {function.__name__} is repeated, because it has failed after an "
-                  f"election: {shorten(election.__cause__)}")
-            LAST_WORDS.clear()
         except Exception:
             return traceback.format_exc() + self.last_words()
         finally:
             for client in clients:
                 client.close()
-        return self.run(function, repeats - 1)
-
-    def call(self, function, clients):
-        try:
-            function(*[self.argument(name, clients)
-                       for name in inspect.signature(function).parameters])
-        except AssertionError as failure:
-            if uses_shared_server(function) and self.server and self.server.has_other_leaders():
-                self.stop()
-                raise UnplannedElection from failure
-            raise
 
     def argument(self, name, clients):
         if name not in SHARED:

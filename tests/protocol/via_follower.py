@@ -2,8 +2,10 @@
 """The switch --via-follower itself (lib/follower.py), and differences that only it can show."""
 
 import os
+import signal
 import socket
 import sys
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
@@ -27,6 +29,16 @@ def other_nodes_lead_also_after_a_restart_and_end_with_the_server():
         same(shard_line(server.leader.info("raft"))["role"], "leader")
         assert not set(before) & {node.pid for node in server.nodes}
     assert all(node.process.poll() is not None for node in server.nodes)
+
+
+@test(only="quoin")
+def a_stall_of_a_leader_causes_no_election():
+    with Server(shards=2) as server, server.client() as client:
+        server.leader.process.send_signal(signal.SIGSTOP)
+        time.sleep(1)
+        server.leader.process.send_signal(signal.SIGCONT)
+        ask(client, "MSET a 1 b 2", "OK")
+        same(leaders(server, 2), [2, 3])
 
 
 @test(only="quoin")

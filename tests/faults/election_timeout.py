@@ -1,0 +1,94 @@
+#!/usr/bin/env python3
+"""The directive election-timeout: stalls that are shorter move no leader, and nodes may have
+different values.
+"""
+
+import os
+import sys
+import time
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
+
+from cluster import Cluster  # noqa: E402
+from preload import preloaded, rule  # noqa: E402
+from quoin import main, same, test, wait_for  # noqa: E402
+
+STALL_SECONDS = 1.5  # With the default timeout, such a stall moves the leader.
+
+
+def with_a_patient_first_node():
+    cluster = Cluster(3, start=False)
+    cluster.nodes[1].directives["election-timeout"] = 60000
+    return cluster
+
+
+def wait_until_cut_off(cluster, number):
+    wait_for(lambda: "the majority is lost" in cluster.nodes[number].log(), 30, "the warning")
+
+
+@test(waits=True)
+def frozen_nodes_cause_no_election_until_the_timeout_is_lowered(_):
+    with Cluster(3) as cluster:
+        with cluster.stable_leaders():
+            leader, term = cluster.wait_for_leader(), cluster.term()
+            for frozen in ([leader], cluster.followers(leader)):
+                for number in frozen:
+                    cluster.pause(number)
+                time.sleep(STALL_SECONDS)
+                for number in frozen:
+                    cluster.resume(number)
+                with cluster.client(leader) as client:
+                    same(client("SET", "k", "v"), b"OK")
+                same((cluster.wait_for_leader(), cluster.term()), (leader, term))
+        cluster.kill9(leader)
+        cluster.wait_for_leader(other_than=leader)
+
+
+@test
+def a_disk_that_stalls_for_less_than_the_timeout_moves_no_leader(_):
+    with preloaded("broken_disk.so", "BROKEN_DISK") as (cluster, rules), cluster.stable_leaders():
+        leader, term = cluster.wait_for_leader(), cluster.term()
+        rule(rules[leader], "sync /wal/ 0")
+        with cluster.client(leader) as client:
+            client.send("SET", "k", "v")
+            time.sleep(STALL_SECONDS)
+            os.remove(rules[leader])
+            same(client.read(), b"OK")
+        same((cluster.wait_for_leader(), cluster.term()), (leader, term))
+
+
+@test(waits=True)
+def a_follower_uses_the_value_of_its_start(_):
+    with with_a_patient_first_node() as cluster:
+        cluster.start()
+        wait_for(lambda: cluster.shard(1)["leader"] != "0", 30, "the leader")
+        cluster.links.isolate(1)
+        wait_until_cut_off(cluster, 1)
+        assert "requesting pre-votes" not in cluster.nodes[1].log()
+
+
+@test
+def a_replaced_leader_with_a_longer_timeout_answers_no_stale_read_and_can_stop(_):
+    with with_a_patient_first_node() as cluster:
+        cluster.start()
+        with cluster.client(1) as reader, cluster.client(1) as writer:
+            with cluster.stable_leaders():
+                cluster.transfer(1)
+                same(writer("SET", "k", "old"), b"OK")
+                same(writer("CONFIG", "SET", "forward-timeout", 100), b"OK")
+                cluster.links.isolate(1)
+                last = cluster.shard(1)["last"]
+                writer.send("SET", "lost", 1)
+                wait_for(lambda: cluster.shard(1)["last"] != last, 30, "the entry")
+            with cluster.client(cluster.wait_for_leader(other_than=1)) as other:
+                same(other("SET", "k", "new"), b"OK")
+            reader.send("GET", "k")
+            facts = cluster.shard(1)
+            same((facts["role"], facts["lease"]), ("leader", "0"))
+            assert not reader.has_input(0.1) or reader.read() != b"old"
+        same(cluster.nodes[1].stop(), 0)
+        assert "stopping anyway" not in cluster.nodes[1].log()
+
+
+if __name__ == "__main__":
+    main()
