@@ -74,12 +74,9 @@ def a_replaced_leader_with_a_longer_timeout_answers_no_stale_read_and_can_stop(_
         with cluster.client(1) as reader, cluster.client(1) as writer:
             with cluster.stable_leaders():
                 cluster.transfer(1)
-                same(writer("SET", "k", "old"), b"OK")
+                same(writer.pipeline(("SET", "k", "old"), ("WAIT", 2, 0)), [b"OK", 2])
                 same(writer("CONFIG", "SET", "forward-timeout", 100), b"OK")
-                cluster.links.isolate(1)
-                last = cluster.shard(1)["last"]
-                writer.send("SET", "lost", 1)
-                wait_for(lambda: cluster.shard(1)["last"] != last, 30, "the entry")
+                cluster.isolate_with_writes(1, (writer, [("SET", "lost", 1)]))
             with cluster.client(cluster.wait_for_leader(other_than=1)) as other:
                 same(other("SET", "k", "new"), b"OK")
             reader.send("GET", "k")

@@ -38,15 +38,6 @@ def has_no_message(subscriber):
     same(subscriber("PING"), [b"pong", b""])
 
 
-def isolate_and_execute(cluster, leader, *clients_and_requests):
-    """Each list of requests has a write, which the leader executes but cannot commit."""
-    cluster.links.isolate(leader)
-    for client, requests in clients_and_requests:
-        last = cluster.shard(leader)["last"]
-        send(client, *requests)
-        wait_for(lambda: cluster.shard(leader)["last"] != last, PATIENCE, "the entry")
-
-
 def mixed_requests(rounds, tags):
     """Writes and all kinds of messages, and the texts that a subscriber must receive."""
     requests, texts = [], []
@@ -176,8 +167,8 @@ def effects_outside_of_the_log_are_neither_early_nor_repeated(_):
             migrator, operator = (cluster.client(leader, timeout=PATIENCE) for _ in range(2))
             same(migrator("SET", "moved", 1), b"OK")
             migrate = ("MIGRATE", "127.0.0.1", target.port, "moved", 0, 30000)
-            isolate_and_execute(
-                cluster, leader, (migrator, [("SET", "first", 1), migrate]),
+            cluster.isolate_with_writes(
+                leader, (migrator, [("SET", "first", 1), migrate]),
                 (operator, [("MULTI",), ("CONFIG", "SET", "timeout", 777), ("SET", "a", 1),
                             ("EXEC",)]))
         with migrator, operator, target.client() as at_target:
@@ -201,8 +192,8 @@ def a_lost_write_that_is_not_repeated_stops_messages_and_muted_connections(_):
             subscriber, publisher, muted = clients
             subscribe(subscriber)
             same(publisher("SET", "k", "old"), b"OK")
-            isolate_and_execute(
-                cluster, leader, (publisher, [("SET", "k", "new"), ("PUBLISH", "changed", "k")]),
+            cluster.isolate_with_writes(
+                leader, (publisher, [("SET", "k", "new"), ("PUBLISH", "changed", "k")]),
                 (muted, [("CLIENT", "REPLY", "SKIP"), ("SET", "a", 1), ("PING",)]))
         cluster.wait_for_leader(other_than=leader)
         cluster.links.heal()

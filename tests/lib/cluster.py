@@ -22,9 +22,9 @@ import time
 
 import quoin
 from linear import History, check
-from links import Links
+from links import APPEND, Links
 from quoin import Server, free_port, parse_info, wait_for
-from resp import NULL_ARRAY, Client, ConnectionClosed, Error, ProtocolError
+from resp import NULL_ARRAY, Client, ConnectionClosed, Error, ProtocolError, encode
 
 LEADER_SECONDS = 30
 ANSWER_SECONDS = 20
@@ -119,6 +119,18 @@ class Cluster:
     def resume(self, number):
         self.paused.discard(number)
         os.kill(self.nodes[number].pid, signal.SIGCONT)
+
+    def isolate_with_writes(self, leader, *clients_and_requests):
+        """Isolates the leader after it has executed a write of each list of requests, which no
+        other node has received. Heartbeats pass until then, because the leader executes nothing
+        without its lease. For one shard, and within stable_leaders."""
+        for other in self.followers(leader):
+            self.links.cut_channel(leader, other, APPEND)
+        for client, requests in clients_and_requests:
+            last = self.shard(leader)["last"]
+            client.send_raw(b"".join(encode(*request) for request in requests))
+            wait_for(lambda: self.shard(leader)["last"] != last, LEADER_SECONDS, "the entry")
+        self.links.isolate(leader)
 
     def restart(self, number, hard=True):
         """Returns when it answers; it need not know a leader by then."""

@@ -254,7 +254,7 @@ def a_client_that_waits_for_copies_can_be_unblocked(_):
     number = follower()
     with nodes()[number].client(timeout=10) as client, nodes()[number].client() as admin:
         identity = client("CLIENT", "ID")
-        same(client("SET", "copied", 1), b"OK")
+        same(client.pipeline(("SET", "copied", 1), ("WAIT", 2, 0)), [b"OK", 2])
         client.send("WAIT", 5, 0)
         time.sleep(0.1)
         wait_for(lambda: admin("CLIENT", "UNBLOCK", identity) == 1, what="the client to wait")

@@ -262,6 +262,7 @@ def reader_of_a_current_replica(number):
 
 
 @test(only="quoin")
+@needs_stable_leaders(nodes)
 def linearizable_reads_of_followers_show_every_committed_write(_):
     for number in nodes().running():
         same(nodes()[number].client()("CONFIG", "SET", "replica-read", "linearizable",
