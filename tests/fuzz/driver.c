@@ -199,6 +199,16 @@ static void run_drawn_inputs(struct driver *driver)
     buf_free(&input);
 }
 
+/* Many formats begin with a byte that selects the kind, and mutations rarely leave only one byte.
+ */
+static void run_single_bytes(struct driver *driver)
+{
+    for (int number = 0; number <= UINT8_MAX; number++) {
+        uint8_t byte = (uint8_t)number;
+        run_input(driver, bytes_of(&byte, 1));
+    }
+}
+
 static void run_file(struct driver *driver, const char *path)
 {
     FILE *file = fopen(path, "rb");
@@ -246,6 +256,7 @@ static void run_all(struct driver *driver, char **files, int file_count)
     run_input(driver, bytes_of(NULL, 0));
     for (int i = 0; i < file_count; i++)
         run_file(driver, files[i]);
+    run_single_bytes(driver);
     run_drawn_inputs(driver);
     for (size_t i = 0; i < POOL_MAX; i++)
         buf_free(&driver->pool[i]);

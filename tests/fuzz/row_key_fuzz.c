@@ -1,10 +1,20 @@
 /* Decodes any bytes as a row key. No assertion may fail, and a key that is decoded must be encoded
  * to the same bytes. */
 #include "codec/row_key.h"
+#include "codec/txn_rows.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void encode(struct buf *out, const struct row_key *key)
+/* struct row_key has no id of a transaction, so the decoder of these rows must provide it. */
+static void encode_txn_row(struct buf *out, enum row_kind kind, struct bytes input)
+{
+    struct txn_id id;
+    bool is_decoded = txn_row_key_decode(input, (uint8_t)kind, &id);
+    ASSERT(is_decoded);
+    txn_row_key_append(out, (uint8_t)kind, id);
+}
+
+static void encode(struct buf *out, const struct row_key *key, struct bytes input)
 {
     switch (key->kind) {
     case ROW_KIND_KEY:
@@ -31,10 +41,14 @@ static void encode(struct buf *out, const struct row_key *key)
     case ROW_KIND_META:
         row_key_append_meta(out, key->name);
         return;
-    case ROW_KIND_CHANGES:
     case ROW_KIND_DECISION:
-    case ROW_KIND_FINISH:
     case ROW_KIND_PREPARED:
+        encode_txn_row(out, key->kind, input);
+        return;
+    case ROW_KIND_FINISH:
+        buf_append_u8(out, ROW_KIND_FINISH);
+        return;
+    case ROW_KIND_CHANGES:
     case ROW_KIND_VALUES: /* row_key_decode refuses these rows */
         break;
     }
@@ -47,7 +61,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct bytes input = bytes_of(data, size);
     if (row_key_decode(input, &key)) {
         struct buf out = {0};
-        encode(&out, &key);
+        encode(&out, &key, input);
         ASSERT(bytes_equal(buf_bytes(&out), input));
         buf_free(&out);
     }
