@@ -340,11 +340,28 @@ struct job *worker_pop_completed_job(struct worker *worker)
     return job;
 }
 
+static size_t count_completed_jobs(struct worker *worker)
+{
+    if (worker->inside == 0)
+        return 0;
+    worker_start_short_jobs(worker);
+    lock(worker);
+    size_t count = worker->done.count;
+    unlock(worker);
+    return count;
+}
+
+/* A `done` function may submit the next slice of a long job, and the woken thread may preempt the
+ * loop and complete that slice at once. Without count_max, one call could handle all slices. */
 size_t worker_complete_jobs(struct worker *worker)
 {
-    size_t count = 0;
-    for (struct job *job; (job = worker_pop_completed_job(worker)) != NULL; count++)
+    size_t count = 0, count_max = count_completed_jobs(worker);
+    for (struct job *job; count < count_max && (job = worker_pop_completed_job(worker)) != NULL;
+         count++)
         job->done(job);
+    /* A thread does not wake the loop if it adds a job to a queue that is not empty. */
+    if (count > 0 && count_completed_jobs(worker) > 0)
+        wake_loop(worker->wake_fd);
     return count;
 }
 

@@ -57,8 +57,9 @@ MUST_USE bool worker_submit(struct worker *worker, struct job *job);
 MUST_USE bool worker_submit_short(struct worker *worker, struct job *job);
 void worker_start_short_jobs(struct worker *worker);
 
-/* Takes back all completed jobs, oldest first, and calls their `done` functions. Returns their
- * number. Only the loop may call this. */
+/* Takes back the jobs that are complete now, oldest first, and calls their `done` functions.
+ * Returns their number. Jobs that complete meanwhile wait for the next call, and make wake_fd
+ * readable. Only the loop may call this. */
 size_t worker_complete_jobs(struct worker *worker);
 
 /* Takes back the oldest completed job without calling its `done` function. Returns NULL if there is

@@ -68,6 +68,40 @@ static void complete_jobs_calls_done_for_each_job_that_has_run(void **state)
     assert_int_equal(order, 31);
 }
 
+/* Submits the job again, as the next slice of a long job. Returns when the thread has completed it,
+ * as if the kernel had preempted the loop. */
+static void submit_next_slice(struct job *job)
+{
+    struct worker *worker = job->owner;
+    if (CONTAINER_OF(job, struct note_job, job)->ran == 3)
+        return;
+    struct note_job later = note_job(0);
+    assert_true(worker_submit(worker, job) && worker_submit(worker, &later.job));
+    worker_take_job(worker, &later.job);
+}
+
+/* The thread does not wake the loop for a slice, because the other job is in the queue then. */
+static void a_job_that_completes_during_complete_jobs_wakes_the_loop_for_the_next_call(void **state)
+{
+    (void)state;
+    int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    struct worker *worker = worker_new("slices", 1, 3, fd);
+    struct note_job jobs[3] = {note_job(0), note_job(1), note_job(2)};
+    for (int i = 0; i < 3; i++) {
+        jobs[i].job.done = submit_next_slice;
+        jobs[i].job.owner = worker;
+        assert_true(worker_submit(worker, &jobs[i].job));
+    }
+    worker_take_job(worker, &jobs[2].job);
+    for (int slice = 1; slice <= 3; slice++) {
+        wait_for(fd);
+        assert_int_equal(worker_complete_jobs(worker), 2);
+    }
+    assert_int_equal(worker_job_count(worker), 0);
+    worker_free(worker);
+    (void)close(fd);
+}
+
 static void one_thread_runs_jobs_in_order_and_wakes_the_loop(void **state)
 {
     (void)state;
@@ -255,6 +289,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(complete_jobs_calls_done_for_each_job_that_has_run),
+        cmocka_unit_test(
+            a_job_that_completes_during_complete_jobs_wakes_the_loop_for_the_next_call),
         cmocka_unit_test(one_thread_runs_jobs_in_order_and_wakes_the_loop),
         cmocka_unit_test(several_threads_run_each_job_once),
         cmocka_unit_test(short_jobs_run_once_each_even_after_slow_jobs),
