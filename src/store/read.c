@@ -361,6 +361,7 @@ bool store_read_begin(struct store *store, struct store_read *read)
     read->err = STORE_OK;
     read->job.run = run_read_job;
     read->source = record_read_source(store, read);
+    read->collected_count = read->source->layers[0].count + read->source->layers[1].count;
     store->users++;
     store->counters.reads++;
     return true;

@@ -232,6 +232,8 @@ struct store_read {
      * read then does not search the next row, before which many tombstones may lie. */
     bool is_count_known;
 
+    size_t collected_count; /* set by store_read_begin: the buffered rows that it has recorded */
+
     /* The result, valid until store_read_fini. */
     enum store_err err;
     struct buf error;

@@ -254,6 +254,15 @@ def check_world(name):
 
 
 @test
+def the_check_of_a_server_without_keys_waits_for_a_long_sweep():
+    with Alone() as world:
+        with world.client() as client:
+            client("FLUSHALL")
+            client("SADD", "set", *(b"member %d" % i for i in range(50000)))
+        world.check()
+
+
+@test
 def a_node_alone_answers_alike_in_all_its_lives():
     check_world("alone")
 

@@ -4,6 +4,7 @@
 #include "store/store_state.h"
 
 #include "base/mem.h"
+#include "codec/slot.h"
 
 struct fixture {
     struct exec_box box;
@@ -513,6 +514,64 @@ static void who_waits_behind_a_request_that_leaves_while_it_loads_is_served(void
     fixture_free(f);
 }
 
+/* Makes a set of so many elements that is not in memory, and whose rows are not flushed. */
+static void add_cold_set(struct fixture *f, const char *key, int count)
+{
+    char line[200];
+    (void)snprintf(line, sizeof(line),
+                   "EVAL for\ti=1,ARGV[1]\tdo\tredis.call('SADD',KEYS[1],'m'..i)end 1 %s %d", key,
+                   count);
+    assert_string_equal(box_call(&f->box, &f->a, line), "$-1\r\n");
+    box_turns(&f->box, 3);
+    struct hot *hot = f->box.exec->shards[0].hot;
+    struct bytes name = bytes_of_string(key);
+    uint64_t order = hot_key_order(hot, slot_of_key(hot->slot_rules, name), name);
+    assert_true(hot_drop_key(hot, hot->databases[0], order, name));
+}
+
+static void loads_of_many_buffered_rows_start_in_several_turns(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(1);
+    const char *keys[] = {"a", "b", "c", "d", "e", "f", "g"};
+    for (size_t i = 0; i < COUNT_OF(keys); i++)
+        add_cold_set(f, keys[i], 3000);
+    box_turns(&f->box, 10);
+    f->box.holds_readers = true;
+    const struct loader *loader = &f->box.exec->loader;
+    send(f, &f->a, "SINTERCARD 7 a b c d e f g");
+    for (size_t reads = 3; reads < COUNT_OF(keys); reads += 3) {
+        assert_int_equal(loader->reads_in_progress, reads);
+        assert_true(exec_has_work(f->box.exec));
+        box_turn(&f->box);
+    }
+    assert_int_equal(loader->reads_in_progress, COUNT_OF(keys));
+    f->box.holds_readers = false;
+    box_wait(&f->box, &f->a);
+    assert_string_equal(box_reply(&f->a), ":3000\r\n");
+    fixture_free(f);
+}
+
+static void a_helper_thread_frees_the_elements_of_an_abandoned_load(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(1);
+    add_cold_set(f, "k", 10000);
+    box_turns(&f->box, 10);
+    send(f, &f->a, "SMEMBERS k");
+    box_turn(&f->box);
+    f->box.holds_readers = true;
+    assert_string_equal(box_call(&f->box, &f->b, "FLUSHALL"), "+OK\r\n");
+    box_wait(&f->box, &f->a);
+    assert_string_equal(box_reply(&f->a), "*0\r\n");
+    box_turns(&f->box, 3);
+    uint64_t freed = exec_counters(f->box.exec).freed;
+    f->box.holds_readers = false;
+    box_turns(&f->box, 3);
+    assert_int_equal(exec_counters(f->box.exec).freed, freed + 1);
+    fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -537,6 +596,8 @@ int main(void)
         cmocka_unit_test(loads_that_find_no_reader_are_not_tried_in_every_turn),
         cmocka_unit_test(a_deferred_load_starts_before_those_of_newer_requests),
         cmocka_unit_test(who_waits_behind_a_request_that_leaves_while_it_loads_is_served),
+        cmocka_unit_test(loads_of_many_buffered_rows_start_in_several_turns),
+        cmocka_unit_test(a_helper_thread_frees_the_elements_of_an_abandoned_load),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

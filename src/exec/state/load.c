@@ -15,6 +15,8 @@ enum {
     /* The loop collects up to this many rows from each of the two row buffers for a slice. */
     BODY_SLICE_ROWS = 4096,
     BODY_SLICE_SIZE = 8 << 20,
+    /* After the loop has collected this many rows for all loads, reads wait for the next turn. */
+    COLLECTED_ROWS_MAX = 2 * BODY_SLICE_ROWS,
     /* In each turn, the event loop itself reads this many bytes. Each read counts as some bytes
      * more. Other reads use the helper threads, so that an MGET of very many keys does not block
      * the loop. */
@@ -78,7 +80,11 @@ static void load_free(struct load *load)
     list_remove(&load->deferred);
     store_read_fini(&load->read);
     string_raw_free(load->body.raw);
-    value_free(load->body.value);
+    /* A stale, failed or abandoned load may have so many elements that the turn would be long. */
+    if (load->body.value != NULL && load->body.value->count >= load->es->exec->env.long_work_min)
+        garbage_add_value(&load->es->hot->garbage, load->body.value);
+    else
+        value_free(load->body.value);
     buf_free(&load->key_row);
     buf_free(&load->from);
     buf_free(&load->to);
@@ -197,11 +203,6 @@ static void store_loaded_value(struct load *load)
     struct exec_shard *es = load->es;
     /* Only a follower changes the rows of a key that is being loaded. */
     if (load->object->is_stale) {
-        /* Freeing many elements would make the turn long. */
-        if (load->body.value != NULL && load->body.value->count >= es->exec->env.long_work_min) {
-            garbage_add_value(&es->hot->garbage, load->body.value);
-            load->body.value = NULL;
-        }
         hot_cancel_load(es->hot, load->keyspace, load->object);
         load_end(load, false); /* The requests load the key again. */
         return;
@@ -332,7 +333,7 @@ static void defer_load(struct load *load)
 static bool has_room_for_read(const struct exec *exec)
 {
     return exec->loader.reads_in_progress < READS_MAX && exec->loader.disk_reads < DISK_READS_MAX &&
-           !worker_is_full(exec->readers);
+           exec->loader.collected_rows < COLLECTED_ROWS_MAX && !worker_is_full(exec->readers);
 }
 
 static void end_load_job(struct job *job);
@@ -366,6 +367,9 @@ void load_start_read(struct load *load)
                                         : worker_submit_short(exec->readers, &load->read.job);
     ASSERT(load->is_running);
     exec->loader.reads_in_progress++;
+    exec->loader.collected_rows += load->read.collected_count;
+    if (exec->loader.collected_rows >= COLLECTED_ROWS_MAX)
+        exec_wake_now(exec); /* Deferred loads need not wait for the end of this read. */
 }
 
 /* Reads the element rows of an object. They form one range, sorted by element. */
@@ -584,6 +588,7 @@ static void start_deferred_read(struct load *load)
 void exec_allow_reads_now(struct exec *exec)
 {
     exec->loader.read_now_left = READ_NOW_MAX;
+    exec->loader.collected_rows = 0;
 }
 
 /* Starts each deferred load, but stops when too many reads are in progress. */

@@ -41,6 +41,7 @@ struct loader {
     size_t disk_reads;       /* reads in progress that the kernel has already passed to the disk */
     struct buf key_row;      /* the LevelDB key of the last key that was used without a load */
     size_t read_now_left;    /* bytes that the loop itself may still read in this turn */
+    size_t collected_rows;   /* buffered rows that the loop has collected for reads in this turn */
     struct request *request; /* of the last command without a fiber; valid while it runs */
     struct bytes replaced_key; /* see exec_load_replaced_key; data NULL: none */
     uint64_t replaced_order;
@@ -126,7 +127,7 @@ static inline bool exec_take_load_failure(struct request *request)
 void exec_abandon_loads(struct exec_shard *es, const struct keyspace *keyspace);
 
 /* To be called once in each turn: allows the event loop to read some values itself, which a load
- * does if this takes only microseconds (store_read_now). */
+ * does if this takes only microseconds (store_read_now), and to collect further buffered rows. */
 void exec_allow_reads_now(struct exec *exec);
 
 /* To be called after a command with one key that the event loop has read itself
