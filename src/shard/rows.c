@@ -76,6 +76,11 @@ bool shard_store_is_busy(const struct shard *shard)
     return fsm_is_busy(&shard->fsm);
 }
 
+bool shard_sweep_is_pending(const struct shard *shard)
+{
+    return store_sweep_is_pending(shard->fsm.store);
+}
+
 struct shard_buffer shard_buffer(const struct shard *shard)
 {
     const struct fsm *fsm = &shard->fsm;

@@ -331,7 +331,8 @@ const struct receipts *shard_receipts(const struct shard *shard); /* see store_r
 /* ---- rows on their way to LevelDB ---- */
 
 bool shard_is_flushed(const struct shard *shard); /* LevelDB has the rows of every applied entry */
-bool shard_store_is_busy(const struct shard *shard); /* a job of the store is in progress */
+bool shard_store_is_busy(const struct shard *shard);    /* a job of the store is in progress */
+bool shard_sweep_is_pending(const struct shard *shard); /* see store_sweep_is_pending */
 
 /* True if the mark is durable and is not behind LevelDB. A restart then replays no entry that
  * LevelDB has. */

@@ -297,7 +297,8 @@ bool store_is_open(const struct store *store);
  * it, and the frozen buffer has the same rows. Only writes are forbidden (L2). */
 bool store_is_readable(const struct store *store);
 
-/* True if G rows may still name rows to delete. */
+/* True from the start, an import or the apply of a G row until the deletes of the sweep are
+ * durable, or until damage has stopped the sweep. */
 bool store_sweep_is_pending(const struct store *store);
 
 /* Returns STORE_OK if LevelDB works. Otherwise returns why LevelDB is not open or why flushes keep

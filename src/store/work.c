@@ -44,11 +44,6 @@ void store_schedule_sweep(struct store *store)
     store->sweep_pending = true;
 }
 
-bool store_sweep_is_pending(const struct store *store)
-{
-    return store->sweep_pending;
-}
-
 static void set_error(struct store *store, enum store_err err, const struct buf *error)
 {
     ASSERT(err != STORE_OK); /* Otherwise the store would not open LevelDB again (L2). */
@@ -275,6 +270,14 @@ static bool sweep_edits_are_flushed(const struct store *store)
 {
     ASSERT(store->frozen.buffer != NULL || store->frozen.edit_count == 0);
     return store->sweep.edit_count == 0 && store->frozen.edit_count == 0;
+}
+
+/* sweep_pending is checked before the edits, because a running sweep job owns them. */
+bool store_sweep_is_pending(const struct store *store)
+{
+    const struct row_buffer *frozen = store->frozen.buffer;
+    return store->active->names_garbage || (frozen != NULL && frozen->names_garbage) ||
+           store->sweep_pending || !sweep_edits_are_flushed(store);
 }
 
 /* Under load, LevelDB makes a table by itself when a flush finds its write buffer full. The job is

@@ -37,7 +37,7 @@ PART_MEMORY = 8 + 7 * 8
 # received has one more: where it began.
 ROWS_WITHOUT_KEYS = {"M": 5, "N": 16}
 FIRST_GENERATION = "gen-00000001"
-ZERO = """filters_incomplete unflushed_bytes unflushed_changes row_buffer_memory
+ZERO = """filters_incomplete unflushed_bytes unflushed_changes row_buffer_memory sweeps_pending
 lazyfree_pending_objects blocked_clients blocked_requests watching_clients total_blocking_keys
 clients_in_timeout_table snapshots_sending snapshots_receiving joining store_read_errors
 flush_errors""".split()
@@ -125,9 +125,9 @@ class Bounds:
             f"a restarted server without keys has wal_size {size}"
 
     def check_rows(self, homes=0):
-        """Of a stopped server that had no keys. homes: how many nodes its cluster has ever had.
-        Their last receipts are deleted only after ten idle seconds, and a removed node leaves a
-        tombstone. Each takes one row, and so does their list (src/codec/receipts.h)."""
+        """Of a server that was stopped after check(0). homes: how many nodes its cluster has ever
+        had. Their last receipts are deleted only after ten idle seconds, and a removed node leaves
+        a tombstone. Each takes one row, and so does their list (src/codec/receipts.h)."""
         report = json.loads(subprocess.run([ADMIN, "inspect", "--json", self.server.data],
                                            timeout=60,
                                            capture_output=True, text=True, check=False).stdout)

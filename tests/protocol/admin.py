@@ -141,6 +141,24 @@ def info_counts_the_changes_that_are_not_flushed(_):
         wait_for(lambda: parse_info(r("INFO", "persistence"))["unflushed_changes"] == "0")
 
 
+@test(only="quoin")
+def info_shows_that_a_deleted_value_waits_for_the_sweep(_):
+    with Server(flush_age_ms=600000) as server, server.client() as r:
+        def count(field):
+            return int(parse_info(r("INFO", "persistence"))[field])
+
+        def is_swept():
+            ask(r, "RAFT SNAPSHOT", "OK")
+            return count("sweeps_pending") == 0
+        ask(r, ("SADD", "set", *(b"member %d" % i for i in range(5000))), 5000)
+        wait_for(is_swept, 60, "the first search for deleted values")
+        ask(r, "DEL set", 1)
+        # A follower may apply the entry after the reply, and a flush may be in progress.
+        wait_for(lambda: count("sweeps_pending") == 1 or count("swept_rows") >= 5000)
+        wait_for(is_swept, 60, "the sweep")
+        assert count("swept_rows") >= 5000
+
+
 @test
 def info_counts_connections(server, r):
     before = parse_info(r("INFO", "everything"))

@@ -175,8 +175,10 @@ static void sweep_of_a_big_object_takes_slices_and_spares_its_neighbours(void **
     put_elements(fixture, 43, 3);
     drop_object(fixture, 42);
     end_entry(fixture);
-    (void)sweep_all(fixture);
+    while (do_work(fixture))
+        continue;
     /* The G row is not flushed yet, so nothing is deleted. */
+    assert_false(store_flush_is_due(fixture->store, SIZE_MAX));
     assert_int_equal(rows_left(fixture), 0);
     flush(fixture);
     assert_true(store_sweep_is_pending(fixture->store));
@@ -185,6 +187,29 @@ static void sweep_of_a_big_object_takes_slices_and_spares_its_neighbours(void **
     assert_int_equal(store_counters(fixture->store).swept_rows, 3 * SWEEP_SLICE_ROWS + 6);
     /* The sweep proposes no log entries. */
     assert_int_equal(store_applied(fixture->store).applied_index, 1);
+}
+
+static void sweep_is_pending_from_the_apply_until_the_last_delete_is_durable(void **state)
+{
+    struct fixture *fixture = *state;
+    (void)sweep_all(fixture);
+    begin_entry(fixture);
+    put_elements(fixture, 42, 5);
+    drop_object(fixture, 42);
+    end_entry(fixture);
+    assert_true(store_sweep_is_pending(fixture->store));
+    for (int flushes = 0; flushes < 2; flushes++) { /* of the G row, and of the deletes */
+        struct store_flush job = {0};
+        assert_true(store_flush_begin(fixture->store, &job));
+        assert_true(store_sweep_is_pending(fixture->store));
+        job.job.run(&job.job);
+        assert_int_equal(store_flush_end(fixture->store, &job), STORE_OK);
+        store_flush_fini(&job);
+        while (do_work(fixture))
+            continue;
+        assert_int_equal(store_sweep_is_pending(fixture->store), flushes == 0);
+    }
+    assert_int_equal(rows_left(fixture), 0);
 }
 
 static void sweep_at_exactly_one_slice_more_or_less(void **state)
@@ -418,6 +443,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(sweep_of_a_big_object_takes_slices_and_spares_its_neighbours),
+        TEST(sweep_is_pending_from_the_apply_until_the_last_delete_is_durable),
         TEST(sweep_at_exactly_one_slice_more_or_less),
         TEST(sweep_of_many_small_objects_needs_few_slices),
         TEST(sweep_of_a_keyspace_deletes_its_big_objects),

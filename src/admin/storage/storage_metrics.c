@@ -134,6 +134,27 @@ static void collect_stores(void *context, struct metric_output *out)
     metrics_put(out, &sum);
 }
 
+/* ---- sweeps ---- */
+
+struct sweep_values {
+    uint64_t pending;
+};
+
+static const struct metric sweep_rows[] = {
+    {"sweeps_pending", METRIC_GAUGE, UNIT_COUNT, METRIC_AT(struct sweep_values, pending),
+     "Shards in which rows of deleted values or databases may still wait for their removal."},
+    {0},
+};
+
+static void collect_sweeps(void *context, struct metric_output *out)
+{
+    const struct cluster_state *cluster = context;
+    struct sweep_values values = {0};
+    for (uint32_t id = 0; id < cluster->shard_count; id++)
+        values.pending += shard_sweep_is_pending(cluster->shards[id]);
+    metrics_put(out, &values);
+}
+
 /* ---- requested flushes ---- */
 
 struct rewrite_values {
@@ -160,6 +181,7 @@ void storage_add_metrics(struct cluster_state *cluster, struct flusher *flusher,
         {.section = SECTION_PERSISTENCE, .rows = buffer_rows, .collect = collect_buffers},
         {.section = SECTION_MEMORY, .rows = buffer_memory_rows, .collect = collect_buffers},
         {.section = SECTION_PERSISTENCE, .rows = store_metric_rows, .collect = collect_stores},
+        {.section = SECTION_PERSISTENCE, .rows = sweep_rows, .collect = collect_sweeps},
     };
     static const struct metric_table rewrites = {
         .section = SECTION_PERSISTENCE, .rows = rewrite_rows, .collect = collect_rewrites};

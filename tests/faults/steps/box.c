@@ -266,8 +266,7 @@ void box_tick(struct box *box)
 /* Returns whether the store has no rows left to delete, and has flushed all deletes. */
 static bool is_swept(const struct store *store)
 {
-    return !store_sweep_is_pending(store) && store->sweep.edit_count == 0 &&
-           store->frozen.buffer == NULL;
+    return !store_sweep_is_pending(store) && store->frozen.buffer == NULL;
 }
 
 bool box_is_level(const struct box *box)
