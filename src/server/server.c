@@ -212,6 +212,7 @@ void server_execute(struct server *server, struct turn_time now)
     proxies_end_dropped(&server->proxies);
     forwarding_handle_answers(&server->requests);
     requests_complete_finished(&server->requests);
+    tracking_send_broadcasts(&server->tracking);
     proxies_execute_requests(&server->proxies);
     connections_execute(&server->connections);
     callers_execute(&server->callers);
@@ -228,7 +229,8 @@ void server_handle_applied_entries(struct server *server)
     /* A request may wait for a change of records that has just been applied. */
     if (waits_need_check(&sessions->waits))
         exec_apply_records(sessions->exec);
-    server->needs_turn = !tracking_send_broadcasts(&server->tracking);
+    server->needs_turn = !tracking_maintain(&server->tracking);
+    tracking_send_broadcasts(&server->tracking);
     waits_check(&sessions->waits, sessions->now.boot_us);
     pubsub_handle_applied_entries(&server->pubsub);
     requests_check_gates(&server->requests);

@@ -52,6 +52,34 @@ static void a_reply_without_a_gate_is_sent_at_once(void **state)
     output_free(&output);
 }
 
+static void a_push_ahead_is_sent_with_the_first_gated_reply(void **state)
+{
+    (void)state;
+    struct exec *exec = fake_exec_new();
+    struct output output = {0};
+    append(&output, "a");
+    finish_at(&output, 1, 5);
+    output_push(&output, BYTES_LITERAL("1"), NULL);
+    assert_false(output_separates_pushes(&output));
+    append(&output, "b");
+    finish_at(&output, 1, 6);
+    append(&output, "open");
+    assert_true(output_separates_pushes(&output));
+    output_push_ahead(&output, BYTES_LITERAL("2"));
+    output_push_ahead(&output, BYTES_LITERAL("3"));
+    exec->committed[1] = 5;
+    assert_true(output_check_gates(&output, exec));
+    expect_sent(&output, "23a1");
+    output_push_ahead(&output, BYTES_LITERAL("4"));
+    exec->committed[1] = 6;
+    assert_true(output_check_gates(&output, exec));
+    assert_false(output_separates_pushes(&output));
+    output_finish_reply(&output, NULL, 0);
+    expect_sent(&output, "4bopen");
+    output_free(&output);
+    fake_exec_free(exec);
+}
+
 static void nothing_is_sent_after_a_closed_gate(void **state)
 {
     (void)state;
@@ -835,6 +863,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_reply_without_a_gate_is_sent_at_once),
+        cmocka_unit_test(a_push_ahead_is_sent_with_the_first_gated_reply),
         cmocka_unit_test(nothing_is_sent_after_a_closed_gate),
         cmocka_unit_test(an_open_gate_after_a_closed_one_releases_nothing),
         cmocka_unit_test(a_reply_with_several_gates_waits_for_all_of_them),

@@ -46,6 +46,16 @@ bool invalidation_may_name_key(const struct session *session, struct bytes key)
            (receiver == NULL || users_may_read_key(receiver, key));
 }
 
+/* A reply that waits for its commit may show one key of a transaction, and the message may name
+ * another one (L15). The message cannot simply overtake the later replies, because it may also
+ * invalidate their values. So it is sent twice. */
+static void send_copy_before_gated_replies(struct session *session, struct bytes message)
+{
+    struct output *output = &session->output;
+    if (output_separates_pushes(output) || (session->tracking->has_read && output_is_gated(output)))
+        output_push_ahead(output, message);
+}
+
 void invalidation_send(struct session *session,
                        void (*write_keys)(struct reply *reply, const void *ctx), const void *ctx)
 {
@@ -70,6 +80,8 @@ void invalidation_send(struct session *session,
         return; /* The receiver uses RESP2 without subscriptions, so it cannot get messages. */
     }
     write_keys(&reply, ctx);
+    if (receiver == session)
+        send_copy_before_gated_replies(session, buf_bytes(&out));
     invalidation_push(receiver, buf_bytes(&out));
     buf_free(&out);
 }

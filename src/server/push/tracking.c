@@ -506,14 +506,8 @@ static void merge_changed_keys(struct tracked_prefix *prefix)
     prefix->changed = merged;
 }
 
-bool tracking_send_broadcasts(struct tracking *tracking)
+void tracking_send_broadcasts(struct tracking *tracking)
 {
-    key_writers_free_completed(&tracking->writers, tracking->sessions->exec);
-    if (tracking->clients > 0)
-        invalidate_all_if_lagging(tracking);
-    free_old_keys(tracking);
-    /* CONFIG SET may have lowered the limit. */
-    bool is_done = remove_keys_above_limit(tracking, KEYS_FREED_PER_TURN);
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &tracking->prefixes)
     {
@@ -528,7 +522,16 @@ bool tracking_send_broadcasts(struct tracking *tracking)
         buf_free(&prefix->changed);
         prefix->changed_count = 0;
     }
-    return is_done;
+}
+
+bool tracking_maintain(struct tracking *tracking)
+{
+    key_writers_free_completed(&tracking->writers, tracking->sessions->exec);
+    if (tracking->clients > 0)
+        invalidate_all_if_lagging(tracking);
+    free_old_keys(tracking);
+    /* CONFIG SET may have lowered the limit. */
+    return remove_keys_above_limit(tracking, KEYS_FREED_PER_TURN);
 }
 
 /* ---- prefixes ---- */

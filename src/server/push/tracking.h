@@ -109,10 +109,14 @@ void tracking_end_request(struct session *session);
 void tracking_handle_changed_key(struct tracking *tracking, uint32_t shard, uint64_t index,
                                  const struct bytes *key);
 
-/* Sends the changed keys to the clients with the option BCAST, and applies a lowered
- * tracking-table-max-keys. To be called once per turn, after log entries were applied. Returns
- * false if the next turn must continue with this. */
-bool tracking_send_broadcasts(struct tracking *tracking);
+/* Sends the changed keys to the clients with the option BCAST. To be called whenever log entries
+ * were applied, before a client begins its next request. Otherwise the message would follow the
+ * reply to this request, although an earlier reply has shown the entries (L15). */
+void tracking_send_broadcasts(struct tracking *tracking);
+
+/* Invalidates all keys if this node lags, and applies a lowered tracking-table-max-keys. To be
+ * called once per turn. Returns false if the next turn must continue with this. */
+bool tracking_maintain(struct tracking *tracking);
 
 /* Turns CLIENT TRACKING off for the client. No effect if it is already off. */
 void tracking_stop(struct session *session);

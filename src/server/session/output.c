@@ -17,6 +17,7 @@ void output_free(struct output *output)
     buf_pool_release(output->pool, &output->front);
     buf_pool_release(output->pool, &output->buf);
     buf_free(&output->held);
+    buf_free(&output->ahead);
     buf_free(&output->repeated);
     kept_requests_free(&output->kept);
     mem_free(output->barriers);
@@ -126,6 +127,7 @@ static void add_barriers(struct output *output, const struct exec_gate *gates, i
     bool is_push = kind == ITEM_PUSH, is_muted = kind == ITEM_MUTED;
     const struct output_barrier *last = last_barrier(output);
     bool is_part = gate_count > 1;
+    output->has_later_items |= last != NULL && (!is_push || gate_count > 0);
     bool is_alike = gate_count == 1 && last != NULL && !output->begins_barrier &&
                     !last->has_no_gate && !last->is_part && !last->is_repeated &&
                     last->is_push == is_push && last->is_muted == is_muted &&
@@ -285,6 +287,12 @@ void output_push(struct output *output, struct bytes item, const struct exec_gat
     }
 }
 
+void output_push_ahead(struct output *output, struct bytes item)
+{
+    ASSERT(output_is_gated(output));
+    buf_append(&output->ahead, item);
+}
+
 void output_hold_pushes(struct output *output)
 {
     ASSERT(!output->holds_pushes);
@@ -321,23 +329,13 @@ static const char *const OVERTAKEN = "-CLUSTERDOWN Leadership was lost before th
                                      "confirmed; it cannot be repeated, because "
                                      "a later write may have taken effect\r\n";
 
-static void delete_first_barrier(struct output *output)
+/* Replaces the bytes from the first barrier up to the stream position `end`. */
+static void replace_gated_bytes(struct output *output, uint64_t end, struct bytes bytes)
 {
-    ASSERT(output->barrier_count > 0);
-    output->barrier_first = (output->barrier_first + 1) & (output->barrier_capacity - 1);
-    output->barrier_count--;
-}
-
-/* Replaces the items of the first barrier by `bytes`, which may be empty. */
-static void replace_items(struct output *output, struct bytes bytes)
-{
-    const struct output_barrier *barrier = barrier_at(output, 0);
-    if (barrier->is_muted)
-        return;
     move_to_front(output);
-    uint64_t end = output->barrier_count > 1 ? barrier_at(output, 1)->begin : output->finished;
     struct buf *front = &output->front;
-    size_t from = offset_in_front(output, barrier->begin), to = offset_in_front(output, end);
+    size_t from = offset_in_front(output, barrier_at(output, 0)->begin);
+    size_t to = offset_in_front(output, end);
     struct buf rest = {0};
     buf_append(&rest, buffer_part(front, to, front->size));
     front->size = from;
@@ -349,6 +347,28 @@ static void replace_items(struct output *output, struct bytes bytes)
         barrier_at(output, i)->begin += more;
     shift_stream_positions(output, more);
     free_front_if_sent(output);
+}
+
+/* The pushes of output_push_ahead are inserted only now, so that the waiting items move once for
+ * all of them. */
+static void delete_first_barrier(struct output *output)
+{
+    ASSERT(output->barrier_count > 0);
+    if (output->ahead.size > 0) {
+        replace_gated_bytes(output, barrier_at(output, 0)->begin, buf_bytes(&output->ahead));
+        buf_free(&output->ahead);
+    }
+    output->barrier_first = (output->barrier_first + 1) & (output->barrier_capacity - 1);
+    output->barrier_count--;
+    output->has_later_items &= output->barrier_count > 0;
+}
+
+/* Replaces the items of the first barrier by `bytes`, which may be empty. */
+static void replace_items(struct output *output, struct bytes bytes)
+{
+    uint64_t end = output->barrier_count > 1 ? barrier_at(output, 1)->begin : output->finished;
+    if (!barrier_at(output, 0)->is_muted)
+        replace_gated_bytes(output, end, bytes);
 }
 
 /* Replaces each item of the first barrier by the error. If `error` is NULL, the items are pushes,
@@ -614,7 +634,8 @@ void output_explain(const struct output *output, const struct exec *exec, struct
 size_t output_memory(const struct output *output)
 {
     return output->front.capacity + output->buf.capacity + output->kept.bytes.capacity +
-           output->repeated.capacity + output->barrier_capacity * sizeof(*output->barriers);
+           output->repeated.capacity + output->ahead.capacity +
+           output->barrier_capacity * sizeof(*output->barriers);
 }
 
 void output_free_if_empty(struct output *output)

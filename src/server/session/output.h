@@ -86,6 +86,9 @@ struct output {
     bool delays_pushes;  /* from output_delay_pushes until the next reply is complete */
     bool has_overflowed; /* Delayed pushes were too many, and have overtaken the reply. */
     struct buf held;     /* the stored pushes */
+    /* Since the output became gated, a further reply or gate has followed the first item. */
+    bool has_later_items;
+    struct buf ahead; /* the pushes of output_push_ahead, until the first barrier is deleted */
     /* True in a cluster: the caller adds the request of each reply with a gate to `kept`, so that
      * it can be executed again after a lost leadership. */
     bool keeps_requests;
@@ -149,6 +152,17 @@ struct bytes output_get_unfinished_reply(const struct output *output);
  * NULL: the push has no gate of its own. If leadership is lost before the gate opens, the push is
  * dropped, whether the entry was committed or not. */
 void output_push(struct output *output, struct bytes item, const struct exec_gate *gate);
+
+/* Returns whether a new push would follow the first waiting item only after a further reply or
+ * gate. The client may then receive that item long before the push. */
+static inline bool output_separates_pushes(const struct output *output)
+{
+    return output->has_later_items || (output->barrier_count > 0 && output->delays_pushes);
+}
+
+/* Adds a push before all items that wait at gates. It is sent with the first of them.
+ * REQUIRES: output_is_gated. */
+void output_push_ahead(struct output *output, struct bytes item);
 
 /* Pushes that the client's own request causes must follow the reply, as in Redis 7.2. So between
  * these two calls, pushes without a gate are only stored. output_release_pushes adds them. If the
