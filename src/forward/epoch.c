@@ -327,6 +327,20 @@ static void resolve_older_requests(struct home *home, struct home_shard *shard)
     restart_clients(home, shard);
 }
 
+void home_handle_dropped_requests(struct home *home, uint64_t node, uint64_t epoch,
+                                  uint64_t client_id, uint64_t last_recorded)
+{
+    struct home_client *client = home_find_client(home, client_id);
+    if (node != home->options.node || client == NULL)
+        return;
+    for (struct list *at = client->requests.next; at != &client->requests; at = at->next) {
+        struct home_request *request = CONTAINER_OF(at, struct home_request, by_client);
+        if (request->epoch == epoch && request->answer.number > last_recorded &&
+            (request->flags & FORWARD_IS_SENT_ONCE) == 0)
+            request->may_be_logged = false;
+    }
+}
+
 static void check_progress(struct home *home, struct home_shard *shard)
 {
     if (shard->is_entered && !shard->has_caught_up && !shard->awaits_receipts &&

@@ -118,6 +118,13 @@ bool home_unblock(struct home *home, uint64_t client, bool with_error);
  */
 void home_stop_repeating_scripts(struct home *home);
 
+/* To be called when this node, as a leader, has ended the requests that `node` had sent for a
+ * client in an epoch. No log entry has an effect of those after the number `last_recorded`. If they
+ * are requests of this home, it needs no new leader to find this out, and their result is
+ * HOME_NOT_EXECUTED instead of HOME_UNKNOWN if none is elected. */
+void home_handle_dropped_requests(struct home *home, uint64_t node, uint64_t epoch, uint64_t client,
+                                  uint64_t last_recorded);
+
 /* Returns the client whose request has made all changes of the log entry (REPORT_WISH_OWN_ENTRY);
  * 0: unknown. Only the entry that was applied last is known. *runs_script: as in its request. */
 uint64_t home_find_writer(const struct home *home, uint32_t shard, uint64_t index,

@@ -132,6 +132,7 @@ static struct serving_client *add_client(struct serving *serving, struct visit *
     client->identity = (struct serving_identity){.home = visit->node,
                                                  .incarnation = visit->incarnation,
                                                  .client = id,
+                                                 .epoch = visit->epoch,
                                                  .shard = visit->shard};
     list_init(&client->pending);
     list_init(&client->link);

@@ -97,6 +97,7 @@ void serving_forget_reads(struct serving *serving, uint32_t shard);
 /* Where the client is connected, and the data that the executor keeps for it. */
 struct serving_identity {
     uint64_t home, incarnation, client;
+    uint64_t epoch; /* in which the home has sent all requests of this serving_client */
     uint32_t shard;
 };
 struct serving_identity serving_identity(const struct serving_client *client);

@@ -118,6 +118,12 @@ void home_forget_client(struct home *home, uint64_t client)
     home->forgotten = client;
 }
 
+void home_handle_dropped_requests(struct home *home, uint64_t node, uint64_t epoch, uint64_t client,
+                                  uint64_t last_recorded)
+{
+    (void)home, (void)node, (void)epoch, (void)client, (void)last_recorded;
+}
+
 void home_stop_repeating_scripts(struct home *home)
 {
     (void)home;

@@ -156,6 +156,22 @@ static void only_writes_that_were_sent_have_an_unknown_result(void **state)
     expect_answer(f, late, HOME_NOT_EXECUTED);
 }
 
+static void a_write_that_this_node_has_dropped_without_an_entry_is_not_executed(void **state)
+{
+    struct fixture *f = *state;
+    uint64_t epoch = enter(f, 1, 0);
+    uint64_t recorded = send_sized(f, 0, 1), external = send_sized(f, FORWARD_IS_SENT_ONCE, 1);
+    uint64_t dropped = send_sized(f, 0, 1);
+    home_set_leader(f->home, 0, 0, 0);
+    home_handle_dropped_requests(f->home, LEADER, epoch, CLIENT, 0);   /* of another home */
+    home_handle_dropped_requests(f->home, SELF, epoch + 1, CLIENT, 0); /* of another epoch */
+    home_handle_dropped_requests(f->home, SELF, epoch, CLIENT, recorded);
+    pass_time(f, TIMEOUT_US);
+    expect_answer(f, recorded, HOME_UNKNOWN);
+    expect_answer(f, external, HOME_UNKNOWN);
+    expect_answer(f, dropped, HOME_NOT_EXECUTED);
+}
+
 /* A BLPOP may wait for hours at its leader. */
 static void time_with_a_leader_does_not_count(void **state)
 {
@@ -971,6 +987,7 @@ int main(void)
         TEST(requests_without_a_leader_end_after_the_timeout),
         TEST(a_node_that_was_frozen_does_not_give_up_at_once),
         TEST(only_writes_that_were_sent_have_an_unknown_result),
+        TEST(a_write_that_this_node_has_dropped_without_an_entry_is_not_executed),
         TEST(time_with_a_leader_does_not_count),
         TEST(a_log_that_makes_no_progress_is_not_awaited_longer_than_a_leader),
         TEST(a_silent_link_ends_the_requests_and_their_epoch),

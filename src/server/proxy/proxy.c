@@ -4,6 +4,7 @@
 #include "base/mutants.h"
 #include "exec/records/writer.h"
 #include "exec/state/effects.h"
+#include "forward/home.h"
 #include "forward/serving.h"
 #include "server/request/lifetime.h"
 #include "server/request/requests.h"
@@ -23,6 +24,7 @@ struct proxy {
     struct session *session;
     struct serving_client *served;
     struct exec_origin origin; /* of the running request */
+    uint64_t last_recorded;    /* the number of the last request whose effect is in a log entry */
     struct report_writer report;
     struct config_output_limit limit; /* of the reply: the client's limit, or that of a message */
     struct buf bytes, args;           /* its encoded command, and the arguments in these bytes */
@@ -133,6 +135,24 @@ static void free_result(struct gated_result *gated)
     mem_free(gated);
 }
 
+static void note_recorded_request(struct proxy *proxy)
+{
+    if (proxy->session->request->result.is_recorded)
+        proxy->last_recorded = proxy->origin.number;
+}
+
+/* This node may have forwarded the requests to itself. If it is cut off now, no leader can report
+ * that they have had no effect. */
+static void report_dropped_requests(struct proxy *proxy)
+{
+    struct home *home = proxy->proxies->requests->forwarding.home;
+    struct serving_identity identity = serving_identity(proxy->served);
+    note_recorded_request(proxy);
+    if (home != NULL)
+        home_handle_dropped_requests(home, identity.home, identity.epoch, identity.client,
+                                     proxy->last_recorded);
+}
+
 /* Disconnects the session, and frees the proxy unless its request still runs. */
 static void end_proxy(struct proxies *proxies, struct proxy *proxy)
 {
@@ -143,6 +163,7 @@ static void end_proxy(struct proxies *proxies, struct proxy *proxy)
         free_result(CONTAINER_OF(proxy->results.next, struct gated_result, link));
     if (!session_disconnect(proxy->session))
         return;
+    report_dropped_requests(proxy);
     *serving_executor_data(proxy->served) = NULL;
     serving_release_client(proxies->serving, proxy->served);
     session_close(proxy->session);
@@ -429,6 +450,7 @@ static void end_request(struct session *session, const struct exec_gate *gates, 
     if (output_is_truncated(&session->output))
         reply = bytes_of_string(SERVING_LARGE_REPLY);
     list_remove(&proxy->blocked_link);
+    note_recorded_request(proxy);
     if (report_needs_positions(&proxy->report))
         exec_report_positions(session->sessions->exec, &proxy->origin, gates, gate_count);
     struct serving_result result = {
