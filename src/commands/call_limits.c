@@ -5,6 +5,8 @@
 #include "keyspace/records/records.h"
 #include "types/all/types.h"
 
+#define ENTRY_TOO_LARGE "ERR the change does not fit into one log entry (entry-max)"
+
 bool call_check_string_size(struct call *c, uint64_t size)
 {
     if (size <= c->env->limits.string_size_max && size <= STRING_SIZE_MAX)
@@ -22,11 +24,16 @@ bool call_check_entry_size(struct call *c, size_t size)
     bool counts_twice = hot_has_change_stream(c->shard.hot);
     if (c->shard.hot->open_size + (rows << counts_twice) <= c->shard.entry_size_max)
         return true;
-    call_error_and_fail_run(c, counts_twice
-                                   ? "ERR the change does not fit into one log entry (entry-max); "
-                                     "it counts twice while the change stream is on"
-                                   : "ERR the change does not fit into one log entry (entry-max)");
+    call_error_and_fail_run(c, counts_twice ? ENTRY_TOO_LARGE
+                                   "; it counts twice while the change stream is on"
+                                            : ENTRY_TOO_LARGE);
     return false;
+}
+
+bool call_has_exceeded_entry_size(const struct call *c)
+{
+    return c->fails_run &&
+           bytes_start_with(buf_bytes(c->reply.out), BYTES_LITERAL("-" ENTRY_TOO_LARGE));
 }
 
 bool call_check_value_size(struct call *c, const struct value *value)

@@ -80,6 +80,10 @@ static inline void call_use_shard(struct call *c, struct hot *hot)
     c->shard.keyspace = call_choose_keyspace(c, hot);
 }
 
+/* Returns true if the command has failed at call_setup.entry_size_max. REQUIRES: the buffer of the
+ * reply was empty before the command. */
+bool call_has_exceeded_entry_size(const struct call *c);
+
 /* Returns true if a key among the arguments is longer than OBJECT_KEY_MAX. keyspace/ asserts this
  * limit, so requests of clients must be checked before they run (L11). O(argc). */
 bool call_has_long_key(const struct command *command, const struct bytes *argv, int argc);

@@ -198,6 +198,16 @@ def only_a_command_that_copies_more_than_128_mib_is_refused(_):
 
 
 @test(only="quoin")
+def a_change_above_the_limit_of_a_transaction_gets_an_error_that_names_this_limit(_):
+    too_large = ("EXECABORT Transaction discarded because of: ERR the request is too large for a "
+                 "transaction over several shards: its changes in one shard exceed 128 MiB…")
+    with Server(shards=SHARDS, appendfsync="no") as server, server.client() as r:
+        asks(r, ("MULTI", "OK"), ("SET a 1", "QUEUED"),
+             (["SET", "b", b"x" * (128 << 20)], "QUEUED"), ("EXEC", E(too_large)),
+             ("EXISTS a b", 0))
+
+
+@test(only="quoin")
 def moves_and_ranges_do_not_load_paged_values(_):
     with Server(shards=2, appendfsync="no", paged_value_min=1, page_max_elements=4) as server:
         with server.client() as r:

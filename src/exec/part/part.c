@@ -10,7 +10,6 @@
 #include "exec/part/upstream_position.h"
 #include "exec/state/entry.h"
 #include "keyspace/signals/watch.h"
-#include "txn/too_large.h"
 
 static uint64_t hash_of_part(struct txn_id id, uint32_t shard)
 {
@@ -225,9 +224,7 @@ static void propose_row(struct part *part)
     part->is_only_row = part->held.is_whole;
     if (!encode_row(part, &row)) {
         hot_drop_held(es->hot, &part->held);
-        send_vote(
-            part, TXN_REFUSED, 0,
-            BYTES_LITERAL(TXN_TOO_LARGE "its changes in one shard exceed entry-max or 128 MiB"));
+        send_vote(part, TXN_REFUSED, 0, bytes_of_string(step_size_error(es->exec)));
         part_free(part);
         return;
     }

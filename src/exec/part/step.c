@@ -71,6 +71,13 @@ uint64_t step_size_max(const struct exec *exec)
                                                        : PART_SIZE_MAX;
 }
 
+const char *step_size_error(const struct exec *exec)
+{
+    return step_size_max(exec) < PART_SIZE_MAX
+               ? TXN_TOO_LARGE "its changes in one shard exceed entry-max"
+               : TXN_TOO_LARGE "its changes in one shard exceed 128 MiB";
+}
+
 bool step_is_open(const struct step *step)
 {
     return step != NULL && step->is_open;
@@ -497,6 +504,20 @@ static void leave_waiter(const struct part *part, const struct call *c)
     remote_waiters_add(shard_of_part(part), origin, c);
 }
 
+/* The error of a command names entry-max, also if the lower limit of a part was the cause. */
+static void name_limit_of_part(struct run *run)
+{
+    struct step *step = step_of(run->request);
+    if (!call_has_exceeded_entry_size(&run->call) ||
+        find_entry_size_max(run->exec, &step->input) == run->exec->limits.entry_size_max)
+        return;
+    buf_clear(&step->reply);
+    buf_printf(&step->reply, "-%s%s\r\n", step_size_error(run->exec),
+               hot_has_change_stream(run->shard->hot)
+                   ? "; they count twice while the change stream is on"
+                   : "");
+}
+
 static void append_result(struct run *run, uint8_t flags)
 {
     struct step *step = step_of(run->request);
@@ -510,6 +531,7 @@ static void append_result(struct run *run, uint8_t flags)
         exec_encode_held_events(&step->request, &step->events);
     exec_drop_held_events(&step->request);
     hot_take_descriptions(run->shard->hot, &step->changes);
+    name_limit_of_part(run);
     if (step->bound.is_exceeded && (flags & TXN_COMMAND_IN_SCRIPT) != 0) {
         buf_free(&step->reply);
         buf_append(&step->reply, BYTES_LITERAL("-" SCRIPT_REPLY_TOO_BIG "\r\n"));

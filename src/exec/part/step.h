@@ -15,8 +15,9 @@ struct part;
 struct parts;
 struct step;
 
-/* Returns how many bytes of changes a part may have. */
+/* Returns how many bytes of changes a part may have, and the error that names this limit. */
 uint64_t step_size_max(const struct exec *exec);
+const char *step_size_error(const struct exec *exec);
 
 /* ---- for exec/request/; request->step is not NULL ---- */
 
