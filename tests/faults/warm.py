@@ -108,6 +108,27 @@ def a_follower_applies_writes_to_its_values():
 
 
 @test(waits=True)
+def a_follower_drops_the_values_of_large_changes_instead_of_updating_them():
+    def updates_by(*words):
+        before = count(follower, "warm_updates")
+        nodes.on_leader(*words)
+        nodes.wait_until_alike()
+        return count(follower, "warm_updates") - before
+
+    def pairs(size, value):
+        return [word for number in range(size) for word in (f"k{number}", value)]
+    with Nodes(3, cluster_enabled="no", **WARM) as nodes, nodes.stable_leaders():
+        follower = nodes[nodes.leader() % 3 + 1]
+        same([updates_by("MSET", *pairs(size, value_of(size)[:30])) for size in (3000, 12000)],
+             [3000, 0])
+        same([updates_by("HSET", "hash", *pairs(size, value))
+              for size, value in ((600, "new"), (500, "few"), (600, "many"))], [1, 1, 0])
+        with follower.client(timeout=PATIENCE) as client:
+            same(client.pipeline(("READONLY",), ("GET", "k0"), ("HGET", "hash", "k0")),
+                 [b"OK", value_of(12000)[:30], b"many"])
+
+
+@test(waits=True)
 def a_follower_keeps_no_old_pages_of_a_changed_value():
     with Nodes(3, cluster_enabled="no", paged_value_min=1, page_max_elements=4, **WARM) as nodes:
         def has_pages(change):

@@ -23,7 +23,7 @@ from power_cut import PowerDisk  # noqa: E402
 from quoin import Server, main, same, test, wait_for  # noqa: E402
 from references import debian_redis  # noqa: E402
 from replica import Replica, catch_up, download, follow, wait_for_link  # noqa: E402
-from resp import Error, Push  # noqa: E402
+from resp import Error, Push, encode  # noqa: E402
 
 ROUNDS = 20 if os.environ.get("QUOIN_SOAK") else 1
 ACCOUNTS = [b"account:%d" % number for number in range(12)]
@@ -399,14 +399,124 @@ def a_flush_is_reported_again_to_a_replica_that_a_script_was_reading(_):
 
 
 @test
-def the_keys_that_a_script_over_shards_reads_are_invalidated_with_its_reply(_):
-    script = "return redis.call('MGET', KEYS[1], KEYS[2])"
-    with cluster_with_two_leaders() as (cluster, _):
-        for number in cluster.nodes:
+def the_keys_that_a_script_or_xread_over_shards_reads_are_invalidated_with_its_reply(_):
+    streams = b"{b}stream", b"{a}stream"
+    script = "EVAL_RO", "return redis.call('MGET', KEYS[1], KEYS[2])", 2, LOW, HIGH
+    xread = "STREAMS", *streams, 0, 0
+    cases = [((), script, (LOW, HIGH)), ((), ("XREAD", *xread), streams),
+             ((), ("XREAD", "BLOCK", 0, *xread), streams), (("BCAST",), ("XREAD", *xread), streams)]
+    with cluster_with_two_leaders() as (cluster, r):
+        same(r.pipeline(*[("XADD", key, "1-1", "f", "v") for key in streams]), [b"1-1"] * 2)
+        for number, (options, words, keys) in itertools.product(cluster.nodes, cases):
             with cluster.client(number, protocol=3) as tracked:
+                cache = Cache(tracked, *options)
+                same(len(cache.call(*words)), 2)
+                cache.values = dict.fromkeys(keys)
+                same((number, words, cache.settle()), (number, words, {}))
+
+
+def check_invalidation_precedes_later_reply(server):
+    """The later reply may be large, or may wait for a commit for seconds."""
+    laters = ("PING",), ("SET", "{a}other", 1), ("MGET", HIGH + b"2", LOW + b"2")
+    writes = ("MSET", HIGH, 1, LOW, 1), ("MSET", LOW, 1, HIGH, 1), ("MSET", HIGH, 1, "{a}twin", 1)
+    for options, write, later in itertools.product(((), ("BCAST",)), writes, laters):
+        with server.client(protocol=3) as tracked:
+            cache = Cache(tracked, *options)
+            cache.values[HIGH] = cache.call("GET", HIGH)
+            tracked.send_raw(encode(*write) + encode(*later))
+            same(cache.receive(), b"OK")
+            cache.receive()
+            assert not cache.values, (options, write, later)
+
+
+@test
+def no_later_reply_of_a_pipeline_separates_a_transaction_from_its_invalidations(_):
+    for shards in (1, 4):
+        with Server(shards=shards) as server:
+            check_invalidation_precedes_later_reply(server)
+    with cluster_with_two_leaders() as (cluster, _):
+        for server in cluster.nodes.values():
+            check_invalidation_precedes_later_reply(server)
+
+
+@test
+def a_slow_script_that_reaches_another_shard_drops_the_cache(_):
+    """The script is a culprit when it starts again over several shards, so it passes no home."""
+    with cluster_with_three_leaders(busy_reply_threshold=1) as (cluster, r, connect):
+        cache = cache_with_high(connect)
+        cluster.links.cut_channel(1, 3, APPEND)
+        same(r("MSET", LOW, 1, HIGH, 1), b"OK")
+        reply = cache.call("EVAL", "for _ = 1, 1e7 do end " + READ_LOW, 1, AT_HOME)
+        assert reply == b"1" or reply.startswith(b"ABORTED"), reply  # after an election
+        assert reply != b"1" or HIGH not in cache.settle()
+
+
+def check_overflow_of_delayed_broadcasts(server):
+    """The MGET waits for a key of an endless script, while the names of 1.2 MB are broadcast."""
+    def count_conflicts():
+        return int(r("INFO", "stats").split(b"txn_conflicts:")[1].split()[0])
+    with server.client() as r, server.client() as script, server.client(protocol=3) as tracked:
+        cache, conflicts = Cache(tracked, "BCAST", "PREFIX", "{d}"), count_conflicts()
+        wait_for(lambda: b"txn_locks:0" in r("INFO", "stats"), 30, "the end of earlier locks")
+        script.send("EVAL", "redis.call('MSET', KEYS[1], 1, KEYS[2], 1) while true do end", 2,
+                    AT_HOME, HIGH)
+        wait_for(lambda: b"txn_locks:0" not in r("INFO", "stats"), 30, "the locks of the script")
+        tracked.send("MGET", AT_HOME, LOW)
+        wait_for(lambda: count_conflicts() > conflicts, 30, "the conflict of the MGET")
+        same(r("MSET", *[word for i in range(20) for word in ("{d}%060000d" % i, 1)]), b"OK")
+        assert isinstance(tracked.read(), Push)
+        same(r("SCRIPT", "KILL"), b"OK")
+        same(len(cache.receive()), 2)
+        cache.values[b"{d}any"] = None
+        same(cache.settle(), {})
+
+
+@test
+def broadcasts_overtake_a_reply_after_one_megabyte_and_the_cache_is_dropped(_):
+    patient = {"busy_reply_threshold": 60000, "forward_timeout": 60000}
+    with Server(shards=4, **patient) as server:
+        check_overflow_of_delayed_broadcasts(server)
+    with Cluster(3, shards=4, **patient) as cluster, cluster.stable_leaders():
+        check_overflow_of_delayed_broadcasts(cluster.nodes[cluster.leader(shard=1)])
+
+
+@test
+def a_follower_shows_no_key_of_a_large_entry_before_it_has_invalidated_all_others(_):
+    """A follower reports 4,000 keys in each turn. The first and the last key are cached."""
+    keys = [b"{b}%d" % number for number in range(60000)]
+    with cluster_with_two_leaders() as (cluster, r):
+        for value, setup in ((b"1", "READONLY"), (b"2", "READWRITE")):
+            with cluster.client(3, protocol=3) as tracked:
                 cache = Cache(tracked)
-                cache.values = dict(zip((LOW, HIGH), cache.call("EVAL_RO", script, 2, LOW, HIGH)))
+                same(cache.call(setup), b"OK")
+                cache.values = {key: cache.call("GET", key) for key in (keys[0], keys[-1])}
+                r.send("MSET", *[word for key in keys for word in (key, value)])
+                while (reply := cache.call("GET", keys[30000])) != value:
+                    assert not isinstance(reply, Error), reply
                 same(cache.settle(), {})
+                same(r.read(), b"OK")
+
+
+def errors_of_an_isolated_coordinator():
+    """Returns None if an election has moved the shard: the writes may then be under way."""
+    with cluster_with_three_leaders() as (cluster, _, connect):
+        plain, tracked = Cache(connect()), Cache(connect())
+        same(plain.call("CLIENT", "TRACKING", "OFF"), b"OK")
+        same(plain.call("CONFIG", "SET", "forward-timeout", 1000), b"OK")
+        cluster.links.isolate(3)
+        if cluster.shard(3, 1)["role"] != "leader":
+            return None
+        plain.client.send("MSET", "{c}plain", 1, LOW, 1)
+        tracked.client.send("MSET", AT_HOME, 1, HIGH, 1)
+        errors = [cache.receive().split()[0] for cache in (plain, tracked)]
+        with cluster.client(1, timeout=60) as r:
+            wait_for(lambda: r("MGET", LOW, HIGH, AT_HOME) == [b"0", b"0", None], 60, "old values")
+        return errors
+
+
+@test
+def an_isolated_coordinator_replies_clusterdown_also_to_a_client_with_a_cache(_):
+    same(wait_for(errors_of_an_isolated_coordinator, 120, "a leader"), [b"CLUSTERDOWN"] * 2)
 
 
 @test

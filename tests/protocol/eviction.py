@@ -146,10 +146,8 @@ def three_leaders(limited_nodes):
             nodes.make(number, nodes.formed, maxdata="200kb")
         nodes.start(*nodes.formed)
         nodes.wait_for_leaders()
-        wait_for(lambda: len({nodes.leader(shard) for shard in range(3)}) == 3, 60,
-                 "balanced leaders")
-        own = next(shard for shard in range(3) if nodes.leader(shard) == 1)
-        with nodes[1].client() as r:
+        with nodes.stable_leaders(), nodes[1].client() as r:
+            own = next(shard for shard in range(3) if nodes.leader(shard) == 1)
             yield r, TAGS[own], TAGS[own - 1]
 
 
@@ -175,6 +173,39 @@ def writes_do_not_wait_for_ever_for_a_shard_that_evicts_nothing(_):
         same(fill(r, 150, other, "EX", "1000"), 0)
         assert fill(r, 300, own) > 0
         ask(r, f"SET {own}last v", OOM)
+
+
+def hits_in_a_hot_shard(r, hot, unused):
+    """The 150 keys of the hot shard fit into the limit, but only in place of the unused ones."""
+    same(fill(r, 150, unused, "EX", "1000"), 0)
+    wait_for(lambda: r("OBJECT", "IDLETIME", f"{unused}149") >= 1, what="idle keys")
+    for number in range(150):
+        ask(r, ("SET", f"{hot}{number}", VALUE, "EX", "1000"), "OK")
+    return len(r("KEYS", f"{hot}*"))
+
+
+@test(only="quoin", waits=True)
+def a_hot_shard_gets_fewer_hits_if_other_nodes_lead_the_unused_keys(_):
+    with Nodes(1, shards=3, maxdata="200kb", maxmemory_policy="volatile-lru", appendfsync="no",
+               cluster_enabled="no") as single, single[1].client() as r:
+        with_one_leader = hits_in_a_hot_shard(r, *TAGS[:2])
+    with three_leaders([1, 2, 3]) as (r, own, other):
+        with_three = hits_in_a_hot_shard(r, own, other)
+        print(f"# of 150 keys, one leader has kept {with_one_leader}, and three {with_three}")
+        assert 0 < with_three < with_one_leader
+
+
+@test(only="quoin", waits=True)
+def a_node_that_leads_a_full_shard_refuses_to_queue_writes_for_all_shards(_):
+    def refuses_to_queue(write, error):
+        asks(r, ("MULTI", "OK"), (write % own, error), (write % other, error),
+             (f"GET {other}x", "QUEUED"),
+             ("EXEC", E("EXECABORT Transaction discarded because of previous errors.")))
+    with three_leaders([1]) as (r, own, other):
+        assert fill(r, 300, own) > 0
+        refuses_to_queue("SET %sx y", OOM)
+        ask(r, "CONFIG SET min-replicas-to-write 3", "OK")
+        refuses_to_queue("DEL %sx", E("NOREPLICAS …"))
 
 
 @test(single_node="Only the leader refuses")

@@ -409,6 +409,30 @@ def a_script_waits_behind_a_command_that_waits_for_the_whole_shard(_):
 
 
 @quoin_test
+def a_read_of_an_unlocked_key_waits_behind_a_flush_that_waits_for_a_script(_):
+    def waits_for_the_flush():  # The read may arrive before the flush has begun to wait.
+        ask(r, "MSET {b}other 1 {a}other 1", "OK")
+        wait_for(lambda: server.total("txn_locks") == 0)
+        endless.send("EVAL", "redis.call('MSET', 'b', 1, 'a', 1) while true do end", 2, B, A)
+        wait_for(lambda: server.total("txn_locks") >= 2)
+        asks(r, ("GET {b}other", b"1"), ("GET {a}other", b"1"))
+        conflicts = server.total("txn_conflicts")
+        flusher.send("FLUSHALL")
+        wait_for(lambda: server.total("txn_conflicts") > conflicts)
+        for reader, key in zip(readers, ("{b}other", "{a}other")):
+            reader.send("GET", key)
+        waiting = [reader for reader in readers if not reader.has_input(0.1)]
+        ask(r, "SCRIPT KILL", "OK")
+        assert b"Script killed" in endless.read()
+        same(flusher.read(), b"OK")
+        return any([reader.read() is None and reader in waiting for reader in readers])
+    with Server(shards=SHARDS, forward_timeout=60000, busy_reply_threshold=60000,
+                cluster_enabled="no") as server, contextlib.ExitStack() as stack:
+        r, endless, flusher, *readers = [stack.enter_context(server.client()) for _ in range(5)]
+        assert any(waits_for_the_flush() for _ in range(8))
+
+
+@quoin_test
 def a_pipeline_keeps_its_order_around_transactions(r):
     requests = [request for i in range(20) for request in (
         ["SET", "a", i], ["MSET", "b", i, "d", i], ["INCR", "d"], ["MGET", "a", "b", "d"])]
