@@ -83,6 +83,7 @@ def a_client_gets_one_invalidation_for_a_key_that_it_has_read(server, r, s):
 def a_flush_of_several_shards_sends_one_invalidation(_):
     with Server(shards=4) as server, server.client() as r, server.client() as s:
         ask(r, "FLUSHALL", "OK")  # Its finishes may be applied only after the next request.
+        r("INFO", "keyspace")  # It waits until this node has applied the decision.
         track(s)
         for flush in ("FLUSHALL", "FLUSHDB", "SWAPDB 0 1", ("EVAL", "redis.call('FLUSHDB')", 0)):
             ask(s, "MGET a b c", [None] * 3)
