@@ -2,6 +2,7 @@
 """Growing and shrinking a cluster while it is written to, and who is not let in.
 """
 
+import itertools
 import os
 import shutil
 import sys
@@ -9,6 +10,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from cluster import Cluster  # noqa: E402
+from links import APPEND  # noqa: E402
 from nodes import SECRET, Nodes, Writer, fields, free_ports, shard_line  # noqa: E402
 from quoin import (E, Server, StartFailed, ask, free_port, main, same, test,  # noqa: E402
                    wait_for)
@@ -212,6 +214,71 @@ def a_node_that_moved_before_it_was_joined_is_found_where_it_is_now(_):
              (nodes.address(1), nodes.peer_port(1)))
         nodes[2].restart()
         wait_for(lambda: nodes.members(2)[1]["linked"] == 1, what="links after a restart")
+
+
+def role_of_node_4(cluster):
+    """As the leader reports it; None if the node is no member."""
+    line = (cluster.info(cluster.wait_for_leader(), "raft") or {}).get("shard0_peer4")
+    return line and fields(line)["role"]
+
+
+def add_learner_without_entries(cluster):
+    """Starts the voters 1 to 3, and adds node 4, which stays a learner until the links heal."""
+    *others, own = cluster.nodes[4].directives["cluster"].split(",")
+    for number in (1, 2, 3):
+        cluster.nodes[number].directives["cluster"] = ",".join(others)
+        cluster.links.cut_channel(number, 4, APPEND)
+    for server in cluster.nodes.values():
+        server.start(wait=False)
+
+    def is_added():
+        with cluster.client(cluster.wait_for_leader()) as client:
+            client("RAFT", "ADD", *own.split("="))
+        return role_of_node_4(cluster)
+
+    def voters_have_applied_all():
+        facts = [cluster.shard(number) for number in (1, 2, 3)]
+        return all(facts) and all(fact["applied"] == fact["last"] == facts[0]["last"]
+                                  for fact in facts)
+    wait_for(lambda: is_added() and voters_have_applied_all(), 60, "the learner")
+
+
+@test(only="quoin", waits=True)
+def a_quorum_elects_a_leader_after_two_leaders_have_failed_during_a_promotion(_):
+    """Only the first leader and node 4 have its promotion. After its restart, that leader needs the
+    vote of node 4, and refuses the shorter log of the third voter. If the no-op of the second
+    leader had replaced the promotion at node 4, this node would neither vote for it nor campaign.
+    An unplanned election only makes the case easier."""
+    with Cluster(4, start=False) as cluster:
+        def kill_leader():
+            leader = cluster.wait_for_leader()
+            cluster.kill9(leader)
+            cluster.links.reset(leader)
+            return leader
+
+        def accepts_write():
+            with cluster.client(cluster.wait_for_leader()) as client:
+                return client("SET", "a", 1) == b"OK"
+
+        add_learner_without_entries(cluster)
+        term = cluster.term()
+        with cluster.links.lock:  # Votes and heartbeats use another channel.
+            cluster.links.heal()
+            for sender, receiver in itertools.permutations((1, 2, 3), 2):
+                cluster.links.cut_channel(sender, receiver, APPEND)
+        wait_for(lambda: role_of_node_4(cluster) == "voter" or cluster.term() != term, 60,
+                 "the promotion")
+        cluster.pause(4)
+        first = kill_leader()
+        cluster.wait_for_leader()
+        cluster.resume(4)
+        wait_for(lambda: (cluster.shard(4) or {}).get("leader") == str(cluster.leader()), 60,
+                 "node 4 to follow the second leader")
+        kill_leader()
+        cluster.links.heal()
+        cluster.restart(first)
+        wait_for(accepts_write, 60, "a write")
+        cluster.wait_until_caught_up(4)
 
 
 # --- Shrinking ---
