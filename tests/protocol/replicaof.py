@@ -286,6 +286,22 @@ def a_transaction_above_entry_max_stops_the_import_without_an_effect(_):
             assert "shard by shard" not in server.log()
 
 
+@test(only="quoin")
+def copies_count_for_entry_max_if_a_transaction_is_applied_shard_by_shard(_):
+    """The long keys fit into a log entry, but not together with their locks. The result of BITOP
+    fits, too, but not together with the copy of its source."""
+    long_keys = (f"SET {{a}}{number}{'k' * 60000} 1 PXAT {FAR_MS}" for number in range(7))
+    large = encoded("MULTI", *long_keys, "BITOP NOT c b", "EXEC")
+    with FakeMaster(full_sync()) as master, quoin(shards=4, entry_max="1mb") as server:
+        follow(server, master)
+        play(server, master, "SETRANGE b 600000 x", "MULTI", "BITOP NOT c b", "DEL c", "EXEC")
+        master.offer = b"+CONTINUE\r\n" + large
+        master.send(large)
+        wait_for(lambda: "Import stopped: BITOP" in server.log(), 60, "the end of the import")
+        wait_for_problem(server, "entry-max")
+        asks(server.client(), ("DBSIZE", 8), ("EXISTS c", 0))
+
+
 if IS_SOAK:
     @test(only="quoin")
     def a_transaction_that_changes_too_much_for_a_part_is_applied_shard_by_shard(_):

@@ -411,7 +411,8 @@ static struct session *find_session(const struct part *part, const struct queued
 }
 
 /* An import applies a transaction shard by shard if PREPARE refuses its size. So its commands run
- * with the limit that they would have then: if one of them fails, no shard has applied anything. */
+ * with the limit that they would have then: if one of them fails, no shard has applied anything.
+ * Only the copies of sync/in/cross_shard.c are not counted here, and may exceed the limit then. */
 static uint64_t find_entry_size_max(const struct exec *exec, const struct step_input *input)
 {
     return (input->flags & TXN_IMPORTED) != 0 ? exec->limits.entry_size_max : step_size_max(exec);
