@@ -15,6 +15,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 from data_files import index_memory  # noqa: E402
 from following import master_of, replication  # noqa: E402
+from peak_memory import PeakMemory  # noqa: E402
 from quoin import Server, main, same, test, wait_for  # noqa: E402
 from references import debian_redis  # noqa: E402
 from work import settle, steps  # noqa: E402
@@ -24,6 +25,7 @@ SOAK = bool(os.environ.get("QUOIN_SOAK"))
 MEMORY = 64 if SOAK else 16             # MiB
 DATA = MEMORY * (60 if SOAK else 6)     # MiB that each test writes
 LIMIT = (MEMORY * 5 // 4 + 96) * MIB    # conf/guide/memory.md
+SHARDS_IN_LIMIT, SHARD_MEMORY = 4, 4 * MIB
 CURVE_POINTS = 60 if SOAK else 8
 BLOB = os.urandom(1 << 16)
 
@@ -43,8 +45,10 @@ class Curve:
             self.filters = int(info["filter_memory"])
             if self.only_new_rows:
                 self.filters += int(info["flushed_rows"])
-        self.points.append((time.monotonic() - self.begin,
-                            self.server.rss_bytes("RssAnon") - self.filters))
+        self.add(self.server.rss_bytes("RssAnon"))
+
+    def add(self, resident):
+        self.points.append((time.monotonic() - self.begin, resident - self.filters))
 
     def check(self, limit=LIMIT):
         step = max(1, len(self.points) // CURVE_POINTS)
@@ -126,6 +130,31 @@ def every_type_stays_below_the_limit(_):
                          members, scores, stream):
                 write(client, curve, kind, DATA * MIB // 4)
         curve.check()
+
+
+SET_STRINGS = """
+for i = 1, 200 do redis.call('SET', KEYS[1] .. ':' .. i, string.sub(ARGV[1], i, i + 399)) end"""
+
+
+@test
+def many_shards_need_memory_of_their_own_also_in_a_start_after_a_crash(_):
+    """Each shard collects a megabyte for a flush, and has a memtable, whatever maxmemory is."""
+    shards, scripts = 128, 20000 if SOAK else 1200
+    with Server(maxmemory=f"{MEMORY}mb", shards=shards, flush_age_ms=600000) as server:
+        curve = Curve(server, only_new_rows=True)
+        with server.client(timeout=60) as client:
+            for first in range(0, scripts, 10):
+                same(client.pipeline(*[("EVAL", SET_STRINGS, 1, f"{{{number}}}", text(number, 600))
+                                       for number in range(first, first + 10)]), [None] * 10)
+                curve.measure()
+        server.kill()
+        server.start(wait=False)
+        with PeakMemory(server) as start:
+            wait_for(lambda: "Ready to accept" in server.log(), 120, "the start")
+            same(server.client(timeout=60)("DBSIZE"), scripts * 200)
+        curve.add(start.size)
+        curve.check(LIMIT + SHARD_MEMORY * (shards - SHARDS_IN_LIMIT))
+        assert max(size for _, size in curve.points) > LIMIT
 
 
 ADD_LONG_MEMBERS = """
