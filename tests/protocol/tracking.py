@@ -395,6 +395,48 @@ def one_element_of_a_large_collection_is_a_change(r, s):
         same(set(changes) - set(cache.values), {key})
 
 
+# --- Replies that wait for their commit ---
+
+def send_together(client, *requests):
+    client.send_raw(b"".join(encode(*request.split()) for request in requests))
+
+
+@test(only="quoin")
+def no_invalidation_precedes_the_transaction_that_switches_to_resp3(_):
+    with Server() as server, server.client() as s:
+        asks(s, ("MULTI", "OK"), ("SET k 1", "QUEUED"), ("HELLO 3", "QUEUED"),
+             ("CLIENT TRACKING ON BCAST", "QUEUED"))
+        send_together(s, "EXEC", "SET k 2")
+        same(s.read()[0], b"OK")
+        while (reply := s.read()) != b"OK":
+            same(reply[0], b"invalidate")
+
+
+@test(only="quoin")
+def no_message_precedes_the_transaction_that_subscribes_to_it(_):
+    with Server() as server, server.client() as s:
+        same(s("CLIENT", "TRACKING", "ON", "BCAST", "REDIRECT", s("CLIENT", "ID")), b"OK")
+        asks(s, ("MULTI", "OK"), ("SET k 1", "QUEUED"),
+             ("SUBSCRIBE __redis__:invalidate", "QUEUED"))
+        send_together(s, "EXEC", "PING")
+        same(s.read()[0], b"OK")
+
+
+@test(only="quoin")
+def an_invalidation_that_overtakes_the_old_value_is_repeated_after_it(_):
+    def invalidates_key(replies):
+        return [b"invalidate", [b"k"]] in replies or [b"invalidate", None] in replies
+    with Server() as server, server.client() as s:
+        ask(s, "SET k old", "OK")
+        track(s)
+        send_together(s, "SET {k}other 1", "GET k", "SET k new", "ECHO later")
+        received = list(iter(s.read, b"later"))
+        assert invalidates_key(received), received
+        s.send("PING")
+        received += iter(s.read, b"PONG")
+        assert invalidates_key(received[received.index(b"old"):]), received
+
+
 # --- Three nodes ---
 
 @test(only="quoin")

@@ -80,6 +80,35 @@ static void a_push_ahead_is_sent_with_the_first_gated_reply(void **state)
     fake_exec_free(exec);
 }
 
+static void a_push_ahead_never_precedes_a_change_of_the_protocol(void **state)
+{
+    (void)state;
+    struct exec *exec = fake_exec_new();
+    struct output output = {0};
+    append(&output, "a");
+    output_note_protocol_change(&output);
+    finish_at(&output, 1, 5);
+    append(&output, "b");
+    finish_at(&output, 1, 6);
+    output_push_ahead(&output, BYTES_LITERAL("1"));
+    exec->committed[1] = 6;
+    assert_true(output_check_gates(&output, exec));
+    expect_sent(&output, "a1b");
+    append(&output, "c");
+    output_note_protocol_change(&output);
+    finish_at(&output, 1, 7);
+    output_push_ahead(&output, BYTES_LITERAL("2"));
+    exec->committed[1] = 7;
+    assert_true(output_check_gates(&output, exec));
+    append(&output, "d");
+    finish_at(&output, 1, 8);
+    exec->committed[1] = 8;
+    assert_true(output_check_gates(&output, exec));
+    expect_sent(&output, "cd");
+    output_free(&output);
+    fake_exec_free(exec);
+}
+
 static void nothing_is_sent_after_a_closed_gate(void **state)
 {
     (void)state;
@@ -864,6 +893,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_reply_without_a_gate_is_sent_at_once),
         cmocka_unit_test(a_push_ahead_is_sent_with_the_first_gated_reply),
+        cmocka_unit_test(a_push_ahead_never_precedes_a_change_of_the_protocol),
         cmocka_unit_test(nothing_is_sent_after_a_closed_gate),
         cmocka_unit_test(an_open_gate_after_a_closed_one_releases_nothing),
         cmocka_unit_test(a_reply_with_several_gates_waits_for_all_of_them),

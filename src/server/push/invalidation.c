@@ -80,7 +80,8 @@ void invalidation_send(struct session *session,
         return; /* The receiver uses RESP2 without subscriptions, so it cannot get messages. */
     }
     write_keys(&reply, ctx);
-    if (receiver == session)
+    /* In RESP2, a message before the reply to SUBSCRIBE would be taken for a reply. */
+    if (receiver == session && session->protocol == 3)
         send_copy_before_gated_replies(session, buf_bytes(&out));
     invalidation_push(receiver, buf_bytes(&out));
     buf_free(&out);

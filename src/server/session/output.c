@@ -187,6 +187,9 @@ void output_finish_reply(struct output *output, const struct exec_gate *gates, i
         add_barriers(output, gates, gate_count, ITEM_REPLY);
         output->finished = end;
     }
+    if (output->changes_protocol)
+        output->old_protocol_barriers = output->barrier_count;
+    output->changes_protocol = false;
     if (output->delays_pushes)
         end_delay(output);
 }
@@ -293,6 +296,12 @@ void output_push_ahead(struct output *output, struct bytes item)
     buf_append(&output->ahead, item);
 }
 
+void output_note_protocol_change(struct output *output)
+{
+    output->changes_protocol = true;
+    buf_free(&output->ahead); /* These pushes have the old protocol. */
+}
+
 void output_hold_pushes(struct output *output)
 {
     ASSERT(!output->holds_pushes);
@@ -354,13 +363,18 @@ static void replace_gated_bytes(struct output *output, uint64_t end, struct byte
 static void delete_first_barrier(struct output *output)
 {
     ASSERT(output->barrier_count > 0);
-    if (output->ahead.size > 0) {
+    if (output->old_protocol_barriers > 0) {
+        output->old_protocol_barriers--;
+    } else if (output->ahead.size > 0) {
         replace_gated_bytes(output, barrier_at(output, 0)->begin, buf_bytes(&output->ahead));
         buf_free(&output->ahead);
     }
     output->barrier_first = (output->barrier_first + 1) & (output->barrier_capacity - 1);
     output->barrier_count--;
-    output->has_later_items &= output->barrier_count > 0;
+    if (output->barrier_count > 0)
+        return;
+    output->has_later_items = false;
+    buf_free(&output->ahead);
 }
 
 /* Replaces the items of the first barrier by `bytes`, which may be empty. */

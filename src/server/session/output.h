@@ -88,7 +88,10 @@ struct output {
     struct buf held;     /* the stored pushes */
     /* Since the output became gated, a further reply or gate has followed the first item. */
     bool has_later_items;
-    struct buf ahead; /* the pushes of output_push_ahead, until the first barrier is deleted */
+    bool changes_protocol; /* from output_note_protocol_change until the open reply is complete */
+    /* The number of barriers up to and including the last reply that has changed the protocol. */
+    uint32_t old_protocol_barriers;
+    struct buf ahead; /* the pushes of output_push_ahead, until they are inserted */
     /* True in a cluster: the caller adds the request of each reply with a gate to `kept`, so that
      * it can be executed again after a lost leadership. */
     bool keeps_requests;
@@ -160,9 +163,13 @@ static inline bool output_separates_pushes(const struct output *output)
     return output->has_later_items || (output->barrier_count > 0 && output->delays_pushes);
 }
 
-/* Adds a push before all items that wait at gates. It is sent with the first of them.
- * REQUIRES: output_is_gated. */
+/* Adds a push before all items that wait at gates. It is sent with the first of them. But it
+ * never precedes a reply that has changed the protocol, because the client could not parse it yet.
+ * It is then sent with the next barrier, or dropped if there is none. REQUIRES: output_is_gated. */
 void output_push_ahead(struct output *output, struct bytes item);
+
+/* To be called when the current request changes the protocol version of the client. */
+void output_note_protocol_change(struct output *output);
 
 /* Pushes that the client's own request causes must follow the reply, as in Redis 7.2. So between
  * these two calls, pushes without a gate are only stored. output_release_pushes adds them. If the

@@ -317,6 +317,8 @@ void session_set_option(struct session *session, enum session_option option, boo
 void session_set_protocol(struct session *session, uint8_t protocol)
 {
     ASSERT(protocol == 2 || protocol == 3);
+    if (protocol != session->protocol)
+        output_note_protocol_change(&session->output);
     session->protocol = protocol;
 }
 
