@@ -84,6 +84,8 @@ void exec_begin_turn(struct exec *exec, struct turn_time now)
         if (!list_is_empty(&es->queue) && exec_should_wake_queue(es))
             exec_wake_queued_requests(es);
     }
+    if (exec_free_left_loads(exec))
+        exec_wake_now(exec);
     /* Otherwise the loads of new requests could take all places of completed reads for ever. */
     exec_start_deferred_loads(exec);
 }

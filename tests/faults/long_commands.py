@@ -209,6 +209,22 @@ def turns_in_cluster(cluster, clients, leader, command):
     return turns if cluster.term() == term and cluster.leader() == leader else None
 
 
+def turns_of_local_read(cluster, clients, reader, words, reply):
+    """Like turns_in_cluster. Also None if the replica was not up to date, and has forwarded it."""
+    def forwarded():
+        return parse_info(reader("INFO", "everything"))["forwarded_requests"]
+    ask(reader, "READONLY", "OK")
+    ask(reader, "CONFIG RESETSTAT", "OK")
+    before = forwarded()
+    turns = turns_in_cluster(cluster, clients, cluster.wait_for_leader(),
+                             lambda _: ask(reader, words, reply))
+    return turns if forwarded() == before else None
+
+
+def limit_of_turn(arguments):
+    return TURN_OF_CLUSTER_STEPS + ARGUMENT_STEPS * arguments
+
+
 def find_long_turns():
     """Returns {name of a command: longest turns} for those that took too long."""
     found = {}
@@ -222,15 +238,18 @@ def find_long_turns():
             sys.stdout.flush()
             measured += turns is not None
             arguments = 0 if callable(command) else len(command)
-            limit = TURN_OF_CLUSTER_STEPS + ARGUMENT_STEPS * arguments
-            if turns is not None and max(turns) > limit:
+            if turns is not None and max(turns) > limit_of_turn(arguments):
                 found[name] = turns
         assert measured > 10, "the leader changed too often"
         keys = [b"key:%d" % i for i in range(COUNT)]
-        for client in clients.values():
-            ask(client, "READONLY", "OK")
-            ask(client, ("EXISTS", *keys, b"key:none", "union"), COUNT)
+        words = ("EXISTS", *keys, b"key:none", "union")
+        for number, client in clients.items():
+            turns = turns_of_local_read(cluster, clients, client, words, COUNT)
+            print(f"# {'EXISTS of many keys':<30} longest turns {turns} steps")
+            if turns is not None and max(turns) > limit_of_turn(len(words)):
+                found[f"EXISTS at node {number}"] = turns
             ask(client, "MGET key:7 key:8 key:none eval:9", [b"key:7", b"key:8", None, b"9"])
+        for client in clients.values():
             client.close()
     return found
 
@@ -239,6 +258,37 @@ def find_long_turns():
 def no_turn_of_a_cluster_is_long(_):
     slow = find_long_turns()
     assert not slow, f"turns took too long: {slow}"
+
+
+def execute_in_transaction(client, commands):
+    ask(client, "MULTI", "OK")
+    for begin in range(0, len(commands), 1000):
+        client.pipeline(*commands[begin:begin + 1000])
+    return client("EXEC")
+
+
+@test
+def commands_on_many_cold_keys_do_not_block_the_loop(_):
+    keys = [b"key:%d" % i for i in range(COUNT // 5)]
+    half = keys[:len(keys) // 2]
+    cases = [
+        (lambda client: client("MGET", *keys, "none"), [*keys, None]),
+        (lambda client: execute_in_transaction(client, [("TOUCH", *keys)]), [len(keys)]),
+        (lambda client: execute_in_transaction(client, [("GET", key) for key in half]), half),
+        (lambda client: client("DEL", *keys), len(keys)),
+    ]
+    with Server(counting=True, appendfsync="everysec", warm_keys="no") as server:
+        with server.client(timeout=300) as client:
+            ask(client, ("MSET", *(word for key in keys for word in (key, key))), "OK")
+            settle(client)
+        for execute, reply in cases:
+            server.restart()
+            with server.client(timeout=300) as client:
+                ask(client, "CONFIG RESETSTAT", "OK")
+                same(execute(client), reply)
+                assert int(parse_info(client("INFO", "stats"))["cold_loads"]) >= len(half)
+                longest = longest_turn(client)
+                assert longest <= limit_of_turn(len(keys)), longest
 
 
 def has_busy_helper_thread(server):

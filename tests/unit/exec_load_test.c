@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "codec/slot.h"
+#include "exec/state/bulk_load.h"
 
 struct fixture {
     struct exec_box box;
@@ -572,6 +573,104 @@ static void a_helper_thread_frees_the_elements_of_an_abandoned_load(void **state
     fixture_free(f);
 }
 
+/* ---- bulk loads ---- */
+
+enum { MANY = BULK_LOAD_KEYS_MIN + LOAD_SLICE_KEYS };
+
+/* The arguments of EXISTS with the keys that DEBUG POPULATE creates. */
+struct many_keys {
+    struct bytes argv[MANY + 1];
+    char names[MANY][16];
+};
+
+static struct many_keys *add_many_cold_keys(struct fixture *f)
+{
+    struct many_keys *many = mem_alloc(sizeof(*many));
+    char line[32];
+    many->argv[0] = bytes_of_string("exists");
+    for (int i = 0; i < MANY; i++) {
+        snprintf(many->names[i], sizeof(many->names[i]), "key:%d", i);
+        many->argv[i + 1] = bytes_of_string(many->names[i]);
+    }
+    snprintf(line, sizeof(line), "DEBUG POPULATE %d", MANY);
+    assert_string_equal(box_call(&f->box, &f->a, line), "+OK\r\n");
+    box_restart(&f->box);
+    return many;
+}
+
+static void send_many_keys(struct fixture *f, const struct many_keys *many)
+{
+    box_begin(&f->box);
+    f->a.request.argv = many->argv;
+    f->a.request.argc = MANY + 1;
+    f->a.request.command = box_command(&f->box, many->argv[0]);
+    box_run(&f->box, &f->a);
+    box_end(&f->box);
+}
+
+static void turn_until_loaded(struct fixture *f, uint64_t count)
+{
+    while (exec_counters(f->box.exec).loads < count)
+        box_turn(&f->box);
+    assert_false(f->a.is_done);
+}
+
+static void many_keys_are_loaded_once_in_a_full_memory_while_runs_hold_the_shard(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(1);
+    f->box.limits.memory_max = 50000;
+    struct many_keys *many = add_many_cold_keys(f);
+    send_many_keys(f, many);
+    assert_true(f->a.request.wait.loads_left <= LOAD_SLICE_KEYS);
+    while (!f->a.is_done)
+        assert_string_equal(box_call(&f->box, &f->b, "KEYS none*"), "*0\r\n");
+    assert_int_equal(strtol(box_reply(&f->a) + 1, NULL, 10), MANY);
+    assert_int_equal(exec_counters(f->box.exec).loads, MANY);
+    box_turns(&f->box, 50);
+    assert_true(list_is_empty(&f->box.exec->shards[0].loads.all));
+    mem_free(many);
+    fixture_free(f);
+}
+
+static void a_bulk_load_shows_the_changes_that_happen_meanwhile(void **state)
+{
+    (void)state;
+    const struct {
+        const char *line;
+        long count;
+    } cases[] = {{"DEL key:0 key:1", MANY - 2}, {"FLUSHALL", 0}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct fixture *f = fixture_new(1);
+        struct many_keys *many = add_many_cold_keys(f);
+        send_many_keys(f, many);
+        turn_until_loaded(f, LOAD_SLICE_KEYS + 1);
+        box_call(&f->box, &f->b, cases[i].line);
+        box_wait(&f->box, &f->a);
+        assert_int_equal(box_reply(&f->a)[0], ':');
+        assert_int_equal(strtol(box_reply(&f->a) + 1, NULL, 10), cases[i].count);
+        mem_free(many);
+        fixture_free(f);
+    }
+}
+
+static void the_loads_of_a_cancelled_bulk_load_are_freed_in_later_turns(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(1);
+    struct many_keys *many = add_many_cold_keys(f);
+    send_many_keys(f, many);
+    turn_until_loaded(f, BULK_LOAD_KEYS_MIN + 1);
+    assert_true(exec_cancel_request(f->box.exec, &f->a.request));
+    f->a.is_done = true;
+    mem_free(many);
+    assert_false(list_is_empty(&f->box.exec->loader.left));
+    assert_true(exec_has_work(f->box.exec));
+    box_turns(&f->box, 50);
+    assert_true(list_is_empty(&f->box.exec->shards[0].loads.all));
+    fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -598,6 +697,9 @@ int main(void)
         cmocka_unit_test(who_waits_behind_a_request_that_leaves_while_it_loads_is_served),
         cmocka_unit_test(loads_of_many_buffered_rows_start_in_several_turns),
         cmocka_unit_test(a_helper_thread_frees_the_elements_of_an_abandoned_load),
+        cmocka_unit_test(many_keys_are_loaded_once_in_a_full_memory_while_runs_hold_the_shard),
+        cmocka_unit_test(a_bulk_load_shows_the_changes_that_happen_meanwhile),
+        cmocka_unit_test(the_loads_of_a_cancelled_bulk_load_are_freed_in_later_turns),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -13,7 +13,7 @@ static void sample_command(const struct exec_shard *es, int database, const stru
     if ((command->command->runs & RUN_NO_TOUCH) != 0)
         return;
     command_key_list_init(&list, command->command, command->argv, command->argc);
-    for (int i = 0; i < list.count; i++) {
+    for (int i = 0; i < list.count && home_samples_reads(es->exec->home, es->id); i++) {
         if ((list.keys[i].flags & KEY_NOT_KEY) == 0)
             home_sample_read(es->exec->home, es->id, (uint32_t)database,
                              command->argv[list.keys[i].position]);

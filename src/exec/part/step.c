@@ -9,6 +9,7 @@
 #include "exec/run/run.h"
 #include "exec/run/suspend.h"
 #include "exec/state/counters.h"
+#include "exec/state/bulk_load.h"
 #include "exec/state/entry.h"
 #include "exec/state/gate.h"
 #include "keyspace/hot_pages.h"
@@ -238,6 +239,7 @@ static void step_free(struct step *step)
     buf_free(&step->changes);
     buf_free(&step->results);
     buf_free(&step->request.block_state);
+    exec_free_bulk_load(&step->request);
     exec_drop_held_events(&step->request);
     mem_free(step);
 }
@@ -735,7 +737,6 @@ static bool awaits_background_work(struct step *step)
     return count < step->input.background_count;
 }
 
-/* A held value is loaded by its command, because this load could wait for a conversion. */
 static void load_keys(struct exec_shard *es, struct step *step, int at)
 {
     const struct queued *queued = &step->input.commands[at];
@@ -744,24 +745,39 @@ static void load_keys(struct exec_shard *es, struct step *step, int at)
     struct keyspace *keyspace = es->hot->databases[database];
     if (keyspace->is_complete)
         return;
-    bool needs_value = call_needs_values(queued->command, queued->argv, queued->argc) &&
-                       (queued->command->runs & RUN_PARTS) == 0;
+    bool needs_value = exec_preloads_values(queued);
     struct command_key_list list;
     command_key_list_init(&list, queued->command, queued->argv, queued->argc);
     for (int i = 0; i < list.count; i++) {
         struct bytes key = queued->argv[list.keys[i].position];
-        uint64_t order = hot_key_order(es->hot, keyspace_slot_of_key(es->hot, keyspace, key), key);
+        uint64_t order;
         struct object *object;
-        if (hot_find(es->hot, keyspace, order, key, needs_value ? HOT_VALUE : HOT_HEAD, &object) !=
-                HOT_COLD ||
-            (object != NULL &&
-             (object_is_held(object) || hot_is_string_too_long(es->hot, keyspace, object))))
+        if (!exec_should_preload_key(es, keyspace, key, needs_value, &order, &object))
             continue;
         struct load *load = exec_load_key(es, keyspace, order, key, object, needs_value);
         if (load != NULL)
             exec_join_load(load, &step->request);
     }
     command_key_list_fini(&list);
+}
+
+/* Returns whether the step has a bulk load, which this function begins if one is needed. */
+static bool begin_bulk_load(struct exec_shard *es, struct step *step)
+{
+    struct request *request = &step->request;
+    if (request->wait.bulk_load != NULL ||
+        !exec_needs_bulk_load(step->input.commands, step->input.count))
+        return request->wait.bulk_load != NULL;
+    for (int at = 0; at < step->input.count; at++) {
+        int database = step->input.encoded[at].database;
+        if (es->hot->databases[database]->is_complete &&
+            !command_uses_queues(step->input.commands[at].command))
+            continue;
+        if (request->wait.bulk_load == NULL)
+            exec_begin_bulk_load(es, request);
+        exec_add_to_bulk_load(request, &step->input.commands[at], database);
+    }
+    return request->wait.bulk_load != NULL;
 }
 
 static enum exec_result start_run(struct exec_shard *es, struct step *step)
@@ -795,7 +811,11 @@ enum exec_result step_start_run(struct exec_shard *es, struct request *request)
         return exec_wait_in_queue(es, request);
     if (hot_has_frozen_value(es->hot) && exec_would_disturb_conversion(es, request))
         exec_join_load(exec_await_conversion(es), request);
-    for (int at = 0; at < step->input.count && request->wait.load_rounds < LOAD_ROUNDS_MAX; at++)
+    bool is_bulk = begin_bulk_load(es, step);
+    if (is_bulk && exec_continue_bulk_load(request))
+        return EXEC_WAITING;
+    bool preloads = !is_bulk && request->wait.load_rounds < LOAD_ROUNDS_MAX;
+    for (int at = 0; at < step->input.count && preloads; at++)
         load_keys(es, step, at);
     return request->wait.loads_left > 0 ? exec_wait_for_joined_loads(request) : start_run(es, step);
 }

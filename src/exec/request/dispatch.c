@@ -26,6 +26,7 @@
 #include "exec/run/suspend.h"
 #include "exec/run/undo.h"
 #include "exec/state/block.h"
+#include "exec/state/bulk_load.h"
 #include "exec/state/counters.h"
 #include "exec/state/effects.h"
 #include "exec/state/entry.h"
@@ -170,6 +171,9 @@ static enum exec_result run_on_one_shard(struct exec_shard *es, struct request *
     exec_note_uses(es);
     if (request->wait.reads_replica)
         exec_sample_replica_read(es, request);
+    if ((request->argc > BULK_LOAD_KEYS_MIN || request->queue != NULL) &&
+        !exec_load_many_keys(es, request))
+        return EXEC_WAITING;
     if (!exec_needs_fiber(request))
         return run_without_fiber(es, request);
     if (!exec_read_needs_fiber(request) && !exec_load_request_keys(es, request))
@@ -278,6 +282,9 @@ static struct route choose_route(const struct exec *exec, const struct request *
 static enum exec_result start_request(struct exec *exec, struct request *request)
 {
     ASSERT(exec->env.context == NULL);
+    if (request->wait.bulk_load != NULL && exec_may_continue_bulk_load(request) &&
+        exec_continue_bulk_load(request))
+        return EXEC_WAITING;
     struct route route = choose_route(exec, request);
     if (route.kind == ROUTE_ONE || route.kind == ROUTE_SEVERAL)
         exec_activate(&exec->shards[route.shard]);
@@ -348,12 +355,15 @@ enum exec_result exec_start_or_resume(struct exec *exec, struct request *request
         exec_leave_key_queues(exec, request);
     if (result == EXEC_DONE && request->wait.lock_user != NULL)
         exec_leave_lock_queues(request);
+    if (result == EXEC_DONE && request->wait.bulk_load != NULL)
+        exec_free_bulk_load(request);
     if (request->wait.txn != NULL)
         exec_continue_over_shards(request, result);
     /* The objects that the request has loaded may now be paged out, unless it waits for more loads.
      * A blocked request may wait for ever. */
-    bool needs_no_loads = result == EXEC_DONE || request->wait.stage == STAGE_QUEUED ||
-                          request->wait.stage == STAGE_BLOCKED;
+    bool needs_no_loads =
+        result == EXEC_DONE || request->wait.stage == STAGE_BLOCKED ||
+        (request->wait.stage == STAGE_QUEUED && !exec_bulk_load_keeps_objects(request));
     if (needs_no_loads && !list_is_empty(&request->wait.loads))
         exec_leave_loads(request);
     return result;
@@ -474,6 +484,7 @@ bool exec_cancel_request(struct exec *exec, struct request *request)
     exec_leave_key_queues(exec, request);
     exec_leave_lock_queues(request);
     exec_leave_loads(request);
+    exec_free_bulk_load(request);
     /* Removed last: if a shard was lent, leaving a load completes other loads, which may make the
      * request ready. */
     list_remove(&request->wait.link);

@@ -2,6 +2,7 @@
 
 #include "commands/call_run.h"
 #include "exec/request/route.h"
+#include "exec/state/bulk_load.h"
 #include "exec/state/entry.h"
 #include "exec/state/load.h"
 #include "exec/state/state.h"
@@ -107,6 +108,23 @@ bool exec_load_call_keys(struct exec_shard *es, struct call *c, struct request *
 
 /* ---- requests on fibers ---- */
 
+/* A command that may block would need a new bulk load whenever it is woken. */
+bool exec_load_many_keys(struct exec_shard *es, struct request *request)
+{
+    const struct queued self = {request->command, request->argv, request->argc};
+    const struct queued *commands = request->queue == NULL ? &self : request->queue;
+    int count = request->queue == NULL ? 1 : request->queue_count;
+    if (request->wait.bulk_load == NULL) {
+        if (es->hot->databases[request->database]->is_complete ||
+            (request->command->flags & CMD_BLOCKING) != 0 || !exec_needs_bulk_load(commands, count))
+            return true;
+        exec_begin_bulk_load(es, request);
+        for (int i = 0; i < count; i++)
+            exec_add_to_bulk_load(request, &commands[i], request->database);
+    }
+    return !exec_continue_bulk_load(request);
+}
+
 struct preload {
     struct exec_shard *es;
     struct request *request;
@@ -170,6 +188,8 @@ bool exec_load_request_keys(struct exec_shard *es, struct request *request)
     exec_open_entry(es);
     if (request->watches != NULL)
         watch_visit_keys(&request->watches->watches, preload_watched_key, &preload);
+    if (request->wait.bulk_load != NULL)
+        return preload.is_loaded;
     if (request->queue == NULL) {
         struct queued self = {request->command, request->argv, request->argc};
         preload_queued_command(&preload, &self);

@@ -13,6 +13,10 @@ void exec_prepare_call_without_shard(struct exec *exec, struct call *c, struct r
  * request->wait.has_load_failed is set. */
 MUST_USE bool exec_load_call_keys(struct exec_shard *es, struct call *c, struct request *request);
 
+/* Begins or continues the bulk load of a request, if it needs one. Returns false if the request
+ * waits for it. */
+MUST_USE bool exec_load_many_keys(struct exec_shard *es, struct request *request);
+
 /* Loads the cold keys of a request that will run on a fiber, including its watched keys and the
  * keys of queued commands. Returns false if the request waits for loads. This is only an
  * optimisation: some keys may still be cold when their command runs, for instance after a SELECT or

@@ -47,5 +47,5 @@ static inline bool exec_read_needs_fiber(const struct request *request)
 static inline bool exec_needs_fiber(const struct request *request)
 {
     return request->queue != NULL || (request->command->runs & RUN_SUSPENDS) != 0 ||
-           exec_read_needs_fiber(request);
+           exec_read_needs_fiber(request) || request->wait.bulk_load != NULL;
 }

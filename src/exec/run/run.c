@@ -13,6 +13,7 @@
 #include "exec/run/shards.h"
 #include "exec/run/suspend.h"
 #include "exec/run/undo.h"
+#include "exec/state/bulk_load.h"
 #include "exec/state/counters.h"
 #include "exec/state/entry.h"
 #include "exec/state/events.h"
@@ -157,6 +158,7 @@ void exec_abandon_runs(struct exec *exec)
     while (!list_is_empty(&exec->parts.runs->all)) {
         struct run *run = CONTAINER_OF(exec->parts.runs->all.next, struct run, link);
         exec_leave_loads(run->request);
+        exec_free_bulk_load(run->request);
         exec_leave_key_queues(exec, run->request); /* The run may belong to a woken request. */
         exec_unlock_shards(run);
         list_remove(&run->request->wait.link);

@@ -125,20 +125,59 @@ static void free_load_if_unused(struct load *load)
         free_unused_load(&load->read.job);
 }
 
+static void free_waiter(struct load_waiter *waiter)
+{
+    struct load *load = waiter->load;
+    list_remove(&waiter->in_load);
+    list_remove(&waiter->in_request);
+    mem_free(waiter);
+    free_load_if_unused(load);
+}
+
+/* Appends the waiters to loader.left. Their loads have finished, so their request is not used. */
+static void free_waiters_later(struct list *waiters)
+{
+    struct list *first = waiters->next, *last = waiters->prev;
+    struct exec *exec = CONTAINER_OF(first, struct load_waiter, in_request)->load->es->exec;
+    struct list *left = &exec->loader.left;
+    first->prev = left->prev;
+    left->prev->next = first;
+    last->next = left;
+    left->prev = last;
+    list_init(waiters);
+    exec_wake_now(exec);
+}
+
+/* Begins at the end of the list, where the unfinished loads are. */
 void exec_leave_loads(struct request *request)
 {
-    struct list *at, *after;
-    LIST_FOR_EACH(at, after, &request->wait.loads)
-    {
-        struct load_waiter *waiter = CONTAINER_OF(at, struct load_waiter, in_request);
-        struct load *load = waiter->load;
+    struct list *waiters = &request->wait.loads;
+    for (size_t count = 0; !list_is_empty(waiters); count++) {
+        if (count >= LOAD_SLICE_KEYS && request->wait.loads_left == 0) {
+            free_waiters_later(waiters);
+            return;
+        }
+        struct load_waiter *waiter = CONTAINER_OF(waiters->prev, struct load_waiter, in_request);
         ASSERT(waiter->request == request);
-        list_remove(&waiter->in_load);
-        list_remove(&waiter->in_request);
-        mem_free(waiter);
-        free_load_if_unused(load);
+        request->wait.loads_left -= !waiter->load->is_finished;
+        free_waiter(waiter);
     }
     request->wait.loads_left = 0;
+}
+
+bool exec_free_left_loads(struct exec *exec)
+{
+    struct list *left = &exec->loader.left;
+    for (size_t count = 0; !list_is_empty(left); count++) {
+        struct load_waiter *waiter = CONTAINER_OF(left->next, struct load_waiter, in_request);
+        ASSERT(waiter->load->is_finished);
+        if (exec_is_lent(waiter->load->es)) /* The end of the loan starts a turn. */
+            return false;
+        if (count == LOAD_SLICE_KEYS)
+            return true;
+        free_waiter(waiter);
+    }
+    return false;
 }
 
 /* Records how long requests have waited for the load. exec->now is not used, because a load ends
@@ -697,6 +736,15 @@ struct load *exec_load_key(struct exec_shard *es, struct keyspace *keyspace, uin
     return object != NULL && object->state == OBJECT_HEAD && object->type != TYPE_STRING
                ? load_elements(es, keyspace, object, needs_value)
                : NULL;
+}
+
+struct load *exec_load_key_later(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
+                                 struct bytes key, bool needs_value)
+{
+    struct load *load = load_new_for_key(es, keyspace, order, key, NULL, needs_value);
+    defer_load(load);
+    exec_wake_now(es->exec);
+    return load;
 }
 
 /* ---- before a command begins ---- */

@@ -25,6 +25,9 @@ struct paged;
 /* A replica read whose keys changed during this many loads continues on a fiber. */
 enum { LOAD_ROUNDS_MAX = 4 };
 
+/* A request starts or frees at most this many loads in one turn. */
+enum { LOAD_SLICE_KEYS = 2048 };
+
 /* The loads of one shard: active ones, and finished ones whose objects are still in use. */
 struct shard_loads {
     struct list all;
@@ -37,6 +40,7 @@ struct shard_loads {
 struct loader {
     /* Loads that wait until LevelDB is open, or until fewer reads are in progress. */
     struct list deferred;
+    struct list left; /* struct load_waiter: see exec_free_left_loads */
     size_t reads_in_progress;
     size_t disk_reads;       /* reads in progress that the kernel has already passed to the disk */
     struct buf key_row;      /* the LevelDB key of the last key that was used without a load */
@@ -66,6 +70,11 @@ static inline void loader_set_memory_full(struct loader *loader, bool is_full)
  * counters.load_errors was incremented. */
 struct load *exec_load_key(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
                            struct bytes key, struct object *object, bool needs_value);
+
+/* Like exec_load_key for a key without an object, but the load begins in the next turn. So a
+ * request can always join the load, which keeps the object in memory. */
+struct load *exec_load_key_later(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
+                                 struct bytes key, bool needs_value);
 
 /* Starts to load the head of a key that has no object, for a request that has not begun. Does
  * nothing if the load would be deferred, or if exec_load_replaced_key will need no read. */
@@ -111,6 +120,10 @@ void exec_end_conversion_wait(struct exec_shard *es);
  * is cancelled. */
 void exec_join_load(struct load *load, struct request *request);
 void exec_leave_loads(struct request *request);
+
+/* Of a request with very many loads, exec_leave_loads frees only a slice. This function frees the
+ * next slice, and is called in each turn. Returns whether further loads remain. */
+bool exec_free_left_loads(struct exec *exec);
 
 /* Records that a load for the request has failed at once. */
 void exec_note_load_failure(struct request *request);

@@ -90,7 +90,7 @@ void exec_wake_requests_of_next_turn(struct exec *exec)
     while (!list_is_empty(&exec->queues.next_turn)) {
         struct request *request =
             CONTAINER_OF(exec->queues.next_turn.next, struct request, wait.link);
-        ASSERT(request->wait.run != NULL);
+        ASSERT(request->wait.run != NULL || request->wait.bulk_load != NULL);
         exec_make_request_ready(exec, request);
     }
 }

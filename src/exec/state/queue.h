@@ -7,7 +7,7 @@ struct exec_shard;
 
 struct request_queues {
     struct list ready;     /* requests that run or continue in this turn */
-    struct list next_turn; /* suspended runs that continue in the next turn */
+    struct list next_turn; /* suspended runs and bulk loads that continue in the next turn */
     struct list finished;  /* complete requests that exec_next_finished_request has not returned */
     bool wake_now;         /* The next turn starts at once (exec_wake_now). */
 };
@@ -36,7 +36,7 @@ enum exec_result exec_wait_for_pages(struct request *request, uint64_t random);
 /* Records that the run of the request is suspended. */
 enum exec_result exec_wait_in_run(struct request *request);
 
-/* Makes the suspended run of the request continue in the next turn. */
+/* Makes the suspended run or the bulk load of the request continue in the next turn. */
 void exec_continue_in_next_turn(struct exec *exec, struct request *request);
 
 /* Makes the suspended run continue when the queue of the shard is woken, before its requests. */

@@ -57,6 +57,7 @@ struct exec *exec_state_new(const struct exec_options *options, struct call_env 
     list_init(&exec->blocked.all);
     list_init(&exec->locking.waiting);
     list_init(&exec->loader.deferred);
+    list_init(&exec->loader.left);
     for (uint32_t id = 0; id < exec->shard_count; id++)
         init_shard(exec, options, id);
     exec_set_limits(exec, options->limits);
@@ -86,6 +87,8 @@ static void free_shard(struct exec_shard *es)
 
 void exec_state_free(struct exec *exec)
 {
+    while (exec_free_left_loads(exec))
+        continue;
     for (uint32_t id = 0; id < exec->shard_count; id++)
         free_shard(&exec->shards[id]);
     ASSERT(list_is_empty(&exec->loader.deferred));

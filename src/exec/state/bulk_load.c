@@ -1,0 +1,178 @@
+#include "exec/state/bulk_load.h"
+
+#include "base/mem.h"
+#include "commands/call_run.h"
+#include "exec/state/leader.h"
+#include "exec/state/load.h"
+#include "exec/state/locking.h"
+#include "exec/state/queue.h"
+#include "keyspace/hot_pages.h"
+
+struct bulk_command {
+    struct queued queued;
+    int database;
+};
+
+struct bulk_load {
+    struct exec_shard *es;
+    struct buf commands; /* struct bulk_command */
+    size_t next_at;      /* position of the next command in `commands` */
+
+    struct bulk_command command; /* the command whose keys are being examined */
+    struct command_key_list list;
+    int key_at, key_count; /* in `list` */
+    bool needs_value;
+
+    uint32_t pass_count; /* of complete passes */
+    bool has_loaded;     /* The current pass has found a cold key. */
+    bool has_ended;
+};
+
+/* A script may not use all keys that it names, so only its first keys are loaded in advance. */
+static int limit_key_count(const struct command *command, int count)
+{
+    bool is_script = (command->runs & RUN_SCRIPT) != 0;
+    return is_script && count > COMMAND_KEYS_FEW ? COMMAND_KEYS_FEW : count;
+}
+
+bool exec_needs_bulk_load(const struct queued *commands, int count)
+{
+    int64_t total = 0;
+    for (const struct queued *at = commands; at < commands + count; at++) {
+        struct command_key first;
+        int keys = at->argc <= BULK_LOAD_KEYS_MIN
+                       ? at->argc - 1
+                       : command_find_keys(at->command, at->argv, at->argc, &first, 1);
+        total += limit_key_count(at->command, keys);
+        if (total > BULK_LOAD_KEYS_MIN)
+            return true;
+    }
+    return false;
+}
+
+void exec_begin_bulk_load(struct exec_shard *es, struct request *request)
+{
+    ASSERT(request->wait.bulk_load == NULL);
+    struct bulk_load *bulk = mem_zero(sizeof(*bulk));
+    bulk->es = es;
+    request->wait.bulk_load = bulk;
+}
+
+void exec_add_to_bulk_load(struct request *request, const struct queued *command, int database)
+{
+    struct bulk_command added = {*command,
+                                 command_uses_queues(command->command) ? HOT_QUEUES : database};
+    buf_append(&request->wait.bulk_load->commands, bytes_of(&added, sizeof(added)));
+}
+
+void exec_free_bulk_load(struct request *request)
+{
+    struct bulk_load *bulk = request->wait.bulk_load;
+    if (bulk == NULL)
+        return;
+    command_key_list_fini(&bulk->list);
+    buf_free(&bulk->commands);
+    mem_free(bulk);
+    request->wait.bulk_load = NULL;
+}
+
+static void begin_next_command(struct bulk_load *bulk)
+{
+    const struct queued *queued = &bulk->command.queued;
+    memcpy(&bulk->command, bulk->commands.data + bulk->next_at, sizeof(bulk->command));
+    bulk->next_at += sizeof(bulk->command);
+    command_key_list_fini(&bulk->list);
+    command_key_list_init(&bulk->list, queued->command, queued->argv, queued->argc);
+    bulk->key_at = 0;
+    bulk->key_count = limit_key_count(queued->command, bulk->list.count);
+    bulk->needs_value = exec_preloads_values(queued);
+}
+
+static void examine_next_key(struct bulk_load *bulk, struct request *request)
+{
+    struct exec_shard *es = bulk->es;
+    const struct command_key *found = &bulk->list.keys[bulk->key_at++];
+    struct keyspace *keyspace = es->hot->databases[bulk->command.database];
+    struct bytes key = bulk->command.queued.argv[found->position];
+    uint64_t order;
+    struct object *object;
+    if (((found->flags & KEY_NOT_KEY) != 0 && bulk->command.database != HOT_QUEUES) ||
+        !exec_should_preload_key(es, keyspace, key, bulk->needs_value, &order, &object))
+        return;
+    struct load *load = object == NULL
+                            ? exec_load_key_later(es, keyspace, order, key, bulk->needs_value)
+                            : exec_load_key(es, keyspace, order, key, object, bulk->needs_value);
+    if (load == NULL)
+        return;
+    exec_join_load(load, request);
+    bulk->has_loaded = true;
+}
+
+static void end_pass(struct bulk_load *bulk)
+{
+    bulk->has_ended = !bulk->has_loaded || ++bulk->pass_count == LOAD_ROUNDS_MAX;
+    bulk->has_loaded = false;
+    bulk->next_at = 0;
+}
+
+bool exec_continue_bulk_load(struct request *request)
+{
+    struct bulk_load *bulk = request->wait.bulk_load;
+    ASSERT(request->wait.run == NULL);
+    for (int work = 0; work < LOAD_SLICE_KEYS && !bulk->has_ended; work++) {
+        if (bulk->key_at < bulk->key_count)
+            examine_next_key(bulk, request);
+        else if (bulk->next_at < bulk->commands.size)
+            begin_next_command(bulk);
+        else if (request->wait.loads_left == 0)
+            end_pass(bulk);
+        else
+            break;
+    }
+    if (bulk->has_ended)
+        return false;
+    request->wait.stage = STAGE_LOADING;
+    if (request->wait.loads_left == 0) {
+        exec_continue_in_next_turn(bulk->es->exec, request);
+        exec_wake_now(bulk->es->exec);
+    }
+    return true;
+}
+
+bool exec_may_continue_bulk_load(const struct request *request)
+{
+    const struct bulk_load *bulk = request->wait.bulk_load;
+    const struct exec_shard *es = bulk->es;
+    if (bulk->has_ended || request->wait.has_load_failed || request->wait.run != NULL ||
+        request->wait.txn != NULL)
+        return false;
+    if (es->holder != NULL || hot_has_frozen_value(es->hot) || exec_is_whole_shard_locked(es))
+        return false;
+    return request->wait.reads_replica ? es->leadership.term == 0 && shard_is_readable(es->shard)
+                                       : exec_may_change_shard(es);
+}
+
+bool exec_bulk_load_keeps_objects(const struct request *request)
+{
+    return request->wait.bulk_load != NULL && request->wait.bulk_load->es->holder != NULL;
+}
+
+/* ---- one key of a command that has not begun ---- */
+
+bool exec_preloads_values(const struct queued *command)
+{
+    return call_needs_values(command->command, command->argv, command->argc) &&
+           (command->command->runs & RUN_PARTS) == 0;
+}
+
+/* A held value is loaded by its command, because this load could wait for a conversion. */
+bool exec_should_preload_key(struct exec_shard *es, struct keyspace *keyspace, struct bytes key,
+                             bool needs_value, uint64_t *order, struct object **object)
+{
+    *order = hot_key_order(es->hot, keyspace_slot_of_key(es->hot, keyspace, key), key);
+    enum hot_need need = needs_value ? HOT_VALUE : HOT_HEAD;
+    if (hot_find(es->hot, keyspace, *order, key, need, object) != HOT_COLD)
+        return false;
+    return *object == NULL ||
+           (!object_is_held(*object) && !hot_is_string_too_long(es->hot, keyspace, *object));
+}
