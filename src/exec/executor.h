@@ -188,7 +188,8 @@ uint64_t exec_begin_read_index(struct exec *exec, uint32_t shard, uint64_t leade
 void exec_end_read_index(struct exec *exec, uint32_t shard, uint64_t round_us, uint64_t commit);
 
 /* Returns a time, in microseconds since boot, before which all committed entries of the shard are
- * applied, as ReadIndex rounds have shown; 0: none is known. */
+ * applied, as ReadIndex rounds have shown; 0: none is known. At a leader, it is the time at which a
+ * quorum last confirmed that no other node had committed entries. */
 uint64_t exec_replica_time_us(const struct exec *exec, uint32_t shard);
 
 /* Requests ReadIndex rounds until exec_replica_time_us reaches time_us, which is not in the future.

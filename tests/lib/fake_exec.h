@@ -590,9 +590,8 @@ bool exec_request_replica_time(struct exec *exec, uint32_t shard, uint64_t time_
 
 uint64_t exec_replica_time_us(const struct exec *exec, uint32_t shard)
 {
-    (void)exec;
     (void)shard;
-    return 0;
+    return exec->elsewhere == NULL ? UINT64_MAX : 0; /* The fake leader is never cut off. */
 }
 
 bool exec_shard_waits_for_leader(const struct exec *exec, uint32_t shard)

@@ -50,7 +50,11 @@ static uint64_t fresh_as_of_us(const struct exec_shard *es)
 uint64_t exec_replica_time_us(const struct exec *exec, uint32_t shard)
 {
     ASSERT(shard < exec->shard_count);
-    return fresh_as_of_us(&exec->shards[shard]);
+    const struct exec_shard *es = &exec->shards[shard];
+    uint64_t led_us = shard_may_execute(es->shard)
+                          ? shard_leadership_confirmed_us(es->shard, exec->now.boot_us)
+                          : 0;
+    return later_of(fresh_as_of_us(es), led_us);
 }
 
 bool exec_request_replica_time(struct exec *exec, uint32_t shard, uint64_t time_us)

@@ -367,7 +367,7 @@ static void invalidate_all(struct tracking *tracking)
 
 /* A node that is cut off, or cannot store entries, does not see the changes that it would have to
  * report. So that no cache stays old for longer than a replica may, such a node invalidates all
- * keys at this interval. */
+ * keys at this interval. This includes a leader, which may step down much later. */
 static void invalidate_all_if_lagging(struct tracking *tracking)
 {
     const struct sessions *sessions = tracking->sessions;
@@ -378,9 +378,7 @@ static void invalidate_all_if_lagging(struct tracking *tracking)
         return;
     uint64_t applied_us = now_us;
     for (uint32_t id = 0; id < tracking->shard_count; id++) {
-        uint64_t time_us = exec_leads_shard(sessions->exec, id)
-                               ? now_us
-                               : exec_replica_time_us(sessions->exec, id);
+        uint64_t time_us = exec_replica_time_us(sessions->exec, id);
         applied_us = time_us < applied_us ? time_us : applied_us;
     }
     bool lags = now_us - applied_us >= lag_max_us;
