@@ -101,3 +101,8 @@ bool health_has_majority(const struct health *health)
 {
     return !health->contact.has_lost_majority;
 }
+
+uint64_t health_time_without_majority_us(const struct health *health)
+{
+    return health_has_majority(health) ? 0 : health->now_us - health->contact.majority_us;
+}

@@ -98,6 +98,8 @@ enum sickness health_sickness(const struct health *health); /* the worst of all 
 
 /* False if this node has had no contact to a majority of the voters for some seconds. */
 bool health_has_majority(const struct health *health);
+/* Returns for how long this contact has been missing; 0 while health_has_majority is true. */
+uint64_t health_time_without_majority_us(const struct health *health);
 
 /* ---- what clients get ---- */
 

@@ -1,13 +1,15 @@
 /* Describes this node as a Redis master or replica, in ROLE and INFO replication. Tools such as
  * load balancers select the nodes that report "role:master".
  *
- * With `cluster-enabled yes`, a node is a master when it leads a shard. With one shard, only one
- * node is a master at a time, because a leader without a quorum steps down before another one is
- * elected. A node that leads nothing is a replica of the leader of shard 0.
+ * With `cluster-enabled yes`, a node is a master when it leads a shard. A node that leads nothing
+ * is a replica of the leader of shard 0.
  *
  * In plain mode, every node forwards requests to the leaders, so every node is a master. An
  * exception is a node that has had no contact to the leader of a shard for several seconds. It
  * reports that it is a replica whose master is down, so that load balancers avoid it.
+ *
+ * In both modes, a node that has had no majority for several seconds is a replica. With a long
+ * election-timeout, it may still lead shards or remember their leaders, but it serves no requests.
  *
  * With sentinel-port, only the node that this port names is a master, and the others are its
  * replicas. Some clients of Sentinel refuse a replica that reports another role.
@@ -19,6 +21,8 @@
 
 #include "codec/upstream.h"
 #include "exec/exec.h"
+
+enum { CUT_OFF_US = 5000000 }; /* as long as a node without a leader remains a master */
 
 /* True if this node leads at least one shard. It then accepts writes, so load balancers must treat
  * it as a master. */
@@ -191,6 +195,7 @@ static void describe_replica(const struct cluster_state *cluster, struct replica
         return;
     describe_peer(cluster, leader, &out->master);
     out->master.is_linked &= shard_leader(cluster->shards[0]) != 0 &&
+                             health_time_without_majority_us(cluster->health) < CUT_OFF_US &&
                              !stays_dead(cluster, leader->node, PEERS_APPEND) &&
                              !stays_dead(cluster, leader->node, PEERS_FORWARD);
 }
@@ -201,7 +206,8 @@ bool role_is_replica(const struct cluster_state *cluster)
 {
     const struct members *members = cluster_members(cluster);
     bool is_alone = members->count == 1 && members->at[0].node == cluster->identity->node_id;
-    return !is_alone && !leads_any_shard(cluster) && !forwards_all_requests(cluster);
+    return !is_alone && (health_time_without_majority_us(cluster->health) >= CUT_OFF_US ||
+                         (!leads_any_shard(cluster) && !forwards_all_requests(cluster)));
 }
 
 bool role_names_other_master(const struct cluster_state *cluster)
