@@ -87,5 +87,40 @@ def a_replaced_leader_with_a_longer_timeout_answers_no_stale_read_and_can_stop(_
         assert "stopping anyway" not in cluster.nodes[1].log()
 
 
+@test
+def a_leader_that_is_cut_off_warns_caches_and_load_balancers_while_its_requests_wait(_):
+    with Cluster(3) as cluster, cluster.stable_leaders():
+        leader = cluster.wait_for_leader()
+        with cluster.client(leader, protocol=3) as cache, cluster.client(leader) as reader:
+            for setting in ("election-timeout", 60000), ("read-lease", "no"):
+                same(reader("CONFIG", "SET", *setting), b"OK")
+            same(cache.pipeline(("CLIENT", "TRACKING", "ON"), ("GET", "k")), [b"OK", None])
+            cluster.links.isolate(leader)
+            reader.send("GET", "k")
+            assert cache.has_input(30), "the cache stays valid"
+            same(list(cache.read()), [b"invalidate", None])
+            wait_for(lambda: cache("ROLE")[0] == b"slave", 30, "the role of a replica")
+            same(cluster.shard(leader)["role"], "leader")
+            assert not reader.has_input() or reader.read().startswith(b"CLUSTERDOWN")
+            cluster.links.heal()
+            wait_for(lambda: cache("ROLE")[0] == b"master", 30, "the role of a master")
+
+
+@test(waits=True)
+def a_long_failover_of_the_first_shard_stops_the_other_shards(_):
+    with Cluster(3, shards=2) as cluster, cluster.stable_leaders():
+        first, second = cluster.leaders(2)
+        for number in cluster.nodes:
+            with cluster.client(number) as client:
+                same(client("CONFIG", "SET", "election-timeout", 60000), b"OK")
+        with cluster.client(second) as client:
+            same(client("GET", "a"), None)  # The key belongs to shard 1.
+            same(client("CONFIG", "SET", "forward-timeout", 100), b"OK")
+            cluster.kill9(first)
+            error = wait_for(lambda: client("GET", "a"), 30, "an error")
+            assert b"its users are up to date" in error, error
+        cluster.kill9(*set(cluster.nodes) - {first, second})  # Its CONFIG SET would wait, too.
+
+
 if __name__ == "__main__":
     main()

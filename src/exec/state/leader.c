@@ -8,8 +8,8 @@
 #include "exec/state/state.h"
 #include "placement/router.h"
 
-/* Requests wait this long for a new leader, unless forward-timeout is shorter. An election takes
- * one or two seconds. */
+/* Requests wait this long for a new leader, unless forward-timeout is shorter. With the default
+ * election-timeout, an election takes one or two seconds. */
 enum { LEADER_WAIT_US = 5000000 };
 
 /* Returns whether this node is the only member, and will therefore lead as soon as it can. Returns

@@ -6,7 +6,8 @@
 #include "server/session/session.h"
 
 enum {
-    /* Users that were last confirmed this long ago are stale. An election takes much less time. */
+    /* Users that were last confirmed this long ago are stale. A failover is much faster, unless
+     * election-timeout is long. */
     AGE_MAX_US = 5 * 1000 * 1000,
     /* Users are old for this long before they are stale, so the node can give up its shards. */
     WARNING_US = 3 * 1000 * 1000,
