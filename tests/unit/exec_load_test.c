@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 #include "codec/slot.h"
-#include "exec/state/bulk_load.h"
+#include "exec/state/load.h"
 
 struct fixture {
     struct exec_box box;

@@ -9,7 +9,7 @@
 #include "exec/run/run.h"
 #include "exec/run/suspend.h"
 #include "exec/state/counters.h"
-#include "exec/state/bulk_load.h"
+#include "exec/state/load.h"
 #include "exec/state/entry.h"
 #include "exec/state/gate.h"
 #include "keyspace/hot_pages.h"

@@ -26,7 +26,6 @@
 #include "exec/run/suspend.h"
 #include "exec/run/undo.h"
 #include "exec/state/block.h"
-#include "exec/state/bulk_load.h"
 #include "exec/state/counters.h"
 #include "exec/state/effects.h"
 #include "exec/state/entry.h"

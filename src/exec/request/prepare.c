@@ -2,7 +2,6 @@
 
 #include "commands/call_run.h"
 #include "exec/request/route.h"
-#include "exec/state/bulk_load.h"
 #include "exec/state/entry.h"
 #include "exec/state/load.h"
 #include "exec/state/state.h"

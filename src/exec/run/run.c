@@ -13,7 +13,6 @@
 #include "exec/run/shards.h"
 #include "exec/run/suspend.h"
 #include "exec/run/undo.h"
-#include "exec/state/bulk_load.h"
 #include "exec/state/counters.h"
 #include "exec/state/entry.h"
 #include "exec/state/events.h"

@@ -97,7 +97,7 @@ struct request_wait {
     size_t loads_left; /* number of loads that are not finished */
     struct run *run;   /* the run, if the request runs on a fiber; else NULL */
     struct txn *txn;   /* NULL: the request has not begun as a transaction over several shards */
-    struct bulk_load *bulk_load; /* of a request with very many keys (bulk_load.h), or NULL */
+    struct bulk_load *bulk_load; /* of a request with very many keys (load.h), or NULL */
     struct request_block block;
     enum request_stage stage;
     /* For commands on all shards: reads of the shards with smaller ids than this are confirmed. */

@@ -1,11 +1,11 @@
-#include "exec/state/bulk_load.h"
-
+/* Loads the keys of a request with very many keys in slices: see "bulk loads" in load.h. */
 #include "base/mem.h"
 #include "commands/call_run.h"
 #include "exec/state/leader.h"
 #include "exec/state/load.h"
 #include "exec/state/locking.h"
 #include "exec/state/queue.h"
+#include "exec/state/state.h"
 #include "keyspace/hot_pages.h"
 
 struct bulk_command {
