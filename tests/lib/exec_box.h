@@ -327,16 +327,27 @@ BOX_UNUSED static void box_serve(struct exec_box *box)
     fail_msg("a shard does not serve");
 }
 
-/* Flushes all rows to LevelDB and restarts the process, so that no object is in memory. The shards
- * do not serve requests yet. */
-BOX_UNUSED static void box_reopen(struct exec_box *box)
+/* Flushes all rows to LevelDB. */
+BOX_UNUSED static void box_flush_rows(struct exec_box *box)
 {
     box->wants_flush = true;
     box_turns(box, 10);
     box->wants_flush = false;
+}
+
+/* Restarts the process without another turn. The shards do not serve requests yet. */
+BOX_UNUSED static void box_crash_and_open(struct exec_box *box)
+{
     box_close(box);
     kv_memory_crash(box->kv);
     box_open(box);
+}
+
+/* Afterwards, no object is in memory. */
+BOX_UNUSED static void box_reopen(struct exec_box *box)
+{
+    box_flush_rows(box);
+    box_crash_and_open(box);
 }
 
 BOX_UNUSED static void box_restart(struct exec_box *box)

@@ -373,12 +373,17 @@ static void draw_limits(struct world *w, uint64_t seed)
     exec_set_limits(w->source.exec, *limits);
 }
 
+/* Eviction may add an entry in any turn, and flushed entries are not in the log after a start. */
 static void restart_source(struct world *w)
 {
     exec_set_active_expiry(w->source.exec, false);
     box_turns(&w->source, 10);
+    for (uint32_t id = 0; id < w->source.shard_count; id++)
+        shard_keep_log_for_archive(w->source.shards[id], w->read_index[id]);
+    box_flush_rows(&w->source);
     consume(w);
-    box_restart(&w->source);
+    box_crash_and_open(&w->source);
+    box_serve(&w->source);
 }
 
 static void the_consumer_gets_the_same_data(void **state)
