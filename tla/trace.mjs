@@ -7,8 +7,8 @@
 //
 //   MODEL                     name of the module
 //   runsOf(first, count)      the runs for these seeds: {args, bug, others}; args are those of PROGRAM.
-//                             The model must refuse a run with a planted bug; if it does not, the
-//                             runs with the arguments in `others` are tried
+//                             The model must refuse a run with a planted bug, and allow it without;
+//                             if it does not refuse, the runs with the arguments in `others` are tried
 //   translate(events, args)   {parts, complaint}; trace_module.mjs describes a part. complaint: why
 //                             the events are no behaviour, or say too little; null: nothing
 //   SEEDS                     the default of FIRST:COUNT
@@ -74,11 +74,13 @@ class Tracer {
       why);
   }
 
-  checkBug({ args, others = [] }) {
+  // A refusal shows the bug only if the model allows the same run without it.
+  checkBug({ args, bug, others = [] }) {
     for (const each of [args, ...others]) {
       const { problem } = this.run(each);
       if (problem === null) continue;
-      this.say(true, `refuses ${each.join(' ')}: ${problem}`);
+      const { problem: without } = this.run(each.filter((arg) => arg !== bug));
+      this.say(without === null, `refuses ${each.join(' ')}: ${problem}`, `and without the bug: ${without}`);
       return;
     }
     this.say(false, `refuses ${args.join(' ')}`, 'the model allows all runs with this bug');

@@ -17,8 +17,9 @@ const PARTS = 12; // of a run
 // [planted bug, a seed in which it has an effect]. If the simulator draws other faults from this
 // seed one day, the next seeds are tried.
 const BUGS = [['effects_are_not_recorded', 1], ['forwarded_results_ignore_gates', 1],
-  ['receipts_are_ignored', 2], ['requests_are_repeated_at_once', 2], ['receipts_are_sent_at_once', 4],
-  ['earlier_results_are_lost', 11], ['homes_learn_the_commit_index', 25], ['older_epochs_continue', 15]];
+  ['receipts_are_ignored', 4], ['requests_are_repeated_at_once', 2], ['receipts_are_sent_at_once', 22],
+  ['earlier_results_are_lost', 11], ['homes_learn_the_commit_index', 30], ['older_epochs_continue', 22],
+  ['dropped_effects_are_forgotten', 42]];
 const TRIES = 40;
 
 export function runsOf(first, count) {
@@ -31,6 +32,7 @@ export function runsOf(first, count) {
 // ---- what is known of a run
 
 const EPOCH_EVENTS = ['enter', 'leave', 'welcome', 'welcomed'];
+const ANSWERS = { done: 'TakeDone', 'no effect': 'TakeAnswer', unknown: 'TakeUnknown' };
 const EFFECT_LACKS_REPLY = 2, TOMBSTONE = 0;
 
 // The first node that applies an entry shows that it is committed. Adds the number of the process
@@ -144,7 +146,7 @@ class Part {
   end(event) {
     const n = this.numbers.get(event.n), r = event.result;
     if (this.lacksReply.has(n)) return; // the model has no results that are too large for the log
-    const action = event.by !== 'answer' ? 'End' : r === 'done' ? 'TakeDone' : 'TakeAnswer';
+    const action = event.by !== 'answer' ? 'End' : ANSWERS[r];
     this.take(action, event, { n, r, ep: event.by === 'answer' ? this.epochOf(event.ep) : 0 });
   }
 
@@ -178,6 +180,8 @@ class Part {
     else if (event.e === 'receive') this.received.set(`${event.l}/${event.n}`, event.ep);
     else if (event.e === 'effect' || event.e === 'none') this.execute(event);
     else if (event.e === 'end') this.end(event);
+    else if (event.e === 'drop')
+      this.take('Drop', event, { n: this.numbers.get(event.n), ep: this.epochOf(event.ep) });
   }
 
   // Until the client or its home ends, the receipts of the home are lost, or
@@ -241,10 +245,13 @@ const ACTIONS = {
            /\\ (e.n \\in kept'[e.t])`,
   TakeAnswer: `\\E a \\in answers : (a.n = e.n) /\\ (a.e = e.ep) /\\ TakeAnswer(a)`,
   TakeDone: '\\E i \\in 1..Len(log) : (log[i].n = e.n) /\\ TakeDone(i)',
+  TakeUnknown: 'TakeUnknown(e.n)',
+  Drop: 'IF e.n \\in open THEN Drop(e.ep, {e.n}) ELSE UNCHANGED vars',
   End: 'IF result[e.n] = "none yet" THEN GiveUp(e.n) ELSE UNCHANGED vars',
 };
 
-export const EVERY = Object.keys(ACTIONS);
+// TakeUnknown needs a stalled log, which none of the default seeds has.
+export const EVERY = Object.keys(ACTIONS).filter((action) => action !== 'TakeUnknown');
 
 function moduleOf(part) {
   return {

@@ -137,6 +137,8 @@
     X(effects_are_not_recorded)                                                                    \
     /* L8: A home that enters learns the commit index instead of the last index of the log. */     \
     X(homes_learn_the_commit_index)                                                                \
+    /* L8: A deposed leader reports to its own home that no dropped request has had an effect. */  \
+    X(dropped_effects_are_forgotten)                                                               \
     /* A flush does not write the receipts. */                                                     \
     X(flushes_lack_receipts)                                                                       \
     /* A member does not read the receipts of a snapshot that it has received. */                  \

@@ -335,7 +335,8 @@ void home_handle_dropped_requests(struct home *home, uint64_t node, uint64_t epo
         return;
     for (struct list *at = client->requests.next; at != &client->requests; at = at->next) {
         struct home_request *request = CONTAINER_OF(at, struct home_request, by_client);
-        if (request->epoch == epoch && request->answer.number > last_recorded &&
+        bool is_dropped = request->epoch == epoch && !home_is_sent(request);
+        if (is_dropped && request->answer.number > last_recorded &&
             (request->flags & FORWARD_IS_SENT_ONCE) == 0)
             request->may_be_logged = false;
     }

@@ -120,8 +120,8 @@ void home_stop_repeating_scripts(struct home *home);
 
 /* To be called when this node, as a leader, has ended the requests that `node` had sent for a
  * client in an epoch. No log entry has an effect of those after the number `last_recorded`. If they
- * are requests of this home, it needs no new leader to find this out, and their result is
- * HOME_NOT_EXECUTED instead of HOME_UNKNOWN if none is elected. */
+ * are requests of this home, and it has left the epoch, it sends them to the next leader without
+ * waiting for receipts. If none is elected, their result is HOME_NOT_EXECUTED, not HOME_UNKNOWN. */
 void home_handle_dropped_requests(struct home *home, uint64_t node, uint64_t epoch, uint64_t client,
                                   uint64_t last_recorded);
 

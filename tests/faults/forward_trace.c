@@ -26,6 +26,7 @@
  *                                         a node applies an entry with these S rows (effect.h)
  *   {"e":"receipts","h","s","with":[[n,flags],...]}
  *                                         the home receives the receipts that it has queried
+ *   {"e":"drop","h","n","ep"}             the node has dropped its own request without an effect
  *   {"e":"end","h","n","by","ep","result"}
  *                                         The home has the result of a request: "done", "no effect"
  *                                         or "unknown". It comes from an "answer" in this epoch,
@@ -215,6 +216,21 @@ REPLACED(void, home_handle_link, struct home *home, uint64_t node, bool is_up)
     tell_left_shards(home, had_epoch);
 }
 
+REPLACED(void, home_handle_dropped_requests, struct home *home, uint64_t node, uint64_t epoch,
+         uint64_t client_id, uint64_t last_recorded)
+{
+    const struct home_client *client = home_find_client(home, client_id);
+    __real_home_handle_dropped_requests(home, node, epoch, client_id, last_recorded);
+    if (client == NULL || node != home->options.node)
+        return;
+    for (struct list *at = client->requests.next; at != &client->requests; at = at->next) {
+        const struct home_request *request = CONTAINER_OF(at, struct home_request, by_client);
+        if (request->epoch == epoch && !request->may_be_logged)
+            tell("{'e':'drop','h':%llu,'n':%llu,'ep':%llu}\n", U(node), U(request->answer.number),
+                 U(epoch));
+    }
+}
+
 static void tell_end(const struct home *home, const struct home_request *request,
                      const char *result)
 {
@@ -222,11 +238,19 @@ static void tell_end(const struct home *home, const struct home_request *request
          U(request->answer.number), trace.cause, U(trace.epoch), result);
 }
 
+static const char *result_of(const struct home_answer *answer)
+{
+    if (answer->index != 0)
+        return "done";
+    return bytes_start_with(answer->reply, BYTES_LITERAL("-INDETERMINATE")) ? "unknown"
+                                                                            : "no effect";
+}
+
 REPLACED(void, home_end_request, struct home *home, struct home_request *request,
          const struct home_answer *answer)
 {
     if (!request->is_committed) /* see home_store_result */
-        tell_end(home, request, answer->index == 0 ? "no effect" : "done");
+        tell_end(home, request, result_of(answer));
     __real_home_end_request(home, request, answer);
 }
 
@@ -241,7 +265,7 @@ REPLACED(void, home_give_up_request, struct home *home, struct home_request *req
 REPLACED(void, home_store_result, struct home *home, struct home_request *request,
          const struct home_answer *answer)
 {
-    tell_end(home, request, answer->index == 0 ? "no effect" : "done");
+    tell_end(home, request, result_of(answer));
     __real_home_store_result(home, request, answer);
 }
 

@@ -31,7 +31,7 @@ CONSTANTS
     Write,         \* the numbers of the client's writes, in their order
     MaxTerm,
     MaxEpoch,
-    Rare,          \* includes homes that enter at deposed leaders, and writes that the home answers itself
+    Rare,          \* includes homes that enter at deposed leaders, GiveUp, TakeUnknown and Drop
     Gap            \* the rule that this configuration leaves out; "none": the design
 
 ASSUME Gap \in {
@@ -42,7 +42,8 @@ ASSUME Gap \in {
     "older epochs are not read",
     "requests are for one term",
     "repeats wait for the receipts",
-    "entries contain earlier results"}
+    "entries contain earlier results",
+    "dropped writes have no entry"}
 
 Without(rule) == Gap = rule
 
@@ -175,6 +176,13 @@ TakeDone(i) ==
     /\ End({log[i].n}, [n \in Write |-> "done"])
     /\ UNCHANGED <<raft, leader, epoch, entered, asked, flight, welcomes, answers>>
 
+\* The leader has executed the write, but no majority stores its log. So it answers with an error.
+TakeUnknown(n) ==
+    /\ n \in logged
+    /\ \A m \in flight : (m.n # n) \/ (m.e # asked[n].e)
+    /\ End({n}, [k \in Write |-> "unknown"])
+    /\ UNCHANGED <<raft, leader, epoch, entered, asked, flight, welcomes, answers>>
+
 \* ---------------------------------------------------------------- the leaders
 \* L9: a leader serves once its own no-op is committed, until it notices that it is deposed.
 Serves(t) == t \in served
@@ -220,6 +228,19 @@ Read(m, t) ==
        ELSE ExecuteWithEffect(m, t) \/ ExecuteWithoutEffect(m, t)
     /\ UNCHANGED <<log, base, term, served, accepted, epoch, entered, open, logged, asked, welcomes, result>>
 
+\* The writes of epoch e for which their leader has made no entry, and neither for a later write.
+IsAfter(n, entries) == Without("dropped writes have no entry") \/ (\A i \in 1..Len(entries) : entries[i].n < n)
+Unrecorded(e) == {n \in logged : (asked[n].e = e) /\ IsAfter(n, log \o tail[asked[n].t])}
+
+\* The leader of an older epoch is the home's own node, and has dropped the requests of this epoch.
+\* So the home needs no receipts to know that these writes have had no effect.
+Drop(e, writes) ==
+    /\ e < epoch
+    /\ (writes # {}) /\ (writes \subseteq Unrecorded(e))
+    /\ flight' = {m \in flight : m.e # e}
+    /\ logged' = logged \ writes
+    /\ UNCHANGED <<raft, leader, epoch, entered, open, asked, welcomes, answers, result>>
+
 \* The oldest entry of the newest leader's tail is on a quorum.
 Commit ==
     /\ Serves(term)
@@ -260,10 +281,12 @@ Next ==
     \/ \E w \in welcomes : TakeWelcome(w)
     \/ TakeReceipts
     \/ \E n \in (IF Rare THEN Write ELSE {}) : GiveUp(n)
+    \/ \E n \in (IF Rare THEN Write ELSE {}) : TakeUnknown(n)
     \/ \E a \in answers : TakeAnswer(a)
     \/ \E i \in 1..Len(log) : TakeDone(i)
     \/ \E t \in (IF Rare THEN Terms ELSE Present) : Welcome(t)
     \/ \E m \in flight, t \in Present : Read(m, t)
+    \/ \E e \in (IF Rare THEN 1..epoch ELSE {}) : Drop(e, Unrecorded(e))
     \/ Commit
     \/ CommitNoop
     \/ \E t \in Terms, k \in 0..2 : Elect(t, k)

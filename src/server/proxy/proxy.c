@@ -137,7 +137,7 @@ static void free_result(struct gated_result *gated)
 
 static void note_recorded_request(struct proxy *proxy)
 {
-    if (proxy->session->request->result.is_recorded)
+    if (proxy->session->request->result.is_recorded && !NODE_MUTANT(dropped_effects_are_forgotten))
         proxy->last_recorded = proxy->origin.number;
 }
 
