@@ -109,8 +109,8 @@ REPLACED(void, serving_set_leadership, struct serving *serving, uint32_t shard, 
 
 /* ---- messages ---- */
 
-REPLACED(void, transport_send, struct transport *transport, uint64_t node, uint64_t client,
-         const struct forward_message *message)
+static void tell_message(const struct transport *transport, uint64_t node,
+                         const struct forward_message *message)
 {
     int at = node_of_transport(transport);
     if (message->kind == FORWARD_ENTER)
@@ -124,6 +124,15 @@ REPLACED(void, transport_send, struct transport *transport, uint64_t node, uint6
              "'i':%llu}\n",
              U(node), U(trace.nodes[at].incarnations[node - 1]), message->shard, U(message->epoch),
              U(trace.nodes[at].terms[message->shard]), U(message->index));
+}
+
+/* Transactions over several shards have another transport, for messages of another kind. */
+REPLACED(void, transport_send, struct transport *transport, uint64_t node, uint64_t client,
+         const struct forward_message *message)
+{
+    if (message->kind == FORWARD_ENTER || message->kind == FORWARD_REQUEST ||
+        message->kind == FORWARD_WELCOME)
+        tell_message(transport, node, message);
     __real_transport_send(transport, node, client, message);
 }
 
