@@ -92,10 +92,10 @@ REPLACED(enum parts_commit_verdict, parts_commit, struct parts *parts,
 {
     tell_new_entries();
     enum parts_commit_verdict verdict = __real_parts_commit(parts, decision);
-    if (verdict != PARTS_COMMITTED)
+    /* node_close lets runs end outside a turn. Their entries are never proposed. */
+    if (verdict != PARTS_COMMITTED || trace.node == NULL)
         return verdict;
     begin_event("decide", decision->id, decision->id.shard);
-    ASSERT(trace.node != NULL);
     tell(",'i':%llu}\n", U(trace.node->exec->shards[decision->id.shard].hot->open_index));
     return verdict;
 }
