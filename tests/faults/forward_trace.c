@@ -69,6 +69,11 @@ static struct {
 
 REPLACED(struct home *, home_new, const struct home_options *options)
 {
+    /* A node that has ended may have had the same address. */
+    for (int i = 0; i < WIRES_NODES_MAX; i++) {
+        if (trace.nodes[i].transport == options->transport)
+            trace.nodes[i].transport = NULL;
+    }
     trace.nodes[options->node - 1].transport = options->transport;
     tell("{'e':'open','h':%llu,'r':'%llu'}\n", U(options->node), U(options->incarnation));
     return __real_home_new(options);
@@ -96,6 +101,10 @@ REPLACED(struct serving *, serving_new, struct transport *transport, uint32_t sh
 {
     struct serving *serving = __real_serving_new(transport, shard_count);
     int at = node_of_transport(transport);
+    for (int i = 0; i < WIRES_NODES_MAX; i++) {
+        if (trace.nodes[i].serving == serving)
+            trace.nodes[i].serving = NULL;
+    }
     trace.nodes[at].serving = serving;
     memset(trace.nodes[at].terms, 0, sizeof(trace.nodes[at].terms));
     return serving;
