@@ -4,7 +4,7 @@ shortest form."""
 from quoin import OPTIONS
 from resp import Double, Error
 
-from families import both_lists, in_order, pairs, same, timeouts, unordered
+from families import Undefined, both_lists, in_order, pairs, same, timeouts, unordered
 from families._draw import count, index, many, member, members, score
 
 
@@ -48,6 +48,15 @@ def random_members(words, left, right):
     if len(words) == 4 and both_lists(left, right):
         return by_member(left) == by_member(right)
     return unordered(words, left, right)
+
+
+def stored_range(words, left, right):
+    """With a negative offset, Valkey stores members of a large sorted set, and Redis none."""
+    texts = [str(word) for word in words]
+    if left != right and right == 0 and "LIMIT" in texts and \
+            texts[texts.index("LIMIT") + 1].startswith("-"):
+        raise Undefined
+    return same(left, right)
 
 
 def scored(d):
@@ -163,7 +172,7 @@ MAKERS = [
 
 READERS = {"zset": read}
 
-ALIKE = {"zscan": scan, "zrandmember": random_members}
+ALIKE = {"zscan": scan, "zrandmember": random_members, "zrangestore": stored_range}
 ALIKE_70 = {name: alike for name in
          ("zadd", "zincrby", "zscore", "zmscore", "zrange", "zrevrange", "zrangebyscore",
           "zrevrangebyscore", "zpopmin", "zpopmax", "zmpop", "bzpopmin", "bzpopmax", "bzmpop",
