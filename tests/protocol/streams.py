@@ -164,6 +164,15 @@ def xtrim_leaves_the_newest(r):
 
 
 @test
+def an_entry_that_does_not_fit_begins_a_new_node(r):
+    """An approximate trim deletes only whole nodes."""
+    for key, size, trimmed in (("s", 1000, 0), ("t", 3000, 1)):
+        for _ in range(2):
+            r("XADD", key, "*", "f", "x" * size)
+        assert r("XTRIM", key, "MAXLEN", "~", 1) == trimmed, size
+
+
+@test
 def xtrim_refuses_conflicting_options(r):
     asks(r, ("XTRIM s MAXLEN -1", E("ERR The MAXLEN argument must be >= 0.")),
          ("XTRIM s MAXLEN x", NOT_INT), ("XTRIM s MINID x", BAD_ID), ("XTRIM s FOO 1", SYNTAX),

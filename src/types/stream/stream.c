@@ -144,14 +144,17 @@ static bool has_shared_fields(const struct stream_node *node, const struct bytes
 
 enum { NODE_SIZE_MAX = 1 << 24 };
 
-/* Returns true if the next entry needs a new node. NODE_SIZE_MAX limits the size even if the
+/* Returns true if this entry needs a new node. NODE_SIZE_MAX limits the size even if the
  * directives do not. So a node stays below PACK_SIZE_MAX even after one more entry of the maximum
  * size (entry-max). */
-static bool is_node_full(const struct stream_node *node, const struct type_env *env)
+static bool needs_new_node(const struct stream_node *node, const struct bytes *pairs,
+                           uint32_t pair_count, const struct type_env *env)
 {
+    uint64_t size_with_entry = pack_size(node->pack);
+    for (uint32_t i = 0; i < 2 * pair_count; i++)
+        size_with_entry += pairs[i].size;
     return pack_size(node->pack) >= NODE_SIZE_MAX ||
-           (env->stream_node_max_bytes > 0 &&
-            pack_size(node->pack) >= env->stream_node_max_bytes) ||
+           (env->stream_node_max_bytes > 0 && size_with_entry >= env->stream_node_max_bytes) ||
            (env->stream_node_max_entries > 0 &&
             (int64_t)node->added >= env->stream_node_max_entries);
 }
@@ -178,7 +181,7 @@ void stream_add_entry(struct stream *stream, struct stream_id id, const struct b
                       uint32_t pair_count, const struct type_env *env)
 {
     struct stream_node *node = last_node(stream);
-    if (node == NULL || is_node_full(node, env))
+    if (node == NULL || needs_new_node(node, pairs, pair_count, env))
         node = create_node(stream, id, pairs, pair_count);
     stream->nodes_memory -= pack_memory(node->pack);
     bool is_same = has_shared_fields(node, pairs, pair_count);

@@ -31,8 +31,8 @@ static uint64_t count_entries_of_node(const struct edit *edit)
     struct paged_row first;
     if (edit->env->stream_node_max_bytes == 0 || !read_entry_at(edit->value, 0, &first))
         return count;
-    uint64_t fitting = (edit->env->stream_node_max_bytes - 1) / first.value.size + 1;
-    return fitting < count ? fitting : count;
+    uint64_t fitting = (edit->env->stream_node_max_bytes - 1) / first.value.size;
+    return fitting == 0 ? 1 : fitting < count ? fitting : count;
 }
 
 /* Returns true if the trim concerns all of the next `count` entries, which exist. */
