@@ -41,6 +41,13 @@ def is_second_monitor(found):
     return str(found.words[0]).upper() == "MONITOR" and found.left == [] and found.right == [b"OK"]
 
 
+def monitor_runs_script(found):
+    is_script = str(found.words[0]).upper() in ("EVAL", "EVALSHA", "FCALL")
+    if is_script and found.right == [Error(b"ERR Replica can't interact with the keyspace")]:
+        raise families.Undefined  # other monitors see the script only at the reference
+    return False
+
+
 def ends_without_reply(found):
     is_end = str(found.words[0]).upper() in ("QUIT", "CLIENT")
     if is_end and found.left == [] and found.right == ["(closed)"]:
@@ -181,6 +188,8 @@ ROWS = [
      has_no_subscription),
     ("0 MONITOR; 0 MONITOR", "the reference does not reply, and the client would wait for ever",
      is_second_monitor),
+    ("0 MONITOR; 0 EVAL #!lua~flags=no-writes|return~1 0",
+     "a client with MONITOR can run no script, also none with no-writes", monitor_runs_script),
     ("0 CLIENT REPLY OFF; 0 QUIT", "the reference does not close the connection",
      ends_without_reply),
     ("0 MULTI; 0 CLIENT KILL USER default SKIPME no; 0 PING; 0 EXEC",
