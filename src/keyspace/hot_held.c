@@ -230,7 +230,7 @@ void hot_release_held(struct hot *hot, struct held_changes *held)
         struct hot_slot slot = hot_free_held_slot(&hot->held, slot_at(hot, held, i));
         slot.index = hot->open_index;
         hot_append_slot(hot, slot);
-        /* A key that was created and deleted has no row, but an entry with changes needs one. */
+        /* An internal key that was created and deleted has no row, but the entry needs one. */
         slot.keyspace->counts_changed |= !object_is_present(slot.object);
         if (hot_paged_of(slot.object) != NULL)
             paged_keep_written_pages(hot_paged_of(slot.object), hot->open_index);

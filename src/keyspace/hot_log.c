@@ -117,7 +117,7 @@ void hot_append_expiry_rows(const struct hot_slot *slot, struct buf *rows)
 
 /* Appends the K row of a changed key. is_logged is true if the key already had a K row. A new key
  * is written with ROW_PUT_NEW, so that every node adds the key to its key filter. A key that was
- * created and deleted in the same entry gets no row. */
+ * created and deleted in the same entry is only named, because a client may have cached it. */
 void hot_append_key_row(const struct hot_slot *slot, struct buf *rows)
 {
     struct object *object = slot->object;
@@ -127,6 +127,8 @@ void hot_append_key_row(const struct hot_slot *slot, struct buf *rows)
                         object);
     else if (object->is_logged)
         head_row_append(rows, ROW_DELETE, slot->keyspace->id, object);
+    else if (!hot_is_internal_id(slot->keyspace->id))
+        head_row_append(rows, ROW_DELETE, HOT_NO_KEYSPACE_ID, object);
 }
 
 /* Appends a row that only names the changed key, so that clients with CLIENT TRACKING are notified.

@@ -79,6 +79,41 @@ def a_client_gets_one_invalidation_for_a_key_that_it_has_read(server, r, s):
     told(s)
 
 
+# Requests after which the key k is as before, although one of them has read another value.
+UNDONE_CHANGES = [
+    ("DEL k", "SET k 1; GET k; DEL k"),
+    ("DEL k", "RPUSH k a; LLEN k; LPOP k"),
+    ("DEL k", "MULTI; SET k 1; GET k; DEL k; SET other 1; EXEC"),
+    ("DEL k", "SET k 1; GET k; MOVE k 1; SELECT 1; DEL k; SELECT 0"),
+    ("SET k 1", "DEL k; GET k; SET k 1"),
+    ("SET k 1", "INCR k; GET k; DECR k"),
+    ("HSET k f 1", "HSET k g 2; HGETALL k; HDEL k g"),
+    ("SADD k " + " ".join(f"m{i}" for i in range(600)), "SADD k a; SCARD k; SREM k a"),
+    ("SET k 1", "EXPIRE k 100; TTL k; PERSIST k"),
+]
+
+
+@test
+def a_change_that_the_same_pipeline_undoes_is_invalidated(server, r):
+    """The requests of a pipeline share a log entry, which has only the last state of a key."""
+    for options in ([], ["BCAST", "PREFIX", "k"]):
+        for before, text in UNDONE_CHANGES:
+            r("DEL", "k")
+            r(*before.split())
+            server.settle(r)
+            requests = [request.split() for request in text.split("; ")]
+            with server.client() as s:
+                track(s, *options)
+                s.send_raw(b"".join(encode(*request) for request in requests))
+                replies, is_invalidated = 0, False
+                while replies < len(requests) or not is_invalidated:
+                    reply = s.read()
+                    replies += not isinstance(reply, Push)
+                    has_read = replies >= (len(requests) if "EXEC" in text else 2)
+                    is_invalidated |= has_read and isinstance(reply, Push) and \
+                        (reply[1] is None or b"k" in reply[1])
+
+
 @test(only="quoin")
 def a_flush_of_several_shards_sends_one_invalidation(_):
     with Server(shards=4) as server, server.client() as r, server.client() as s:
