@@ -60,7 +60,13 @@ def stored_range(words, left, right):
 
 
 def scored(d):
-    return [word for name in many(d) for word in (score(d), name)]
+    """A listpack cannot store -0. If a later member is too long for it, Redis has already lost the
+    sign, whereas Valkey 9 has not used a listpack at all."""
+    drawn = [(score(d), name) for name in many(d)]
+    last_long = max((at for at, (_, name) in enumerate(drawn)
+                     if isinstance(name, (bytes, str)) and len(name) > 64), default=0)
+    return [word for at, (value, name) in enumerate(drawn)
+            for word in ("0" if value == "-0" and at < last_long else value, name)]
 
 
 def bound(d):
