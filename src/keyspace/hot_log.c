@@ -515,6 +515,8 @@ static void apply_key_row(struct hot *hot, struct mirrored_entry *entry, const s
                           const struct row_key *key)
 {
     ASSERT(hot->head == hot->tail); /* the ring is empty, so every object equals its applied rows */
+    for (int i = 0; key->ksid == HOT_NO_KEYSPACE_ID && i < HOT_DATABASES; i++)
+        notify_watches(hot, row, i, key->name); /* The row does not name the database. */
     struct keyspace *keyspace = hot_find_keyspace(hot, key->ksid);
     if (keyspace == NULL)
         return;
