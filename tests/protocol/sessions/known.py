@@ -3,6 +3,7 @@
 valkey-server 8 is the reference, and Quoin follows Redis 7.2. So most rows are differences between
 these two."""
 
+import itertools
 from collections import namedtuple
 
 import families
@@ -163,6 +164,15 @@ def repeats_invalidations(found):
     return bool(own_keys) and has_same_keys and own_nulls == nulls
 
 
+def precedes_monitor_lines(found):
+    """Lines of MONITOR wait for the commit like replies, so copies of invalidations precede them."""
+    rest = list(itertools.dropwhile(names_keys, found.right))
+    copies = found.right[:len(found.right) - len(rest)]
+    has_line = bool(rest) and isinstance(rest[0], Simple) and b'] "' in rest[0]
+    return has_line and len(rest) == len(found.left) and bool(copies) and \
+        all(copy in rest for copy in copies)
+
+
 def names_keys(item):
     return isinstance(item, list) and item[:1] in ([b"invalidate"], [b"message"]) and \
         isinstance(item[-1], list)
@@ -211,6 +221,8 @@ ROWS = [
      "while replies are off, a transaction has no reply at all", subscribes_without_replies),
     ("0 HELLO 3; 0 CONFIG SET notify-keyspace-events KA; 0 MULTI; 0 SET k v; 0 PSUBSCRIBE *; "
      "0 EXEC", "as above: the client has subscribed before the commit", subscribes_in_transaction),
+    ("0 HELLO 3; 0 MONITOR; 0 CLIENT TRACKING ON BCAST; 1 MULTI; 1 SET k v; 1 GET k; 1 EXEC",
+     "an invalidation is also sent before all output that waits", precedes_monitor_lines),
     ("0 HELLO 3; 0 CLIENT TRACKING ON; 1 SWAPDB 0 1",
      "all cached values may be wrong now, but the reference does not report it", swaps_databases),
     ("0 HELLO 3; 0 CLIENT TRACKING ON; 0 MULTI; 0 SET k v; 0 GET k; 0 EXEC",
@@ -221,11 +233,13 @@ ROWS = [
      "0 FUNCTION LIST; 0 EXEC", "FUNCTION LIST shows committed libraries", lists_own_functions),
 ]
 if OPTIONS.via_follower:
-    # A follower executes PSUBSCRIBE after the commit, so it agrees with the reference here.
+    # A follower executes PSUBSCRIBE and writes lines of MONITOR after the commit, so it agrees with
+    # the reference here.
     ROWS = [
         ("0 MULTI; 0 CONFIG SET notify-keyspace-events KA; 0 EXEC",
          "a setting of the cluster cannot change inside a transaction", configures_cluster),
-        *[row for row in ROWS if "0 SET k v; 0 PSUBSCRIBE *; 0 EXEC" not in row[0]],
+        *[row for row in ROWS if "0 SET k v; 0 PSUBSCRIBE *; 0 EXEC" not in row[0] and
+          row[2] is not precedes_monitor_lines],
     ]
 if SEVERAL_SHARDS:
     ROWS.append(("0 HELLO 3; 0 CLIENT TRACKING ON BCAST; 1 MSET a 1 b 2 c 3 d 4",
