@@ -87,6 +87,14 @@ def subscribes_in_transaction(found):
         any(name.endswith("SUBSCRIBE") for name in names(found))
 
 
+def tracks_in_transaction(found):
+    """A client that turns BCAST on also gets the keys that its transaction has changed before."""
+    rest = [item for item in found.right if not names_keys(item)]
+    turns_on = any([str(word).upper() for word in words[:3]] == ["CLIENT", "TRACKING", "ON"]
+                   for words in found.step[1:])
+    return turns_on and rest == found.left != found.right
+
+
 def swaps_databases(found):
     """Afterwards, Quoin sends no invalidations for the keys that the client has read before."""
     rest = [item for item in found.right if not is_invalidation_of_all(item)]
@@ -221,6 +229,8 @@ ROWS = [
      "while replies are off, a transaction has no reply at all", subscribes_without_replies),
     ("0 HELLO 3; 0 CONFIG SET notify-keyspace-events KA; 0 MULTI; 0 SET k v; 0 PSUBSCRIBE *; "
      "0 EXEC", "as above: the client has subscribed before the commit", subscribes_in_transaction),
+    ("0 HELLO 3; 1 MULTI; 1 SET k v; 1 CLIENT TRACKING ON BCAST REDIRECT <0>; 1 EXEC",
+     "as above: the client has turned tracking on before the commit", tracks_in_transaction),
     ("0 HELLO 3; 0 MONITOR; 0 CLIENT TRACKING ON BCAST; 1 MULTI; 1 SET k v; 1 GET k; 1 EXEC",
      "an invalidation is also sent before all output that waits", precedes_monitor_lines),
     ("0 HELLO 3; 0 CLIENT TRACKING ON; 1 SWAPDB 0 1",
