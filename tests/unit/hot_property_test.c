@@ -215,20 +215,18 @@ static void check_key_op(const struct world *world, const struct row *row,
 {
     for (int d = 0; d < DATABASES; d++) {
         for (int k = 0; k < KEYS; k++) {
-            if (world->executed.databases[d].ksid != key->ksid ||
-                !bytes_equal(key->name, name_of(k)))
-                continue;
             bool was = !world->is_flushed[d] && world->logged.databases[d].keys[k].is_present;
             bool is = world->executed.databases[d].keys[k].is_present;
-            assert_false(is_seen[d][k]);
+            uint32_t ksid = was || is ? world->executed.databases[d].ksid : HOT_NO_KEYSPACE_ID;
+            if (ksid != key->ksid || !bytes_equal(key->name, name_of(k)) ||
+                !world->is_touched[d][k] || is_seen[d][k])
+                continue;
             is_seen[d][k] = true;
-            assert_true(world->is_touched[d][k]);
             assert_int_equal(row->op, !is ? ROW_DELETE : was ? ROW_PUT : ROW_PUT_NEW);
-            assert_true(is || was);
             return;
         }
     }
-    fail_msg("a K row of a key that was not touched");
+    fail_msg("a second K row of a key, or one of a key that was not touched");
 }
 
 static int rank_of(uint8_t kind)
@@ -253,11 +251,8 @@ static void check_entry(const struct world *world, struct bytes rows)
             check_key_op(world, &row, &key, is_seen);
     }
     for (int d = 0; d < DATABASES; d++) {
-        for (int k = 0; k < KEYS; k++) {
-            bool was = !world->is_flushed[d] && world->logged.databases[d].keys[k].is_present;
-            bool is = world->executed.databases[d].keys[k].is_present;
-            assert_int_equal(is_seen[d][k], world->is_touched[d][k] && (was || is));
-        }
+        for (int k = 0; k < KEYS; k++)
+            assert_int_equal(is_seen[d][k], world->is_touched[d][k]);
     }
 }
 
