@@ -201,10 +201,12 @@ def a_watch_at_a_replica_allows_no_write_and_own_writes_outlast_the_leadership(_
 @needs_stable_leaders(nodes)
 def a_watch_at_a_replica_notices_a_key_that_one_entry_creates_and_deletes(_):
     with reader(followers()[0]) as client, nodes()[nodes().leader()].client() as writer:
-        ask(client, "WATCH {a}brief", "OK")
-        writer.pipeline(("MULTI",), ("SET", "{a}brief", 1), ("DEL", "{a}brief"), ("EXEC",))
-        nodes().wait_until_alike()
-        same(client.pipeline(("MULTI",), ("GET", "{a}brief"), ("EXEC",))[-1], NULL_ARRAY)
+        for database in (0, 1):  # The entry does not name the database.
+            ask(writer, f"SELECT {database}", "OK")
+            ask(client, "WATCH {a}brief", "OK")
+            writer.pipeline(("MULTI",), ("SET", "{a}brief", 1), ("DEL", "{a}brief"), ("EXEC",))
+            nodes().wait_until_alike()
+            same(client.pipeline(("MULTI",), ("GET", "{a}brief"), ("EXEC",))[-1], NULL_ARRAY)
 
 
 # --- What tools see ---
