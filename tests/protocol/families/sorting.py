@@ -1,6 +1,6 @@
 """SORT with patterns on lists, sets and sorted sets; RESTORE of invalid payloads."""
 
-from families import Undefined, same, unordered
+from families import Undefined, both_lists, same, unordered
 from families._draw import member, members, score
 
 WEIGHTS = [b"w:%d" % i for i in range(6)] + [b"w:a", b"w:b"]
@@ -16,18 +16,14 @@ def options(d):
     return [word for word in chosen if word != "ALPHA"] if "BY" in chosen else chosen
 
 
-def key_and_options(d):
-    """A part of an unsorted set has any members, so this case gets a list or a sorted set."""
-    chosen = options(d)
-    is_unsorted_part = "nosort" in chosen and "LIMIT" in chosen
-    return [d.one(["ordered:list", "ordered:zset"]) if is_unsorted_part else d.key()] + chosen
-
-
 def sorted_alike(words, left, right):
     """Unsorted results of sets are in any order. redis-server 7.0 attributes the overflow of an
     earlier command (ZADD k 1e5000 m) to a weight, although all weights are small here."""
     if left == b"ERR One or more scores can't be converted into double" != right:
         raise Undefined
+    if "nosort" in words and "LIMIT" in words and both_lists(left, right) and \
+            len(left) == len(right) and "member:" in repr(left) and left != right:
+        raise Undefined  # a part of a large set, which may have any of its members
     return unordered(words, left, right) if "nosort" in words else same(left, right)
 
 
@@ -43,14 +39,12 @@ MAKERS = [
     lambda d: ["ZADD", d.key()] + [word for _ in range(4)
                                    for word in (score(d), d.random.randint(0, 5))],
     lambda d: ["RPUSH", d.key()] + members(d),
-    lambda d: d.one([["RPUSH", "ordered:list"], ["ZADD", "ordered:zset", d.random.randint(0, 3)]]) +
-    [d.random.randint(0, 9)],
     lambda d: ["SET", d.one(WEIGHTS), d.one([1, 2, 3, 10, -5, "1.5", "x", "b"])],
     lambda d: ["HSET", d.one(HASHES), d.one(["weight", "name"]), d.one([1, 2, 3, "x"])],
-    lambda d: ["SORT"] + key_and_options(d),
-    lambda d: ["SORT"] + key_and_options(d),
-    lambda d: ["SORT_RO"] + key_and_options(d),
-    lambda d: ["SORT"] + key_and_options(d) + ["STORE", d.key()],
+    lambda d: ["SORT", d.key()] + options(d),
+    lambda d: ["SORT", d.key()] + options(d),
+    lambda d: ["SORT_RO", d.key()] + options(d),
+    lambda d: ["SORT", d.key()] + options(d) + ["STORE", d.key()],
     lambda d: ["SORT", d.key(), "BY", "w:*", "GET", "#", "GET", "w:*"],
     lambda d: ["RESTORE", d.key(), d.one([0, 1000000, -1, "x"]), payload(d)] +
     d.some([["REPLACE"], ["ABSTTL"], ["IDLETIME", d.one([1, -1])], ["FREQ", d.one([1, 256])],
