@@ -173,7 +173,7 @@ def repeats_invalidations(found):
 
 
 def precedes_monitor_lines(found):
-    """Lines of MONITOR wait for the commit like replies, so copies of invalidations precede them."""
+    """Lines of MONITOR wait for the commit like replies, so copies of invalidations come first."""
     rest = list(itertools.dropwhile(names_keys, found.right))
     copies = found.right[:len(found.right) - len(rest)]
     has_line = bool(rest) and isinstance(rest[0], Simple) and b'] "' in rest[0]
