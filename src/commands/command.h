@@ -103,7 +103,10 @@ enum command_trait {
     TRAIT_REPORTS = 1 << 19,
     TRAIT_LISTS_QUEUES = 1 << 20, /* its reply depends on call_permits_queue (SQS LISTQUEUES) */
     TRAIT_CHANGES_ACCESS_KEYS = 1 << 21, /* needs the same cluster version as SQS */
+    TRAIT_RUNS_REPORT = 1 << 22,         /* runs the command that begins at COMMAND_REPORT_AT */
 };
+
+enum { COMMAND_REPORT_AT = 3 }; /* the argument after OBSERVE NODE id */
 
 /* Which arguments may be passwords or user names. SLOWLOG, MONITOR and the log hide them. */
 enum command_secrets {

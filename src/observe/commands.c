@@ -141,8 +141,8 @@ static const struct command observe_subcommands[] = {
     {SHOWING_ROW("history", -2, observe_history), .traits = TRAIT_REPORTS,
      .arguments = history_arguments, .complexity = "O(N) where N is the number of samples returned",
      .summary = "Returns samples of the metrics of this node from the last hour."},
-    {SHOWING_ROW("node", -4, observe_node_command), .arguments = node_arguments,
-     .complexity = "That of the command",
+    {SHOWING_ROW("node", -4, observe_node_command), .traits = TRAIT_RUNS_REPORT,
+     .arguments = node_arguments, .complexity = "That of the command",
      .summary = "Runs a command that shows the state of a node on any member."},
     {
         .name = "keyshard",

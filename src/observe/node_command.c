@@ -11,8 +11,6 @@
 #include "server/request/lifetime.h"
 #include "server/request/requests.h"
 
-enum { INNER_AT = 3 }; /* OBSERVE NODE id */
-
 /* ---- checking and running the inner command, on either node ---- */
 
 static void reply_denial(struct session *session, const struct acl_request *inner,
@@ -177,7 +175,8 @@ static bool is_too_large(const struct acl_request *inner)
 void observe_node_command(struct call *c)
 {
     const struct observe *observe = call_context(c);
-    struct acl_request inner = {.argv = c->argv + INNER_AT, .argc = c->argc - INNER_AT};
+    struct acl_request inner = {.argv = c->argv + COMMAND_REPORT_AT,
+                                .argc = c->argc - COMMAND_REPORT_AT};
     int64_t node;
     if (!call_parse_int_range(c, 2, 1, INT64_MAX, &node, "ERR the node must be a positive number"))
         return;

@@ -6,6 +6,7 @@ a single node, through a follower, and on a node that does not know the present 
 import contextlib
 import os
 import re
+import select
 import sys
 import time
 
@@ -413,8 +414,9 @@ def a_node_that_starts_alone_can_be_examined_but_trusts_no_stored_user(_):
                  ("ACL LIST", STALE), ("SUBSCRIBE c", STALE), ("PUBLISH c m", STALE),
                  ("MONITOR", STALE), ("CLIENT TRACKING ON BCAST", STALE),
                  ("SET k v", E("CLUSTERDOWN …")))
-            queue(nobody, "PUBLISH c m")
-            ask(nobody, "EXEC", E("EXECABORT Transaction discarded because of: " + STALE))
+            for requests in (["PUBLISH c m"], ["AUTH anna pw", "SET k v"]):
+                queue(nobody, *requests)
+                ask(nobody, "EXEC", E("EXECABORT Transaction discarded because of: " + STALE))
             asks(operator, ("AUTH operator no", WRONG), ("AUTH operator pw", "OK"),
                  ("GET k", STALE), ("CONFIG SET forward-timeout 60000", "OK"))
             assert b"raft_role" in operator("INFO", "raft")
@@ -425,6 +427,53 @@ def a_node_that_starts_alone_can_be_examined_but_trusts_no_stored_user(_):
             is_error(nobody.read(), NO_LOGIN)
             expect_end(operator)
             asks(nobody, ("AUTH anna pw", WRONG), ("AUTH new", "OK"), ("GET k", None))
+
+
+@contextlib.contextmanager
+def patient_node_that_starts_alone():
+    """A cluster, and the number of its node that is cut off and lets requests wait."""
+    with Cluster(3, cluster_enabled="no") as cluster:
+        alone = cluster.followers(cluster.wait_for_leader())[0]
+        same(cluster.nodes[alone].stop(), 0)
+        cluster.links.isolate(alone)
+        cluster.nodes[alone].directives["forward-timeout"] = 600_000
+        cluster.restart(alone)
+        yield cluster, alone
+
+
+def shortest_requests(commands):
+    """One for each command and subcommand in a reply of COMMAND."""
+    for name, arity, *_, subcommands in commands:
+        words = name.split(b"|")
+        yield words + [1] * (abs(arity) - len(words))
+        yield from shortest_requests(subcommands)
+
+
+@test(only="quoin")
+def no_command_is_refused_for_stale_users_before_it_has_waited(_):
+    with patient_node_that_starts_alone() as (cluster, alone), cluster.client(alone) as other:
+        requests = list(shortest_requests(other("COMMAND")))
+        assert len(requests) > 300, requests
+        requests += [["OBSERVE", "NODE", alone, *request] for request in requests]
+        for request in requests:
+            with cluster.client(alone) as client:
+                ask(client, "PING", "PONG")
+                client.send(*request)
+                other("PING"), other("PING")  # The turn of the request has ended.
+                if select.select([client.socket], [], [], 0)[0]:
+                    assert STALE.encode() not in client.socket.recv(1000), request
+
+
+@test(only="quoin")
+def a_report_and_a_login_inside_another_request_wait_for_the_users(_):
+    with patient_node_that_starts_alone() as (cluster, alone), cluster.client(alone) as observer, \
+            cluster.client(alone) as writer, cluster.client(alone) as other:
+        observer.send("OBSERVE", "NODE", alone, "SLOWLOG", "GET", 0)
+        queue(writer, "AUTH default any", "SET k v")
+        writer.send("EXEC")
+        assert b"users_state:waiting" in other("OBSERVE", "NODE", alone, "INFO", "raft")
+        cluster.links.heal()
+        same((observer.read(), writer.read()), ([], [b"OK", b"OK"]))
 
 
 @test(only="quoin")

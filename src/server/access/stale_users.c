@@ -156,10 +156,10 @@ static bool is_only_configured(const struct user *user)
     return user->is_configured && !user->is_overridden && !user->has_unapplied_record;
 }
 
-static bool is_login(const struct session *session, const struct command *command)
+static bool is_login(const struct command *command, int argc)
 {
     return command_has_trait(command, TRAIT_LOGS_IN) ||
-           (command_has_trait(command, TRAIT_OPTIONS_LOG_IN) && session->request->argc > 2);
+           (command_has_trait(command, TRAIT_OPTIONS_LOG_IN) && argc > 2);
 }
 
 /* Returns whether the command shows users, or what other clients do with keys. */
@@ -188,6 +188,21 @@ static bool is_local_administration(const struct session *session, const struct 
            is_only_configured(session->login.user) && session->peer.is_on_this_machine;
 }
 
+/* After the wait, stale_users_prevent_report decides about such a request. */
+static bool runs_report_that_needs_users(const struct session *session,
+                                         const struct command *command)
+{
+    if (!command_has_trait(command, TRAIT_RUNS_REPORT))
+        return false;
+    const struct request *request = session->request;
+    const struct command *container;
+    const struct command *report =
+        command_table_resolve(session->sessions->table, request->argv + COMMAND_REPORT_AT,
+                              request->argc - COMMAND_REPORT_AT, &container);
+    return report != NULL && command_has_trait(report, TRAIT_REPORTS) &&
+           !is_harmless(report, container);
+}
+
 /* The home executes the local commands of a forwarded transaction itself. */
 static bool are_local_commands_harmless(const struct sessions *sessions,
                                         const struct request *request)
@@ -196,7 +211,8 @@ static bool are_local_commands_harmless(const struct sessions *sessions,
         const struct queued *queued = &request->queue[i];
         const struct command *container;
         (void)command_table_resolve(sessions->table, queued->argv, queued->argc, &container);
-        if ((queued->command->runs & RUN_LOCAL) != 0 && !is_harmless(queued->command, container))
+        if (is_login(queued->command, queued->argc) ||
+            ((queued->command->runs & RUN_LOCAL) != 0 && !is_harmless(queued->command, container)))
             return false;
     }
     return true;
@@ -259,7 +275,7 @@ bool stale_users_prevent_request(const struct logins *logins, const struct sessi
      * Blocked requests need no check, because no write that could wake them is executed. */
     if (session->front_end->has_remote_clients)
         return !is_harmless(command, session->last_container);
-    if (is_login(session, command))
+    if (is_login(command, session->request->argc) || runs_report_that_needs_users(session, command))
         return may_wait(logins, session);
     if (!session->login.is_authenticated && session->login.user->has_unapplied_record)
         return !command_has_trait(command, TRAIT_QUITS);
