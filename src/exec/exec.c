@@ -7,6 +7,7 @@
 #include "exec/background/own_request.h"
 #include "exec/coordinator/coordinators.h"
 #include "exec/coordinator/steps.h"
+#include "exec/load/load.h"
 #include "exec/paging/paging.h"
 #include "exec/part/parts.h"
 #include "exec/part/remote_waiters.h"
@@ -173,6 +174,7 @@ static bool restore_metadata(struct exec_shard *es, struct buf *error)
 static void create_parts(struct exec *exec, const struct exec_options *options)
 {
     struct exec_parts parts = {
+        .loader = loader_new(exec->shard_count),
         .runs = runs_new(),
         .background = background_new(exec->shard_count),
         .move_driver = move_driver_new(),
@@ -276,6 +278,7 @@ void exec_free(struct exec *exec)
     txn_wire_free(exec->parts.txn_wire);
     remote_waiters_free(exec->parts.remote_waiters);
     freshness_free(exec->parts.freshness);
+    exec_free_loader(exec);
     exec_state_free(exec);
 }
 

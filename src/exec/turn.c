@@ -6,6 +6,7 @@
 #include "exec/background/memory.h"
 #include "exec/commands/record_writes.h"
 #include "exec/coordinator/coordinators.h"
+#include "exec/load/load.h"
 #include "exec/paging/paging.h"
 #include "exec/part/parts.h"
 #include "exec/part/remote_waiters.h"
@@ -23,7 +24,6 @@
 #include "exec/state/gate.h"
 #include "exec/state/large_entry.h"
 #include "exec/state/leader.h"
-#include "exec/state/load.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
 #include "exec/warm/warm.h"
@@ -259,7 +259,7 @@ void exec_end_turn(struct exec *exec)
 static bool has_work(const struct exec_shard *es)
 {
     if (es->holder != NULL || exec_is_lent(es) || es->hot->is_open || !list_is_empty(&es->queue) ||
-        !list_is_empty(&es->loads.all) || waiters_has_woken(es->waiters))
+        exec_has_loads(es) || waiters_has_woken(es->waiters))
         return true;
     return es->leadership.term != shard_lead_term(es->shard) || es->large.entry != NULL ||
            hot_has_applied_changes(es->hot) || !garbage_is_empty(&es->hot->garbage) ||
@@ -326,7 +326,7 @@ bool exec_is_idle(const struct exec *exec)
             !exec_leads(es) || shard_applied_index(es->shard) == shard_last_index(es->shard);
         if (es->holder != NULL && es->holder->request->result.is_culprit)
             continue; /* This request may never end. */
-        if (es->holder != NULL || !list_is_empty(&es->loads.all) || es->hot->is_open || !is_applied)
+        if (es->holder != NULL || exec_has_loads(es) || es->hot->is_open || !is_applied)
             return false;
     }
     return list_is_empty(&exec->queues.ready) && list_is_empty(&exec->queues.finished) &&

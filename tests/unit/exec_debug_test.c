@@ -1,6 +1,7 @@
 /* DEBUG: what its subcommands show, and RELOAD, which drops everything from memory. */
 #include "exec_rival.h"
 
+#include "exec/load/load.h"
 #include "forward/report.h"
 
 static void object_shows_encoding_and_size(void **state)
@@ -205,9 +206,9 @@ static void reload_of_two_databases_ends_when_leadership_is_lost(void **state)
     call(f, &f->a, "SET k v");
     call(f, &f->b, "SET k v");
     send(f, &f->a, "DEBUG RELOAD");
-    for (int i = 0; i < 100 && list_is_empty(&f->box.exec->shards[0].loads.all); i++)
+    for (int i = 0; i < 100 && !exec_has_loads(&f->box.exec->shards[0]); i++)
         box_turn(&f->box);
-    assert_false(list_is_empty(&f->box.exec->shards[0].loads.all));
+    assert_true(exec_has_loads(&f->box.exec->shards[0]));
     f->box.holds_readers = true;
     exec_set_leader(f->box.exec, 0, "host:7003");
     lose(f, 0);
@@ -228,7 +229,7 @@ static void digest_of_two_cold_keys_ends_when_leadership_is_lost(void **state)
     box_turns(&f->box, 10);
     f->box.holds_readers = true;
     send(f, &f->a, "DEBUG DIGEST-VALUE k l");
-    assert_false(list_is_empty(&f->box.exec->shards[0].loads.all));
+    assert_true(exec_has_loads(&f->box.exec->shards[0]));
     exec_set_leader(f->box.exec, 0, "host:7003");
     lose(f, 0);
     f->box.holds_readers = false;

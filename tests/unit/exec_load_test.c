@@ -5,7 +5,8 @@
 
 #include "base/mem.h"
 #include "codec/slot.h"
-#include "exec/state/load.h"
+#include "exec/load/bulk_load.h"
+#include "exec/load/load.h"
 
 struct fixture {
     struct exec_box box;
@@ -539,7 +540,7 @@ static void loads_of_many_buffered_rows_start_in_several_turns(void **state)
         add_cold_set(f, keys[i], 3000);
     box_turns(&f->box, 10);
     f->box.holds_readers = true;
-    const struct loader *loader = &f->box.exec->loader;
+    const struct loader *loader = f->box.exec->parts.loader;
     send(f, &f->a, "SINTERCARD 7 a b c d e f g");
     for (size_t reads = 3; reads < COUNT_OF(keys); reads += 3) {
         assert_int_equal(loader->reads_in_progress, reads);
@@ -628,7 +629,7 @@ static void many_keys_are_loaded_once_in_a_full_memory_while_runs_hold_the_shard
     assert_int_equal(strtol(box_reply(&f->a) + 1, NULL, 10), MANY);
     assert_int_equal(exec_counters(f->box.exec).loads, MANY);
     box_turns(&f->box, 50);
-    assert_true(list_is_empty(&f->box.exec->shards[0].loads.all));
+    assert_false(exec_has_loads(&f->box.exec->shards[0]));
     mem_free(many);
     fixture_free(f);
 }
@@ -664,10 +665,10 @@ static void the_loads_of_a_cancelled_bulk_load_are_freed_in_later_turns(void **s
     assert_true(exec_cancel_request(f->box.exec, &f->a.request));
     f->a.is_done = true;
     mem_free(many);
-    assert_false(list_is_empty(&f->box.exec->loader.left));
+    assert_false(list_is_empty(&f->box.exec->parts.loader->left));
     assert_true(exec_has_work(f->box.exec));
     box_turns(&f->box, 50);
-    assert_true(list_is_empty(&f->box.exec->shards[0].loads.all));
+    assert_false(exec_has_loads(&f->box.exec->shards[0]));
     fixture_free(f);
 }
 

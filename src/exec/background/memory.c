@@ -3,10 +3,10 @@
 #include "base/mem.h"
 #include "exec/background/background.h"
 #include "exec/background/evict.h"
+#include "exec/load/load.h"
 #include "exec/run/offload.h"
 #include "exec/run/run.h"
 #include "exec/state/counters.h"
-#include "exec/state/load.h"
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
 #include "keyspace/hot_pages.h"
@@ -185,7 +185,7 @@ static void page_out_objects(struct exec *exec)
         memory = page_out_followed_objects(exec, memory, memory_max);
         memory_max += memory_max / PAGE_OUT_SLACK_SHARE;
     }
-    loader_set_memory_full(&exec->loader, memory > memory_max - memory_max / FULL_SHARE);
+    loader_set_memory_full(exec->parts.loader, memory > memory_max - memory_max / FULL_SHARE);
     if (memory > memory_max)
         page_out_share(exec, (double)(memory - memory_max) / (double)memory, false);
 }

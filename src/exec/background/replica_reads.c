@@ -2,8 +2,8 @@
 
 #include "codec/slot.h"
 #include "exec/background/background.h"
+#include "exec/load/load.h"
 #include "exec/state/leader.h"
-#include "exec/state/load.h"
 #include "forward/home.h"
 #include "forward/read_sample.h"
 

@@ -4,12 +4,12 @@
 #include "codec/slot.h"
 #include "commands/call_run.h"
 #include "exec/commands/tables.h"
+#include "exec/load/load.h"
 #include "exec/records/following.h"
 #include "exec/run/outcome.h"
 #include "exec/run/run.h"
 #include "exec/run/suspend.h"
 #include "exec/state/entry.h"
-#include "exec/state/load.h"
 #include "exec/state/state.h"
 #include "keyspace/signals/watch.h"
 

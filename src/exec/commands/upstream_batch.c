@@ -14,6 +14,7 @@
 #include "exec/background/memory.h"
 #include "exec/commands/upstream_piece.h"
 #include "exec/coordinator/attempts.h"
+#include "exec/load/load.h"
 #include "exec/part/upstream_position.h"
 #include "exec/records/following.h"
 #include "exec/records/stored_scripts.h"

@@ -1,5 +1,6 @@
 #include "exec/paging/conversion.h"
 
+#include "exec/load/load.h"
 #include "exec/state/counters.h"
 #include "exec/state/entry.h"
 #include "keyspace/hot_pages.h"
@@ -305,7 +306,7 @@ bool conversion_has_work(const struct conversion *conversion)
     const struct exec_shard *es = conversion->rows.es;
     const struct hot_pages *pages = es->hot->pages;
     return conversion->stage != CONVERSION_IDLE || pages->candidates.count > 0 ||
-           pages->unfinished_index_id != 0 || es->loads.conversion != NULL;
+           pages->unfinished_index_id != 0 || loads_of(es)->conversion != NULL;
 }
 
 void conversion_continue(struct conversion *conversion)

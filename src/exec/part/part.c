@@ -5,6 +5,7 @@
 #include "base/mutants.h"
 #include "base/version.h"
 #include "codec/row_key.h"
+#include "exec/load/load.h"
 #include "exec/part/remote_waiters.h"
 #include "exec/part/step.h"
 #include "exec/part/upstream_position.h"

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/mutants.h"
 #include "codec/row_key.h"
+#include "exec/load/load.h"
 #include "exec/part/decisions.h"
 #include "exec/part/part.h"
 #include "exec/part/remote_waiters.h"

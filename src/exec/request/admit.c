@@ -5,12 +5,12 @@
 #include "base/mutants.h"
 #include "exec/background/evict.h"
 #include "exec/background/own_request.h"
+#include "exec/load/load.h"
 #include "exec/records/following.h"
 #include "exec/replica/freshness.h"
 #include "exec/request/route.h"
 #include "exec/run/run.h"
 #include "exec/state/leader.h"
-#include "exec/state/load.h"
 #include "exec/state/state.h"
 #include "placement/router.h"
 
@@ -534,7 +534,7 @@ struct admission exec_admit(struct exec *exec, struct request *request, struct r
     const char *denial = find_lost_permission(exec, request);
     if (denial != NULL)
         return refuse_request(request, denial);
-    if (exec_take_load_failure(request) && !must_retry_at_leader(request))
+    if (request_take_load_failure(request) && !must_retry_at_leader(request))
         return (struct admission){.verdict = ADMIT_REFUSE,
                                   .error = "IOERR a value could not be read from disk; see the log",
                                   .error_prefix = ""};

@@ -4,10 +4,12 @@
 #include "commands/call_run.h"
 #include "exec/background/background.h"
 #include "exec/background/element_expiry.h"
-#include "exec/background/memory.h"
 #include "exec/background/expiry.h"
+#include "exec/background/memory.h"
 #include "exec/background/own_request.h"
 #include "exec/background/replica_reads.h"
+#include "exec/load/bulk_load.h"
+#include "exec/load/load.h"
 #include "exec/paging/paging.h"
 #include "exec/part/parts.h"
 #include "exec/part/remote_waiters.h"
@@ -15,10 +17,10 @@
 #include "exec/replica/freshness.h"
 #include "exec/request/admit.h"
 #include "exec/request/move_driver.h"
-#include "exec/request/over_shards.h"
-#include "exec/request/queue_sampler.h"
 #include "exec/request/once.h"
+#include "exec/request/over_shards.h"
 #include "exec/request/prepare.h"
+#include "exec/request/queue_sampler.h"
 #include "exec/request/route.h"
 #include "exec/request/transaction.h"
 #include "exec/run/culprits.h"
@@ -30,7 +32,6 @@
 #include "exec/state/effects.h"
 #include "exec/state/entry.h"
 #include "exec/state/gate.h"
-#include "exec/state/load.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
 #include "forward/report.h"
@@ -126,14 +127,14 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
     struct exec *exec = es->exec;
     struct call c;
     exec_prepare_call(es, &c, request);
-    loader_begin_command(&exec->loader, request);
+    loader_begin_command(exec->parts.loader, request);
     if (!c.shard.keyspace->is_complete && !exec_load_call_keys(es, &c, request))
         return wait_for_keys(exec, request);
     exec_open_entry(es);
     struct once_reply once;
     exec_begin_once(&once, request, &c);
     call_run(&c);
-    if (exec->loader.replaced_key.data != NULL)
+    if (exec->parts.loader->replaced_key.data != NULL)
         exec_drop_replaced_key(es, c.shard.keyspace);
     exec_end_once(&once, es, request, &c);
     if (c.needs_fiber) {
@@ -146,7 +147,7 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
         return wait_for_key_change(es, request, &c);
     if (call_awaits_pages(&c))
         return exec_wait_for_pages(request, c.random);
-    if (exec->loader.has_read_now)
+    if (exec->parts.loader->has_read_now)
         exec_drop_key_read_now(es, &c);
     request_note_call(request, &c);
     exec_record_effect(es, request, c.shard.gate, (struct effect_facts){0});

@@ -14,10 +14,10 @@
 #include "codec/resp/resp_stored.h"
 #include "commands/call_run.h"
 #include "exec/background/evict.h"
+#include "exec/load/load.h"
 #include "exec/run/run.h"
 #include "exec/state/block.h"
 #include "exec/state/entry.h"
-#include "exec/state/load.h"
 #include "exec/state/state.h"
 
 enum { DIGEST_SIZE = 16, HEAD_SIZE = DIGEST_SIZE + 1, ENTRY_SHARE = 8 };

@@ -2,7 +2,7 @@
  * (server/request/lookup.h). */
 #include "codec/slot.h"
 #include "commands/call_run.h"
-#include "exec/state/load.h"
+#include "exec/load/load.h"
 #include "exec/state/state.h"
 #include "placement/router.h"
 #include "types/all/types.h"

@@ -1,9 +1,10 @@
 #include "exec/request/prepare.h"
 
 #include "commands/call_run.h"
+#include "exec/load/bulk_load.h"
+#include "exec/load/load.h"
 #include "exec/request/route.h"
 #include "exec/state/entry.h"
-#include "exec/state/load.h"
 #include "exec/state/state.h"
 #include "keyspace/signals/watch.h"
 
@@ -101,7 +102,7 @@ bool exec_load_call_keys(struct exec_shard *es, struct call *c, struct request *
     ASSERT(is_loaded == (request->wait.loads_left == 0));
     /* A row in memory may be damaged, too. The command would stop after some of its keys. */
     if (es->exec->counters.load_errors != errors)
-        exec_note_load_failure(request);
+        request_note_load_failure(request);
     return is_loaded && !request->wait.has_load_failed;
 }
 

@@ -2,7 +2,7 @@
  * by its queued commands. The results do not depend on the state of any shard. */
 #pragma once
 
-#include "exec/state/load.h"
+#include "exec/load/load.h"
 
 enum route_kind {
     ROUTE_NONE,       /* an EXEC whose commands use no shard (SELECT, PING) */

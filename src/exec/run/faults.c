@@ -2,10 +2,10 @@
 
 #include "base/mem.h"
 #include "base/mutants.h"
+#include "exec/load/load.h"
 #include "exec/paging/paging.h"
 #include "exec/run/suspend.h"
 #include "exec/state/counters.h"
-#include "exec/state/load.h"
 #include "keyspace/hot_pages.h"
 #include "placement/router.h"
 
@@ -89,8 +89,8 @@ static enum call_page_result choose_reaction(struct exec_shard *es, const struct
     if (run == NULL) {
         /* A command that writes has a run. */
         ASSERT(es->hot->pages->edit == NULL && c->changes == 0);
-        return has_restarts_left(es->exec->loader.request) ? CALL_PAGES_AWAITED
-                                                           : CALL_PAGES_NEED_FIBER;
+        return has_restarts_left(es->exec->parts.loader->request) ? CALL_PAGES_AWAITED
+                                                                  : CALL_PAGES_NEED_FIBER;
     }
     ASSERT(es->holder == run || NODE_MUTANT(holder_is_ignored));
     if (exec_may_restart_run(run) && has_restarts_left(run->request))
@@ -125,6 +125,6 @@ enum call_page_result exec_load_pages(struct call *c, struct paged *paged, struc
     struct keyspace *keyspace = hot_find_keyspace_of_paged(es->hot, paged);
     for (size_t i = 0; i < count; i++)
         exec_join_load(exec_load_page(es, keyspace, paged, reads[i]),
-                       run != NULL ? run->request : es->exec->loader.request);
+                       run != NULL ? run->request : es->exec->parts.loader->request);
     return reaction == CALL_PAGES_AWAITED ? reaction : wait_for_pages(run);
 }

@@ -4,6 +4,8 @@
 
 #include "base/mem.h"
 #include "commands/call_run.h"
+#include "exec/load/bulk_load.h"
+#include "exec/load/load.h"
 #include "exec/records/following.h"
 #include "exec/run/fiber.h"
 #include "exec/run/lend.h"
@@ -18,7 +20,6 @@
 #include "exec/state/events.h"
 #include "exec/state/gate.h"
 #include "exec/state/leader.h"
-#include "exec/state/load.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
 #include "script/engine.h"

@@ -2,12 +2,12 @@
 
 #include "base/mutants.h"
 #include "commands/call_run.h"
+#include "exec/load/load.h"
 #include "exec/run/faults.h"
 #include "exec/run/fiber.h"
 #include "exec/run/run.h"
 #include "exec/state/counters.h"
 #include "exec/state/entry.h"
-#include "exec/state/load.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
 #include "keyspace/hot_held.h"
@@ -127,7 +127,7 @@ enum run_wake exec_wait_for_loads(struct run *run, enum run_keeps keeps)
     if (list_is_empty(&run->request->wait.loads))
         return RUN_WOKEN;
     enum run_wake wake = exec_suspend(run, keeps);
-    return exec_take_load_failure(run->request) && wake == RUN_WOKEN ? RUN_FAILED : wake;
+    return request_take_load_failure(run->request) && wake == RUN_WOKEN ? RUN_FAILED : wake;
 }
 
 enum run_wake exec_load_key_and_wait(struct run *run, struct exec_shard *es,

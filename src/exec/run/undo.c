@@ -1,11 +1,11 @@
 #include "exec/run/undo.h"
 
 #include "commands/call_run.h"
+#include "exec/load/load.h"
 #include "exec/run/run.h"
 #include "exec/run/suspend.h"
 #include "exec/state/entry.h"
 #include "exec/state/events.h"
-#include "exec/state/load.h"
 #include "exec/state/state.h"
 #include "keyspace/signals/watch.h"
 

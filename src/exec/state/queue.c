@@ -65,6 +65,15 @@ enum exec_result exec_wait_for_pages(struct request *request, uint64_t random)
     return exec_wait_for_joined_loads(request);
 }
 
+void exec_wait_for_next_slice(struct exec *exec, struct request *request)
+{
+    request->wait.stage = STAGE_LOADING;
+    if (request->wait.loads_left == 0) {
+        exec_continue_in_next_turn(exec, request);
+        exec_wake_now(exec);
+    }
+}
+
 enum exec_result exec_wait_in_run(struct request *request)
 {
     request->wait.stage = STAGE_RUNNING;

@@ -27,11 +27,15 @@ void exec_wake_queued_requests(struct exec_shard *es);
  * completes outside of exec_run and exec_next_finished_request. */
 void exec_add_finished_request(struct exec *exec, struct request *request);
 
-/* Makes a request without a run wait for the loads that it has joined (load.h). */
+/* Makes a request without a run wait for the loads that it has joined (exec/load/load.h). */
 enum exec_result exec_wait_for_joined_loads(struct request *request);
 
 /* The same after call_awaits_pages. The command starts again with the same call.random. */
 enum exec_result exec_wait_for_pages(struct request *request, uint64_t random);
+
+/* Makes the request wait after a slice of its bulk load: for the loads that it has joined, or
+ * without them for the next turn. */
+void exec_wait_for_next_slice(struct exec *exec, struct request *request);
 
 /* Records that the run of the request is suspended. */
 enum exec_result exec_wait_in_run(struct request *request);

@@ -97,7 +97,7 @@ struct request_wait {
     size_t loads_left; /* number of loads that are not finished */
     struct run *run;   /* the run, if the request runs on a fiber; else NULL */
     struct txn *txn;   /* NULL: the request has not begun as a transaction over several shards */
-    struct bulk_load *bulk_load; /* of a request with very many keys (load.h), or NULL */
+    struct bulk_load *bulk_load; /* of a request with very many keys (exec/load/), or NULL */
     struct request_block block;
     enum request_stage stage;
     /* For commands on all shards: reads of the shards with smaller ids than this are confirmed. */
@@ -388,6 +388,37 @@ static inline bool request_update_reported_state(struct request *request, bool i
 static inline void request_set_run(struct request *request, struct run *run)
 {
     request->wait.run = run;
+}
+
+/* NULL: the bulk load was freed. */
+static inline void request_set_bulk_load(struct request *request, struct bulk_load *bulk_load)
+{
+    request->wait.bulk_load = bulk_load;
+}
+
+static inline void request_begin_wait_for_load(struct request *request)
+{
+    request->wait.loads_left++;
+}
+
+/* Returns whether the request waits for no other load. */
+static inline bool request_end_wait_for_load(struct request *request)
+{
+    ASSERT(request->wait.loads_left > 0);
+    return --request->wait.loads_left == 0;
+}
+
+static inline void request_note_load_failure(struct request *request)
+{
+    request->wait.has_load_failed = true;
+}
+
+/* Returns whether a load of the request has failed since the last call. */
+static inline bool request_take_load_failure(struct request *request)
+{
+    bool has_failed = request->wait.has_load_failed;
+    request->wait.has_load_failed = false;
+    return has_failed;
 }
 
 static inline void request_set_replica_read(struct request *request, bool reads_replica)

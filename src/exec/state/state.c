@@ -6,7 +6,6 @@
 #include "exec/state/effects.h"
 #include "exec/state/events.h"
 #include "exec/state/large_entry.h"
-#include "exec/state/load.h"
 #include "exec/state/loan.h"
 #include "exec/state/queue.h"
 #include "placement/router.h"
@@ -30,7 +29,6 @@ static void init_shard(struct exec *exec, const struct exec_options *options, ui
                                      .is_memory_only = options->is_memory_only});
     exec_init_locks(es);
     list_init(&es->queue);
-    list_init(&es->loads.all);
 }
 
 struct exec *exec_state_new(const struct exec_options *options, struct call_env env)
@@ -56,8 +54,6 @@ struct exec *exec_state_new(const struct exec_options *options, struct call_env 
     request_queues_init(&exec->queues);
     list_init(&exec->blocked.all);
     list_init(&exec->locking.waiting);
-    list_init(&exec->loader.deferred);
-    list_init(&exec->loader.left);
     for (uint32_t id = 0; id < exec->shard_count; id++)
         init_shard(exec, options, id);
     exec_set_limits(exec, options->limits);
@@ -72,11 +68,7 @@ void exec_set_parts(struct exec *exec, struct exec_parts parts)
 static void free_shard(struct exec_shard *es)
 {
     ASSERT(es->holder == NULL);
-    exec_abandon_loads(es, NULL);
     exec_forget_large_entry(es);
-    exec_end_conversion_wait(es);
-    hash_index_fini(&es->loads.by_object);
-    hash_index_fini(&es->loads.by_ticket);
     hash_index_fini(&es->blocking.tokens);
     buf_free(&es->blocking.postponed);
     hot_free(es->hot);
@@ -87,12 +79,8 @@ static void free_shard(struct exec_shard *es)
 
 void exec_state_free(struct exec *exec)
 {
-    while (exec_free_left_loads(exec))
-        continue;
     for (uint32_t id = 0; id < exec->shard_count; id++)
         free_shard(&exec->shards[id]);
-    ASSERT(list_is_empty(&exec->loader.deferred));
-    buf_free(&exec->loader.key_row);
     buf_free(&exec->locking.scratch);
     mem_free(exec->blocked.deadlines);
     mem_free(exec->shards);

@@ -14,7 +14,6 @@
 #include "exec/state/gate.h"
 #include "exec/state/large_entry.h"
 #include "exec/state/leader.h"
-#include "exec/state/load.h"
 #include "exec/state/locking.h"
 #include "exec/state/queue.h"
 #include "placement/router.h"
@@ -46,7 +45,6 @@ struct exec_shard {
     struct leadership leadership;
     struct exec_stall stall;
     struct term_history history;
-    struct shard_loads loads;
     struct shard_blocking blocking;
     struct shard_locks locks;
     struct effects effects;
@@ -64,6 +62,7 @@ struct write_refusal {
 
 /* The components of the higher layers. exec.c creates and frees them. */
 struct exec_parts {
+    struct loader *loader;               /* load/load.h */
     struct runs *runs;                   /* run/run.h */
     struct background *background;       /* background/background.h */
     struct move_driver *move_driver;     /* request/move_driver.h */
@@ -124,7 +123,6 @@ struct exec {
     struct request_queues queues;
     struct blocked_requests blocked;
     struct locking locking;
-    struct loader loader;
     struct exec_gate *gates; /* gates of the request that was completed last (gate.h) */
 
     uint64_t lost_leaderships; /* how often this node has lost the leadership of a shard */

@@ -2,7 +2,7 @@
  * objects the recency and frequency of the list. It works on one list at a time, and begins with
  * its most valuable keys.
  *
- * The loads are those of exec/state/load.h, so no list can break L7. The head of a key is loaded
+ * The loads are those of exec/load/load.h, so no list can break L7. The head of a key is loaded
  * first, because only the head shows whether the value fits into memory. */
 #pragma once
 

@@ -1,9 +1,9 @@
-#include "exec/state/load.h"
+#include "exec/load/load.h"
 
 #include "base/mem.h"
 #include "codec/row_key.h"
+#include "exec/load/load_internal.h"
 #include "exec/state/counters.h"
-#include "exec/state/load_internal.h"
 #include "exec/state/loan.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
@@ -42,23 +42,44 @@ struct load_waiter {
     struct load *load;
 };
 
+struct loader *loader_new(uint32_t shard_count)
+{
+    struct loader *loader = mem_zero(sizeof(*loader) + shard_count * sizeof(loader->shards[0]));
+    list_init(&loader->deferred);
+    list_init(&loader->left);
+    for (uint32_t id = 0; id < shard_count; id++)
+        list_init(&loader->shards[id].all);
+    return loader;
+}
+
+void exec_free_loader(struct exec *exec)
+{
+    struct loader *loader = exec->parts.loader;
+    while (exec_free_left_loads(exec))
+        continue;
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        exec_abandon_loads(&exec->shards[id], NULL);
+        exec_end_conversion_wait(&exec->shards[id]);
+        hash_index_fini(&loader->shards[id].by_object);
+        hash_index_fini(&loader->shards[id].by_ticket);
+    }
+    ASSERT(list_is_empty(&loader->deferred));
+    buf_free(&loader->key_row);
+    mem_free(loader);
+}
+
 /* ---- requests that wait for a load ---- */
 
 void exec_join_load(struct load *load, struct request *request)
 {
     ASSERT(!load->is_finished);
-    ASSERT(load->keyspace != NULL || load == load->es->loads.conversion); /* not abandoned */
+    ASSERT(load->keyspace != NULL || load == loads_of(load->es)->conversion); /* not abandoned */
     struct load_waiter *waiter = mem_zero(sizeof(*waiter));
     waiter->request = request;
     waiter->load = load;
     list_push_back(&load->waiters, &waiter->in_load);
     list_push_back(&request->wait.loads, &waiter->in_request);
-    request->wait.loads_left++;
-}
-
-void exec_note_load_failure(struct request *request)
-{
-    request->wait.has_load_failed = true;
+    request_begin_wait_for_load(request);
 }
 
 /* Ends the connection between the load and its object or page. Called when it is loaded or has left
@@ -66,7 +87,7 @@ void exec_note_load_failure(struct request *request)
 static void detach_object(struct load *load)
 {
     if (load->object != NULL)
-        hash_index_remove(&load->es->loads.by_object, &load->by_object);
+        hash_index_remove(&loads_of(load->es)->by_object, &load->by_object);
     load->object = NULL;
     load_forget_page(load);
 }
@@ -139,7 +160,7 @@ static void free_waiters_later(struct list *waiters)
 {
     struct list *first = waiters->next, *last = waiters->prev;
     struct exec *exec = CONTAINER_OF(first, struct load_waiter, in_request)->load->es->exec;
-    struct list *left = &exec->loader.left;
+    struct list *left = &exec->parts.loader->left;
     first->prev = left->prev;
     left->prev->next = first;
     last->next = left;
@@ -159,15 +180,16 @@ void exec_leave_loads(struct request *request)
         }
         struct load_waiter *waiter = CONTAINER_OF(waiters->prev, struct load_waiter, in_request);
         ASSERT(waiter->request == request);
-        request->wait.loads_left -= !waiter->load->is_finished;
+        if (!waiter->load->is_finished)
+            (void)request_end_wait_for_load(request);
         free_waiter(waiter);
     }
-    request->wait.loads_left = 0;
+    ASSERT(request->wait.loads_left == 0);
 }
 
 bool exec_free_left_loads(struct exec *exec)
 {
-    struct list *left = &exec->loader.left;
+    struct list *left = &exec->parts.loader->left;
     for (size_t count = 0; !list_is_empty(left); count++) {
         struct load_waiter *waiter = CONTAINER_OF(left->next, struct load_waiter, in_request);
         ASSERT(waiter->load->is_finished);
@@ -207,9 +229,9 @@ void load_end(struct load *load, bool has_failed)
         struct load_waiter *waiter = CONTAINER_OF(at, struct load_waiter, in_load);
         struct request *request = waiter->request;
         ASSERT(waiter->load == load);
-        ASSERT(request->wait.loads_left > 0);
-        request->wait.has_load_failed |= has_failed;
-        if (--request->wait.loads_left == 0)
+        if (has_failed)
+            request_note_load_failure(request);
+        if (request_end_wait_for_load(request))
             exec_make_request_ready(load->es->exec, request);
     }
     free_load_if_unused(load);
@@ -278,8 +300,7 @@ static void release_waiters(struct load *load)
         list_remove(&waiter->in_load);
         list_remove(&waiter->in_request);
         mem_free(waiter);
-        ASSERT(request->wait.loads_left > 0);
-        if (--request->wait.loads_left == 0)
+        if (request_end_wait_for_load(request))
             exec_make_request_ready(load->es->exec, request);
     }
 }
@@ -288,7 +309,7 @@ void exec_abandon_loads(struct exec_shard *es, const struct keyspace *keyspace)
 {
     ASSERT(keyspace == NULL || es->hot->databases[keyspace->database] != keyspace);
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &es->loads.all)
+    LIST_FOR_EACH(at, after, &loads_of(es)->all)
     {
         struct load *load = CONTAINER_OF(at, struct load, link);
         if (load->keyspace == NULL || (keyspace != NULL && load->keyspace != keyspace))
@@ -308,54 +329,7 @@ void exec_abandon_loads(struct exec_shard *es, const struct keyspace *keyspace)
         else
             free_load_if_unused(load); /* The process may have ended during a loan. */
     }
-    ASSERT(keyspace != NULL || es->loads.by_object.count == 0);
-}
-
-/* ---- functions on the reader thread ---- */
-
-/* Adds an element row to the value. Returns false if the row does not match the value, which means
- * that it is damaged. */
-static bool add_element_row(struct load *load, struct bytes element, struct bytes value)
-{
-    ASSERT((load->body.value == NULL) != (load->body.raw == NULL));
-    struct value **body = &load->body.value;
-    if (*body != NULL)
-        return type_of((*body)->type)->load_row(body, element, value, &load->env);
-    return string_raw_load_chunk(load->body.raw, element, value);
-}
-
-/* Completes the value after its last element row was added. Returns false if rows are missing. */
-static bool finish_value(struct load *load)
-{
-    ASSERT(load->read.complete && !load->is_damaged);
-    struct value **body = &load->body.value;
-    if (*body != NULL)
-        return type_of((*body)->type)->finish_load(body, &load->env);
-    return true; /* Chunks without a row are all zeros. */
-}
-
-static void add_element_rows(struct load *load)
-{
-    ASSERT(load->reads_body && !load->is_damaged);
-    struct bytes rest = buf_bytes(&load->read.rows);
-    struct row row;
-    while (!load->is_damaged && rows_next(&rest, &row) == ROWS_OK) {
-        struct row_key key;
-        load->is_damaged = !row_key_decode(row.key, &key) || key.kind != ROW_KIND_ELEMENT ||
-                           !add_element_row(load, key.name, row.value);
-    }
-    if (!load->is_damaged && load->read.complete)
-        load->is_damaged = !finish_value(load);
-}
-
-/* Reads rows and adds them to the value. All of this runs on the reader thread, so that a big value
- * does not block the loop. */
-static void run_load_job(struct job *job)
-{
-    struct load *load = CONTAINER_OF(job, struct load, read.job);
-    load->read_run(job);
-    if (load->reads_body && load->read.err == STORE_OK)
-        add_element_rows(load);
+    ASSERT(keyspace != NULL || loads_of(es)->by_object.count == 0);
 }
 
 /* ---- reading from LevelDB ---- */
@@ -366,13 +340,15 @@ static void defer_load(struct load *load)
 {
     ASSERT(!load->is_running && !load->is_finished);
     list_remove(&load->deferred);
-    list_push_back(&load->es->exec->loader.deferred, &load->deferred);
+    list_push_back(&load->es->exec->parts.loader->deferred, &load->deferred);
 }
 
 static bool has_room_for_read(const struct exec *exec)
 {
-    return exec->loader.reads_in_progress < READS_MAX && exec->loader.disk_reads < DISK_READS_MAX &&
-           exec->loader.collected_rows < COLLECTED_ROWS_MAX && !worker_is_full(exec->readers);
+    return exec->parts.loader->reads_in_progress < READS_MAX &&
+           exec->parts.loader->disk_reads < DISK_READS_MAX &&
+           exec->parts.loader->collected_rows < COLLECTED_ROWS_MAX &&
+           !worker_is_full(exec->readers);
 }
 
 static void end_load_job(struct job *job);
@@ -401,13 +377,13 @@ void load_start_read(struct load *load)
     }
     load->read.job.done = end_load_job;
     load->read_run = load->read.job.run;
-    load->read.job.run = run_load_job;
+    load->read.job.run = load_run_job;
     load->is_running = load->reads_body ? worker_submit(exec->readers, &load->read.job)
                                         : worker_submit_short(exec->readers, &load->read.job);
     ASSERT(load->is_running);
-    exec->loader.reads_in_progress++;
-    exec->loader.collected_rows += load->read.collected_count;
-    if (exec->loader.collected_rows >= COLLECTED_ROWS_MAX)
+    exec->parts.loader->reads_in_progress++;
+    exec->parts.loader->collected_rows += load->read.collected_count;
+    if (exec->parts.loader->collected_rows >= COLLECTED_ROWS_MAX)
         exec_wake_now(exec); /* Deferred loads need not wait for the end of this read. */
 }
 
@@ -519,7 +495,7 @@ static void handle_key_read(struct load *load)
  * the request need not wait for a helper thread. */
 static enum kv_now read_row_now(struct load *load)
 {
-    struct loader *loader = &load->es->exec->loader;
+    struct loader *loader = load->es->exec->parts.loader;
     if (loader->read_now_left == 0 || !has_room_for_read(load->es->exec))
         return KV_NOW_UNKNOWN;
     enum kv_now result = shard_read_now(load->es->shard, buf_bytes(&load->key_row), &load->value);
@@ -546,7 +522,7 @@ static bool fetch_key_row(struct load *load)
         return process_key_row(load, true);
     load_start_read(load);
     load->is_disk_read = result == KV_NOW_ON_DISK && load->is_running;
-    load->es->exec->loader.disk_reads += load->is_disk_read;
+    load->es->exec->parts.loader->disk_reads += load->is_disk_read;
     return false;
 }
 
@@ -601,10 +577,10 @@ static void end_load_job(struct job *job)
 {
     struct load *load = CONTAINER_OF(job, struct load, read.job);
     struct exec_shard *es = load->es;
-    ASSERT(es->exec->loader.reads_in_progress > 0);
+    ASSERT(es->exec->parts.loader->reads_in_progress > 0);
     /* A held read does not count, because it would delay the reads of other shards. */
-    es->exec->loader.reads_in_progress--;
-    es->exec->loader.disk_reads -= load->is_disk_read;
+    es->exec->parts.loader->reads_in_progress--;
+    es->exec->parts.loader->disk_reads -= load->is_disk_read;
     load->is_disk_read = false;
     if (!exec_hold_job_if_lent(es, job, continue_load))
         continue_load(job);
@@ -626,8 +602,8 @@ static void start_deferred_read(struct load *load)
 
 void exec_allow_reads_now(struct exec *exec)
 {
-    exec->loader.read_now_left = READ_NOW_MAX;
-    exec->loader.collected_rows = 0;
+    exec->parts.loader->read_now_left = READ_NOW_MAX;
+    exec->parts.loader->collected_rows = 0;
 }
 
 /* Starts each deferred load, but stops when too many reads are in progress. */
@@ -636,10 +612,10 @@ void exec_start_deferred_loads(struct exec *exec)
     ASSERT(exec->env.context == NULL);
     /* Loads that are deferred again are put after this load. So this call starts each load at most
      * once. */
-    const struct list *last = exec->loader.deferred.prev;
-    bool is_last = list_is_empty(&exec->loader.deferred);
+    const struct list *last = exec->parts.loader->deferred.prev;
+    bool is_last = list_is_empty(&exec->parts.loader->deferred);
     while (!is_last && has_room_for_read(exec)) {
-        struct list *at = exec->loader.deferred.next;
+        struct list *at = exec->parts.loader->deferred.next;
         is_last = at == last;
         list_remove(at);
         start_deferred_read(CONTAINER_OF(at, struct load, deferred));
@@ -651,9 +627,9 @@ void exec_start_deferred_loads(struct exec *exec)
 /* Returns the load of an object. Each object in the state LOADING has exactly one load. */
 static struct load *find_load(struct exec_shard *es, const struct object *object)
 {
-    struct hash_node *at = hash_index_find(&es->loads.by_object, object->order);
+    struct hash_node *at = hash_index_find(&loads_of(es)->by_object, object->order);
     while (at != NULL && CONTAINER_OF(at, struct load, by_object)->object != object)
-        at = hash_index_find_next(&es->loads.by_object, at);
+        at = hash_index_find_next(&loads_of(es)->by_object, at);
     ASSERT(!CONTAINER_OF(at, struct load, by_object)->is_finished);
     return CONTAINER_OF(at, struct load, by_object);
 }
@@ -666,7 +642,7 @@ struct load *load_new(struct exec_shard *es, struct keyspace *keyspace)
     load->begin_us = exec_measure_us(es->exec);
     list_init(&load->waiters);
     list_init(&load->deferred);
-    list_push_back(&es->loads.all, &load->link);
+    list_push_back(&loads_of(es)->all, &load->link);
     exec_activate(es);
     return load;
 }
@@ -689,15 +665,15 @@ static struct load *load_new_for_key(struct exec_shard *es, struct keyspace *key
     (void)make_key_row(&load->key_row, keyspace, order, key);
     load->object = hot_begin_load(es->hot, keyspace, order, key, object);
     ASSERT(load->object->state == OBJECT_LOADING || load->object->state == OBJECT_LOADING_BODY);
-    hash_index_add(&es->loads.by_object, &load->by_object, order);
+    hash_index_add(&loads_of(es)->by_object, &load->by_object, order);
     return load;
 }
 
 void exec_drop_key_read_now(struct exec_shard *es, const struct call *c)
 {
     struct exec *exec = es->exec;
-    ASSERT(exec->loader.has_read_now);
-    if (exec->loader.is_memory_full && c->lookups.count == 1 && es->holder == NULL &&
+    ASSERT(exec->parts.loader->has_read_now);
+    if (exec->parts.loader->is_memory_full && c->lookups.count == 1 && es->holder == NULL &&
         prng_below(&exec->prng, KEPT_SHARE) != 0)
         counters_of(exec)->paged_out += hot_drop_key(
             es->hot, c->shard.keyspace, c->lookups.found[0].order, c->lookups.found[0].key);
@@ -752,13 +728,15 @@ struct load *exec_load_key_later(struct exec_shard *es, struct keyspace *keyspac
 void exec_prefetch_row(struct exec_shard *es, const struct keyspace *keyspace, uint64_t order,
                        struct bytes key)
 {
-    shard_prefetch_row(es->shard, make_key_row(&es->exec->loader.key_row, keyspace, order, key));
+    shard_prefetch_row(es->shard,
+                       make_key_row(&es->exec->parts.loader->key_row, keyspace, order, key));
 }
 
 void exec_load_key_ahead(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
                          struct bytes key, bool is_replaced)
 {
-    struct bytes key_row = make_key_row(&es->exec->loader.key_row, keyspace, order, key), head;
+    struct bytes key_row = make_key_row(&es->exec->parts.loader->key_row, keyspace, order, key),
+                 head;
     uint64_t size;
     if (has_room_for_read(es->exec) &&
         !(is_replaced && shard_find_head(es->shard, key_row, &head, &size)))
@@ -770,7 +748,7 @@ void exec_load_key_ahead(struct exec_shard *es, struct keyspace *keyspace, uint6
 bool exec_load_replaced_key(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
                             struct bytes key)
 {
-    struct loader *loader = &es->exec->loader;
+    struct loader *loader = es->exec->parts.loader;
     ASSERT(loader->replaced_key.data == NULL && key.data != NULL);
     struct bytes key_row = make_key_row(&loader->key_row, keyspace, order, key), head;
     uint64_t size;
@@ -785,7 +763,7 @@ bool exec_load_replaced_key(struct exec_shard *es, struct keyspace *keyspace, ui
 /* An object that the command has changed is in the ahead ring, so it stays. */
 void exec_drop_replaced_key(struct exec_shard *es, struct keyspace *keyspace)
 {
-    struct loader *loader = &es->exec->loader;
+    struct loader *loader = es->exec->parts.loader;
     (void)hot_drop_key(es->hot, keyspace, loader->replaced_order, loader->replaced_key);
     loader->replaced_key = (struct bytes){0};
 }

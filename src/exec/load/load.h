@@ -14,14 +14,12 @@
 #pragma once
 
 #include "base/hash_index.h"
-#include "exec/exec.h"
+#include "exec/state/state.h"
 #include "keyspace/hot.h"
 
-struct exec_shard;
 struct load;
 struct page_read;
 struct paged;
-struct queued;
 
 /* A replica read whose keys changed during this many loads continues on a fiber. */
 enum { LOAD_ROUNDS_MAX = 4 };
@@ -37,7 +35,7 @@ struct shard_loads {
     struct load *conversion;     /* see exec_await_conversion; NULL: nobody waits */
 };
 
-/* Limits the reads of the loads of all shards. */
+/* The loads of all shards, and the limits of their reads. */
 struct loader {
     /* Loads that wait until LevelDB is open, or until fewer reads are in progress. */
     struct list deferred;
@@ -52,7 +50,23 @@ struct loader {
     uint64_t replaced_order;
     bool has_read_now;   /* The loop has read a key since loader_begin_command. */
     bool is_memory_full; /* In the last turn, the objects needed more memory than they may use. */
+    struct shard_loads shards[];
 };
+
+struct loader *loader_new(uint32_t shard_count);
+
+/* Abandons all loads, and frees exec->parts.loader. REQUIRES: no request has joined a load. */
+void exec_free_loader(struct exec *exec);
+
+static inline struct shard_loads *loads_of(const struct exec_shard *es)
+{
+    return &es->exec->parts.loader->shards[es->id];
+}
+
+static inline bool exec_has_loads(const struct exec_shard *es)
+{
+    return !list_is_empty(&loads_of(es)->all);
+}
 
 static inline void loader_begin_command(struct loader *loader, struct request *request)
 {
@@ -126,17 +140,6 @@ void exec_leave_loads(struct request *request);
  * next slice, and is called in each turn. Returns whether further loads remain. */
 bool exec_free_left_loads(struct exec *exec);
 
-/* Records that a load for the request has failed at once. */
-void exec_note_load_failure(struct request *request);
-
-/* Returns whether a load of the request has failed since the last call. */
-static inline bool exec_take_load_failure(struct request *request)
-{
-    bool has_failed = request->wait.has_load_failed;
-    request->wait.has_load_failed = false;
-    return has_failed;
-}
-
 /* Discards the active loads of a flushed keyspace. keyspace NULL: all loads of the shard. */
 void exec_abandon_loads(struct exec_shard *es, const struct keyspace *keyspace);
 
@@ -152,46 +155,3 @@ void exec_drop_key_read_now(struct exec_shard *es, const struct call *c);
 
 /* Starts loads that had to wait because LevelDB was not open or too many reads were in progress. */
 void exec_start_deferred_loads(struct exec *exec);
-
-/* ---- bulk loads (load_bulk.c) ----
- *
- * A bulk load brings the keys of a request with very many keys into memory, a slice in each turn.
- *
- * Finding a cold key, starting its load and freeing it take microseconds, so 200,000 keys would
- * block the loop. The request holds no shard meanwhile. It joins each load, so the loaded objects
- * stay in memory. Other keys may leave memory in the meantime, so a pass that has loaded a key is
- * followed by another one. No pass sees all keys at one moment. The request must therefore run on a
- * fiber afterwards, where it can wait for a key that is still cold. */
-
-/* Requests with more keys need a bulk load. */
-enum { BULK_LOAD_KEYS_MIN = 2 * LOAD_SLICE_KEYS };
-
-/* An argument of a short command counts as a key. */
-bool exec_needs_bulk_load(const struct queued *commands, int count);
-
-/* Creates request->wait.bulk_load, without commands. It exists until the request ends. */
-void exec_begin_bulk_load(struct exec_shard *es, struct request *request);
-/* Borrows the arguments. To be called before the first exec_continue_bulk_load. */
-void exec_add_to_bulk_load(struct request *request, const struct queued *command, int database);
-void exec_free_bulk_load(struct request *request); /* legal without a bulk load */
-
-/* Examines the next slice of keys. Returns true if the request waits, and false if the bulk load
- * has ended. REQUIRES: the request was admitted, or exec_may_continue_bulk_load. */
-MUST_USE bool exec_continue_bulk_load(struct request *request);
-
-/* Returns whether the bulk load of a ready request can continue without a new admission. Admitting
- * the request for each slice would examine all of its keys each time. */
-bool exec_may_continue_bulk_load(const struct request *request);
-
-/* Returns whether a queued request stays with its loads, because it only waits for another run.
- * Otherwise frequent runs could make it lose its objects in each pass. */
-bool exec_bulk_load_keeps_objects(const struct request *request);
-
-/* ---- one key of a command that has not begun ---- */
-
-/* A command with RUN_PARTS loads the parts of its string itself. */
-bool exec_preloads_values(const struct queued *command);
-
-/* Returns whether the key is cold and can be loaded now. Sets the arguments for exec_load_key. */
-bool exec_should_preload_key(struct exec_shard *es, struct keyspace *keyspace, struct bytes key,
-                             bool needs_value, uint64_t *order, struct object **object);

@@ -1,8 +1,8 @@
-/* Loads the keys of a request with very many keys in slices: see "bulk loads" in load.h. */
+#include "exec/load/bulk_load.h"
+
 #include "base/mem.h"
 #include "commands/call_run.h"
 #include "exec/state/leader.h"
-#include "exec/state/load.h"
 #include "exec/state/locking.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
@@ -55,7 +55,7 @@ void exec_begin_bulk_load(struct exec_shard *es, struct request *request)
     ASSERT(request->wait.bulk_load == NULL);
     struct bulk_load *bulk = mem_zero(sizeof(*bulk));
     bulk->es = es;
-    request->wait.bulk_load = bulk;
+    request_set_bulk_load(request, bulk);
 }
 
 void exec_add_to_bulk_load(struct request *request, const struct queued *command, int database)
@@ -73,7 +73,7 @@ void exec_free_bulk_load(struct request *request)
     command_key_list_fini(&bulk->list);
     buf_free(&bulk->commands);
     mem_free(bulk);
-    request->wait.bulk_load = NULL;
+    request_set_bulk_load(request, NULL);
 }
 
 static void begin_next_command(struct bulk_load *bulk)
@@ -131,11 +131,7 @@ bool exec_continue_bulk_load(struct request *request)
     }
     if (bulk->has_ended)
         return false;
-    request->wait.stage = STAGE_LOADING;
-    if (request->wait.loads_left == 0) {
-        exec_continue_in_next_turn(bulk->es->exec, request);
-        exec_wake_now(bulk->es->exec);
-    }
+    exec_wait_for_next_slice(bulk->es->exec, request);
     return true;
 }
 

@@ -1,7 +1,7 @@
 /* The loads of paged values: the load of one page, and the wait for a page index. See load.h. */
 #include "base/mem.h"
+#include "exec/load/load_internal.h"
 #include "exec/state/counters.h"
-#include "exec/state/load_internal.h"
 #include "keyspace/hot_pages.h"
 
 /* ---- pages ---- */
@@ -9,14 +9,14 @@
 struct load *exec_load_page(struct exec_shard *es, struct keyspace *keyspace, struct paged *paged,
                             struct page_read *read)
 {
-    struct hash_node *same = hash_index_find(&es->loads.by_ticket, read->ticket);
+    struct hash_node *same = hash_index_find(&loads_of(es)->by_ticket, read->ticket);
     if (same != NULL) {
         mem_free(read);
         return CONTAINER_OF(same, struct load, page.by_ticket);
     }
     struct load *load = load_new(es, keyspace);
     load->page = (struct page_load){.read = read, .paged = paged};
-    hash_index_add(&es->loads.by_ticket, &load->page.by_ticket, read->ticket);
+    hash_index_add(&loads_of(es)->by_ticket, &load->page.by_ticket, read->ticket);
     buf_append(&load->from, read->from);
     load_start_read(load);
     return load;
@@ -58,7 +58,7 @@ void load_forget_page(struct load *load)
 {
     if (load->page.read == NULL)
         return;
-    hash_index_remove(&load->es->loads.by_ticket, &load->page.by_ticket);
+    hash_index_remove(&loads_of(load->es)->by_ticket, &load->page.by_ticket);
     mem_free(load->page.read);
     buf_free(&load->page.rows);
     load->page = (struct page_load){0};
@@ -75,17 +75,17 @@ void exec_log_damaged_pages(struct exec_shard *es)
 /* This load reads nothing and belongs to no keyspace, so it is not on the list of the shard. */
 struct load *exec_await_conversion(struct exec_shard *es)
 {
-    if (es->loads.conversion == NULL) {
-        es->loads.conversion = load_new(es, NULL);
-        list_remove(&es->loads.conversion->link);
+    if (loads_of(es)->conversion == NULL) {
+        loads_of(es)->conversion = load_new(es, NULL);
+        list_remove(&loads_of(es)->conversion->link);
     }
-    return es->loads.conversion;
+    return loads_of(es)->conversion;
 }
 
 void exec_end_conversion_wait(struct exec_shard *es)
 {
-    struct load *load = es->loads.conversion;
-    es->loads.conversion = NULL;
+    struct load *load = loads_of(es)->conversion;
+    loads_of(es)->conversion = NULL;
     if (load != NULL)
         load_end(load, false);
 }

@@ -1,21 +1,21 @@
-/* What the loads of keys (load.c) and the loads of pages (load_pages.c) share. */
+/* What the loads of keys (load.c) and of pages (load_pages.c) and their job (load_job.c) share. */
 #pragma once
 
-#include "exec/state/state.h"
+#include "exec/load/load.h"
 
 /* The part of a load that reads a page of a paged value. All zero: the load reads no page. */
 struct page_load {
     struct page_read *read;
     struct paged *paged;        /* may be freed during the load (hot_install_page) */
-    struct hash_node by_ticket; /* in es->loads.by_ticket, while `read` is not NULL */
+    struct hash_node by_ticket; /* in shard_loads.by_ticket, while `read` is not NULL */
     struct buf rows;            /* the rows that were read so far */
     size_t row_count;
 };
 
 struct load {
-    struct list link;           /* list es->loads.all */
-    struct hash_node by_object; /* in es->loads.by_object, while `object` is not NULL */
-    struct list deferred;       /* list exec->loader.deferred, until the read can start */
+    struct list link;           /* list shard_loads.all */
+    struct hash_node by_object; /* in shard_loads.by_object, while `object` is not NULL */
+    struct list deferred;       /* list loader.deferred, until the read can start */
     struct exec_shard *es;
     struct keyspace *keyspace; /* NULL: the load was abandoned */
     /* The key's object in memory, in the state LOADING; NULL: a page is loaded, or the load has
@@ -48,6 +48,9 @@ struct load *load_new(struct exec_shard *es, struct keyspace *keyspace);
 /* Starts the next read. If LevelDB is not open or too many reads are in progress, the load is
  * deferred. */
 void load_start_read(struct load *load);
+
+/* On a reader thread: reads the rows of load->read, and adds element rows to load->body. */
+void load_run_job(struct job *job);
 
 /* Ends the load, and wakes its requests that wait for no other load. The load is freed when the
  * last request leaves it. */

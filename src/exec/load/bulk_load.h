@@ -1,0 +1,43 @@
+/* A bulk load brings the keys of a request with very many keys into memory, a slice in each turn.
+ *
+ * Finding a cold key, starting its load and freeing it take microseconds, so 200,000 keys would
+ * block the loop. The request holds no shard meanwhile. It joins each load, so the loaded objects
+ * stay in memory. Other keys may leave memory in the meantime, so a pass that has loaded a key is
+ * followed by another one. No pass sees all keys at one moment. The request must therefore run on a
+ * fiber afterwards, where it can wait for a key that is still cold. */
+#pragma once
+
+#include "exec/load/load.h"
+
+/* Requests with more keys need a bulk load. */
+enum { BULK_LOAD_KEYS_MIN = 2 * LOAD_SLICE_KEYS };
+
+/* An argument of a short command counts as a key. */
+bool exec_needs_bulk_load(const struct queued *commands, int count);
+
+/* Creates request->wait.bulk_load, without commands. It exists until the request ends. */
+void exec_begin_bulk_load(struct exec_shard *es, struct request *request);
+/* Borrows the arguments. To be called before the first exec_continue_bulk_load. */
+void exec_add_to_bulk_load(struct request *request, const struct queued *command, int database);
+void exec_free_bulk_load(struct request *request); /* legal without a bulk load */
+
+/* Examines the next slice of keys. Returns true if the request waits, and false if the bulk load
+ * has ended. REQUIRES: the request was admitted, or exec_may_continue_bulk_load. */
+MUST_USE bool exec_continue_bulk_load(struct request *request);
+
+/* Returns whether the bulk load of a ready request can continue without a new admission. Admitting
+ * the request for each slice would examine all of its keys each time. */
+bool exec_may_continue_bulk_load(const struct request *request);
+
+/* Returns whether a queued request stays with its loads, because it only waits for another run.
+ * Otherwise frequent runs could make it lose its objects in each pass. */
+bool exec_bulk_load_keeps_objects(const struct request *request);
+
+/* ---- one key of a command that has not begun ---- */
+
+/* A command with RUN_PARTS loads the parts of its string itself. */
+bool exec_preloads_values(const struct queued *command);
+
+/* Returns whether the key is cold and can be loaded now. Sets the arguments for exec_load_key. */
+bool exec_should_preload_key(struct exec_shard *es, struct keyspace *keyspace, struct bytes key,
+                             bool needs_value, uint64_t *order, struct object **object);
