@@ -67,8 +67,6 @@ struct forwarded {
     struct gather gather;
     /* CLIENT UNBLOCK has named a WAIT that is gathered, so it must not wait in later shards. */
     enum { GATHER_WAITS, GATHER_TIMES_OUT, GATHER_FAILS } gather_unblock;
-    /* exec_lost_leaderships when the last reply with a gate followed no waiting reply. */
-    uint64_t lost_leaderships;
     uint64_t watch;       /* The client watches keys at another node under this number; 0: none. */
     uint32_t watch_shard; /* the shard of these keys */
     struct watches watches; /* replaces these two fields with exec_has_transactions */
@@ -152,19 +150,8 @@ void forwarding_send_local_command(struct session *session, uint32_t shard);
 bool forwarding_has_written_elsewhere(const struct session *session);
 void forwarding_send_wait(struct session *session);
 
-/* To be called for an executed request. If an earlier write of the client in the same shard still
- * waits for its log entry, the reply waits for this entry, too, unless it waits for a later one
- * already. If the entry is lost, both requests are executed again. Otherwise
- * the reply would be older than the effect of the write before it. */
-void forwarding_order_after_writes(struct session *session);
-
-/* Keeps the executed request until its gates are open (output_finish_reply). `database` was
- * selected before the request. May take the memory of the arguments, so that the input is empty
- * afterwards. */
-void forwarding_keep_request(struct session *session, int database);
-
-/* Executes requests again whose replies were lost with a leadership. To be called in each turn
- * while output.unsent_repeats is not 0. */
+/* Executes requests again whose replies were lost with a leadership (server/session/repeatable.h).
+ * To be called in each turn while output.unsent_repeats is not 0. */
 void forwarding_repeat_requests(struct session *session);
 
 /* Passes the answers of the home to the clients. */

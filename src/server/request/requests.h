@@ -11,6 +11,7 @@
 #include "server/request/order.h"
 #include "server/request/pause.h"
 #include "server/request/script_kill.h"
+#include "server/session/repeatable.h"
 #include "server/session/session.h"
 #include "server/stats/command_logs.h"
 #include "server/stats/conflicts.h"
@@ -77,6 +78,7 @@ struct pipeline {
     bool is_shown;                 /* MONITOR has shown the request before its end */
     struct command_cache cache;
     struct order order;
+    struct repeatable repeatable;
     struct forwarded forwarded;
     struct read_batch read_batch;
 };

@@ -54,6 +54,7 @@ static bool local_reply_may_miss_invalidations(struct session *session)
 
 static void finish_exec_request(struct session *session)
 {
+    struct pipeline *pipeline = pipeline_of(session);
     struct request *request = session->request;
     struct tracking *tracking = requests_of(session)->tracking;
     stats_count(session->sessions->stats, STAT_REQUEST_US, request->result.busy_us);
@@ -83,9 +84,9 @@ static void finish_exec_request(struct session *session)
     bool is_kept = session_is_forwarded(session) && !request->result.is_undone &&
                    !(NODE_MUTANT(muted_writes_are_not_kept) && session_mutes_reply(session));
     if (is_kept && !is_redirected && !changes_records)
-        forwarding_order_after_writes(session);
+        repeatable_order_after_writes(session);
     if (is_kept && request->result.gate_count > 0)
-        forwarding_keep_request(session, database);
+        repeatable_keep_request(&pipeline->repeatable, session, database, pipeline->parsed->size);
     if (request->queue != NULL) {
         pipeline_end_transaction(session);
         request->queue = NULL;

@@ -201,7 +201,7 @@ bool output_take_overflow(struct output *output);
  * replaced by the error of exec_append_stall_error.
  *
  * Replies without a gate are not replaced. They follow no lost write of their shard
- * (forwarding_order_after_writes), and the state of the connection that they report (MULTI,
+ * (repeatable_order_after_writes), and the state of the connection that they report (MULTI,
  * SELECT, HELLO) is still valid. */
 bool output_check_gates(struct output *output, const struct exec *exec);
 
