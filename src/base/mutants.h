@@ -131,6 +131,8 @@
     X(forwarded_reads_are_not_tracked)                                                             \
     /* CLIENT TRACKING: The leader replies to a write in a large entry before it invalidates. */   \
     X(large_entries_invalidate_late)                                                               \
+    /* CLIENT TRACKING: An entry does not name a key that it creates and deletes. */               \
+    X(brief_keys_are_not_named)                                                                    \
     /* CLIENT TRACKING: An invalidation is sent before the reply that it invalidates. */           \
     X(invalidations_overtake_replies)                                                              \
     /* L8: The log entry with the effect of a forwarded request does not name the request. */      \

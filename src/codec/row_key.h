@@ -35,6 +35,17 @@ enum {
 
 #define ROW_KEY_HASH_MAX ((UINT64_C(1) << 48) - 1)
 
+/* No keyspace has the id ROW_NAMING_KSID + database. A *naming row* is a delete of a K row with
+ * such an id. It is only in log entries, and names a changed key that has no other K row in the
+ * entry, for WATCH and CLIENT TRACKING. */
+enum { ROW_NAMING_DATABASES = 16 };
+#define ROW_NAMING_KSID (UINT32_MAX - ROW_NAMING_DATABASES)
+
+static inline bool row_ksid_is_naming(uint32_t ksid)
+{
+    return ksid >= ROW_NAMING_KSID && ksid - ROW_NAMING_KSID < ROW_NAMING_DATABASES;
+}
+
 /* A G row names garbage: the elements of one deleted big value, or all rows of one keyspace. */
 enum row_sweep { ROW_SWEEP_OBJECT = 1, ROW_SWEEP_KEYSPACE = 2 };
 

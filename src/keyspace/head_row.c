@@ -115,6 +115,12 @@ void head_row_append(struct buf *rows, enum row_op op, uint32_t ksid, const stru
     }
 }
 
+void head_row_append_naming(struct buf *rows, int database, const struct object *object)
+{
+    ASSERT(database >= 0 && database < ROW_NAMING_DATABASES);
+    (void)append_row_with_key(rows, ROW_DELETE, ROW_NAMING_KSID + (uint32_t)database, object, 0);
+}
+
 void head_row_append_expiry(struct buf *rows, enum row_op op, uint32_t ksid,
                             const struct object *object, int64_t due_ms)
 {

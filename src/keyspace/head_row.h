@@ -10,6 +10,9 @@
  * hash key. */
 void head_row_append(struct buf *rows, enum row_op op, uint32_t ksid, const struct object *object);
 
+/* Appends the naming row of the object's key (codec/row_key.h), whether the key exists or not. */
+void head_row_append_naming(struct buf *rows, int database, const struct object *object);
+
 /* Appends a put or a delete of the T row, whose key is 'T' due ksid slot key. The T row makes the
  * expiry job check the key at due_ms, because the key or one of its elements may expire then. */
 void head_row_append_expiry(struct buf *rows, enum row_op op, uint32_t ksid,

@@ -58,12 +58,6 @@ static inline bool hot_is_internal_id(uint32_t id)
     return id == HOT_TOKENS_ID || id == HOT_QUEUES_ID;
 }
 
-/* No keyspace has this id. A delete of a K row with it changes nothing, but names a key for WATCH
- * and CLIENT TRACKING. With the id of the key's database, the key filter would lose a hash that it
- * never got.
- */
-#define HOT_NO_KEYSPACE_ID (UINT32_MAX - 1)
-
 /* Name of the M row that contains the keyspace id of each database. */
 #define HOT_MAP_NAME BYTES_LITERAL("databases")
 

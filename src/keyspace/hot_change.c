@@ -471,7 +471,7 @@ static uint32_t new_keyspace_id(struct hot *hot, uint32_t old)
     ASSERT(hot->map_changed); /* the entry will contain the new next_id */
     if (old - hot->next_id < FRESH_IDS)
         hot->next_id = old + 1;
-    while (hot->next_id == HOT_NO_KEYSPACE_ID || is_keyspace_id_in_use(hot, hot->next_id))
+    while (row_ksid_is_naming(hot->next_id) || is_keyspace_id_in_use(hot, hot->next_id))
         hot->next_id++;
     return hot->next_id++;
 }

@@ -115,9 +115,19 @@ void hot_append_expiry_rows(const struct hot_slot *slot, struct buf *rows)
         head_row_append_expiry(rows, ROW_PUT, slot->keyspace->id, object, due_ms);
 }
 
+_Static_assert((int)HOT_DATABASES == (int)ROW_NAMING_DATABASES, "one id for each database");
+
+/* Names a changed key that gets no K row. No client watches or caches an internal key. */
+static void append_naming_row(const struct hot_slot *slot, struct buf *rows)
+{
+    if (!keyspace_is_internal(slot->keyspace))
+        head_row_append_naming(rows, slot->keyspace->database, slot->object);
+}
+
 /* Appends the K row of a changed key. is_logged is true if the key already had a K row. A new key
  * is written with ROW_PUT_NEW, so that every node adds the key to its key filter. A key that was
- * created and deleted in the same entry is only named, because a client may have cached it. */
+ * created and deleted in the same entry is named, because a client may have cached it. It gets no
+ * delete of its K row, because the key filter would lose a hash that it never got. */
 void hot_append_key_row(const struct hot_slot *slot, struct buf *rows)
 {
     struct object *object = slot->object;
@@ -127,20 +137,8 @@ void hot_append_key_row(const struct hot_slot *slot, struct buf *rows)
                         object);
     else if (object->is_logged)
         head_row_append(rows, ROW_DELETE, slot->keyspace->id, object);
-    else if (!hot_is_internal_id(slot->keyspace->id))
-        head_row_append(rows, ROW_DELETE, HOT_NO_KEYSPACE_ID, object);
-}
-
-/* Appends a row that only names the changed key, so that clients with CLIENT TRACKING are notified.
- * Its value is never read, so the row is a delete. */
-static void append_changed_key(const struct hot_slot *slot, struct buf *rows)
-{
-    const struct object *object = slot->object;
-    struct buf key = {0};
-    row_key_append_key(&key, slot->keyspace->id, (uint16_t)(object->order >> 48),
-                       object->order & ROW_KEY_HASH_MAX, object_key(object));
-    rows_append(rows, ROW_DELETE, buf_bytes(&key), bytes_of(NULL, 0));
-    buf_free(&key);
+    else if (!NODE_MUTANT(brief_keys_are_not_named))
+        append_naming_row(slot, rows);
 }
 
 /* Closes an entry in the memory-only mode, in which changes of keys have no rows. Records the times
@@ -158,7 +156,7 @@ static void close_entry_without_rows(struct hot *hot, struct buf *rows)
         if (object_is_present(slot->object))
             keyspace_note_due_time(slot->keyspace, hot_earliest_expiry_ms(slot->object));
         if (hot->names_changed_keys)
-            append_changed_key(slot, rows);
+            append_naming_row(slot, rows);
     }
     hot->open_from = hot->tail;
     hot->is_open = false;
@@ -515,8 +513,12 @@ static void apply_key_row(struct hot *hot, struct mirrored_entry *entry, const s
                           const struct row_key *key)
 {
     ASSERT(hot->head == hot->tail); /* the ring is empty, so every object equals its applied rows */
-    for (int i = 0; key->ksid == HOT_NO_KEYSPACE_ID && i < HOT_DATABASES; i++)
-        notify_watches(hot, row, i, key->name); /* The row does not name the database. */
+    if (row_ksid_is_naming(key->ksid)) {
+        /* The key was written, so this also concerns a watch that was set after an expiry. */
+        if (!watch_is_empty(hot->signals.watches))
+            watch_notify_key(hot->signals.watches, (int)(key->ksid - ROW_NAMING_KSID), key->name);
+        return;
+    }
     struct keyspace *keyspace = hot_find_keyspace(hot, key->ksid);
     if (keyspace == NULL)
         return;

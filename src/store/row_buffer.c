@@ -2,6 +2,7 @@
  * the WAL and slow followers need anyway, so a row is in memory once. */
 #include "store/row_buffer.h"
 
+#include "base/endian.h"
 #include "base/mem.h"
 #include "codec/rows.h"
 #include "store/meta.h"
@@ -44,11 +45,19 @@ static void note_new_expiry(struct row_counts *counts, struct bytes row_key)
         counts->expiry_ms = key.expire_ms > 0 ? key.expire_ms : 1;
 }
 
+/* In LevelDB, each naming row would be a tombstone, which is written and which scans must skip. */
+static bool is_naming_row(const struct row *row)
+{
+    return row->op == ROW_DELETE && row->key.data[0] == ROW_KIND_KEY &&
+           row->key.size >= ROW_KEY_K_SIZE && row_ksid_is_naming(get_be32(row->key.data + 1));
+}
+
 /* Returns whether the row belongs into the buffer. */
 static bool count_row(struct row_counts *counts, const struct row *row)
 {
     uint8_t kind = row->key.data[0];
-    if (kind == ROW_KIND_REQUEST || kind == ROW_KIND_CHANGES || kind == ROW_KIND_FINISH)
+    if (kind == ROW_KIND_REQUEST || kind == ROW_KIND_CHANGES || kind == ROW_KIND_FINISH ||
+        is_naming_row(row))
         return false; /* These rows are for the receipts, and for the readers of the log. */
     counts->rows++;
     if (kind == ROW_KIND_KEY) {

@@ -197,16 +197,38 @@ def a_watch_at_a_replica_allows_no_write_and_own_writes_outlast_the_leadership(_
         ask(client, "GET {a}watched", b"own")
 
 
+def create_and_delete(writer, key):
+    same(writer.pipeline(("MULTI",), ("SET", key, 1), ("DEL", key), ("EXEC",))[-1], [b"OK", 1])
+    nodes().wait_until_alike()
+
+
+def read_in_transaction(client, key):
+    return client.pipeline(("MULTI",), ("GET", key), ("EXEC",))[-1]
+
+
 @test(only="quoin")
 @needs_stable_leaders(nodes)
 def a_watch_at_a_replica_notices_a_key_that_one_entry_creates_and_deletes(_):
     with reader(followers()[0]) as client, nodes()[nodes().leader()].client() as writer:
-        for database in (0, 1):  # The entry does not name the database.
-            ask(writer, f"SELECT {database}", "OK")
-            ask(client, "WATCH {a}brief", "OK")
-            writer.pipeline(("MULTI",), ("SET", "{a}brief", 1), ("DEL", "{a}brief"), ("EXEC",))
-            nodes().wait_until_alike()
-            same(client.pipeline(("MULTI",), ("GET", "{a}brief"), ("EXEC",))[-1], NULL_ARRAY)
+        for watched, written in ((0, 1), (15, 0), (15, 15), (0, 0)):
+            asks(client, (f"SELECT {watched}", "OK"), ("WATCH {a}brief", "OK"))
+            ask(writer, f"SELECT {written}", "OK")
+            create_and_delete(writer, "{a}brief")
+            same(read_in_transaction(client, "{a}brief"),
+                 NULL_ARRAY if watched == written else [None])
+
+
+@test(only="quoin")
+@needs_stable_leaders(nodes)
+def a_watch_of_an_expired_key_at_a_replica_notices_such_a_key_too(_):
+    with reader(followers()[0]) as client, nodes()[nodes().leader()].client() as writer:
+        asks(writer, ("DEBUG SET-ACTIVE-EXPIRE 0", "OK"), ("SET {a}brief v PX 1", "OK"))
+        nodes().wait_until_alike()
+        wait_for(lambda: client("GET", "{a}brief") is None, what="the expiry")
+        ask(client, "WATCH {a}brief", "OK")
+        asks(writer, ("DEL {a}brief", 0), ("DEBUG SET-ACTIVE-EXPIRE 1", "OK"))
+        create_and_delete(writer, "{a}brief")
+        same(read_in_transaction(client, "{a}brief"), NULL_ARRAY)
 
 
 # --- What tools see ---

@@ -163,6 +163,7 @@ static void check_counts(const struct hot *hot, const struct model *model)
     hot_check_invariants(hot);
     for (int d = 0; d < DATABASES; d++) {
         assert_int_equal(hot->databases[d]->id, model->databases[d].ksid);
+        assert_false(row_ksid_is_naming(hot->databases[d]->id));
         assert_int_equal(hot->databases[d]->keys, count(&model->databases[d], false));
         assert_int_equal(hot->databases[d]->expiring, count(&model->databases[d], true));
     }
@@ -217,7 +218,8 @@ static void check_key_op(const struct world *world, const struct row *row,
         for (int k = 0; k < KEYS; k++) {
             bool was = !world->is_flushed[d] && world->logged.databases[d].keys[k].is_present;
             bool is = world->executed.databases[d].keys[k].is_present;
-            uint32_t ksid = was || is ? world->executed.databases[d].ksid : HOT_NO_KEYSPACE_ID;
+            uint32_t ksid =
+                was || is ? world->executed.databases[d].ksid : ROW_NAMING_KSID + (uint32_t)d;
             if (ksid != key->ksid || !bytes_equal(key->name, name_of(k)) ||
                 !world->is_touched[d][k] || is_seen[d][k])
                 continue;
@@ -860,7 +862,7 @@ static void run(uint64_t seed)
     world->leader = hot_new(SEED);
     world->follower = hot_new(SEED);
     if (seed % 2 == 0) /* The counter of keyspace ids will soon wrap around. */
-        world->leader->next_id = world->leader->applied_next_id = UINT32_MAX - 3;
+        world->leader->next_id = world->leader->applied_next_id = ROW_NAMING_KSID - 2;
     world->term = world->next_index = 1;
     world->mirror.prng = prng_init(seed);
     hot_set_term(world->leader, 1);

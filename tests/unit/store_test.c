@@ -391,6 +391,23 @@ static void store_ignores_rows_of_its_own_names_in_entries(void **state)
     assert_range(fixture->store, "Md", "Me", 10, 1000, "Mdatabases=map ", NULL);
 }
 
+static void store_buffers_no_naming_row(void **state)
+{
+    struct fixture *fixture = *state;
+    must_open(fixture);
+    const uint32_t first = ROW_NAMING_KSID, last = first + ROW_NAMING_DATABASES - 1;
+    const uint32_t ksids[] = {first, last, first - 1, last + 1};
+    for (size_t i = 0; i < COUNT_OF(ksids); i++) {
+        struct rows rows = rows_begin();
+        struct buf key = {0};
+        row_key_append_key(&key, ksids[i], 0, 0, BYTES_LITERAL("k"));
+        rows_append(&rows.payload, ROW_DELETE, buf_bytes(&key), (struct bytes){0});
+        buf_free(&key);
+        apply(fixture->store, ENTRY_ROWS, rows.payload);
+        assert_int_equal(store_buffered_key_rows(fixture->store), i < 2 ? 0 : i - 1);
+    }
+}
+
 static void assert_following(struct store *store, const char *to, const char *expected)
 {
     struct store_read read = {.to = bytes_of_string(to), .rows_max = 100, .bytes_max = 10000};
@@ -1007,6 +1024,7 @@ int main(void)
         TEST(an_older_format_is_opened_and_gets_its_new_number_with_the_first_flush),
         TEST(store_meta_matches_the_format_document),
         TEST(store_ignores_rows_of_its_own_names_in_entries),
+        TEST(store_buffers_no_naming_row),
         TEST(store_reports_the_key_after_a_range_from_each_layer),
         TEST(store_reports_the_earliest_new_expiry_once_even_after_a_flush),
         TEST(store_flush_is_due_at_its_bytes_and_not_one_below),
