@@ -12,7 +12,7 @@ sys.path[:0] = [os.path.join(HERE, "../lib"), HERE]
 
 from nodes import Nodes  # noqa: E402
 from quoin import SEVERAL_SHARDS, with_enough_time  # noqa: E402
-from quoin import E, Server, ask, asks, main, parse_info, same, test, wait_for  # noqa: E402
+from quoin import E, Server, ask, asks, flush, main, parse_info, same, test, wait_for  # noqa: E402
 from resp import Push, encode, typed  # noqa: E402
 
 CHANNEL = b"__redis__:invalidate"
@@ -120,9 +120,9 @@ def a_flush_of_several_shards_sends_one_invalidation(_):
         ask(r, "FLUSHALL", "OK")  # Its finishes may be applied only after the next request.
         r("INFO", "keyspace")  # It waits until this node has applied the decision.
         track(s)
-        for flush in ("FLUSHALL", "FLUSHDB", "SWAPDB 0 1", ("EVAL", "redis.call('FLUSHDB')", 0)):
+        for request in ("FLUSHALL", "FLUSHDB", "SWAPDB 0 1", ("EVAL", "redis.call('FLUSHDB')", 0)):
             ask(s, "MGET a b c", [None] * 3)
-            r(*flush.split() if isinstance(flush, str) else flush)
+            r(*request.split() if isinstance(request, str) else request)
             ask(r, "DBSIZE", 0)  # It waits for the finishes.
             told(s, None)
         ask(s, "GET a", None)
@@ -376,6 +376,9 @@ class Cache:
 
     def ask(self, *words):
         self.client.send(*words)
+        return self.read()
+
+    def read(self):
         while isinstance(reply := self.client.read(), Push):
             for name in list(self.values) if reply[1] is None else reply[1]:
                 self.values.pop(name, None)
@@ -472,7 +475,123 @@ def an_invalidation_that_overtakes_the_old_value_is_repeated_after_it(_):
         assert invalidates_key(received[received.index(b"old"):]), received
 
 
+# --- Keys that one log entry creates and deletes ---
+
+CREATE_READ_DELETE = """
+local values = {}
+for i, key in ipairs(KEYS) do
+    redis.call('SET', key, 'brief')
+    values[i] = redis.call('GET', key)
+    redis.call('DEL', key)
+end
+return values
+"""
+
+
+def create_read_delete(send, *keys):
+    same(send("EVAL", CREATE_READ_DELETE, len(keys), *keys), [b"brief"] * len(keys))
+
+
+def read_invalidations_of(client, *keys):
+    """Reads messages until all these keys are invalid."""
+    names = set()
+    while not names >= set(keys) and None not in names:
+        names.update(client.read()[1] or [None])
+
+
+@test(only="quoin")
+def keys_that_a_script_creates_and_deletes_are_invalidated(server):
+    for keys in ([b"k"], [b"a", b"b", b"c"]):  # The latter may be in several shards.
+        with server.client() as s, server.client() as observer:
+            track(observer, "BCAST")
+            cache = Cache(s)
+            create_read_delete(cache.ask, *keys)
+            read_invalidations_of(s, *keys)
+            read_invalidations_of(observer, *keys)
+
+
+@test(only="quoin")
+def a_key_that_is_evicted_by_the_entry_that_creates_it_is_invalidated(_):
+    """The victims are random, so many of them are keys of the open entry."""
+    keys = [b"{k}%d" % number for number in range(300)]
+    with Server(maxmemory="64kb", maxmemory_policy="allkeys-random") as server, \
+            server.client() as r, server.client() as s:
+        cache = Cache(s)
+        s.send_raw(b"".join(encode("SET", key, "x" * 1000) + encode("GET", key)
+                            for key in keys))
+        for key in keys:
+            same(cache.read(), b"OK")
+            if value := cache.read():
+                cache.values[key] = value
+        assert r("DBSIZE") < len(keys) / 2
+        wait_for(lambda: cache.ask("PING") and set(cache.values) <= set(r("KEYS", "*")),
+                 what="the invalidation of each evicted key")
+
+
+@test(only="quoin")
+def a_start_replays_such_entries_without_a_trace_of_their_keys(_):
+    with Server(flush_age_ms=3600000) as server:
+        with server.client() as r:
+            asks(r, ("SELECT 1", "OK"), ("SET elsewhere 1", "OK"), ("SELECT 0", "OK"),
+                 ("SET earlier 1", "OK"))
+            flush(r)
+            ask(r, "DEL earlier", 1)
+            create_read_delete(r, "elsewhere", "earlier", "later", "never")
+            ask(r, "SET later 2", "OK")
+        for _ in ("from the log", "from LevelDB"):
+            with server.restart(hard=True).client() as r, server.client() as s:
+                asks(r, ("KEYS *", [b"later"]), ("DBSIZE", 1),
+                     ("MGET elsewhere earlier later never", [None, None, b"2", None]),
+                     ("SELECT 1", "OK"), ("GET elsewhere", b"1"), ("DBSIZE", 1))
+                create_read_delete(Cache(s).ask, "never")
+                read_invalidations_of(s, b"never")
+                flush(r)
+
+
+@test(only="quoin")
+def such_a_key_is_not_named_to_a_user_who_may_not_read_it(_):
+    with Server() as server, server.client() as r, server.client() as observer, \
+            server.client() as reader, server.client() as admin, server.client() as receiver:
+        ask(r, "ACL SETUSER u on nopass +@all ~{k}open ~{k}secret", "OK")
+        for client in (observer, reader, receiver):
+            ask(client, "AUTH u any", "OK")
+        receiver("HELLO", 3)
+        track(observer, "BCAST")
+        track(reader)
+        track(admin, "BCAST", "PREFIX", "{k}secret", "REDIRECT", receiver("CLIENT", "ID"))
+        ask(reader, "GET {k}secret", None)
+        ask(r, "ACL SETUSER u resetkeys ~{k}open", "OK")
+        create_read_delete(r, "{k}secret", "{k}open")
+        told(observer, [b"{k}open"])
+        told(reader, None)
+        told(receiver, None)
+
+
 # --- Three nodes ---
+
+@test(only="quoin")
+def filled_caches_get_the_last_changes_of_a_killed_leader_and_those_of_the_next(_):
+    """The followers usually apply the last entry only when the next leader commits it."""
+    keys = [b"%d" % number for number in range(20)]
+    with Nodes(3, cluster_enabled="no", replica_staleness_max=3600000) as nodes:
+        same(nodes.on_leader("MSET", *[word for key in keys for word in (key, "old")]), b"OK")
+        leader = nodes.leader()
+        others = [nodes[number] for number in nodes.running() if number != leader]
+        caches = [Cache(node.client()) for node in others]
+        observers = [node.client() for node in others]
+        for cache, observer in zip(caches, observers):
+            cache.check(keys)
+            track(observer, "BCAST")
+        last = "redis.call('SET', '7', 'new')" + CREATE_READ_DELETE
+        same(nodes.on_leader("EVAL", last, 1, "last"), [b"brief"])
+        nodes[leader].kill()
+        nodes.wait_for_leaders()
+        for cache, observer in zip(caches, observers):
+            read_invalidations_of(observer, b"7", b"last")
+            cache.check(keys)
+            create_read_delete(cache.ask, "next")
+            read_invalidations_of(cache.client, b"next")
+
 
 @test(only="quoin")
 def caches_on_every_node_are_invalidated_by_changes_and_lost_leaders(_):
