@@ -15,7 +15,7 @@ from nodes import Nodes, shard_line  # noqa: E402
 from observing import wait_for_finding  # noqa: E402
 from quoin import E, Server, StartFailed, ask, flush, main, program, same  # noqa: E402
 from quoin import test, wait_for  # noqa: E402
-from resp import Error  # noqa: E402
+from resp import NULL_ARRAY, Error  # noqa: E402
 from rolling import SECONDS_MAX, Load, Worker, wait_for_upgrade, wait_until_caught_up  # noqa: E402
 from sentinels import SentinelNodes  # noqa: E402
 
@@ -311,6 +311,47 @@ def a_cluster_that_began_with_the_old_program_gets_no_key_groups():
             with nodes[number].restart().client(timeout=SECONDS_MAX) as client:
                 same(client("MGET", *keys), [key.encode() for key in keys])
             wait_until_caught_up(nodes, number)
+
+
+def find_who_notices_a_brief_key(nodes, follower):
+    """Returns whether a cache and a WATCH notice a key that one log entry creates and deletes."""
+    with nodes[follower].client(timeout=SECONDS_MAX, protocol=3) as cache, \
+            nodes[follower].client(timeout=SECONDS_MAX) as watcher:
+        ask(cache, "CLIENT TRACKING ON BCAST", "OK")
+        ask(watcher, "READONLY", "OK")
+        wait_for(lambda: watcher("WATCH", "brief") == b"OK", SECONDS_MAX, "a WATCH")
+        script = "redis.call('SET', KEYS[1], 1) return redis.call('DEL', KEYS[1])"
+        same(nodes.on_leader("EVAL", script, 1, "brief"), 1)
+        same(nodes.on_leader("SET", "end", 1), b"OK")
+        names = []
+        while b"end" not in names:
+            names += cache.read()[1] or []
+        reply = watcher.pipeline(("MULTI",), ("GET", "brief"), ("EXEC",))[-1]
+        assert reply in (NULL_ARRAY, [None]), reply
+        return b"brief" in names, reply == NULL_ARRAY
+
+
+@test_of_formats
+def a_key_that_one_entry_creates_and_deletes_is_noticed_only_under_a_new_leader():
+    def find_without_an_election(leader, follower):
+        lead(nodes, leader)
+        nodes.wait_for_leaders()
+        before = shard_line(nodes.raft(follower))
+        same(nodes.on_leader("SET", "end", 0), b"OK")
+        nodes.wait_until_alike()
+        found = find_who_notices_a_brief_key(nodes, follower)
+        has_stayed = shard_line(nodes.raft(follower))["term"] == before["term"]
+        return found if has_stayed and before["leader"] == str(leader) else None
+
+    with form(NEW, OLD, NEW, cluster_enabled="yes") as nodes:
+        for leader, follower, expected in ((2, 3, (False, False)), (1, 3, (True, True)),
+                                           (1, 2, (True, False))):
+            same(wait_for(lambda: find_without_an_election(leader, follower), SECONDS_MAX,
+                          "a term without an election"), expected)
+        use(nodes[3], OLD).restart(hard=True)  # It replays these entries.
+        wait_until_caught_up(nodes, 3)
+        lead(nodes, 3)
+        same(nodes.on_leader("KEYS", "*"), [b"end"])
 
 
 # --- Going back ---
