@@ -136,6 +136,7 @@ struct exec_stall {
     /* True: no entry is committed. False: entries are committed, but the backlog does not shrink.
      */
     bool is_commit;
+    bool is_cut_off; /* No quorum confirms the leadership, so reads end, too. Implies is_commit. */
 };
 void exec_set_stall(struct exec *exec, uint32_t shard, struct exec_stall stall);
 

@@ -6,7 +6,12 @@
  * The time is measured for the shard, not for each write: it begins when entries wait, and begins
  * again whenever one of them is committed. A large entry gets more time in two ways. The clock
  * stands still while the entry flows to the followers, and they get time to write it. All shards
- * share the links and the log, so the entries of other shards get this time, too. */
+ * share the links and the log, so the entries of other shards get this time, too.
+ *
+ * With a long election-timeout, a leader that is cut off does not step down in time. It usually has
+ * no waiting entry, because a leader executes nothing without a confirmation (L9). So the time
+ * since the last confirmed heartbeat round is limited, too. After this time, reads also get an
+ * error. */
 #include <stdio.h>
 
 #include "health/internal.h"
@@ -77,6 +82,20 @@ static void count_delivered_bytes(const struct health *health, struct commit_wat
     watch->since_us = since_us < health->now_us ? since_us : health->now_us;
 }
 
+/* Rounds alone do not prove that the node is cut off: wait_max_us may be shorter than their
+ * interval, and busy followers answer only with pulses. Lost contact alone does not prove it
+ * either, because a node may be elected before contact.c notices that the majority is back. */
+static void watch_rounds(struct health *health, const struct shard *shard)
+{
+    struct commit_watch *watch = &health->shards[shard_id(shard)].commits;
+    uint64_t term = shard_lead_term(shard), round = shard_confirmed_read_round(shard);
+    if (term == 0 || term > watch->term || round != watch->round)
+        watch->round_us = health->now_us;
+    watch->round = round;
+    watch->is_cut_off = !health_has_majority(health) && health->limits.wait_max_us != 0 &&
+                        health->now_us - watch->round_us >= health->limits.wait_max_us;
+}
+
 static void set_overdue(struct health *health, const struct shard *shard, bool is_overdue)
 {
     struct commit_watch *watch = &health->shards[shard_id(shard)].commits;
@@ -84,7 +103,8 @@ static void set_overdue(struct health *health, const struct shard *shard, bool i
     watch->is_overdue = is_overdue;
     if (is_overdue) {
         (void)snprintf(watch->reason, sizeof(watch->reason),
-                       "No majority has stored the log of node %llu within forward-timeout",
+                       "No majority has %s node %llu within forward-timeout",
+                       watch->is_cut_off ? "answered" : "stored the log of",
                        health_node_id(health));
         (void)append_sick_voters(shard, SICKNESS_CONNECTION, RAFT_SICKNESS_MAX, watch->reason);
     }
@@ -102,6 +122,7 @@ static void watch_shard(struct health *health, const struct shard *shard, uint64
 {
     struct commit_watch *watch = &health->shards[shard_id(shard)].commits;
     uint64_t term = shard_lead_term(shard), commit = shard_commit_index(shard);
+    watch_rounds(health, shard);
     if (commit != watch->commit || term > watch->term)
         watch->since_us = 0;
     watch->commit = commit;
@@ -111,9 +132,9 @@ static void watch_shard(struct health *health, const struct shard *shard, uint64
     else if (term != 0 && commit < shard_last_index(shard) && shard_has_other_voters(shard))
         begin_waiting(health, uncommitted, watch);
     uint64_t wait_max_us = health->limits.wait_max_us + watch->size / 1024 * WRITE_US_PER_KB;
-    set_overdue(health, shard,
-                watch->since_us != 0 && health->limits.wait_max_us != 0 &&
-                    health->now_us - watch->since_us >= wait_max_us);
+    bool is_late = watch->since_us != 0 && health->limits.wait_max_us != 0 &&
+                   health->now_us - watch->since_us >= wait_max_us;
+    set_overdue(health, shard, is_late || watch->is_cut_off);
 }
 
 /* Returns the bytes that the followers have received since the last call. Usually no entry has
@@ -170,7 +191,8 @@ struct health_stall health_find_stall(const struct health *health, uint32_t shar
     ASSERT(shard < health->subjects.shard_count);
     const struct commit_watch *watch = &health->shards[shard].commits;
     if (watch->is_overdue)
-        return (struct health_stall){.reason = watch->reason, .is_commit = true};
+        return (struct health_stall){
+            .reason = watch->reason, .is_commit = true, .is_cut_off = watch->is_cut_off};
     return (struct health_stall){.reason = stall_blocks_flushes(health, shard) ? health->flush_error
                                                                                : NULL};
 }

@@ -112,7 +112,8 @@ const char *health_write_error(const struct health *health);
 struct health_stall {
     /* A sentence for clients, valid until the next health_step; NULL: writes make progress. */
     const char *reason;
-    bool is_commit; /* true: no majority stores the log; false: this node does not flush */
+    bool is_commit;  /* true: no majority stores the log; false: this node does not flush */
+    bool is_cut_off; /* No majority answers, so reads make no progress either. Implies is_commit. */
 };
 struct health_stall health_find_stall(const struct health *health, uint32_t shard);
 

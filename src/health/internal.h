@@ -37,7 +37,10 @@ struct commit_watch {
     uint64_t since_us; /* since when entries wait for the commit index to rise; 0: none waits */
     uint64_t size;     /* bytes of the largest entry that any shard had to commit next */
     uint64_t unsent;   /* so many more bytes on the links count as progress */
+    uint64_t round;    /* the newest heartbeat round that a majority has answered */
+    uint64_t round_us; /* when this round was seen first, or the leadership began */
     bool is_overdue;
+    bool is_cut_off; /* implies is_overdue */
     char reason[HEALTH_TEXT_SIZE];
 };
 

@@ -475,7 +475,8 @@ static void check_health(struct node *node)
         return;
     for (uint32_t id = 0; id < node->shard_count; id++) {
         struct health_stall stall = health_find_stall(node->health, id);
-        exec_set_stall(node->exec, id, (struct exec_stall){stall.reason, stall.is_commit});
+        exec_set_stall(node->exec, id,
+                       (struct exec_stall){stall.reason, stall.is_commit, stall.is_cut_off});
     }
 }
 

@@ -12,6 +12,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 from cluster import Cluster  # noqa: E402
 from preload import preloaded, rule  # noqa: E402
 from quoin import main, same, test, wait_for  # noqa: E402
+from resp import Error  # noqa: E402
 
 STALL_SECONDS = 1.5  # With the default timeout, such a stall moves the leader.
 
@@ -104,6 +105,33 @@ def a_leader_that_is_cut_off_warns_caches_and_load_balancers_while_its_requests_
             assert not reader.has_input() or reader.read().startswith(b"CLUSTERDOWN")
             cluster.links.heal()
             wait_for(lambda: cache("ROLE")[0] == b"master", 30, "the role of a master")
+
+
+@test(waits=True)
+def a_leader_that_is_cut_off_refuses_requests_after_forward_timeout(_):
+    with Cluster(3, replica_staleness_max=3600000) as cluster, cluster.stable_leaders():
+        leader = cluster.wait_for_leader()
+        clients = reader, writer, blocked = [cluster.client(leader, timeout=30) for _ in range(3)]
+        blocked.send("BLPOP", "list", 0)
+        wait_for(lambda: cluster.info(leader)["blocked_requests"] == "1", 30, "the blocked client")
+        for setting in ("election-timeout", 60000), ("read-lease", "no"), ("forward-timeout", 500):
+            same(reader("CONFIG", "SET", *setting), b"OK")
+        cluster.links.isolate(leader)
+        reader.send("GET", "k")
+        writer.send("SET", "k", "v")
+        for reply in reader.read(), writer.read(), reader("DBSIZE"):
+            assert isinstance(reply, Error) and reply.startswith(b"CLUSTERDOWN"), reply
+        wait_for(lambda: f"No majority has answered node {leader}" in cluster.nodes[leader].log(),
+                 30, "the warning")
+        same(cluster.shard(leader)["role"], "leader")
+        assert not blocked.has_input()
+        cluster.links.heal()
+        wait_for(lambda: reader("CONFIG", "SET", "forward-timeout", 30000) == b"OK", 30, "a login")
+        wait_for(lambda: reader("EXISTS", "k") == 0, 30, "a read")
+        same(writer("RPUSH", "list", "element"), 1)
+        same(blocked.read(), [b"list", b"element"])
+        for client in clients:
+            client.close()
 
 
 @test(waits=True)

@@ -49,11 +49,31 @@ static void a_repeated_token_gets_clusterdown_while_its_shard_is_stalled(void **
     f->a.token = &token;
     assert_string_equal(call(f, &f->a, "INCR n"), ":1\r\n");
     exec_refuse_writes(f->box.exec, "MISCONF full", 0);
-    exec_set_stall(f->box.exec, 0, (struct exec_stall){"stalled", true});
+    exec_set_stall(f->box.exec, 0, (struct exec_stall){.reason = "stalled", .is_commit = true});
     assert_string_equal(call(f, &f->a, "INCR n"), "-CLUSTERDOWN stalled\r\n");
     assert_string_equal(call(f, &f->b, "INCR n"), "-MISCONF full\r\n");
     exec_set_stall(f->box.exec, 0, (struct exec_stall){0});
     assert_string_equal(call(f, &f->a, "INCR n"), ":1\r\n");
+    fixture_free(f);
+}
+
+static void a_leader_that_is_cut_off_refuses_reads_and_keeps_blocked_clients(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(1);
+    struct exec_stall stall = {.reason = "stalled", .is_commit = true};
+    send(f, &f->b, "BLPOP l 0.05");
+    exec_set_stall(f->box.exec, 0, stall);
+    assert_string_equal(call(f, &f->a, "GET k"), "$-1\r\n");
+    stall.is_cut_off = true;
+    exec_set_stall(f->box.exec, 0, stall);
+    assert_string_equal(call(f, &f->a, "GET k"), "-CLUSTERDOWN stalled\r\n");
+    assert_string_equal(call(f, &f->a, "KEYS *"), "-CLUSTERDOWN stalled\r\n");
+    box_turns(&f->box, 100); /* longer than the timeout of BLPOP */
+    assert_false(f->b.is_done);
+    exec_set_stall(f->box.exec, 0, (struct exec_stall){0});
+    box_wait(&f->box, &f->b);
+    assert_string_equal(box_reply(&f->b), "*-1\r\n");
     fixture_free(f);
 }
 
@@ -247,6 +267,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(writes_wait_while_the_backlog_is_full_and_reads_do_not),
         cmocka_unit_test(a_repeated_token_gets_clusterdown_while_its_shard_is_stalled),
+        cmocka_unit_test(a_leader_that_is_cut_off_refuses_reads_and_keeps_blocked_clients),
         cmocka_unit_test(a_long_script_on_a_replica_makes_other_reads_busy),
         cmocka_unit_test(a_walk_over_a_replica_waits_for_the_run_that_holds_it),
         cmocka_unit_test(a_script_with_a_first_line_that_allows_writes_is_sent_to_the_leader),

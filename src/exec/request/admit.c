@@ -214,7 +214,8 @@ static bool is_stopped_by_stall(const struct exec_shard *es, const struct reques
     ASSERT(es->stall.reason != NULL && exec_leads(es));
     if (!es->stall.is_commit)
         return is_backlog_full(es, request);
-    return exec_request_may_write(request) || !shard_may_execute(es->shard) || es->holder != NULL;
+    return es->stall.is_cut_off || exec_request_may_write(request) ||
+           !shard_may_execute(es->shard) || es->holder != NULL;
 }
 
 /* A client that waits for a key (BLPOP) continues to wait until the stall has ended. */

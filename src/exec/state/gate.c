@@ -131,6 +131,7 @@ enum exec_gate_state exec_gate_state(const struct exec *exec, struct exec_gate g
 void exec_set_stall(struct exec *exec, uint32_t shard, struct exec_stall stall)
 {
     ASSERT(shard < exec->shard_count && (stall.reason != NULL || !stall.is_commit));
+    ASSERT(stall.is_commit || !stall.is_cut_off);
     exec->shards[shard].stall = stall;
 }
 
