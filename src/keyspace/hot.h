@@ -208,8 +208,7 @@ struct hot {
     /* With is_only_copy: entries also name the changed keys, because clients track them. */
     bool names_changed_keys;
     uint64_t hash_seed;
-    uint64_t object_prefix;  /* upper bits of new object ids: term << 40 */
-    uint64_t object_count;   /* number of object ids assigned in this term */
+    uint64_t last_object_id; /* term << 40 | the number of object ids assigned in this term */
     uint32_t clock;          /* current time in units of 2^16 µs, for object.access (use.h) */
     struct records *records; /* records of the cluster; only the first shard has any */
     struct hot_policy policy;

@@ -186,8 +186,9 @@ MUST_USE bool hot_mirror_key_row(struct hot *hot, struct mirrored_entry *entry,
 /* Returns a new object id. The id contains the term, so two leaders never assign the same id. */
 static inline uint64_t hot_new_object_id(struct hot *hot)
 {
-    ASSERT(hot->object_prefix != 0 && hot->object_count < OBJECTS_OF_TERM_MAX);
-    return hot->object_prefix | ++hot->object_count;
+    ASSERT(hot->last_object_id != 0 &&
+           (hot->last_object_id & OBJECTS_OF_TERM_MAX) < OBJECTS_OF_TERM_MAX);
+    return ++hot->last_object_id;
 }
 
 /* Adds a row to the open entry that makes each node delete the E rows with this id later (a G row;

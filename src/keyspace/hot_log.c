@@ -679,18 +679,17 @@ void hot_set_term(struct hot *hot, uint64_t term)
 {
     ASSERT(term > 0 && term < 1ULL << 24);
     /* A node leads a term at most once, so an object id is never assigned twice. */
-    ASSERT(term << 40 > hot->object_prefix);
+    ASSERT(term << 40 > hot->last_object_id);
     ASSERT(!hot->is_open && hot->head == hot->tail);
     hot->is_replica = false;
-    hot->object_prefix = term << 40;
-    hot->object_count = 0;
+    hot->last_object_id = term << 40;
 }
 
 /* True if half of the object ids of this term are used. The leader then steps down, because the
  * next term has new ids. */
 bool hot_needs_new_term(const struct hot *hot)
 {
-    return hot->object_count >= OBJECTS_OF_TERM_MAX / 2;
+    return (hot->last_object_id & OBJECTS_OF_TERM_MAX) >= OBJECTS_OF_TERM_MAX / 2;
 }
 
 /* Restores the keyspace ids of the databases. If the row is damaged, the databases keep their

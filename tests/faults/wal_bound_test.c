@@ -118,9 +118,9 @@ static void run_out_of_object_ids(bool has_links)
     uint64_t term = wait_for_a_term_after(box, 0);
     assert_int_equal(box->machines[0].node->peers != NULL, has_links);
     struct hot *hot = box->machines[0].node->exec->shards[0].hot;
-    hot->object_count = UINT64_C(1) << 39;
+    hot->last_object_id |= UINT64_C(1) << 39;
     (void)wait_for_a_term_after(box, term);
-    assert_int_equal(hot->object_count, 0);
+    assert_int_equal(hot->last_object_id % (UINT64_C(1) << 40), 0);
     box_fini(box);
     mem_free(box);
 }

@@ -80,7 +80,7 @@ static void finish(struct fixture *f)
 static void lose_the_lead(struct fixture *f)
 {
     f->es->leadership.term = UINT64_MAX;
-    f->hot->object_prefix = 0; /* the same term begins again */
+    f->hot->last_object_id = 0; /* the same term begins again */
     box_turn(&f->box);
 }
 
@@ -434,7 +434,7 @@ static void an_aborted_transaction_does_not_read_a_lent_shard(void **state)
     box_turns(&f->box, 3);
     assert_false(f->b.is_done);
     first->leadership.term = UINT64_MAX;
-    first->hot->object_prefix = 0;
+    first->hot->last_object_id = 0;
     box_turns(&f->box, 3);
     assert_true(f->b.is_done);
     assert_true(exec_is_lent(f->es));

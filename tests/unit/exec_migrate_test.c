@@ -409,7 +409,7 @@ static void a_key_is_sent_when_its_change_is_committed(void **state)
 static void lose_leadership(struct fixture *f)
 {
     f->box.exec->shards[0].leadership.term = UINT64_MAX;
-    f->box.exec->shards[0].hot->object_prefix = 0; /* the same term begins again */
+    f->box.exec->shards[0].hot->last_object_id = 0; /* the same term begins again */
     exec_update_leadership(f->box.exec, f->box.now);
 }
 

@@ -54,7 +54,7 @@ static void start_offload(struct fixture *f)
 static void lose_leadership(struct fixture *f)
 {
     f->box.exec->shards[0].leadership.term = UINT64_MAX;
-    f->box.exec->shards[0].hot->object_prefix = 0; /* the same term begins again */
+    f->box.exec->shards[0].hot->last_object_id = 0; /* the same term begins again */
     box_turn(&f->box);
     assert_int_not_equal(f->box.exec->shards[0].leadership.term, UINT64_MAX);
 }

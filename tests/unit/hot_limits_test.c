@@ -361,9 +361,9 @@ static void very_many_changes_are_dropped_with_all_other_objects(void **state)
 static void half_of_the_object_ids_ask_for_another_term(void **state)
 {
     struct hot *hot = *state;
-    hot->object_count = (UINT64_C(1) << 39) - 2;
+    hot->last_object_id += (UINT64_C(1) << 39) - 2;
     assert_false(hot_needs_new_term(hot));
-    hot->object_count++;
+    hot->last_object_id++;
     assert_true(hot_needs_new_term(hot));
     hot_set_term(hot, 2);
     assert_false(hot_needs_new_term(hot));
