@@ -171,6 +171,10 @@ struct hot {
     uint32_t next_id;                    /* next keyspace id to assign */
     uint32_t applied_next_id;            /* value of next_id as of the applied index */
     bool map_changed;                    /* the open entry changes `databases` or `next_id` */
+    /* One bit for each position in `databases`; a bit is never cleared. Without its bit, a keyspace
+     * has no memory, no size and no changed counts. Each turn reads these of each active shard, and
+     * the unused keyspaces of many shards would fill the processor's cache. */
+    uint32_t used_keyspaces;
     /* Index of the entry that last changed which keyspace a database has. Every reply waits for
      * this entry. */
     uint64_t map_index;

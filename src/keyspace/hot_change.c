@@ -211,7 +211,7 @@ struct object *hot_get_or_create_object(struct hot *hot, struct keyspace *keyspa
                                         struct bytes key, struct object *object)
 {
     if (object == NULL)
-        object = hot_object_new(keyspace, order, key,
+        object = hot_object_new(hot, keyspace, order, key,
                                 hot_object_size(key.size, false, sizeof(struct sized_tail)));
     ASSERT(object->order == order && object_key_size(object) == key.size);
     ASSERT(object->state == OBJECT_ABSENT || object_is_present(object));
@@ -263,7 +263,7 @@ struct object *hot_set_string(struct hot *hot, struct keyspace *keyspace, uint64
         hot_describe_string(hot, keyspace, key, value, expire_ms);
     const struct string_layout layout = hot_choose_string_layout(key.size, value, expire_ms != 0);
     if (object == NULL)
-        object = hot_object_new(keyspace, order, key,
+        object = hot_object_new(hot, keyspace, order, key,
                                 hot_object_size(key.size, expire_ms != 0, layout.tail_size));
     object = hot_get_or_create_object(hot, keyspace, order, key, object);
     bool is_complete = overwrite_string(object, &layout, value, expire_ms);
@@ -517,6 +517,7 @@ struct keyspace *hot_flush_database(struct hot *hot, int database)
     fresh->counts_changed = true;
     fresh->ahead_from = hot->tail;
     hot->databases[database] = fresh;
+    hot_use_keyspace(hot, database);
     waiters_wake_database(hot->signals.waiters, database);
     return old;
 }
@@ -533,6 +534,8 @@ void hot_swap_databases(struct hot *hot, int a, int b)
     hot->databases[b] = first;
     hot->databases[a]->database = a;
     hot->databases[b]->database = b;
+    hot_use_keyspace(hot, a);
+    hot_use_keyspace(hot, b);
     waiters_wake_database(hot->signals.waiters, a);
     waiters_wake_database(hot->signals.waiters, b);
 }

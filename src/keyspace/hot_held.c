@@ -206,7 +206,7 @@ static int64_t add_count(int64_t count, int64_t delta, int64_t max)
     return sum < 0 ? 0 : (sum > max ? max : sum);
 }
 
-static void add_delta(struct keyspace *keyspace, struct txn_delta delta)
+static void add_delta(struct hot *hot, struct keyspace *keyspace, struct txn_delta delta)
 {
     const int64_t max = INT64_C(1) << 56;
     if (delta.keys == 0 && delta.expiring == 0 && delta.size == 0)
@@ -215,6 +215,7 @@ static void add_delta(struct keyspace *keyspace, struct txn_delta delta)
     keyspace->expiring = add_count(keyspace->expiring, delta.expiring, keyspace->keys);
     keyspace->size = add_count(keyspace->size, delta.size, max);
     keyspace->counts_changed = true;
+    hot_use_keyspace(hot, keyspace->database);
 }
 
 void hot_release_held(struct hot *hot, struct held_changes *held)
@@ -223,8 +224,9 @@ void hot_release_held(struct hot *hot, struct held_changes *held)
     buf_append(&hot->open_rows, buf_bytes(&held->rows));
     hot->open_size += held->size;
     for (int i = 0; i < HOT_KEYSPACES; i++)
-        add_delta(hot->databases[i], (struct txn_delta){.keys = held->counts[i].keys,
-                                                        .expiring = held->counts[i].expiring});
+        add_delta(
+            hot, hot->databases[i],
+            (struct txn_delta){.keys = held->counts[i].keys, .expiring = held->counts[i].expiring});
     for (size_t i = 0; i < count_objects(held); i++) {
         bool wakes = slot_at(hot, held, i)->receivers != EDIT_SIGNALS_NOBODY;
         struct hot_slot slot = hot_free_held_slot(&hot->held, slot_at(hot, held, i));
@@ -254,7 +256,7 @@ void hot_add_prepared_part(struct hot *hot, const struct txn_prepared *part)
     for (struct bytes rest = part->deltas; txn_delta_next(&rest, &delta);) {
         struct keyspace *keyspace = hot_find_keyspace(hot, delta.ksid);
         if (keyspace != NULL)
-            add_delta(keyspace, delta);
+            add_delta(hot, keyspace, delta);
     }
 }
 

@@ -8,9 +8,29 @@
 
 enum {
     HOT_GARBAGE_COUNT = 4096, /* a helper thread frees values with at least this many elements */
-    HOT_RING_MIN = 1024,
+    /* The positions pass through all slots, so a ring that is larger than necessary is never in the
+     * processor's cache. */
+    HOT_RING_MIN = 16,
     HOT_RING_KEPT = 32768, /* a ring with more slots (1.5 MB) is freed once it is empty */
 };
+
+_Static_assert(HOT_KEYSPACES <= 32, "hot.used_keyspaces has a bit for each keyspace");
+
+/* To be called when the keyspace at this position gets an object or counts, or is replaced by one
+ * that may have them. */
+static inline void hot_use_keyspace(struct hot *hot, int database)
+{
+    hot->used_keyspaces |= UINT32_C(1) << database;
+}
+
+/* Removes the lowest bit from *rest, a copy of hot.used_keyspaces, and returns its keyspace.
+ * REQUIRES: *rest is not 0. */
+static inline struct keyspace *hot_next_used_keyspace(const struct hot *hot, uint32_t *rest)
+{
+    int database = __builtin_ctz(*rest);
+    *rest &= *rest - 1;
+    return hot->databases[database];
+}
 
 /* A tail of ENCODING_SEPARATE or ENCODING_VALUE. */
 struct sized_tail {
@@ -37,8 +57,8 @@ static inline size_t object_allocated_size(const struct object *object)
 /* Creates an object without a value and adds it to the table. Its state is OBJECT_ABSENT, and it is
  * not in the ahead ring. size: the hot_object_size that it will probably get. If that is right, the
  * object does not have to move. */
-struct object *hot_object_new(struct keyspace *keyspace, uint64_t order, struct bytes key,
-                              size_t size);
+struct object *hot_object_new(struct hot *hot, struct keyspace *keyspace, uint64_t order,
+                              struct bytes key, size_t size);
 
 /* Gives an object this expiry (0: none), and tail_size bytes after the key. The first tail_keep
  * bytes of the tail keep their content, and the caller fills in the others. The object may move in

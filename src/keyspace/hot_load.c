@@ -13,7 +13,7 @@ struct object *hot_begin_load(struct hot *hot, struct keyspace *keyspace, uint64
                               struct bytes key, struct object *object)
 {
     if (object == NULL) {
-        object = hot_object_new(keyspace, order, key,
+        object = hot_object_new(hot, keyspace, order, key,
                                 hot_object_size(key.size, false, sizeof(struct sized_tail)));
         object->state = OBJECT_LOADING;
     } else {

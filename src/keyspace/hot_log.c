@@ -206,9 +206,10 @@ void hot_close_entry(struct hot *hot, struct buf *rows)
         close_entry_without_rows(hot, rows);
         return;
     }
-    for (int i = 0; i < HOT_KEYSPACES; i++) {
-        if (hot->databases[i]->counts_changed)
-            append_key_counts(hot->databases[i], rows);
+    for (uint32_t rest = hot->used_keyspaces; rest != 0;) {
+        struct keyspace *keyspace = hot_next_used_keyspace(hot, &rest);
+        if (keyspace->counts_changed)
+            append_key_counts(keyspace, rows);
     }
     buf_append(rows, buf_bytes(&hot->open_rows));
     if (hot->open_rows.capacity > HOT_GARBAGE_SIZE)
@@ -449,6 +450,8 @@ static void assign_applied_keyspaces(struct hot *hot)
         }
         hot->databases[i] = keyspace != NULL ? keyspace : restore_keyspace(hot, i);
         hot->databases[i]->database = i;
+        if (hot->databases[i] != before[i])
+            hot_use_keyspace(hot, i);
     }
     notify_changed_databases(hot, before);
     for (int j = 0; j < HOT_KEYSPACES; j++) {
@@ -460,12 +463,14 @@ static void assign_applied_keyspaces(struct hot *hot)
 }
 
 /* Sets the counts of the keyspace to the counts as of the applied index. */
-static void reset_counts(struct keyspace *keyspace)
+static void reset_counts(struct hot *hot, struct keyspace *keyspace)
 {
     keyspace->keys = keyspace->keys_applied;
     keyspace->expiring = keyspace->expiring_applied;
     keyspace->size = keyspace->size_applied;
     keyspace->has_restored_counts = true;
+    if (keyspace->size != 0)
+        hot_use_keyspace(hot, keyspace->database);
 }
 
 /* Sets the key counts of all databases to the counts as of the applied index. */
@@ -474,7 +479,7 @@ static void reset_to_applied_counts(struct hot *hot)
     ASSERT(!hot->is_open && hot->head == hot->tail);
     for (int i = 0; i < HOT_KEYSPACES; i++) {
         struct keyspace *keyspace = hot->databases[i];
-        reset_counts(keyspace);
+        reset_counts(hot, keyspace);
         keyspace->counts_changed = false;
     }
 }
@@ -708,7 +713,7 @@ void hot_restore_key_counts(struct hot *hot, uint32_t ksid, struct bytes value)
     struct keyspace *keyspace = hot_find_keyspace(hot, ksid);
     if (keyspace == NULL || NODE_MUTANT(counts_are_not_restored))
         return;
-    reset_counts(keyspace);
+    reset_counts(hot, keyspace);
     mark_keyspace_incomplete(keyspace);
 }
 

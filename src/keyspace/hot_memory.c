@@ -26,8 +26,10 @@ enum {
 uint64_t hot_memory(const struct hot *hot)
 {
     uint64_t memory = 0;
-    for (int i = 0; i < HOT_KEYSPACES; i++)
-        memory += hot->databases[i]->memory + hot->databases[i]->table.memory;
+    for (uint32_t rest = hot->used_keyspaces; rest != 0;) {
+        const struct keyspace *keyspace = hot_next_used_keyspace(hot, &rest);
+        memory += keyspace->memory + keyspace->table.memory;
+    }
     return memory;
 }
 
@@ -71,9 +73,9 @@ static uint64_t data_size_of(const struct keyspace *keyspace)
 
 uint64_t hot_data_size(const struct hot *hot)
 {
-    uint64_t size = data_size_of(hot->databases[HOT_QUEUES]);
-    for (int i = 0; i < HOT_DATABASES; i++)
-        size += data_size_of(hot->databases[i]);
+    uint64_t size = 0;
+    for (uint32_t rest = hot->used_keyspaces & ~(UINT32_C(1) << HOT_TOKENS); rest != 0;)
+        size += data_size_of(hot_next_used_keyspace(hot, &rest));
     return size;
 }
 
@@ -411,6 +413,8 @@ void hot_check_invariants(const struct hot *hot)
         ASSERT(keyspace->database == i && keyspace->expiring <= keyspace->keys);
         ASSERT(check_objects(hot, keyspace) == keyspace->memory);
         ASSERT(keyspace->size >= 0);
+        if ((hot->used_keyspaces >> i & 1) == 0)
+            ASSERT(keyspace->table.memory == 0 && keyspace->size == 0 && !keyspace->counts_changed);
         if (keyspace->filter.complete != NULL && !hot->is_updating_filters)
             ASSERT(filter_count(keyspace->filter.complete) == (uint64_t)keyspace->keys_applied);
     }

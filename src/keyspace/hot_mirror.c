@@ -268,7 +268,7 @@ static struct object *create_object(struct hot *hot, struct keyspace *keyspace,
     size_t tail_size = sizeof(struct sized_tail);
     if (head->type == TYPE_STRING && head->object_id == 0)
         tail_size = hot_choose_string_layout(key->name.size, head->inlined, has_expire).tail_size;
-    struct object *object = hot_object_new(keyspace, row_key_order(key), key->name,
+    struct object *object = hot_object_new(hot, keyspace, row_key_order(key), key->name,
                                            hot_object_size(key->name.size, has_expire, tail_size));
     hot_set_access(hot, object, use_with_counter(&hot->policy, hot->clock, USE_COUNTER_FIRST));
     return object;

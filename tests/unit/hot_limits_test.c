@@ -262,6 +262,44 @@ static void the_removal_of_an_expired_key_notifies_only_watches_from_before(void
     watch_remove_all(&after);
 }
 
+static void assert_sizes(const struct hot *hot, uint64_t memory, uint64_t data_size)
+{
+    assert_int_equal(hot_memory(hot), memory);
+    assert_int_equal(hot_data_size(hot), data_size);
+    hot_check_invariants(hot);
+}
+
+/* Each step uses a database for the first time (hot.used_keyspaces). */
+static void the_sizes_include_a_database_from_its_first_use(void **state)
+{
+    struct hot *hot = *state;
+    struct buf rows = {0};
+    uint8_t counts[24] = {[16] = 200};
+    hot_restore_key_counts(hot, hot->databases[1]->id, bytes_of(counts, sizeof(counts)));
+    assert_sizes(hot, 0, 200);
+    hot_open_entry(hot, 1);
+    (void)hot_set_string(hot, hot->databases[2], order_of(hot, KEY), KEY, NULL, KEY, 0);
+    hot_close_entry(hot, &rows);
+    hot_handle_own_applied_entry(hot, 1, buf_bytes(&rows));
+    uint64_t memory = hot_memory(hot), data_size = hot_data_size(hot);
+    assert_true(memory > 0 && data_size > 200);
+    hot_open_entry(hot, 2);
+    hot_swap_databases(hot, 1, 3);
+    hot_swap_databases(hot, 4, 2);
+    (void)hot_flush_database(hot, 5);
+    assert_sizes(hot, memory, data_size);
+    buf_clear(&rows);
+    hot_close_entry(hot, &rows);
+
+    struct hot *follower = hot_new(3);
+    hot_restore_key_counts(follower, follower->databases[1]->id, bytes_of(counts, sizeof(counts)));
+    hot_mirror_entry(follower, 2, buf_bytes(&rows), NULL, true);
+    assert_int_equal(follower->databases[3]->size, 200);
+    assert_sizes(follower, 0, 200);
+    hot_free(follower);
+    buf_free(&rows);
+}
+
 static void the_ring_shrinks_after_a_large_transaction(void **state)
 {
     struct hot *hot = *state;
@@ -467,6 +505,7 @@ int main(void)
         TEST(records_that_were_never_applied_or_are_damaged_do_not_exist),
         TEST(entries_of_other_leaders_notify_watches),
         TEST(the_removal_of_an_expired_key_notifies_only_watches_from_before),
+        TEST(the_sizes_include_a_database_from_its_first_use),
         TEST(the_ring_shrinks_after_a_large_transaction),
         TEST(the_changes_of_a_large_entry_leave_the_ring_in_slices),
         TEST(very_many_changes_are_dropped_with_all_other_objects),
