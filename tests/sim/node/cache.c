@@ -1,12 +1,14 @@
 #include "cache.h"
 
+#include <stdio.h>
+
 #include "cluster.h"
 #include "exec/state/state.h"
 #include "node/internal.h"
 #include "op.h"
 #include "server/server.h"
 
-enum { LEAVE_CHANCE = 1000, SEND_CHANCE = 200000, INCREMENT_SHARE = 8 };
+enum { LEAVE_CHANCE = 1000, SEND_CHANCE = 200000, INCREMENT_SHARE = 8, BRIEF_SHARE = 32 };
 
 void cache_hang_up(struct cache *cache)
 {
@@ -27,6 +29,16 @@ static bool connect_cache(struct cache *cache, struct cluster *cluster)
     return true;
 }
 
+/* The key has the prefix for BCAST, and the shard of the counter. */
+static void read_brief_key(struct cache *cache, const struct counter *counter)
+{
+    const char *key = cache->brief_key;
+    (void)snprintf(cache->brief_key, sizeof(cache->brief_key), "counter{%s}", counter->key);
+    buf_printf(&cache->talk.unsent, "MULTI\nSET %s brief\nGET %s\nDEL %s\nEXEC\n", key, key, key);
+    cache->request = CACHE_READS_BRIEF_KEY;
+    cache->replies = 5;
+}
+
 static void ask_something(struct cache *cache, struct cluster *cluster)
 {
     struct prng *prng = &cluster->modes.prng;
@@ -44,6 +56,8 @@ static void ask_something(struct cache *cache, struct cluster *cluster)
                    counter->key);
         cache->request = CACHE_READS;
         cache->replies = is_transaction ? 3 : 1;
+    } else if (prng_below(prng, BRIEF_SHARE) == 0) {
+        read_brief_key(cache, counter);
     }
 }
 
@@ -54,14 +68,19 @@ static void invalidate(struct cache *cache, const struct cluster *cluster, struc
     int64_t count;
     bool is_valid = reply_take_count(&message, &count) && reply_take_bulk(&message, &word);
     ASSERT(is_valid && reply_starts(word, "invalidate"));
+    bool is_brief = cache->request == CACHE_READS_BRIEF_KEY;
     bool is_for_all = !reply_take_count(&message, &count);
     for (bool is_first = is_for_all; is_first || reply_take_bulk(&message, &key);
          is_first = false) {
+        if (is_for_all || bytes_equal(key, bytes_of_string(cache->brief_key))) {
+            cache->has_brief_value = false;
+            cache->is_reply_invalid |= cache->is_broadcast && is_brief;
+        }
         for (uint32_t id = 0; id < cluster->shards; id++) {
             if (!is_for_all && !bytes_equal(key, bytes_of_string(cluster->modes.counters[id].key)))
                 continue;
             cache->has_value[id] = false;
-            cache->is_reply_invalid |= cache->is_broadcast && id == cache->counter;
+            cache->is_reply_invalid |= cache->is_broadcast && !is_brief && id == cache->counter;
         }
     }
 }
@@ -70,6 +89,10 @@ static void judge(struct cache *cache, struct cluster *cluster, struct bytes rep
 {
     struct counter *counter = &cluster->modes.counters[cache->counter];
     uint64_t value;
+    if (cache->request == CACHE_READS_BRIEF_KEY) {
+        cache->has_brief_value = reply_starts(reply, "*3\r\n") && !cache->is_reply_invalid;
+        return;
+    }
     if (cache->request == CACHE_GREETS || !talk_parse_number(reply, &value))
         return;
     if (cache->request == CACHE_INCREMENTS) {
@@ -91,6 +114,9 @@ static bool is_reporting_changes(const struct cluster_node *node, uint32_t id)
 
 static void check_values(const struct cache *cache, struct cluster *cluster)
 {
+    if (cache->has_brief_value)
+        cluster_violation(cluster, "a client of node %d caches %s, which it has deleted",
+                          cache->talk.home + 1, cache->brief_key);
     for (uint32_t id = 0; id < cluster->shards; id++) {
         const struct counter *counter = &cluster->modes.counters[id];
         if (cache->has_value[id] && cache->values[id] < cache->written[id])
