@@ -73,7 +73,7 @@ FORWARD_TRACE_CALLS := home_new home_send home_receive home_forget_client home_s
 cluster_trace  = $(call programs,faults,tests/faults/$1.c,steps,$(call objects,tests/faults/trace/events.c,steps) \
                      $(call objects,$(SIM_SRC)) $(STEPS_OBJ) $(TESTLIB),$(call wrap,$2) $(TEST_LIBS))
 FORWARD_TRACE := $(call cluster_trace,forward_trace,$(FORWARD_TRACE_CALLS))
-TXN_TRACE_CALLS := node_turn txn_wire_send parts_commit
+TXN_TRACE_CALLS := node_turn node_close txn_wire_send parts_commit
 TXN_TRACE     := $(call cluster_trace,txn_trace,$(TXN_TRACE_CALLS))
 
 COUNTING_CALLS := node_open $(shell sed -n 's/^COUNTED[A-Z_]*.\([a-z_]*\),.*/\1/p' tests/counting/steps.c)

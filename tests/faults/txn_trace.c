@@ -28,6 +28,7 @@
 
 static struct {
     const struct node *node; /* whose turn runs */
+    bool is_closing;         /* node_close runs */
     uint64_t applied[CLUSTER_SHARDS_MAX];
 } trace;
 
@@ -78,6 +79,13 @@ REPLACED(enum node_state, node_turn, struct node *node, struct net_events events
     return state;
 }
 
+REPLACED(void, node_close, struct node *node)
+{
+    trace.is_closing = true;
+    __real_node_close(node);
+    trace.is_closing = false;
+}
+
 REPLACED(bool, txn_wire_send, struct txn_wire *wire, uint64_t node, const struct txn_message *m)
 {
     tell_new_entries();
@@ -93,8 +101,9 @@ REPLACED(enum parts_commit_verdict, parts_commit, struct parts *parts,
     tell_new_entries();
     enum parts_commit_verdict verdict = __real_parts_commit(parts, decision);
     /* node_close lets runs end outside a turn. Their entries are never proposed. */
-    if (verdict != PARTS_COMMITTED || trace.node == NULL)
+    if (verdict != PARTS_COMMITTED || trace.is_closing)
         return verdict;
+    ASSERT(trace.node != NULL); /* Otherwise the trace would lack a decision that counts. */
     begin_event("decide", decision->id, decision->id.shard);
     tell(",'i':%llu}\n", U(trace.node->exec->shards[decision->id.shard].hot->open_index));
     return verdict;
