@@ -6,9 +6,10 @@
 // steps of the model, in one or more parts:
 //
 //   MODEL                     name of the module
-//   runsOf(first, count)      the runs for these seeds: {args, bug, others}; args are those of PROGRAM.
+//   runsOf(first, count)      the runs for these seeds: {args, bug, action, others}; args are those of PROGRAM.
 //                             The model must refuse a run with a planted bug, and allow it without;
-//                             if it does not refuse, the runs with the arguments in `others` are tried
+//                             if it does not refuse, the runs with the arguments in `others` are tried.
+//                             They are also tried if the run lacks `action`, which is a rare one
 //   translate(events, args)   {parts, complaint}; trace_module.mjs describes a part. complaint: why
 //                             the events are no behaviour, or say too little; null: nothing
 //   SEEDS                     the default of FIRST:COUNT
@@ -65,6 +66,17 @@ class Tracer {
     return { events, parts, problem: this.judge(args.join('_'), parts), complaint, failure };
   }
 
+  contains(args, action) {
+    const { parts } = this.translator.translate(this.eventsOf(args).events, args);
+    return parts.some(({ steps }) => steps.some((step) => step.action === action));
+  }
+
+  checkRare({ args, action, others }) {
+    const found = [args, ...others].find((each) => this.contains(each, action));
+    if (found) this.checkGood({ args: found });
+    else this.say(false, `allows ${action}`, 'no run contains this action');
+  }
+
   checkGood({ args }) {
     const { events, parts, problem, complaint, failure } = this.run(args);
     const steps = parts.flatMap((part) => part.steps);
@@ -92,6 +104,7 @@ class Tracer {
     console.log(`1..${runs.length + (seeds ? 0 : 1)}`);
     for (const run of runs) {
       if (run.bug) this.checkBug(run);
+      else if (run.action) this.checkRare(run);
       else this.checkGood(run);
     }
     const missing = EVERY.filter((action) => !this.actions.has(action));

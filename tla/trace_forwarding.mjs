@@ -22,8 +22,14 @@ const BUGS = [['effects_are_not_recorded', 1], ['forwarded_results_ignore_gates'
   ['dropped_effects_are_forgotten', 42]];
 const TRIES = 40;
 
+// TakeUnknown needs a stalled log. Each fifth seed has slow disks and a short forward-timeout, and
+// about half of these runs contain the action.
+const STALLED = {
+  action: 'TakeUnknown', args: [40], others: Array.from({ length: TRIES }, (_, i) => [45 + 5 * i]),
+};
+
 export function runsOf(first, count) {
-  return [...Array.from({ length: count }, (_, i) => ({ args: [first + i] })),
+  return [...Array.from({ length: count }, (_, i) => ({ args: [first + i] })), STALLED,
     ...BUGS.map(([bug, seed]) => ({
       bug, args: [seed, bug], others: Array.from({ length: TRIES }, (_, i) => [seed + 1 + i, bug]),
     }))];
@@ -250,8 +256,7 @@ const ACTIONS = {
   End: 'IF result[e.n] = "none yet" THEN GiveUp(e.n) ELSE UNCHANGED vars',
 };
 
-// TakeUnknown needs a stalled log, which none of the default seeds has.
-export const EVERY = Object.keys(ACTIONS).filter((action) => action !== 'TakeUnknown');
+export const EVERY = Object.keys(ACTIONS);
 
 function moduleOf(part) {
   return {
