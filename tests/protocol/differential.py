@@ -357,7 +357,7 @@ def alike(words, left, right):
     if not IS_OLD_REFERENCE and _valkey.forgives(words, left, right):
         return True
     name = to_bytes(words[0]).decode("latin-1").lower()
-    if name == "eval":
+    if name == "eval" and words[3:]:
         return alike(words[3:], left, right)
     if name in CLOCK_SLACK and isinstance(left, int) and isinstance(right, int):
         return (left < 0) == (right < 0) and abs(left - right) <= CLOCK_SLACK[name]

@@ -82,6 +82,27 @@ def a_client_that_monitors_cannot_use_keys(r):
 
 
 @test
+def a_client_that_monitors_can_run_scripts_with_the_flag_no_writes(r, s):
+    refused = E("ERR Replica can't interact with the keyspace")
+    script = "#!lua flags=no-writes\nreturn redis.call('GET', 'k')"
+    library = """#!lua name=monitored
+        local function get() return redis.call('GET', 'k') end
+        redis.register_function('may_write', get)
+        redis.register_function{function_name='reads', callback=get, flags={'no-writes'}}"""
+    asks(s, ("SET k v", "OK"), (("FUNCTION", "LOAD", "REPLACE", library), b"monitored"))
+    sha = s("SCRIPT", "LOAD", script)
+    ask(r, "MONITOR", "OK")
+    for request in (("EVAL", script, 0), ("EVALSHA", sha, 0), ("FCALL", "reads", 0)):
+        found = [r(*request), r.read(), r.read()]  # Redis sends the lines before the reply.
+        same([item.split(b"] ")[-1].split()[0] for item in found if item != b"v"],
+             [b'"%s"' % request[0].encode(), b'"GET"'])
+    for request in (("EVAL_RO", script, 0), ("FCALL_RO", "reads", 0), ("FCALL", "may_write", 0),
+                    ("FCALL", "none", 0), ("EVAL", "#!lua\nreturn 1", 0)):
+        ask(r, request, refused)
+    ask(s, "FUNCTION DELETE monitored", "OK")
+
+
+@test
 def monitor_is_refused_in_a_transaction(r):
     asks(r, ("MULTI", "OK"), ("MONITOR", "QUEUED"),
          ("EXEC", [E("ERR MONITOR isn't allowed for DENY BLOCKING client")]))

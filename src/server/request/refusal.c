@@ -108,14 +108,14 @@ static enum refusal_reason find_once_refusal(const struct command *command,
                                                                    : REFUSAL_ONCE_QUEUE;
 }
 
-/* Returns whether the command, or a command of the transaction that it executes, is one that Redis
- * refuses to replicas. To Redis, a client with MONITOR is a replica. */
+/* Returns whether Redis refuses the command to replicas. To Redis, a client with MONITOR is a
+ * replica. Redis permits a script with the flag no-writes, except with commands such as EVAL_RO.
+ * EXEC needs no check, because MONITOR cannot begin inside a transaction. */
 static bool uses_keyspace(const struct session *session, const struct command *command)
 {
-    uint32_t flags = command->flags;
-    if ((command->runs & RUN_QUEUE) != 0 && session->transaction != NULL)
-        flags |= session->transaction->flags;
-    return (flags & (CMD_WRITE | CMD_READONLY | CMD_MAY_REPLICATE)) != 0;
+    if ((command->runs & RUN_SCRIPT) != 0 && (command->flags & CMD_READONLY) == 0)
+        return !exec_script_is_readonly(session->sessions->exec, command, session->request->argv);
+    return (command->flags & (CMD_WRITE | CMD_READONLY | CMD_MAY_REPLICATE)) != 0;
 }
 
 /* Returns whether a write is refused when it is queued. */

@@ -113,6 +113,8 @@ class Judge:
     def alike(self, words, left, right):
         if len(left) != len(right):
             return False
+        if self.forgives:
+            left, right = known.reordered(words, left), known.reordered(words, right)
         pairs = zip(self.in_order(self.sides[0], words, left),
                     self.in_order(self.sides[1], words, right))
         return all(self.same_item(words, one, other) for one, other in pairs)

@@ -42,13 +42,6 @@ def is_second_monitor(found):
     return str(found.words[0]).upper() == "MONITOR" and found.left == [] and found.right == [b"OK"]
 
 
-def monitor_runs_script(found):
-    is_script = str(found.words[0]).upper() in ("EVAL", "EVALSHA", "FCALL")
-    if is_script and found.right == [Error(b"ERR Replica can't interact with the keyspace")]:
-        raise families.Undefined  # other monitors see the script only at the reference
-    return False
-
-
 def ends_without_reply(found):
     is_end = str(found.words[0]).upper() in ("QUIT", "CLIENT")
     if is_end and found.left == [] and found.right == ["(closed)"]:
@@ -176,9 +169,13 @@ def precedes_monitor_lines(found):
     """Lines of MONITOR wait for the commit like replies, so copies of invalidations come first."""
     rest = list(itertools.dropwhile(names_keys, found.right))
     copies = found.right[:len(found.right) - len(rest)]
-    has_line = bool(rest) and isinstance(rest[0], Simple) and b'] "' in rest[0]
+    has_line = bool(rest) and is_monitor_line(rest[0])
     return has_line and len(rest) == len(found.left) and bool(copies) and \
         all(copy in rest for copy in copies)
+
+
+def is_monitor_line(item):
+    return isinstance(item, Simple) and b'] "' in item
 
 
 def names_keys(item):
@@ -206,8 +203,6 @@ ROWS = [
      has_no_subscription),
     ("0 MONITOR; 0 MONITOR", "the reference does not reply, and the client would wait for ever",
      is_second_monitor),
-    ("0 MONITOR; 0 EVAL #!lua~flags=no-writes|return~1 0",
-     "a client with MONITOR can run no script, also none with no-writes", monitor_runs_script),
     ("0 CLIENT REPLY OFF; 0 QUIT", "the reference does not close the connection",
      ends_without_reply),
     ("0 MULTI; 0 CLIENT KILL USER default SKIPME no; 0 PING; 0 EXEC",
@@ -267,11 +262,26 @@ REPLIES = [
      "the reference omits the class n behind A, and CONFIG REWRITE would lose it", omits_new),
 ]
 
+
+def reply_before_own_lines(words, items):
+    is_script = str(words[0]).upper() in ("EVAL", "EVALSHA", "FCALL")
+    return sorted(items, key=is_monitor_line) if is_script else items
+
+
+# The same for the order. The function brings the items of either server into one order.
+ORDERS = [
+    ("0 MONITOR; 0 EVAL #!lua~flags=no-writes|return~1 0",
+     "a client with MONITOR gets the lines of its own script behind the reply, like other lines",
+     reply_before_own_lines),
+]
+
 # A follower executes CLIENT KILL when the answer arrives. It may have applied the entry by then,
 # and agrees with the reference in this case. It also agrees if it delays an event until a forwarded
-# transaction has its reply. So these differences are forgiven, but not demanded.
-KNOWN = [(steps, why) for steps, why, forgiver in ROWS + REPLIES
-         if not (OPTIONS.via_follower and forgiver in (ends_before_commit, waits_for_nodes))]
+# transaction has its reply, and if it shows the lines of a forwarded script before the reply. So
+# these differences are forgiven, but not demanded.
+NOT_DEMANDED = (ends_before_commit, waits_for_nodes, reply_before_own_lines)
+KNOWN = [(steps, why) for steps, why, forgiver in ROWS + REPLIES + ORDERS
+         if not (OPTIONS.via_follower and forgiver in NOT_DEMANDED)]
 
 
 def forgives(found):
@@ -280,3 +290,9 @@ def forgives(found):
 
 def forgives_reply(words, left, right):
     return any(condition(words, left, right) for _, _, condition in REPLIES)
+
+
+def reordered(words, items):
+    for _, _, reorder in ORDERS:
+        items = reorder(words, items)
+    return items
