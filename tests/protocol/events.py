@@ -10,7 +10,8 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "../lib"), HERE]
 
 from nodes import Nodes  # noqa: E402
-from quoin import Server, asks, main, same, test  # noqa: E402
+from quoin import Server, ask, asks, main, same, test  # noqa: E402
+from resp import NULL_ARRAY  # noqa: E402
 
 END = "__end__"
 
@@ -102,6 +103,19 @@ def every_read_of_a_missing_key_is_an_event(r, server):
     same(listener.events(), [("__keyevent@0__:keymiss", "k")] * (len(requests) - 1))
     asks(r, ("OBJECT ENCODING none", None), ("MEMORY USAGE none", None))
     same(listener.events(), [])
+    same(r("CONFIG", "SET", "notify-keyspace-events", ""), b"OK")
+    listener.close()
+
+
+@test(only="quoin")
+def a_bitfield_whose_writes_all_fail_is_a_change_if_it_extends_the_string(r, s, server):
+    same(r("CONFIG", "SET", "notify-keyspace-events", "EA"), b"OK")
+    listener = Listener(server)
+    for offset, extends in ((0, True), (100, True), (50, False)):
+        ask(s, "WATCH k", "OK")
+        ask(r, f"BITFIELD k OVERFLOW FAIL SET u1 {offset} 2", [None])
+        asks(s, ("MULTI", "OK"), ("EXEC", NULL_ARRAY if extends else []))
+        same(listener.events(), [("__keyevent@0__:setbit", "k")] * extends)
     same(r("CONFIG", "SET", "notify-keyspace-events", ""), b"OK")
     listener.close()
 

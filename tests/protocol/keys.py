@@ -233,6 +233,13 @@ def keys_of_64_kilobytes_are_keys(r):
          (("RENAME", key, key[1:]), "OK"), (("DEL", key[1:]), 1))
 
 
+@test(only="quoin")
+def sort_alpha_compares_all_bytes(r):
+    ordered = [b"B", b"a", b"a\0a", b"a\0b", b"z", "é".encode()]
+    r("RPUSH", "l", *ordered[::-1])
+    ask(r, "SORT l ALPHA", ordered)
+
+
 @test
 def sort_by_nothing_keeps_the_order_that_a_value_has(r):
     r("RPUSH", "l", "1", "b", "26")
@@ -240,7 +247,8 @@ def sort_by_nothing_keeps_the_order_that_a_value_has(r):
     asks(r, ("SORT l BY nosort", [b"1", b"b", b"26"]),
          ("SORT l BY nosort DESC", [b"26", b"b", b"1"]),
          ("SORT l BY nosort DESC LIMIT 0 2", [b"26", b"b"]), ("SORT z BY nosort", [b"x", b"a"]),
-         ("SORT z BY nosort DESC", [b"a", b"x"]))
+         ("SORT z BY nosort DESC", [b"a", b"x"]),
+         ("SORT l BY nosort BY none*", [b"1", b"b", b"26"]))
     r("SADD", "s", "b", "a", "c", "x" * 100)
     members = [b"a", b"b", b"c", b"x" * 100]
     for words, expected in (([], members), (["desc"], members[::-1])):

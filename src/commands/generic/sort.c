@@ -82,7 +82,7 @@ static bool parse_option(struct call *c, bool takes_store, int *at, struct sort 
         sort->store_at = ++*at;
     } else if (call_is_word(c, *at, "by") && left >= 1) {
         sort->by_at = ++*at;
-        sort->is_unsorted = !is_pattern(c->argv[*at]);
+        sort->is_unsorted |= !is_pattern(c->argv[*at]); /* As in Redis, no later BY undoes this. */
         return pattern_is_allowed(c, "BY", c->argv[*at]);
     } else if (call_is_word(c, *at, "get") && left >= 1) {
         sort->get_at[sort->get_count++] = ++*at;

@@ -1,6 +1,6 @@
 """Bitmaps: SETBIT GETBIT BITCOUNT BITPOS BITOP BITFIELD."""
 
-from resp import Error, typed
+from resp import NULL_ARRAY, Error, typed
 
 UNITS = [[], [], ["BYTE"], ["BIT"], ["bit"], ["FOO"], ["BIT", "BIT"]]
 TYPES = ["u1", "u2", "u7", "u8", "u13", "u31", "u32", "u63", "i1", "i2", "i5", "i8", "i16", "i33",
@@ -46,17 +46,23 @@ def amount(d, least):
 
 
 def bitfield(d):
-    words = ["BITFIELD", d.key()]
+    """The reference does not report a change if all writes fail (see KNOWN). So a command in which
+    all of them may fail gets one more, which changes no bit."""
+    words, overflow, overflows_of_writes = ["BITFIELD", d.key()], "WRAP", set()
     for _ in range(d.random.randint(0, 6)):
         kind = d.one(["GET", "SET", "INCRBY", "INCRBY", "OVERFLOW"])
         words.append(kind if d.chance(0.9) else kind.lower())
         if kind == "OVERFLOW":
             words.append(d.one(["WRAP", "SAT", "FAIL", "sat", "FOO"] if d.chance(0.1) else
                                ["WRAP", "SAT", "FAIL"]))
+            overflow = words[-1]
         else:
             words += field(d)
             if kind != "GET":
                 words.append(amount(d, -2**63 if kind == "INCRBY" else -2**62))
+                overflows_of_writes.add(overflow)
+    if overflows_of_writes == {"FAIL"}:
+        words += ["INCRBY", "u1", 0, 0]
     return words
 
 
@@ -100,4 +106,6 @@ KNOWN_70 = [
 KNOWN = [
     ("BITFIELD k OVERFLOW SAT SET i63 0 -9223372036854775808; BITFIELD k GET i63 0",
      [2**62 - 1], [-2**62], "what is far below is not taken for too large"),
+    ("WATCH k; BITFIELD k OVERFLOW FAIL SET u1 0 2; MULTI; EXEC", [], NULL_ARRAY,
+     "the key is created although all writes fail, and the reference does not report this change"),
 ]

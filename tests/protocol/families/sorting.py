@@ -5,6 +5,7 @@ from families._draw import member, members, score
 
 WEIGHTS = [b"w:%d" % i for i in range(6)] + [b"w:a", b"w:b"]
 HASHES = [b"o:%d" % i for i in range(6)]
+ORDERED = ["ordered:list", "ordered:zset"]  # No other command makes sets of these keys.
 
 
 def options(d):
@@ -16,15 +17,45 @@ def options(d):
     return [word for word in chosen if word != "ALPHA"] if "BY" in chosen else chosen
 
 
+def key_and_options(d):
+    """A part of an unsorted set may have any of its members. So such a request gets a list or a
+    sorted set, and so do half of the other unsorted ones, whose order is then compared."""
+    chosen = options(d)
+    needs_order = "nosort" in chosen and ("LIMIT" in chosen or d.chance(0.5))
+    return [d.one(ORDERED) if needs_order else d.key()] + chosen
+
+
+def unsorted(d):
+    part = ["LIMIT", d.one([0, 1, -1, 5]), d.one([0, 2, 10, -1])]
+    return ["SORT", d.one(ORDERED), "BY", "nosort"] + d.some([part, ["DESC"], ["BY", "w:*"]])
+
+
+def fill_ordered(d):
+    if d.chance(0.5):
+        return ["RPUSH", ORDERED[0]] + members(d, 8)
+    return ["ZADD", ORDERED[1]] + [word for one in members(d, 8)
+                                   for word in (d.random.randint(0, 3), one)]
+
+
 def sorted_alike(words, left, right):
     """Unsorted results of sets are in any order. redis-server 7.0 attributes the overflow of an
     earlier command (ZADD k 1e5000 m) to a weight, although all weights are small here."""
     if left == b"ERR One or more scores can't be converted into double" != right:
         raise Undefined
-    if "nosort" in words and "LIMIT" in words and both_lists(left, right) and \
-            len(left) == len(right) and "member:" in repr(left) and left != right:
-        raise Undefined  # a part of a large set, which may have any of its members
-    return unordered(words, left, right) if "nosort" in words else same(left, right)
+    if is_unsorted(words) and words[1] not in ORDERED:
+        return unordered(words, left, right)
+    if "ALPHA" in words and both_lists(left, right):
+        return same(until_zero_byte(left), until_zero_byte(right))
+    return same(left, right)
+
+
+def is_unsorted(words):
+    return any(word == "BY" and "*" not in str(after) for word, after in zip(words, words[1:]))
+
+
+def until_zero_byte(elements):
+    """To the reference, texts are equal if they differ only behind a zero byte (see KNOWN)."""
+    return [one.partition(b"\0")[0] if isinstance(one, bytes) else one for one in elements]
 
 
 def payload(d):
@@ -41,9 +72,10 @@ MAKERS = [
     lambda d: ["RPUSH", d.key()] + members(d),
     lambda d: ["SET", d.one(WEIGHTS), d.one([1, 2, 3, 10, -5, "1.5", "x", "b"])],
     lambda d: ["HSET", d.one(HASHES), d.one(["weight", "name"]), d.one([1, 2, 3, "x"])],
-    lambda d: ["SORT", d.key()] + options(d),
-    lambda d: ["SORT", d.key()] + options(d),
-    lambda d: ["SORT_RO", d.key()] + options(d),
+    lambda d: ["SORT"] + key_and_options(d),
+    lambda d: ["SORT"] + key_and_options(d),
+    lambda d: ["SORT_RO"] + key_and_options(d),
+    fill_ordered, unsorted,
     lambda d: ["SORT", d.key()] + options(d) + ["STORE", d.key()],
     lambda d: ["SORT", d.key(), "BY", "w:*", "GET", "#", "GET", "w:*"],
     lambda d: ["RESTORE", d.key(), d.one([0, 1000000, -1, "x"]), payload(d)] +
@@ -53,3 +85,8 @@ MAKERS = [
 ]
 
 ALIKE = {"sort": sorted_alike, "sort_ro": sorted_alike}
+
+KNOWN = [
+    ("EVAL return(redis.call('RPUSH','k',string.char(0,2),string.char(0,1))) 0; SORT k ALPHA",
+     [b"\0\2", b"\0\1"], [b"\0\1", b"\0\2"], "all bytes are compared, also behind a zero byte"),
+]
