@@ -2,7 +2,7 @@
 """Several connections at once, at a reference (differential.py) and at Quoin: each connection
 receives the same replies, messages and invalidations at the same steps.
 
-    connections_differential.py [--cases N] [--seed S] [--case K] [--protocol 2|3]
+    connections_differential.py [--cases N] [--seed S] [--case K | --first-case K] [--protocol 2|3]
 
 A case is a sequence of random requests of four connections: subscriptions and messages, keyspace
 events, transactions with WATCH, CLIENT TRACKING, CLIENT REPLY, KILL and LIST, MONITOR, RESET and
@@ -60,7 +60,8 @@ class Sessions(Pair):
 
 def run_cases(sessions, options):
     """None, or the description of the first difference."""
-    for case in [options.case] if options.case is not None else range(options.cases):
+    cases = range(options.first_case, options.cases)
+    for case in [options.case] if options.case is not None else cases:
         steps = Draw(f"{options.seed}:{case}", options.protocol).case()
         found = sessions.difference(steps)
         if found:
@@ -87,6 +88,7 @@ def main():
     parser.add_argument("--cases", type=int, default=300)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--case", type=int, help="this case only")
+    parser.add_argument("--first-case", type=int, default=0, help="continue a run at this case")
     parser.add_argument("--protocol", type=int, choices=[2, 3],
                         help="all connections begin with this RESP; else it is drawn for each")
     parser.add_argument("--with-itself", action="store_true",

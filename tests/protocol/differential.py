@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Random commands to a reference and to Quoin: the replies must be equal.
 
-    differential.py [--commands N] [--seed S] [--case K] [--family NAME ...] [--protocol 2|3]
-                    [--paged] [--shards N]
+    differential.py [--commands N] [--seed S] [--case K | --first-case K] [--family NAME ...]
+                    [--protocol 2|3] [--paged] [--shards N]
 
 Commands come in cases of a few hundred, each from empty servers over three connections: right and
 wrong arities and options, numbers at their edges, binary and empty strings, expiries with margins
@@ -526,7 +526,7 @@ def shorten_word(word):
 
 def run_cases(pair, options):
     """None, or the description of the first difference."""
-    cases = range((options.commands + CASE_COMMANDS - 1) // CASE_COMMANDS)
+    cases = range(options.first_case, (options.commands + CASE_COMMANDS - 1) // CASE_COMMANDS)
     for case in [options.case] if options.case is not None else cases:
         steps = Draw(f"{options.seed}:{case}", options.family, options.protocol).case(CASE_COMMANDS)
         found = pair.difference(steps)
@@ -559,6 +559,7 @@ def main():
     parser.add_argument("--commands", type=int, default=50000 if OPTIONS.via_follower else 200000)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--case", type=int, help="this case only")
+    parser.add_argument("--first-case", type=int, default=0, help="continue a run at this case")
     parser.add_argument("--family", action="append", default=[],
                         choices=[family.name for family in FAMILIES],
                         help="of the families only these, in every case")
