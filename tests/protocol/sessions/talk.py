@@ -145,9 +145,6 @@ class Talk:
         self.waiting.discard(who)
         if self.judge.is_avoided(who, words):
             return None
-        if "TRACKING" in words and not self.has_tracking:
-            self.has_tracking = True
-            self.settle()
         for side in self.sides:
             if side.clients[who] is None:
                 side.connect(who)
@@ -157,6 +154,8 @@ class Talk:
                 side.disconnect(who)
         else:
             self.judge.ask(who, words)
+            if any("TRACKING" in one for one in self.judge.step):
+                self.prepare_tracking()
             for side in self.sides:
                 side.send(who, words)
         self.expire([one[1] for one in self.judge.step if one[-2:] == SHORT_LIFE])
@@ -176,6 +175,12 @@ class Talk:
                                     for request in (("SELECT", number), ("EXISTS", *keys))])
             if side.server.companions:
                 side.server.companions.wait_until_applied(side.control)
+
+    def prepare_tracking(self):
+        """While no client tracks, node 1 applies a write only after its reply. If the node leads
+        another shard, it may report such a write to a client that turns tracking on meanwhile."""
+        self.has_tracking, self.transactions = True, None
+        self.settle()
 
     def settle(self):
         """The finish of a transaction over shards follows its reply, and repeats invalidations.
