@@ -10,7 +10,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "../lib"), HERE]
 
 from nodes import Nodes  # noqa: E402
-from quoin import Server, ask, asks, main, same, test  # noqa: E402
+from quoin import IS_OLD_REFERENCE, Server, ask, asks, main, same, test  # noqa: E402
 from resp import NULL_ARRAY  # noqa: E402
 
 END = "__end__"
@@ -164,6 +164,9 @@ def random_commands_cause_the_events_of_the_reference(_):
             for step in commands(Draw(f"events:{case}")):
                 replies = [client(*step) for client in clients]
                 found = [sorted(listener.events()) for listener in listeners]
+                if IS_OLD_REFERENCE and step[0] != "XGROUP":  # 7.0 creates consumers later.
+                    found = [[event for event in events if "createconsumer" not in event[0]]
+                             for events in found]
                 if replies[0] == replies[1] and found[0] != found[1]:
                     raise AssertionError(f"case {case}, {step}: the reference has {found[0]}, "
                                          f"Quoin {found[1]}")

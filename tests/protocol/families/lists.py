@@ -1,7 +1,8 @@
 """Lists and their blocking commands, inside and outside of MULTI."""
 
-from families import timeouts
+from families import same, timeouts
 from families._draw import count, index, many, member
+from resp import Error
 
 
 def side(d):
@@ -52,4 +53,12 @@ MAKERS = [
 
 READERS = {"list": read}
 
+
+def position(words, left, right):
+    """Since 7.2, the smallest integer is no rank."""
+    is_refused = isinstance(right, Error) and right.startswith(b"ERR value is out of range")
+    return same(left, right) or is_refused and ("RANK", -2**63) in zip(words, words[1:])
+
+
 ALIKE_70 = {name: timeouts for name in ("blpop", "brpop", "blmove", "brpoplpush", "blmpop")}
+ALIKE_70["lpos"] = position

@@ -10,7 +10,7 @@ import re
 
 import differential
 import families
-from quoin import OPTIONS
+from quoin import IS_OLD_REFERENCE, OPTIONS
 from resp import Error, Push, Simple, typed
 
 from . import known
@@ -24,8 +24,8 @@ MESSAGES = (b"message", b"pmessage", b"smessage", b"subscribe", b"psubscribe", b
             *CONFIRMATIONS)
 INVALIDATIONS = b"__redis__:invalidate"
 # Of CLIENT LIST and INFO. The other fields are times, sizes and addresses.
-FIELDS = ("name", "flags", "db", "sub", "psub", "ssub", "multi", "cmd", "user", "resp", "lib-name",
-          "lib-ver")
+FIELDS = ("name", "flags", "db", "sub", "psub", "ssub", "multi", "cmd", "user", "resp",
+          *(() if IS_OLD_REFERENCE else ("lib-name", "lib-ver")))
 
 
 def is_line_of(address, item):
@@ -66,8 +66,11 @@ class Judge:
         self.monitors.discard(who)
 
     def is_avoided(self, who, words):
-        """Requests after which no client can count the replies of EXEC."""
+        """Requests after which no client can count the replies of EXEC, and those that the
+        reference lacks."""
         name, *rest = [str(word).upper() for word in request_of(words)]
+        if IS_OLD_REFERENCE and name == "CLIENT" and rest[:1] in (["SETINFO"], ["NO-TOUCH"]):
+            return True
         if who in self.monitors and name == "MULTI":
             return True
         return who in self.queued and (name == "CLIENT" and rest[:1] == ["REPLY"] or

@@ -7,8 +7,8 @@ import itertools
 from collections import namedtuple
 
 import families
-from quoin import OPTIONS, SEVERAL_SHARDS
-from resp import Error, Simple
+from quoin import IS_OLD_REFERENCE, OPTIONS, SEVERAL_SHARDS
+from resp import Error, Push, Simple
 
 SUBSCRIBED = (b"subscribe", b"psubscribe", b"ssubscribe")
 UNSUBSCRIBED = (b"unsubscribe", b"punsubscribe", b"sunsubscribe")
@@ -268,12 +268,21 @@ def reply_before_own_lines(words, items):
     return sorted(items, key=is_monitor_line) if is_script else items
 
 
+def reply_before_own_messages(_words, items):
+    return sorted(items, key=lambda item: isinstance(item, Push) and item[0].endswith(b"message"))
+
+
 # The same for the order. The function brings the items of either server into one order.
 ORDERS = [
     ("0 MONITOR; 0 EVAL #!lua~flags=no-writes|return~1 0",
      "a client with MONITOR gets the lines of its own script behind the reply, like other lines",
      reply_before_own_lines),
 ]
+if IS_OLD_REFERENCE:
+    ROWS = [row for row in ROWS if row[2] is not has_no_subscription]
+    ORDERS.append(("0 HELLO 3; 0 SUBSCRIBE a; 0 PUBLISH a b",
+                   "since 7.2 the messages of a request follow its reply",
+                   reply_before_own_messages))
 
 # A follower executes CLIENT KILL when the answer arrives. It may have applied the entry by then,
 # and agrees with the reference in this case. It also agrees if it delays an event until a forwarded
