@@ -36,6 +36,11 @@ def request_of(words):
     return words
 
 
+def has_short_life(words):
+    """Further options may follow, because requests are changed at random."""
+    return tuple(SHORT_LIFE) in zip(words[2:], words[3:])
+
+
 class Draw(differential.Draw):
     """One case's steps, from its seed alone."""
 

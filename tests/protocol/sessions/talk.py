@@ -10,7 +10,7 @@ from quoin import OPTIONS, SEVERAL_SHARDS, parse_info
 from resp import ConnectionClosed
 
 from . import compare
-from .draw import CONNECTIONS, DISCONNECT, SHORT_LIFE
+from .draw import CONNECTIONS, DISCONNECT, has_short_life
 
 CLOSED = "(closed)"  # instead of a reply
 PATIENCE = 5        # seconds until a message that only one server has sent is a difference
@@ -158,7 +158,7 @@ class Talk:
                 self.prepare_tracking()
             for side in self.sides:
                 side.send(who, words)
-        self.expire([one[1] for one in self.judge.step if one[-2:] == SHORT_LIFE])
+        self.expire([one[1] for one in self.judge.step if has_short_life(one)])
         received = self.results()
         if not received[0][who] and self.sides[0].clients[who] and self.sides[0].is_waiting(who):
             self.waiting.add(who)
