@@ -23,6 +23,7 @@ BATCH = 10000
 # 8000 keys. The arguments of a request are examined in one turn.
 TURN_OF_CLUSTER_STEPS = 4 * TURN_STEPS
 ARGUMENT_STEPS = 8
+LOCKED_KEY_STEPS = 400  # to split, encode, decode and lock a key of a transaction over shards
 
 ADD = {
     "list": lambda key, i: ("RPUSH", key, b"element %d" % i),
@@ -289,6 +290,27 @@ def commands_on_many_cold_keys_do_not_block_the_loop(_):
                 assert int(parse_info(client("INFO", "stats"))["cold_loads"]) >= len(half)
                 longest = longest_turn(client)
                 assert longest <= limit_of_turn(len(keys)), longest
+
+
+def turn_of_mset(client, keys):
+    ask(client, "CONFIG RESETSTAT", "OK")
+    ask(client, ("MSET", *(word for key in keys for word in (key, "v"))), "OK")
+    settle(client)
+    return longest_turn(client)
+
+
+@test
+def the_pause_of_a_request_over_shards_grows_linearly_with_its_keys(_):
+    """A transaction locks all its keys in one turn. Keys with a hash tag need no transaction."""
+    with Server(counting=True, appendfsync="everysec", shards=4) as server, \
+            server.client(timeout=300) as client:
+        few, many, in_one_shard = (
+            turn_of_mset(client, [pattern % i for i in range(count)])
+            for pattern, count in ((b"a:%d", 25000), (b"b:%d", 100000), (b"{c}%d", 100000)))
+    print(f"# longest turns: {few}, {many} and {in_one_shard} steps")
+    assert 3 * few < many < 5 * few, (few, many)
+    assert many < LOCKED_KEY_STEPS * 100000, many
+    assert 5 * in_one_shard < many, (in_one_shard, many)
 
 
 def has_busy_helper_thread(server):
