@@ -68,7 +68,7 @@ def scan(words, left, right):
     if right == CURSOR:
         return to_bytes(words[at]).startswith(b" ")
     if left == CURSOR:
-        return to_bytes(words[at]) == b"" or to_bytes(words[at]).startswith(b"-")
+        return to_bytes(words[at])[:1] in (b"", b"\0", b"-")  # Redis ends a cursor at a zero byte.
     return isinstance(left, Error) and left.startswith(b"ERR unknown type name")
 
 
