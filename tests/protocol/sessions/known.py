@@ -104,6 +104,13 @@ def reads_own_write(found):
     return False
 
 
+def stores_its_count(found):
+    is_invalidated = found.right[:1] == found.left and all(map(is_invalidation, found.right[1:]))
+    if str(found.words[0]).upper() == "PFCOUNT" and len(found.right) > 1 and is_invalidated:
+        raise families.Undefined
+    return False
+
+
 def waits_for_value(found):
     """The reference reports changes of a key from the moment when the request begins to wait."""
     is_earlier = len(found.left) > 1 and found.left == found.right[-1:] + found.right[:-1]
@@ -232,6 +239,8 @@ ROWS = [
      "all cached values may be wrong now, but the reference does not report it", swaps_databases),
     ("0 HELLO 3; 0 CLIENT TRACKING ON; 0 MULTI; 0 SET k v; 0 GET k; 0 EXEC",
      "changes are reported when they are committed, which is after the read", reads_own_write),
+    ("0 HELLO 3; 1 PFADD k a; 0 CLIENT TRACKING ON; 0 PFCOUNT k",
+     "as before: PFCOUNT stores its result in the key that it has read", stores_its_count),
     ("1 HELLO 3; 1 CLIENT TRACKING ON; 1 XREAD BLOCK 0 STREAMS a $; 0 XADD a 1-1 f v",
      "as before: the change is reported after the read that waited for it", waits_for_value),
     ("0 MULTI; 0 FUNCTION LOAD #!lua~name=a|redis.register_function('a',function()return(1)end); "
