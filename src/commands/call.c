@@ -312,23 +312,19 @@ static void count_lookup(struct call *c, bool exists, struct bytes key)
         call_notify(c, 'm', "keymiss", key);
 }
 
-/* Returns true if a writing command only reads this key, so that its lookup counts in
- * keyspace_hits. For example, this is true for the source of COPY and false for its target. The key
- * specs contain this information. For keys that are both read and changed (GETDEL), commands call
- * call_count_read. */
-static bool lookup_counts_as_read(const struct call *c, struct bytes key)
+/* Returns true if a writing command has keys that it only reads, such as the source of COPY. Their
+ * lookups count in keyspace_hits. Such a command looks for its target only with call_find_head. For
+ * keys that are both read and changed (GETDEL), commands call call_count_read. */
+static bool has_sources(const struct command *command)
 {
-    bool has_sources = false;
     for (int i = 0; i < COMMAND_KEY_SPECS_MAX; i++) {
-        const struct key_spec *spec = &c->command->key_specs[i];
+        const struct key_spec *spec = &command->key_specs[i];
         if (spec->begin == KEY_BEGIN_NONE)
             break;
-        has_sources |= (spec->flags & KEY_RO) != 0;
-        if ((spec->flags & KEY_OW) != 0 && spec->begin == KEY_BEGIN_INDEX &&
-            c->argv[spec->begin_index].data == key.data)
-            return false;
+        if ((spec->flags & KEY_RO) != 0)
+            return true;
     }
-    return has_sources;
+    return false;
 }
 
 static struct object *find_existing_object(struct call *c, struct bytes key, bool needs_value)
@@ -342,7 +338,7 @@ static struct object *find_object_and_count_lookup(struct call *c, struct bytes 
                                                    bool needs_value)
 {
     struct object *object = find_existing_object(c, key, needs_value);
-    if ((c->command->flags & CMD_READONLY) != 0 || lookup_counts_as_read(c, key))
+    if ((c->command->flags & CMD_READONLY) != 0 || has_sources(c->command))
         count_lookup(c, object != NULL, key);
     return object;
 }
@@ -405,7 +401,10 @@ struct object *call_peek(struct call *c, struct bytes key)
 
 struct object *call_find_head(struct call *c, struct bytes key)
 {
-    return find_object_and_count_lookup(c, key, false);
+    struct object *object = find_existing_object(c, key, false);
+    if ((c->command->flags & CMD_READONLY) != 0)
+        count_lookup(c, object != NULL, key);
+    return object;
 }
 
 bool call_find_string(struct call *c, struct bytes key, struct object **object)

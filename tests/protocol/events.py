@@ -101,6 +101,10 @@ def every_read_of_a_missing_key_is_an_event(r, server):
     for request in requests:
         r(*request.split())
     same(listener.events(), [("__keyevent@0__:keymiss", "k")] * (len(requests) - 1))
+    for request in ("ZUNIONSTORE z 1 z", "SINTERSTORE z z", "ZRANGESTORE z z 0 1", "BITOP NOT z z"):
+        # In a script, the source and the target are the same string of Lua.
+        ask(r, ("EVAL", "return redis.call(unpack(ARGV))", 1, "z", *request.split()), 0)
+        same(listener.events(), [("__keyevent@0__:keymiss", "z")])
     asks(r, ("OBJECT ENCODING none", None), ("MEMORY USAGE none", None))
     same(listener.events(), [])
     same(r("CONFIG", "SET", "notify-keyspace-events", ""), b"OK")
