@@ -108,6 +108,15 @@ def an_iteration_returns_every_key_once_while_the_database_grows(_):
 
 
 @test(single_node="The memory-only mode")
+def a_request_over_shards_is_refused_with_the_reason(_):
+    with Server(memory_only="yes", shards=4) as server, server.client() as client:
+        error = ask(client, "MSET a 1 b 1 c 1", E("CROSSSLOT …"))
+        assert b"With memory-only" in error, error
+        ask(client, "SWAPDB 0 1", E("ERR SWAPDB with several shards needs `memory-only no`"))
+        ask(client, "DBSIZE", 0)
+
+
+@test(single_node="The memory-only mode")
 def the_keys_of_a_slot_are_found(_):
     with Server(memory_only="yes", shards=2, cluster_enabled="yes") as server, \
             server.client() as client:

@@ -159,8 +159,9 @@ static void swapdb_command(struct call *c)
     /* Each shard gets the SWAPDB of an upstream in a batch of its own. */
     if (run_of(c)->shard == NULL || (exec->shard_count > 1 && run_of(c)->request->step == NULL &&
                                      !command_is_upstream_batch(run_of(c)->request->command))) {
-        call_error(
-            c, "ERR SWAPDB with several shards needs `cluster-enabled no` and cluster_version 0.4");
+        call_error(c, "ERR SWAPDB with several shards needs %s",
+                   exec->is_memory_only ? "`memory-only no`"
+                                        : "`cluster-enabled no` and cluster_version 0.4");
         return;
     }
     if (a != b)

@@ -42,6 +42,16 @@ static void write_redirect_to_leader(const struct exec_redirect *redirect,
                     port);
 }
 
+/* Only a client of Redis Cluster expects this error. */
+static const char *explain_cross_slot(const struct session *session)
+{
+    if (uses_cluster_mode(session))
+        return "";
+    if (session->sessions->config->memory_only)
+        return ". With memory-only, a request can use only one shard; set `shards 1`";
+    return ". Keys of several shards need cluster_version 0.4; see INFO raft";
+}
+
 void redirect_write_error(const struct exec_redirect *redirect, const struct session *session,
                           struct reply *reply)
 {
@@ -53,10 +63,7 @@ void redirect_write_error(const struct exec_redirect *redirect, const struct ses
             reply_error(reply, "CLUSTERDOWN The shard of slot %u has no leader", redirect->slot);
         return;
     case EXEC_REDIRECT_CROSS_SLOT:
-        reply_error(reply, "%s%s", CALL_CROSS_SLOT,
-                    uses_cluster_mode(session)
-                        ? ""
-                        : ". Keys of several shards need cluster_version 0.4; see INFO raft");
+        reply_error(reply, "%s%s", CALL_CROSS_SLOT, explain_cross_slot(session));
         return;
     case EXEC_REDIRECT_NONE:
         break;
