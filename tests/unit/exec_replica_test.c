@@ -454,6 +454,24 @@ static void late_messages_of_the_leader_do_not_make_rows_new(void **state)
     pair_free(p);
 }
 
+/* After a partition, the users of a follower stay stale until its next round. */
+static void unanswered_rounds_are_at_most_four_seconds_apart(void **state)
+{
+    (void)state;
+    struct pair *p = new_pair_with_age_limit();
+    uint64_t last_us = begin_round(p), longest_us = 0;
+    for (int i = 0; i < 600; i++) {
+        p->replica.now.boot_us += SECOND_US / 10;
+        box_turn(&p->replica);
+        if (p->replica.now.boot_us - last_us > longest_us)
+            longest_us = p->replica.now.boot_us - last_us;
+        if (exec_begin_read_index(p->replica.exec, 0, PUPPET_RIVAL) != 0)
+            last_us = p->replica.now.boot_us;
+    }
+    assert_in_range(longest_us, 3 * SECOND_US, 4 * SECOND_US + SECOND_US / 10);
+    pair_free(p);
+}
+
 /* A new leader does not know yet what its predecessor has committed, and answers no round. */
 static void messages_of_a_leader_that_answers_no_round_do_not_make_rows_new(void **state)
 {
@@ -525,6 +543,7 @@ int main(void)
         cmocka_unit_test(a_watch_at_a_replica_notices_what_is_applied),
         cmocka_unit_test(a_watch_at_a_replica_notices_a_received_snapshot),
         cmocka_unit_test(late_messages_of_the_leader_do_not_make_rows_new),
+        cmocka_unit_test(unanswered_rounds_are_at_most_four_seconds_apart),
         cmocka_unit_test(messages_of_a_leader_that_answers_no_round_do_not_make_rows_new),
         cmocka_unit_test(steady_reads_begin_a_round_before_the_rows_are_too_old),
         cmocka_unit_test(a_transaction_without_commands_needs_no_leader),
