@@ -92,8 +92,11 @@ class Judge:
         return None
 
     def is_known(self, who, left, right):
-        found = known.Received(self.asked.get(who, [""]), self.step, left, right,
-                               self.has_noloop, self.spans_shards)
+        words = self.asked.get(who, [""])
+        rest = [item for item in right if not known.is_invalidation(item)]
+        if self.alike(words, left, rest):
+            left = rest  # The conditions compare exactly, but a reply may have any order.
+        found = known.Received(words, self.step, left, right, self.has_noloop, self.spans_shards)
         return self.forgives and known.forgives(found)
 
     def note(self, who, words, items):
