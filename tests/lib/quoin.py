@@ -62,9 +62,11 @@ QUOIN_ONLY = {"shards", "wal-segment-size", "flush-bytes", "flush-age-ms", "entr
               "maxdata", "memory-only", "warm-keys", "paged-value-min", "page-max-elements"}
 
 # With --paged. A paged value behaves like a large encoding: it has no insertion order, and keeps
-# the score -0. So the small encodings are turned off, also at the reference.
+# the score -0. So the small encodings are turned off, also at the reference. A paged stream has
+# no nodes, so an approximate trim is only the same if the size of the entries does not matter.
 PAGED = {"paged-value-min": 1, "page-max-elements": 4, "hash-max-listpack-entries": 0,
-         "set-max-intset-entries": 0, "set-max-listpack-entries": 0, "zset-max-listpack-entries": 0}
+         "set-max-intset-entries": 0, "set-max-listpack-entries": 0, "zset-max-listpack-entries": 0,
+         "stream-node-max-bytes": 0}
 
 # What Quoin's answers are compared with. valkey-server answers as Redis 7.2, redis-server of
 # Debian 12 as 7.0: without the former some differences must be allowed for.
