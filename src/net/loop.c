@@ -2,7 +2,7 @@
 
 #include <errno.h>
 #include <sys/epoll.h>
-#include <time.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -114,8 +114,10 @@ static int wait_for_events(struct loop *loop, int64_t wait_us)
 {
     if (wait_us <= 0 || !loop->has_pwait2)
         return wait_in_milliseconds(loop, wait_us);
-    struct timespec wait = {.tv_sec = wait_us / 1000000, .tv_nsec = wait_us % 1000000 * 1000};
-    int count = epoll_pwait2(loop->fd, loop->ready, (int)loop->events_max, &wait, NULL);
+    /* musl has no function for this call. The kernel expects seconds and nanoseconds. */
+    int64_t wait[2] = {wait_us / 1000000, wait_us % 1000000 * 1000};
+    int count =
+        (int)syscall(SYS_epoll_pwait2, loop->fd, loop->ready, (int)loop->events_max, wait, NULL, 0);
     /* EPERM: a seccomp filter refuses this system call. */
     if (count >= 0 || (errno != ENOSYS && errno != EPERM))
         return count;

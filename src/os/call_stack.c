@@ -1,7 +1,6 @@
 #include "os/call_stack.h"
 
 #include <dlfcn.h>
-#include <execinfo.h>
 #include <fcntl.h>
 #include <link.h>
 #include <stdint.h>
@@ -9,8 +8,14 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <unwind.h>
 
 enum { FRAMES_MAX = 64 };
+
+struct frames {
+    const char *addresses[FRAMES_MAX];
+    int count;
+};
 
 /* The symbol table of the program. All zero: there is none, because the file was stripped. */
 struct symbols {
@@ -56,34 +61,47 @@ static const char *find_function(const struct symbols *symbols, uintptr_t offset
 static void log_frame(struct log *log, const struct symbols *symbols, int number,
                       const char *address)
 {
-    Dl_info info;
-    struct link_map *file;
-    if (dladdr1(address, &info, (void **)&file, RTLD_DL_LINKMAP) == 0) {
+    static const char in_program = 0;
+    Dl_info info, program;
+    if (dladdr(address, &info) == 0 || dladdr(&in_program, &program) == 0) {
         log_write(log, LOG_LEVEL_WARNING, "Crash: #%d ? (%p)", number, (const void *)address);
         return;
     }
-    uintptr_t offset = (uintptr_t)address - file->l_addr;
-    bool is_program = file->l_name[0] == 0;
+    /* Only a program that was linked with -no-pie has absolute addresses in its file. */
+    const ElfW(Ehdr) *header = info.dli_fbase;
+    uintptr_t offset = (uintptr_t)address - (header->e_type == ET_EXEC ? 0 : (uintptr_t)header);
+    bool is_program = info.dli_fbase == program.dli_fbase;
     const char *name = is_program ? find_function(symbols, offset) : info.dli_sname;
     const char *slash = strrchr(info.dli_fname, '/');
     log_write(log, LOG_LEVEL_WARNING, "Crash: #%d %s (%s+0x%zx)", number, name == NULL ? "?" : name,
               slash == NULL ? info.dli_fname : slash + 1, (size_t)offset);
 }
 
+/* The callback of the compiler's unwinder. backtrace(3) uses the same one, but musl lacks it. */
+static _Unwind_Reason_Code add_frame(struct _Unwind_Context *context, void *argument)
+{
+    struct frames *frames = argument;
+    const char *address = (const char *)_Unwind_GetIP(context);
+    if (address == NULL || frames->count == FRAMES_MAX)
+        return _URC_END_OF_STACK;
+    frames->addresses[frames->count++] = address;
+    return _URC_NO_REASON;
+}
+
 void call_stack_prepare(void)
 {
-    void *frame;
-    (void)backtrace(&frame, 1);
+    (void)_Unwind_Backtrace(add_frame, &(struct frames){0});
 }
 
 void call_stack_log(struct log *log, const void *first)
 {
-    void *frames[FRAMES_MAX];
-    int count = backtrace(frames, FRAMES_MAX), begin = count - 1;
-    while (begin > 0 && frames[begin] != first)
+    struct frames frames = {0};
+    (void)_Unwind_Backtrace(add_frame, &frames);
+    int begin = frames.count - 1;
+    while (begin > 0 && frames.addresses[begin] != first)
         begin--;
     struct symbols symbols = map_symbols();
     /* A return address is after its call, and may already belong to the next function. */
-    for (int i = begin; i >= 0 && i < count; i++)
-        log_frame(log, &symbols, i - begin, (const char *)frames[i] - (frames[i] != first));
+    for (int i = begin; i >= 0 && i < frames.count; i++)
+        log_frame(log, &symbols, i - begin, frames.addresses[i] - (frames.addresses[i] != first));
 }

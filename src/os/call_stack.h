@@ -6,7 +6,7 @@
 
 #include "base/log.h"
 
-/* Loads the unwinder, which allocates memory at its first use. To be called at the start. */
+/* Initialises the unwinder, which may take locks at its first use. To be called at the start. */
 void call_stack_prepare(void);
 
 /* Writes one line for each function, with the file and the offset that addr2line needs. The list

@@ -5,10 +5,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/fs.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -110,7 +112,9 @@ static enum disk_err real_read(struct disk_file *file, uint64_t offset, void *ou
 static bool real_read_now(struct disk_file *file, uint64_t offset, void *out, size_t size)
 {
     struct iovec part = {.iov_base = out, .iov_len = size};
-    return preadv2(fd_of(file), &part, 1, (off_t)offset, RWF_NOWAIT) == (ssize_t)size;
+    /* musl before 1.2.5 has no function for this call. A 64-bit kernel ignores the high half. */
+    return syscall(SYS_preadv2, fd_of(file), &part, 1L, (long)offset, (long)(offset >> 32),
+                   RWF_NOWAIT) == (long)size;
 }
 
 /* The parts that remain after a partial write. */
