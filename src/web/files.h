@@ -1,5 +1,5 @@
-/* The files of the web page, which are compiled in: those of web/page/, and Debian's dygraphs.
- * web/embed.sh writes the source of this table. */
+/* The files of the web page, which are compiled in: those of web/page/, and dygraphs if the build
+ * has found it. web/embed.sh writes the source of this table. */
 #pragma once
 
 #include <stddef.h>

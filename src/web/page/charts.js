@@ -7,7 +7,8 @@ import { highest, history, hitRatio, lowest, sum } from "./samples.js";
 
 // The legend and the titles of dygraphs write HTML, so these plugins are left out. The labels of
 // the axes are HTML too, but they are made only from numbers.
-Dygraph.PLUGINS = [Dygraph.Plugins.Axes, Dygraph.Plugins.Grid];
+const HAS_DYGRAPHS = "Dygraph" in window; // a server can be built without this library
+if (HAS_DYGRAPHS) Dygraph.PLUGINS = [Dygraph.Plugins.Axes, Dygraph.Plugins.Grid];
 
 const COLOR_COUNT = 6;
 const MINUTE_MS = 60 * 1000;
@@ -58,7 +59,7 @@ export class Chart {
     this.panel = new Panel(definition.title, { hint: this.hint, tools: this.time });
     this.element = this.panel.element;
     this.legend = h("div.legend");
-    this.plot = h("div.plot");
+    this.plot = h("div.plot", !HAS_DYGRAPHS && muted("No chart: this server was built without dygraphs."));
     this.panel.body.append(this.legend, h("div.chart", {
       tabindex: 0, role: "img", "aria-label": `Chart: ${definition.title}. The arrow keys select a time.`,
       onkeydown: (event) => this.#handleKey(event), onblur: () => this.#selectAll(null),
@@ -85,7 +86,7 @@ export class Chart {
   }
 
   redraw() {
-    if (this.#rows.length > 0 && this.plot.clientWidth > 0) {
+    if (HAS_DYGRAPHS && this.#rows.length > 0 && this.plot.clientWidth > 0) {
       if (this.#graph) {
         this.#graph.updateOptions({ file: this.#rows, ...this.#options() });
         this.#graph.resize();
