@@ -1,26 +1,58 @@
 # Quoin: a Redis-protocol datastore that does not lose acknowledged writes. `make help` lists the targets.
 #
 # This file builds the server, and defines the macros for objects and programs. tests/tests.mk builds and
-# runs the tests, and utils/utils.mk the utilities. V=1 prints whole commands.
+# runs the tests, and utils/utils.mk the utilities. V=1 prints whole commands, and WERROR=1 makes warnings errors.
+# CC, CPPFLAGS, CFLAGS, LDFLAGS and PKG_CONFIG have their usual meaning.
 
 ifeq ($(origin CC),default)
 CC      := gcc
 endif
 BUILD   ?= build
+
+# --- Libraries (deps/packages.txt) -------------------------------------------------------------
+
+PKG_CONFIG ?= pkg-config
+# $(call ask,OPTIONS AND MODULES): the answer of pkg-config, or nothing if a module is missing.
+ask      = $(shell $(PKG_CONFIG) $1 2>/dev/null)
+# $(call libs,MODULE): its link flags. Some distributions have no .pc file for a library, as Debian for LevelDB.
+libs     = $(or $(call ask,--libs $1),-l$(1:lib%=%))
+
+# Lua is linked statically, so that lua_wrappers.c and table_growth.c can replace functions that Lua calls internally.
+LUA_MODULE  := $(if $(call ask,--modversion lua5.1),lua5.1,lua-5.1)
+LUA_SHARED  := $(shell PKG_CONFIG_ALLOW_SYSTEM_LIBS=1 $(PKG_CONFIG) --libs $(LUA_MODULE) 2>/dev/null)
+LUA_ARCHIVE ?= $(firstword $(wildcard $(foreach folder,$(filter -L%,$(LUA_SHARED)),\
+                   $(patsubst -l%,$(folder:-L%=%)/lib%.a,$(filter -llua%,$(LUA_SHARED))))))
+LUA     := $(LUA_ARCHIVE) -Wl,--wrap=luaS_newlstr,--wrap=lua_rawgeti,--wrap=lua_next \
+           -Wl,--wrap=luaL_checknumber,--wrap=luaL_checkinteger \
+           -Wl,--wrap=luaH_set,--wrap=luaH_setnum,--wrap=luaH_resizearray
+
+# Debian 12 has llhttp 8 only as sources. Without their strict mode, a lone CR would end a header. llhttp 9 is always strict.
+LLHTTP_SRC   := $(if $(call ask,--modversion libllhttp),,$(wildcard /usr/share/llhttp/*.c))
+LLHTTP_FLAGS := $(if $(LLHTTP_SRC),-DLLHTTP_STRICT_MODE=1 -I/usr/share/include/llhttp)
+
+MODULES  := leveldb libxxhash libzstd json-c openssl $(if $(LLHTTP_SRC),,libllhttp)
+MALLOC   ?= $(call libs,jemalloc)
+LIBS     := $(foreach module,$(MODULES),$(call libs,$(module))) $(LUA) $(MALLOC) -lm -pthread
+INCLUDES := $(patsubst -I%,-isystem %,$(foreach module,$(MODULES) $(LUA_MODULE),$(call ask,--cflags $(module))) $(LLHTTP_FLAGS))
+
+# --- Flags -------------------------------------------------------------------------------------
+
 # On x86, gcc clears and copies structs of more than about 100 bytes with `rep stos` and `rep movs`. These
 # take longer to start than memset and memcpy take in all, and each request clears several such structs.
 NO_REP  := $(shell $(CC) -Werror -mstringop-strategy=libcall -E - </dev/null >/dev/null 2>&1 && echo -mstringop-strategy=libcall)
 OPT     ?= -O2 $(NO_REP)
-MALLOC  ?= -ljemalloc
-HTTP_PORT ?= 6390
-SQS_PORT ?= 9324
-WARN    := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes -Wvla -Wswitch-enum -Werror
-CFLAGS_ALL := -std=c11 -D_GNU_SOURCE -Isrc -Itests/lib -g $(OPT) $(WARN) -fno-omit-frame-pointer -pthread $(SANITIZE) $(CFLAGS)
-# Lua is linked statically, so that lua_wrappers.c and table_growth.c can replace some of its functions.
-LUA     := -l:liblua5.1.a -Wl,--wrap=luaS_newlstr,--wrap=lua_rawgeti,--wrap=lua_next \
-           -Wl,--wrap=luaL_checknumber,--wrap=luaL_checkinteger \
-           -Wl,--wrap=luaH_set,--wrap=luaH_setnum,--wrap=luaH_resizearray
-LIBS    := -lleveldb -lxxhash -lzstd -ljson-c -lssl -lcrypto $(LUA) $(MALLOC) -lm -pthread
+WARN    := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes -Wvla -Wswitch-enum
+# Fortified functions need the optimiser, and bypass the checks of sanitizers. The user's flags may have another level.
+FORTIFY := $(if $(SANITIZE)$(filter -O0,$(lastword -O0 $(filter -O%,$(OPT) $(CFLAGS))))$(findstring _FORTIFY_SOURCE,\
+               $(CPPFLAGS) $(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
+# -g1 has the line numbers for crash reports, and compiles an eighth faster than -g. For a debugger, use CFLAGS=-g.
+CFLAGS_ALL := -std=c11 -D_GNU_SOURCE -Isrc -Itests/lib $(INCLUDES) -pipe -g1 $(OPT) $(WARN) -fno-omit-frame-pointer -pthread \
+              -fPIE -fstack-protector-strong $(FORTIFY) $(SANITIZE) $(CPPFLAGS) $(CFLAGS)
+LDFLAGS_ALL := -Wl,-z,relro,-z,now $(LDFLAGS)
+# This flag changes no object, so it is not in their records.
+STRICT  := $(if $(filter 1,$(WERROR)),-Werror)
+
+# --- Targets -----------------------------------------------------------------------------------
 
 SRC     := $(filter-out src/node/main.c,$(wildcard src/*/*.c src/*/*/*.c))
 SERVER  := src/quoin-server
@@ -34,15 +66,16 @@ endif
 MAKEFLAGS += --no-builtin-rules --no-print-directory
 .DELETE_ON_ERROR:
 
-.PHONY: all run clean help deps-build .FORCE
+.PHONY: all run clean help cflags .FORCE
 all: $(SERVER) $(ADMIN) ## build src/quoin-server and utils/quoin-admin
 
-run: deps-build ## build and start a server on port 6379 with its data in ./data
-	@$(MAKE) -s $(SERVER) $(ADMIN)
-	@echo "quoin-server on 127.0.0.1:6379, data in ./data; connect with: redis-cli -p 6379 (Ctrl-C stops)"
-	@[ $(HTTP_PORT) = 0 ] || echo "its web page: http://127.0.0.1:$(HTTP_PORT)/ (another port: make run HTTP_PORT=N; 0: none)"
-	@[ $(SQS_PORT) = 0 ] || echo "its queues: aws --endpoint-url http://127.0.0.1:$(SQS_PORT) --region us-east-1 --no-sign-request sqs list-queues (SQS_PORT=N; 0: none)"
-	@exec $(SERVER) conf/quoin.conf --http-port $(HTTP_PORT) --sqs-port $(SQS_PORT)
+PORT      := $(shell sed -n 's/^port //p' conf/quoin.conf)
+HTTP_PORT ?= 6390
+SQS_PORT  ?= 9324
+run: ## install what is missing, build the server, and start it with its data in ./data; PORT, HTTP_PORT, SQS_PORT
+	@utils/run check $(PORT) $(HTTP_PORT) $(SQS_PORT) && deps/install build
+	@utils/run build $(MAKE) $(SERVER)
+	@exec utils/run serve $(PORT) $(HTTP_PORT) $(SQS_PORT) $(SERVER) $(BUILD)
 
 clean: ## remove what was built
 	rm -rf $(BUILD) $(SERVER) $(ADMIN)
@@ -51,8 +84,8 @@ help: ## this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/\1|\2/p' Makefile tests/tests.mk utils/utils.mk | \
 	    awk -F '|' '{ printf "  make %-12s %s\n", $$1, $$2 }'
 
-deps-build: ## install the packages that a build needs (deps/packages.txt)
-	@deps/install build
+cflags: ## print the flags of the compiler, for editors and checkers
+	@echo $(CFLAGS_ALL)
 
 # --- Macros ------------------------------------------------------------------------------------
 
@@ -76,7 +109,7 @@ compile = $(eval $(call compile_rule,$1,$2))
 define compile_rule
 $1/%.o: %.c $(call record,$1/flags,$(CC) $(CFLAGS_ALL) $2) | $(BUILD)/packages-build
 	@mkdir -p $$(@D)
-	$$(call show,CC $$<$(if $2, ($(notdir $1))))$$(CC) $$(CFLAGS_ALL) $2 -MMD -MP -c $$< -o $$@
+	$$(call show,CC $$<$(if $2, ($(notdir $1))))$$(CC) $$(CFLAGS_ALL) $$(STRICT) $2 -MMD -MP -c $$< -o $$@
 endef
 
 # $(call library,FILE,OBJECTS) and $(call program,FILE,OBJECTS,LINK FLAGS) define a rule and return FILE.
@@ -88,34 +121,28 @@ endef
 
 program = $(eval $(call program_rule,$1,$(strip $2),$(strip $3)))$1
 define program_rule
-$1: $2 $(call record,$1.inputs,$2 $3 $(LDFLAGS))
-	$$(call show,LD $1)$$(CC) $$(CFLAGS_ALL) $2 -o $1 $3 $$(LDFLAGS)
+$1: $2 $(call record,$1.inputs,$2 $3 $(LDFLAGS_ALL))
+	$$(call show,LD $1)$$(CC) $$(CFLAGS_ALL) $(if $(filter -shared,$3),,-pie) $$(LDFLAGS_ALL) $2 -o $1 $3
 endef
 
 # --- The server --------------------------------------------------------------------------------
 
 $(call compile,$(BUILD))
 
-# Debian has llhttp only as sources. Without its strict mode, a lone CR would end a header.
-LLHTTP       := $(if $(wildcard /usr/share/llhttp/llhttp.c),,/usr/local/src/quoin)/usr/share/llhttp
-LLHTTP_FLAGS := -DLLHTTP_STRICT_MODE=1 -isystem $(LLHTTP)/../include
-LLHTTP_SRC   := $(addprefix $(LLHTTP)/,llhttp.c api.c http.c)
-%/src/http/parser.o: private CFLAGS_ALL += $(LLHTTP_FLAGS)
-$(BUILD)/llhttp/%.o: $(LLHTTP)/%.c $(call record,$(BUILD)/llhttp/flags,$(CC) $(CFLAGS_ALL) $(LLHTTP_FLAGS))
-	$(call show,CC $<)$(CC) $(CFLAGS_ALL) -w $(LLHTTP_FLAGS) -isystem $(LLHTTP)/../include/llhttp -c $< -o $@
+$(BUILD)/llhttp/%.o: /usr/share/llhttp/%.c $(BUILD)/flags
+	@mkdir -p $(@D)
+	$(call show,CC $<)$(CC) $(CFLAGS_ALL) -w -c $< -o $@
 
 # The files of the web page are compiled in (src/web/files.h).
-DYGRAPHS := $(addprefix /usr/share/javascript/dygraphs/,dygraph.min.js dygraph.css)
-PAGE     := $(sort $(wildcard src/web/page/*.*)) $(DYGRAPHS)
-$(BUILD)/page/files.o: src/web/embed.sh src/web/files.h $(PAGE) $(call record,$(BUILD)/page/inputs,$(CC) $(PAGE))
-	$(call show,CC src/web/page)sh $< $(PAGE) >$(@:.o=.c) && $(CC) -Isrc -c $(@:.o=.c) -o $@
-
-# If one of these files is missing, its package is named.
-$(LLHTTP_SRC) $(DYGRAPHS):
-	@deps/install --dry-run build && echo "$@ is missing" >&2; exit 1
+DYGRAPHS ?= /usr/share/javascript/dygraphs
+CHARTS   := $(wildcard $(DYGRAPHS)/dygraph.min.js $(DYGRAPHS)/dygraph.css)
+PAGE     := $(sort $(wildcard src/web/page/*.*)) $(CHARTS)
+$(BUILD)/page/files.o: src/web/embed.sh src/web/files.h $(PAGE) $(call record,$(BUILD)/page/inputs,$(PAGE)) $(BUILD)/flags
+	$(if $(CHARTS),,@echo "Note: the web page will have no charts; for them, install libjs-dygraphs or set DYGRAPHS=FOLDER.")
+	$(call show,CC src/web/page)sh $< $(PAGE) >$(@:.o=.c) && $(CC) $(CFLAGS_ALL) -c $(@:.o=.c) -o $@
 
 # Each program with all of SRC also needs these objects.
-EMBEDDED := $(LLHTTP_SRC:$(LLHTTP)/%.c=$(BUILD)/llhttp/%.o) $(BUILD)/page/files.o
+EMBEDDED := $(LLHTTP_SRC:/usr/share/%.c=$(BUILD)/%.o) $(BUILD)/page/files.o
 $(EMBEDDED): | $(BUILD)/packages-build
 LIB := $(call library,$(BUILD)/libquoin.a,$(call objects,$(SRC)) $(EMBEDDED))
 $(SERVER): $(call program,$(BUILD)/quoin-server,$(call objects,src/node/main.c) $(LIB),$(LIBS))
@@ -124,20 +151,14 @@ $(SERVER): $(call program,$(BUILD)/quoin-server,$(call objects,src/node/main.c) 
 $(SERVER) $(ADMIN):
 	$(call show,CP $@)cp $< $@.new && mv $@.new $@
 
-# For each group of deps/packages.txt a program that includes its headers and links its libraries. It is compiled before
-# anything else, so that what is missing is reported as a package and not as the compiler's words about a header; once,
-# and again while a header is not at its usual place.
-PACKAGES := $(addprefix $(BUILD)/packages-,build test bench)
-HEADERS  := $(filter /usr/include/%,$(file <deps/packages.txt))
-LIBS_test := -lcmocka -lhiredis
-LIBS_bench := -lhiredis
-$(PACKAGES): $(BUILD)/packages-%: deps/packages.txt $(if $(filter-out $(wildcard $(HEADERS)),$(HEADERS)),.FORCE)
-	@mkdir -p $(@D)
-	@awk 'BEGIN { print "#include <setjmp.h>\n#include <stdarg.h>\n#include <stddef.h>" } \
-	    $$1 == "$*" && sub("^/usr/include/", "", $$3) { print "#include <" $$3 ">" } \
-	    END { print "int main(void) { return 0; }" }' $< >$@.c
-	@$(CC) $(CFLAGS_ALL) -w $@.c -o $@ $(LIBS_$*) $(LIBS) 2>$@.log || \
-	    { CC="$(CC)" deps/install --dry-run $* && cat $@.log >&2; exit 1; }
+# These checks precede the compiler, so that a missing header is reported as its package.
+.PHONY: $(BUILD)/packages-build $(BUILD)/packages-test
+$(BUILD)/packages-build:
+	@deps/install --dry-run build
+	@[ -f "$(LUA_ARCHIVE)" ] || { echo "Lua 5.1 has no static library here; build liblua.a from its sources" \
+	    "with -fPIC, and name this file with LUA_ARCHIVE." >&2; exit 1; }
+$(BUILD)/packages-test:
+	@deps/install --dry-run headers
 
 include utils/utils.mk tests/tests.mk
 

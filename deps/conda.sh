@@ -1,30 +1,24 @@
-# Read by deps/install: the newest redis-server and valkey-server of conda-forge. The tests of migration use them
-# besides those of Debian, because newer versions have newer formats (tests/lib/references.py), and
-# `make bench` compares with them.
-#
-# They are installed only where micromamba is, into a folder that all checkouts share. Remove the folder to get newer
-# versions. Without them everything works: the tests say that they did not use them.
+# Read by deps/install: programs of conda-forge, in build/conda. They are installed only where micromamba is. Without
+# them everything works, and the tests report that they did not use them. Remove the folder to get newer versions.
+# shellcheck shell=sh
 
-conda_servers=${QUOIN_SERVERS:-${XDG_CACHE_HOME:-${HOME:-/tmp}/.cache}/quoin/servers}
-
+# The tests of migration use the newest servers besides those of the distribution, because newer versions have newer
+# formats (tests/lib/references.py). `make bench` compares with them.
 install_conda_servers() {
-    command -v micromamba >/dev/null 2>&1 || return 0
-    for name in redis-server valkey-server; do
-        [ -x "$conda_servers/$name/bin/$name" ] || install_conda_server $name
+    for server in redis-server valkey-server; do
+        install_conda_package "${QUOIN_SERVERS:-$PWD/build/conda/servers}/$server" $server
     done
 }
 
-# $1 the package, which has a program of the same name
-install_conda_server() {
-    log=$conda_servers/$1.log
-    # An attempt without a network takes its time. It is not repeated within a day.
-    [ -z "$(find "$log" -mtime -1 2>/dev/null)" ] || return 0
-    mkdir -p "$conda_servers" || return 0
-    echo "deps/install: installing $1 of conda-forge" >&2
-    if micromamba create -y -q -p "$conda_servers/$1" --override-channels -c conda-forge "$1" >"$log" 2>&1; then
-        rm -f "$log"
-    else
-        echo "deps/install: $1 of conda-forge cannot be installed ($log has the reason)." \
-            "The next attempt is made in a day" >&2
-    fi
+# A newer compiler has more warnings (tests/build/platforms_test.py).
+install_conda_gcc() {
+    install_conda_package "$PWD/build/conda/gcc" "gcc_impl_linux-$(uname -m | sed s/x86_//)=16"
+}
+
+# $1 the folder, $2 the package. The variables keep the caches and the list of environments out of the home directory.
+install_conda_package() {
+    [ -d "$1/bin" ] || ! has micromamba ||
+        attempt "conda-${1##*/}" env MAMBA_ROOT_PREFIX="$PWD/build/conda/root" CONDA_PKGS_DIRS="$PWD/build/conda/root/pkgs" \
+            XDG_CACHE_HOME="$PWD/build/conda/root" MAMBA_REGISTER_ENVS=false \
+            micromamba create -y -q -p "$1" --override-channels -c conda-forge "$2"
 }

@@ -33,7 +33,7 @@ whole = BUILD=$(BUILD)/$1 $(SETTINGS.$1) QUOIN_SERVER=$(BUILD)/$1/quoin-server \
 # About 200 programs are linked, and gold needs half of the time of the default linker. mold 1.10 is
 # faster still, but makes programs that do not load if all their thread-local data are zero.
 LINKER    := $(if $(SANITIZE),,$(if $(shell command -v ld.gold),-fuse-ld=gold))
-TEST_LIBS := $(LINKER) -lcmocka $(LIBS)
+TEST_LIBS := $(LINKER) $(call libs,cmocka) $(LIBS)
 wrap       = $(addprefix -Xlinker --wrap=,$1)
 
 # $(call programs,FOLDER,SOURCES,VARIANT,OBJECTS,LINK FLAGS): $(BUILD)/FOLDER/x for each source x.c with a main().
@@ -54,7 +54,7 @@ FUZZ_LIBS := -u __wrap_luaS_newlstr -u __wrap_luaH_set $(TEST_LIBS)
 UNIT    := $(call programs,unit,$(wildcard tests/unit/*_test.c),unit,$(TESTLIB),$(TEST_LIBS))
 FUZZ    := $(call programs,fuzz,$(FUZZ_SRC),,$(call objects,tests/fuzz/driver.c) $(TESTLIB),$(FUZZ_LIBS))
 FUZZED  := $(call programs,fuzzed,$(FUZZ_SRC),,$(TESTLIB),-fsanitize=fuzzer $(FUZZ_LIBS))
-TOOLS   := $(call programs,tools,$(wildcard tests/tools/*.c),,$(LIB),-lhiredis $(LIBS))
+TOOLS   := $(call programs,tools,$(wildcard tests/tools/*.c),,$(LIB),$(HIREDIS) $(LIBS))
 # Libraries that tests put in front of the C library of a server.
 PRELOAD := $(foreach source,$(wildcard tests/preload/*.c),\
                $(call program,$(source:tests/%.c=$(BUILD)/%.so),$(call objects,$(source),preload),-shared -ldl))
@@ -107,7 +107,7 @@ objects: $(call objects,$(filter src/%.c utils/%.c,$(C_FILES))) $(TEST_OBJ) ## c
 deps-test: ## install the packages the tests need
 	@deps/install test
 deps-clients: ## install the clients of others for `make clients`; tests that miss one of them fail
-	@deps/install clients || deps/install test
+	@deps/install full || deps/install test
 
 # --- What is run -------------------------------------------------------------------------------
 
@@ -116,7 +116,7 @@ JOBS    ?= $(CPUS)
 PYTHON  ?= $(firstword $(wildcard /usr/bin/python3) python3)
 RUN     := MAKEFLAGS= $(PYTHON) tests/run -j $(JOBS) --timeout 900
 # After a command that failed: a missing package may be the cause, and is then named.
-OR_NAME := || { deps/install --dry-run clients; exit 1; }
+OR_NAME := || { deps/install --dry-run full; exit 1; }
 SEEDS   ?= 1:300
 export QUOIN_BUILD := $(BUILD)
 export QUOIN_SERVER ?= $(SERVER)

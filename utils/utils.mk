@@ -6,10 +6,11 @@ ADMIN_OBJ := $(call objects,$(wildcard utils/admin/*.c utils/admin/*/*.c))
 $(ADMIN): $(call program,$(BUILD)/quoin-admin,$(ADMIN_OBJ) $(LIB),$(LIBS))
 
 # Clients of utils/bench.
+HIREDIS   := $(call libs,hiredis)
 BENCH_SRC := $(wildcard utils/benchlib/*.c)
 BENCH := $(foreach source,$(BENCH_SRC),$(call program,$(source:utils/benchlib/%.c=$(BUILD)/bench/%),\
-             $(call objects,$(source)) $(LIB),-lhiredis $(LIBS)))
-$(call objects,$(BENCH_SRC)): | $(BUILD)/packages-bench
+             $(call objects,$(source)) $(LIB),$(HIREDIS) $(LIBS)))
+$(call objects,$(BENCH_SRC)): | $(BUILD)/packages-test
 
 .PHONY: bench deps-bench format
 bench: deps-bench ## throughput, latency and memory, compared with Redis, Valkey and etcd
@@ -30,6 +31,7 @@ VERSION    := $(shell sed -n 's/^.define QUOIN_VERSION "\([^"]*\)".*/\1/p' src/c
 DEB        ?= $(BUILD)/quoin_$(VERSION)-1_$(shell dpkg --print-architecture).deb
 PROGRAMS   := VERSION=$(VERSION) SERVER=$(SERVER) ADMIN=$(ADMIN)
 INSTALL    := $(PROGRAMS) PREFIX="$(PREFIX)" SYSCONFDIR="$(SYSCONFDIR)" DESTDIR="$(DESTDIR)" utils/package/install
+COMPILED_IN := liblua5.1-0-dev $(if $(LLHTTP_SRC),node-llhttp) $(if $(filter /usr/share/%,$(CHARTS)),libjs-dygraphs)
 
 .PHONY: install uninstall deb lintian
 install: all ## install programs, manuals and the service in PREFIX=/usr/local and /etc, below DESTDIR
@@ -40,7 +42,7 @@ uninstall: ## remove them again, but keep the configuration and the data
 
 deb: all ## pack the same files as a Debian package in build/
 	@deps/install --dry-run deb
-	$(call show,DEB $(DEB))$(PROGRAMS) utils/package/deb "$(DEB)"
+	$(call show,DEB $(DEB))$(PROGRAMS) COMPILED_IN="$(COMPILED_IN)" utils/package/deb "$(DEB)"
 
 lintian: deb ## check this package with lintian
 	@deps/install lintian

@@ -3,7 +3,7 @@
  * the request. */
 #include "http/parser.h"
 
-#include <llhttp/llhttp.h>
+#include <llhttp.h>
 #include <stdarg.h>
 #include <stdio.h>
 

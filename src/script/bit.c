@@ -2,7 +2,7 @@
  * (bitop.luajit.org). Arguments are reduced modulo 2^32, and results are signed 32-bit integers. */
 #include "script/libraries.h"
 
-#include <lua5.1/lauxlib.h>
+#include <lauxlib.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -1,9 +1,9 @@
 /* Declarations that the files of script/ share. */
 #pragma once
 
-#include <lua5.1/lauxlib.h>
-#include <lua5.1/lua.h>
-#include <lua5.1/lualib.h>
+#include <lauxlib.h>
+#include <lua.h>
+#include <lualib.h>
 
 #include "base/buf.h"
 #include "base/list.h"

@@ -7,7 +7,7 @@
  * Each function library has its own pool, because a library keeps values between calls. */
 #pragma once
 
-#include <lua5.1/lua.h>
+#include <lua.h>
 
 #include "base/list.h"
 #include "script/engine.h"

@@ -6,7 +6,7 @@
  * whatever the settings say. */
 #pragma once
 
-#include <lua5.1/lua.h>
+#include <lua.h>
 
 enum { JSON_TEXT_MAX = 64 << 20 }; /* cjson.encode refuses a value with a larger text */
 

@@ -1,7 +1,7 @@
 /* cjson.decode. Every Lua string is followed by a zero byte, and no token contains one. So the
  * decoder stops at the first zero byte, and needs no other check for the end of the text. */
 #include <ctype.h>
-#include <lua5.1/lauxlib.h>
+#include <lauxlib.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* cjson.encode. A table is an array if all its keys are positive integers, and otherwise an object.
  * An empty table is an object. Metatables are ignored. */
 #include <limits.h>
-#include <lua5.1/lauxlib.h>
+#include <lauxlib.h>
 #include <math.h>
 #include <stdbool.h>
 #include <stdint.h>

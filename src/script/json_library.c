@@ -2,7 +2,7 @@
 #include "script/json.h"
 
 #include <limits.h>
-#include <lua5.1/lauxlib.h>
+#include <lauxlib.h>
 #include <stdbool.h>
 
 enum { PRECISION_MAX = 14 };

@@ -8,7 +8,7 @@
  *   - count their work (ticks.h), unless it is linear in the size of one string. */
 #pragma once
 
-#include <lua5.1/lua.h>
+#include <lua.h>
 
 int script_push_bit_library(lua_State *state);
 int script_push_struct_library(lua_State *state);

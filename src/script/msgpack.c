@@ -11,7 +11,7 @@
  * integers. */
 #include "script/libraries.h"
 
-#include <lua5.1/lauxlib.h>
+#include <lauxlib.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <string.h>

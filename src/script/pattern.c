@@ -4,7 +4,7 @@
 #include "script/pattern.h"
 
 #include <ctype.h>
-#include <lua5.1/lauxlib.h>
+#include <lauxlib.h>
 
 #include "base/assert.h"
 #include "script/ticks.h"

@@ -3,7 +3,7 @@
  * Unlike the original, this matcher counts its work (ticks.h), and it is not recursive. */
 #pragma once
 
-#include <lua5.1/lua.h>
+#include <lua.h>
 
 #include "base/bytes.h"
 

@@ -17,7 +17,7 @@
 #include "script/libraries.h"
 
 #include <limits.h>
-#include <lua5.1/lauxlib.h>
+#include <lauxlib.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <string.h>

@@ -14,7 +14,7 @@
  * instruction. Therefore pcall cannot catch the error for long. */
 #pragma once
 
-#include <lua5.1/lua.h>
+#include <lua.h>
 #include <stdbool.h>
 #include <stddef.h>
 

@@ -60,7 +60,7 @@ class Terminal:
         links = {"src/quoin-server": program("quoin"), "utils/quoin-admin": admin,
                  "bin/aws": "/usr/bin/aws",
                  "bin/python3": "/usr/bin/python3"}  # python3-redis is installed for it
-        for pattern in ("Makefile", "*/*.mk", "tests/counting", "conf", "deps"):
+        for pattern in ("Makefile", "*/*.mk", "utils/run", "tests/counting", "conf", "deps"):
             links |= {path: os.path.join(ROOT, path) for path in glob.glob(pattern, root_dir=ROOT)}
         for path, target in links.items():
             os.makedirs(os.path.dirname(self.path(path)), exist_ok=True)

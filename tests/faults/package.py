@@ -168,29 +168,11 @@ def make_install_sets_up_the_service_and_uninstall_keeps_the_data(_):
         assert machine.has(CONFIGURATION) and machine.has("/var/lib/quoin/quoin.id")
 
 
-def offer_only_llhttp(machine):
-    """Removes node-llhttp, and lets apt-get download a small package of this name."""
-    machine.run("dpkg", "--purge", "--force-depends", "node-llhttp")
-    tree = machine.path("/run/llhttp")
-    write(f"{tree}/usr/share/llhttp/llhttp.c", "")
-    write(f"{tree}/DEBIAN/control", "Package: node-llhttp\nSource: parser (7-1)\nVersion: 8\n"
-          "Architecture: all\nMaintainer: nobody\nDescription: sources\n")
-    run("dpkg-deb", "--build", tree, f"{tree}.deb")
-    write(machine.path("/usr/bin/apt-get"),
-          '#!/bin/sh\necho "$*" | grep -q "download node-llhttp$" && cp /run/llhttp.deb .\n', 0o755)
-
-
 @test
-def make_deb_names_the_source_of_a_package_that_is_only_unpacked(_):
-    with Machine() as machine:
-        mount_source(machine)
-        offer_only_llhttp(machine)
-        machine.run("/run/source/deps/install", "deb")
-        machine.run("env", "DPKG_DEB_COMPRESSOR_TYPE=none",
-                    *make_words("-C", "/run/source", "deb", "DEB=/tmp/quoin.deb"))
-        sources = machine.run("dpkg-deb", "--field", "/tmp/quoin.deb", "Built-Using").strip()
-        expected = r"lua5\.1 \(= \S+\), parser \(= 7-1\), dygraphs \(= \S+\)"
-        assert re.fullmatch(expected, sources), sources
+def the_package_names_the_sources_that_are_compiled_in(_):
+    sources = run("dpkg-deb", "--field", package(), "Built-Using").strip()
+    expected = r"dygraphs \(= \S+\), lua5\.1 \(= \S+\)(, node-undici \(= \S+\))?"
+    assert re.fullmatch(expected, sources), sources
 
 
 @test

@@ -3,7 +3,7 @@
  * without a change.
  *
  * Each input is used twice: as it is, and with each byte standing for a fragment of JSON. */
-#include <lua5.1/lauxlib.h>
+#include <lauxlib.h>
 
 #include "base/assert.h"
 #include "base/buf.h"

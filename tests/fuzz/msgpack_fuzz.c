@@ -1,7 +1,7 @@
 /* Unpacks any bytes as MessagePack. The result must be values or a Lua error. The values can be
  * packed again, and after the second time the size must not change. Unpacking the values one by one
  * must give the same number. */
-#include <lua5.1/lauxlib.h>
+#include <lauxlib.h>
 #include <stdbool.h>
 #include <stdint.h>
 

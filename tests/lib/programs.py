@@ -25,7 +25,7 @@ STOP_SECONDS = 10
 def find(program):
     """The path of a program."""
     path = shutil.which(program, path=f"{os.environ['PATH']}:/usr/sbin")
-    assert path, f"{program} is missing: deps/install clients installs it"
+    assert path, f"{program} is missing: deps/install full installs it"
     return path
 
 
@@ -107,7 +107,7 @@ def holding_file():
 
 def check_node_packages():
     assert os.path.exists(NODE_PACKAGES), \
-        "the npm packages of deps/package.json are missing: deps/install clients installs them"
+        "the npm packages of deps/package.json are missing: deps/install full installs them"
 
 
 def start_node(program, name, *words):

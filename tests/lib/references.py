@@ -17,11 +17,10 @@ import re
 import shutil
 import subprocess
 
-from quoin import Server
+from quoin import ROOT, Server
 
 FAMILIES = ("redis", "valkey")
-CACHE = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
-INSTALLATIONS = os.environ.get("QUOIN_SERVERS") or os.path.join(CACHE, "quoin", "servers")
+INSTALLATIONS = os.environ.get("QUOIN_SERVERS") or os.path.join(ROOT, "build/conda/servers")
 
 
 class Reference:

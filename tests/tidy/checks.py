@@ -25,7 +25,9 @@ TEST_NAME_WORDS_MIN = 3
 
 BANNED = ["strcpy", "strcat", "sprintf", "vsprintf", "atoi", "atol", "strtok", "rand", "gets"]
 COMPILERS = ["gcc", "clang"]
-COMPILE = ["-std=c11", "-D_GNU_SOURCE", "-Isrc", "-Itests/lib", "-Wall", "-Wextra", "-Wpedantic",
+LUA = subprocess.getoutput("pkg-config --cflags lua5.1").replace("-I", "-isystem").split()
+COMPILE = ["-std=c11", "-D_GNU_SOURCE", "-Isrc", "-Itests/lib", *LUA,
+           "-Wall", "-Wextra", "-Wpedantic",
            "-Wconversion", "-Wstrict-prototypes", "-Werror", "-fsyntax-only", "-x", "c"]
 
 

@@ -8,8 +8,8 @@
 #include <stdlib.h>
 
 #include <cmocka.h>
-#include <lua5.1/lauxlib.h>
-#include <lua5.1/lualib.h>
+#include <lauxlib.h>
+#include <lualib.h>
 
 #include "base/assert.h"
 #include "base/buf.h"
