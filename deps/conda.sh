@@ -15,10 +15,12 @@ install_conda_gcc() {
     install_conda_package "$PWD/build/conda/gcc" "gcc_impl_linux-$(uname -m | sed s/x86_//)=16"
 }
 
-# $1 the folder, $2 the package. The variables keep the caches and the list of environments out of the home directory.
+# $1 the folder, $2 the package. micromamba writes caches and a list of environments into the home directory, so it
+# gets another one, and the user's settings by name.
 install_conda_package() {
+    home=$PWD/build/conda/home
+    [ ! -f "${HOME-}/.condarc" ] || export CONDARC="${CONDARC:-$HOME/.condarc}"
     [ -d "$1/bin" ] || ! has micromamba ||
-        attempt "conda-${1##*/}" env MAMBA_ROOT_PREFIX="$PWD/build/conda/root" CONDA_PKGS_DIRS="$PWD/build/conda/root/pkgs" \
-            XDG_CACHE_HOME="$PWD/build/conda/root" MAMBA_REGISTER_ENVS=false \
+        attempt "conda-${1##*/}" env -u XDG_CACHE_HOME HOME="$home" MAMBA_ROOT_PREFIX="$home" \
             micromamba create -y -q -p "$1" --override-channels -c conda-forge "$2"
 }
