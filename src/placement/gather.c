@@ -9,7 +9,7 @@
  * number is a sum over the keys, which wraps around (exec/commands/debug_digest.h). */
 enum { DIGEST_LANE_DIGITS = 16 };
 
-static const char HEX_DIGITS[16] = "0123456789abcdef";
+static const char HEX_DIGITS[] = "0123456789abcdef";
 
 uint32_t gather_plan_shard(struct gather_plan plan, uint32_t position)
 {
