@@ -274,7 +274,9 @@ static bool check_head(struct http_parser *parser)
 
 static bool refuse_syntax(struct http_parser *parser, llhttp_errno_t err)
 {
-    if (err == HPE_INVALID_VERSION || err == HPE_PAUSED_H2_UPGRADE)
+    /* llhttp also reports an invalid version if no CR LF follows a valid one. */
+    bool is_supported = parser->llhttp.http_major == 1 && parser->llhttp.http_minor <= 1;
+    if ((err == HPE_INVALID_VERSION && !is_supported) || err == HPE_PAUSED_H2_UPGRADE)
         return refuse_version(parser);
     if (parser->head[0] == TLS_HANDSHAKE_RECORD)
         return refuse(parser, 400, "The client uses TLS, but this port does not.");

@@ -8,6 +8,7 @@
 #include <arpa/inet.h>
 #include <cmocka.h>
 #include <errno.h>
+#include <llhttp.h>
 #include <poll.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -273,6 +274,9 @@ static void valid_requests_reach_their_route(void **state)
     expect(*state, "OPTIONS /get HTTP/1.1\r\nHost: h\r\n\r\n", 405, "Allow: GET, HEAD\r\n");
 }
 
+/* llhttp 9 refuses these requests itself, before the rules of parser.c apply. */
+#define OUR_RULE(reason) (LLHTTP_VERSION_MAJOR < 9 ? (reason) : "not valid HTTP")
+
 static void bad_requests_get_a_status_and_a_reason(void **state)
 {
     static const struct {
@@ -295,8 +299,8 @@ static void bad_requests_get_a_status_and_a_reason(void **state)
         {POST "Host: i\r\n\r\n", 400, "several headers Host"},
         {POST "A: b\rC: d\r\n\r\n", 400, ""},
         {POST "A: b\nC: d\r\n\r\n", 400, ""},
-        {POST "A: b\r\n c\r\n\r\n", 400, "continues on the next line"},
-        {POST ": b\r\n\r\n", 400, "has no name"},
+        {POST "A: b\r\n c\r\n\r\n", 400, OUR_RULE("continues on the next line")},
+        {POST ": b\r\n\r\n", 400, OUR_RULE("has no name")},
         {POST "A : b\r\n\r\n", 400, "not valid HTTP"},
         {POST "Content-Length: -1\r\n\r\n", 400, "Content-Length"},
         {POST "Content-Length: 99999999999999999999999\r\n\r\n", 400, "Content-Length"},
@@ -306,8 +310,8 @@ static void bad_requests_get_a_status_and_a_reason(void **state)
         {"POST /echo HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", 400, "HTTP/1.0"},
         {CHUNKED "x\r\n", 400, "chunk size"},
         {CHUNKED "1\r\nabc0\r\n\r\n", 400, "not valid HTTP"},
-        {CHUNKED "0\r\n\n" GET("/get"), 400, "CR LF"},
-        {CHUNKED "0\r\nA: b\r\n\n" GET("/get"), 400, "CR LF"},
+        {CHUNKED "0\r\n\n" GET("/get"), 400, OUR_RULE("CR LF")},
+        {CHUNKED "0\r\nA: b\r\n\n" GET("/get"), 400, OUR_RULE("CR LF")},
         {POST "Expect: more\r\n\r\n", 417, "100-continue"},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++)
