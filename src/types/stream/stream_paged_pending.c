@@ -76,9 +76,9 @@ static struct ranks find_ranks(struct paged *paged, int order, struct bytes firs
 {
     /* With one more byte, the key is above the row with the highest id. */
     uint8_t buffer[BY_CONSUMER_KEY + 1];
-    struct bytes above = bytes_of(buffer, first.size + 1);
     memset(buffer, 0xff, sizeof(buffer));
     memcpy(buffer, first.data, first.size - STREAM_ID_SIZE);
+    struct bytes above = bytes_of(buffer, first.size + 1);
     paged_expect_key(paged, order, first);
     paged_expect_key(paged, order, above);
     paged_await_expected(paged);
