@@ -126,7 +126,7 @@ export QUOIN_TOOLS ?= $(BUILD)/tools
 export QUOIN_SANITIZED
 export QUOIN_PRELOAD ?= $(BUILD)/preload
 
-TIDY_RUN     := tests/run_test.py tests/make_test.py tests/tidy/tidy_test.py tests/tidy/tidy.py
+TIDY_RUN     := tests/run_test.py tests/tidy/tidy_test.py tests/tidy/tidy.py
 SIM_RUN      := $(foreach program,$(SIM),"$(program) --seeds $(SEEDS)") \
                 "$(SIM_RAFT) --mutants --seeds 1:20000" "$(SIM_FORWARD) --mutants --seeds 700:1000"
 PROTOCOL_RUN := $(sort $(wildcard tests/protocol/*.py))

@@ -1,0 +1,113 @@
+"""Other compilers, another C library and another architecture. `deps/install full` brings them."""
+
+import glob
+import os
+import shutil
+import signal
+import urllib.error
+import urllib.request
+
+import pytest
+import redis
+
+from building import make, run, started
+from quoin import ROOT, free_port
+
+pytestmark = pytest.mark.full
+
+ARM64 = f"{ROOT}/build/arm64"
+SOURCES = [path for pattern in ("src/**/*.c", "utils/admin/**/*.c")
+           for path in sorted(glob.glob(pattern, root_dir=ROOT, recursive=True))]
+
+
+@pytest.fixture
+def library_headers(tmp_path):
+    """The flag for a compiler with a C library of its own, which must not see that of the host."""
+    architecture = "/usr/include/" + run("gcc", "-print-multiarch").stdout.strip()
+    for name in ("leveldb", "openssl", "json-c", "xxhash.h", "zstd.h", "zstd_errors.h", "llhttp.h",
+                 "linux", "asm", "asm-generic", "lua5.1-deb-multiarch.h"):
+        for folder in ("/usr/include", architecture):
+            if os.path.exists(f"{folder}/{name}"):
+                target = tmp_path / os.path.basename(folder) / name
+                target.parent.mkdir(exist_ok=True)
+                target.symlink_to(f"{folder}/{name}")
+    return [f"-idirafter{folder}" for folder in tmp_path.iterdir()]
+
+
+def check_syntax(compiler, *flags):
+    ours = make("cflags", f"CC={compiler}")[0].split()
+    done = run(compiler, *ours, *flags, "-Werror", "-fsyntax-only", *SOURCES)
+    assert SOURCES and done.returncode == 0, done.stderr[:8000]
+
+
+@pytest.mark.timeout(600)
+def test_clang_has_no_warning_about_the_programs_or_the_tests(tmp_path):
+    lines = make("objects", f"BUILD={tmp_path}", "CC=clang", "CFLAGS=-fsyntax-only", "WERROR=1")
+    assert {f"CC {source}" for source in SOURCES} < set(lines)
+
+
+def test_the_programs_compile_against_musl(library_headers):
+    """They cannot be linked, because Debian has the other libraries only for glibc."""
+    check_syntax("musl-gcc", *library_headers)
+
+
+def test_gcc_16_has_no_warning_about_the_programs(library_headers):
+    compilers = glob.glob(f"{ROOT}/build/conda/gcc/bin/*-linux-gnu-gcc")
+    if not compilers:
+        pytest.skip("there is no gcc 16: `deps/install full` gets it where micromamba is installed")
+    check_syntax(compilers[0], *library_headers)
+
+
+@pytest.fixture(scope="module")
+def arm_build(tmp_path_factory):
+    """The server and the lines of make. One build has three duties: aarch64, -O0, no dygraphs."""
+    if not os.path.isdir(ARM64):
+        pytest.skip("there are no libraries for arm64: `deps/install full` gets them on Debian")
+    build = tmp_path_factory.mktemp("aarch64")
+    libraries = f"{ARM64}/usr/lib/aarch64-linux-gnu:{ARM64}/lib/aarch64-linux-gnu"
+    lines = make(f"BUILD={build}", f"{build}/quoin-server", "WERROR=1", f"DYGRAPHS={build}/absent",
+                 CC="aarch64-linux-gnu-gcc", AR="aarch64-linux-gnu-ar", CFLAGS="-O0",
+                 CPPFLAGS=f"-isystem {ARM64}/usr/include/aarch64-linux-gnu",
+                 LDFLAGS=f"-Wl,-rpath-link,{libraries}", PKG_CONFIG_SYSROOT_DIR=ARM64,
+                 PKG_CONFIG_LIBDIR=f"{ARM64}/usr/lib/aarch64-linux-gnu/pkgconfig")
+    yield ["qemu-aarch64", "-L", "/usr/aarch64-linux-gnu", "-E",
+           f"LD_LIBRARY_PATH=/usr/aarch64-linux-gnu/lib:{libraries}", build / "quoin-server"], lines
+    shutil.rmtree(build)
+
+
+@pytest.mark.timeout(600)
+def test_a_server_for_aarch64_at_o0_without_dygraphs_works_under_qemu(arm_build, tmp_path):
+    server, lines = arm_build
+    assert sum("will have no charts" in line for line in lines) == 1
+    port, http, log = free_port(), free_port(), tmp_path / "log"
+    words = [*server, "--bind", "127.0.0.1", "--port", port, "--http-port", http,
+             "--dir", tmp_path / "data", "--busy-reply-threshold", 50]
+    with started(words, log, "Ready to accept"):
+        client = redis.Redis("127.0.0.1", port, socket_timeout=60)
+        assert client.set("greeting", "hello") and client.rpush("list", *range(1000)) == 1000
+        assert client.eval("return cjson.encode({redis.call('incrbyfloat', KEYS[1], 1.5)})",
+                           1, "number") == b'["1.5"]'
+        assert client.eval("return {pcall(error, 'thrown', 0)}", 0) == [None, b"thrown"]
+        check_that_a_busy_script_is_killed(client)
+        with urllib.request.urlopen(f"http://127.0.0.1:{http}/charts.js") as script:
+            assert b"built without dygraphs" in script.read()
+        with pytest.raises(urllib.error.HTTPError, match="404"):
+            urllib.request.urlopen(f"http://127.0.0.1:{http}/dygraph.min.js")
+    with started(words, log, "Ready to accept") as process:  # after kill -9
+        client = redis.Redis("127.0.0.1", port, socket_timeout=60)
+        assert client.mget("greeting", "number") == [b"hello", b"1.5"]
+        assert client.lindex("list", 999) == b"999"
+        process.send_signal(signal.SIGTERM)
+        assert process.wait(60) == 0
+
+
+def check_that_a_busy_script_is_killed(client):
+    """The server can reply meanwhile only if it leaves the fiber of the script."""
+    busy = client.connection_pool.make_connection()
+    busy.send_command("EVAL", "while true do end", 0)
+    with pytest.raises(redis.ResponseError, match="BUSY"):
+        while client.get("greeting"):
+            pass
+    assert client.script_kill()
+    with pytest.raises(redis.ResponseError, match="killed"):
+        busy.read_response()
