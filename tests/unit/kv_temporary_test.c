@@ -23,7 +23,7 @@ static int setup(void **state)
     fixture = (struct fixture){.env = kv_temporary_new()};
     struct kv_options create = {.create = true};
     *state = &fixture;
-    return fixture.env->ops->open(fixture.env, "a", &create, &fixture.kv, &fixture.error);
+    return (int)fixture.env->ops->open(fixture.env, "a", &create, &fixture.kv, &fixture.error);
 }
 
 static int teardown(void **state)
