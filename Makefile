@@ -74,7 +74,7 @@ HTTP_PORT ?= 6390
 SQS_PORT  ?= 9324
 run: ## install what is missing, build the server, and start it with its data in ./data; PORT, HTTP_PORT, SQS_PORT
 	@utils/run check $(PORT) $(HTTP_PORT) $(SQS_PORT) && deps/install build
-	@utils/run build $(MAKE) $(SERVER)
+	@utils/run build "the server" $(MAKE) $(SERVER)
 	@exec utils/run serve $(PORT) $(HTTP_PORT) $(SQS_PORT) $(SERVER) $(BUILD)
 
 clean: ## remove what was built

@@ -1,5 +1,6 @@
 # Sourced: fetches the npm package tla-checker into build/tla when it is not there, and sets
 # TLA_CHECKER_DIR. REQUIRES: $here is this folder.
+# shellcheck shell=sh disable=SC2154
 checker_version=0.9.0
 checker_dir=$here/../build/tla
 

@@ -21,7 +21,7 @@ deps-bench: ## install the packages that `make bench` needs; it does without tho
 	@deps/install bench || true
 
 format: ## lay the sources out with clang-format
-	@clang-format -i $(C_FILES) $(OR_NAME)
+	@clang-format -i $(C_FILES)
 
 # --- Installing (conf/guide/installing.md) -----------------------------------------------------
 

@@ -7,7 +7,7 @@ number=0
 for file; do
     number=$((number + 1))
     bytes=$(od -A n -v -t u1 "$file")
-    echo "static const unsigned char file$number[] = {"
+    echo "static const unsigned char file${number}[] = {"
     echo "$bytes" | sed 's/ *\([0-9][0-9]*\)/\1,/g'
     echo '0};'
 done

@@ -7,15 +7,15 @@ import socket
 import subprocess
 import time
 
-from quoin import ROOT
-
-SERVER = os.path.join(ROOT, os.environ.get("QUOIN_SERVER", "src/quoin-server"))
+from options import ROOT
 
 
 def run(*words, cwd=ROOT, **variables):
-    """Runs a command with only these variables, so that settings of a calling make do not apply."""
+    """Runs a command with only these variables, so that settings of a calling make do not apply.
+    It gets only the processor time that the other tests leave."""
     return subprocess.run([str(word) for word in words], cwd=cwd, capture_output=True, text=True,
-                          env={"PATH": os.environ["PATH"], **variables})
+                          env={"PATH": os.environ["PATH"], **variables},
+                          preexec_fn=lambda: os.nice(19))
 
 
 def make(*words, **variables):

@@ -6,7 +6,7 @@ import shutil
 import pytest
 
 from building import complaint, run
-from quoin import ROOT
+from options import ROOT
 
 MANIFEST = """\
 build  cmd:sh        shell          =           =          =          is installed

@@ -12,8 +12,9 @@ import urllib.request
 import pytest
 import redis
 
-from building import SERVER, complaint, is_listening, run, started
-from quoin import ROOT, free_port
+from building import complaint, is_listening, run, started
+from options import ROOT, built
+from quoin import free_port
 
 NOBODY = 65534
 
@@ -24,7 +25,7 @@ def tree(tmp_path):
     for name in ("Makefile", "conf", "deps", "tests", "utils"):
         (tmp_path / name).symlink_to(f"{ROOT}/{name}")
     (tmp_path / "src").mkdir()
-    (tmp_path / "src/quoin-server").symlink_to(SERVER)
+    (tmp_path / "src/quoin-server").symlink_to(built("quoin-server"))
     return tmp_path
 
 
@@ -79,7 +80,8 @@ def build(tmp_path):
     (tmp_path / "Makefile").write_text(
         "all: $(shell seq -f step%g 100)\nstep%:\n"
         '\t@echo "  CC $@"; [ $@ != step50 ] || { echo "a warning" >&2; exit $(STATUS); }\n')
-    return [f"{ROOT}/utils/run", "build", "make", "--no-print-directory", "-C", tmp_path]
+    return [f"{ROOT}/utils/run", "build", "the server", "make", "--no-print-directory",
+            "-C", tmp_path]
 
 
 def test_a_file_gets_five_lines_of_progress_and_all_warnings(build):

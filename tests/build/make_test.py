@@ -6,7 +6,8 @@ import subprocess
 
 import pytest
 
-from building import SERVER, complaint, make, run
+from building import complaint, make, run
+from options import built
 
 SOURCE = "src/base/buf.c"
 
@@ -47,7 +48,8 @@ def test_functions_are_fortified_unless_other_flags_conflict(setting, levels):
 
 
 def test_the_server_is_hardened_and_keeps_its_symbols():
-    elf = run("readelf", "--wide", "--segments", "--dynamic", "--syms", SERVER).stdout
+    elf = run("readelf", "--wide", "--segments", "--dynamic", "--syms",
+              built("quoin-server")).stdout
     assert re.search(r"Flags:.* NOW.* PIE", elf) and "GNU_RELRO" in elf
     assert re.search(r"GNU_STACK.* RW ", elf)
     assert "__stack_chk_fail" in elf and "__snprintf_chk" in elf
@@ -86,7 +88,8 @@ def test_install_puts_all_files_below_destdir_and_uninstall_keeps_the_configurat
         return sorted(os.path.join(folder, name).removeprefix(root)
                       for folder, _, names in os.walk(root) for name in names)
     # Other tests run these programs meanwhile, so they must not be built again.
-    make("--old-file=all", "install", f"DESTDIR={root}", "PREFIX=/opt")
+    make("--old-file=all", "install", f"DESTDIR={root}", "PREFIX=/opt",
+         f"SERVER={built('quoin-server')}", f"ADMIN={built('quoin-admin')}")
     configuration = ["/opt/etc/logrotate.d/quoin", "/opt/etc/quoin/quoin.conf"]
     assert [path for path in files() if not path.startswith("/opt/share/doc/quoin/")] == [
         "/opt/bin/quoin-admin", "/opt/bin/quoin-server", *configuration,

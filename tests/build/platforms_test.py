@@ -11,7 +11,8 @@ import pytest
 import redis
 
 from building import make, run, started
-from quoin import ROOT, free_port
+from options import ROOT
+from quoin import free_port
 
 pytestmark = pytest.mark.full
 

@@ -42,6 +42,7 @@
 #include "steps/forming.h"
 #include "steps/repairs.h"
 #include "shard/internal.h"
+#include "soak.h"
 
 enum {
     CALM_TICKS_MAX = 1500,
@@ -728,11 +729,11 @@ static void a_member_that_was_killed_keeps_its_promises_through_a_power_cut(void
     try_all_lives("member", MEMBER_STRIDE);
 }
 
-/* Tests the steps of repair/ itself. With QUOIN_SOAK, tests also the steps of the store and the log
+/* Tests the steps of repair/ itself. The long form also tests the steps of the store and the log
  * in between, and a power cut after each kill. */
 static void try_repair(const char *name)
 {
-    if (getenv("QUOIN_SOAK") != NULL) {
+    if (is_soak()) {
         try_all(name);
         try_all_lives(name, REPAIR_STRIDE);
         return;

@@ -3,12 +3,13 @@
     done = admin("inspect", server.data)            # a CompletedProcess with text
     report = admin_json("status", "-u", url(server), code=0)
 """
+
 import json
-import os
 import subprocess
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-ADMIN = os.path.join(ROOT, os.environ.get("QUOIN_ADMIN", "utils/quoin-admin"))
+from options import path_of
+
+ADMIN = path_of("quoin-admin")
 
 
 def admin(*words, code=None, timeout=120, **options):

@@ -8,12 +8,12 @@
 All keys of one write have the same hash tag, so the writes also work with several shards.
 """
 
+import contextlib
 import random
-import threading
-import time
 
-from quoin import shorten, wait_for
+from quoin import shorten
 from resp import Client, ConnectionClosed, Error
+from storm import Worker
 
 DATABASES = (0, 1, 11)
 FAR_MS = 4102444800000
@@ -113,36 +113,25 @@ class Writes:
         }[kind])
 
 
-class Writing:
+class Writing(Worker):
     """Sends random writes while the `with` block runs, each time to one of the ports that the
     function returns. Errors and lost connections are ignored."""
 
+    pause = 0.005  # leaves processor time to the servers
+
     def __init__(self, ports, seed=1):
-        self.ports, self.writes = ports, Writes(seed)
-        self.count, self.stops = 0, False
-        self.thread = threading.Thread(target=self.run)
+        super().__init__("writing")
+        self.ports, self.writes, self.count = ports, Writes(seed), 0
 
-    def __enter__(self):
-        self.thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.stops = True
-        self.thread.join()
-
-    def run(self):
-        while not self.stops:
-            try:
-                with Client(self.writes.random.choice(self.ports())) as client:
-                    replies = client.pipeline(*self.writes.some(50))
-                self.count += sum(not isinstance(reply, Error) for reply in replies)
-            except (OSError, ConnectionClosed):
-                pass
-            time.sleep(0.005)  # leaves processor time to the servers
+    def step(self):
+        with contextlib.suppress(OSError, ConnectionClosed), \
+                Client(self.writes.random.choice(self.ports())) as client:
+            replies = client.pipeline(*self.writes.some(50))
+            self.count += sum(not isinstance(reply, Error) for reply in replies)
 
     def wait_for_more(self, count=300):
         goal = self.count + count
-        wait_for(lambda: self.count >= goal, 30, f"{count} more writes")
+        self.wait_for(lambda: self.count >= goal, f"{count} more writes")
 
 
 def read_stream(client, key):

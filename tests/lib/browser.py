@@ -138,7 +138,7 @@ class Tab:
         self.browser.call("Target.closeTarget", targetId=self.target)
         del self.browser.tabs[self.session]
         if kind is not None:
-            print("\n".join(f"# page: {line}" for line in text[:3000].splitlines() if line))
+            print("\n".join(f"page: {line}" for line in text[:3000].splitlines() if line))
         assert not (self.is_checked and self.problems), self.problems[:5]
 
     def call(self, method, **parameters):

@@ -1,124 +1,180 @@
-"""Clusters under test: nodes, the network between them, clients that follow the leader, workloads.
+"""A cluster under test: its nodes, the faults that they can have, and what they report.
 
-    with Cluster(3, shards=4) as cluster:
-        leader = cluster.wait_for_leader()
-        work = Workload(cluster, clients=8)
-        cluster.kill9(leader)
-        cluster.wait_for_leader(other_than=leader)
-        work.finish()                       # AssertionError unless all that was seen is right
+    with Cluster(3, shards=4) as cluster:          # formed, and each shard has a leader
+        cluster.on_leader("SET", "a", "1")         # again after a change of the leader
+        leader = cluster.leader()
+        cluster.kill(leader)
+        cluster.leader(other_than=leader)
 
-Nodes are numbered from 1 and die with this process. What they say to each other goes through
-cluster.links (links.py).
+Nodes are numbered from 1, and cluster[number] is a quoin.Server. With has_links, they reach each
+other through the proxies of cluster.links, which a test can cut or slow (links.py). storm.py causes
+faults while clients work.
 """
 
+import collections
+import functools
 import os
-import random
-import secrets
 import shutil
 import signal
 import tempfile
-import threading
 import time
 
-import quoin
-from linear import History, check
 from links import APPEND, Links
-from quoin import Server, free_port, parse_info, wait_for
-from resp import NULL_ARRAY, Client, ConnectionClosed, Error, ProtocolError, encode
+from quoin import Server, builds_cluster, free_ports, parse_info, stable_leaders, wait_for
+from resp import Client, ConnectionClosed, Error, ProtocolError, encode
 
+SECRET = "tests-of-this-file"
 LEADER_SECONDS = 30
 ANSWER_SECONDS = 20
 SEARCH_SECONDS = 1  # for each node, if all are queried: one of them may be blocked on purpose
 BROKEN = (OSError, ConnectionClosed, ProtocolError)
+AWAY = (b"MOVED", b"CLUSTERDOWN", b"TRYAGAIN")
 
-# Refusals: what they answer did not happen and will not.
-REFUSALS = (b"MOVED", b"CLUSTERDOWN", b"TRYAGAIN", b"LOADING", b"MISCONF", b"OOM", b"EXECABORT",
-            b"READONLY", b"MASTERDOWN", b"BUSY")
-UNKNOWN_OUTCOME = (b"INDETERMINATE",)
-
-
-# --- Nodes --------------------------------------------------------------------------------------
 
 class Cluster:
-    """`count` nodes that know each other from their first start on; directives as of Server."""
+    """`formed` of `count` nodes list each other; the others only get ports, for add(). The
+    directives are those of Server."""
 
-    def __init__(self, count=3, start=True, **directives):
-        quoin.builds_cluster()
-        self.directory = tempfile.mkdtemp(prefix="quoin-test-")
-        self.secret = secrets.token_hex(32)
-        self.ports = distinct_ports(2 * count)
-        numbers = range(1, count + 1)
-        self.peer_ports = {number: self.ports[count + number - 1] for number in numbers}
-        self.links = Links(self.peer_ports)
+    def __init__(self, formed=3, count=None, start=True, has_links=False, **directives):
+        builds_cluster()
+        self.count = count or formed
+        self.formed = list(range(1, formed + 1))
+        self.directives = {"cluster-secret": SECRET, **with_hyphens(directives)}
+        self.directory = tempfile.mkdtemp(prefix="quoin-test-")  # for the files of the test
+        self.ports = free_ports(2 * self.count)
+        self.servers = {}
         self.paused = set()
-        members = ",".join(f"{number}=127.0.0.1:{self.ports[number - 1]}@{self.links.ports[number]}"
-                           for number in numbers)
-        self.nodes = {}
-        for number in numbers:
-            directory = os.path.join(self.directory, f"node-{number}")
-            os.mkdir(directory)
-            self.nodes[number] = Server(
-                directory=directory, start=False, port=self.ports[number - 1], node=number,
-                cluster=members, cluster_port=self.peer_ports[number],
-                cluster_secret=self.secret, **directives)
-        if start:
-            try:
-                self.start()
-            except BaseException:
-                self.delete()
-                raise
+        self.down = set()                  # from kill() or stop() until the node answers again
+        self.ends = collections.Counter()  # node -> how often these functions have ended it
+        self.links = Links({number: self.peer_port(number)
+                            for number in range(1, self.count + 1)}) if has_links else None
+        try:
+            for number in self.formed:
+                self.make(number, self.formed if formed > 1 else [])
+            if start:
+                self.start(*self.formed)
+                self.wait_for_leaders()
+        except BaseException:
+            self.delete()
+            raise
 
     def __enter__(self):
         return self
 
-    def __exit__(self, kind, *_):
-        if kind is not None:
-            for number in self.nodes:
-                quoin.LAST_WORDS.append(self.last_words(number))
+    def __exit__(self, *_):
         self.delete()
 
-    def start(self, order=None):
-        """All that do not run, and waits until each answers and a leader is known."""
-        for number in order or self.nodes:
-            if not self.runs(number):
-                self.nodes[number].start(wait=False)
-        self.wait_for_leader()
-        for number in self.nodes:
-            self.wait_until_answers(number)
+    def __getitem__(self, number):
+        return self.servers[number]
 
     def delete(self):
-        for server in self.nodes.values():
-            server.kill()
-        self.links.close()
+        for server in self.servers.values():
+            server.delete()
+        if self.links:
+            self.links.close()
         shutil.rmtree(self.directory, ignore_errors=True)
 
-    def runs(self, number):
-        process = self.nodes[number].process
-        return process is not None and process.poll() is None
+    # --- Making nodes ---
 
-    def last_words(self, number):
-        server = self.nodes[number]
-        if not os.path.exists(server.log_path):
-            return f"node {number} was never started\n"
-        lines = server.log().splitlines()[-12:]
-        state = "paused" if number in self.paused else "runs" if self.runs(number) else "dead"
-        return f"node {number} ({state}) logged last:\n" + "".join(f"  {line}\n" for line in lines)
+    def port(self, number):
+        return self.ports[2 * number - 2]
+
+    def peer_port(self, number):
+        return self.ports[2 * number - 1]
+
+    def address(self, number):
+        return f"127.0.0.1:{self.port(number)}"
+
+    def listed(self, numbers):
+        """The value of the directive `cluster` for these nodes."""
+        def reached_at(number):
+            return self.links.ports[number] if self.links else self.peer_port(number)
+        return ",".join(f"{number}={self.address(number)}@{reached_at(number)}"
+                        for number in numbers)
+
+    def make(self, number, listed, **directives):
+        """A node that is not started yet, in an empty directory."""
+        if number in self.servers:
+            self.servers[number].delete()
+        given = {**self.directives, "node": number, "cluster-port": self.peer_port(number)}
+        if listed:
+            given["cluster"] = self.listed(listed)
+        self.servers[number] = Server(port=self.port(number), start=False,
+                                      **given | with_hyphens(directives))
+        return self.servers[number]
+
+    def start(self, *numbers):
+        """Starts the nodes together, since they wait for each other. Returns when they answer."""
+        for number in numbers:
+            self[number].start(wait=False)
+        self.wait_for_answers(*numbers)
+
+    def start_all(self, order=None):
+        """Starts the nodes that do not run. Returns when all answer, and there is a leader."""
+        self.start(*(number for number in order or self.servers if not self.runs(number)))
+        self.wait_for_answers(*self.servers)
+        self.leader()
+
+    def wait_for_answers(self, *numbers):
+        for number in numbers:
+            self[number].wait_until_it_answers(self.port(number))
+            self.down.discard(number)
+
+    def add(self, number, others):
+        """Starts an empty node that waits, and takes it in as a voter. An election may drop the
+        request, so it is repeated in each new term."""
+        self.make(number, [*others, number]).start(wait=False)
+        address = f"{self.address(number)}@{self.peer_port(number)}"
+        terms = set()  # in which the request was accepted
+
+        def is_voter():
+            term = shard_line(self.raft(self.leader()))["term"]
+            if terms and (member := self.members().get(number)):
+                return member["role"] == b"voter"
+            if term not in terms:
+                reply = self.ask_leader("RAFT", "ADD", number, address)
+                if reply == b"OK" or reply.startswith(b"INDETERMINATE"):
+                    terms.add(term)
+                else:  # The leader may not have seen the members of the other shards yet.
+                    assert reply.endswith(b"try again") or reply.startswith(AWAY) or terms, reply
+            return False
+        wait_for(is_voter, 60, f"node {number} as voter")
+        self.wait_for_answers(number)
 
     # --- Faults ---
 
-    def kill9(self, number):
+    def kill(self, number):
+        """kill -9."""
+        self.count_end(number)
+        self[number].kill()
+
+    def stop(self, *numbers):
+        """SIGTERM for these nodes, or for all that run. They must exit without an error."""
+        for number in numbers or self.running():
+            self.count_end(number)
+            code = self[number].stop()
+            assert code == 0, f"node {number}: exit code {code}\n{self[number].log()}"
+
+    def count_end(self, number):
         self.paused.discard(number)
-        self.nodes[number].kill()
+        self.down.add(number)
+        self.ends[number] += 1
+
+    def restart(self, number, hard=True):
+        """Returns when the node answers; it need not know a leader by then."""
+        if self.runs(number):
+            (self.kill if hard else self.stop)(number)
+        self.start(number)
 
     def pause(self, number):
         """SIGSTOP, and returns when the process has stopped."""
-        os.kill(self.nodes[number].pid, signal.SIGSTOP)
+        os.kill(self[number].pid, signal.SIGSTOP)
         wait_for(lambda: self.process_state(number) == "T", what="the stop")
         self.paused.add(number)
 
     def resume(self, number):
         self.paused.discard(number)
-        os.kill(self.nodes[number].pid, signal.SIGCONT)
+        os.kill(self[number].pid, signal.SIGCONT)
 
     def isolate_with_writes(self, leader, *clients_and_requests):
         """Isolates the leader after it has executed a write of each list of requests, which no
@@ -132,34 +188,59 @@ class Cluster:
             wait_for(lambda: self.shard(leader)["last"] != last, LEADER_SECONDS, "the entry")
         self.links.isolate(leader)
 
-    def restart(self, number, hard=True):
-        """Returns when it answers; it need not know a leader by then."""
-        if self.runs(number):
-            if hard:
-                self.kill9(number)
-            else:
-                self.nodes[number].stop()
-        self.nodes[number].start(wait=False)
-        self.wait_until_answers(number)
-
     def mend(self):
-        """Everything runs and hears the others."""
-        self.links.heal()
+        """Afterwards all nodes run, and reach each other."""
+        if self.links:
+            self.links.heal()
         for number in list(self.paused):
             self.resume(number)
-        self.start()
+        self.start_all()
+
+    def transfer(self, to, shard=0):
+        """Returns when this node leads the shard. The request is repeated, because a transfer may
+        be given up, and because the nodes also balance their shards."""
+        def leads():
+            leader = self.leader(shard)
+            if leader != to:
+                with self.client(leader) as client:
+                    client("RAFT", "TRANSFER", shard, to)
+            return self.claimed_leader(shard) == to
+        wait_for(leads, 20, f"node {to} to lead shard {shard}")
+
+    # --- The state of the nodes ---
+
+    @property
+    def shard_count(self):
+        return int(self.directives.get("shards", 1))
+
+    def runs(self, number):
+        process = self[number].process
+        return process is not None and process.poll() is None
+
+    def running(self):
+        return [number for number in self.servers if self.runs(number)]
+
+    def followers(self, leader):
+        return [number for number in self.servers if number != leader]
 
     def process_state(self, number):
-        with open(f"/proc/{self.nodes[number].pid}/stat") as file:
+        with open(f"/proc/{self[number].pid}/stat") as file:
             return file.read().rsplit(")", 1)[1].split()[0]
 
-    # --- Looking ---
+    def raise_if_died(self):
+        """Fails if a node has ended by itself, and the test has not waited for this."""
+        for number, server in list(self.servers.items()):
+            assert not server.has_died(), f"node {number}: {server.last_words()}"
 
     def client(self, number, **how):
-        return Client(self.nodes[number].port, **how)
+        return Client(self.port(number), **how)
+
+    def raft(self, number):
+        """INFO raft of a node that must answer: field -> text."""
+        return self[number].info("raft")
 
     def info(self, number, section="everything", seconds=ANSWER_SECONDS):
-        """field -> text; None when it does not answer."""
+        """field -> text, or None if the node does not answer."""
         if not self.runs(number) or number in self.paused:
             return None
         try:
@@ -170,304 +251,156 @@ class Cluster:
             return None
 
     def shard(self, number, shard=0, seconds=ANSWER_SECONDS):
-        """What a node says about a shard: role, term, applied … ; None when it says nothing."""
+        """The line of a shard in INFO: role, term, applied and so on. None without an answer."""
         info = self.info(number, "raft", seconds)
         if info is None or f"shard{shard}" not in info:
             return None
-        return dict(part.split("=", 1) for part in info[f"shard{shard}"].split(","))
+        return shard_line(info, shard)
 
-    def leader(self, shard=0):
-        """Of those that say they lead, the one with the highest term: another may not have heard
-        yet that its time is over. None when nobody does."""
-        said = [(int(facts["term"]), number) for number in self.nodes
-                for facts in [self.shard(number, shard, SEARCH_SECONDS)]
-                if facts and facts["role"] == "leader"]
-        return max(said)[1] if said else None
-
-    def leaders(self, shards):
-        """The leader of each shard, or None while a shard has none. One INFO of each node."""
-        leaders = {}
-        for number in self.nodes:
-            for field, facts in (self.info(number, "raft", SEARCH_SECONDS) or {}).items():
-                if "role=leader" in facts:
-                    term = int(facts.split("term=")[1].split(",")[0])
-                    leaders[field] = max(leaders.get(field, (0, 0)), (term, number))
-        found = [leaders.get(f"shard{shard}") for shard in range(shards)]
-        return [number for _, number in found] if all(found) else None
+    def members(self, number=None):
+        """number -> {field: value}, as this node or the leader of shard 0 reports."""
+        with self.client(number or self.leader(), protocol=3) as client:
+            return {found["node"]: found for found in
+                    ({key.decode(): value for key, value in member}
+                     for member in client("RAFT", "MEMBERS"))}
 
     def term(self, shard=0):
-        return max(int(facts["term"]) for number in self.nodes
+        return max(int(facts["term"]) for number in self.servers
                    for facts in [self.shard(number, shard)] if facts)
 
-    def wait_for_leader(self, timeout=LEADER_SECONDS, shard=0, other_than=None):
-        def found():
-            for number in self.nodes:
-                self.raise_if_died(number)
-            number = self.leader(shard)
-            return number if number != other_than else None
-        return wait_for(found, timeout, f"a leader of shard {shard}")
+    # --- Leaders ---
 
-    def transfer(self, to, shard=0):
-        """The shard is led by that node when this returns. Asked again: nodes also spread leads by
-        themselves."""
-        def leads():
-            leader = self.wait_for_leader(shard=shard)
-            if leader != to:
-                with self.client(leader) as client:
-                    client("RAFT", "TRANSFER", shard, to)
-            return self.leader(shard) == to
-        wait_for(leads, 20, f"node {to} to lead shard {shard}")
+    def leader(self, shard=0, other_than=None):
+        """Waits until a node leads the shard and has its lease, and returns its number."""
+        def find():
+            self.raise_if_died()
+            number, line = self.claims().get(shard, (None, {}))
+            return line.get("lease") == "1" and number != other_than and number
+        return wait_for(find, LEADER_SECONDS, f"a leader of shard {shard}")
 
-    def wait_until_answers(self, number, timeout=LEADER_SECONDS):
-        def answers():
-            self.raise_if_died(number)
-            return self.info(number, "server")
-        wait_for(answers, timeout, f"an answer of node {number}")
+    def claimed_leader(self, shard=0):
+        """The node that reports that it leads the shard now, or None."""
+        return self.claims().get(shard, (None,))[0]
 
-    def wait_until_caught_up(self, number, timeout=60, shard=0):
-        """The node applied what was committed at the call."""
-        goal = int(wait_for(lambda: self.shard(self.wait_for_leader(shard=shard), shard), timeout,
+    def leaders(self, shards):
+        """claimed_leader() of the first shards, or None while one of them has none."""
+        claims = self.claims()
+        return [claims[shard][0] for shard in range(shards)] \
+            if all(shard in claims for shard in range(shards)) else None
+
+    def claims(self):
+        """shard -> (node, its line). A deposed leader may not have noticed, so the highest term
+        counts."""
+        found = [(int(fields(text)["term"]), int(name[5:]), number, fields(text))
+                 for number in list(self.servers)
+                 for name, text in (self.info(number, "raft", SEARCH_SECONDS) or {}).items()
+                 if name[5:].isdigit() and "role=leader" in text]
+        return {shard: (number, line) for _, shard, number, line in sorted(found)}
+
+    def stable_leaders(self):
+        return stable_leaders({number: self[number] for number in self.running()})
+
+    def wait_for_leaders(self):
+        """Until every running node knows who leads each shard."""
+        def all_follow():
+            self.raise_if_died()
+            claims = self.claims()
+            infos = map(self.raft, self.running())
+            return len(claims) >= self.shard_count and all(
+                line["lease"] == "1" and shard_line(info, shard)["leader"] == str(number)
+                for info in infos for shard, (number, line) in claims.items())
+        wait_for(all_follow, 2 * LEADER_SECONDS, "leaders that all nodes follow")
+
+    def ask_leader(self, *words):
+        with self.client(self.leader()) as client:
+            while True:
+                reply = client(*words)
+                # A new leader refuses RAFT commands until its first entry is committed.
+                if not (isinstance(reply, Error) and b"becoming the leader" in reply):
+                    return reply
+                time.sleep(0.01)
+
+    def on_leader(self, *words, seconds=15):
+        """Asks whoever leads shard 0 until the answer is none of a change of leaders."""
+        deadline = time.monotonic() + seconds
+        while True:
+            try:
+                reply = self.ask_leader(*words)
+                if not (isinstance(reply, Error) and reply.startswith(AWAY)):
+                    return reply
+            except (OSError, ConnectionClosed):
+                pass
+            assert time.monotonic() < deadline, f"no leader answered {words}"
+
+    # --- Waiting for replication ---
+
+    def wait_for_role(self, number, role, seconds=20):
+        """role None: it is no member, nor on its way in or out."""
+        def has_it():
+            member = self.members().get(number)
+            return (member["role"] if member else None) == role
+        wait_for(has_it, seconds=seconds, what=f"node {number} as {role}")
+
+    def wait_until_caught_up(self, number, seconds=60, shard=0):
+        """Until the node has applied what was committed at the call."""
+        goal = int(wait_for(lambda: self.shard(self.leader(shard), shard), seconds,
                             "an answer of the leader")["commit"])
 
         def caught_up():
             facts = self.shard(number, shard)
             return facts and int(facts["applied"]) >= goal
-        wait_for(caught_up, timeout, f"node {number} at index {goal}")
+        wait_for(caught_up, seconds, f"node {number} at index {goal}")
 
-    def wait_until_equal(self, timeout=60, shard=0):
-        """Every node applied the same, and as much as there is."""
-        def equal():
-            facts = [self.shard(number, shard) for number in self.nodes]
-            return all(facts) and len({(fact["applied"], fact["term"]) for fact in facts}) == 1 \
-                and all(fact["applied"] == fact["last"] for fact in facts)
-        wait_for(equal, timeout, "equal nodes")
+    def wait_until_equal(self, seconds=60):
+        """Until all running nodes have the same entries in each shard, and have applied them."""
+        def is_equal(lines):
+            return len({(line["applied"], line["term"]) for line in lines}) == 1 and \
+                all(line["applied"] == line["last"] for line in lines)
 
-    def raise_if_died(self, number):
-        server = self.nodes[number]
-        if server.has_died():
-            raise AssertionError(f"node {number}: {server.last_words()}")
+        def are_equal():
+            self.raise_if_died()
+            infos = [self.info(number, "raft") for number in self.running()]
+            return all(infos) and all(is_equal([shard_line(info, shard) for info in infos])
+                                      for shard in range(self.shard_count))
+        wait_for(are_equal, seconds, "equal nodes")
 
-    def stable_leaders(self):
-        return quoin.stable_leaders(self.nodes)
-
-    def followers(self, leader):
-        return [number for number in self.nodes if number != leader]
-
-
-def distinct_ports(count):
-    ports = []
-    while len(ports) < count:
-        port = free_port()
-        if port not in ports:
-            ports.append(port)
-    return ports
+    def wait_until_stored(self):
+        """Until each running member has written all present entries to its log, so that it keeps
+        them if it is killed. A node applies entries, and reports new members, before that."""
+        def has_stored(shard, goal):
+            leader = self.leader(shard)
+            info = self[leader].info()
+            return info["aof_buffer_length"] == info["aof_pending_bio_fsync"] == "0" and all(
+                int(fields(info.get(f"shard{shard}_peer{number}", "match=0"))["match"]) >= goal
+                for number in self.running() if number != leader)
+        for shard in range(self.shard_count):
+            goal = int(shard_line(self.raft(self.leader(shard)), shard)["last"])
+            wait_for(lambda: has_stored(shard, goal), 30, f"index {goal} of shard {shard}")
 
 
-# --- Clients --------------------------------------------------------------------------------------
-
-class Failed(Exception):
-    """It did not happen and will not: refused, or never sent, for as long as there was patience."""
-
-
-class Unknown(Exception):
-    """It may have happened, or still do so."""
-
-
-class Follower:
-    """A client of the whole cluster. It goes where MOVED says and asks again after a refusal or
-    when nobody could be reached; a request whose answer did not come is never repeated."""
-
-    def __init__(self, cluster, timeout=5, patience=20):
-        self.ports = [server.port for server in cluster.nodes.values()]
-        self.port = random.choice(self.ports)
-        self.timeout = timeout      # for one answer
-        self.patience = patience    # for all attempts
-        self.client = None
-        self.stopping = False
-
-    def close(self):
-        if self.client:
-            self.client.close()
-        self.client = None
-
-    def go_elsewhere(self, port=None):
-        self.close()
-        self.port = port or self.ports[(self.ports.index(self.port) + 1) % len(self.ports)]
-
-    def __call__(self, *words):
-        return self.attempt(lambda: self.once(*words))
-
-    def attempt(self, action):
-        """action() until it is not Failed, or patience is at its end."""
-        deadline = time.monotonic() + self.patience
-        while True:
-            try:
-                return action()
-            except Failed:
-                if self.stopping or time.monotonic() > deadline:
-                    raise
-                time.sleep(0.003)  # the pace of asking; nothing tells when a leader is there
-
-    def once(self, *words):
-        """The reply, which may be an error of the command itself."""
-        if self.client is None:
-            try:
-                self.client = Client(self.port, timeout=self.timeout)
-            except OSError:
-                self.go_elsewhere()
-                raise Failed("cannot connect") from None
-        try:
-            reply = self.client(*words)
-        except BROKEN as error:
-            self.go_elsewhere()
-            raise Unknown(f"{type(error).__name__} {error}") from None
-        if isinstance(reply, Error):
-            self.raise_if_not_done(reply)
-        return reply
-
-    def raise_if_not_done(self, reply):
-        if reply.startswith(UNKNOWN_OUTCOME):
-            self.go_elsewhere()
-            raise Unknown(reply.decode())
-        if reply.startswith(REFUSALS):
-            self.go_elsewhere(moved_port(reply))
-            raise Failed(reply.decode())
+def needs_stable_leaders(nodes):
+    """Puts a whole test into stable_leaders. nodes() returns the Cluster that the tests share."""
+    def decorate(function):
+        @functools.wraps(function)
+        def run(**fixtures):
+            with nodes().stable_leaders():
+                function(**fixtures)
+        return run
+    return decorate
 
 
-def moved_port(reply):
-    return int(reply.rsplit(b":", 1)[1]) if reply.startswith(b"MOVED") else None
+def with_hyphens(directives):
+    return {name.replace("_", "-"): value for name, value in directives.items()}
 
 
-# --- Workloads --------------------------------------------------------------------------------
-
-TEXT_OPS = ["GET"] * 5 + ["SET"] * 3 + ["SETNX", "APPEND", "APPEND", "GETSET", "DEL", "CAS", "CAS"]
-NUMBER_OPS = ["GET"] * 4 + ["INCR"] * 6 + ["DEL"]
-
-
-class Worker(threading.Thread):
-    """One client of a workload, one operation after the other, all recorded."""
-
-    def __init__(self, work, number, seed):
-        super().__init__(daemon=True)
-        self.work = work
-        self.number = number
-        self.draw = random.Random(f"{seed} {number}")
-        self.follower = Follower(work.cluster, work.timeout, work.patience)
-        self.count = 0
-        self.kept = []      # keys of its own whose write was acknowledged
-        self.error = None
-
-    def run(self):
-        try:
-            while not self.follower.stopping:
-                self.work_once()
-                time.sleep(self.draw.uniform(0, 2 * self.work.pause))  # the rate of the load
-        except Exception as error:  # told by finish: a thread cannot fail a test
-            self.error = error
-        finally:
-            self.follower.close()
-
-    def work_once(self):
-        self.count += 1
-        value = b"%d.%d" % (self.number, self.count)
-        value += b"v" * self.draw.choice([0, 0, 20, 200])
-        if self.draw.random() < 0.1:
-            key = f"own:{self.number}:{self.count}"
-            if self.record("SET", key, value) is not None:
-                self.kept.append(key)
-            return
-        key = self.draw.choice(self.work.keys)
-        name = self.draw.choice(NUMBER_OPS if key.startswith("n") else TEXT_OPS)
-        if name == "CAS":
-            self.compare_and_set(key, value)
-        else:
-            self.record(name, key, *([value] if name in ("SET", "SETNX", "APPEND", "GETSET")
-                                     else []))
-
-    def record(self, name, key, *args):
-        """The reply, or None without one (and for nil)."""
-        op = self.work.history.invoke(self.number, name, key, *args)
-        try:
-            reply = self.follower(name, key, *args)
-            op.returned(reply)
-            return reply
-        except Failed:
-            op.failed()
-        except Unknown:
-            op.unknown()
-        return None
-
-    def compare_and_set(self, key, value):
-        """WATCH, GET, MULTI, SET, EXEC on one connection. Before EXEC nothing can happen."""
-        history, ask = self.work.history, self.follower.once
-        read = history.invoke(self.number, "GET", key)
-        try:
-            ask("WATCH", key)
-            before = ask("GET", key)
-        except (Failed, Unknown):
-            read.failed()
-            return
-        read.returned(before)
-        op = None
-        try:
-            ask("MULTI")
-            ask("SET", key, value)
-            op = history.invoke(self.number, "CAS", key, before, value)
-            reply = ask("EXEC")
-            op.returned(None if reply is NULL_ARRAY else reply)
-        except (Failed, Unknown) as error:
-            if op and isinstance(error, Failed):
-                op.failed()
+def fields(text):
+    """"a=1,b=2" -> {a: 1, b: 2}"""
+    return dict(part.split("=", 1) for part in text.split(","))
 
 
-class Workload:
-    """Clients at work from now until finish()."""
+def shard_line(info, shard=0):
+    return fields(info[f"shard{shard}"])
 
-    def __init__(self, cluster, clients=6, keys=6, pause=0.004, timeout=3, patience=20, seed=None):
-        self.cluster = cluster
-        self.keys = [f"{'n' if number % 3 == 0 else 't'}{number}" for number in range(keys)]
-        self.pause = pause
-        self.timeout = timeout
-        self.patience = patience
-        self.history = History()
-        self.seed = time.time_ns() if seed is None else seed
-        self.workers = [Worker(self, number, self.seed) for number in range(clients)]
-        for worker in self.workers:
-            worker.start()
 
-    def writes_answered(self, since):
-        """Times at which writes asked for after `since` were acknowledged."""
-        with self.history.lock:
-            ops = list(self.history.ops)
-        return [op.end for op in reversed(ops)
-                if op.invoke > since and op.end is not None and op.name in ("SET", "INCR")]
-
-    def wait_for_service(self, since, timeout=LEADER_SECONDS):
-        """Seconds from `since` until a write asked for later was acknowledged."""
-        wait_for(lambda: self.writes_answered(since), timeout, "service")
-        return min(self.writes_answered(since)) - since
-
-    def stop(self):
-        for worker in self.workers:
-            worker.follower.stopping = True
-        for worker in self.workers:
-            worker.join()
-        errors = [worker.error for worker in self.workers if worker.error]
-        assert not errors, f"a client found {errors[0]!r} (seed {self.seed})"
-
-    def finish(self):
-        """Stops, reads every key once more and judges it all; (answered, unknown, failed)."""
-        self.stop()
-        reader = Follower(self.cluster, timeout=10, patience=60)
-        for key in self.keys:
-            op = self.history.invoke("at the end", "GET", key)
-            op.returned(reader("GET", key))
-        self.check_kept(reader)
-        reader.close()
-        check(self.history)
-        return self.history.counts()
-
-    def check_kept(self, reader):
-        lost = [key for worker in self.workers for key in worker.kept
-                if reader("EXISTS", key) != 1]
-        assert not lost, f"{len(lost)} acknowledged writes are lost: {lost[:5]} (seed {self.seed})"
+def info_of(client, section):
+    return parse_info(client("INFO", section))

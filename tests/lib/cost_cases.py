@@ -1,4 +1,4 @@
-"""What tests/protocol/cost.py measures: for every command that takes many arguments, or works on
+"""What protocol/cost_test.py measures: for every command that takes many arguments, or works on
 many elements, requests with n of them.
 
 A case is (name, before, requests): `before` makes the data, `requests` is what is measured, both as
@@ -464,6 +464,7 @@ SERVER = [
     ("client|list", nothing, lambda n: [["CLIENT", "LIST", "ID", *range(1, n)]]),
 ]
 
+
 def subscriptions(kind, name="c{}"):
     """n names, first subscribed and then left again."""
     return lambda n: [[f"{kind}SUBSCRIBE", *[name.format(i) for i in range(n)]],
@@ -516,6 +517,7 @@ STEPS = [
     ("set: one hash slot", nothing, many("SET {a}{} v")),
     ("getdel", strings, many("GETDEL k{}")),
 ]
+
 
 def with_queue(action, *member):
     return lambda n: [["SQS", action, "managed", *member * n]]
@@ -582,7 +584,7 @@ EXEMPT = {
         xinfo|help accesskey|help backup|help observe|help observe|events observe|history
         observe|bigkeys observe|conflicts observe|hotkeys observe|slots
         hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop""",
-    "at most ten messages; tests/protocol/sqs_costs.py counts their work in large queues": """
+    "at most ten messages; tests/protocol/sqs_costs_test.py counts their work in large queues": """
         sqs|sendmessage sqs|sendmessagebatch sqs|receivemessage sqs|deletemessage
         sqs|deletemessagebatch sqs|changemessagevisibility sqs|changemessagevisibilitybatch
         sqs|peekmessages""",

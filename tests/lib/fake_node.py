@@ -14,7 +14,6 @@ import sys
 import threading
 
 
-
 class Store:
     """Strings behind one lock: every command is atomic."""
 

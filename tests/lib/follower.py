@@ -1,4 +1,4 @@
-"""The switch --via-follower: each single Server of a test becomes a follower in a cluster of three.
+"""The modes `follower` and `shards`: each single Server becomes a follower in a cluster of three.
 
     test ---> node 1: the Server, which forwards ---> node 2: leads shard 0, 3, ...
                       (it leads shard 2, 5, ...) ---> node 3: leads shard 1, 4, ...
@@ -25,7 +25,9 @@ OF_ONE_PROCESS = ("port", "unixsocket", "tls-port", "http-port", "sqs-port", "sq
 
 
 class BuildsCluster(BaseException):
-    """Ends a test that builds a cluster itself: the switch would not change this test."""
+    """Ends a test that builds a cluster itself: the mode would not change this test."""
+
+    REASON = "builds a cluster itself"
 
 
 class Companions:

@@ -14,14 +14,17 @@ import contextlib
 import os
 import tempfile
 import time
+import warnings
+
+import pytest
 
 import bounds
-from nodes import Nodes, free_ports, shard_line
+from cluster import Cluster, shard_line
+from options import built
 from power_cut import PowerDisk
-from quoin import ROOT, Server, same, wait_for
+from quoin import Server, free_ports, same, wait_for
 from resp import Client, ConnectionClosed, Error
 
-PRELOAD = os.path.join(ROOT, os.environ.get("QUOIN_PRELOAD", "build/preload"), "broken_disk.so")
 # Drawn anew for each start. With the first age nearly everything is in LevelDB when a life ends,
 # with the last all of it in the log alone; with a small budget values leave memory while in use.
 # With warm-keys, the keys of the last life are being loaded while the first commands arrive.
@@ -45,7 +48,7 @@ class Syncs:
     def __enter__(self):
         self.folder = tempfile.TemporaryDirectory(prefix="quoin-syncs-")
         self.rule = os.path.join(self.folder.name, "rule")
-        os.environ.update(LD_PRELOAD=PRELOAD, BROKEN_DISK=self.rule)
+        os.environ.update(LD_PRELOAD=built("preload/broken_disk.so"), BROKEN_DISK=self.rule)
         return self
 
     def __exit__(self, *_):
@@ -148,9 +151,9 @@ class Alone(World):
         super().__init__()
         try:
             self.disk = self.stack.enter_context(PowerDisk())
-        except (OSError, AssertionError) as error:
+        except pytest.skip.Exception as error:
             self.disk = None
-            note(f"the power cannot be cut here, kill -9 takes its place ({error})")
+            warnings.warn(f"the power cannot be cut here, kill -9 takes its place: {error}")
         self.server = self.stack.enter_context(
             Server(target="quoin", directory=self.disk and self.disk.root, appendfsync="always",
                    **bounds.DIRECTIVES))
@@ -204,7 +207,7 @@ class Three(World):
     def __init__(self):
         super().__init__()
         self.nodes = self.stack.enter_context(
-            Nodes(3, **{"cluster-enabled": "no", "appendfsync": "no", **bounds.DIRECTIVES}))
+            Cluster(3, **{"appendfsync": "no", **bounds.DIRECTIVES}))
         self.away = None  # who comes back at the next life
         self.late = None  # who starts when others serve already
 
@@ -228,7 +231,7 @@ class Three(World):
     def settle(self):
         """Who was away has all rows sent to it, for the log no longer reaches back, and leads."""
         if self.late is not None:
-            self.nodes.wait_until_it_answers(self.late)
+            self.nodes.wait_for_answers(self.late)
             self.late = None
         if self.away is None:
             return
@@ -311,8 +314,3 @@ class Three(World):
         for server in self.servers():
             self.kill(server)
         self.nodes.start(*self.nodes.servers)
-
-
-def note(text):
-    """tests/run shows it whatever the outcome."""
-    print(f"# note: {text}", flush=True)

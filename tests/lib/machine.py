@@ -1,6 +1,7 @@
 """Copies of this machine, in which a test may install packages and create users.
 
-    isolate()                         # first: the program runs itself anew, in its own namespaces
+    pytestmark = ISOLATED             # the file runs in namespaces of its own
+    prepare_namespaces()              # once
     with Machine() as machine:
         machine.run("dpkg", "--install", machine.add(package()))
 
@@ -12,25 +13,22 @@ import functools
 import os
 import shutil
 import subprocess
-import sys
 import tempfile
 
-from quoin import ROOT, program
+import pytest
 
-INSIDE = "QUOIN_TEST_INSIDE_NAMESPACE"
+from admin import ADMIN
+from options import ROOT
+from quoin import program
+
 MEMORY = "/run"  # a tmpfs of this program; `ip netns` also has its files there
 ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
 COMMAND_SECONDS = 120
+# A user namespace would not do: the packages need a second user, and an overlay of /.
+ISOLATED = [pytest.mark.namespaces("mount", "net", "pid"), pytest.mark.root]
 
 
-def isolate():
-    """A user namespace would not do: the packages need a second user, and an overlay of /."""
-    if os.geteuid() != 0:
-        sys.exit(f"1..1\nnot ok 1 - {os.path.basename(sys.argv[0])} needs root, for namespaces")
-    if INSIDE not in os.environ:
-        os.environ[INSIDE] = "1"
-        os.execvp("unshare", ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child",
-                              "--mount-proc", sys.executable, *sys.argv])
+def prepare_namespaces():
     assert os.getpid() == 1, "the namespaces are missing"
     os.environ["PATH"] += ":/usr/sbin:/sbin"
     os.umask(0o022)
@@ -49,7 +47,7 @@ def run(*words, code=0, **how):
 def make_words(*words):
     """Other tests run the programs meanwhile, so they must not be built again."""
     server = os.path.relpath(program("quoin"), ROOT)
-    admin = os.environ.get("QUOIN_ADMIN", "utils/quoin-admin")
+    admin = os.path.relpath(ADMIN, ROOT)
     return ["make", "--old-file=all", f"SERVER={server}", f"ADMIN={admin}", *words]
 
 

@@ -15,8 +15,8 @@ neither dirty pages nor the open transaction of the journal. Mounting it again r
 as after a real power cut. What an fsync returned for is there; of the rest, what the kernel wrote
 by itself. It does so rarely here (COMMIT_SECONDS), so a missing fsync shows.
 
-Needs root, loop devices and mkfs.ext4. The mounts are private to this process and its children,
-and end with them. The first PowerDisk must be made on the main thread, before others are started.
+Needs mkfs.ext4; without root or loop devices, the test is skipped. The mounts are private to this
+process and its children, and end with them. The first PowerDisk must be made on the main thread.
 """
 
 import ctypes
@@ -26,6 +26,8 @@ import os
 import struct
 import subprocess
 import tempfile
+
+import pytest
 
 MIB = 1 << 20
 COMMIT_SECONDS = 300  # between commits of the journal that nobody asked for; ext4 has 5
@@ -97,4 +99,6 @@ def use_private_mounts():
     libc = ctypes.CDLL(None, use_errno=True)
     if libc.unshare(CLONE_NEWNS) != 0 or \
             libc.mount(b"none", b"/", None, MS_REC_PRIVATE, None) != 0:
-        raise OSError(ctypes.get_errno(), "a mount namespace of its own (root is needed)")
+        pytest.skip(f"a power cut needs root, for mounts: {os.strerror(ctypes.get_errno())}")
+    if not os.access("/dev/loop-control", os.W_OK):
+        pytest.skip("a power cut needs loop devices")

@@ -4,35 +4,32 @@ import contextlib
 import os
 
 from cluster import Cluster
-from quoin import ROOT
-
-PRELOAD = os.path.join(ROOT, os.environ.get("QUOIN_PRELOAD", "build/preload"))
+from options import built
 
 
 @contextlib.contextmanager
 def preloaded(library, variable, **directives):
     """A cluster whose nodes have the library in front; with a file for each that rules it."""
-    with Cluster(3, start=False, **directives) as cluster:
+    path = built(f"preload/{library}")
+    with Cluster(3, start=False, has_links=True, **directives) as cluster:
         rules = {number: os.path.join(cluster.directory, f"rule-{number}")
-                 for number in cluster.nodes}
+                 for number in cluster.servers}
         try:
-            os.environ["LD_PRELOAD"] = os.path.join(PRELOAD, library)
-            for number, server in cluster.nodes.items():
+            os.environ["LD_PRELOAD"] = path
+            for number, server in cluster.servers.items():
                 os.environ[variable] = rules[number]
                 server.start(wait=False)
         finally:
             os.environ.pop("LD_PRELOAD", None)
             os.environ.pop(variable, None)
-        cluster.wait_for_leader()
-        for number in cluster.nodes:
-            cluster.wait_until_answers(number)
+        cluster.start_all()
         yield cluster, rules
 
 
 def start_preloaded(server, library, variable):
     """Starts a server with the library in front, and returns the path of the file that rules it."""
     path = os.path.join(server.directory, "rule")
-    os.environ.update({"LD_PRELOAD": os.path.join(PRELOAD, library), variable: path})
+    os.environ.update({"LD_PRELOAD": built(f"preload/{library}"), variable: path})
     try:
         server.start()
     finally:

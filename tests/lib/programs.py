@@ -3,7 +3,7 @@
     run("php", "php_client.php", server.port)       # returns the output when the program has ended
     with Background("sidekiq", "-r", "./jobs.rb"):  # runs meanwhile
         ...
-    node_tests("bullmq.mjs")                        # registers the tests of a Node.js program
+    run_node("bullmq.mjs", name, server.port)       # for each name of node_tests("bullmq.mjs")
 """
 
 import contextlib
@@ -13,8 +13,9 @@ import shutil
 import subprocess
 import tempfile
 
-from nodes import Nodes
-from quoin import LAST_WORDS, ROOT, die_with_parent, test, wait_for
+from cluster import Cluster
+from options import ROOT
+from quoin import die_with_parent, wait_for
 
 PROGRAMS = os.path.join(ROOT, "tests/clients/programs")
 NODE_PACKAGES = os.path.join(ROOT, "build/clients/installed.json")
@@ -56,7 +57,7 @@ class Background:
             self.process.wait()
         if kind is not None:
             lines = (text_of(self.output)[-3000:] + text_of(self.errors)[:3000]).splitlines()
-            LAST_WORDS.append("\n".join([f"{self.process.args[:5]} wrote:", *lines, ""]))
+            print(f"{self.process.args[:5]} wrote:", *lines, sep="\n")
         self.output.close()
         self.errors.close()
 
@@ -89,7 +90,7 @@ def balanced_cluster():
     (DBSIZE) would not ask a node that became a leader after the client had requested the topology.
     """
     shards = 4
-    with Nodes(3, shards=shards) as nodes:
+    with Cluster(3, shards=shards, cluster_enabled="yes") as nodes:
         wait_for(lambda: len({nodes.leader(shard) for shard in range(shards)}) == 3, 30,
                  "balanced leaders")
         nodes.wait_for_leaders()
@@ -122,16 +123,8 @@ def run_node(program, name, *words):
 
 
 def node_tests(program):
-    """Registers the tests of a Node.js program that need only the port of an empty server."""
+    """The names of the tests of a Node.js program that need only the port of an empty server."""
     with open(os.path.join(PROGRAMS, program)) as file:
         names = re.findall(r"^  async (\w+)\(port\) {$", file.read(), re.MULTILINE)
     assert names, f"{program} has no tests"
-    for name in names:
-        node_test(program, name)
-
-
-def node_test(program, name):
-    def function(server, r):
-        run_node(program, name, server.port)
-    function.__name__ = name
-    test(function)
+    return names

@@ -1,69 +1,50 @@
-"""Servers under test and a small test runner; Python's standard library only.
+"""Servers under test, and functions to wait and to compare.
 
-    from quoin import Server, test, main
+    def test_ping_answers_pong(r):             # r: a client of the shared server, without keys
+        ask(r, "PING", "PONG")
 
-    @test
-    def ping_answers_pong(r):              # r: a client of the shared server, all data flushed
-        assert r("PING") == b"PONG"
-
-    @test
-    def a_restart_keeps_data(_):           # a server of its own
+    def test_a_restart_keeps_data():           # a server of its own
         with Server(appendfsync="always") as server: ...
 
-    main()
-
-A parameter named r is a RESP2 client, r3 one that said HELLO 3, server the shared Server; others
-get None. `--target redis` runs the same tests against the reference (REFERENCE), which is how they
-were verified; `--only WORD` those whose name contains it; QUOIN_SERVER names the program.
-
-`--via-follower` makes each single Server a follower in a cluster of three (follower.py). A test
-that cannot pass there has the marker @test(single_node="..."), with the bold words of the entry in
-conf/guide/differences.md that explains why. Likewise, a test that cannot pass with `--shards N` has
-the marker @test(one_shard="..."), with the words of its entry in conf/guide/shards.md.
-
-Tests with the marker @test(waits=True) are idle for most of their time. They run one after the
-other in a second process, beside the other tests of the file.
+plugins/servers.py has the fixtures, and options.py the modes. The benchmark uses this file, too, so
+it needs only Python's standard library. QUOIN_SERVER names another program for the servers.
 """
 
-import argparse
 import atexit
 import binascii
 import collections
 import contextlib
 import ctypes
 import functools
-import inspect
 import os
 import random
 import shutil
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
 import time
-import traceback
+import warnings
 
-sys.dont_write_bytecode = True  # before the import below, which would write it
+from follower import LEADERS, BuildsCluster, Companions
+from leaders import balanced, keep_leaders
+from options import OPTIONS, ROOT, built
+from resp import Client, ConnectionClosed, Error, Simple, typed
 
-from follower import LEADERS, BuildsCluster, Companions  # noqa: E402
-from leaders import balanced, keep_leaders  # noqa: E402
-from resp import Client, ConnectionClosed, Error, Simple, typed  # noqa: E402
-
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 PR_SET_PDEATHSIG = 1
 START_SECONDS = 30
 STOP_SECONDS = 30
 SLOTS = 16384
+LOG_LINES = 40  # of each server in the report of a failure
 
 # What only Quoin knows; left out for others.
 QUOIN_ONLY = {"shards", "wal-segment-size", "flush-bytes", "flush-age-ms", "entry-max",
               "disk-reserve", "reader-threads", "block-cache-size", "clock-skew-max",
               "maxdata", "memory-only", "warm-keys", "paged-value-min", "page-max-elements"}
 
-# With --paged. A paged value behaves like a large encoding: it has no insertion order, and keeps
-# the score -0. So the small encodings are turned off, also at the reference. A paged stream has
-# no nodes, so an approximate trim is only the same if the size of the entries does not matter.
+# For the mode `paged`. A paged value behaves like a large encoding: it has no insertion order, and
+# keeps the score -0. So the small encodings are turned off, also at the reference. A paged stream
+# has no nodes, so an approximate trim is only the same if the size of the entries does not matter.
 PAGED = {"paged-value-min": 1, "page-max-elements": 4, "hash-max-listpack-entries": 0,
          "set-max-intset-entries": 0, "set-max-listpack-entries": 0, "zset-max-listpack-entries": 0,
          "stream-node-max-bytes": 0}
@@ -73,11 +54,10 @@ PAGED = {"paged-value-min": 1, "page-max-elements": 4, "hash-max-listpack-entrie
 REFERENCE = os.environ.get("QUOIN_REFERENCE") or \
     ("valkey-server" if shutil.which("valkey-server") else "redis-server")
 IS_OLD_REFERENCE = REFERENCE == "redis-server"
-# A sanitizer replaces jemalloc. It does not round sizes up, and keeps 256 MiB of freed memory.
-IS_SANITIZED = bool(os.environ.get("QUOIN_SANITIZED"))
 
 SERVERS = []     # running ones, to be killed at the end whatever happens
-LAST_WORDS = []  # of servers that died while a test ran
+ENDED_LOGS = []  # (title, text) of the servers that the present test has deleted
+SHARED = contextlib.ExitStack()  # is closed after the last test of each file
 
 
 class StartFailed(Exception):
@@ -101,7 +81,7 @@ class Server:
         self.counting = counting  # see work.py
         self.target = target or OPTIONS.target
         if self.target == "redis" and IS_OLD_REFERENCE:
-            note_old_reference()
+            warnings.warn("there is no valkey-server here, so redis-server takes its place")
         self.file = None  # the path of a configuration file; set it before start()
         self.program = None  # the path of another build of Quoin; set it before start()
         self.words = list(words)
@@ -163,7 +143,7 @@ class Server:
 
     @property
     def nodes(self):
-        """This Server, and with --via-follower the other nodes of its cluster."""
+        """This Server, and in a mode with a follower the other nodes of its cluster."""
         return [self, *self.companions.servers.values()] if self.companions else [self]
 
     @property
@@ -177,9 +157,7 @@ class Server:
     def __enter__(self):
         return self
 
-    def __exit__(self, kind, *_):
-        if kind is not None and self.has_died():
-            LAST_WORDS.append(self.last_words())
+    def __exit__(self, *_):
         self.delete()
 
     def has_died(self):
@@ -192,6 +170,19 @@ class Server:
         return f"the server ended with {self.process.returncode}; its last lines:\n{words}\n" + \
             (self.companions.last_words() if self.companions else "")
 
+    def end_of_log(self):
+        """A title and the last lines of all starts."""
+        code = self.process.poll()
+        node = f" {self.directives['node']}" if "node" in self.directives else ""
+        state = "still running" if code is None else f"ended with {code}"
+        try:
+            with open(self.log_path, "rb") as file:
+                file.seek(max(0, os.path.getsize(self.log_path) - 400 * LOG_LINES))
+                lines = file.read().decode(errors="replace").splitlines()[-LOG_LINES:]
+        except OSError as error:  # The test has removed the disk.
+            lines = [str(error)]
+        return f"log of {self.target}{node} at port {self.port}, {state}", "\n".join(lines)
+
     # --- Life ---
 
     def start(self, wait=True):
@@ -202,10 +193,10 @@ class Server:
             self._launch(port)
             try:
                 if wait:
-                    self._wait_until_it_answers(port)
+                    self.wait_until_it_answers(port)
                 if wait and self.companions:
                     for node in self.nodes[1:]:
-                        node._wait_until_it_answers(node.port)
+                        node.wait_until_it_answers(node.port)
                     self.companions.place_leaders()
                 self.port = port
                 return self
@@ -242,7 +233,7 @@ class Server:
                                      else [str(value)])
         return words + self.words
 
-    def _wait_until_it_answers(self, port):
+    def wait_until_it_answers(self, port):
         deadline = time.monotonic() + START_SECONDS
         while True:
             self._raise_if_ended()
@@ -314,6 +305,8 @@ class Server:
             SERVERS.remove(self)
 
     def delete(self):
+        if self.process:
+            ENDED_LOGS.extend(node.end_of_log() for node in self.nodes)
         self.kill()
         if self.owns_directory:
             shutil.rmtree(self.directory, ignore_errors=True)
@@ -324,9 +317,9 @@ class Server:
         return Client(self.port, **how)
 
     def settle(self, client):
-        """With --shards, a transaction is finished after its reply. Returns when this node, which
+        """With shards, a transaction is finished after its reply. Returns when this node, which
         `client` is connected to, has applied those that were answered."""
-        if not SEVERAL_SHARDS:
+        if not OPTIONS.several_shards:
             return
         client("DBSIZE")  # It waits for the prepared parts of all shards.
         if self.companions:
@@ -362,7 +355,7 @@ class Server:
 
 
 def builds_cluster():
-    """Called before a test builds a cluster itself. With --via-follower the test ends here."""
+    """Called before a test builds a cluster itself. In a mode with a follower, it ends here."""
     if OPTIONS.via_follower:
         raise BuildsCluster
 
@@ -383,14 +376,9 @@ def program(target, counting=False):
     if target != "quoin":
         return REFERENCE if target == "redis" else target
     if counting:
-        return os.path.join(ROOT, os.environ.get("QUOIN_COUNTING", "build/counting/quoin-server"))
-    return os.path.join(ROOT, os.environ.get("QUOIN_SERVER", "src/quoin-server"))
-
-
-@functools.cache
-def note_old_reference():
-    """Once; tests/run shows notes whatever the outcome."""
-    print("# note: there is no valkey-server here, so redis-server takes its place", flush=True)
+        return built("counting/quoin-server")
+    chosen = os.environ.get("QUOIN_SERVER")
+    return os.path.join(ROOT, chosen) if chosen else built("quoin-server")
 
 
 def die_with_parent(signum=signal.SIGKILL):
@@ -404,9 +392,16 @@ PORT_CLAIMS = collections.deque(maxlen=64)  # The socket of an older claim is cl
 def free_port():
     """Below the ephemeral range, so that no outgoing connection takes it meanwhile; also the port
     for links between nodes, which is 10000 higher."""
-    while not claim_port(port := random.choice(PORTS)):
+    while not claim_port(port := random.SystemRandom().choice(PORTS)):
         pass
     return port
+
+
+def free_ports(count):
+    ports = set()
+    while len(ports) < count:
+        ports.add(free_port())
+    return list(ports)
 
 
 def claim_port(port):
@@ -427,13 +422,18 @@ def kill_servers():
         server.delete()
 
 
-def leave_on_signal(signum, _frame):
-    sys.exit(128 + signum)
-
-
 atexit.register(kill_servers)
-for _signum in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
-    signal.signal(_signum, leave_on_signal)
+
+
+def shared(function):
+    """For a function that makes something which the tests of a file share, such as a cluster. It
+    is called only once, and returns a context manager, which is left after the last test."""
+    @functools.cache
+    def once():
+        SHARED.callback(once.cache_clear)
+        return SHARED.enter_context(function())
+    once.is_shared = True
+    return once
 
 
 # --- Waiting and comparing --------------------------------------------------------------------
@@ -546,198 +546,3 @@ def is_error(reply, text):
 def shorten(value):
     text = repr(value)
     return text if len(text) < 600 else f"{text[:400]} … {text[-150:]} ({len(text)} characters)"
-
-
-# --- The test runner --------------------------------------------------------------------------
-
-TESTS = []
-SHARED = ("r", "r3", "s", "t", "server")  # parameters that need the shared server
-
-
-def test(function=None, only=None, single_node=None, one_shard=None, waits=False):
-    """Registers a test. only="quoin" or only="redis" restricts it to one target. single_node names
-    the documented difference because of which it cannot pass with --via-follower, and one_shard
-    does so for --shards. waits: the test is mostly idle, and shares no variable or file with other
-    tests."""
-    if function is None:
-        return lambda wrapped: test(wrapped, only, single_node, one_shard, waits)
-    function.single_node = single_node
-    function.one_shard = one_shard
-    function.waits = waits
-    TESTS.append((function, only))
-    return function
-
-
-def read_options():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--target", choices=["quoin", "redis"], default="quoin")
-    parser.add_argument("--only", default="", help="tests whose name contains this")
-    parser.add_argument("--memory-only", action="store_true",
-                        help="memory-only yes for all servers; only tests of the shared one run")
-    parser.add_argument("--paged", action="store_true",
-                        help="all servers page each value that has element rows, in tiny pages")
-    parser.add_argument("--shards", type=int, help="for all servers that do not set the directive")
-    parser.add_argument("--via-follower", action="store_true",
-                        help="each single server is a follower in a cluster of three")
-    options, OPTIONS_REST[:] = parser.parse_known_args()
-    return options
-
-
-OPTIONS_REST = []
-OPTIONS = read_options()
-SEVERAL_SHARDS = (OPTIONS.shards or 1) > 1
-# Directives for a server that gets long pipelines of independent commands.
-PARALLEL_PIPELINES = {"pipeline_order": "shard"} if SEVERAL_SHARDS else {}
-
-
-def main(**directives):
-    """Runs the registered tests in order and exits; directives are the shared server's."""
-    chosen = [function for function, only in TESTS
-              if only in (None, OPTIONS.target) and OPTIONS.only in function.__name__
-              and (not OPTIONS.memory_only or uses_shared_server(function))]
-    if SEVERAL_SHARDS:
-        chosen = without_marked_tests(chosen, "one_shard", "with one shard")
-    if OPTIONS.via_follower:
-        chosen = without_marked_tests(chosen, "single_node", "on a single node")
-        count, failed = run_tests(chosen, directives)
-        if count == 0:
-            print(f"ok 1 - {area()}_has_no_test_to_run_through_a_follower")
-        print(f"1..{max(count, 1)}")  # only now is it known
-    else:
-        print(f"1..{len(chosen)}", flush=True)
-        failed = run_in_two_processes(chosen, directives)
-    sys.exit(1 if failed else 0)
-
-
-def run_in_two_processes(functions, directives):
-    """Returns whether a test has failed. The output of the tests that wait is printed last."""
-    waiting = [function for function in functions if function.waits]
-    others = [function for function in functions if not function.waits]
-    if not waiting or not others:
-        return run_tests(functions, directives)[1]
-    with tempfile.TemporaryFile() as output:
-        child = os.fork()
-        if child == 0:
-            run_as_child(waiting, directives, len(others), output)
-        _, failed = run_tests(others, directives)
-        _, status = os.waitpid(child, 0)
-        output.seek(0)
-        sys.stdout.buffer.write(output.read())
-    return failed or status != 0
-
-
-def run_as_child(functions, directives, number, output):
-    """Ends the process without the exit handlers of the parent, which would delete its files."""
-    failed = True
-    try:
-        SERVERS.clear()
-        die_with_parent(signal.SIGTERM)
-        for stream in (sys.stdout, sys.stderr):
-            os.dup2(output.fileno(), stream.fileno())
-        _, failed = run_tests(functions, directives, number)
-    except BaseException:
-        traceback.print_exc()
-    finally:
-        try:
-            kill_servers()
-        finally:
-            os._exit(1 if failed else 0)
-
-
-def run_tests(functions, directives, number=0):
-    """Prints a line for each test, from number + 1 on. Returns the last number, and whether a test
-    has failed."""
-    shared = Shared(directives)
-    failed = False
-    for function in functions:
-        start = time.monotonic()
-        try:
-            failure = shared.run(function)
-        except BuildsCluster:
-            LAST_WORDS.clear()
-            print(f"# {function.__name__} builds a cluster itself, and is not run twice")
-            continue
-        number += 1
-        name = f"{area()}_{function.__name__}"
-        seconds = time.monotonic() - start
-        print(f"{'not ok' if failure else 'ok'} {number} - {name}"
-              + (f"  [{seconds:.1f} s]" if seconds > 1 else ""))
-        if failure:
-            failed = True
-            print("\n".join("# " + line for line in failure.splitlines()))
-        sys.stdout.flush()
-    shared.stop()
-    return number, failed
-
-
-def without_marked_tests(functions, marker, where):
-    """Notes the reasons; tests/run shows notes whatever the outcome."""
-    reasons = collections.Counter(getattr(function, marker) for function in functions)
-    for reason, count in reasons.items():
-        if reason:
-            print(f"# note: {count} only {where}: {reason}")
-    return [function for function in functions if not getattr(function, marker)]
-
-
-def uses_shared_server(function):
-    return any(name in SHARED for name in inspect.signature(function).parameters)
-
-
-def area():
-    return os.path.splitext(os.path.basename(sys.argv[0]))[0]
-
-
-class Shared:
-    """The server that most tests of a file share; started anew when a test has broken it."""
-
-    def __init__(self, directives):
-        self.directives = directives
-        self.server = None
-
-    def run(self, function):
-        """None, or what went wrong."""
-        clients = []
-        try:
-            function(*[self.argument(name, clients)
-                       for name in inspect.signature(function).parameters])
-            self.check_alive()
-            return None
-        except Exception:
-            return traceback.format_exc() + self.last_words()
-        finally:
-            for client in clients:
-                client.close()
-
-    def argument(self, name, clients):
-        if name not in SHARED:
-            return None
-        if self.server is None:
-            self.server = Server(**self.directives)
-        if name == "server":
-            return self.server
-        client = self.server.client(protocol=3 if name == "r3" else 2)
-        clients.append(client)
-        if name in ("s", "t"):  # further connections
-            return client
-        reply = client("FLUSHALL")
-        assert reply == b"OK", reply
-        self.server.settle(client)
-        return client
-
-    def check_alive(self):
-        if self.server and (self.server.process.poll() is not None or self.server.has_died()):
-            raise AssertionError(f"the server ended with {self.server.process.returncode}")
-
-    def last_words(self):
-        """What servers that died wrote last; a new one is started for the next test."""
-        words = "".join(LAST_WORDS)
-        LAST_WORDS.clear()
-        if self.server and self.server.has_died():
-            words += self.server.last_words()
-            self.stop()
-        return words
-
-    def stop(self):
-        if self.server:
-            self.server.delete()
-        self.server = None

@@ -1,6 +1,7 @@
 /* One small value in each serialized form that RESTORE accepts, without type and footer
  * (rdb/rdb.h). Fuzzers and tests of damaged input start from these samples. The encoder in
- * tests/protocol/dump.py generated them, and that test compares their meaning with redis-server. */
+ * tests/protocol/dump_test.py generated them, and that test compares their meaning with
+ * redis-server. */
 #pragma once
 
 #include "rdb/rdb.h"

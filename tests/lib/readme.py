@@ -5,7 +5,7 @@ import os
 import re
 from collections import namedtuple
 
-from quoin import ROOT
+from options import ROOT
 
 GUIDES = "conf/guide"
 FENCE = re.compile(r"\s*(```|~~~)")

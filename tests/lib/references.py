@@ -6,7 +6,7 @@
         reference.tool("check-rdb")                 # the path of redis-check-rdb of this version
 
 Debian's redis-server is always there, and its valkey-server if it could be installed. Those of
-conda-forge are installed by deps/conda.sh. The first call prints a note for each that is missing.
+conda-forge are installed by deps/conda.sh. The first call warns about each that is missing.
 QUOIN_SERVERS names another folder of installations, each with its programs in NAME/bin.
 """
 
@@ -16,6 +16,7 @@ import os
 import re
 import shutil
 import subprocess
+import warnings
 
 from quoin import ROOT, Server
 
@@ -70,11 +71,11 @@ def references():
         if program := shutil.which(f"{family}-server"):
             found.append(Reference(family, program))
         else:
-            print(f"# note: {family}-server of Debian is not installed, and was not used")
+            warnings.warn(f"{family}-server of Debian is not installed, and was not used")
     installed = list(installations())
     for family in FAMILIES:
         if not any(reference.family == family for reference in installed):
-            print(f"# note: {family}-server of conda-forge is not installed, and was not used")
+            warnings.warn(f"{family}-server of conda-forge is not installed, and was not used")
     return found + installed
 
 

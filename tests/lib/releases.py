@@ -16,7 +16,8 @@ import lzma
 import os
 import re
 
-from quoin import ROOT, same
+from options import ROOT
+from quoin import same
 
 FOLDER = os.path.join(ROOT, "tests/upgrade")
 SHARDS = 2  # of the cluster

@@ -6,30 +6,26 @@
 """
 
 import itertools
-import threading
 import time
 
-from nodes import shard_line
+from cluster import shard_line
 from quoin import same, wait_for
 from resp import Client, ConnectionClosed, Error
+from storm import Worker, Workload
 
 SECONDS_MAX = 120
 
 
-class Worker(threading.Thread):
+class Roamer(Worker):
     """Moves to the next node when its connection ends, and repeats its request there. Every reply
     is known beforehand, so a write that is lost or counts twice shows at once."""
 
     def __init__(self, nodes, number):
-        super().__init__(daemon=True)
+        super().__init__(number)
         homes = itertools.islice(itertools.cycle(nodes.formed), number, None)
         self.ports = map(nodes.port, filter(self.accepts_home, homes))
         self.number, self.key = number, f"{{worker{number}}}"
         self.client = None
-        self.rounds = self.requests = self.connections = self.longest_s = 0
-        self.failure = None
-        self.stops = False
-        self.start()
 
     def accepts_home(self, _number):
         return True
@@ -46,16 +42,12 @@ class Worker(threading.Thread):
             try:
                 if not self.client:
                     self.client = Client(next(self.ports), timeout=SECONDS_MAX)
-                    self.connections += 1
-                replies = self.client.pipeline(*requests)
-                self.requests += len(requests)
-                self.longest_s = max(self.longest_s, time.monotonic() - begin)
-                return replies
+                return self.client.pipeline(*requests)
             except (ConnectionError, ConnectionClosed):
-                self.disconnect()
+                self.close()
                 assert time.monotonic() - begin < SECONDS_MAX, "no node answers"
 
-    def disconnect(self):
+    def close(self):
         if self.client:
             self.client.close()
         self.client = None
@@ -68,65 +60,34 @@ class Worker(threading.Thread):
         same(self.ask("EVAL", "return redis.call('GET', KEYS[1])", 1, key + "value"), value)
         same(self.ask("GET", key), b"%d" % count)
 
-    def check_result(self):
-        same(self.ask("LRANGE", self.key + "list", 0, -1),
-             [b"%d" % count for count in range(1, self.rounds + 1)])
-
-    def run(self):
-        try:
-            while not self.stops:
-                self.play_round(self.rounds + 1)
-                self.rounds += 1
-                if self.rounds % 20 == 0:
-                    self.disconnect()  # so that restarted nodes get clients again
-            self.check_result()
-        except BaseException as failure:
-            self.failure = failure
-        self.disconnect()
-
-
-class Load:
-    def __init__(self, nodes, workers=3, rounds=25, kind=Worker):
-        """rounds: what each worker must complete before and after each restart. kind: Worker, or a
-        subclass with other requests."""
-        self.nodes, self.rounds = nodes, rounds
-        self.workers = [kind(nodes, number) for number in range(workers)]
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, kind, *_):
-        for worker in self.workers:
-            worker.stops = True
-        for worker in self.workers:
-            worker.join(SECONDS_MAX if kind is None else 1)
-        if kind is None:
-            self.check()
-            assert not any(worker.is_alive() for worker in self.workers)
-            print(f"# {sum(worker.requests for worker in self.workers)} requests, the slowest in "
-                  f"{max(worker.longest_s for worker in self.workers):.2f} s")
-
     def check(self):
-        for worker in self.workers:
-            if worker.failure:
-                raise worker.failure
+        same(self.ask("LRANGE", self.key + "list", 0, -1),
+             [b"%d" % count for count in range(1, self.steps + 1)])
 
-    def wait_for_progress(self):
-        aims = [worker.rounds + self.rounds for worker in self.workers]
-        wait_for(lambda: self.check() or all(worker.rounds >= aim for worker, aim
-                                             in zip(self.workers, aims)), SECONDS_MAX, "replies")
+    def step(self):
+        self.play_round(self.steps + 1)
+        if self.steps % 20 == 19:
+            self.close()  # so that restarted nodes get clients again
+
+
+class Load(Workload):
+    def __init__(self, nodes, workers=3, rounds=25, kind=Roamer):
+        """rounds: what each worker must complete before and after each restart. kind: Roamer, or a
+        subclass with other requests."""
+        super().__init__(*(kind(nodes, number) for number in range(workers)))
+        self.nodes, self.steps = nodes, rounds
 
     def restart(self, number, program=None, **directives):
         """A directive with the value None is removed."""
         server = self.nodes[number]
         same(server.stop(), 0)
-        self.wait_for_progress()
+        self.wait_for_steps()
         server.program = program or server.program
         given = {**server.directives, **{k.replace("_", "-"): v for k, v in directives.items()}}
         server.directives = {name: value for name, value in given.items() if value is not None}
         server.start()
         wait_until_caught_up(self.nodes, number)
-        self.wait_for_progress()
+        self.wait_for_steps()
 
 
 def wait_until_caught_up(nodes, number):

@@ -1,40 +1,23 @@
 """A cluster whose nodes have a sentinel-port.
 
-    with SentinelNodes(3) as nodes:
+    with SentinelCluster(3) as nodes:
         nodes[nodes.master()].kill()           # the node that all sentinels name
         with nodes.sentinel(2) as client:      # a connection to the sentinel-port of node 2
             ...
 """
 
-from links import Links
-from nodes import Nodes, free_ports
-from quoin import builds_cluster, wait_for
+from cluster import Cluster
+from quoin import free_ports, wait_for
 from resp import Client
 
 NAME = "mymaster"
 SECONDS = 30
 
 
-class SentinelNodes(Nodes):
-    """With has_links, the nodes reach each other through self.links, which a test can cut."""
-
-    def __init__(self, formed=3, count=None, has_links=False, **directives):
-        builds_cluster()
+class SentinelCluster(Cluster):
+    def __init__(self, formed=3, count=None, **options):
         self.sentinel_ports = dict(enumerate(free_ports(count or formed), 1))
-        self.has_links, self.links = has_links, None
-        super().__init__(formed, count, **{"cluster-enabled": "no", **directives})
-
-    def delete(self):
-        super().delete()
-        if self.links:
-            self.links.close()
-
-    def listed(self, numbers):
-        if not self.has_links:
-            return super().listed(numbers)
-        self.links = self.links or Links({number: self.peer_port(number) for number in numbers})
-        return ",".join(f"{number}={self.address(number)}@{self.links.ports[number]}"
-                        for number in numbers)
+        super().__init__(formed, count, **options)
 
     def make(self, number, listed, **directives):
         return super().make(number, listed,

@@ -147,7 +147,7 @@ class Service:
                 self.process.terminate()
                 assert self.process.wait(SECONDS) == 0, f"{self.process.returncode}\n{self.log()}"
             elif kind is not None:
-                print(f"# exit code of the service: {self.process.poll()}")
+                print(f"exit code of the service: {self.process.poll()}")
         finally:
             self.close()
 

@@ -6,7 +6,7 @@ and returns the members of the JSON protocol in both.
         sqs("SendMessage", QueueUrl=url, MessageBody="hello", invocation="any text")
         assert sqs.error("PurgeQueue", QueueUrl=url + "x").status == 400
 
-SqsNodes is a cluster whose nodes each have the port: nodes.sqs(2) is a client of node 2.
+SqsCluster is a cluster whose nodes each have the port: nodes.sqs(2) is a client of node 2.
 """
 
 import collections
@@ -18,7 +18,7 @@ import time
 import urllib.parse
 import xml.etree.ElementTree
 
-from nodes import Nodes
+from cluster import Cluster
 from quoin import Server, StartFailed, free_port, wait_for
 
 PROTOCOLS = ("json", "query")
@@ -230,7 +230,7 @@ class SqsServer(Server):
         return client_of(self, **how)
 
 
-class SqsNodes(Nodes):
+class SqsCluster(Cluster):
     """Nodes that each have sqs-port."""
 
     def make(self, number, listed, **directives):

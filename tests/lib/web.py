@@ -12,7 +12,7 @@ import base64
 import collections
 import http.client
 
-from nodes import Nodes
+from cluster import Cluster
 from quoin import Server, StartFailed, free_port, wait_for
 from resp import Client, Error, encode
 
@@ -49,7 +49,7 @@ class WebServer(Server):
         return super().start(wait)
 
 
-class WebNodes(Nodes):
+class WebCluster(Cluster):
     """Nodes that each have http-port."""
 
     def make(self, number, listed, **directives):

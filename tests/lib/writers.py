@@ -1,14 +1,12 @@
 """The writers of tests/tools/load.c: starting them and holding a server to what it acknowledged."""
 
-import os
 import subprocess
 
-from quoin import ROOT, Server, die_with_parent, shorten
-from resp import Client
+from options import OPTIONS, built
+from quoin import die_with_parent, shorten
 
 BLOCK_KEYS = 4
 APPEND_SIZE = 100
-PROGRAM = os.path.join(ROOT, os.environ.get("QUOIN_TOOLS", "build/tools"), "load")
 
 
 class Writers:
@@ -16,9 +14,10 @@ class Writers:
 
     def __init__(self, server, numbers, seconds=0, pipeline=50, keys=20):
         self.processes = [
-            subprocess.Popen([PROGRAM, "--port", str(server.port), "--writer", str(number),
-                              "--seed", str(number + 1), "--pipeline", str(pipeline), "--keys",
-                              str(keys), "--seconds", str(seconds)],
+            subprocess.Popen([built("tools/load"), "--port", str(server.port),
+                              "--writer", str(number), "--seed", str(number + OPTIONS.seed),
+                              "--pipeline", str(pipeline), "--keys", str(keys),
+                              "--seconds", str(seconds)],
                              stdout=subprocess.PIPE, text=True, preexec_fn=die_with_parent)
             for number in numbers]
 
@@ -123,6 +122,3 @@ def everything(client, database=0):
     values = client.pipeline(*[("GET", key) for key in keys])
     clocks = client.pipeline(*[("PTTL", key) for key in keys])
     return {key: (value, clock > 0) for key, value, clock in zip(keys, values, clocks)}
-
-
-__all__ = ["Writers", "Report", "everything", "Server", "Client"]

@@ -1,20 +1,16 @@
-#!/usr/bin/env python3
 """Random commands to a reference and to Quoin: the replies must be equal.
-
-    differential.py [--commands N] [--seed S] [--case K | --first-case K] [--family NAME ...]
-                    [--protocol 2|3] [--paged] [--shards N]
 
 Commands come in cases of a few hundred, each from empty servers over three connections: right and
 wrong arities and options, numbers at their edges, binary and empty strings, expiries with margins
 of many minutes, MULTI blocks and watches, commands inside scripts, several databases, now and then
 everything out of memory and back (DEBUG RELOAD). A third of the cases speaks RESP3. What a case
 leaves behind is then moved by DUMP and RESTORE, both ways. A difference is shrunk to the shortest
-sequence that still shows it, and a line is printed that replays its case.
+sequence that still shows it, and printed with the options that repeat its case.
 
 Commands on strings and keys are made here; those of other families by the files in families/, of
 which each case draws a few, so that they meet often on the same keys.
 
-With --paged, Quoin has nearly no memory, and loads each collection in pages of four elements.
+differential_test.py runs this comparison, and other tests use its parts.
 
 The reference is valkey-server, which answers as Redis 7.2 but for what families/_valkey.py lists.
 Without it redis-server takes its place; where Debian's is 7.0, what 7.2 changed is allowed for.
@@ -22,19 +18,16 @@ Differences on purpose are listed in KNOWN, each with a golden case that proves 
 difference that no longer exists fails too.
 """
 
-import argparse
-import os
 import random
-import sys
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
+import pytest
 
-import families  # noqa: E402
-from families import _valkey  # noqa: E402
-from quoin import (IS_OLD_REFERENCE, OPTIONS, OPTIONS_REST, REFERENCE, Server,  # noqa: E402
-                   parse_info, shorten)
-from resp import ConnectionClosed, Error, encode, to_bytes, typed  # noqa: E402
+import families
+from families import _valkey
+from options import OPTIONS
+from quoin import IS_OLD_REFERENCE, REFERENCE, shorten
+from resp import ConnectionClosed, Error, encode, to_bytes, typed
 
 CASE_COMMANDS = 400
 CONNECTIONS = 3
@@ -83,7 +76,7 @@ class Draw:
     """One case's commands, from its seed alone."""
 
     def __init__(self, seed, only=(), protocol=None):
-        """only: names of the families that may be drawn, as on the command line; empty: all.
+        """only: names of the families that may be drawn; empty: all.
         protocol: which RESP the case speaks; None: drawn."""
         self.random = random.Random(seed)
         drawn = self.one([2, 2, 3])
@@ -95,7 +88,8 @@ class Draw:
             chosen = [family for family in FAMILIES if family.name in only]
         else:
             chosen = self.random.sample(FAMILIES, min(len(FAMILIES), self.random.randint(0, 3)))
-        return [maker for family in chosen for maker in family.makers]
+        return [maker for family in chosen for maker in family.makers
+                if not (OPTIONS.paged and getattr(maker, "needs_small_encodings", False))]
 
     def one(self, choices):
         return self.random.choice(choices)
@@ -483,6 +477,16 @@ class Pair:
                 return len(steps), *changed
         return None
 
+    def compare(self, count, draw_case):
+        """Fails at the first of `count` cases that differs. draw_case(seed) returns its steps."""
+        for case in cases(count):
+            steps = draw_case(f"{OPTIONS.seed}:{case}")
+            if found := self.difference(steps):
+                shortest = self.shrink(steps[:found[0] + 1])
+                # What differs once may depend on a moment that has passed.
+                again = self.difference(shortest)
+                fail(shortest if again else steps, *(again or found), case)
+
     def last_words(self):
         """Returns the end of the log after Quoin has crashed, and restarts it."""
         code = self.quoin.wait_until_ended(5)
@@ -506,7 +510,12 @@ class Pair:
         return steps
 
 
-def show(steps, index, left, right, replay):
+def cases(count):
+    return range(count) if OPTIONS.case is None else [OPTIONS.case]
+
+
+def fail(steps, index, left, right, case):
+    """case is None if the difference also needs the cases before it."""
     lines = ["the shortest sequence that differs:"]
     for position, (connection, words) in enumerate(steps):
         mark = "  <-- differs" if position == index else ""
@@ -514,94 +523,11 @@ def show(steps, index, left, right, replay):
     if index >= len(steps):
         lines.append("  (the replies agree, what the databases hold afterwards does not)")
     lines += [f"{REFERENCE}: {shorten(left)}", f"{'quoin:':{len(REFERENCE) + 1}} {shorten(right)}",
-              f"replay: {replay}"]
-    return "\n".join("# " + line for line in lines)
+              f"to repeat: --seed {OPTIONS.seed}" + ("" if case is None else f" --case {case}")]
+    pytest.fail("\n".join(lines), pytrace=False)
 
 
 def shorten_word(word):
     text = word.decode("latin-1") if isinstance(word, bytes) else str(word)
     shown = text if text and text.isprintable() and " " not in text else repr(text)
     return shown if len(shown) < 80 else f"{shown[:30]}…({len(text)} bytes)"
-
-
-def run_cases(pair, options):
-    """None, or the description of the first difference."""
-    cases = range(options.first_case, (options.commands + CASE_COMMANDS - 1) // CASE_COMMANDS)
-    for case in [options.case] if options.case is not None else cases:
-        steps = Draw(f"{options.seed}:{case}", options.family, options.protocol).case(CASE_COMMANDS)
-        found = pair.difference(steps)
-        if found:
-            shortest = pair.shrink(steps[:found[0] + 1])
-            # What differs once may depend on a moment that has passed.
-            again = pair.difference(shortest)
-            steps, found = (shortest, again) if again else (steps, found)
-            return show(steps, *found, replay_line(options, case))
-    return None
-
-
-def check_that_pages_were_used(quoin):
-    with quoin.leader.client() as client:
-        info = parse_info(client("INFO", "everything"))
-    print(f"# {info['page_index_builds']} values were paged, {info['page_faults']} page faults")
-    return "# no page was loaded" if info["page_faults"] == "0" else None
-
-
-def replay_line(options, case):
-    words = "".join(f" --family {name}" for name in options.family)
-    words += f" --protocol {options.protocol}" if options.protocol else ""
-    words += " --paged" if OPTIONS.paged else ""
-    words += f" --shards {OPTIONS.shards}" if OPTIONS.shards else ""
-    return f"{sys.argv[0]} --seed {options.seed} --case {case}{words}"
-
-
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--commands", type=int, default=50000 if OPTIONS.via_follower else 200000)
-    parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--case", type=int, help="this case only")
-    parser.add_argument("--first-case", type=int, default=0, help="continue a run at this case")
-    parser.add_argument("--family", action="append", default=[],
-                        choices=[family.name for family in FAMILIES],
-                        help="of the families only these, in every case")
-    parser.add_argument("--protocol", type=int, choices=[2, 3],
-                        help="all cases speak this RESP; else a third speaks RESP3")
-    parser.add_argument("--with-itself", action="store_true",
-                        help="the reference against a second one: must find nothing")
-    options = parser.parse_args(OPTIONS_REST)
-    known = KNOWN + [row for family in FAMILIES for row in family.known]
-    known += [] if IS_OLD_REFERENCE else _valkey.KNOWN
-    known = [] if OPTIONS.paged else known  # Several of them need the small encodings.
-    print(f"1..{1 + len(known)}")
-    failures = 0
-    memory = {"maxmemory": "1kb"} if OPTIONS.paged else {}  # pages leave memory after each use
-    with Server(target="redis") as redis, Server(target="redis" if options.with_itself else "quoin",
-                                                 appendfsync="no", **memory) as quoin:
-        difference = run_cases(Pair(redis, quoin), options)
-        if OPTIONS.paged and not difference:
-            difference = check_that_pages_were_used(quoin)
-        name = f"differential_{options.commands}_commands_of_seed_{options.seed}_are_answered_alike"
-        print(f"{'not ok' if difference else 'ok'} 1 - {name}")
-        if difference:
-            print(difference)
-            failures += 1
-        for number, (requests, of_redis, of_quoin, why) in enumerate(known, 2):
-            good = known_difference_exists(redis, quoin, requests, of_redis, of_quoin)
-            failures += not good
-            print(f"{'ok' if good else 'not ok'} {number} - differential_known: {requests}: {why}")
-    sys.exit(1 if failures else 0)
-
-
-def known_difference_exists(redis, quoin, requests, of_redis, of_quoin):
-    found = []
-    for server in (redis, quoin):
-        with server.client() as client:
-            client("FLUSHALL")
-            found.append([client(*request.split()) for request in requests.split(";")][-1])
-    good = typed(found) == typed([of_redis, of_quoin])
-    if not good:
-        print(f"# found {found}")
-    return good
-
-
-if __name__ == "__main__":
-    main()

@@ -4,7 +4,6 @@
  *   sim_forward --seeds FROM:COUNT                 many runs; one TAP line
  *   sim_forward --seed N                           one run, with a trace
  *   sim_forward --mutant NAME --seeds FROM:COUNT   the same with a planted bug: must fail
- *   sim_forward --mutants --seeds FROM:COUNT       every planted bug; one TAP line each
  *
  * Homes, leaders and the transport between them are those of the server. Raft is abstract, as in
  * tla/Forwarding: a shard has a committed log, and each leader has a tail of entries that are not
@@ -27,7 +26,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -359,7 +357,7 @@ static void run_seed(uint64_t seed, bool is_traced)
 
 struct arguments {
     uint64_t first, count;
-    bool is_one, each_mutant;
+    bool is_one;
 };
 
 static uint64_t seed_under_way; /* used only by the handler of SIGABRT */
@@ -401,46 +399,12 @@ static void plant(size_t mutant)
 #endif
 }
 
-/* The run uses its own process, because the bug aborts it. */
-static bool is_found(const struct arguments *arguments, size_t mutant)
-{
-    fflush(stdout);
-    pid_t child = fork();
-    ASSERT(child >= 0);
-    if (child == 0) {
-        plant(mutant);
-        if (freopen("/dev/null", "w", stdout) != NULL && freopen("/dev/null", "w", stderr) != NULL)
-            run_seeds(arguments);
-        exit(0);
-    }
-    int status = 0;
-    pid_t ended = waitpid(child, &status, 0);
-    ASSERT(ended == child);
-    return status != 0;
-}
-
-static int run_each_mutant(const struct arguments *arguments)
-{
-    bool found_all = true;
-    printf("1..%zu\n", COUNT_OF(mutant_names) - 1);
-    for (size_t i = 1; i < COUNT_OF(mutant_names); i++) {
-        bool found = is_found(arguments, i);
-        printf("%s %zu - sim_forward finds %s\n", found ? "ok" : "not ok", i, mutant_names[i]);
-        found_all &= found;
-    }
-    return found_all ? 0 : 1;
-}
-
 static bool parse(int argc, char **argv, struct arguments *arguments)
 {
     for (int i = 1; i < argc; i++) {
         const char *value = i + 1 < argc ? argv[i + 1] : "";
         const char *colon = strchr(value, ':');
         size_t size = colon == NULL ? strlen(value) : (size_t)(colon - value);
-        if (strcmp(argv[i], "--mutants") == 0) {
-            arguments->each_mutant = true;
-            continue;
-        }
         i++;
         if (strcmp(argv[i - 1], "--mutant") == 0) {
             size_t mutant = 1;
@@ -464,14 +428,11 @@ int main(int argc, char **argv)
 {
     struct arguments arguments = {0};
     if (!parse(argc, argv, &arguments)) {
-        fprintf(stderr,
-                "usage: sim_forward [--mutants | --mutant NAME] --seeds FROM:COUNT | --seed N\n");
+        fprintf(stderr, "usage: sim_forward [--mutant NAME] --seeds FROM:COUNT | --seed N\n");
         return 2;
     }
     setvbuf(stdout, NULL, _IOLBF, 0);
     signal(SIGABRT, on_abort);
-    if (arguments.each_mutant)
-        return run_each_mutant(&arguments);
     run_seeds(&arguments);
     printf("1..1\n");
     return 0;

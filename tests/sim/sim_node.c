@@ -5,7 +5,6 @@
  *   sim_node --seed N                           one, with a trace
  *   sim_node --transactions --seeds ...         only runs with requests over several shards
  *   sim_node --mutant NAME --seeds FROM:COUNT   with a planted bug: must fail
- *   sim_node --mutants --seeds FROM:COUNT       every planted bug; one TAP line each, ok when found
  *
  * The nodes run real turns (node_turn) with a simulated disk, store, clock, network and helper
  * threads, and clients without sockets. Each seed draws the number of nodes, the configuration, the
@@ -20,8 +19,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -33,9 +30,7 @@
 
 enum { ALONE_PER_MILLION = 300000, STORM_PER_MILLION = 300000, TRANSACTIONS_PER_MILLION = 250000 };
 
-static uint64_t first_seed;
-static uint64_t *seed_under_way =
-    &first_seed; /* for the handler of SIGABRT and for other processes */
+static uint64_t seed_under_way; /* for the handler of SIGABRT */
 
 static bool draws_one_node(uint64_t seed)
 {
@@ -120,7 +115,7 @@ static void on_abort(int signal_number)
     char line[128];
     int size =
         snprintf(line, sizeof(line), "not ok - sim_node --seed %llu: the process was aborted\n",
-                 (unsigned long long)*seed_under_way);
+                 (unsigned long long)seed_under_way);
     if (write(STDOUT_FILENO, line, (size_t)size) < 0)
         _exit(2);
     _exit(1);
@@ -139,7 +134,6 @@ static bool parse_seeds(const char *text, uint64_t *first, uint64_t *count)
 struct arguments {
     uint64_t first, count;
     bool is_one;
-    bool each_mutant;
     bool has_transactions; /* in all runs */
 };
 
@@ -162,7 +156,7 @@ static bool needs_transactions(const struct arguments *arguments)
 static void run_seeds(const struct arguments *arguments)
 {
     for (uint64_t seed = arguments->first; seed < arguments->first + arguments->count; seed++) {
-        *seed_under_way = seed;
+        seed_under_way = seed;
         run_seed(seed, arguments->is_one, needs_transactions(arguments));
     }
     printf("ok - sim_node: %llu seeds from %llu\n", (unsigned long long)arguments->count,
@@ -180,85 +174,18 @@ static bool plant(const char *name)
     }
     return false;
 }
-
-/* Runs the seeds with a planted bug in a process of its own, because the bug aborts it. The output
- * is discarded: the expected failure must not count as a failed test. `--mutant NAME` shows it. */
-static pid_t start_mutant(const struct arguments *arguments, size_t mutant, uint64_t *seed)
-{
-    fflush(stdout);
-    pid_t child = fork();
-    ASSERT(child >= 0);
-    if (child != 0)
-        return child;
-    node_mutant_planted = (int)mutant;
-    seed_under_way = seed;
-    if (freopen("/dev/null", "w", stdout) == NULL || freopen("/dev/null", "w", stderr) == NULL)
-        exit(0); /* the parent then reports that the bug was not detected */
-    signal(SIGSEGV, on_abort);
-    run_seeds(arguments);
-    exit(0);
-}
-
-/* Waits for the end of one process. Returns whether it has detected its planted bug. */
-static bool end_one_mutant(pid_t *children, const uint64_t *seeds)
-{
-    int status = 0;
-    pid_t ended = waitpid(-1, &status, 0);
-    size_t mutant = 1;
-    while (mutant < COUNT_OF(mutant_names) && children[mutant] != ended)
-        mutant++;
-    ASSERT(ended > 0 && mutant < COUNT_OF(mutant_names));
-    children[mutant] = 0;
-    if (status == 0)
-        printf("not ok %zu - the simulator finds %s\n", mutant, mutant_names[mutant]);
-    else
-        printf("ok %zu - the simulator finds %s with seed %llu\n", mutant, mutant_names[mutant],
-               (unsigned long long)seeds[mutant]);
-    return status != 0;
-}
-
-static int run_each_mutant(const struct arguments *arguments)
-{
-    size_t count = COUNT_OF(mutant_names);
-    long processors = sysconf(_SC_NPROCESSORS_ONLN);
-    size_t running_max = processors < 1 ? 1 : (size_t)processors;
-    pid_t children[COUNT_OF(mutant_names)] = {0};
-    uint64_t *seeds = mmap(NULL, count * sizeof(*seeds), PROT_READ | PROT_WRITE,
-                           MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    ASSERT(seeds != MAP_FAILED);
-    bool found_all = true;
-    printf("1..%zu\n", count - 1);
-    for (size_t i = 1; i < count; i++) {
-        children[i] = start_mutant(arguments, i, &seeds[i]);
-        if (i >= running_max)
-            found_all &= end_one_mutant(children, seeds);
-    }
-    for (size_t left = count - 1 < running_max - 1 ? count - 1 : running_max - 1; left > 0; left--)
-        found_all &= end_one_mutant(children, seeds);
-    return found_all ? 0 : 1;
-}
 #else
 static bool plant(const char *name)
 {
     (void)name;
     return false;
 }
-
-static int run_each_mutant(const struct arguments *arguments)
-{
-    (void)arguments;
-    fprintf(stderr, "sim_node was built without -DNODE_MUTANTS\n");
-    return 2;
-}
 #endif
 
 static bool parse(int argc, char **argv, struct arguments *arguments)
 {
     int at = 1;
-    if (at < argc && strcmp(argv[at], "--mutants") == 0) {
-        arguments->each_mutant = true;
-        at++;
-    } else if (at < argc && strcmp(argv[at], "--transactions") == 0) {
+    if (at < argc && strcmp(argv[at], "--transactions") == 0) {
         arguments->has_transactions = true;
         at++;
     } else if (at + 1 < argc && strcmp(argv[at], "--mutant") == 0) {
@@ -277,7 +204,7 @@ int main(int argc, char **argv)
 {
     struct arguments arguments = {0};
     if (!parse(argc, argv, &arguments)) {
-        fprintf(stderr, "usage: sim_node [--transactions | --mutants | --mutant NAME] "
+        fprintf(stderr, "usage: sim_node [--transactions | --mutant NAME] "
                         "--seeds FROM:COUNT | --seed N\n");
         return 2;
     }
@@ -287,8 +214,6 @@ int main(int argc, char **argv)
 #ifndef __SANITIZE_ADDRESS__
     signal(SIGSEGV, on_abort);
 #endif
-    if (arguments.each_mutant)
-        return run_each_mutant(&arguments);
     run_seeds(&arguments);
     printf("1..1\n");
     return 0;

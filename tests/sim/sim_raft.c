@@ -3,7 +3,6 @@
  *   sim_raft --seeds FROM:COUNT                 many clusters; one TAP line
  *   sim_raft --seed N                           one cluster, with a trace
  *   sim_raft --mutant NAME --seeds FROM:COUNT   the same with a planted bug: must fail
- *   sim_raft --mutants --seeds FROM:COUNT       every planted bug; one TAP line each, ok when found
  *
  * Each seed draws a cluster and the rate of each fault. Many rates are 0 (swarm testing, Groce et
  * al. 2012), because some bugs need one fault often and another one never. In the safety phase
@@ -16,7 +15,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -52,7 +50,6 @@ struct sim_run {
     uint64_t first, count;
     int mutant;
     bool is_traced;
-    bool each_mutant;
 };
 
 /* ---- clocks ---- */
@@ -729,53 +726,6 @@ static void run_seeds(const struct sim_run *run)
            run->first + run->count - 1);
 }
 
-/* ---- planted bugs ---- */
-
-static bool finds_mutant(const struct sim_run *run, int mutant, uint64_t *seed)
-{
-    int pipe_ends[2];
-    if (pipe(pipe_ends) != 0)
-        return false;
-    fflush(stdout);
-    pid_t child = fork();
-    if (child == 0) {
-        bool is_quiet =
-            freopen("/dev/null", "w", stderr) != NULL && dup2(pipe_ends[1], STDOUT_FILENO) >= 0;
-        struct sim_run one = {.first = run->first, .count = run->count, .mutant = mutant};
-        if (is_quiet)
-            run_seeds(&one);
-        fflush(stdout);
-        _exit(0);
-    }
-    close(pipe_ends[1]);
-    char line[sizeof(replay_line)] = {0};
-    ssize_t size = read(pipe_ends[0], line, sizeof(line) - 1);
-    close(pipe_ends[0]);
-    int status = 0;
-    waitpid(child, &status, 0);
-    bool is_found = size > 0 && WIFEXITED(status) && WEXITSTATUS(status) == 1;
-    return is_found && sscanf(line, "not ok 1 - sim_raft seed %" SCNu64, seed) == 1;
-}
-
-static int run_each_mutant(const struct sim_run *run)
-{
-    int missed = 0;
-    for (int mutant = 1; mutant < (int)COUNT_OF(mutant_names); mutant++) {
-        struct timespec start;
-        uint64_t seed = 0;
-        clock_gettime(CLOCK_MONOTONIC, &start);
-        bool is_found = finds_mutant(run, mutant, &seed);
-        if (is_found)
-            printf("ok %d - sim_raft kills %s with seed %" PRIu64 " # %.1f s\n", mutant,
-                   mutant_names[mutant], seed, seconds_since(&start, CLOCK_MONOTONIC));
-        else
-            printf("not ok %d - sim_raft misses %s # %.1f s\n", mutant, mutant_names[mutant],
-                   seconds_since(&start, CLOCK_MONOTONIC));
-        missed += !is_found;
-    }
-    return missed == 0 ? 0 : 1;
-}
-
 /* ---- arguments ---- */
 
 static int find_mutant(const char *name)
@@ -801,10 +751,6 @@ static bool parse(int argc, char **argv, struct sim_run *run)
 {
     for (int i = 1; i < argc; i++) {
         const char *value = i + 1 < argc ? argv[i + 1] : "";
-        if (strcmp(argv[i], "--mutants") == 0) {
-            run->each_mutant = true;
-            continue;
-        }
         i++;
         if (strcmp(argv[i - 1], "--seeds") == 0) {
             if (!parse_seeds(value, run))
@@ -828,9 +774,8 @@ int main(int argc, char **argv)
 {
     struct sim_run run = {0};
     if (!parse(argc, argv, &run)) {
-        fprintf(stderr,
-                "usage: sim_raft [--mutants | --mutant NAME] --seeds FROM:COUNT | --seed N\n"
-                "mutants:");
+        fprintf(stderr, "usage: sim_raft [--mutant NAME] --seeds FROM:COUNT | --seed N\n"
+                        "mutants:");
         for (size_t i = 1; i < COUNT_OF(mutant_names); i++)
             fprintf(stderr, " %s", mutant_names[i]);
         fputc('\n', stderr);
@@ -838,8 +783,6 @@ int main(int argc, char **argv)
     }
     setvbuf(stdout, NULL, _IOLBF, 0); /* a trace must be complete if an event aborts the process */
     signal(SIGABRT, on_abort);
-    if (run.each_mutant)
-        return run_each_mutant(&run);
     run_seeds(&run);
     return 0;
 }

@@ -36,9 +36,6 @@ class Function:
         self.last_line = last_line
         self.body = body  # with braces
 
-    def line_count(self):
-        return self.last_line - self.line + 1
-
 
 class CSource:
     def __init__(self, text):
@@ -115,15 +112,6 @@ class CSource:
                 begin = start + len(outer) - len(outer.lstrip())
                 found.append((self.line_at(begin), outer))
         return [(line, " ".join(text.split("=")[0].split())) for line, text in found]
-
-    def nesting(self):
-        """(line, depth) of control statements; a function's own level is 1."""
-        found = []
-        for number, line in enumerate(self.plain.split("\n"), 1):
-            match = CONTROL.match(line)
-            if match:
-                found.append((number, len(match.group(1)) // 4))
-        return found
 
     def declared_names(self):
         """What others can use a file for: macros, types, functions, constants."""

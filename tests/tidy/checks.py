@@ -1,4 +1,7 @@
-"""The checks of `make tidy`. Each takes a Tree and returns complaints: (path, line, text)."""
+"""The checks of `make tidy`. Each takes a Tree and returns complaints: (path, line, text).
+
+They check what clang-tidy, flake8 and shellcheck cannot (style_test.py).
+"""
 
 import concurrent.futures
 import functools
@@ -9,18 +12,17 @@ import subprocess
 import tempfile
 from collections import Counter
 
+import pytest
+
 from differences import marked_tests_name_a_difference
-from documents import documents_are_short, links_have_a_target, names_in_documents_exist
+from documents import links_have_a_target, names_in_documents_exist
 from formats import formats_change_only_with_the_version, releases_are_recorded
 from promises import promises_name_their_tests
 from structure import STRUCTURE_CHECKS
 from words import words_are_plain
 
 FILE_LINES_MAX = 1200
-FILE_LINES_AIM = 800
-FUNCTION_LINES_MAX = 70
 LINE_COLUMNS_MAX = 100
-NESTING_MAX = 3
 TEST_NAME_WORDS_MIN = 3
 
 BANNED = ["strcpy", "strcat", "sprintf", "vsprintf", "atoi", "atol", "strtok", "rand", "gets"]
@@ -65,7 +67,7 @@ def leveldb_is_seen_by_the_store_only(tree):
 
 def quoted_includes_are_used(tree):
     declared, complaints = {}, []
-    for path in tree.only_chosen(tree.c_paths()):
+    for path in tree.c_paths():
         source = tree.source(path)
         for line, quoted, included in source.includes():
             header = find_header(tree, path, included) if quoted else None
@@ -116,36 +118,16 @@ def files_are_short(tree):
             for path, count in line_counts(tree) if count > FILE_LINES_MAX]
 
 
-def long_files(tree):
-    """Not a complaint yet: files to be split soon."""
-    return [(path, FILE_LINES_AIM, f"{count} lines, aim at {FILE_LINES_AIM}")
-            for path, count in line_counts(tree) if FILE_LINES_AIM < count <= FILE_LINES_MAX]
-
-
 def line_counts(tree):
     return [(path, tree.read(path).count("\n")) for path in tree.paths
             if path.endswith((".c", ".h", ".py"))]
 
 
-def functions_fit_a_screen(tree):
-    return [(path, function.line, f"{function.name}: {function.line_count()} lines, "
-                                  f"at most {FUNCTION_LINES_MAX}")
-            for path in tree.only_chosen(tree.c_paths()) if path.endswith(".c")
-            for function in tree.source(path).functions()
-            if function.line_count() > FUNCTION_LINES_MAX]
-
-
 def lines_fit_the_page(tree):
     return [(path, number, f"{len(line)} columns, at most {LINE_COLUMNS_MAX}")
-            for path in tree.paths if path.endswith((".c", ".h", ".py"))
+            for path in tree.paths if path.endswith((".c", ".h"))
             for number, line in enumerate(tree.read(path).split("\n"), 1)
             if len(line) > LINE_COLUMNS_MAX]
-
-
-def nesting_is_shallow(tree):
-    return [(path, line, f"nested {depth} deep, at most {NESTING_MAX}")
-            for path in tree.only_chosen(tree.c_paths())
-            for line, depth in tree.source(path).nesting() if depth > NESTING_MAX]
 
 
 # --- Words ----------------------------------------------------------------------------------------
@@ -153,7 +135,7 @@ def nesting_is_shallow(tree):
 def banned_functions_are_not_called(tree):
     pattern = re.compile(r"(?<![\w.>])(" + "|".join(BANNED) + r")\s*\(")
     return [(path, tree.source(path).line_at(match.start()), f"{match.group(1)} is banned")
-            for path in tree.only_chosen(tree.c_paths())
+            for path in tree.c_paths()
             for match in pattern.finditer(tree.source(path).code)]
 
 
@@ -169,17 +151,6 @@ def no_tabs(tree):
     return [(path, number, "a tab")
             for path in tree.text_paths() if not path.endswith(("Makefile", ".mk"))
             for number, line in enumerate(tree.read(path).split("\n"), 1) if "\t" in line]
-
-
-def python_files_compile(tree):
-    """Otherwise a syntax error shows only when its program runs, late in `make test`."""
-    complaints = []
-    for path in tree.only_chosen(path for path in tree.paths if path.endswith(".py")):
-        try:
-            compile(tree.read(path), path, "exec")
-        except SyntaxError as error:
-            complaints.append((path, error.lineno, error.msg))
-    return complaints
 
 
 def no_trailing_blanks(tree):
@@ -253,7 +224,7 @@ def durable_steps_are_taken(tree):
 def structs_have_no_typedef(tree):
     pattern = re.compile(r"\btypedef\s+(?:const\s+)?(struct|union|enum)\b")
     return [(path, tree.source(path).line_at(match.start()), f"typedef of a {match.group(1)}")
-            for path in tree.only_chosen(tree.c_paths())
+            for path in tree.c_paths()
             for match in pattern.finditer(tree.source(path).code)]
 
 
@@ -264,8 +235,7 @@ def headers_have_a_guard(tree):
 
 
 def headers_compile_alone(tree):
-    headers = [path for path in tree.only_chosen(tree.c_paths("src/", "tests/", "utils/"))
-               if path.endswith(".h")]
+    headers = [path for path in tree.c_paths("src/", "tests/", "utils/") if path.endswith(".h")]
     with tempfile.TemporaryDirectory() as folder:
         # Through a file that includes it: a header itself may not be compiled with `#pragma once`.
         units = {os.path.join(folder, f"{number}.c"): path for number, path in enumerate(headers)}
@@ -311,7 +281,7 @@ def compiler_command(compiler):
 def test_functions(tree):
     """(path, line, name) of every function with the signature of a cmocka test."""
     return [(path, tree.source(path).line_at(match.start()), match.group(1))
-            for path in tree.only_chosen(tree.c_paths("tests/"))
+            for path in tree.c_paths("tests/")
             for match in re.finditer(r"^static void (\w+)\(void \*\*\w+\)\s*\{",
                                      tree.source(path).code, re.MULTILINE)]
 
@@ -330,7 +300,7 @@ def tests_are_named_as_sentences(tree):
 
 
 def sources_are_formatted(tree):
-    lots = lots_of(tree.only_chosen(tree.c_paths()))
+    lots = lots_of(tree.c_paths())
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         found = pool.map(lambda lot: format_complaints(tree, lot), lots)
         return [complaint for lot in found for complaint in lot]
@@ -344,6 +314,11 @@ def format_complaints(tree, paths):
                                      re.MULTILINE)]
 
 
+def marks_of(check):
+    """Only `make test-full` installs clang."""
+    return [pytest.mark.full] if check is headers_compile_alone else []
+
+
 CHECKS = [
     *STRUCTURE_CHECKS,
     includes_have_no_cycles,
@@ -351,14 +326,11 @@ CHECKS = [
     quoted_includes_are_used,
     functions_are_called,
     files_are_short,
-    functions_fit_a_screen,
     lines_fit_the_page,
-    nesting_is_shallow,
     banned_functions_are_not_called,
     words_are_plain,
     no_notes_to_self,
     no_tabs,
-    python_files_compile,
     no_trailing_blanks,
     nothing_mutable_is_global,
     durable_calls_are_steps,
@@ -373,7 +345,6 @@ CHECKS = [
     sources_are_formatted,
     promises_name_their_tests,
     marked_tests_name_a_difference,
-    documents_are_short,
     links_have_a_target,
     names_in_documents_exist,
 ]

@@ -21,7 +21,7 @@ def unknown_markers(tree, marker, guide, section):
     return [(path, tree.read(path).count("\n", 0, match.start()) + 1,
              f"no entry of {guide}, \"{section}\", begins with these words")
             for path in tree.paths if path.startswith(("tests/protocol/", "tests/clients/"))
-            for match in re.finditer(rf'\b{marker}=(?:"([^"]*)")?', tree.read(path))
+            for match in re.finditer(rf'\b{marker}\((?:"([^"]*)")?', tree.read(path))
             if match.group(1) not in known]
 
 

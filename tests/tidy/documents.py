@@ -1,22 +1,9 @@
-#!/usr/bin/env python3
-"""Checks that the documents are short, and that their links and the names in them exist.
+"""Checks that the links and the names in the documents exist."""
 
-`make tidy` runs these checks. Run this file to check only the documents and their promises.
-"""
-
-import fnmatch
 import os
 import re
-import sys
 
-sys.dont_write_bytecode = True
-
-from promises import promises_name_their_tests  # noqa: E402 (no byte code is written)
-from tree import Tree  # noqa: E402
-
-# The first pattern that matches a path gives its size in KiB. Formats and figures have no limit.
-SIZES_MAX = (("src/ARCHITECTURE.md", 16), ("src/DECISIONS.md", 16), ("README.md", 9),
-             ("conf/guide/*.md", 10), ("src/*README.md", 9), ("tests/README.md", 9))
+EXPLAINS_CODE = re.compile(r"src/(ARCHITECTURE|DECISIONS)\.md|src/.*README\.md|tests/README\.md")
 LINK = re.compile(r"\]\((?!https?:)([^)#]*)#?([^)]*)\)")
 QUOTED = re.compile(r"`([^`\n]+)`")
 SOURCE_FILE = re.compile(r"(?<![\w/.*-])\w[\w/-]*\.(?:c|h|py|md|mjs|mk|tla)\b")
@@ -31,16 +18,6 @@ def documents(tree):
 def matches(pattern, text):
     """(line, match) of each match."""
     return [(text.count("\n", 0, match.start()) + 1, match) for match in pattern.finditer(text)]
-
-
-def size_max(path):
-    return next((size for pattern, size in SIZES_MAX if fnmatch.fnmatch(path, pattern)), None)
-
-
-def documents_are_short(tree):
-    return [(path, 1, f"{size} bytes are more than {size_max(path)} KiB: shorten it")
-            for path in documents(tree)
-            if size_max(path) and (size := len(tree.read(path).encode())) > size_max(path) * 1024]
 
 
 def anchors(text):
@@ -72,7 +49,7 @@ def names_in_documents_exist(tree):
         text = tree.read(path)
         missing = [(line, name[0]) for line, name in matches(SOURCE_FILE, text)
                    if f"/{name[0]}\n" not in paths and not name[0].startswith("example.")]
-        if size_max(path) and path.startswith(("src/", "tests/")):
+        if EXPLAINS_CODE.fullmatch(path):
             for line, quoted in matches(QUOTED, text):
                 name = IDENTIFIER.fullmatch(quoted[1])
                 if (name and name[1] not in words) or \
@@ -80,17 +57,3 @@ def names_in_documents_exist(tree):
                     missing.append((line, quoted[1]))
         complaints += [(path, line, f"{name} does not exist") for line, name in missing]
     return complaints
-
-
-def main():
-    tree = Tree(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
-    checks = (documents_are_short, links_have_a_target, names_in_documents_exist,
-              promises_name_their_tests)
-    complaints = [complaint for check in checks for complaint in check(tree)]
-    for path, line, text in complaints:
-        print(f"{path}:{line}: {text}")
-    return 1 if complaints else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

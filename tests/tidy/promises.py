@@ -51,7 +51,7 @@ def missing_tests(tree, names):
         path = next((path for path in places if path in tree.paths), None)
         if path:
             content = tree.read(path)
-        elif "/" in name or not re.search(rf"\b(def|void) {re.escape(name)}\(", content):
+        elif "/" in name or not re.search(rf"\b(def test_|void ){re.escape(name)}\(", content):
             yield name
 
 

@@ -1,35 +1,27 @@
 """The files that the checks of `make tidy` read."""
 
 import os
+import re
 import subprocess
 
 from c_source import CSource
 
 TEXT_ENDINGS = (".c", ".h", ".py", ".sh", ".md", ".txt", ".conf", ".tla", ".cfg", ".mjs", ".js",
                 ".mk")
-TEXT_FILES = ("Makefile", "run", "install", "bench", "check")
+TEXT_FILES = ("Makefile", "run", "install", "bench", "check", "soak")
+# For a tree without git, such as an unpacked archive.
+IGNORED = re.compile(r"^(build/|data/|\.git/|src/quoin-server$|utils/quoin-admin$)|__pycache__/")
 
 
 class Tree:
-    """The files of a checkout that are ours: known to git, or new and not ignored.
+    """The files of a checkout that are ours: known to git, or new and not ignored."""
 
-    `chosen` are the files to check. The slow checks read only these files.
-    """
-
-    def __init__(self, root, build="build", chosen=None):
+    def __init__(self, root, build="build"):
         self.root = root
         self.build = os.path.join(root, build)  # has src/FOLDER/FILE.o
         self.paths = sorted(path for path in list_files(root) if os.path.isfile(self.full(path)))
-        self.chosen = chosen
         self.texts = {}
         self.sources = {}
-
-    @classmethod
-    def of_checkout(cls, names=()):
-        """`names` are relative to the current directory; without names everything is chosen."""
-        root = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-        chosen = [os.path.relpath(name, root) for name in names]
-        return cls(root, os.environ.get("QUOIN_BUILD", "build"), chosen or None)
 
     def full(self, path):
         return os.path.join(self.root, path)
@@ -40,12 +32,13 @@ class Tree:
                 self.texts[path] = file.read()
         return self.texts[path]
 
-    def is_chosen(self, path):
-        """`chosen` has files and folders; None means everything."""
-        return self.chosen is None or any(f"{path}/".startswith(f"{name}/") for name in self.chosen)
-
-    def only_chosen(self, paths):
-        return [path for path in paths if self.is_chosen(path)]
+    def scripts(self, interpreter):
+        """The files whose first line names this interpreter."""
+        def first_line(path):
+            with open(self.full(path), "rb") as file:
+                return file.readline(100).decode(errors="replace").strip()
+        return [path for path in self.paths if "." not in os.path.basename(path)
+                and re.fullmatch(rf"#!.*\b{interpreter}\b.*", first_line(path))]
 
     def text_paths(self):
         return [path for path in self.paths
@@ -66,5 +59,6 @@ def list_files(root):
                          capture_output=True, text=True)
     if git.returncode == 0:
         return git.stdout.splitlines()
-    return [os.path.relpath(os.path.join(folder, name), root)
-            for folder, _, names in os.walk(root) for name in names]
+    paths = [os.path.relpath(os.path.join(folder, name), root)
+             for folder, _, names in os.walk(root) for name in names]
+    return [path for path in paths if not IGNORED.search(path)]

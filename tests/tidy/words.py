@@ -44,7 +44,7 @@ def load_rules():
 
 def words_are_plain(tree):
     rules = load_rules()
-    paths = [path for path in tree.only_chosen(tree.text_paths())
+    paths = [path for path in tree.text_paths()
              if path.startswith(FOLDERS) and not path.startswith(ITSELF)]
     refused = {True: {}, False: {}}  # by whether the name is in src/: each name is judged once
     return [complaint for path in paths

@@ -1,5 +1,5 @@
 /* Builds directories on a simulated disk, and reads their rows with the code of the server. The
- * crash matrix interrupts builds, and tests/protocol/import_files.py runs servers on them. */
+ * crash matrix interrupts builds, and tests/protocol/import_files_test.py runs servers on them. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -11,6 +11,7 @@
 #include "random_commands.h"
 #include "types/all/types.h"
 #include "types/stream/stream.h"
+#include "soak.h"
 
 enum { DATABASES = 3, WRITERS = 4, ENTRY_MAX = 1 << 20 };
 
@@ -389,8 +390,8 @@ static void restart_source(struct world *w)
 static void the_consumer_gets_the_same_data(void **state)
 {
     (void)state;
-    uint64_t seeds = getenv("QUOIN_SOAK") != NULL ? 150 : 10;
-    for (uint64_t seed = 1; seed <= seeds; seed++) {
+    uint64_t seeds = is_soak() ? 150 : 10;
+    for (uint64_t seed = soak_first_seed(); seed < soak_first_seed() + seeds; seed++) {
         struct world *w = world_with_stream(seed % 4 == 3 ? 3 : 1);
         w->prng = prng_init(seed);
         draw_limits(w, seed);

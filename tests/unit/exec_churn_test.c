@@ -2,13 +2,14 @@
  * leadership, follows, and restarts. Afterwards all keys are deleted. The server must then have
  * only the rows of an empty server, and no structure in memory may be larger than the keys need.
  *
- * QUOIN_SOAK multiplies the number of rounds. */
+ * The long form multiplies the number of rounds. */
 #include "exec_rival.h"
 
 #include "base/prng.h"
 #include "keyspace/hot_internal.h"
 #include "random_commands.h"
 #include "store/store_state.h"
+#include "soak.h"
 
 enum {
     ROUNDS = 20,
@@ -163,8 +164,8 @@ static void run_round(struct churn *churn)
 static void an_empty_server_has_no_past(void **state)
 {
     (void)state;
-    int rounds = getenv("QUOIN_SOAK") != NULL ? 100 * ROUNDS : ROUNDS;
-    struct churn churn = {.f = fixture_new(1), .prng = prng_init(1)};
+    int rounds = is_soak() ? 100 * ROUNDS : ROUNDS;
+    struct churn churn = {.f = fixture_new(1), .prng = prng_init(soak_first_seed())};
     churn.filter_memory = hot_filter_statistics(hot_of(&churn)).memory;
     for (int round = 0; round < rounds; round++) {
         run_round(&churn);

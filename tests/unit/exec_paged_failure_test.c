@@ -1,5 +1,5 @@
 /* Each page fault of a command on a paged collection fails once. The command must then reply an
- * error and change nothing. Under `make asan`, this also shows that it frees its memory. */
+ * error and change nothing. Under a sanitizer, this also shows that it frees its memory. */
 #include "exec_rival.h"
 
 #include "types/paged/pager.h"

@@ -6,6 +6,7 @@
 #include "codec/row_key.h"
 #include "exec/state/entry.h"
 #include "keyspace/hot_pages.h"
+#include "soak.h"
 
 #define TOO_LARGE "EVAL redis.pcall('set','large',('x'):rep(1100000)) 0"
 
@@ -230,8 +231,8 @@ static uint64_t compare_with_model(uint64_t seed)
 static void paged_values_reply_like_values_in_memory_and_leave_no_rows(void **state)
 {
     (void)state;
-    uint64_t seeds = getenv("QUOIN_SOAK") != NULL ? 500 : 12, faults = 0;
-    for (uint64_t seed = 1; seed <= seeds; seed++)
+    uint64_t seeds = is_soak() ? 500 : 12, faults = 0;
+    for (uint64_t seed = soak_first_seed(); seed < soak_first_seed() + seeds; seed++)
         faults += compare_with_model(seed);
     assert_true(faults > 100 * seeds);
 }

@@ -7,6 +7,7 @@
 #include "base/prng.h"
 #include "codec/row_key.h"
 #include "keyspace/hot_pages.h"
+#include "soak.h"
 
 enum { PARTS = 2, FAR_MS = 100000000, ROUNDS = 300, COMMANDS_MAX = 40 };
 
@@ -329,8 +330,8 @@ static void compare_with_model(uint64_t seed)
 static void parts_leave_the_same_data_as_their_committed_transactions(void **state)
 {
     (void)state;
-    uint64_t seeds = getenv("QUOIN_SOAK") != NULL ? 600 : 16;
-    for (uint64_t seed = 1; seed <= seeds; seed++)
+    uint64_t seeds = is_soak() ? 600 : 16;
+    for (uint64_t seed = soak_first_seed(); seed < soak_first_seed() + seeds; seed++)
         compare_with_model(seed);
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/prng.h"
 #include "codec/row_key.h"
+#include "soak.h"
 
 #define ENDLESS   "EVAL while(true)do(pcall)(error)end 0"
 #define SLOW      "EVAL for(i)in(('x'):rep(20000):gmatch('.'))do(pcall)(error)end 0"
@@ -215,8 +216,8 @@ static void compare_with_model(uint64_t seed)
 static void undone_requests_leave_the_same_data_as_if_they_had_never_been_sent(void **state)
 {
     (void)state;
-    uint64_t seeds = getenv("QUOIN_SOAK") != NULL ? 300 : 15;
-    for (uint64_t seed = 1; seed <= seeds; seed++)
+    uint64_t seeds = is_soak() ? 300 : 15;
+    for (uint64_t seed = soak_first_seed(); seed < soak_first_seed() + seeds; seed++)
         compare_with_model(seed);
 }
 

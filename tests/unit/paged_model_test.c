@@ -9,6 +9,7 @@
 
 #include "codec/rows.h"
 #include "paged_sample.h"
+#include "soak.h"
 
 enum { CHANGES_MAX = 12, KEY_SIZE_MAX = 40, VALUE_SIZE_MAX = 900, NUMBERS = 1 << 16 };
 
@@ -336,7 +337,8 @@ static void run_world(uint64_t seed)
 static void a_paged_value_equals_its_model_and_leaves_no_rows_behind(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= (getenv("QUOIN_SOAK") != NULL ? 1000 : 25); seed++)
+    uint64_t seeds = is_soak() ? 1000 : 25;
+    for (uint64_t seed = soak_first_seed(); seed < soak_first_seed() + seeds; seed++)
         run_world(seed);
 }
 

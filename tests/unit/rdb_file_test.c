@@ -1,4 +1,4 @@
-/* The parser of RDB files. tests/protocol/import_files.py gives it the files of real servers. */
+/* The parser of RDB files. import_files_test.py gives it the files of real servers. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

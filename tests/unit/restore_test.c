@@ -1,5 +1,5 @@
 /* Damaged payloads for RESTORE: each is refused, and no memory is allocated because of a size or
- * count that it only claims. tests/protocol/dump.py compares valid payloads with redis-server. */
+ * count that it only claims. dump_test.py compares valid payloads with redis-server. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

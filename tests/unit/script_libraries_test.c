@@ -1,5 +1,5 @@
 /* The libraries of scripts, each in its own Lua state. Results and errors are those of redis-server
- * 7.0; protocol/script_libraries.py compares many more cases with the original. */
+ * 7.0; protocol/script_libraries_test.py compares many more cases with the original. */
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* Tests for clients with TLS: the limits of handshakes, and connections that are blocked in one
- * direction. tests/protocol/tls_clients.py tests what clients see. */
+ * direction. tests/protocol/tls_clients_test.py tests what clients see. */
 #include "net_box.h"
 #include "server/request/requests.h"
 #include "server/resp/connection.h"

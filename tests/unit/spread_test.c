@@ -1,5 +1,5 @@
 /* The table of the rules for commands over several shards, and the commands that parts execute for
- * them. tests/protocol/spread.py compares their results with those of one shard. */
+ * them. tests/protocol/spread_test.py compares their results with those of one shard. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,17 +1,16 @@
 """Builds the release before this one from the history, in build/previous/. QUOIN_PREVIOUS names the
 folder of a release that is built already."""
 
+import functools
 import os
 import re
 import subprocess
 
-from quoin import ROOT
+import pytest
+
+from options import ROOT
 
 DEFINITION = "define QUOIN_VERSION"
-
-
-class NoHistory(Exception):
-    pass
 
 
 def git(*words):
@@ -34,11 +33,12 @@ def find_commit():
     for commit in ["HEAD", *(change + "^" for change in changes)]:
         if release_in(commit) not in (None, present):
             return git("rev-parse", commit).strip()
-    raise NoHistory("the previous release cannot be built: this is no git repository, or its "
-                    "history has no commit with another QUOIN_VERSION. Fetch the whole history, or "
-                    "set QUOIN_PREVIOUS to a folder with that release, after `make`")
+    pytest.skip("the previous release cannot be built: this is no git repository, or its "
+                "history has no commit with another QUOIN_VERSION. Fetch the whole history, or "
+                "set QUOIN_PREVIOUS to a folder with that release, after `make`")
 
 
+@functools.cache
 def build():
     """Returns the path of the server."""
     top = os.environ.get("QUOIN_PREVIOUS")

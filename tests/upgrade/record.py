@@ -19,7 +19,7 @@ sys.path[:0] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), folder)
 
 import formats  # noqa: E402
 import releases  # noqa: E402
-from nodes import Nodes  # noqa: E402
+from cluster import Cluster  # noqa: E402
 from quoin import ROOT, Server, flush  # noqa: E402
 from resp import Error  # noqa: E402
 from tree import Tree  # noqa: E402
@@ -36,9 +36,9 @@ def write(server, release, states):
             assert not any(isinstance(reply, Error) for reply in replies), (state.read, replies)
 
 
-def fill(servers, release, wait_until_alike):
+def fill(servers, release, wait_until_equal):
     write(servers[0], release, releases.FLUSHED)
-    wait_until_alike()
+    wait_until_equal()
     for server in servers:
         with server.client() as client:
             flush(client)
@@ -47,7 +47,7 @@ def fill(servers, release, wait_until_alike):
     write(servers[0], release, releases.LOGGED)
     with servers[0].client() as client:
         releases.check(client, release)
-    wait_until_alike()
+    wait_until_equal()
 
 
 def record_single(release, top):
@@ -62,12 +62,12 @@ def record_single(release, top):
 
 def record_cluster(release):
     settings = {**SETTINGS, "shards": releases.SHARDS, "cluster-enabled": "no"}
-    with Nodes(3, start=False, **settings) as nodes:
+    with Cluster(3, start=False, **settings) as nodes:
         nodes.ports = PORTS
         servers = [nodes.make(number, nodes.formed) for number in nodes.formed]
         nodes.start(*nodes.formed)
         nodes.wait_for_leaders()
-        fill(servers, release, nodes.wait_until_alike)
+        fill(servers, release, nodes.wait_until_equal)
         for server in servers:
             server.kill()
         releases.pack(release, "cluster", {str(n): nodes[n].data for n in nodes.formed})

@@ -43,6 +43,9 @@ from quoin import Server, die_with_parent  # noqa: E402
 from references import references  # noqa: E402
 from resp import Error, encode  # noqa: E402
 
+for _signum in (signal.SIGTERM, signal.SIGHUP):  # so that the servers and their files are deleted
+    signal.signal(_signum, lambda signum, _frame: sys.exit(128 + signum))
+
 QUICK = OPTIONS.quick
 ROUNDS = OPTIONS.rounds or (3 if QUICK else 5)
 SAMPLE_SECONDS = 0.4 if QUICK else 1.0

@@ -3,7 +3,7 @@
 import statistics
 import time
 
-from .base import MIB, QUICK, keep, load, say, say_row, server
+from .base import MIB, QUICK, keep, load, say, server
 
 BEYOND_MEMORY = 16 if QUICK else 64
 BEYOND_VALUE = 1000

@@ -1,4 +1,5 @@
 # Creates the user quoin and its directories. What exists keeps the permissions that it has.
+# shellcheck shell=sh
 set_up_user() {
     PATH=$PATH:/usr/sbin:/sbin
     getent group quoin >/dev/null || groupadd --system quoin

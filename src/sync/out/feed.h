@@ -22,7 +22,7 @@
 enum {
     /* Raise this number when the same entries give other bytes, also through change_append_resp.
      * Ids of other versions are unknown, so their replicas receive a new copy.
-     * tests/protocol/psync.py has a digest of the bytes of each version. */
+     * tests/protocol/psync_test.py has a digest of the bytes of each version. */
     FEED_VERSION = 2,
     FEED_ID_SIZE = 40,
 };

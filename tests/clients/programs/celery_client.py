@@ -1,5 +1,5 @@
-"""The client side of celery_worker.py: `celery_client.py FUNCTION ARGUMENT...` with the environment
-variable PORT. The function starts tasks, and checks their results.
+"""The client side of celery_worker_test.py: `celery_client.py FUNCTION ARGUMENT...` with the
+environment variable PORT. The function starts tasks, and checks their results.
 """
 
 import sys

@@ -1,4 +1,4 @@
-"""Tasks of celery_worker.py. The environment variable PORT is the port of the server."""
+"""Tasks of celery_worker_test.py. The environment variable PORT is the port of the server."""
 
 import os
 import time

@@ -1,5 +1,5 @@
 <?php
-// A page for php_sessions.py that counts its requests in the session. The pause makes requests of
+// A page for php_sessions_test.py that counts its requests in the session. The pause makes requests of
 // the same session overlap.
 session_start();
 $_SESSION['count'] = ($_SESSION['count'] ?? 0) + 1;

@@ -1,4 +1,4 @@
-"""Jobs of rq_worker.py."""
+"""Jobs of rq_worker_test.py."""
 
 import redis
 from rq import get_current_job

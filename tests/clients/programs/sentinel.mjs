@@ -1,4 +1,4 @@
-// The Sentinel modes of ioredis and node-redis, for sentinel.py. The arguments are sentinel ports.
+// The Sentinel modes of ioredis and node-redis, for sentinel_test.py. The arguments are sentinel ports.
 import { load, run, same, sleep, until } from "./tests.mjs";
 
 const name = "mymaster";

@@ -1,4 +1,4 @@
-# Jobs for the workers of sidekiq_worker.py. REDIS_URL is the server.
+# Jobs for the workers of sidekiq_worker_test.py. REDIS_URL is the server.
 #
 #     ruby sidekiq_jobs.rb JOB NAME...     enqueues a job for each name, and prints the names of the
 #                                          jobs that the server has acknowledged

@@ -1,4 +1,4 @@
-# Sidekiq with Sentinel, for sentinel.py. SENTINEL_PORTS has the ports, separated by spaces.
+# Sidekiq with Sentinel, for sentinel_test.py. SENTINEL_PORTS has the ports, separated by spaces.
 #
 #     sidekiq -r ./sidekiq_sentinel.rb     a worker
 #     ruby sidekiq_sentinel.rb             reads "key" from a replica, then enqueues jobs for ever

@@ -1,4 +1,4 @@
-// Tests of sqs_sdks.py for @aws-sdk/client-sqs and sqs-consumer. The SDK checks the MD5 of each
+// Tests of sqs_sdks_test.py for @aws-sdk/client-sqs and sqs-consumer. The SDK checks the MD5 of each
 // body.
 import { load, run, same, until } from "./tests.mjs";
 

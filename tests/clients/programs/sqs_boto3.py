@@ -1,4 +1,4 @@
-"""For sqs_sdks.py: the 20 actions that Debian's boto3 knows."""
+"""For sqs_sdks_test.py: the 20 actions that Debian's boto3 knows."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-// For sqs_storm.py: executes calls with @aws-sdk/client-sqs, as sqs_calls.py does with boto3.
+// For sqs_storm_test.py: executes calls with @aws-sdk/client-sqs, as sqs_calls.py does with boto3.
 import { connect } from "node:net";
 import { createInterface } from "node:readline";
 import { load, sleep } from "./tests.mjs";

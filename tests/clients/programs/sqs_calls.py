@@ -1,4 +1,4 @@
-"""For sqs_storm.py: executes calls with boto3.
+"""For sqs_storm_test.py: executes calls with boto3.
 
     sqs_calls.py ENDPOINT PORT COUNT
 

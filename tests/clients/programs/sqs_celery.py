@@ -1,4 +1,4 @@
-"""For sqs_sdks.py: sends argv[1] tasks through Celery's transport for SQS, and executes them."""
+"""For sqs_sdks_test.py: sends argv[1] tasks by Celery's transport for SQS, and executes them."""
 
 import os
 import sys

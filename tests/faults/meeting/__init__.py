@@ -1,4 +1,4 @@
-"""Parts of features_meet.py.
+"""Parts of features_meet_test.py.
 
     tables.py     the commands and directives of the server, and those that are left out
     settings.py   draws a configuration, and values for CONFIG SET

@@ -9,6 +9,9 @@ import threading
 import time
 import traceback
 
+from options import BUILD
+from storm import any_node, weather
+
 from . import settings, tables, values
 from .audit import Auditor
 from .draw import Draw, new_memories
@@ -17,18 +20,23 @@ from .stage import Stage
 
 SESSIONS = 12
 RESTING_SESSIONS = 40
+AUDITORS = 2
 STEPS_MIN = 300  # of all sessions together: a round on a slow machine lasts longer
 
 
 class Round:
-    def __init__(self, seed, options):
+    workers = ()  # weather() has no steps to measure
+
+    def __init__(self, seed, seconds, given):
+        """given: directives that are not drawn, and perhaps the number of "nodes"."""
         self.seed = seed
-        self.options = options
+        self.seconds = seconds
         self.tables = tables.load()
         self.random = random.Random(seed)
-        given = dict(pair.split("=", 1) for pair in options.set)
         self.configuration = settings.configuration(self.random, self.tables.directives, given)
         self.stage = Stage(self.configuration)
+        self.pause = self.random.choice([0.3, 1, 4])  # mean seconds between two faults
+        self.end = None
         self.sessions = []
         self.failures = []
         self.clients_end = threading.Event()
@@ -45,8 +53,8 @@ class Round:
             self.clients_end.set()
             self.operators_end.set()
             report = self.failures and "\n".join([self.failures[0], self.stage.report()])
-            if report and self.options.keep:
-                self.keep(os.path.join(self.options.keep, str(self.seed)), report)
+            if report:
+                self.keep(os.path.join(BUILD, "failures", f"features-meet-{self.seed}"), report)
             self.stage.delete()
         assert not report, f"{self.describe()}\n{report}"
 
@@ -55,18 +63,25 @@ class Round:
         operators = [self.begin(stage.look_after, number, self.operators_end.is_set)
                      for number in stage.servers]
         clients = [self.begin(client.run, client=client) for client in self.make_clients()]
-        clients.append(self.begin(stage.disturb, self.random, self.clients_end.is_set))
-        end = time.monotonic() + self.options.seconds
-        self.watch_until(lambda: time.monotonic() > end and
-                         sum(session.steps for session in self.sessions) >= STEPS_MIN)
+        self.end = time.monotonic() + self.seconds
+        weather(stage.cluster, self, stage.faults(), iter(self.is_over, True), any_node)
         self.clients_end.set()
         self.watch_until_ended(clients)
-        self.watch_until_ended([self.begin(stage.check_that_data_agree)])
+        stage.check_that_data_agree()
         self.operators_end.set()
         self.watch_until_ended(operators)
         for number in stage.servers:
             stage.stop_cleanly(number)
             stage.check_node(number)
+
+    def is_over(self):
+        return time.monotonic() > self.end and \
+            sum(session.steps for session in self.sessions) >= STEPS_MIN
+
+    def wait_for_steps(self):
+        """As a workload of weather(). Clients may be blocked for long, so a drawn time passes."""
+        resume = time.monotonic() + self.random.uniform(0.5, 1.5) * self.pause
+        self.watch_until(lambda: time.monotonic() > resume or self.is_over())
 
     def make_clients(self):
         memories, is_over = new_memories(), self.clients_end.is_set
@@ -79,7 +94,7 @@ class Round:
                         not self.stage.is_memory_only, admin_weight, tags)
         self.sessions = [Session(self.stage, draw(number), is_over, rests=number >= SESSIONS)
                          for number in range(SESSIONS + RESTING_SESSIONS)]
-        names = [f"auditor{number}" for number in range(self.options.auditors)]
+        names = [f"auditor{number}" for number in range(AUDITORS)]
         return self.sessions + [Auditor(self.stage, draw(name), is_over, name) for name in names]
 
     def begin(self, function, *arguments, client=None):

@@ -2,14 +2,13 @@
 
 import contextlib
 import os
+import random
 import re
 import signal
 import subprocess
-import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
 
-from nodes import fields, free_ports
+from cluster import Cluster, fields
 from quoin import Server, parse_info, wait_for
 from resp import Error
 
@@ -36,22 +35,14 @@ class Stage:
         self.has_transactions = int(self.directives["shards"]) > 1 and \
             self.directives["cluster-enabled"] == "no"  # over several shards
         self.wires = set()
-        self.lock = threading.Lock()  # held while a node is meant to be down
-        self.events = []              # the faults, for a report
-        self.settings = {}            # of each node at its start
-        self.parent = ThreadPoolExecutor(1)  # A server dies with the thread that has started it.
-        ports = free_ports(2 * configuration.nodes + 1)
-        self.target = Server(port=ports.pop(), memory_only="yes", start=False)  # of MIGRATE
-        numbers = range(1, configuration.nodes + 1)
-        members = ",".join(f"{number}=127.0.0.1:{ports[number - 1]}@{ports[-number]}"
-                           for number in numbers)
-        self.servers = {}
-        for number in numbers:
-            place = {} if configuration.nodes == 1 else {
-                "node": number, "cluster": members, "cluster-port": ports[-number],
-                "cluster-secret": PASSWORD}
-            server = self.servers[number] = Server(port=ports[number - 1], start=False,
-                                                   **self.directives, **place)
+        self.settings = {}  # of each node at its start
+        self.target = Server(memory_only="yes", start=False)  # of MIGRATE
+        self.cluster = Cluster(configuration.nodes, start=False, cluster_secret=PASSWORD,
+                               **self.directives)
+        self.servers = self.cluster.servers
+        for server in self.servers.values():
+            for name in ("node", "cluster-port", "cluster-secret") * (configuration.nodes == 1):
+                del server.directives[name]
             server.directives["aclfile"] = os.path.join(server.directory, "users.acl")
             with open(server.directives["aclfile"], "w") as file:
                 file.write(USERS)
@@ -65,9 +56,8 @@ class Stage:
         wait_for(lambda: all(one["leader"] != "0" for one in self.shards(1)), PATIENCE, "leaders")
 
     def delete(self):
-        for server in (self.target, *self.servers.values()):
-            server.delete()
-        self.parent.shutdown()
+        self.target.delete()
+        self.cluster.delete()
 
     @property
     def ports(self):
@@ -155,53 +145,43 @@ class Stage:
 
     # --- Faults ---
 
-    def disturb(self, random, is_over):
+    def faults(self):
+        """For weather(). A fault that is listed more often is drawn more often."""
         faults = [self.freeze] + [self.transfer] * (5 if len(self.servers) > 1 else 0) + \
             ([] if self.is_memory_only else [self.kill, self.kill, self.stop])
-        pause = random.choice([0.3, 1, 4])
-        while True:
-            end = time.monotonic() + random.uniform(0.5, 1.5) * pause
-            wait_for(lambda: is_over() or time.monotonic() > end, 2 * pause + PATIENCE)
-            if is_over():
-                return
-            fault, number = random.choice(faults), random.choice(list(self.servers))
-            self.events.append(f"{time.strftime('%T')} {fault.__name__} {number}")
-            fault(number, random)
+        return random.sample(faults, len(faults))
 
-    def transfer(self, to, random):
+    def transfer(self, _cluster, to, draw):
         for number in self.servers:
-            shard = random.choice([[], [random.randrange(int(self.directives["shards"]))]])
+            shard = draw.choice([[], [draw.randrange(self.cluster.shard_count)]])
             with contextlib.suppress(*CLOSED), self.visit(number) as wire:
                 wire.ask("RAFT", "TRANSFER", *shard, to)
 
-    def freeze(self, number, random):
-        self.servers[number].process.send_signal(signal.SIGSTOP)
-        time.sleep(random.choice([0.05, 0.5, 1.2]))
-        self.servers[number].process.send_signal(signal.SIGCONT)
+    def freeze(self, cluster, number, draw):
+        cluster.pause(number)
+        time.sleep(draw.choice([0.05, 0.5, 1.2]))
+        cluster.resume(number)
 
-    def kill(self, number, random):
-        with self.lock:
-            self.check_node(number)
-            self.servers[number].kill()
-        self.start_again(number, random.choice([0, 0.7]))
+    def kill(self, cluster, number, draw):
+        self.check_node(number)
+        cluster.kill(number)
+        self.start_again(number, draw.choice([0, 0.7]))
 
-    def stop(self, number, random):
+    def stop(self, _cluster, number, draw):
         self.stop_cleanly(number)
-        self.start_again(number, random.choice([0, 0.7]))
+        self.start_again(number, draw.choice([0, 0.7]))
 
     def stop_cleanly(self, number):
         server = self.servers[number]
-        with self.lock:
-            self.check_node(number)
-            server.process.terminate()
-            wait_for(lambda: server.process.poll() is not None, PATIENCE, f"the end of {number}")
-            code = server.wait_until_ended()
+        self.check_node(number)
+        server.process.terminate()
+        code = server.wait_until_ended(PATIENCE)
         assert code == 0, f"node {number} has stopped with {code}"
 
     def start_again(self, number, seconds):
         self.check_node(number)
         time.sleep(seconds)
-        self.parent.submit(self.servers[number].start, wait=False).result()
+        self.servers[number].start(wait=False)
         self.ask(number, "PING")
 
     # --- Checks ---
@@ -212,12 +192,8 @@ class Stage:
         assert not ALARM.search(server.log()), f"a sanitizer has reported an error of node {number}"
 
     def check_nodes(self):
-        if self.lock.acquire(blocking=False):
-            try:
-                for number in self.servers:
-                    self.check_node(number)
-            finally:
-                self.lock.release()
+        for number in self.servers:
+            self.check_node(number)
 
     def check_that_data_agree(self):
         """Each node leads all shards in turn, and has the same data then. The first digest comes
@@ -260,8 +236,8 @@ class Stage:
             return data is not None and kept >= max(needed, 1) and [data]
 
     def report(self):
-        """The faults, and of each node its state and the end of its log."""
-        parts = ["faults: " + ", ".join(self.events[-10:])]
+        """The state of each node, and the end of its log."""
+        parts = []
         for number, server in self.servers.items():
             state = self.examine(number) if server.process and server.process.poll() is None else []
             log = server.log() if server.process else ""

@@ -2,16 +2,16 @@
 it is listed here with a reason."""
 
 import functools
-import os
 import re
 import subprocess
 from collections import namedtuple
 
-from quoin import ROOT, Server
+from options import built
+from quoin import Server
 
 EXCLUDED_COMMANDS = {
     "shutdown": "ends the node; stage.py stops nodes when it can start them again",
-    "sync": "ends the replies of the connection; faults/redis_follows.py has replicas",
+    "sync": "ends the replies of the connection; faults/redis_follows_test.py has replicas",
     "psync": "like sync",
     "replconf": "REPLCONF ACK has no reply",
     "debug|segfault": "crashes on purpose",
@@ -36,7 +36,6 @@ EXCLUDED_DIRECTIVES = {
     "once-ttl": "audit.py repeats a token at any later time",
 }
 
-DIRECTIVES_PROGRAM = os.path.join(ROOT, os.environ.get("QUOIN_TOOLS", "build/tools"), "directives")
 
 Command = namedtuple("Command", "name group flags arguments")
 Argument = namedtuple("Argument", "name type token flags children", defaults=(None, (), ()))
@@ -99,7 +98,8 @@ def debug_commands(lines):
 
 
 def read_directives():
-    output = subprocess.run([DIRECTIVES_PROGRAM], check=True, capture_output=True, text=True).stdout
+    output = subprocess.run([built("tools/directives")], check=True, capture_output=True,
+                            text=True).stdout
     rows = [line.split("\t") for line in output.splitlines()]
     return [Directive(name, kind, change == "mutable", effect == "effective", int(low), int(high),
                       initial, choices.split())

@@ -136,7 +136,7 @@ BY_NAMES = {
     "milliseconds": duration(1),
     "unix-time-seconds": lambda d: unix_time(d, 1000),
     "timeout": lambda d: d.one(HUGE_INTEGERS) if d.is_extreme() else
-        d.one([1, 20, 0] if d.command.name.startswith("wait") else [0.001, 0.02, 0.02, 0.1, 0]),
+    d.one([1, 20, 0] if d.command.name.startswith("wait") else [0.001, 0.02, 0.02, 0.1, 0]),
     "count": count,
     "cursor": lambda d: 0 if d.chance(0.5) else d.one([integer, remembered("cursor")])(d),
     "db destination-db index1 index2 select.index": only(*DATABASES),

@@ -17,13 +17,10 @@ command must be drawn in a form with a certain result, for example with a count 
 
 import importlib
 import os
-import sys
 from collections import namedtuple
 
 from quoin import IS_OLD_REFERENCE
 from resp import Error, Map, typed
-
-sys.dont_write_bytecode = True
 
 Family = namedtuple("Family", "name makers readers alike known")
 

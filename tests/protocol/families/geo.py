@@ -71,4 +71,4 @@ MAKERS = [
 
 # Unsorted without ASC or DESC, and members at equal distances are in any order.
 ALIKE = {name: unordered for name in ("geosearch", "georadius", "georadius_ro", "georadiusbymember",
-                                  "georadiusbymember_ro")}
+                                      "georadiusbymember_ro")}

@@ -1,11 +1,10 @@
 """Streams with explicit ids, because ids from the clock differ. The lag of groups and the number of
 entries read are not compared: valkey-server 8.0 and Redis 7.2.4 also count deleted entries.
-tests/protocol/streams.py compares them with a model."""
-
-from resp import Error
+tests/protocol/streams_test.py compares them with a model."""
 
 from families import both_lists, pairs, same
 from families._draw import count, member
+from resp import Error
 
 IDS = ["1-1", "1-2", "2-0", "2-5", "3", "3-1", "4-0", "5-5", "7-0", "10-1", "0-1", "20-0",
        "100-100"]
@@ -92,7 +91,7 @@ def info_70(words, left, right):
     """Before 7.2, consumers were created later and had no field `inactive`."""
     kind = str(words[1]).lower() if len(words) > 1 else ""
     if kind in ("consumers", "groups") and both_lists(left, right):
-        return not left or not right or type(left[0]) is type(right[0])
+        return not left or not right or left[0].__class__ is right[0].__class__
     return info(words, left, right)
 
 
@@ -110,7 +109,7 @@ MAKERS = [
     lambda d: ["XTRIM", key(d)] + trim(d),
     lambda d: ["XREAD"] + d.some([["COUNT", count(d)]], 1) + ["STREAMS", key(d), entry_id(d)],
     lambda d: ["XREAD", "STREAMS", key(d), key(d), entry_id(d)] + ([entry_id(d)] if d.chance(0.9)
-                                                                  else []),
+                                                                   else []),
     lambda d: ["XREAD", "BLOCK", d.one([10, 10, -1, "x"]), "STREAMS", key(d), d.one(["$", "0"])],
     lambda d: ["XGROUP", "CREATE", key(d), d.one(GROUPS[:2]), d.one(["0", "$", "2-0", "x"])] +
     d.some([["MKSTREAM"], ["ENTRIESREAD", d.one([0, 3, -1, -2, "x"])], ["FOO"]], 2),
@@ -147,6 +146,7 @@ MAKERS = [
     if d.chance(0.2) else ["XLEN", key(d)],
     lambda d: ["COPY", key(d), key(d), "REPLACE"],
 ]
+
 
 def reads(_words, left, right):
     """The error text for unbalanced lists has changed in 7.2."""

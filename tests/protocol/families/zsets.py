@@ -1,11 +1,10 @@
 """Sorted sets. With 7.0, scores are compared as numbers, because 7.0 prints 17 digits and 7.2 the
 shortest form."""
 
-from quoin import OPTIONS
-from resp import Double, Error
-
 from families import Undefined, both_lists, in_order, pairs, same, timeouts, unordered
 from families._draw import count, index, many, member, members, score
+from options import OPTIONS
+from resp import Double, Error
 
 
 def number(reply):
@@ -99,6 +98,9 @@ def mixed(d):
         ["ZREMRANGEBYLEX", b"mixed", "(b", upper]])
 
 
+mixed.needs_small_encodings = True
+
+
 def offset(d):
     """With a negative offset, the reference replies nothing only for a listpack."""
     drawn = count(d)
@@ -153,7 +155,7 @@ MAKERS = [
     lambda d: ["ZRANGE", d.key()] + range_words(d) + d.some([["WITHSCORES"]], 1),
     lambda d: ["ZRANGESTORE", d.key(), d.key()] + range_words(d),
     lambda d: ["ZREVRANGE", d.key(), index(d), index(d)] + d.some([["WITHSCORES"], ["LIMIT", 0, 1]],
-                                                                 1),
+                                                                  1),
     lambda d: [d.one(["ZRANGEBYSCORE", "ZREVRANGEBYSCORE"]), d.key(), bound(d), bound(d)] +
     d.some([["WITHSCORES"], ["LIMIT", offset(d), count(d)]], 2),
     lambda d: [d.one(["ZRANGEBYLEX", "ZREVRANGEBYLEX"]), lex_key(d), lex(d), lex(d)] +
@@ -161,7 +163,7 @@ MAKERS = [
     lambda d: ["ZREMRANGEBYRANK", d.key(), index(d), index(d)],
     lambda d: ["ZREMRANGEBYSCORE", d.key(), bound(d), bound(d)],
     lambda d: ["ZREMRANGEBYLEX", lex_key(d), lex(d), lex(d)],
-    *([] if OPTIONS.paged else [mixed, mixed]),
+    mixed, mixed,
     lambda d: [d.one(["ZPOPMIN", "ZPOPMAX"]), d.key()] + ([count(d)] if d.chance(0.4) else []),
     lambda d: ["ZMPOP", d.one([1, 2, 2, 0])] + d.keys(2) + [d.one(["MIN", "MAX", "x"])] +
     d.some([["COUNT", count(d)]], 1),
@@ -180,9 +182,9 @@ READERS = {"zset": read}
 
 ALIKE = {"zscan": scan, "zrandmember": random_members, "zrangestore": stored_range}
 ALIKE_70 = {name: alike for name in
-         ("zadd", "zincrby", "zscore", "zmscore", "zrange", "zrevrange", "zrangebyscore",
-          "zrevrangebyscore", "zpopmin", "zpopmax", "zmpop", "bzpopmin", "bzpopmax", "bzmpop",
-          "zunion", "zinter", "zdiff")}
+            ("zadd", "zincrby", "zscore", "zmscore", "zrange", "zrevrange", "zrangebyscore",
+             "zrevrangebyscore", "zpopmin", "zpopmax", "zmpop", "bzpopmin", "bzpopmax", "bzmpop",
+             "zunion", "zinter", "zdiff")}
 ALIKE_70["zrank"] = ALIKE_70["zrevrank"] = rank
 
 KNOWN_70 = [

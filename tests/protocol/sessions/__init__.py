@@ -1,3 +1,3 @@
-"""Parts of connections_differential.py: what its connections send (draw.py), how both servers
+"""Parts of connections_differential_test.py: what its connections send (draw.py), how both servers
 receive it (talk.py), how replies and messages are compared (compare.py), and the known differences
 (known.py)."""

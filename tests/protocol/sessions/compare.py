@@ -1,4 +1,4 @@
-"""Compares what the connections of connections_differential.py receive from both servers.
+"""Compares what the connections of connections_differential_test.py receive from both servers.
 
 A connection receives replies, and messages that belong to no request: published messages,
 confirmations of subscriptions, invalidations, and the lines of MONITOR. Both must come in the same
@@ -10,7 +10,8 @@ import re
 
 import differential
 import families
-from quoin import IS_OLD_REFERENCE, OPTIONS
+from options import OPTIONS
+from quoin import IS_OLD_REFERENCE
 from resp import Error, Push, Simple, typed
 
 from . import known

@@ -1,4 +1,4 @@
-"""The random requests of connections_differential.py.
+"""The random requests of connections_differential_test.py.
 
 Some words stand for what each server calls otherwise: <2> is the id of connection 2, and <address2>
 its address.

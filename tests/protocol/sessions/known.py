@@ -1,13 +1,15 @@
-"""Differences on purpose between the reference and Quoin, for connections_differential.py.
+"""Differences on purpose between the reference and Quoin, for connections_differential_test.py.
 
 valkey-server 8 is the reference, and Quoin follows Redis 7.2. So most rows are differences between
 these two."""
 
+import functools
 import itertools
 from collections import namedtuple
 
 import families
-from quoin import IS_OLD_REFERENCE, OPTIONS, SEVERAL_SHARDS
+from options import OPTIONS
+from quoin import IS_OLD_REFERENCE
 from resp import Error, Push, Simple
 
 SUBSCRIBED = (b"subscribe", b"psubscribe", b"ssubscribe")
@@ -246,19 +248,30 @@ ROWS = [
     ("0 MULTI; 0 FUNCTION LOAD #!lua~name=a|redis.register_function('a',function()return(1)end); "
      "0 FUNCTION LIST; 0 EXEC", "FUNCTION LIST shows committed libraries", lists_own_functions),
 ]
-if OPTIONS.via_follower:
-    # A follower executes PSUBSCRIBE and writes lines of MONITOR after the commit, so it agrees with
-    # the reference here.
-    ROWS = [
-        ("0 MULTI; 0 CONFIG SET notify-keyspace-events KA; 0 EXEC",
-         "a setting of the cluster cannot change inside a transaction", configures_cluster),
-        *[row for row in ROWS if "0 SET k v; 0 PSUBSCRIBE *; 0 EXEC" not in row[0] and
-          row[2] is not precedes_monitor_lines],
-    ]
-if SEVERAL_SHARDS:
-    ROWS.append(("0 HELLO 3; 0 CLIENT TRACKING ON BCAST; 1 MSET a 1 b 2 c 3 d 4",
-                 "each shard reports its keys when they are prepared, and when they are committed",
-                 repeats_invalidations))
+
+
+@functools.cache
+def rows_of(via_follower, several_shards):
+    rows = list(ROWS)
+    if via_follower:
+        # A follower executes PSUBSCRIBE and writes lines of MONITOR after the commit, so it agrees
+        # with the reference here.
+        rows = [row for row in rows
+                if row[2] not in (subscribes_in_transaction, precedes_monitor_lines)]
+        # It is the first, because it ends the case.
+        rows.insert(0, ("0 MULTI; 0 CONFIG SET notify-keyspace-events KA; 0 EXEC",
+                        "a setting of the cluster cannot change inside a transaction",
+                        configures_cluster))
+    if several_shards:
+        rows.append(("0 HELLO 3; 0 CLIENT TRACKING ON BCAST; 1 MSET a 1 b 2 c 3 d 4",
+                     "each shard reports its keys when they are prepared, and when they are "
+                     "committed", repeats_invalidations))
+    return rows
+
+
+def rows():
+    """ROWS for the present mode."""
+    return rows_of(OPTIONS.via_follower, OPTIONS.several_shards)
 
 
 def omits_new(words, left, right):
@@ -298,12 +311,16 @@ if IS_OLD_REFERENCE:
 # transaction has its reply, and if it shows the lines of a forwarded script before the reply. So
 # these differences are forgiven, but not demanded.
 NOT_DEMANDED = (ends_before_commit, waits_for_nodes, reply_before_own_lines)
-KNOWN = [(steps, why) for steps, why, forgiver in ROWS + REPLIES + ORDERS
-         if not (OPTIONS.via_follower and forgiver in NOT_DEMANDED)]
+
+
+def demanded():
+    """(steps, reason) of the differences that must exist."""
+    return [(steps, why) for steps, why, forgiver in rows() + REPLIES + ORDERS
+            if not (OPTIONS.via_follower and forgiver in NOT_DEMANDED)]
 
 
 def forgives(found):
-    return any(condition(found) for _, _, condition in ROWS)
+    return any(condition(found) for _, _, condition in rows())
 
 
 def forgives_reply(words, left, right):

@@ -6,7 +6,8 @@ import select
 import time
 
 from families import _valkey
-from quoin import OPTIONS, SEVERAL_SHARDS, parse_info
+from options import OPTIONS
+from quoin import parse_info
 from resp import ConnectionClosed
 
 from . import compare
@@ -186,7 +187,7 @@ class Talk:
         """The finish of a transaction over shards follows its reply, and repeats invalidations.
         Waits for it, and returns whether there was a transaction since the last call."""
         quoin = self.sides[1]
-        if not SEVERAL_SHARDS or not self.has_tracking or quoin.server.is_redis:
+        if not OPTIONS.several_shards or not self.has_tracking or quoin.server.is_redis:
             return False
         before, self.transactions = self.transactions, quoin.count_transactions()
         if self.transactions != before:
@@ -199,7 +200,7 @@ class Talk:
         fence(self.sides)
         found = [[[] for _ in range(CONNECTIONS)] for _ in self.sides]
         self.judge.spans_shards = False
-        if SEVERAL_SHARDS:
+        if OPTIONS.several_shards:
             self.receive(found, operator.le)
             self.judge.spans_shards = self.settle()
         self.receive(found, operator.eq)

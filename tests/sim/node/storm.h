@@ -1,6 +1,6 @@
-/* A storm: the nodes of a cluster fail one after the other, as in tests/faults/storm.py. A leader
- * is killed, loses its power, is frozen, is isolated, or transfers its leadership. The next fault
- * comes when all nodes work again. There are no other faults.
+/* A storm: the nodes of a cluster fail one after the other, as in tests/faults/storm_test.py. A
+ * leader is killed, loses its power, is frozen, is isolated, or transfers its leadership. The next
+ * fault comes when all nodes work again. There are no other faults.
  *
  * In a storm, the clients of the surviving nodes must not notice anything but a delay. So each
  * error and each missing reply is a violation (caller.c), although it may be correct in other runs.

@@ -1,0 +1,248 @@
+"""Whatever a connection causes takes effect in the order in which it was sent: writes with and
+without replies, messages, keyspace events, and commands that affect other clients.
+"""
+
+import os
+import socket
+
+from cluster import Cluster
+from quoin import Server, same, wait_for
+from resp import Error, encode
+
+PATIENCE = 30  # seconds for one reply; it only ends a test that has failed
+PUBLISHES = "return redis.call('PUBLISH', 'news', ARGV[1])"
+# With two shards, keys with the first tag are in shard 0, and those with the second in shard 1.
+FIRST, SECOND = "{t2}", "{t0}"
+TWO_SHARDS = {"shards": 2, "forward-timeout": 60000}
+
+
+def send(client, *requests):
+    client.send_raw(b"".join(encode(*request) for request in requests))
+
+
+def subscribe(client):
+    same(client("PSUBSCRIBE", "*"), [b"psubscribe", b"*", 1])
+    return client
+
+
+def received(subscriber, count):
+    """The texts of the next messages. With the classes E$, the text of an event is its key."""
+    return [subscriber.read()[3].decode() for _ in range(count)]
+
+
+def has_no_message(subscriber):
+    same(subscriber("PING"), [b"pong", b""])
+
+
+def mixed_requests(rounds, tags):
+    """Writes and all kinds of messages, and the texts that a subscriber must receive."""
+    requests, texts = [], []
+    for i in range(rounds):
+        one, other = tags[i % len(tags)], tags[i // 2 % len(tags)]
+        requests += [
+            ("SET", f"{one}a{i}", 1), ("PUBLISH", "news", f"b{i}"),
+            ("MULTI",), ("PUBLISH", "news", f"c{i}"), ("SET", f"{other}d{i}", 1),
+            ("PUBLISH", "news", f"e{i}"), ("EXEC",), ("PUBLISH", "news", f"f{i}"),
+            ("SET", f"{other}g{i}", 1), ("SET", f"{one}h{i}", 1),
+            ("EVAL", PUBLISHES, 1, other, f"i{i}"), ("EVAL", PUBLISHES, 1, one, f"j{i}"),
+            ("MULTI",), ("PUBLISH", "news", f"k{i}"), ("EXEC",),
+            ("MULTI",), ("PUBLISH", "news", f"l{i}"), ("SET", f"{one}m{i}", 1),
+            ("ONCE", os.urandom(8).hex(), "EXEC"), ("PUBLISH", "news", f"n{i}")]
+        texts += [f"{one}a{i}", f"b{i}", f"c{i}", f"{other}d{i}", f"e{i}", f"f{i}", f"{other}g{i}",
+                  f"{one}h{i}", f"i{i}", f"j{i}", f"k{i}", f"l{i}", f"{one}m{i}", f"n{i}"]
+    return requests, texts
+
+
+def check_order(client, subscribers, rounds, has_events=True):
+    requests, texts = mixed_requests(rounds, [SECOND, FIRST])
+    texts = [text for text in texts if has_events or not text.startswith("{")]
+    same([reply for reply in client.pipeline(*requests) if isinstance(reply, Error)], [])
+    for subscriber in subscribers:
+        same(received(subscriber, len(texts)), texts)
+
+
+def test_messages_and_events_of_a_single_node_arrive_in_their_order():
+    for directives in ({}, {"shards": 2}, {"shards": 2, "cluster-enabled": "yes"},
+                       {"shards": 2, "memory-only": "yes"}):
+        with Server(**directives) as server, server.client() as client, server.client() as other:
+            check_order(client, [subscribe(other)], 8, has_events=False)
+            same(client("CONFIG", "SET", "notify-keyspace-events", "E$"), b"OK")
+            check_order(client, [other], 8)
+
+
+def test_commands_for_the_server_wait_for_earlier_writes():
+    with Server(**{"notify-keyspace-events": "E$"}) as server, server.client() as client:
+        with server.client() as subscriber:
+            same(subscriber("SSUBSCRIBE", "news"), [b"ssubscribe", b"news", 1])
+            subscribe_reply = subscriber("PSUBSCRIBE", "*")
+            same(subscribe_reply[0], b"psubscribe")
+            same(client.pipeline(("SET", "a", 1), ("SPUBLISH", "news", "m")), [b"OK", 1])
+            same([subscriber.read()[-1] for _ in range(2)], [b"a", b"m"])
+        same(client.pipeline(("SET", "b", 1), ("PSUBSCRIBE", "*")), [b"OK", subscribe_reply])
+        has_no_message(client)
+
+
+def test_a_pipeline_takes_effect_although_its_sender_has_disconnected():
+    """The first reply makes the kernel of the sender reset the connection."""
+    for threads in (1, 2):
+        with Server(shards=2, **{"io-threads": threads}) as server, server.client() as subscriber:
+            subscribe(subscriber)
+            requests, texts = mixed_requests(4, [SECOND, FIRST])
+            with server.client() as client:
+                send(client, *requests, ("BLPOP", "never", 0))
+            texts = [text for text in texts if not text.startswith("{")]
+            same(received(subscriber, len(texts)), texts)
+            wait_for(lambda: server.info()["connected_clients"] == "2", what="the end")
+
+
+def test_subscribers_of_all_nodes_receive_messages_and_events_in_their_order():
+    """The link from each leader to the third node is slow, one after the other."""
+    with Cluster(3, has_links=True, **TWO_SHARDS, **{"notify-keyspace-events": "E$"}) as cluster:
+        cluster.transfer(1, shard=0)
+        cluster.transfer(2, shard=1)
+        subscribers = [subscribe(cluster.client(number)) for number in cluster.servers]
+        for slow in (1, 2):
+            cluster.links.slow(slow, 3, 0.005)
+            for number in cluster.servers:
+                with cluster.client(number, timeout=PATIENCE) as client:
+                    check_order(client, subscribers, 2)
+            cluster.links.heal()
+        for subscriber in subscribers:
+            subscriber.close()
+
+
+def test_nothing_overtakes_a_lost_write_even_if_nobody_waits_for_its_reply():
+    with Cluster(3, has_links=True, **{"forward-timeout": 60000}) as cluster:
+        leader = cluster.leader()
+        clients = [cluster.client(leader, timeout=PATIENCE) for _ in range(8)]
+        subscriber, blocked, publisher, unblocker, muted, quits, half, gone = clients
+        subscribe(subscriber)
+        number = blocked("CLIENT", "ID")
+        same(publisher("SET", "k", "old"), b"OK")
+        blocked.send("WAIT", 5, 0)
+        wait_for(lambda: cluster.info(leader)["blocked_requests"] == "1", what="the client")
+        cluster.links.isolate(leader)
+        off = ("CLIENT", "REPLY", "OFF")
+        send(publisher, ("SET", "k", "new"), ("PUBLISH", "changed", "k"))
+        send(unblocker, ("SET", "u", 1), ("CLIENT", "UNBLOCK", number))
+        send(muted, off, ("RPUSH", "l", 1), ("CLIENT", "REPLY", "ON"), ("RPUSH", "l", 2),
+             ("CLIENT", "REPLY", "SKIP"), ("RPUSH", "l", 3), ("WAIT", 1, 0))
+        send(quits, off, ("INCR", "quits"), ("QUIT",))
+        send(half, off, ("INCR", "half"))
+        half.socket.shutdown(socket.SHUT_WR)
+        send(gone, ("PING",), ("INCR", "gone"))
+        gone.close()
+        new = cluster.leader(other_than=leader)
+        has_no_message(subscriber)
+        assert not blocked.has_input(0.01) and not muted.has_input(0.01)
+        cluster.links.heal()
+        with cluster.client(new, timeout=PATIENCE) as other:
+            same(received(subscriber, 1), ["k"])
+            same(other("GET", "k"), b"new")
+            same([unblocker.read(), unblocker.read()], [b"OK", 1])
+            same([muted.read(), muted.read()], [b"OK", 2])
+            assert muted.read() >= 1
+            same(other("LRANGE", "l", 0, -1), [b"1", b"2", b"3"])
+            assert quits.is_closed() and half.is_closed()
+            same(other("MGET", "quits", "half"), [b"1", b"1"])
+            wait_for(lambda: other("GET", "gone") == b"1", what="the last write")
+        for client in clients:
+            client.close()
+
+
+def test_effects_outside_of_the_log_are_neither_early_nor_repeated():
+    with Cluster(3, has_links=True, **{"forward-timeout": 60000}) as cluster, Server() as target:
+        with cluster.stable_leaders():
+            leader = cluster.leader()
+            migrator, operator = (cluster.client(leader, timeout=PATIENCE) for _ in range(2))
+            same(migrator("SET", "moved", 1), b"OK")
+            migrate = ("MIGRATE", "127.0.0.1", target.port, "moved", 0, 30000)
+            cluster.isolate_with_writes(
+                leader, (migrator, [("SET", "first", 1), migrate]),
+                (operator, [("MULTI",), ("CONFIG", "SET", "timeout", 777), ("SET", "a", 1),
+                            ("EXEC",)]))
+        with migrator, operator, target.client() as at_target:
+            new = cluster.leader(other_than=leader)
+            same(at_target("GET", "moved"), None)
+            cluster.links.heal()
+            same([migrator.read(), migrator.read()], [b"OK", b"OK"])
+            same(at_target("GET", "moved"), b"1")
+            reply = [operator.read() for _ in range(4)][-1]
+            assert isinstance(reply, Error) and reply.startswith(b"INDETERMINATE "), reply
+        with cluster.client(new) as other:
+            same(other("CONFIG", "GET", "timeout"), [b"timeout", b"0"])
+
+
+def test_a_lost_write_that_is_not_repeated_stops_messages_and_muted_connections():
+    with Cluster(3, has_links=True, **{"cluster-enabled": "yes"}) as cluster:
+        with cluster.stable_leaders():
+            leader = cluster.leader()
+            clients = [cluster.client(leader, timeout=PATIENCE) for _ in range(3)]
+            subscriber, publisher, muted = clients
+            subscribe(subscriber)
+            same(publisher("SET", "k", "old"), b"OK")
+            cluster.isolate_with_writes(
+                leader, (publisher, [("SET", "k", "new"), ("PUBLISH", "changed", "k")]),
+                (muted, [("CLIENT", "REPLY", "SKIP"), ("SET", "a", 1), ("PING",)]))
+        cluster.leader(other_than=leader)
+        cluster.links.heal()
+        assert isinstance(publisher.read(), Error)
+        reply = publisher.read()
+        assert isinstance(reply, Error) and reply.startswith(b"TRYAGAIN "), reply
+        same(muted.read_until_closed(), b"")
+        same(publisher("PUBLISH", "changed", "later"), 1)
+        same(received(subscriber, 1), ["later"])
+        for client in clients:
+            client.close()
+
+
+def test_a_muted_write_without_a_leader_closes_its_connection():
+    with Cluster(3, has_links=True, **{"forward-timeout": 500}) as cluster:
+        follower = cluster.followers(cluster.leader())[0]
+        with cluster.client(follower, timeout=PATIENCE) as client:
+            cluster.links.isolate(follower)
+            send(client, ("CLIENT", "REPLY", "OFF"), ("SET", "a", 1), ("CLIENT", "REPLY", "ON"))
+            same(client.read_until_closed(), b"")
+        assert "a write without a reply" in cluster[follower].log()
+
+
+def test_a_request_for_another_shard_waits_until_the_earlier_write_is_committed():
+    """The isolated leader of both shards has not executed the later requests, so no failure can let
+    them take effect first."""
+    with Cluster(3, has_links=True, **TWO_SHARDS) as cluster:
+        wait_for(lambda: (cluster.transfer(1, shard=0), cluster.transfer(1, shard=1),
+                          cluster.leaders(2))[-1] == [1, 1], 60, "one leader of both shards")
+        with cluster.client(1, timeout=PATIENCE) as writer, \
+                cluster.client(1, timeout=PATIENCE) as reader:
+            same(writer.pipeline(("SET", FIRST, 0), ("SET", SECOND, "old")), [b"OK", b"OK"])
+            cluster.links.isolate(1)
+            last = cluster.shard(1, 1)["last"]
+            send(reader, ("SET", FIRST + "mine", 1), ("GET", SECOND))
+            send(writer, ("SET", FIRST + "data", 1), ("SET", SECOND + "flag", "ready"))
+            new = cluster.leader(shard=1, other_than=1)
+            same(cluster.shard(1, 1)["last"], last)
+            with cluster.client(new, timeout=PATIENCE) as other:
+                same(other.pipeline(("SET", SECOND, "new"), ("GET", FIRST + "mine")), [b"OK", None])
+                cluster.links.heal()
+                wait_for(lambda: other("GET", SECOND + "flag"), PATIENCE, "the flag")
+                same(other("GET", FIRST + "data"), b"1")
+            same([reader.read(), reader.read()], [b"OK", b"new"])
+            same([writer.read(), writer.read()], [b"OK", b"OK"])
+
+
+def test_a_lost_command_for_all_shards_is_never_redirected_or_done_by_half():
+    """After the isolation, the two shards have different leaders."""
+    with Cluster(3, has_links=True, **TWO_SHARDS) as cluster:
+        wait_for(lambda: (cluster.transfer(1, shard=0), cluster.transfer(1, shard=1),
+                          cluster.leaders(2))[-1] == [1, 1], 60, "one leader of both shards")
+        writer, counter, flusher = (cluster.client(1, timeout=PATIENCE) for _ in range(3))
+        same(writer.pipeline(("SET", FIRST, 0), ("SET", SECOND, 0)), [b"OK", b"OK"])
+        same(flusher.pipeline(("SELECT", 1), ("SET", FIRST, 0), ("SET", SECOND, 0)), [b"OK"] * 3)
+        cluster.links.isolate(1)
+        send(writer, ("SET", FIRST, 1))
+        send(counter, ("DBSIZE",))
+        send(flusher, ("FLUSHDB",), ("DBSIZE",))
+        wait_for(lambda: len({cluster.leader(shard=shard, other_than=1)
+                              for shard in (0, 1)}) == 2, 60, "two leaders")
+        cluster.links.heal()
+        same([writer.read(), counter.read(), flusher.read(), flusher.read()], [b"OK", 2, b"OK", 0])

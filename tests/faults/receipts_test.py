@@ -1,0 +1,105 @@
+"""A node forwards writes, loses their answers, and then receives a snapshot instead of their log
+entries. Its clients get their replies nevertheless, from the receipts of the shard. --soak runs
+more rounds.
+"""
+
+from cluster import Cluster
+from links import FORWARD
+from options import OPTIONS
+from quoin import same, wait_for
+from storm import Resident, Workload, in_turn, weather
+
+ROUNDS = 10 if OPTIONS.soak else 1
+CLIENTS, PIPELINE = 6, 5
+PATIENCE_SECONDS = 300
+DIRECTIVES = dict(log_tail="64kb", forward_timeout=PATIENCE_SECONDS * 1000)
+HOME, OTHERS = 3, (1, 2)
+
+
+class Counter(Resident):
+    """Increments a key of its own through the home. Each increment must count once."""
+
+    def __init__(self, cluster, number):
+        super().__init__(f"counter:{number}", cluster, HOME, PATIENCE_SECONDS)
+
+    def live(self, _life):
+        count = self.steps * PIPELINE
+        same(self.client.pipeline(*[("INCR", self.name)] * PIPELINE),
+             list(range(count + 1, count + PIPELINE + 1)))
+
+    def check(self):
+        with self.cluster.client(HOME, timeout=PATIENCE_SECONDS) as client:
+            same(int(client("GET", self.name)), self.steps * PIPELINE)
+
+
+def facts(cluster, number):
+    return wait_for(lambda: cluster.shard(number), 60, f"an answer of node {number}")
+
+
+def snapshots_received(cluster):
+    return int(wait_for(lambda: cluster.info(HOME, "raft"), 60, "INFO")["snapshots_received"])
+
+
+def cut_off_home(cluster, counters):
+    """From now on the home receives nothing, while its requests still arrive."""
+    while True:
+        if cluster.leader() == HOME:
+            cluster.transfer(OTHERS[0])
+        counters.wait_for_steps()
+        for other in OTHERS:
+            cluster.links.cut_one_way(other, HOME)
+        if facts(cluster, HOME)["role"] != "leader":
+            return
+        cluster.links.heal()
+
+
+def compact_logs(cluster):
+    """Writes until the logs of the other nodes begin behind the end of the home's log."""
+    last = int(facts(cluster, HOME)["last"])
+
+    def is_compacted():
+        with cluster.client(cluster.leader(), timeout=60) as client:
+            client.pipeline(*[("SET", f"filler:{i}", b"x" * 20000) for i in range(10)])
+        for other in OTHERS:
+            with cluster.client(other, timeout=60) as client:
+                client("RAFT", "SNAPSHOT")
+        return all(int(facts(cluster, other)["base"]) > last + 1 for other in OTHERS)
+    wait_for(is_compacted, 60, "compacted logs")
+
+
+def restart_others(cluster):
+    """The receipts then come from LevelDB."""
+    for other in OTHERS:
+        cluster.kill(other)
+    cluster.start_all()
+
+
+def run_storm(end_round):
+    def outrun_home(cluster, _home, _draw):
+        cut_off_home(cluster, counters)
+        before = snapshots_received(cluster)
+        compact_logs(cluster)
+        cluster.links.reset(HOME)
+        end_round(cluster, lambda: snapshots_received(cluster) > before)
+    with Cluster(3, has_links=True, **DIRECTIVES) as cluster, \
+            Workload(*(Counter(cluster, number) for number in range(CLIENTS))) as counters:
+        weather(cluster, counters, [outrun_home], ROUNDS, in_turn(HOME))
+
+
+def test_a_home_that_needs_a_snapshot_gets_its_replies_from_restarted_members():
+    def end_round(cluster, has_snapshot):
+        restart_others(cluster)
+        cluster.links.heal()
+        wait_for(has_snapshot, 60, "a snapshot")
+    run_storm(end_round)
+
+
+def test_a_home_that_becomes_the_leader_finds_its_receipts_in_the_snapshot():
+    def end_round(cluster, has_snapshot):
+        for other in OTHERS:
+            cluster.links.cut_channel(other, HOME, FORWARD)
+            cluster.links.change(other, HOME, is_cut=False)
+        wait_for(has_snapshot, 60, "a snapshot")
+        cluster.transfer(HOME)
+        cluster.links.heal()
+    run_storm(end_round)

@@ -1,0 +1,199 @@
+"""Queues are spread over 16 shards. What concerns several of them is one transaction."""
+
+import binascii
+import collections
+import http.client
+import os
+import threading
+
+from admin import admin_json, url
+from cluster import shard_line
+from managing_queues import (ARN, PATIENCE, change, create, depth, drain, make_dead_letters, names,
+                             receive, redrive, refuse, send, sqs, start_task, wait_for_task)
+from observing import plain
+from quoin import E, Server, ask, same, wait_for
+from sqs import SqsCluster, retried
+
+SHARDS = 16
+QUEUES = ["jobs", "mail", "sales", "dead"]
+
+
+def shard_of(name):
+    return binascii.crc_hqx(name.encode(), 0) % 16384 * SHARDS // 16384
+
+
+assert len({0, *map(shard_of, QUEUES)}) == 1 + len(QUEUES)
+
+
+def last_indexes(server):
+    info = server.info("raft")
+    return [int(shard_line(info, shard)["last"]) for shard in range(SHARDS)]
+
+
+def shards_of_messages(server, client, name):
+    """Returns the shards that have got an entry for each of ten messages."""
+    before = last_indexes(server)
+    for number in range(10):
+        send(client, name, [number])
+        same(drain(client, name), [str(number)])
+    return [shard for shard, last in enumerate(last_indexes(server)) if last >= before[shard] + 10]
+
+
+def sources(client, name):
+    return sqs(client, "ListDeadLetterSourceQueues", name)["queueUrls"]
+
+
+def test_an_action_over_several_shards_may_move_to_a_helper_thread():
+    with Server(shards=SHARDS) as server, server.client(protocol=3) as client:
+        same(client("DEBUG", "LONG-WORK", 1), b"OK")
+        for name in QUEUES:
+            create(client, name)
+        change(client, "jobs", RedrivePolicy=redrive("dead", 5))
+        same((names(client), sources(client, "dead")), (sorted(QUEUES), ["jobs"]))
+
+
+def test_messages_use_only_the_shard_of_their_queue_and_the_catalog_has_all_queues():
+    with Server(shards=SHARDS) as server, server.client(protocol=3) as client:
+        for name in QUEUES:
+            create(client, name)
+        change(client, "jobs", RedrivePolicy=redrive("dead", 5))
+        change(client, "mail", RedrivePolicy=redrive("dead", 5))
+        for name in QUEUES:
+            same(shards_of_messages(server, client, name), [shard_of(name)])
+        same((names(client), sources(client, "dead")), (sorted(QUEUES), ["jobs", "mail"]))
+        change(client, "mail", RedrivePolicy=redrive("sales"))
+        sqs(client, "DeleteQueue", "jobs")
+        refuse(client, ("CreateQueue", "jobs"), "QueueDeletedRecently …")
+        refuse(client, ("CreateQueue", "new", "Attributes", "RedrivePolicy", redrive("jobs")),
+               "InvalidParameterValue …")
+        same((sources(client, "dead"), sources(client, "sales")), ([], ["mail"]))
+        send(client, "mail", "abc")
+        same([(queue["QueueName"], queue["Visible"])
+              for queue in sqs(client, "DescribeQueues")["Queues"]],
+             [("dead", 0), ("mail", 3), ("sales", 0)])
+        wait_for(lambda: "visible=3," in server.info("queues").get("queue_mail", ""), PATIENCE)
+
+
+def test_an_older_cluster_keeps_its_queues_in_the_first_shard_until_a_restore_spreads_them():
+    with Server(shards=SHARDS, cluster_version_max="0.3") as server:
+        with server.client(protocol=3) as client:
+            make_dead_letters(client, "jobs", "dead", ["a", "b"])
+        server.directives.pop("cluster-version-max")
+        with server.restart().client(protocol=3) as client:
+            wait_for(lambda: server.info("raft")["cluster_version"] != "0.3", PATIENCE)
+            same(shards_of_messages(server, client, "jobs"), [0])
+        dest = os.path.join(server.directory, "backup")
+        admin_json("backup", "-u", url(server), dest)
+        with Server(start=False, shards=SHARDS, cluster_enabled="yes") as restored:
+            admin_json("restore", dest, "--dir", restored.data, "--key-group", "none")
+            with restored.start().client(protocol=3) as client:
+                start_task(client, "dead")
+                wait_for_task(client, "dead")
+                same(sorted(drain(client, "jobs")), ["a", "b"])
+                same(shards_of_messages(restored, client, "jobs"), [shard_of("jobs")])
+
+
+def test_a_long_poll_goes_on_after_dead_letters_and_wakes_the_poll_of_their_target():
+    with Server(shards=SHARDS) as server, server.client(protocol=3) as client, \
+            server.client(protocol=3, timeout=PATIENCE) as source, \
+            server.client(protocol=3, timeout=PATIENCE) as target:
+        make_dead_letters(client, "jobs", "dead", [])
+        send(client, "jobs", ["poison"])
+        receive(client, "jobs", "VisibilityTimeout", 0)
+        target.send("SQS", "ReceiveMessage", "dead", "WaitTimeSeconds", 20)
+        source.send("SQS", "ReceiveMessage", "jobs", "WaitTimeSeconds", 20)
+        same(plain(target.read())["Messages"][0]["Body"], "poison")
+        send(client, "jobs", ["good"])
+        same(plain(source.read())["Messages"][0]["Body"], "good")
+        same(server.info("stats")["sqs_messages_moved"], "1")
+
+
+def test_a_task_returns_each_message_to_its_source_in_order():
+    fifo = [name + ".fifo" for name in QUEUES]
+    with Server(shards=SHARDS) as server, server.client(protocol=3) as client:
+        for number in range(4):
+            for name in fifo[:-1]:
+                make_dead_letters(client, name, fifo[-1], [f"{name}{number}"])
+        start_task(client, fifo[-1])
+        same(wait_for_task(client, fifo[-1])["ApproximateNumberOfMessagesMoved"], 12)
+        for name in fifo[:-1]:
+            same(drain(client, name), [f"{name}{number}" for number in range(4)])
+
+
+def test_transactions_and_scripts_use_any_queues_with_the_permissions_of_their_user():
+    with Server(shards=SHARDS) as server, server.client(protocol=3) as client:
+        for name in QUEUES:
+            create(client, name)
+        ask(client, "ACL SETUSER few on nopass +@all ~jobs ~mail ~new ~key", "OK")
+        ask(client, "AUTH few any", "OK")
+        replies = client.pipeline(
+            ("MULTI",), ("INCR", "key"), ("SQS", "SendMessage", "jobs", "MessageBody", "a"),
+            ("SQS", "CreateQueue", "new", "Attributes", "RedrivePolicy", redrive("mail")),
+            ("SQS", "ListQueues"),
+            ("SQS", "SetQueueAttributes", "jobs", "Attributes", "RedrivePolicy", redrive("dead")),
+            ("EXEC",))[-1]
+        same(plain(replies[3])["QueueUrls"], ["jobs", "mail", "new"])
+        assert replies[4].startswith(b"NOPERM"), replies
+        script = "for _, q in ipairs(ARGV) do redis.call('SQS', 'SendMessage', q, " \
+                 "'MessageBody', redis.call('GET', 'key')) end"
+        ask(client, ("EVAL", script, 0, "jobs", "mail"), None)
+        ask(client, ("EVAL", script, 0, "sales"), E("…"))
+        same((sorted(drain(client, "jobs")), drain(client, "mail")), (["1", "a"], ["1"]))
+
+
+def call(nodes, number, action, invocation, **members):
+    """Repeats a request at the next node, as an SDK behind a load balancer does."""
+    results = []
+
+    def attempt():
+        nonlocal number
+        number = number % 3 + 1
+        try:
+            with nodes.sqs(number) as client:
+                results.append(retried(client, action, invocation=invocation, **members))
+        except (OSError, http.client.HTTPException):
+            return False
+        return results
+    wait_for(attempt, PATIENCE, action)
+    return results[0]
+
+
+def test_no_message_is_lost_or_doubled_when_leaders_die_during_moves():
+    with SqsCluster(3, shards=SHARDS, forward_timeout=60000) as nodes:
+        with nodes[1].client(protocol=3, timeout=90) as client:
+            make_dead_letters(client, "jobs", "dead", [])
+            create(client, "mail")
+        bodies, failures = [str(number) for number in range(60)], []
+
+        def fail_messages(number):
+            try:
+                for body in bodies[number::2]:
+                    call(nodes, number, "SendMessage", "send" + body, QueueUrl="jobs",
+                         MessageBody=body)
+                    call(nodes, number, "ReceiveMessage", None, QueueUrl="jobs",
+                         VisibilityTimeout=0, MaxNumberOfMessages=10)
+                    progress.append(body)
+            except BaseException as failure:
+                failures.append(failure)
+
+        progress = []
+        threads = [threading.Thread(target=fail_messages, args=(number,)) for number in (0, 1)]
+        for thread in threads:
+            thread.start()
+        wait_for(lambda: len(progress) >= 10 or failures, PATIENCE)
+        victim = nodes.leader(shard_of("dead"))
+        nodes[victim].kill()
+        nodes.start(victim)
+        for thread in threads:
+            thread.join()
+        same(failures, [])
+        victim = nodes.leader(0)
+        with nodes[victim % 3 + 1].client(protocol=3, timeout=90) as client:
+            make_dead_letters(client, "jobs", "dead", [])
+            start_task(client, "dead", "DestinationArn", ARN + "mail",
+                       "MaxNumberOfMessagesPerSecond", 40)
+            wait_for(lambda: depth(client, "mail") > 0, PATIENCE)
+            nodes[victim].kill()
+            same(wait_for_task(client, "dead")["ApproximateNumberOfMessagesMoved"], len(bodies))
+            same(collections.Counter(drain(client, "mail")), collections.Counter(bodies))
+            same((depth(client, "jobs"), depth(client, "dead")), (0, 0))

@@ -1,0 +1,336 @@
+"""Producers and consumers use queues through the SDKs of AWS, while leaders and the clients' own
+nodes are killed about every second.
+
+The SDK runs in a process of its own, and reaches the nodes through a balancer, which also loses
+some responses. Only the SDK repeats requests, and each of its calls must succeed. At the end the
+queues are emptied, and History.check compares all replies.
+"""
+
+import collections
+import contextlib
+import itertools
+import json
+import random
+import select
+import socket
+import threading
+import time
+
+import pytest
+
+from options import OPTIONS
+from programs import Background, check_node_packages
+from quoin import same, wait_for
+from sqs import SqsCluster, port_of, retried
+from storm import Worker, Workload, weather
+
+KILLS = 120 if OPTIONS.soak else 6
+PATIENCE = 120          # seconds; it only ends a test that has failed
+LOST_RESPONSES = 0.05   # their share
+RECEIPTS_MAX = 2        # maxReceiveCount
+CLOCK_SECONDS = 0.01    # The server rounds times to milliseconds.
+STANDARD, FIFO, DEAD = "jobs", "jobs.fifo", "dead"
+PRODUCERS = (STANDARD, STANDARD, FIFO, FIFO)
+CONSUMERS = (STANDARD, STANDARD, STANDARD, FIFO, FIFO, FIFO, DEAD)
+
+
+class Balancer:
+    """Passes each connection to any node that runs."""
+
+    def __init__(self, nodes):
+        self.ports = [port_of(server) for server in nodes.servers.values()]
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.endpoint = f"http://127.0.0.1:{self.listener.getsockname()[1]}"
+        self.share_lost = LOST_RESPONSES
+        self.lost = 0
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def close(self):
+        self.listener.shutdown(socket.SHUT_RDWR)
+        self.listener.close()
+
+    def accept(self):
+        with contextlib.suppress(OSError):
+            while True:
+                client, _ = self.listener.accept()
+                threading.Thread(target=self.serve, args=(client,), daemon=True).start()
+
+    def serve(self, client):
+        with client, contextlib.suppress(OSError), \
+                socket.create_connection(("127.0.0.1", random.choice(self.ports))) as node:
+            for end in (client, node):
+                end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            previous = None
+            while True:
+                source = select.select([client, node], [], [])[0][0]
+                data = source.recv(1 << 16)
+                if not data:
+                    return
+                if source is node and previous is client and random.random() < self.share_lost:
+                    self.lost += 1
+                    return
+                (client if source is node else node).sendall(data)
+                previous = source
+
+
+# --- What the clients have seen -------------------------------------------------------------------
+
+class Delivery:
+    """One message in the reply to a receive. The times are from the clock of the nodes."""
+
+    def __init__(self, queue, message, earlier, asked, seconds):
+        self.queue, self.body, self.id = queue, message["Body"], message["MessageId"]
+        self.handle = message["ReceiptHandle"]
+        self.receipts = int(message["Attributes"]["ApproximateReceiveCount"])
+        self.earlier = earlier                  # the bodies before it in the same reply
+        self.asked, self.replied = asked, time.time()
+        self.hidden_until = asked + seconds     # 0 after a release
+        self.delete = None                      # (asked, replied) of a delete that has succeeded
+
+    def __repr__(self):
+        return repr({name: value for name, value in vars(self).items() if name != "handle"})
+
+
+def is_poison(body):
+    """No consumer of the standard queue deletes such a message."""
+    return body.endswith("7")
+
+
+class History:
+    def __init__(self):
+        self.sent = {}  # body -> (queue, group, MessageId), in the order of each group
+        self.deliveries = []
+
+    def check(self):
+        by_body = collections.defaultdict(list)
+        for delivery in sorted(self.deliveries, key=lambda one: one.receipts):
+            by_body[delivery.body].append(delivery)
+        same(by_body.keys() - self.sent.keys(), set())
+        for body, (queue, _, sent_id) in self.sent.items():
+            deliveries = by_body[body]
+            assert deliveries and deliveries[-1].delete, f"{body} is lost: {deliveries}"
+            assert {one.id for one in deliveries} == {sent_id}, f"{body} is doubled: {deliveries}"
+            self.check_queues(queue, deliveries)
+            for first, second in itertools.combinations(deliveries, 2):
+                self.check_repetition(first, second)
+        self.check_groups(by_body)
+
+    @staticmethod
+    def check_queues(queue, deliveries):
+        """Only the standard queue has a redrive policy."""
+        for one in deliveries:
+            is_dead = queue == STANDARD and one.receipts > RECEIPTS_MAX
+            assert one.queue == (DEAD if is_dead else queue), f"in the wrong queue: {deliveries}"
+
+    @staticmethod
+    def check_repetition(first, second):
+        """A late delete also succeeds if its message has moved to the dead-letter queue."""
+        assert first.receipts < second.receipts, f"one receipt for two receives: {first}, {second}"
+        assert second.replied + CLOCK_SECONDS >= first.hidden_until, \
+            f"delivered within the visibility timeout: {first}, {second}"
+        if first.delete:
+            is_late = first.delete[1] + CLOCK_SECONDS >= first.hidden_until
+            assert is_late and (first.queue != second.queue or second.asked <= first.delete[1]), \
+                f"delivered after its delete: {first}, {second}"
+
+    def check_groups(self, by_body):
+        """A message of a FIFO group comes after the delete of its predecessor, or with it."""
+        last = {}
+        for body, (queue, group, _) in self.sent.items():
+            for one in by_body[body] if queue == FIFO and group in last else ():
+                deleted = min(other.delete[0] for other in by_body[last[group]] if other.delete)
+                assert last[group] in one.earlier or deleted <= one.replied, \
+                    f"{one} overtakes {by_body[last[group]]}"
+            last[group] = body
+
+
+# --- Clients --------------------------------------------------------------------------------------
+
+class Caller(Worker):
+    """Has one connection to the process of the SDK."""
+
+    def __init__(self, storm, connection, queue):
+        super().__init__(f"{queue} {connection.fileno()}")
+        self.storm, self.connection, self.queue = storm, connection, queue
+        self.lines = connection.makefile()
+
+    def call(self, action, **members):
+        members["QueueUrl"] = self.storm.urls[self.queue]
+        self.connection.sendall(json.dumps([action, members]).encode() + b"\n")
+        result = json.loads(self.lines.readline())
+        assert "Error" not in result, f"{action}: {result}"
+        return result
+
+
+class Producer(Caller):
+    pause = 0.1
+
+    def step(self):
+        entries = [{"Id": str(i), "MessageBody": f"m{next(self.storm.numbers)}"}
+                   for i in range(random.randint(1, 10))]
+        for entry in entries if self.queue == FIFO else ():
+            entry |= {"MessageGroupId": f"{self.ident}-{random.randrange(4)}",
+                      "MessageDeduplicationId": entry["MessageBody"]}
+        if len(entries) == 1:
+            results = [{"Id": entries[0].pop("Id"), **self.call("SendMessage", **entries[0])}]
+        else:
+            results = self.call("SendMessageBatch", Entries=entries)["Successful"]
+        same([int(result["Id"]) for result in results], list(range(len(entries))))
+        for entry, result in zip(entries, results):
+            self.storm.history.sent[entry["MessageBody"]] = \
+                (self.queue, entry.get("MessageGroupId"), result["MessageId"])
+
+
+class Consumer(Caller):
+    def step(self):
+        """In calm weather, the timeout is so long that even a slow machine deletes in time."""
+        seconds, asked = 20 if self.storm.is_calm else 2, time.time()
+        messages = self.call("ReceiveMessage", MaxNumberOfMessages=random.randint(5, 10),
+                             VisibilityTimeout=seconds, WaitTimeSeconds=1,
+                             AttributeNames=["ApproximateReceiveCount"]).get("Messages", [])
+        bodies = [message["Body"] for message in messages]
+        deliveries = [Delivery(self.queue, message, bodies[:i], asked, seconds)
+                      for i, message in enumerate(messages)]
+        self.storm.history.deliveries += deliveries
+        fate = 1 if self.storm.is_calm else random.random()
+        if fate < 0.05:  # The consumer has died.
+            return
+        released = [one for one in deliveries
+                    if fate < 0.15 or (self.queue == STANDARD and is_poison(one.body))]
+        self.release(released)
+        self.delete([one for one in deliveries if one not in released])
+
+    def call_batch(self, action, deliveries, **members):
+        """Returns the deliveries whose entries have succeeded."""
+        entries = [{"Id": str(i), "ReceiptHandle": one.handle, **members}
+                   for i, one in enumerate(deliveries)]
+        results = self.call(action, Entries=entries).get("Successful", []) if entries else []
+        return [deliveries[int(result["Id"])] for result in results]
+
+    def release(self, deliveries):
+        for one in deliveries:
+            one.hidden_until = 0
+        self.call_batch("ChangeMessageVisibilityBatch", deliveries, VisibilityTimeout=0)
+
+    def delete(self, deliveries):
+        """Only in a FIFO queue does a handle expire."""
+        asked = time.time()
+        for one in self.call_batch("DeleteMessageBatch", deliveries):
+            one.delete = (asked, time.time())
+        for one in deliveries:
+            is_late = time.time() + CLOCK_SECONDS >= one.hidden_until
+            assert one.delete or (self.queue == FIFO and is_late), f"not deleted: {one}"
+
+
+class Queues(Workload):
+    """Between two kills, each client completes a step. A request that is under way at two deaths
+    may be taken for their cause, and is then refused."""
+
+    steps = 1
+
+    def __init__(self, nodes, listener):
+        self.nodes = nodes
+        self.history = History()
+        self.numbers = itertools.count()
+        self.is_calm = False
+        self.urls = create_queues(nodes)
+        self.producers = [Producer(self, listener.accept()[0], queue) for queue in PRODUCERS]
+        self.consumers = [Consumer(self, listener.accept()[0], queue) for queue in CONSUMERS]
+        super().__init__(*self.producers, *self.consumers)
+
+    def finish(self):
+        """Messages only move towards the dead-letter queue, so it is the last to become empty."""
+        self.is_calm = True
+        self.stop(*self.producers)
+        for url in (self.urls[queue] for queue in (STANDARD, FIFO, DEAD)):
+            with self.nodes.sqs(1) as sqs:
+                self.wait_for(lambda: depth(sqs, url) == 0, f"an empty {url}")
+        self.stop(*self.consumers)
+        same(self.nodes.running(), [1, 2, 3])
+        self.history.check()
+
+
+def create_queues(nodes):
+    policy = {"deadLetterTargetArn": f"arn:aws:sqs:us-east-1:000000000000:{DEAD}",
+              "maxReceiveCount": RECEIPTS_MAX}
+    queues = {DEAD: {}, STANDARD: {"RedrivePolicy": json.dumps(policy)},
+              FIFO: {"FifoQueue": "true"}}
+    with nodes.sqs(1) as sqs:
+        return {name: retried(sqs, "CreateQueue", QueueName=name, Attributes=attributes)["QueueUrl"]
+                for name, attributes in queues.items()}
+
+
+def depth(sqs, url):
+    found = retried(sqs, "GetQueueAttributes", QueueUrl=url, AttributeNames=["All"])["Attributes"]
+    return sum(int(found[f"ApproximateNumberOfMessages{kind}"]) for kind in ("", "NotVisible"))
+
+
+def kill_within_a_second(cluster, node, _draw):
+    begin = time.monotonic()
+    cluster.restart(node)
+    time.sleep(max(0, begin + 1 - time.monotonic()))  # the rate of the faults
+
+
+def mostly_the_leader():
+    """Each node is the home of some clients."""
+    turns = itertools.cycle([True, True, False])
+    return lambda cluster, draw: \
+        cluster.leader() if next(turns) else draw.choice(cluster.followers(cluster.leader()))
+
+
+def use_queues(*program):
+    with SqsCluster(3, shards=1, cluster_enabled="yes") as nodes, \
+            contextlib.closing(Balancer(nodes)) as balancer, \
+            socket.create_server(("127.0.0.1", 0)) as listener, \
+            Background(*program, balancer.endpoint, listener.getsockname()[1],
+                       len(PRODUCERS + CONSUMERS)):
+        listener.settimeout(PATIENCE)
+        with Queues(nodes, listener) as queues:
+            weather(nodes, queues, [kill_within_a_second], KILLS, mostly_the_leader())
+            balancer.share_lost = 0
+        deliveries = queues.history.deliveries
+        print(f"{KILLS} kills, {balancer.lost} lost responses, "
+              f"{len(queues.history.sent)} messages, {len(deliveries)} deliveries, "
+              f"{sum(one.queue == DEAD for one in deliveries)} of them dead letters")
+
+
+def test_no_message_of_boto3_is_lost_doubled_early_or_out_of_order():
+    use_queues("/usr/bin/python3", "sqs_calls.py")
+
+
+@pytest.mark.soak
+def test_no_message_of_the_sdk_for_javascript_is_lost_doubled_early_or_out_of_order():
+    check_node_packages()
+    use_queues("node", "sqs_calls.mjs")
+
+
+@pytest.mark.first
+def test_a_retry_gets_the_first_answer_after_the_home_has_died_and_the_queue_has_changed():
+    with SqsCluster(3, shards=1, cluster_enabled="yes") as nodes:
+        url = create_queues(nodes)[STANDARD]
+        home, other = {1, 2, 3} - {nodes.leader()}
+        call = {"QueueUrl": url, "invocation": "send",
+                "Entries": [{"Id": name, "MessageBody": name * 2000} for name in "ab"]}
+        with nodes.sqs(home) as first, nodes.sqs(other) as sqs:
+            def is_stored():
+                first.close()  # Its response is never read.
+                first.send(first.request("SendMessageBatch", **call))
+                return depth(sqs, url) > 0
+            wait_for(is_stored, PATIENCE, "the batch")
+            nodes[home].kill()
+            messages = retried(sqs, "ReceiveMessage", QueueUrl=url, MaxNumberOfMessages=10,
+                               VisibilityTimeout=600, invocation="receive")["Messages"]
+            same(len(messages), 2)
+            for message in messages:
+                retried(sqs, "DeleteMessage", QueueUrl=url, ReceiptHandle=message["ReceiptHandle"])
+            retried(sqs, "SetQueueAttributes", QueueUrl=url,
+                    Attributes={"MaximumMessageSize": "1024"})
+        for number in nodes.running():
+            nodes[number].kill()
+        nodes.start(1, 2, 3)
+        for number in (1, 2, 3):
+            with nodes.sqs(number) as sqs:
+                answer = retried(sqs, "SendMessageBatch", **call)
+                same({one["Id"]: one["MessageId"] for one in answer["Successful"]},
+                     {one["Body"][0]: one["MessageId"] for one in messages})
+                same((answer.get("Failed", []), depth(sqs, url)), ([], 0))

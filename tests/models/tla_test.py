@@ -1,0 +1,26 @@
+"""The models of tla/, and traces of the C code against them (tla/README.md)."""
+
+import pytest
+
+import tap
+from options import OPTIONS, built
+
+pytestmark = pytest.mark.timeout(1200)
+
+
+@pytest.mark.repeats_others
+def test_each_model_finds_what_its_row_says():
+    tap.check("tla/check", computes=True)
+
+
+@pytest.mark.repeats_others
+def test_the_output_of_tlc_is_understood():
+    tap.check("tla/tlc_test.mjs")
+
+
+@pytest.mark.parametrize("model, program, soak_seeds", [
+    ("SnapshotOrdering", "durable_trace", 8), ("Forwarding", "forward_trace", 30),
+    ("Transactions", "txn_trace", 30)])
+def test_the_model_allows_what_the_code_does(model, program, soak_seeds):
+    seeds = [f"{OPTIONS.seed}:{soak_seeds}"] if OPTIONS.soak else []
+    tap.check("tla/trace", model, built(f"faults/{program}"), *seeds, computes=True)

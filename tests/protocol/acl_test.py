@@ -1,0 +1,196 @@
+"""ACL users: rules, permissions, logins; alone, after restarts, and on three nodes.
+"""
+
+import os
+
+import pytest
+
+from cluster import Cluster
+from quoin import E, Server, ask, asks, same, wait_for
+from resp import ConnectionClosed, Error
+
+PW = "30c952fab122c3f9759f02a6d95c3758b246b4fee239957b2d4fee46e26170c4"  # sha256 of "pw"
+WRONG = E("WRONGPASS invalid username-password pair or user is disabled.")
+NO_KEY = E("NOPERM No permissions to access a key")
+NO_CHANNEL = E("NOPERM No permissions to access a channel")
+
+
+def no_command(name, user="anna"):
+    return E(f"NOPERM User {user} has no permissions to run the '{name}' command")
+
+
+def anna(r, *rules):
+    same(r("ACL", "SETUSER", "anna", "reset", "on", ">pw", *rules), b"OK")
+
+
+def test_rules_are_shown_as_they_hold(r):
+    anna(r, "~k*", "%R~r*", "%W~w*", "%RW~b*", "&c*", "+get", "+@string", "-@dangerous",
+         "+config|get", "+select|0")
+    found = r("ACL", "GETUSER", "anna")
+    same(found[:10], [b"flags", [b"on", b"sanitize-payload"], b"passwords", [PW.encode()],
+                      b"commands", b"-@all +get +@string -@dangerous +config|get +select|0",
+                      b"keys", b"~k* %R~r* %W~w* ~b*", b"channels", b"&c*"])
+    same(r("ACL", "SETUSER", "anna", "(+set", "~x)", "-config"), b"OK")
+    same(r("ACL", "LIST")[0],
+         f"user anna on sanitize-payload #{PW} ~k* %R~r* %W~w* ~b* resetchannels &c* -@all +get "
+         "+@string -@dangerous +select|0 -config (~x resetchannels -@all +set)".encode())
+    asks(r, ("ACL USERS", [b"anna", b"default"]), ("ACL GETUSER nobody", None),
+         ("ACL WHOAMI", b"default"), ("ACL DELUSER anna nobody", 1), ("ACL USERS", [b"default"]))
+
+
+def test_bad_rules_change_nothing(r):
+    anna(r)
+    before = r("ACL", "LIST")
+    begin = "ERR Error in ACL SETUSER modifier "
+    asks(r, ("ACL SETUSER anna +get foo", E(begin + "'foo': Syntax error")),
+         ("ACL SETUSER anna +nosuch",
+          E(begin + "'+nosuch': Unknown command or category name in ACL")),
+         ("ACL SETUSER anna <no", E(begin + "'<no': The password you are trying to remove from "
+                                    "the user does not exist")),
+         ("ACL SETUSER anna (+get",
+          E("ERR Unmatched parenthesis in acl selector starting at '(+get'.")),
+         (("ACL", "SETUSER", "a b"), E("ERR Usernames can't contain spaces or null characters")),
+         ("ACL DELUSER default", E("ERR The 'default' user cannot be removed")))
+    same(r("ACL", "LIST"), before)
+
+
+def test_the_rules_of_a_user_decide_its_permissions(r, s):
+    anna(r, "+@all", "-get", "~a*", "%R~ro*", "resetchannels", "&ch*")
+    asks(s, ("AUTH anna no", WRONG),
+         ("AUTH anna pw", "OK"), ("ACL WHOAMI", b"anna"), ("SET a 1", "OK"),
+         ("GET a", no_command("get")), ("SET b 1", NO_KEY), ("MSET a1 1 b1 1", NO_KEY),
+         ("STRLEN ro", 0), ("APPEND ro x", NO_KEY), ("COPY ro a2", 0), ("COPY a ro", NO_KEY),
+         ("PUBLISH foo x", NO_CHANNEL), ("PUBLISH chx x", 0), ("PSUBSCRIBE ch?", NO_CHANNEL),
+         ("MULTI", "OK"), ("SET b 1", NO_KEY),
+         ("EXEC", E("EXECABORT Transaction discarded because of previous errors.")))
+    reply = s("EVAL", "return redis.call('get', 'a')", 0)
+    assert reply.startswith(b"ERR ACL failure in script: User anna has no permissions"), reply
+    same(s("EVAL", "return {redis.acl_check_cmd('get', 'a'), redis.acl_check_cmd('set', 'a', 1)}",
+           0), [None, 1])
+    asks(s, ("SORT x BY w_*", NO_KEY),
+         ("SORT a1 GET a*",
+          E("ERR GET option of SORT denied due to insufficient ACL permissions.")))
+    anna(r, "+get", "(~x +set)")
+    asks(s, ("GET x", NO_KEY), ("SET x 1", "OK"), ("PING", no_command("ping")))
+
+
+def test_denials_are_logged(r, s):
+    same(r("ACL", "LOG", "RESET"), b"OK")
+    anna(r, "+set", "~a")
+    asks(s, ("AUTH anna no", WRONG),
+         ("AUTH anna pw", "OK"), ("GET a", no_command("get")), ("GET a", no_command("get")),
+         ("SET b 1", NO_KEY))
+    log = [dict(zip(entry[::2], entry[1::2])) for entry in r("ACL", "LOG")]
+    same([(entry[b"count"], entry[b"reason"], entry[b"context"], entry[b"object"],
+           entry[b"username"]) for entry in log],
+         [(1, b"key", b"toplevel", b"b", b"anna"), (2, b"command", b"toplevel", b"get", b"anna"),
+          (1, b"auth", b"toplevel", b"AUTH", b"anna")])
+    same(len(r("ACL", "LOG", 1)), 1)
+    asks(r, ("ACL LOG RESET", "OK"), ("ACL LOG", []))
+
+
+@pytest.mark.quoin_only
+def test_a_denied_client_cannot_fill_the_memory(r, s):
+    anna(r, "+get", "~a")
+    asks(s, ("AUTH anna pw", "OK"), ("GET " + "b" * 10000, NO_KEY))
+    entry = r("ACL", "LOG", 1)[0]
+    same(len(entry[entry.index(b"object") + 1]), 4096)
+    ask(r, "ACL LOG RESET", "OK")
+
+
+def test_revoked_permissions_close_connections(r, s, t):
+    anna(r, "+@all", "~*", "&news")
+    same((s("AUTH", "anna", "pw"), t("AUTH", "anna", "pw")), (b"OK", b"OK"))
+    same(s("SUBSCRIBE", "news"), [b"subscribe", b"news", 1])
+    same(r("ACL", "SETUSER", "anna", "resetchannels"), b"OK")
+    is_closed(s)
+    ask(t, "ACL WHOAMI", b"anna")
+    ask(r, "ACL DELUSER anna", 1)
+    is_closed(t)
+
+
+def is_closed(client):
+    try:
+        assert not client("PING"), "still open"
+    except (ConnectionClosed, OSError):
+        pass
+
+
+@pytest.mark.quoin_only
+def test_users_survive_everything():
+    with Server() as server:
+        with server.client() as r:
+            anna(r, "+get", "~k")
+            same(r("ACL", "SETUSER", "bob"), b"OK")
+            asks(r, ("ACL DELUSER bob", 1), ("FLUSHALL", "OK"))
+            before = r("ACL", "LIST")
+        for hard in (False, True):
+            server.restart(hard=hard)
+            with server.client() as r:
+                same(r("ACL", "LIST"), before)
+                asks(r, ("AUTH anna pw", "OK"), ("GET k", None), ("GET x", NO_KEY))
+
+
+@pytest.mark.quoin_only
+def test_users_come_from_the_configuration_and_from_a_file():
+    with Server(user="anna on >pw +get ~k", requirepass="secret") as server:
+        with server.client() as r:
+            asks(r, ("PING", E("NOAUTH Authentication required.")), ("AUTH secret", "OK"),
+                 ("PING", "PONG"), ("AUTH anna pw", "OK"), ("GET x", NO_KEY),
+                 ("AUTH default secret", "OK"), ("ACL DELUSER anna", 1),
+                 ("AUTH anna pw", WRONG), ("ACL SETUSER default >other", "OK"),
+                 ("AUTH other", "OK"))
+    with Server(start=False) as server:
+        path = os.path.join(server.directory, "users.acl")
+        with open(path, "w", encoding="ascii") as file:
+            file.write("# people\nuser anna on nopass +@all ~*\n\n")
+        server.directives["aclfile"] = path
+        server.start()
+        with server.client() as r:
+            asks(r, ("ACL USERS", [b"anna", b"default"]), ("ACL SETUSER bob on", "OK"),
+                 ("ACL SAVE", "OK"), ("ACL DELUSER anna bob", 2), ("ACL LOAD", "OK"),
+                 ("ACL USERS", [b"anna", b"bob", b"default"]))
+            with open(path, "a", encoding="ascii") as file:
+                file.write("user carl +nosuch\n")
+            reply = r("ACL", "LOAD")
+            assert isinstance(reply, Error) and b"users.acl:4: '+nosuch'" in reply, reply
+            ask(r, "ACL USERS", [b"anna", b"bob", b"default"])
+
+
+@pytest.mark.quoin_only
+def test_a_password_that_would_be_lost_at_a_restart_is_refused():
+    with Server(requirepass="one") as server:
+        with server.client() as r:
+            asks(r, ("AUTH one", "OK"), ("CONFIG SET requirepass two", "OK"), ("AUTH two", "OK"),
+                 ("ACL SETUSER default resetpass >three", "OK"))
+            reply = r("CONFIG", "SET", "requirepass", "four")
+            assert isinstance(reply, Error) and b"ACL SETUSER default resetpass" in reply, reply
+        server.restart()
+        with server.client() as r:
+            asks(r, ("AUTH one", WRONG), ("AUTH three", "OK"))
+        assert "ACL user default: the rules and passwords of ACL SETUSER" in server.log()
+
+
+def test_config_set_of_another_directive_does_not_restore_requirepass():
+    with Server(requirepass="old") as server, server.client() as r:
+        asks(r, ("AUTH old", "OK"), ("ACL SETUSER default resetpass >new", "OK"),
+             ("CONFIG SET timeout 0", "OK"), ("AUTH old", WRONG), ("AUTH new", "OK"))
+
+
+@pytest.mark.quoin_only
+def test_a_change_holds_on_every_node_when_it_is_answered():
+    with Cluster(3) as nodes:
+        clients = [nodes[number].client() for number in nodes.running()]
+        for turn in range(5):
+            same(nodes.on_leader("ACL", "SETUSER", "anna", "on", "nopass", "~*", "+get"), b"OK")
+            same([c("AUTH", "anna", "x") for c in clients], [b"OK"] * 3)
+            same(nodes.on_leader("ACL", "SETUSER", "anna", "-get"), b"OK")
+            same([c("GET", "k") for c in clients], [no_command("get").encode()] * 3)
+            same([c("AUTH", "default", "x") for c in clients], [b"OK"] * 3)
+        leader = nodes.leader()
+        nodes[leader].kill()
+        wait_for(lambda: nodes.leader() not in (None, leader), 30, "another leader")
+        same(nodes.on_leader("ACL", "SETUSER", "bob", "on"), b"OK")
+        nodes.start(leader)
+        with nodes[leader].client() as back:
+            wait_for(lambda: back("ACL", "USERS") == [b"anna", b"bob", b"default"], 30, "the users")

@@ -1,0 +1,63 @@
+"""The house style, as far as a tool can check it: `make tidy`, and more in `make test-full`."""
+
+import os
+import subprocess
+
+import pytest
+
+import checks
+from exceptions import read_exceptions, split_by_exceptions
+from options import BUILD, ROOT, built
+from tree import Tree
+
+EXCEPTIONS = "tests/tidy/exceptions.txt"
+
+
+@pytest.fixture(scope="module")
+def tree():
+    built("quoin-server")  # Its object files show the calls.
+    return Tree(ROOT, BUILD)
+
+
+def expect_silence(*words):
+    done = subprocess.run(words, cwd=ROOT, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          text=True, preexec_fn=lambda: os.nice(19))
+    if done.returncode != 0:
+        pytest.fail(done.stdout, pytrace=False)
+
+
+@pytest.mark.parametrize("check", [
+    pytest.param(check, id=check.__name__, marks=checks.marks_of(check))
+    for check in checks.CHECKS])
+def test_the_rule_holds(tree, check):
+    """An exception that nothing needs any more is a failure, too."""
+    exceptions, used = read_exceptions(tree.read(EXCEPTIONS)), set()
+    left = split_by_exceptions(check.__name__, check(tree), exceptions, used)
+    left += [f"{EXCEPTIONS}:{line}: nothing needs it" for key, line in exceptions.items()
+             if key[0] == check.__name__ and key not in used]
+    if left:
+        pytest.fail("\n".join(left), pytrace=False)
+
+
+def test_each_exception_names_a_rule(tree):
+    named = {check for check, _, _ in read_exceptions(tree.read(EXCEPTIONS))}
+    assert named <= {check.__name__ for check in checks.CHECKS}
+
+
+def test_flake8_accepts_the_python_sources(tree):
+    expect_silence("flake8", *(path for path in tree.paths if path.endswith(".py")),
+                   *tree.scripts("python3"))
+
+
+def test_shellcheck_accepts_the_shell_scripts(tree):
+    expect_silence("shellcheck", *(path for path in tree.paths if path.endswith(".sh")),
+                   *tree.scripts("(ba)?sh"))
+
+
+@pytest.mark.full
+@pytest.mark.timeout(1200)
+def test_clang_tidy_accepts_the_c_sources(tree):
+    flags = subprocess.run(["make", "-s", "cflags", "CC=clang"], cwd=ROOT, check=True,
+                           capture_output=True, text=True).stdout.split()
+    expect_silence("clang-tidy", "--quiet", *(path for path in tree.paths if path.endswith(".c")),
+                   "--", *flags)

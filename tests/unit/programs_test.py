@@ -1,0 +1,22 @@
+"""Runs the programs of this folder, which use cmocka. -k finds one by the names of its tests."""
+
+import pytest
+
+import tap
+from options import built
+
+SLOW = ["config_rewrite_test", "exec_changes_test", "exec_paging_test", "exec_part_property_test",
+        "script_engine_test", "value_property_test"]
+
+
+@pytest.mark.parametrize("name", tap.programs("unit/*_test.c",
+                                              **dict.fromkeys(SLOW, [pytest.mark.full])))
+def test_unit(name):
+    tap.check(built(f"unit/{name}"))
+
+
+@pytest.mark.full
+@pytest.mark.repeats_others
+@pytest.mark.parametrize("name", tap.programs("unit/*_test.c"))
+def test_with_address_sanitizer(name):
+    tap.check(built(f"unit/{name}", "asan"))
