@@ -31,7 +31,7 @@ whole = $(if $1,BUILD=$(BUILD)/$1 $(SETTINGS.$1))
 
 # About 200 programs are linked, and gold needs half of the time of the default linker. mold 1.10 is
 # faster still, but makes programs that do not load if all their thread-local data are zero.
-LINKER    := $(if $(SANITIZE),,$(if $(shell command -v ld.gold),-fuse-ld=gold))
+LINKER    := $(if $(filter gcc,$(CC)),$(if $(shell command -v ld.gold),-fuse-ld=gold))
 TEST_LIBS := $(LINKER) $(call libs,cmocka) $(LIBS)
 wrap       = $(addprefix -Xlinker --wrap=,$1)
 
@@ -116,7 +116,7 @@ in_variant = $(MAKE) -s WERROR=1 $(call whole,$1) $(2:$(BUILD)/%=$(BUILD)/$(if $
 
 # For pytest, if it is started by hand: NAMES are paths below $(BUILD).
 programs:
-	@$(call in_variant,$(VARIANT),$(NAMES:%=$(BUILD)/%))
+	+@$(call in_variant,$(VARIANT),$(NAMES:%=$(BUILD)/%))
 
 # --- The tiers ---------------------------------------------------------------------------------
 
@@ -141,14 +141,14 @@ test: ## every feature once, within ten minutes; ends with "N passed, N failed"
 test-full: ## all that `make test` leaves out, within forty minutes
 	@deps/install headers
 	@utils/run build "the tests" $(MAKE) WERROR=1 deps-full programs-full
-	@utils/run build "with AddressSanitizer" $(call in_variant,asan,$(UNIT))
+	+@utils/run build "with AddressSanitizer" $(call in_variant,asan,$(UNIT))
 	@$(PYTEST) -n $(JOBS) --tier full $(ARGS)
 
 soak: ## drawn tests and seeds for MINUTES=60 after the build, also under sanitizers
 	@deps/install full
 	@utils/run build "the tests" $(MAKE) WERROR=1 programs-full
-	@utils/run build "with AddressSanitizer" $(call in_variant,asan,$(SERVERS) $(FUZZ) $(SIM))
-	@utils/run build "with ThreadSanitizer" $(call in_variant,tsan,$(SERVERS))
+	+@utils/run build "with AddressSanitizer" $(call in_variant,asan,$(SERVERS) $(FUZZ) $(SIM))
+	+@utils/run build "with ThreadSanitizer" $(call in_variant,tsan,$(SERVERS))
 	@$(PYTHON) tests/soak --minutes $(MINUTES) $(ARGS)
 
 tidy: deps-test $(BUILD)/quoin-server ## the house style and the structure, as far as a tool can check them
@@ -165,7 +165,7 @@ LCOV     := lcov --quiet --rc lcov_branch_coverage=1 --rc 'lcov_excl_br_line=ASS
 coverage: ## lines and branches that unit, property and simulator tests reach, by folder
 	@deps/install coverage
 	@find $(BUILD)/coverage -name '*.gcda' -delete 2>/dev/null || true
-	@$(call in_variant,coverage,$(UNIT) $(SIM))
+	+@$(call in_variant,coverage,$(UNIT) $(SIM))
 	@$(PYTEST) -n $(CPUS) --variant coverage --timeout 1200 tests/unit tests/sim -k 'test_unit or laws and not seeds' || \
 	    echo "tests failed, so the figures below are too low"
 	@$(LCOV) --capture --directory $(BUILD)/coverage --output-file $(COVERAGE) 2>/dev/null

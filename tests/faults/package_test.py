@@ -173,6 +173,10 @@ def test_the_package_names_the_sources_that_are_compiled_in():
     assert re.fullmatch(expected, sources), sources
 
 
+def test_lintian_finds_no_error():
+    run("lintian", "--allow-root", "--fail-on", "error", "--tag-display-limit", 0, package())
+
+
 def test_the_manual_pages_have_every_directive_and_option():
     tree = f"{MEMORY}/manuals"
     run("dpkg-deb", "--extract", package(), tree)
