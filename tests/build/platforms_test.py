@@ -41,10 +41,9 @@ def check_syntax(compiler, *flags):
     assert SOURCES and done.returncode == 0, done.stderr[:8000]
 
 
-@pytest.mark.timeout(600)
-def test_clang_has_no_warning_about_the_programs_or_the_tests(tmp_path):
-    lines = make("objects", f"BUILD={tmp_path}", "CC=clang", "CFLAGS=-fsyntax-only", "WERROR=1")
-    assert {f"CC {source}" for source in SOURCES} < set(lines)
+def test_clang_has_no_warning_about_the_programs():
+    """tidy/style_test.py shows the same for the tests."""
+    check_syntax("clang")
 
 
 def test_the_programs_compile_against_musl(library_headers):

@@ -327,6 +327,7 @@ def test_a_follower_refuses_changes_inside_a_transaction():
 
 def test_the_last_of_the_shared_nodes_is_stopped():
     nodes().stop()
+    nodes.cache_clear()
 
 
 # --- One shard: changes of leaders ---

@@ -160,3 +160,4 @@ def test_a_connection_reads_its_own_writes_while_its_node_gains_and_loses_the_le
 
 def test_the_nodes_are_stopped():
     nodes().stop()
+    nodes.cache_clear()

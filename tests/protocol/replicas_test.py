@@ -303,6 +303,8 @@ def test_linearizable_reads_of_followers_show_every_committed_write():
 @pytest.mark.full
 def test_a_follower_without_a_leader_answers_no_reads_after_a_while():
     """On a busy machine, a part of the limit may have passed before the measurement begins."""
+    same(nodes().on_leader("SET", "{a}linear", 199), b"OK")
+    nodes().wait_until_equal()
     wait_for(lambda: seconds_of_reads_without_a_leader() > 0.3, 30, "reads for most of the limit")
 
 
@@ -329,6 +331,7 @@ def seconds_of_reads_without_a_leader():
 
 def test_the_nodes_are_stopped():
     nodes().stop()
+    nodes.cache_clear()
 
 
 # --- Several shards, and clients without the cluster protocol ---

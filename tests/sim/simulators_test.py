@@ -45,7 +45,7 @@ def test_forwarding_keeps_its_laws_with_more_seeds():
 @pytest.mark.full
 @pytest.mark.repeats_others
 def test_whole_nodes_keep_their_laws_with_more_seeds():
-    simulate("sim/sim_node", 260, skipped=40)
+    simulate("sim/sim_node", 110, skipped=40)
 
 
 @pytest.mark.soak

@@ -57,7 +57,8 @@ def test_shellcheck_accepts_the_shell_scripts(tree):
 @pytest.mark.full
 @pytest.mark.timeout(1200)
 def test_clang_tidy_accepts_the_c_sources(tree):
+    """It also has the warnings of clang. Two programs of faults/ need the planted bugs."""
     flags = subprocess.run(["make", "-s", "cflags", "CC=clang"], cwd=ROOT, check=True,
                            capture_output=True, text=True).stdout.split()
     expect_silence("clang-tidy", "--quiet", *(path for path in tree.paths if path.endswith(".c")),
-                   "--", *flags)
+                   "--", *flags, "-DNODE_MUTANTS")

@@ -13,8 +13,9 @@ from options import MODES, OPTIONS
 
 TIERS = ("first", "full", "soak")
 FULL_FOLDERS = ("faults", "clients", "models")  # The others are in the first tier.
-CLIENT_FOLDERS = ("protocol", "clients")
-CLIENT_MODES = {"direct": "first", "follower": "full", "shards": "full"}
+CLIENT_MODES = {"protocol": {"direct": "first", "follower": "full", "shards": "full"},
+                "clients": {"direct": "first", "follower": "soak", "shards": "full"}}
+CLIENT_FOLDERS = tuple(CLIENT_MODES)
 SHARED_SERVER = "server"
 
 
@@ -24,7 +25,7 @@ def folder_of(node):
 
 def modes_of(node):
     """mode -> tier."""
-    modes = dict(CLIENT_MODES) if folder_of(node) in CLIENT_FOLDERS else {"direct": "first"}
+    modes = dict(CLIENT_MODES.get(folder_of(node), {"direct": "first"}))
     for marker in reversed(list(node.iter_markers("modes"))):
         modes |= marker.kwargs
     return {mode: tier for mode, tier in modes.items() if tier}
