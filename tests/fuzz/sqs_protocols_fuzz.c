@@ -84,13 +84,14 @@ static void encode(struct bytes reply, bool is_json, bool is_valid_sample)
     struct sqs_response response;
     sqs_encode(&recipient, reply, &response);
     ASSERT(!is_valid_sample || response.status == 200);
+    bool is_xml = strcmp(response.type, "text/xml") == 0;
+    ASSERT(is_xml || is_json_object(buf_bytes(&response.body), JSON_TOKENER_VALIDATE_UTF8));
     for (size_t i = 0; i < response.body.size; i++) {
         uint8_t byte = response.body.data[i];
         ASSERT(byte < 0xf8 && (byte >= ' ' || byte == '\n' || byte == '\t'));
+        response.body.data[i] = byte < 0x80 ? byte : 'x'; /* json-c 0.18 is strict only for ASCII */
     }
-    ASSERT(strcmp(response.type, "text/xml") == 0 ||
-           is_json_object(buf_bytes(&response.body),
-                          JSON_TOKENER_STRICT | JSON_TOKENER_VALIDATE_UTF8));
+    ASSERT(is_xml || is_json_object(buf_bytes(&response.body), JSON_TOKENER_STRICT));
     buf_free(&response.body);
 }
 

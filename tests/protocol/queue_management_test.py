@@ -451,3 +451,13 @@ def test_queues_wait_for_the_cluster_version():
              ("CONFIG SET cluster-version-max newest", "OK"))
         wait_for(lambda: not isinstance(r3("SQS", "CreateQueue", "q"), Error), PATIENCE)
         same(names(r3), ["q"])
+
+
+def test_a_policy_may_have_any_character_but_must_be_strict_json_in_utf8(r3):
+    create(r3, "letters")
+    policy = '{"Statement": {"Sid": "Grüße 😀"}}'
+    change(r3, "letters", Policy=policy)
+    same(json.loads(attributes_of(r3, "letters")["Policy"]), json.loads(policy))
+    for wrong in (b'{"a": "\xc3"}', b'{"a": 1,}', '{"a": ü}'.encode()):
+        reply = r3("SQS", "SetQueueAttributes", "letters", "Attributes", "Policy", wrong)
+        assert isinstance(reply, Error) and b"Policy" in reply, (wrong, reply)
