@@ -84,13 +84,14 @@ def fill(r):
 
 def test_scans_find_the_biggest_keys(server, r):
     fill(r)
-    big, memory = cli(server, "--bigkeys"), cli(server, "--memkeys")
-    for line in ("Sampled 307 keys", 'Biggest string found \'"s299"\' has 299 bytes',
-                 'Biggest   list found \'"list"\' has 300 items', "3 sets with 300 members",
+    # Only redis-cli 7 puts further quotes around a key.
+    big, memory = (cli(server, option).replace("'", "") for option in ("--bigkeys", "--memkeys"))
+    for line in ("Sampled 307 keys", 'Biggest string found "s299" has 299 bytes',
+                 'Biggest   list found "list" has 300 items', "3 sets with 300 members",
                  "1 streams with 1 entries"):
         same((line in big, line), (True, line))
     same("Sampled 307 keys" in memory, True)
-    same(re.search(r'Biggest string found \'"s2\d\d"\' has (\d+) bytes', memory)[1] > "300", True)
+    same(re.search(r'Biggest string found "s2\d\d" has (\d+) bytes', memory)[1] > "300", True)
     same("LFU maxmemory policy is not selected" in cli(server, "--hotkeys", code=1), True)
     same(sorted(cli(server, "--scan", "--pattern", "set*").split()), ["set0", "set1", "set2"])
     same(len(cli(server, "--scan").split()), 307)

@@ -16,7 +16,6 @@ import redis
 import redis.asyncio
 from redis.backoff import ConstantBackoff
 from redis.cluster import RedisCluster
-from redis.connection import HiredisParser, PythonParser
 from redis.retry import Retry
 
 from cluster import Cluster
@@ -27,7 +26,12 @@ pytestmark = pytest.mark.first
 
 
 def test_both_parsers_read_all_kinds_of_replies(server, r):
-    for parser in (PythonParser, HiredisParser):
+    """The hiredis of Debian 13 is too old for its redis-py, which then has only its own parser."""
+    names = ["_RESP2Parser", "_HiredisParser"] if redis.VERSION >= (5,) else \
+        ["PythonParser", "HiredisParser"]
+    assert redis.utils.HIREDIS_AVAILABLE or redis.VERSION >= (6,)
+    for name in names if redis.utils.HIREDIS_AVAILABLE else names[:1]:
+        parser = getattr(redis.connection, name)
         pool = redis.ConnectionPool(port=server.port, parser_class=parser)
         with redis.Redis(connection_pool=pool) as db:
             db.flushall()

@@ -7,7 +7,6 @@ Runs under Debian's own Python, for which python3-rq is installed.
 from datetime import timedelta
 
 import redis
-from rq import Queue, Retry
 
 from programs import run
 from quoin import same
@@ -20,6 +19,7 @@ def work(server, *words):
 
 
 def test_jobs_run_once_and_failed_jobs_are_repeated(server, r):
+    from rq import Queue, Retry  # Only `make test-full` installs it, but each tier reads this file.
     connection = redis.Redis(port=server.port)
     high, low = Queue("high", connection=connection), Queue("low", connection=connection)
     last = low.enqueue("rq_tasks.count", "last")

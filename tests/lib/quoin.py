@@ -18,6 +18,7 @@ import ctypes
 import functools
 import os
 import random
+import re
 import shutil
 import signal
 import socket
@@ -379,6 +380,13 @@ def program(target, counting=False):
         return built("counting/quoin-server")
     chosen = os.environ.get("QUOIN_SERVER")
     return os.path.join(ROOT, chosen) if chosen else built("quoin-server")
+
+
+@functools.cache
+def reference_version():
+    """(8, 0) with the backports of Debian 12, and (8, 1) on Debian 13."""
+    text = subprocess.run([REFERENCE, "--version"], capture_output=True, text=True).stdout
+    return tuple(map(int, re.search(r"v=(\d+)\.(\d+)", text).groups()))
 
 
 def die_with_parent(signum=signal.SIGKILL):

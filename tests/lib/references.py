@@ -87,8 +87,9 @@ def installations():
             yield Reference(family, program)
 
 
+@functools.cache
 def debian_redis():
-    return references()[0]
+    return Reference("redis", shutil.which("redis-server"))
 
 
 def newest(family="redis"):

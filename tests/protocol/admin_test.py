@@ -54,7 +54,9 @@ def test_info_has_the_fields_that_tools_read(r):
 NEWER_FIELDS = set("""allocator_muzzy availability_zone evicted_scripts io_threaded_freed_objects
     io_threaded_poll_processed io_threaded_total_prefetch_batches
     io_threaded_total_prefetch_entries mem_overhead_db_hashtable_rehashing replicas_waiting_psync
-    server_mode server_name total_watched_keys valkey_version""".split())
+    server_mode server_name total_watched_keys valkey_version
+    clients_hz io_threaded_accept_processed paused_actions paused_reason
+    paused_timeout_milliseconds valkey_release_stage""".split())
 
 
 @pytest.mark.quoin_only
@@ -186,6 +188,8 @@ def test_config_checks_and_stores_directives_without_effect(r):
             theirs, ours = (c("CONFIG", "SET", name, word) for c in (client, r))
             if name in OTHERWISE or re.search(rb"Unknown option|protected", theirs):
                 continue
+            if name == "repl-diskless-load":  # Valkey 8.1 has one more choice.
+                theirs = theirs.replace(b", flush-before-load", b"")
             if theirs == ours == b"OK" and name != "repl-backlog-size":  # Redis rounds it up
                 theirs, ours = (c("CONFIG", "GET", name) for c in (client, r))
                 accepted += 1

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from quoin import IS_OLD_REFERENCE, E, Server, ask, asks, same
+from quoin import IS_OLD_REFERENCE, E, Server, ask, asks, reference_version, same
 from resp import Error, Map
 
 CROSSSLOT = E("CROSSSLOT Keys in request don't hash to the same slot")
@@ -38,6 +38,11 @@ KNOWN_VALKEY = {
         [({b"OW", b"update"}, *ONE_KEY), ({b"RO", b"access"}, *FURTHER_KEYS)],
         [({b"RW", b"update"}, *ONE_KEY), ({b"RO", b"access"}, *FURTHER_KEYS)],
         "the target is overwritten since Valkey 8 and Redis 7.4 (redis#12917)"),
+}
+KNOWN_VALKEY_81 = {
+    ("exec", "flags"): ({"skip_commandlog"}, {"skip_slowlog"}, "renamed in Valkey 8.1"),
+    **{(f"memory|{name}", "flags"): ({"loading"}, set(), "since Valkey 8.1")
+       for name in ("malloc-stats", "purge")},
 }
 
 # (command, column): what redis-server 7.0 has more, what Quoin has more, why.
@@ -92,6 +97,7 @@ def test_command_info_describes_every_command_like_redis(r):
     with Server(target="redis") as redis, redis.client() as client:
         theirs, ours = rows_of(client), rows_of(r)
         known = dict(KNOWN_70 if IS_OLD_REFERENCE else KNOWN_VALKEY)
+        known |= KNOWN_VALKEY_81 if reference_version() >= (8, 1) else {}
         both = sorted(set(ours) & set(theirs))
         assert len(both) > 240, len(both)
         wrong = []

@@ -26,7 +26,7 @@ import pytest
 import families
 from families import _valkey
 from options import OPTIONS
-from quoin import IS_OLD_REFERENCE, REFERENCE, shorten
+from quoin import IS_OLD_REFERENCE, REFERENCE, reference_version, shorten
 from resp import ConnectionClosed, Error, encode, to_bytes, typed
 
 CASE_COMMANDS = 400
@@ -53,10 +53,11 @@ NEVER_IN_SCRIPTS = {b"BLPOP", b"BRPOP", b"BLMOVE", b"BRPOPLPUSH", b"BLMPOP", b"B
 
 # Intended differences: (requests, last reply of the reference, of Quoin, reason).
 KNOWN = [
-    ("SET k 1; OBJECT REFCOUNT k", 2147483647, 1, "small integers are not shared objects here"),
+    ("SET k 1; OBJECT REFCOUNT k", 2147483647 if reference_version() < (8, 1) else 1, 1,
+     "small integers are not shared objects here, nor in Valkey since 8.1"),
     ("SET k a; APPEND k b; OBJECT ENCODING k", b"raw", b"embstr",
      "a value is the fold of its rows, so its encoding depends on what it is, not on its past"),
-    ("CLIENT UNBLOCK 1 2 3",
+    ("CLIENT UNBLOCK 1 2 3", 0 if reference_version() >= (8, 1) else  # It ignores the last words.
      Error(b"ERR unknown subcommand or wrong number of arguments for 'UNBLOCK'. Try CLIENT HELP."),
      Error(b"ERR syntax error"), "says more precisely what is wrong"),
 ]

@@ -63,6 +63,8 @@ def test_each_known_difference_exists(pair):
             client("FLUSHALL")
             return [client(*request.split()) for request in requests.split(";")][-1]
     known = KNOWN + [row for family in FAMILIES for row in family.known]
+    wrong = []
     for requests, *replies, why in known + ([] if IS_OLD_REFERENCE else _valkey.KNOWN):
         found = [last_reply(server, requests) for server in (pair.redis, pair.quoin)]
-        assert typed(found) == typed(replies), f"{requests}: {why}: found {found}"
+        wrong += [f"{requests}: {why}: found {found}"] * (typed(found) != typed(replies))
+    assert not wrong, "\n".join(wrong)

@@ -390,4 +390,4 @@ def increment(client, key, count):
 
 def test_the_nodes_stop_without_an_error():
     nodes().stop()
-    nodes().delete()
+    nodes.cache_clear()

@@ -9,7 +9,7 @@ import random
 import pytest
 
 from options import OPTIONS
-from quoin import Server, shorten
+from quoin import Server, reference_version, shorten
 
 BATCH_CALLS = 1000
 
@@ -117,7 +117,6 @@ cjson.decode(('['):rep(1001))
 cjson.decode(('{"a":'):rep(1001))
 cjson.encode({[10] = 1}), pcall(cjson.encode, {[11] = 1})
 cjson.encode({1, 2, 3, 4, 5, [12] = 1}), pcall(cjson.encode, {1, 2, 3, 4, 5, [13] = 1})
-cjson.encode({id = 1, name = 2, queue = 3, args = 4, retry = 5, jid = 6, [('k'):rep(31)] = 7})
 cjson.encode(), cjson.encode(1, 2)
 cjson.decode(), cjson.decode({})
 cjson.decode({})
@@ -315,7 +314,9 @@ def run(client, script):
 
 @pytest.fixture
 def clients(r):
-    with Server(target="redis") as redis, redis.client() as theirs:
+    """Since 8.1, Valkey hashes the strings of Lua otherwise, so its tables have another order."""
+    target = "redis" if reference_version() < (8, 1) else "redis-server"
+    with Server(target=target) as redis, redis.client() as theirs:
         yield theirs, r
 
 
@@ -329,6 +330,11 @@ def compare(clients, lines):
 
 def test_the_limits_are_the_same(clients):
     compare(clients, LIMITS)
+
+
+def test_the_members_of_an_object_have_the_same_order(clients):
+    compare(clients, ["cjson.encode({id = 1, name = 2, queue = 3, args = 4, retry = 5, jid = 6, "
+                      "[('k'):rep(31)] = 7})"])
 
 
 @pytest.mark.parametrize("library", ["bit", "struct", "cmsgpack", "cjson"])

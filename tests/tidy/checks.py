@@ -316,6 +316,9 @@ def format_complaints(tree, paths):
 
 def marks_of(check):
     """Only `make test-full` installs clang."""
+    if check is sources_are_formatted:
+        is_other = "version 14." not in subprocess.getoutput("clang-format --version")
+        return [pytest.mark.skipif(is_other, reason="only clang-format 14 has our layout")]
     return [pytest.mark.full] if check is headers_compile_alone else []
 
 

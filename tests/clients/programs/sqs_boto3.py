@@ -1,4 +1,4 @@
-"""For sqs_sdks_test.py: the 20 actions that Debian's boto3 knows."""
+"""For sqs_sdks_test.py: the 20 actions that the boto3 of Debian 12 knows. sqs.mjs has all 23."""
 
 import json
 import os
@@ -61,9 +61,10 @@ sqs.delete_message(QueueUrl=url, ReceiptHandle=first["ReceiptHandle"])
 assert sqs.delete_message_batch(QueueUrl=url, Entries=[entry])["Successful"] == [{"Id": "a"}]
 assert "Messages" not in sqs.receive_message(QueueUrl=url)
 
-presigned = sqs.generate_presigned_url("send_message", HttpMethod="GET", Params={
-    "QueueUrl": url, "MessageBody": "a b+c/~", "MessageGroupId": "g"})
-assert b"<SequenceNumber>" in urllib.request.urlopen(presigned).read()
+if sqs.meta.service_model.protocol == "query":  # With JSON, the URL of boto3 names no action.
+    presigned = sqs.generate_presigned_url("send_message", HttpMethod="GET", Params={
+        "QueueUrl": url, "MessageBody": "a b+c/~", "MessageGroupId": "g"})
+    assert b"<SequenceNumber>" in urllib.request.urlopen(presigned).read()
 sqs.purge_queue(QueueUrl=url)
 refusal = fails(sqs.exceptions.PurgeQueueInProgress, sqs.purge_queue,
                 QueueUrl=url)["ResponseMetadata"]
@@ -71,4 +72,5 @@ assert refusal["HTTPStatusCode"] == 403 and refusal["RequestId"], refusal
 fails(sqs.exceptions.EmptyBatchRequest, sqs.send_message_batch, QueueUrl=url, Entries=[])
 sqs.delete_queue(QueueUrl=url)
 fails(sqs.exceptions.QueueDoesNotExist, sqs.get_queue_url, QueueName="jobs.fifo")
-assert used == set(sqs.meta.service_model.operation_names), used
+known = {name for name in sqs.meta.service_model.operation_names if "MoveTask" not in name}
+assert used == known, used
