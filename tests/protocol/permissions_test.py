@@ -321,7 +321,7 @@ def test_acl_load_revokes_like_acl_setuser_and_acl_save_keeps_who_may_read_the_f
         with open(path, "w", encoding="ascii") as file:
             file.write("user anna on >pw +ping\n")
         os.chmod(path, 0o640)
-        os.chown(path, -1, 12345 if os.getuid() == 0 else max(os.getgroups()))
+        os.chown(path, -1, 12345 if os.getuid() == 0 else max([os.getgid(), *os.getgroups()]))
         before = os.stat(path)
         with server.start().client() as r, log_in(r, server.client()) as anna:
             block(r, anna, "BLPOP l 0")
