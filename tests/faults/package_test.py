@@ -174,7 +174,9 @@ def test_the_package_names_the_sources_that_are_compiled_in():
 
 
 def test_lintian_finds_no_error():
-    run("lintian", "--allow-root", "--fail-on", "error", "--tag-display-limit", 0, package())
+    """Only the package of the tests is not compressed."""
+    tags = ",".join(f"uses-no-compression-for-{part}-tarball" for part in ("control", "data"))
+    run("lintian", "--allow-root", "--fail-on", "error", "--suppress-tags", tags, package())
 
 
 def test_the_manual_pages_have_every_directive_and_option():
