@@ -1,16 +1,19 @@
 """The writers of tests/tools/load.c: starting them and holding a server to what it acknowledged."""
 
+import os
 import subprocess
 
 from options import OPTIONS, built
-from quoin import die_with_parent, shorten
+from quoin import die_with_parent, same, shorten
 
 BLOCK_KEYS = 4
 APPEND_SIZE = 100
+FIRST_LINE = b"connected\n"
 
 
 class Writers:
-    """Several load processes on one server, each with a number of its own."""
+    """Several load processes on one server, each with a number of its own. All of them are
+    connected when the constructor returns, so the test may kill the server at any time."""
 
     def __init__(self, server, numbers, seconds=0, pipeline=50, keys=20):
         self.processes = [
@@ -20,6 +23,8 @@ class Writers:
                               "--seconds", str(seconds)],
                              stdout=subprocess.PIPE, text=True, preexec_fn=die_with_parent)
             for number in numbers]
+        for process in self.processes:  # A buffered read could take a part of the report.
+            same(os.read(process.stdout.fileno(), len(FIRST_LINE)), FIRST_LINE)
 
     def finish(self):
         """Waits for their end and returns the Report of all."""

@@ -10,10 +10,10 @@
  *   append  {W:append:I}  APPEND of one letter run: the length tells the step
  *   block   {W:block:I}J  MULTI, SET of all BLOCK_KEYS keys to the same value, EXEC
  *
- * Up to DEPTH requests are in flight. At the end, one line per key: kind, key, acknowledged step,
- * last step sent (for incr and append those that were refused are not counted). After a crash the
- * key must stand at a step in between, both ends included. Then `errors N text` per kind of error
- * reply, and `total N` acknowledged steps. */
+ * Up to DEPTH requests are in flight. The first line of the output is `connected`. At the end, one
+ * line per key: kind, key, acknowledged step, last step sent (for incr and append those that were
+ * refused are not counted). After a crash the key must stand at a step in between, both ends
+ * included. Then `errors N text` per kind of error reply, and `total N` acknowledged steps. */
 #include <hiredis/hiredis.h>
 #include <signal.h>
 #include <stdio.h>
@@ -262,6 +262,8 @@ int main(int argc, char **argv)
         fprintf(stderr, "load: no connection to port %llu\n", load->port);
         return 1;
     }
+    puts("connected");
+    fflush(stdout);
     make_keys(load);
     run(load);
     report(load);
