@@ -5,6 +5,7 @@ Runs under Debian's own Python, for which python3-redis and python3-hiredis are 
 """
 
 import asyncio
+import concurrent.futures
 import os
 import socket
 import threading
@@ -21,6 +22,7 @@ from redis.retry import Retry
 from cluster import Cluster
 from programs import balanced_cluster
 from quoin import same, wait_for
+from storm import Worker, Workload
 
 pytestmark = pytest.mark.first
 
@@ -98,31 +100,48 @@ def test_a_thread_receives_messages_across_a_restart(server, r):
         thread.join()
 
 
+def retrying_client(host="localhost", port=6379):
+    """As in conf/guide/once.md."""
+    return redis.Redis(host, port, retry=Retry(ConstantBackoff(0.05), 1200),
+                       retry_on_error=[redis.ConnectionError, OSError])
+
+
+class Counter(Worker):
+    def __init__(self, name, db):
+        super().__init__(name)
+        self.db, self.replies = db, []
+
+    def step(self):
+        self.replies.append(self.db.execute_command("ONCE", uuid.uuid4().hex, "INCR", "n"))
+
+    def close(self):
+        self.db.close()
+
+
 @pytest.mark.quoin_only
 def test_increments_with_tokens_are_counted_once_across_restarts(server, r):
-    """As in conf/guide/once.md: redis-py repeats a request after a lost connection."""
-    retry = Retry(ConstantBackoff(0.05), 200)
-    replies = []
-
-    def count():
-        with redis.Redis(port=server.port, retry=retry,
-                         retry_on_error=[redis.ConnectionError]) as db:
-            while not stops:
-                replies.append(db.execute_command("ONCE", uuid.uuid4().hex, "INCR", "n"))
-
-    stops = []
-    threads = [threading.Thread(target=count) for _ in range(4)]
-    for thread in threads:
-        thread.start()
-    for size in (200, 400, 600):
-        wait_for(lambda: len(replies) > size, what="some increments")
-        server.restart(hard=True)
-    stops.append(True)
-    for thread in threads:
-        thread.join()
-    same(sorted(replies), list(range(1, len(replies) + 1)))
+    counters = [Counter(number, retrying_client(port=server.port)) for number in range(4)]
+    with Workload(*counters) as workload:
+        for _ in range(3):
+            workload.wait_for_steps(50)
+            server.restart(hard=True)
+        workload.wait_for_steps()
+    replies = sorted(reply for counter in counters for reply in counter.replies)
+    same(replies, list(range(1, len(replies) + 1)))
     with redis.Redis(port=server.port) as db:
         same(int(db.get("n")), len(replies))
+
+
+@pytest.mark.quoin_only
+def test_a_request_waits_for_a_server_that_was_down_before_it_began(server, r):
+    with retrying_client(port=server.port) as db, concurrent.futures.ThreadPoolExecutor() as pool:
+        same(db.incr("n"), 1)
+        server.kill()
+        with mock.patch.object(ConstantBackoff, "compute", return_value=0.05) as backoff:
+            reply = pool.submit(db.execute_command, "ONCE", uuid.uuid4().hex, "INCR", "n")
+            wait_for(lambda: backoff.called or reply.done(), what="a refused connection")
+            server.start()
+            same(reply.result(), 2)
 
 
 @pytest.mark.quoin_only
@@ -133,9 +152,7 @@ def test_a_name_with_several_addresses_leads_to_a_node_that_works():
             return [(socket.AF_INET, socket.SOCK_STREAM, 6, "", ("127.0.0.1", nodes.port(number)))
                     for number in (1, 2, 3)]
 
-        retry = Retry(ConstantBackoff(0.05), 200)
-        with mock.patch("socket.getaddrinfo", resolve), \
-                redis.Redis("nodes", retry=retry, retry_on_error=[redis.ConnectionError]) as db:
+        with mock.patch("socket.getaddrinfo", resolve), retrying_client("nodes") as db:
             same(db.incr("n"), 1)
             for victim in (1, 2):
                 nodes[victim].kill()
