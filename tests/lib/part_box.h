@@ -234,21 +234,19 @@ BOX_UNUSED static void settle(struct part_box *p)
     }
 }
 
-/* Returns the keys of the applied rows of this kind, one after the other. */
-BOX_UNUSED static struct buf read_row_keys(struct fixture *f, uint32_t shard, uint8_t kind)
+/* Returns the applied rows of this kind. */
+BOX_UNUSED static struct buf read_rows(struct fixture *f, uint32_t shard, uint8_t kind)
 {
     const uint8_t end = kind + 1;
     struct store_read read = {.from = bytes_of(&kind, 1),
                               .to = bytes_of(&end, 1),
                               .rows_max = SIZE_MAX,
                               .bytes_max = SIZE_MAX};
-    struct buf keys = {0};
-    struct row row;
+    struct buf rows = {0};
     assert_true(shard_read_begin(shard_of(f, shard), &read));
     read.job.run(&read.job);
     assert_int_equal(shard_read_end(shard_of(f, shard), &read), STORE_OK);
-    for (struct bytes rest = buf_bytes(&read.rows); rows_next(&rest, &row) == ROWS_OK;)
-        rows_append(&keys, ROW_DELETE, row.key, bytes_of(NULL, 0));
+    buf_append(&rows, buf_bytes(&read.rows));
     store_read_fini(&read);
-    return keys;
+    return rows;
 }

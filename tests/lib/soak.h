@@ -3,6 +3,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 static inline bool is_soak(void)
@@ -15,4 +16,14 @@ static inline uint64_t soak_first_seed(void)
 {
     const char *text = getenv("QUOIN_SOAK");
     return text == NULL ? 1 : strtoull(text, NULL, 10);
+}
+
+/* Returns the seed. The long form prints it, so that a failed run can be repeated from there. */
+static inline uint64_t soak_log_seed(uint64_t seed)
+{
+    if (is_soak()) {
+        printf("# seed %llu\n", (unsigned long long)seed);
+        fflush(stdout);
+    }
+    return seed;
 }

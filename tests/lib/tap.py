@@ -52,7 +52,8 @@ def check(*words, computes=False):
     code, output = run(*words, computes=computes)
     print(output)
     if faults := faults_in(code, output):
-        pytest.fail("\n".join([*faults, f"to repeat: {' '.join(map(str, words))}"]), pytrace=False)
+        command = [f"QUOIN_SOAK={OPTIONS.seed}"] * OPTIONS.soak + list(map(str, words))
+        pytest.fail("\n".join([*faults, f"to repeat: {' '.join(command)}"]), pytrace=False)
 
 
 def programs(pattern, **marks):

@@ -392,7 +392,7 @@ static void the_consumer_gets_the_same_data(void **state)
     (void)state;
     uint64_t seeds = is_soak() ? 150 : 10;
     for (uint64_t seed = soak_first_seed(); seed < soak_first_seed() + seeds; seed++) {
-        struct world *w = world_with_stream(seed % 4 == 3 ? 3 : 1);
+        struct world *w = world_with_stream(soak_log_seed(seed) % 4 == 3 ? 3 : 1);
         w->prng = prng_init(seed);
         draw_limits(w, seed);
         for (int turn = 1; turn <= 1000; turn++) {

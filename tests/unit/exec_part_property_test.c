@@ -1,11 +1,13 @@
 /* Parts run random commands in several steps, between other requests, undone scripts and page-outs.
  * They commit or abort, also after a lost leadership or a restart. A model executes only the
- * committed ones, as plain transactions. Both must have the same replies, values, counts and rows.
- */
+ * committed ones, as plain transactions. Both must have the same replies, values and counts. */
 #include "part_box.h"
+
+#include <xxhash.h>
 
 #include "base/prng.h"
 #include "codec/row_key.h"
+#include "keyspace/head_row.h"
 #include "keyspace/hot_pages.h"
 #include "soak.h"
 
@@ -271,19 +273,32 @@ static void assert_same_data(struct world *w)
     }
 }
 
-/* Counts the T rows, without those of flushed databases. */
-static size_t count_expiry_rows(struct fixture *f, uint32_t shard)
+/* Returns a checksum of the keys and times in the T rows, or of those that the K rows require.
+ * Flushed databases are left out. */
+static uint64_t sum_expiries(struct fixture *f, uint32_t shard, uint8_t kind)
 {
-    struct buf rows = read_row_keys(f, shard, ROW_KIND_EXPIRY);
+    struct buf rows = read_rows(f, shard, kind);
     struct row row;
     struct row_key key;
-    size_t count = 0;
+    uint64_t sum = 0;
     for (struct bytes rest = buf_bytes(&rows); rows_next(&rest, &row) == ROWS_OK;) {
         assert_true(row_key_decode(row.key, &key));
-        count += hot_find_keyspace(f->box.exec->shards[shard].hot, key.ksid) != NULL;
+        uint64_t due_ms = kind == ROW_KIND_EXPIRY
+                              ? key.expire_ms
+                              : (uint64_t)head_row_earliest_expiry_ms(row.value);
+        if (due_ms != 0 && hot_find_keyspace(f->box.exec->shards[shard].hot, key.ksid) != NULL)
+            sum += XXH3_64bits_withSeed(key.name.data, key.name.size, due_ms * 1000 + key.ksid);
     }
     buf_free(&rows);
-    return count;
+    return sum;
+}
+
+/* The T rows of the model may differ. If a field loses its TTL, a hash in memory keeps the earlier
+ * time until it is due, and a paged hash corrects the time at once. */
+static void assert_expiry_rows_are_exact(struct world *w)
+{
+    assert_int_equal(sum_expiries(w->p->f, w->shard, ROW_KIND_EXPIRY),
+                     sum_expiries(w->p->f, w->shard, ROW_KIND_KEY));
 }
 
 /* A wrong delta of the size would remain after all keys are deleted. */
@@ -321,7 +336,7 @@ static void compare_with_model(uint64_t seed)
     win(w.p->f);
     assert_int_equal(parts_count(parts_of(w.p)).parts, 0);
     assert_same_data(&w);
-    assert_int_equal(count_expiry_rows(w.p->f, w.shard), count_expiry_rows(w.model, 0));
+    assert_expiry_rows_are_exact(&w);
     assert_size_is_exact(&w);
     part_box_free(w.p);
     fixture_free(w.model);
@@ -332,7 +347,7 @@ static void parts_leave_the_same_data_as_their_committed_transactions(void **sta
     (void)state;
     uint64_t seeds = is_soak() ? 600 : 16;
     for (uint64_t seed = soak_first_seed(); seed < soak_first_seed() + seeds; seed++)
-        compare_with_model(seed);
+        compare_with_model(soak_log_seed(seed));
 }
 
 int main(void)

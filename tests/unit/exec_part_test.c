@@ -58,9 +58,9 @@ static const char *await_reply(struct part_box *p, struct box_client *client)
 
 static bool has_rows(struct part_box *p, uint32_t shard, uint8_t kind)
 {
-    struct buf keys = read_row_keys(p->f, shard, kind);
-    bool has_any = keys.size > 0;
-    buf_free(&keys);
+    struct buf rows = read_rows(p->f, shard, kind);
+    bool has_any = rows.size > 0;
+    buf_free(&rows);
     return has_any;
 }
 

@@ -339,7 +339,7 @@ static void a_paged_value_equals_its_model_and_leaves_no_rows_behind(void **stat
     (void)state;
     uint64_t seeds = is_soak() ? 1000 : 25;
     for (uint64_t seed = soak_first_seed(); seed < soak_first_seed() + seeds; seed++)
-        run_world(seed);
+        run_world(soak_log_seed(seed));
 }
 
 int main(void)
