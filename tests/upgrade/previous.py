@@ -46,6 +46,9 @@ def build():
         commit = find_commit()
         top = os.path.join(ROOT, "build/previous", commit)
         if not os.path.exists(f"{top}/src/quoin-server"):
+            if not os.path.exists("/usr/share/llhttp/llhttp.c"):
+                pytest.skip("the previous release cannot be built: it needs the sources of "
+                            "llhttp, which this system does not have")
             os.makedirs(top, exist_ok=True)
             files = subprocess.run(["git", "-C", ROOT, "archive", commit], check=True,
                                    stdout=subprocess.PIPE).stdout
