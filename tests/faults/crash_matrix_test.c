@@ -487,10 +487,15 @@ static struct result run_plan(const struct run_kind *kind, const struct plan *pl
 }
 
 /* Chooses which occurrences of a step are tested: the first one, one in the middle, and the last
- * one. */
-static size_t passings_of(uint32_t count, uint32_t *passings)
+ * one. A run of three nodes takes four times as long, so its short form tests one of them. */
+static size_t passings_of(const struct run_kind *kind, enum durable_step step, uint32_t count,
+                          uint32_t *passings)
 {
     const uint32_t candidates[] = {1, (count + 1) / 2, count};
+    if (kind->run == run_three && !is_soak()) {
+        passings[0] = candidates[step % COUNT_OF(candidates)];
+        return count > 0;
+    }
     size_t found = 0;
     for (size_t i = 0; i < COUNT_OF(candidates); i++) {
         bool is_new = candidates[i] >= 1 && candidates[i] <= count &&
@@ -550,7 +555,7 @@ static int try_step(const struct run_kind *kind, const struct result *first, enu
 {
     uint32_t passings[3];
     int failures = 0;
-    size_t passing_count = passings_of(first->counts[step], passings);
+    size_t passing_count = passings_of(kind, step, first->counts[step], passings);
     for (size_t i = 0; i < passing_count; i++)
         failures += try_passing(kind, first, step, passings[i], tried);
     return failures;

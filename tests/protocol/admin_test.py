@@ -12,6 +12,8 @@ from options import ROOT
 from quoin import E, Server, StartFailed, ask, asks, free_port, parse_info, same, wait_for
 from resp import Client, Error, Map, encode
 
+pytestmark = pytest.mark.modes(follower="soak")
+
 NOT_INT = E("ERR value is not an integer or out of range")
 SYNTAX = E("ERR syntax error")
 UNKNOWN = "ERR Unknown option or number of arguments for CONFIG SET - '{}'"

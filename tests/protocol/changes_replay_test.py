@@ -16,7 +16,7 @@ from quoin import Server, same, shorten
 from references import references
 from resp import Error, to_bytes
 
-pytestmark = [pytest.mark.quoin_only, pytest.mark.full]
+pytestmark = [pytest.mark.quoin_only, pytest.mark.full, pytest.mark.modes(follower="soak")]
 
 ROUNDS = 40 if OPTIONS.soak else 1
 FAR_MS = 4102444800000

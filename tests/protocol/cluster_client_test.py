@@ -16,7 +16,7 @@ from redis.cluster import ClusterNode, NodesManager, RedisCluster
 from cluster import Cluster, shard_line
 from quoin import same, wait_for
 from resp import Client
-from storm import Worker, Workload, weather
+from storm import Worker, Workload, nemesis
 
 pytestmark = pytest.mark.quoin_only
 
@@ -99,7 +99,7 @@ def test_redis_py_writes_through_the_death_of_leaders():
             nodes.wait_until_caught_up(killed)
         writer = Counting(nodes)
         with Workload(writer) as workload:
-            weather(nodes, workload, [kill_leader], 3)
+            nemesis(nodes, workload, [kill_leader], 3)
         with connect(nodes) as db:
             same(db.get("count"), str(writer.steps))
             same({node.port for node in db.get_primaries()}, {nodes.port(nodes.leader())})

@@ -8,7 +8,7 @@ import pytest
 from cluster import Cluster, fields, info_of, needs_stable_leaders, shard_line
 from quoin import E, Server, ask, asks, is_error, same, shared, wait_for
 from resp import Client, Map, Verbatim
-from storm import Workload, transfer, weather
+from storm import Workload, nemesis, transfer
 from workloads import Writer
 
 pytestmark = pytest.mark.quoin_only
@@ -374,7 +374,7 @@ def test_leads_that_wander_under_writes_lose_nothing():
                    Writer(nodes, ("WATCH", "t"), *transaction, counter="d")]
         with Workload(*writers) as workload:
             workload.steps = 4
-            weather(nodes, workload, [transfer], 12)
+            nemesis(nodes, workload, [transfer], 12)
         same(int(nodes.on_leader("GET", "twice")) % 2, 0)
         nodes.wait_until_equal()
         for number in (1, 2, 3):

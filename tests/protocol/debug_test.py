@@ -9,6 +9,8 @@ from options import OPTIONS
 from quoin import E, Server, ask, asks, parse_info, same, wait_for
 from resp import Client, encode
 
+pytestmark = pytest.mark.modes(follower="soak")
+
 NOTHING = "0" * 40
 
 # The same data of all types, in two orders and by different commands.

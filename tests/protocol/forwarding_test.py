@@ -10,7 +10,7 @@ from cluster import Cluster, needs_stable_leaders
 from options import OPTIONS
 from quoin import same, shared, wait_for
 from resp import NULL_ARRAY, Client, Error, Push, typed
-from storm import Resident, Workload, weather
+from storm import Resident, Workload, nemesis
 
 pytestmark = pytest.mark.quoin_only
 
@@ -371,7 +371,7 @@ def test_clients_of_the_old_leader_do_not_notice_a_transfer():
         cluster.transfer(cluster.followers(leader)[0])
     leader = nodes().leader()
     with Workload(*(Stepper(leader, step, f"moved{step.__name__}") for step in STEPS)) as clients:
-        weather(nodes(), clients, [move_leader], 5)
+        nemesis(nodes(), clients, [move_leader], 5)
 
 
 def test_a_node_that_stops_replies_to_each_request_that_it_has_accepted():

@@ -6,6 +6,8 @@ import pytest
 
 from quoin import E, Server, ask, asks, same
 
+pytestmark = pytest.mark.modes(follower="soak")
+
 EMPTY = b"HYLL\x01" + bytes(10) + b"\x80\x7f\xff"
 NO_HLL = E("WRONGTYPE Key is not a valid HyperLogLog string value.")
 DAMAGED = E("INVALIDOBJ Corrupted HLL object detected")

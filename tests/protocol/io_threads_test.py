@@ -11,6 +11,8 @@ import pytest
 from quoin import Server, ask, asks, same, wait_for
 from resp import encode
 
+pytestmark = pytest.mark.modes(follower="soak")
+
 LARGE = 300 * 1024
 
 

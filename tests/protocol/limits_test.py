@@ -14,6 +14,8 @@ from options import OPTIONS
 from quoin import E, Server, ask, asks, same, wait_for
 from resp import ConnectionClosed, encode
 
+pytestmark = pytest.mark.modes(follower="soak")
+
 MIB = 1 << 20
 SLACK = 10 if os.environ.get("QUOIN_SANITIZED") else 1  # what AddressSanitizer's memory needs
 IS_REDIS = OPTIONS.target == "redis"

@@ -12,6 +12,8 @@ from cluster import Cluster
 from quoin import E, Server, ask, asks, free_port, same, wait_for
 from resp import Error
 
+pytestmark = pytest.mark.modes(follower="soak")
+
 CONNECTING = E("IOERR error or timeout connecting to the client")
 WRITING = E("IOERR error or timeout writing to target instance")
 READING = E("IOERR error or timeout reading to target instance")

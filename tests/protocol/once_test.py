@@ -14,7 +14,7 @@ from cluster import Cluster, shard_line
 from options import OPTIONS
 from quoin import E, Server, ask, asks, same, wait_for
 from resp import NULL_ARRAY, Client, ConnectionClosed, Error, typed
-from storm import Worker, Workload, in_turn, kill_briefly, weather
+from storm import Worker, Workload, in_turn, kill_briefly, nemesis
 
 # (what is there before, the command): with a reply whose form depends on the protocol, too.
 COMMANDS = [
@@ -546,7 +546,7 @@ def test_no_write_counts_twice_when_the_nodes_of_its_clients_die():
         clients = [Repeater(nodes, seed) for seed in range(6)]
         with Workload(*clients) as workload:
             workload.steps = 9
-            weather(nodes, workload, [kill_briefly], 5, in_turn(1, 2, 3))
+            nemesis(nodes, workload, [kill_briefly], 5, in_turn(1, 2, 3))
         replies = sorted(reply for client in clients for reply in client.replies)
         same(replies, list(range(1, len(replies) + 1)))
         assert sum(client.repeats for client in clients) > 0, "no client had to repeat a request"

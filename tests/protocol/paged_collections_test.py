@@ -9,7 +9,7 @@ import pytest
 from quoin import Server, is_error, same, wait_for
 from resp import Error
 
-pytestmark = pytest.mark.quoin_only
+pytestmark = [pytest.mark.quoin_only, pytest.mark.modes(follower="soak")]
 
 COUNT = 12000  # about 250 leaves in each order
 PATH = 3       # pages from the root to a leaf

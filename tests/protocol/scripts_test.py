@@ -10,7 +10,7 @@ from options import OPTIONS
 from quoin import E, Server, ask, asks, same, wait_for
 from resp import NULL_ARRAY, BigNumber, Double, Error, Map, Set
 
-pytestmark = pytest.mark.modes(memory_only="full")
+pytestmark = pytest.mark.modes(follower="soak", memory_only="full")
 
 ON_REDIS = OPTIONS.target == "redis"
 WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong kind of value"

@@ -10,7 +10,7 @@ from queue_messages import Queue, entries
 from quoin import Server, same, shard_of
 from work import settle, steps
 
-pytestmark = pytest.mark.quoin_only
+pytestmark = [pytest.mark.quoin_only, pytest.mark.modes(follower="soak")]
 
 MESSAGES, GROUPS = (1_000_000, 100_000) if OPTIONS.soak else (10_000, 5_000)
 ROUNDS = 20

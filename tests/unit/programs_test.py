@@ -5,12 +5,13 @@ import pytest
 import tap
 from options import built
 
+# `make test-full` runs these only with AddressSanitizer.
 SLOW = ["config_rewrite_test", "exec_changes_test", "exec_paging_test", "exec_part_property_test",
         "script_engine_test", "value_property_test"]
 
 
 @pytest.mark.parametrize("name", tap.programs("unit/*_test.c",
-                                              **dict.fromkeys(SLOW, [pytest.mark.full])))
+                                              **dict.fromkeys(SLOW, [pytest.mark.soak])))
 def test_unit(name):
     tap.check(built(f"unit/{name}"))
 
