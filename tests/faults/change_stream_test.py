@@ -21,7 +21,7 @@ from preload import rule, start_preloaded
 from quoin import E, Server, ask, same, wait_for
 from references import debian_redis
 from resp import Client, ConnectionClosed, Error
-from storm import Worker, Workload, weather
+from storm import Worker, Workload, nemesis
 
 FAULTS = 60 if OPTIONS.soak else 3
 CUTS = 60 if OPTIONS.soak else 2
@@ -146,7 +146,7 @@ def test_a_consumer_at_any_node_gets_each_change_once_while_leaders_are_killed()
             for shard in range(3):
                 cluster.wait_until_caught_up(victim, shard=shard)
         with Workload(*pushers) as workload:
-            weather(cluster, workload, [end_node], FAULTS)
+            nemesis(cluster, workload, [end_node], FAULTS)
         late = Consumer(ports, start)  # It reads only files, and crosses gaps at other nodes.
         with cluster.client(cluster.leader()) as client:
             consumer.expect_lists_of(client, Pusher.KEYS)

@@ -17,7 +17,7 @@ from cluster import Cluster
 from options import OPTIONS
 from quoin import same, wait_for
 from resp import Error
-from storm import in_turn, leaders_of, weather
+from storm import in_turn, leaders_of, nemesis
 from workloads import Follower, Registers, Unknown
 
 SOAK = 10 if OPTIONS.soak else 1
@@ -74,7 +74,7 @@ def fail_over(cluster, rounds, shards=1):
         cluster.restart(leader)
         pass_time(draw, 0, 0.3)
     with Work(cluster, clients=5) as work:
-        weather(cluster, work, [kill_leader], rounds, lambda *_: cluster.leader(next(turns)))
+        nemesis(cluster, work, [kill_leader], rounds, lambda *_: cluster.leader(next(turns)))
     gaps.tell()
 
 
@@ -103,7 +103,7 @@ def test_nodes_killed_all_at_once_and_started_in_any_order_keep_everything():
     with Cluster(3) as cluster:
         for _ in range(5 * SOAK):
             with Work(cluster, clients=4, patience=1) as work:
-                weather(cluster, work, [kill_all], 1)
+                nemesis(cluster, work, [kill_all], 1)
             with_empty_keys(cluster, work)
 
 
@@ -121,7 +121,7 @@ def test_nodes_stopped_one_after_the_other_are_not_missed():
         cluster.restart(number, hard=False)
         cluster.wait_until_caught_up(number)
     with Cluster(3) as cluster, Work(cluster, clients=4) as work:
-        weather(cluster, work, [restart], 3, in_turn(*random.sample(cluster.formed, 3)))
+        nemesis(cluster, work, [restart], 3, in_turn(*random.sample(cluster.formed, 3)))
 
 
 def test_a_minority_serves_nobody():
@@ -165,7 +165,7 @@ def test_frozen_leaders_are_replaced_and_return_as_followers():
         cluster.resume(leader)
         cluster.wait_for_answers(leader)
     with Cluster(3) as cluster, Work(cluster, clients=5, timeout=1) as work:
-        weather(cluster, work, [freeze_until_replaced], 4 * SOAK)
+        nemesis(cluster, work, [freeze_until_replaced], 4 * SOAK)
     gaps.tell()
 
 
@@ -177,7 +177,7 @@ def test_leaders_frozen_shortly_answer_nothing_old():
         cluster.resume(leader)
         pass_time(draw, 0, 0.3)
     with Cluster(3) as cluster, Work(cluster, clients=5, timeout=2) as work:
-        weather(cluster, work, [freeze_shortly], 12 * SOAK)
+        nemesis(cluster, work, [freeze_shortly], 12 * SOAK)
 
 
 def test_a_read_in_the_socket_of_a_frozen_leader_gets_no_stale_reply():
@@ -251,7 +251,7 @@ def under_cuts(name, cut, rounds, heals=False):
             cluster.links.heal()
     with Cluster(3, has_links=True) as cluster:
         with Work(cluster, clients=5, timeout=1) as work:
-            weather(cluster, work, [cut_and_heal], rounds)
+            nemesis(cluster, work, [cut_and_heal], rounds)
         cluster.wait_until_equal()
     gaps.tell()
 
@@ -327,7 +327,7 @@ def test_everything_at_once_does_no_harm():
     for _ in range(SOAK):
         with Cluster(3, has_links=True) as cluster:
             with Work(cluster, clients=5, timeout=1, patience=5) as work:
-                weather(cluster, work, [pile_up], 1)
+                nemesis(cluster, work, [pile_up], 1)
             cluster.wait_until_equal()
 
 
@@ -475,7 +475,7 @@ def test_a_node_that_gets_all_rows_anew_has_them_all():
             victim = random.choice(cluster.followers(cluster.leader()))
             applied = int(cluster.shard(victim)["applied"])
             with Work(cluster, clients=3) as work:
-                weather(cluster, work, [fall_behind], 1, in_turn(victim))
+                nemesis(cluster, work, [fall_behind], 1, in_turn(victim))
             cluster.wait_until_equal()
             assert was_given_rows(cluster, victim, applied), "it got the entries instead"
             lead_by_itself(cluster, victim)

@@ -17,7 +17,7 @@ from cluster import Cluster
 from options import OPTIONS
 from quoin import Server, same, shard_of, wait_for
 from resp import NULL_ARRAY, Client
-from storm import Resident, Workload, freeze, kill_briefly, transfer, weather
+from storm import Resident, Workload, freeze, kill_briefly, nemesis, transfer
 
 FAULTS = 80 if OPTIONS.soak else 4
 SHARDS = 16
@@ -228,4 +228,4 @@ def check_backup(source):
 def test_each_transfer_counts_once_and_all_readers_find_the_sum():
     with Cluster(3, shards=SHARDS, forward_timeout=PATIENCE * 1000 // 2) as cluster, \
             Bank(cluster) as bank:
-        weather(cluster, bank, [transfer, kill_briefly, freeze, bank.kill_and_back_up], FAULTS)
+        nemesis(cluster, bank, [transfer, kill_briefly, freeze, bank.kill_and_back_up], FAULTS)

@@ -7,7 +7,7 @@ from cluster import Cluster
 from links import FORWARD
 from options import OPTIONS
 from quoin import same, wait_for
-from storm import Resident, Workload, in_turn, weather
+from storm import Resident, Workload, in_turn, nemesis
 
 ROUNDS = 10 if OPTIONS.soak else 1
 CLIENTS, PIPELINE = 6, 5
@@ -83,7 +83,7 @@ def run_storm(end_round):
         end_round(cluster, lambda: snapshots_received(cluster) > before)
     with Cluster(3, has_links=True, **DIRECTIVES) as cluster, \
             Workload(*(Counter(cluster, number) for number in range(CLIENTS))) as counters:
-        weather(cluster, counters, [outrun_home], ROUNDS, in_turn(HOME))
+        nemesis(cluster, counters, [outrun_home], ROUNDS, in_turn(HOME))
 
 
 def test_a_home_that_needs_a_snapshot_gets_its_replies_from_restarted_members():

@@ -22,7 +22,7 @@ from options import OPTIONS
 from programs import Background, check_node_packages
 from quoin import same, wait_for
 from sqs import SqsCluster, port_of, retried
-from storm import Worker, Workload, weather
+from storm import Worker, Workload, nemesis
 
 KILLS = 120 if OPTIONS.soak else 6
 PATIENCE = 120          # seconds; it only ends a test that has failed
@@ -183,7 +183,7 @@ class Producer(Caller):
 
 class Consumer(Caller):
     def step(self):
-        """In calm weather, the timeout is so long that even a slow machine deletes in time."""
+        """Without faults, the timeout is so long that even a slow machine deletes in time."""
         seconds, asked = 20 if self.storm.is_calm else 2, time.time()
         messages = self.call("ReceiveMessage", MaxNumberOfMessages=random.randint(5, 10),
                              VisibilityTimeout=seconds, WaitTimeSeconds=1,
@@ -286,7 +286,7 @@ def use_queues(*program):
                        len(PRODUCERS + CONSUMERS)):
         listener.settimeout(PATIENCE)
         with Queues(nodes, listener) as queues:
-            weather(nodes, queues, [kill_within_a_second], KILLS, mostly_the_leader())
+            nemesis(nodes, queues, [kill_within_a_second], KILLS, mostly_the_leader())
             balancer.share_lost = 0
         deliveries = queues.history.deliveries
         print(f"{KILLS} kills, {balancer.lost} lost responses, "

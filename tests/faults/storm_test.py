@@ -15,8 +15,8 @@ from cluster import Cluster
 from options import OPTIONS
 from quoin import same
 from resp import Client
-from storm import (Resident, Workload, cut_off, freeze, in_turn, kill, stop, the_busiest_leader,
-                   transfer, weather)
+from storm import (Resident, Workload, cut_off, freeze, in_turn, kill, nemesis, stop,
+                   the_busiest_leader, transfer)
 
 FAULTS, SHARDS = (150, 12) if OPTIONS.soak else (16, 1)
 PATIENCE = 40  # seconds for one reply; it only ends a test that has failed
@@ -177,9 +177,9 @@ def steppers(cluster):
 @pytest.mark.first
 def test_clients_of_surviving_nodes_see_no_error_and_each_write_counts_once():
     with Cluster(3, has_links=True, shards=SHARDS) as cluster, steppers(cluster) as workload:
-        weather(cluster, workload, [kill, freeze, cut_off, transfer], FAULTS, the_busiest_leader)
+        nemesis(cluster, workload, [kill, freeze, cut_off, transfer], FAULTS, the_busiest_leader)
 
 
 def test_a_rolling_restart_only_closes_connections():
     with Cluster(3) as cluster, steppers(cluster) as workload:
-        weather(cluster, workload, [stop], 3, in_turn(1, 2, 3))
+        nemesis(cluster, workload, [stop], 3, in_turn(1, 2, 3))

@@ -1,7 +1,7 @@
 """The loop of faults, and the clients that work meanwhile.
 
     with Cluster(3, has_links=True) as cluster, Workload(*workers) as workload:
-        weather(cluster, workload, [kill, freeze, cut_off, transfer], rounds=20)
+        nemesis(cluster, workload, [kill, freeze, cut_off, transfer], rounds=20)
 
 A feature adds its workload as subclasses of Worker or Resident: step() makes requests and checks
 their replies, and check() compares the data at the end with what was acknowledged. A check that
@@ -249,7 +249,7 @@ def leaders_of(cluster):
 
 # --- The loop -------------------------------------------------------------------------------------
 
-def weather(cluster, workload, faults, rounds, victim=a_leader):
+def nemesis(cluster, workload, faults, rounds, victim=a_leader):
     """Causes one fault in each round: first each of the list, then drawn ones. All clients make
     progress before and after each fault. `rounds` is a number, or an iterable that ends the loop.
     """

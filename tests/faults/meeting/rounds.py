@@ -10,7 +10,7 @@ import time
 import traceback
 
 from options import BUILD
-from storm import any_node, weather
+from storm import any_node, nemesis
 
 from . import settings, tables, values
 from .audit import Auditor
@@ -25,7 +25,7 @@ STEPS_MIN = 300  # of all sessions together: a round on a slow machine lasts lon
 
 
 class Round:
-    workers = ()  # weather() has no steps to measure
+    workers = ()  # nemesis() has no steps to measure
 
     def __init__(self, seed, seconds, given):
         """given: directives that are not drawn, and perhaps the number of "nodes"."""
@@ -64,7 +64,7 @@ class Round:
                      for number in stage.servers]
         clients = [self.begin(client.run, client=client) for client in self.make_clients()]
         self.end = time.monotonic() + self.seconds
-        weather(stage.cluster, self, stage.faults(), iter(self.is_over, True), any_node)
+        nemesis(stage.cluster, self, stage.faults(), iter(self.is_over, True), any_node)
         self.clients_end.set()
         self.watch_until_ended(clients)
         stage.check_that_data_agree()
@@ -79,7 +79,7 @@ class Round:
             sum(session.steps for session in self.sessions) >= STEPS_MIN
 
     def wait_for_steps(self):
-        """As a workload of weather(). Clients may be blocked for long, so a drawn time passes."""
+        """As a workload of nemesis(). Clients may be blocked for long, so a drawn time passes."""
         resume = time.monotonic() + self.random.uniform(0.5, 1.5) * self.pause
         self.watch_until(lambda: time.monotonic() > resume or self.is_over())
 

@@ -146,7 +146,7 @@ class Stage:
     # --- Faults ---
 
     def faults(self):
-        """For weather(). A fault that is listed more often is drawn more often."""
+        """For nemesis(). A fault that is listed more often is drawn more often."""
         faults = [self.freeze] + [self.transfer] * (5 if len(self.servers) > 1 else 0) + \
             ([] if self.is_memory_only else [self.kill, self.kill, self.stop])
         return random.sample(faults, len(faults))
