@@ -2,12 +2,10 @@
 data, values and transactions are larger than the limit, and databases are flushed meanwhile.
 """
 
-import random
-import threading
 import time
 
 from quoin import Server, ask, same, wait_for
-from resp import Error
+from storm import Worker, Workload
 
 MB = 1 << 20
 MODES = [
@@ -23,71 +21,57 @@ def data_size(client):
     return int(client.info("everything")["data_size"])
 
 
-class Clients:
-    """Clients that write as fast as they can until the block ends. Records errors, and the longest
-    wait for the replies of a pipeline."""
+class Writer(Worker):
+    """Writes as fast as it can."""
 
-    def __init__(self, server, count):
-        self.server, self.errors, self.longest, self.replies = server, [], 0, 0
-        self.is_over = False
-        self.threads = [threading.Thread(target=self.write, args=(i,)) for i in range(count)]
+    def __init__(self, number, server):
+        super().__init__(number)
+        self.client = server.client(timeout=60)
+        self.client("SELECT", number % 3)
 
-    def write(self, seed):
-        draw = random.Random(seed)
-        with self.server.client(timeout=60) as client:
-            client("SELECT", seed % 3)
-            while not self.is_over:
-                begin = time.monotonic()
-                replies = client.pipeline(*[
-                    ("SET", f"{seed}:{draw.randrange(10000)}", "v" * draw.randrange(4000), "EX",
-                     draw.randrange(1000, 2000)) for _ in range(20)])
-                self.longest = max(self.longest, time.monotonic() - begin)
-                self.errors += [reply for reply in replies if isinstance(reply, Error)]
-                self.replies += len(replies)
+    def step(self):
+        draw = self.draw
+        replies = self.client.pipeline(*[
+            ("SET", f"{self.name}:{draw.randrange(10000)}", "v" * draw.randrange(4000), "EX",
+             draw.randrange(1000, 2000)) for _ in range(20)])
+        same(set(replies), {b"OK"})
 
-    def __enter__(self):
-        for thread in self.threads:
-            thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.is_over = True
-        for thread in self.threads:
-            thread.join()
+    def close(self):
+        self.client.close()
 
 
-def check_limit(server, clients, seconds):
+def writers(server, count):
+    return Workload(*(Writer(number, server) for number in range(count)))
+
+
+def check_limit(server, seconds):
     """The data may exceed the limit only by what the clients write in one turn."""
     end = time.monotonic() + seconds
     highest = 0
     while time.monotonic() < end:
         highest = max(highest, data_size(server))
         time.sleep(0.05)
-    same(clients.errors, [])
     assert highest < LIMIT + 4 * MB, f"{highest / MB:.1f} MB"
 
 
 def test_many_clients_write_at_once():
     for mode in MODES:
         for shards in [1, 4]:
-            with Server(shards=shards, **mode) as server, Clients(server, 40) as clients:
-                check_limit(server, clients, 3)
+            with Server(shards=shards, **mode) as server, writers(server, 40) as workload:
+                check_limit(server, 3)
                 assert int(server.info("stats")["evicted_keys"]) > 0
-            print(f"{mode} {shards} shards: {clients.replies} writes, "
-                  f"longest wait {clients.longest:.2f} s")
-            same(clients.errors, [])
-            assert clients.longest < 5
+            longest = max(writer.longest for writer in workload.workers)
+            print(f"{mode} {shards} shards: longest wait {longest:.2f} s")
+            assert longest < 5
 
 
 def test_databases_are_flushed_swapped_and_reloaded_meanwhile():
     for mode in MODES:
-        with Server(**mode) as server, server.client(timeout=60) as r, \
-                Clients(server, 8) as clients:
+        with Server(**mode) as server, server.client(timeout=60) as r, writers(server, 8):
             for _ in range(4):
                 for line in ["SWAPDB 0 1", "FLUSHDB", "DEBUG RELOAD", "SWAPDB 1 2", "FLUSHALL"]:
                     ask(r, line, "OK")
-                    check_limit(server, clients, 0.1)
-        same(clients.errors, [])
+                    check_limit(server, 0.1)
 
 
 def test_the_limit_falls_far_below_the_data():

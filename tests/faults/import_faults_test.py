@@ -5,7 +5,6 @@ processes are killed. In the end the data are equal, so no command was applied t
 import os
 import random
 import re
-import signal
 
 import pytest
 
@@ -17,6 +16,7 @@ from options import OPTIONS
 from quoin import E, Server, ask, free_port, same, wait_for
 from rdb import string
 from references import debian_redis, newest
+from storm import Workload, nemesis, the_leaders_in_turn
 
 SOAK = 8 if OPTIONS.soak else 1
 SENTINEL_SECONDS = 60  # It reads INFO every 10 s, and pauses for 30 s after it was delayed.
@@ -60,25 +60,27 @@ def test_a_node_resumes_after_broken_links_and_kills():
 
 
 def follow_through_new_leaders(reference, rounds, **directives):
-    draw = random.Random(OPTIONS.seed)
+    def kill(nodes, leader, _draw):
+        wait_for_progress(nodes[leader % 3 + 1], traffic)
+        nodes.kill(leader)
+        wait_for_progress(nodes[leader % 3 + 1], traffic)
+        nodes.start(leader)
+
+    def freeze(nodes, leader, _draw):
+        """The old leader continues with its link and an old position."""
+        other = nodes[leader % 3 + 1]
+        wait_for_progress(other, traffic)
+        nodes.pause(leader)
+        wait_for(lambda: f"leader={leader}," not in other.info("raft")["shard0"])
+        wait_for_progress(other, traffic)
+        nodes.resume(leader)
+
     with master_of(reference) as master, Cluster(3, appendfsync="no", **directives) as nodes:
         follow(nodes[nodes.leader() % 3 + 1], master)
         copies = full_syncs(master)  # The first copy begins again if a leadership moves meanwhile.
         with Traffic(master, OPTIONS.seed) as traffic:
-            for turn in range(rounds):
-                shard = 0 if turn % 2 == 0 else draw.randrange(directives["shards"])
-                leader = nodes.leader(shard)
-                other = nodes[leader % 3 + 1]
-                wait_for_progress(other, traffic)
-                if turn % 4 == 2:  # The old leader continues with its link and an old position.
-                    os.kill(nodes[leader].pid, signal.SIGSTOP)
-                    wait_for(lambda: f"leader={leader}," not in other.info("raft")["shard0"])
-                    wait_for_progress(other, traffic)
-                    os.kill(nodes[leader].pid, signal.SIGCONT)
-                else:
-                    nodes[leader].kill()
-                    wait_for_progress(other, traffic)
-                    nodes.start(leader)
+            nemesis(nodes, Workload(traffic), [kill, kill, freeze], rounds,
+                    the_leaders_in_turn(0, random.randrange(directives["shards"])))
         for number in nodes.running():
             catch_up(nodes[number], master)
         node = nodes[nodes.leader()]

@@ -234,6 +234,11 @@ def the_busiest_leader(cluster, _draw):
     return max(set(leaders), key=leaders.count)
 
 
+def the_leaders_in_turn(*shards):
+    following = itertools.cycle(shards)
+    return lambda cluster, _draw: cluster.leader(next(following))
+
+
 def any_node(cluster, draw):
     return draw.choice(list(cluster.servers))
 
