@@ -17,7 +17,7 @@ from resp import ConnectionClosed, encode
 pytestmark = pytest.mark.modes(follower="soak")
 
 MIB = 1 << 20
-SLACK = 10 if os.environ.get("QUOIN_SANITIZED") else 1  # what AddressSanitizer's memory needs
+SLACK = 10 if OPTIONS.is_sanitized else 1  # what AddressSanitizer's memory needs
 IS_REDIS = OPTIONS.target == "redis"
 
 

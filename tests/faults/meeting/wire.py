@@ -7,11 +7,12 @@ import re
 import select
 import time
 
+from options import OPTIONS
 from resp import (BigNumber, Client, ConnectionClosed, Double, Error, Map, Push, Set, Simple,
                   Verbatim, encode)
 
 # Seconds without a reply after which a request hangs.
-PATIENCE = int(os.environ.get("MEET_PATIENCE", 180 if os.environ.get("QUOIN_SANITIZED") else 60))
+PATIENCE = int(os.environ.get("MEET_PATIENCE", 180 if OPTIONS.is_sanitized else 60))
 # Seconds after which a connection that may have stayed muted is reset.
 MUTED_SECONDS = 0.5
 CLOSED = (ConnectionClosed, ConnectionError)
