@@ -180,6 +180,7 @@ struct config {
     char *cluster_secret_other;
     int cluster_version_max; /* base/version.h; 0: no limit */
     int64_t election_timeout_ms;
+    bool balance_leaders;
     /* The longest time for which pulses report a busy event loop as alive. */
     int64_t busy_max_ms;
     /* The longest time for which a forwarded request waits for a leader. */

@@ -359,6 +359,8 @@ static const struct config_directive table[] = {
            "the version of the cluster does not rise above this one, so nodes can go back"),
     INT("election-timeout", NODE, election_timeout_ms, 300, 60000, "300",
         "ms without a message from the leader before this node may start an election"),
+    BOOL("balance-leaders", NODE, balance_leaders, "yes",
+         "transfer shards from this node to nodes that lead fewer of them"),
     INT("busy-max", FIXED, busy_max_ms, 0, 3600000, "60000",
         "ms that one command may block a leader before the others elect a new one"),
     INT("forward-timeout", NODE, forward_timeout_ms, 100, 3600000, "5000",

@@ -64,10 +64,17 @@ static bool has_failed_recently(const struct membership *membership, uint32_t id
            membership->now_us - upkeep->balanced_us < DECLINED_US;
 }
 
+void membership_set_balancing(struct membership *membership, bool is_on)
+{
+    membership->keeps_leaderships = !is_on;
+}
+
 /* Transfers at most one shard per call, because the counts are up to date only after the
  * transfer. */
 void membership_balance_leaders(struct membership *membership)
 {
+    if (membership->keeps_leaderships)
+        return;
     struct plan_load loads[MEMBERS_MAX];
     size_t count = count_led_shards_per_voter(membership, loads);
     uint64_t to = plan_transfer_target(loads, count, membership->options.identity->node_id);

@@ -49,6 +49,7 @@ struct membership {
 
     uint64_t now_us;
     uint64_t stepped_us;    /* when changes were last proposed; 0: the next step proposes them */
+    bool keeps_leaderships; /* see membership_set_balancing */
     uint64_t balanced_us;   /* when leaders were last counted */
     uint64_t links_version; /* version of the member lists to which the links were last adapted */
 

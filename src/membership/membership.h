@@ -53,6 +53,9 @@ const struct member *membership_own_address(const struct membership *membership)
  * redirect such clients. */
 void membership_set_own_tls_port(struct membership *membership, uint16_t port);
 
+/* Sets whether this node transfers shards to nodes that lead fewer of them. At first it does. */
+void membership_set_balancing(struct membership *membership, bool is_on);
+
 /* ---- in each turn ---- */
 
 /* Connects to new members and disconnects from removed ones. Does nothing if options.peers is

@@ -38,20 +38,21 @@ enum {
 
 /* ---- configuration ---- */
 
-/* Gives membership/ the addresses under which this node is reached. */
-static void announce_address(struct node *node)
+/* Gives membership/ its directives, and the addresses under which this node is reached. */
+static void configure_membership(struct node *node)
 {
     struct member self;
     address_describe_node(node->config, &node->directory.identity, &self);
     membership_set_own_address(node->membership, &self);
     membership_set_own_tls_port(node->membership, address_tls_port(node->config));
+    membership_set_balancing(node->membership, node->config->balance_leaders);
 }
 
 void node_apply_config(struct node *node)
 {
     if (node->home != NULL)
         home_set_timeout(node->home, (uint64_t)node->config->forward_timeout_ms * 1000);
-    announce_address(node);
+    configure_membership(node);
     limits_update(&node->limits, node->directory.identity.version.used);
     exec_set_limits(node->exec, limits_for_exec(&node->limits, node->options.long_work_min));
     for (uint32_t id = 0; id < node->shard_count; id++) {
@@ -380,7 +381,7 @@ static void open_membership(struct node *node)
         options.listed.count = 0;
     buf_free(&ignored);
     node->membership = membership_new(&options);
-    announce_address(node);
+    configure_membership(node);
     /* Sets the member list that the links send in their handshakes. The first turn may already have
      * a handshake. */
     membership_update_links(node->membership);

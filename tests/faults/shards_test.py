@@ -2,7 +2,7 @@
 
 import time
 
-from cluster import fields, shard_line
+from cluster import Cluster, fields, shard_line
 from data_files import is_refused
 from quoin import E, Server, ask, asks, same, wait_for
 from resp import Error
@@ -132,6 +132,25 @@ def test_writes_to_one_of_many_shards_wait_for_no_flush():
 def increments(server):
     """The writers have at most 100 requests without a reply."""
     return int(fields(server.info("commandstats").get("cmdstat_incr", "calls=0"))["calls"])
+
+
+def test_only_nodes_with_balance_leaders_give_shards_away():
+    def leads(*counts):
+        leaders = cluster.leaders(9) or []
+        return tuple(map(leaders.count, (1, 2, 3))) == counts
+
+    def gives_away(node):
+        return "which leads fewer shards" in cluster[node].log()
+
+    with Cluster(3, shards=9, balance_leaders="no") as cluster:
+        for shard in range(9):
+            cluster.transfer(1 if shard < 6 else 2, shard)
+        same(cluster[2].client()("CONFIG", "SET", "balance-leaders", "yes"), b"OK")
+        wait_for(lambda: gives_away(2) or not leads(6, 3, 0), what="a transfer by node 2")
+        assert not gives_away(1)
+        for node in (1, 3):
+            same(cluster[node].client()("CONFIG", "SET", "balance-leaders", "yes"), b"OK")
+        wait_for(lambda: leads(3, 3, 3), 90, "balanced leaders")
 
 
 def test_every_durability_mode_survives_a_kill():

@@ -1,6 +1,5 @@
 """Draws the configuration of a round, and values for CONFIG SET."""
 
-import os
 from collections import namedtuple
 
 KB, MB = 1 << 10, 1 << 20
@@ -67,9 +66,6 @@ def configuration(random, directives, given):
     drawn.update({name: random.choice(values) for name, values in FORM_DIRECTIVES.items()})
     if drawn.get("save") == "0 100":  # A period of 0 seconds is invalid, and would stop the start.
         drawn["save"] = "1 100"
-    if drawn["nodes"] > 1 and os.environ.get("QUOIN_SANITIZED"):
-        # At the end one node must lead all shards, and the balancer is faster than such a server.
-        drawn["shards"] = min(drawn["shards"], 4)
     drawn.update(given)
     nodes = int(drawn.pop("nodes"))
     needs_undo = int(drawn["shards"]) > 1 and drawn["cluster-enabled"] == "no"

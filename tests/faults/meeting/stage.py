@@ -25,7 +25,8 @@ BLOCKED_SECONDS = 0.1    # until a blocked client is unblocked, and a script is 
 SETTINGS_SECONDS = 0.7   # until the effects of CONFIG SET are taken back
 EXPIRY_SECONDS = 1.1     # until all keys with a short life have expired (values.duration)
 # With these settings, nothing changes the data or closes a connection.
-CALM = {"maxmemory-policy": "noeviction", "maxdata": 0, "maxmemory": 0, "timeout": 0}
+CALM = {"maxmemory-policy": "noeviction", "maxdata": 0, "maxmemory": 0, "timeout": 0,
+        "balance-leaders": "no"}
 
 
 class Stage:
@@ -218,9 +219,7 @@ class Stage:
             assert not different, f"(key, on node 1, on node {number}) differ: {different!r:.1000}"
 
     def read_as_leader(self, number):
-        """[the digest of each key], or None if the node has not led all shards meanwhile. With
-        transactions, each digest locks all shards, and the balancer may be faster than that. Then
-        the node must keep only the shards that the balancer leaves to it."""
+        """[the digest of each key], or None if the node has not led all shards meanwhile."""
         def terms():
             return [shard["role"] == "leader" and shard["term"] for shard in self.shards(number)]
         for other in set(self.servers) - {number}:
@@ -231,9 +230,7 @@ class Stage:
             return None
         with contextlib.suppress(*CLOSED), self.visit(number) as wire:
             data = read_digests(wire)
-            kept = sum(now == then for now, then in zip(terms(), before))
-            needed = len(before) // len(self.servers) if self.has_transactions else len(before)
-            return data is not None and kept >= max(needed, 1) and [data]
+            return data is not None and terms() == before and [data]
 
     def report(self):
         """The state of each node, and the end of its log."""
