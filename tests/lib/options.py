@@ -55,6 +55,11 @@ class Options:
         memory."""
         return self.variant in ("asan", "tsan")
 
+    @property
+    def slowness(self):
+        """The factor for the times after which a test gives up."""
+        return 4 if self.is_sanitized else 1
+
     def arguments(self):
         """The words that give another run of pytest the same options."""
         values = [("--target", self.target if self.target != "quoin" else None),

@@ -30,7 +30,7 @@ import warnings
 from follower import LEADERS, BuildsCluster, Companions
 from leaders import balanced, keep_leaders
 from options import OPTIONS, ROOT, built
-from resp import Client, ConnectionClosed, Error, Simple, typed
+from resp import TIMEOUT, Client, ConnectionClosed, Error, Simple, typed
 
 PR_SET_PDEATHSIG = 1
 START_SECONDS = 30
@@ -314,8 +314,8 @@ class Server:
 
     # --- Looking at it ---
 
-    def client(self, **how):
-        return Client(self.port, **how)
+    def client(self, timeout=None, **how):
+        return Client(self.port, timeout=timeout or TIMEOUT * OPTIONS.slowness, **how)
 
     def settle(self, client):
         """With shards, a transaction is finished after its reply. Returns when this node, which
@@ -448,6 +448,7 @@ def shared(function):
 
 def wait_for(condition, seconds=10, what="the condition"):
     """Polls until condition() is true and returns its value; fails after `seconds`."""
+    seconds *= OPTIONS.slowness
     deadline = time.monotonic() + seconds
     while True:
         value = condition()

@@ -10,6 +10,7 @@ import socket
 import time
 
 # recv() allocates this size first. From 128 KiB on, malloc maps and unmaps memory for each call.
+TIMEOUT = 20  # seconds
 RECEIVE_SIZE = 120 << 10
 RUN_MIN = 8  # so many bulk strings in a row are parsed together
 BULK, SIMPLE, INTEGER, ERROR, ARRAY, CR, LF = b"$+:-*\r\n"
@@ -99,7 +100,7 @@ class Client:
     session is resumed.
     """
 
-    def __init__(self, port=None, path=None, host="127.0.0.1", protocol=2, timeout=20,
+    def __init__(self, port=None, path=None, host="127.0.0.1", protocol=2, timeout=TIMEOUT,
                  receive_buffer=None, tls=None, session=None):
         family = socket.AF_UNIX if path else socket.AF_INET
         self.socket = socket.socket(family, socket.SOCK_STREAM)

@@ -11,7 +11,7 @@ import tempfile
 import pytest
 
 from options import ROOT
-from quoin import PORTS, builds_cluster, claim_port, free_port, program, same
+from quoin import PORTS, builds_cluster, claim_port, free_port, program, same, wait_for
 from resp import Client
 from web import get
 
@@ -275,8 +275,9 @@ def test_a_start_waits_until_a_leader_is_known():
     with Bench(3, FAKE, FAKE_LEADER="0") as bench:
         command = [TOOL, "start", "3", "--port", str(bench.port), "--dir", bench.directory]
         process = subprocess.Popen(command, env=bench.env, stderr=subprocess.DEVNULL)
+        wait_for(lambda: os.path.exists(f"{bench.directory}/node-3/pid"), 60, "the last node")
         try:
-            process.wait(timeout=1.5)
+            process.wait(timeout=1)
             raise AssertionError(f"it came back with {process.returncode}")
         except subprocess.TimeoutExpired:
             process.send_signal(signal.SIGINT)

@@ -72,6 +72,8 @@ def pytest_configure(config):
     os.environ["MAKEFLAGS"] = ""  # A make that a test starts is no part of the calling make.
     for signum in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(signum, interrupt)
+    # A shell starts background jobs with SIGINT ignored, which our children would inherit.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     config.add_cleanup(kill_marked_processes)
 
 
