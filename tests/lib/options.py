@@ -58,7 +58,7 @@ class Options:
     @property
     def slowness(self):
         """The factor for the times after which a test gives up."""
-        return 4 if self.is_sanitized else 1
+        return 4 if self.is_sanitized or self.soak else 1
 
     def arguments(self):
         """The words that give another run of pytest the same options."""

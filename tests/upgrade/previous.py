@@ -1,6 +1,7 @@
 """Builds the release before this one from the history, in build/previous/. QUOIN_PREVIOUS names the
 folder of a release that is built already."""
 
+import fcntl
 import functools
 import os
 import re
@@ -38,6 +39,17 @@ def find_commit():
                 "set QUOIN_PREVIOUS to a folder with that release, after `make`")
 
 
+def compile_release(commit, top):
+    if not os.path.exists("/usr/share/llhttp/llhttp.c"):
+        pytest.skip("the previous release cannot be built: it needs the sources of llhttp, which "
+                    "this system does not have")
+    files = subprocess.run(["git", "-C", ROOT, "archive", commit], check=True,
+                           stdout=subprocess.PIPE).stdout
+    subprocess.run(["tar", "-x", "-C", top], input=files, check=True)
+    subprocess.run(["make", "-s", f"-j{len(os.sched_getaffinity(0))}", "-C", top,
+                    "src/quoin-server"], check=True, stdout=subprocess.DEVNULL)
+
+
 @functools.cache
 def build():
     """Returns the path of the server."""
@@ -45,14 +57,9 @@ def build():
     if not top:
         commit = find_commit()
         top = os.path.join(ROOT, "build/previous", commit)
-        if not os.path.exists(f"{top}/src/quoin-server"):
-            if not os.path.exists("/usr/share/llhttp/llhttp.c"):
-                pytest.skip("the previous release cannot be built: it needs the sources of "
-                            "llhttp, which this system does not have")
-            os.makedirs(top, exist_ok=True)
-            files = subprocess.run(["git", "-C", ROOT, "archive", commit], check=True,
-                                   stdout=subprocess.PIPE).stdout
-            subprocess.run(["tar", "-x", "-C", top], input=files, check=True)
-            subprocess.run(["make", "-s", f"-j{len(os.sched_getaffinity(0))}", "-C", top,
-                            "src/quoin-server"], check=True, stdout=subprocess.DEVNULL)
+        os.makedirs(top, exist_ok=True)
+        with open(f"{top}.lock", "w") as lock:  # Another test may be building it.
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            if not os.path.exists(f"{top}/src/quoin-server"):
+                compile_release(commit, top)
     return os.path.abspath(f"{top}/src/quoin-server")
