@@ -2,6 +2,8 @@
 
 import time
 
+import pytest
+
 from cluster import Cluster, fields, shard_line
 from data_files import is_refused
 from quoin import E, Server, ask, asks, same, wait_for
@@ -132,6 +134,19 @@ def test_writes_to_one_of_many_shards_wait_for_no_flush():
 def increments(server):
     """The writers have at most 100 requests without a reply."""
     return int(fields(server.info("commandstats").get("cmdstat_incr", "calls=0"))["calls"])
+
+
+@pytest.mark.sanitizers("asan", "tsan")
+def test_long_commands_run_on_helper_threads_while_earlier_replies_are_sent():
+    """ThreadSanitizer reports it if such a thread uses any state of the client."""
+    members = [b"%0100d" % number for number in range(5000)]
+    with Server(shards=2, client_output_buffer_limit="normal 1gb 0 0") as server, \
+            server.client() as client:
+        client.pipeline(("SET", "{a}large", "x" * (8 << 20)), ("SADD", "{a}1", *members),
+                        ("SADD", "{a}2", *members), ("SADD", "{b}", *members))
+        for other in ("{a}2", "{b}"):  # in the same shard, and in another one
+            replies = client.pipeline(*[("GET", "{a}large"), ("SUNION", "{a}1", other)] * 4)
+            same([len(reply) for reply in replies], [8 << 20, len(members)] * 4)
 
 
 def test_only_nodes_with_balance_leaders_give_shards_away():

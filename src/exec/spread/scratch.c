@@ -198,8 +198,7 @@ static void prepare_call(struct scratch *scratch, struct hot *hot)
 {
     const struct call *outer = scratch->spread->c;
     struct call *c = &scratch->call;
-    struct reply reply = outer->reply;
-    reply.out = &scratch->reply;
+    struct reply reply = {&scratch->reply, outer->reply.protocol, &scratch->bound};
     buf_clear(&scratch->reply);
     buf_clear(&scratch->events);
     buf_clear(&scratch->block_state);
@@ -252,6 +251,8 @@ static void run_in_new_memory(void *context)
 bool scratch_run(struct scratch *scratch)
 {
     ASSERT(*scratch->unfetched == NULL);
+    struct reply_bound *bound = scratch->spread->c->reply.bound;
+    scratch->bound = bound != NULL ? *bound : (struct reply_bound){.size_max = SIZE_MAX};
     scratch->is_on_loop = scratch->fetched_size <= LOOP_SIZE_MAX;
     if (scratch->is_on_loop)
         run_in_new_memory(scratch);
@@ -260,6 +261,8 @@ bool scratch_run(struct scratch *scratch)
         if (!txn_offload(scratch->spread->txn, run_in_new_memory, scratch))
             return false;
     }
+    if (bound != NULL && scratch->bound.is_exceeded)
+        reply_bound_set_exceeded(bound, true);
     return !scratch->has_bad_excerpt || spread_fail_bad_reply(scratch->spread);
 }
 

@@ -44,6 +44,8 @@ struct scratch {
     struct call_env env;
     struct type_env types;
     bool is_on_loop; /* The run must return before long work. */
+    /* A copy of the client's bound, which the loop changes whenever it sends earlier replies. */
+    struct reply_bound bound;
 
     /* The result of the last run. */
     struct call call; /* has_failed, changes, block and counts are valid */
