@@ -385,7 +385,9 @@ def test_clients_with_tls_are_redirected_to_tls_ports():
             def redirect(connection):
                 return connection("GET", "a").split()[2].decode()
             same(redirect(plain), nodes.address(leader))
-            wait_for(lambda: redirect(client) == f"127.0.0.1:{ports[leader - 1]}")
+            wait_for(lambda: all(b":%d@" % port in client("CLUSTER", "NODES") for port in ports),
+                     what="the reports of both other nodes")
+            same(redirect(client), f"127.0.0.1:{ports[leader - 1]}")
             for connection, expected in ((client, set(ports)),
                                          (plain, {nodes.port(number) for number in nodes.formed})):
                 (slots,) = connection("CLUSTER", "SLOTS")

@@ -23,7 +23,7 @@ def expect_silence(*words):
     done = subprocess.run(words, cwd=ROOT, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           text=True, preexec_fn=lambda: os.nice(19))
     if done.returncode != 0:
-        pytest.fail(done.stdout, pytrace=False)
+        pytest.fail(f"{words[0]} has ended with {done.returncode}\n{done.stdout}", pytrace=False)
 
 
 @pytest.mark.parametrize("check", [
