@@ -294,6 +294,11 @@ def reply_before_own_messages(_words, items):
     return sorted(items, key=lambda item: isinstance(item, Push) and item[0].endswith(b"message"))
 
 
+def reply_before_events_of_a_pop(words, items):
+    may_block = str(words[0]).upper() in ("BLPOP", "BRPOP", "BZPOPMIN", "BLMOVE")
+    return reply_before_own_messages(words, items) if may_block else items
+
+
 # The same for the order. The function brings the items of either server into one order.
 ORDERS = [
     ("0 MONITOR; 0 EVAL #!lua~flags=no-writes|return~1 0",
@@ -306,16 +311,26 @@ if IS_OLD_REFERENCE:
                    "since 7.2 the messages of a request follow its reply",
                    reply_before_own_messages))
 
+
+def orders():
+    """ORDERS for the present mode."""
+    return ORDERS + OPTIONS.via_follower * [
+        ("0 HELLO 3; 0 CONFIG SET notify-keyspace-events KA; 0 PSUBSCRIBE *; 1 RPUSH k v; "
+         "0 BLPOP k 0", "a follower delays no message while a request may be blocked",
+         reply_before_events_of_a_pop)]
+
+
 # A follower executes CLIENT KILL when the answer arrives. It may have applied the entry by then,
 # and agrees with the reference in this case. It also agrees if it delays an event until a forwarded
-# transaction has its reply, and if it shows the lines of a forwarded script before the reply. So
-# these differences are forgiven, but not demanded.
-NOT_DEMANDED = (ends_before_commit, waits_for_nodes, reply_before_own_lines)
+# transaction has its reply, and if it shows the lines of a forwarded script before the reply. The
+# events of a pop may arrive after its answer. So these differences are forgiven, but not demanded.
+NOT_DEMANDED = (ends_before_commit, waits_for_nodes, reply_before_own_lines,
+                reply_before_events_of_a_pop)
 
 
 def demanded():
     """(steps, reason) of the differences that must exist."""
-    return [(steps, why) for steps, why, forgiver in rows() + REPLIES + ORDERS
+    return [(steps, why) for steps, why, forgiver in rows() + REPLIES + orders()
             if not (OPTIONS.via_follower and forgiver in NOT_DEMANDED)]
 
 
@@ -328,6 +343,6 @@ def forgives_reply(words, left, right):
 
 
 def reordered(words, items):
-    for _, _, reorder in ORDERS:
+    for _, _, reorder in orders():
         items = reorder(words, items)
     return items
