@@ -91,4 +91,5 @@ def record(top):
         file.writelines(f"{name} = {value}\n" for name, (value, _) in formats.find(tree).items())
 
 
-record(os.path.abspath(sys.argv[1]) if len(sys.argv) > 1 else ROOT)
+if __name__ == "__main__":
+    record(os.path.abspath(sys.argv[1]) if len(sys.argv) > 1 else ROOT)

@@ -7,7 +7,7 @@ import time
 import uuid
 
 from quoin import die_with_parent, wait_for
-from sqs import SqsNodes, port_of
+from sqs import SqsCluster, port_of
 
 from .base import (MIB, MILLION, QUICK, ROUNDS, bench_tool, is_wanted, keep, median, processor_ns,
                    ratio_text, say, say_headings, say_row, tool_numbers)
@@ -31,13 +31,14 @@ class Sample:
                       sum(one.client_us for one in samples))
 
 
-class Cluster(SqsNodes):
+class Cluster(SqsCluster):
     def __init__(self, count, **directives):
         super().__init__(count, appendfsync="always", **directives, **{"cluster-enabled": "no"})
         self.first = self[self.leader()]
         with self.first.client() as client:
             assert client("ACCESSKEY", "CREATE", "default", *KEY)[0] == KEY[0].encode()
-        self.wait_until_alike()
+        for number in self.running():
+            self.wait_until_caught_up(number)
 
     def processor_us(self):
         return sum(processor_ns(one.pid) for one in self.servers.values()) / 1000
