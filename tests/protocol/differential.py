@@ -35,8 +35,8 @@ BATCH = 40
 # The servers run the commands one after the other; on a busy machine that takes some time.
 CLOCK_SLACK = {"ttl": 60, "pttl": 60000, "expiretime": 60, "pexpiretime": 60000}
 UNSPECIFIC = b"ERR unknown subcommand or wrong number of arguments"
-# From small to large. The encoding in Quoin depends on the value alone. In the reference it also
-# depends on earlier values, and is never smaller. 7.2 has listpacks where 7.0 has larger encodings.
+# From small to large. Quoin forgets earlier values of a key at least when it loads the key, so the
+# encoding in the reference is never smaller. 7.2 has listpacks where 7.0 has larger encodings.
 ENCODINGS = ([b"int", b"embstr", b"raw"],
              [b"intset", b"listpack", b"quicklist", b"hashtable", b"skiplist"])
 MAX, MIN = 9223372036854775807, -9223372036854775808
@@ -191,7 +191,8 @@ class Draw:
         while len(steps) < count:
             connection = self.random.randrange(CONNECTIONS) if self.chance(0.15) else 0
             if self.chance(0.01):
-                steps.append((connection, ["DEBUG", "RELOAD"]))
+                # With memory-only, only the reference would reload, and choose new encodings.
+                steps.append((connection, ["PING"] if OPTIONS.memory_only else ["DEBUG", "RELOAD"]))
             elif self.chance(0.01):
                 steps.append((connection, self.hello()))  # RESET and others may have changed it
             elif self.chance(0.03):
