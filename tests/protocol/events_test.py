@@ -149,6 +149,32 @@ def test_events_are_published_in_the_order_of_the_commands(r, server):
 
 
 @pytest.mark.quoin_only
+@pytest.mark.modes(follower=None, shards=None)
+def test_a_key_of_the_wrong_type_hides_the_same_misses_as_in_the_reference():
+    """A command with several keys may end at the first wrong type, or look up all keys first."""
+    requests = ("LCS % %", "MGET % %", "SINTER % %", "SUNION % %", "SDIFF % %", "SINTERCARD 2 % %",
+                "SINTERSTORE to % %", "SUNIONSTORE to % %", "SDIFFSTORE to % %", "SMOVE % % m",
+                "ZINTER 2 % %", "ZUNION 2 % %", "ZDIFF 2 % %", "ZINTERCARD 2 % %",
+                "ZUNIONSTORE to 2 % %", "ZRANGESTORE % % 0 1", "ZMPOP 2 % % MIN", "BITOP OR to % %",
+                "LMPOP 2 % % LEFT", "LMOVE % % LEFT LEFT", "PFCOUNT % %", "PFMERGE to % %",
+                "XREAD STREAMS % % 0 0", "COPY % %", "TOUCH % %", "EXISTS % %")
+    directives = {"notify-keyspace-events": "Em"}
+    with Server(target="redis", **directives) as redis, Server(**directives) as quoin:
+        def misses(server):
+            listener, found = Listener(server), {}
+            with server.client() as client:
+                for request in requests:
+                    for keys in (("hash", "none"), ("none", "hash")):
+                        client.pipeline(("FLUSHALL",), ("HSET", "hash", "f", 1))
+                        client(*request.replace("%", "{}").format(*keys).split())
+                        found[request, keys] = listener.events()
+            listener.close()
+            return found
+        expected, found = misses(redis), misses(quoin)
+        same({case: events for case, events in found.items() if events != expected[case]}, {})
+
+
+@pytest.mark.quoin_only
 @pytest.mark.full
 def test_random_commands_cause_the_events_of_the_reference():
     directives = {"notify-keyspace-events": "EA"}

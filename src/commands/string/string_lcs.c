@@ -156,11 +156,11 @@ static void reply_ranges(struct call *c, const struct lcs *lcs, const struct lcs
     reply_int(&c->reply, lcs_length(lcs));
 }
 
-/* Looks up a string. Unlike call_find_string, replies the error that Redis has for LCS if the key
- * has another type. */
-static bool find_input_string(struct call *c, int position, char *scratch, struct bytes *text)
+/* Returns the text of a key that may be missing. If it has another type, replies the error that
+ * Redis has for LCS. */
+static bool read_input(struct call *c, const struct object *object, char *scratch,
+                       struct bytes *text)
 {
-    const struct object *object = call_find(c, c->argv[position]);
     *text = bytes_of(NULL, 0);
     if (object == NULL)
         return true;
@@ -177,7 +177,10 @@ void string_lcs(struct call *c)
     char scratch_a[STRING_INT_TEXT_MAX], scratch_b[STRING_INT_TEXT_MAX];
     struct lcs lcs;
     struct lcs_options options;
-    if (!find_input_string(c, 1, scratch_a, &lcs.a) || !find_input_string(c, 2, scratch_b, &lcs.b))
+    /* As in Redis, the second key counts as a hit or a miss even if the first is no string. */
+    const struct object *a = call_find(c, c->argv[1]);
+    const struct object *b = call_find(c, c->argv[2]);
+    if (!read_input(c, a, scratch_a, &lcs.a) || !read_input(c, b, scratch_b, &lcs.b))
         return;
     if (!parse_options(c, &options) || !compute_lengths(c, &lcs))
         return;
