@@ -2,7 +2,7 @@
 """The Sentinel modes of redis-py, ioredis, node-redis and Sidekiq continue when their master ends.
 
 Each client increments a counter of its own. The test prints how long each one has paused. With
---soak it makes more rounds, and checks that each client can continue within two seconds.
+--soak it makes more rounds, and checks that the median is below two seconds.
 
 Runs under Debian's own Python, for which python3-redis is installed.
 """
@@ -80,12 +80,10 @@ def end_master(nodes, how):
 
 
 def report(pauses):
-    """A busy machine only lengthens a pause: node-redis computes for 0.1 s at each connection. A
-    client that must wait for a timeout would be slow in every round."""
     for (how, name), seconds in sorted(pauses.items()):
         median = statistics.median(seconds)
         print(f"{how}, {name}: continues after {median:.2f} s, at most {max(seconds):.2f} s")
-        assert min(seconds) < 2 or not OPTIONS.soak, seconds
+        assert median < 2 or not OPTIONS.soak, seconds
 
 
 def test_the_libraries_continue_when_the_master_is_killed_or_stopped():

@@ -166,7 +166,7 @@ def test_a_flushed_database_is_swept_without_stopping_the_loop():
             ask(client, "FLUSHALL", "OK")
         with Stall(client, "sweeping"):
             settle(client)
-            wait_for(lambda: swept(client) >= SOME * 4, 180, "the end of the rows")
+            wait_for(lambda: swept(client) >= SOME * 4, 60, "the end of the rows")
 
 
 def test_commands_that_read_a_whole_value_do_not_stop_the_loop():

@@ -18,7 +18,7 @@ from work import settle, steps
 
 MIB = 1 << 20
 MEMORY = 64 if OPTIONS.soak else 16             # MiB
-DATA = MEMORY * (20 if OPTIONS.soak else 6)     # MiB that each test writes
+DATA = MEMORY * (60 if OPTIONS.soak else 6)     # MiB that each test writes
 LIMIT = (MEMORY * 5 // 4 + 96) * MIB    # conf/guide/memory.md
 SHARDS_IN_LIMIT, SHARD_MEMORY = 4, 4 * MIB
 CURVE_POINTS = 60 if OPTIONS.soak else 8

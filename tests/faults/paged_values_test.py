@@ -1,7 +1,7 @@
 """Values that are larger than maxmemory: a command loads only the pages that it uses, also after a
 restart, on a replica and at a new leader (src/exec/paging).
 
-With --soak, each value has 20 times the size of a maxmemory of 4 MiB."""
+With --soak, each value has 20 times the size of a maxmemory of 16 MiB."""
 
 import contextlib
 import os
@@ -15,9 +15,9 @@ from peak_memory import PeakMemory
 from quoin import E, Server, ask, same, wait_for
 
 MIB = 1 << 20
-MEMORY = 4 * MIB if OPTIONS.soak else MIB
-COUNT = 800_000 if OPTIONS.soak else 16_000
-PATIENCE = 300 if OPTIONS.soak else 120
+MEMORY = 16 * MIB if OPTIONS.soak else MIB
+COUNT = 3_200_000 if OPTIONS.soak else 16_000
+PATIENCE = 1800 if OPTIONS.soak else 120
 RESIDENT_MAX = MEMORY * 5 // 4 + 96 * MIB  # conf/guide/memory.md
 SMALL = {"maxmemory": MEMORY, "appendfsync": "no"}
 # Two orders of five levels each, and the neighbours that a cursor reads ahead.

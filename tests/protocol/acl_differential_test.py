@@ -17,7 +17,7 @@ from quoin import Server
 
 pytestmark = pytest.mark.modes(follower="soak")
 
-CASES = 400 * (5 if OPTIONS.soak else 1)
+CASES = 400 * (20 if OPTIONS.soak else 1)
 WORDS = ["a", "b", "ab", "key:1", "x", "news"]  # the reference finds no pattern that covers ""
 PATTERNS = ["*", "a*", "?b", "key:*", "[ax]", "x", "news", "", "a b"]
 # The reference server finds no key in PFMERGE with a target alone, and permits it.

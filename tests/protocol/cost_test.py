@@ -20,7 +20,7 @@ from resp import RECEIVE_SIZE
 
 pytestmark = [pytest.mark.full, pytest.mark.modes(follower="soak", shards="soak")]
 
-SCALE = 3 if OPTIONS.soak else 1
+SCALE = 5 if OPTIONS.soak else 1
 ITEMS, COLD_ITEMS, CLIENTS = 2000 * SCALE, 1000 * SCALE, 250 * SCALE  # n
 GROWTH_MAX = 8
 SCRIPTS = 10000      # there is a limit for stored scripts

@@ -164,7 +164,7 @@ static void run_round(struct churn *churn)
 static void an_empty_server_has_no_past(void **state)
 {
     (void)state;
-    int rounds = is_soak() ? 25 * ROUNDS : ROUNDS;
+    int rounds = is_soak() ? 100 * ROUNDS : ROUNDS;
     struct churn churn = {.f = fixture_new(1), .prng = prng_init(soak_first_seed())};
     churn.filter_memory = hot_filter_statistics(hot_of(&churn)).memory;
     for (int round = 0; round < rounds; round++) {
