@@ -76,7 +76,7 @@ def test_raft_snapshot_moves_the_mark_to_the_applied_index():
         ask(client, "RAFT SNAPSHOT", "OK")
         wait_for(lambda: int(shard_line(server.info("raft"))["base"]) >= int(before["applied"]),
                  what="the mark")
-        ask(client, "SET k v", "OK")
+        ask(client, "SET k2 w", "OK")  # It is in shard 0 of 16, too.
         ask(client, "RAFT SNAPSHOT 0", "OK")
         wait_for(lambda: int(shard_line(server.info("raft"))["mark"]) > int(before["applied"]),
                  what="the next mark")

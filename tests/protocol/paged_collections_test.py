@@ -95,10 +95,11 @@ def test_a_scan_misses_no_member_while_its_value_gets_and_loses_its_index():
     with Server(page_max_elements=4) as server, server.client(timeout=120) as r:
         fill(r, "SADD", "set", 600, lambda n: [f"m{n}"])
         seen, cursor = collections.Counter(), b"0"
+        leader = server.leader_of("set")  # The followers may load the value, too.
         for size, paged in ((0, 0), (1, 1), (0, 0), (1, 1)):
             same(r("CONFIG", "SET", "paged-value-min", size), b"OK")
             wait_for(lambda: r("SISMEMBER", "set", "m1")
-                     and server.total("paged_values") == paged, 60, "the conversion")
+                     and int(leader.info()["paged_values"]) == paged, 60, "the conversion")
             cursor, members = r("SSCAN", "set", cursor, "COUNT", 100)
             seen.update(members)
             assert cursor != b"0"
