@@ -71,7 +71,8 @@ def follow_through_new_leaders(reference, rounds, **directives):
         other = nodes[leader % 3 + 1]
         wait_for_progress(other, traffic)
         nodes.pause(leader)
-        wait_for(lambda: f"leader={leader}," not in other.info("raft")["shard0"])
+        wait_for(lambda: not any(f"leader={leader}," in line
+                                 for line in other.info("raft").values()))
         wait_for_progress(other, traffic)
         nodes.resume(leader)
 
@@ -79,8 +80,10 @@ def follow_through_new_leaders(reference, rounds, **directives):
         follow(nodes[nodes.leader() % 3 + 1], master)
         copies = full_syncs(master)  # The first copy begins again if a leadership moves meanwhile.
         with Traffic(master, OPTIONS.seed) as traffic:
+            shards = [random.randrange(directives["shards"]) if turn % 2 else 0
+                      for turn in range(rounds)]
             nemesis(nodes, Workload(traffic), [kill, kill, freeze], rounds,
-                    the_leaders_in_turn(0, random.randrange(directives["shards"])))
+                    the_leaders_in_turn(*shards))
         for number in nodes.running():
             catch_up(nodes[number], master)
         node = nodes[nodes.leader()]

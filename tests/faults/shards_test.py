@@ -161,7 +161,7 @@ def test_only_nodes_with_balance_leaders_give_shards_away():
         for shard in range(9):
             cluster.transfer(1 if shard < 6 else 2, shard)
         same(cluster[2].client()("CONFIG", "SET", "balance-leaders", "yes"), b"OK")
-        wait_for(lambda: gives_away(2) or not leads(6, 3, 0), what="a transfer by node 2")
+        wait_for(lambda: gives_away(2), what="a transfer by node 2")
         assert not gives_away(1)
         for node in (1, 3):
             same(cluster[node].client()("CONFIG", "SET", "balance-leaders", "yes"), b"OK")

@@ -149,7 +149,6 @@ def test_events_are_published_in_the_order_of_the_commands(r, server):
 
 
 @pytest.mark.quoin_only
-@pytest.mark.modes(follower=None, shards=None)
 def test_a_key_of_the_wrong_type_hides_the_same_misses_as_in_the_reference():
     """A command with several keys may end at the first wrong type, or look up all keys first."""
     requests = ("LCS % %", "MGET % %", "SINTER % %", "SUNION % %", "SDIFF % %", "SINTERCARD 2 % %",
