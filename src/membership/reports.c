@@ -1,5 +1,5 @@
-/* Each node reports some of its settings to all members, once per second and when they change. The
- * repetition covers closed links and nodes that joined later.
+/* Each node reports some of its settings to all members: on each new link, when they change, and
+ * once per second. The repetition covers full queues and nodes that joined later.
  *
  * The appendfsync mode is reported because an acknowledged write is only as durable as its weakest
  * copy, so INFO shows the weakest mode. The TLS port is reported because the Raft log has only one
@@ -14,23 +14,26 @@ void membership_set_own_tls_port(struct membership *membership, uint16_t port)
     membership->own_tls_port = port;
 }
 
-static void send_to_members(const struct membership *membership, enum rpc_kind kind,
-                            struct bytes payload)
+static struct report own_report(const struct membership *membership)
 {
-    const struct membership_options *options = &membership->options;
-    const struct members *members = membership_first_shard_members(membership);
-    for (uint32_t i = 0; i < members->count; i++) {
-        /* If there is no link, the next report has the setting. */
-        if (members->at[i].node != options->identity->node_id)
-            (void)rpc_send(peers_rpc(options->peers), members->at[i].node, kind, payload);
-    }
+    return (struct report){.node = membership->options.identity->node_id,
+                           .mode = wal_sync_mode(membership->options.wal),
+                           .tls_port = membership->own_tls_port};
+}
+
+static void send_report(const struct membership *membership, uint64_t node)
+{
+    struct report report = own_report(membership);
+    uint8_t mode = (uint8_t)report.mode, port[sizeof(uint16_t)];
+    put_le16(port, report.tls_port);
+    struct rpc *rpc = peers_rpc(membership->options.peers);
+    (void)rpc_send(rpc, node, RPC_SYNC_MODE, bytes_of(&mode, 1));
+    (void)rpc_send(rpc, node, RPC_TLS_PORT, bytes_of(port, sizeof(port)));
 }
 
 void reports_send(struct membership *membership)
 {
-    struct report current = {.node = membership->options.identity->node_id,
-                             .mode = wal_sync_mode(membership->options.wal),
-                             .tls_port = membership->own_tls_port};
+    struct report current = own_report(membership);
     const struct report *sent = &membership->sent_report;
     ASSERT(membership->now_us >= membership->report_sent_us);
     if (membership->now_us - membership->report_sent_us < SEND_US && sent->mode == current.mode &&
@@ -38,10 +41,11 @@ void reports_send(struct membership *membership)
         return;
     membership->report_sent_us = membership->now_us;
     membership->sent_report = current;
-    uint8_t mode = (uint8_t)current.mode, port[sizeof(uint16_t)];
-    put_le16(port, current.tls_port);
-    send_to_members(membership, RPC_SYNC_MODE, bytes_of(&mode, 1));
-    send_to_members(membership, RPC_TLS_PORT, bytes_of(port, sizeof(port)));
+    const struct members *members = membership_first_shard_members(membership);
+    for (uint32_t i = 0; i < members->count; i++) {
+        if (members->at[i].node != current.node)
+            send_report(membership, members->at[i].node);
+    }
 }
 
 /* Returns the report of the node. If there is none yet, replaces an unused one, or that of a node
@@ -75,11 +79,19 @@ static enum rpc_outcome receive_report(void *ctx, const struct rpc_message *requ
     return RPC_ANSWERED;
 }
 
+static void handle_link(void *ctx, uint64_t node, bool is_up)
+{
+    if (is_up)
+        send_report(ctx, node);
+}
+
 void reports_register(struct membership *membership)
 {
     static const struct rpc_handler handler = {.name = "Membership", .on_request = receive_report};
+    static const struct rpc_handler with_links = {
+        .name = "Membership", .on_request = receive_report, .on_link = handle_link};
     rpc_register(peers_rpc(membership->options.peers), RPC_SYNC_MODE, &handler, membership);
-    rpc_register(peers_rpc(membership->options.peers), RPC_TLS_PORT, &handler, membership);
+    rpc_register(peers_rpc(membership->options.peers), RPC_TLS_PORT, &with_links, membership);
 }
 
 enum wal_sync membership_weakest_sync(const struct membership *membership)

@@ -174,7 +174,7 @@ def test_tls_auth_clients_decides_whether_a_certificate_is_required(server):
 
 
 def test_authorities_can_be_in_a_directory(server):
-    os.mkdir(FILES["authorities"])
+    os.makedirs(FILES["authorities"], exist_ok=True)  # The modes share the files.
     shutil.copy(FILES["ca.crt"], FILES["authorities/ca.crt"])
     FILES.run("rehash", "authorities")
     with server.client() as plain:
@@ -402,6 +402,30 @@ def test_clients_with_tls_are_redirected_to_tls_ports():
             with tls(nodes[leader]) as other:
                 ask(other, "CONFIG SET cluster-announce-tls-port 7777", "OK")
                 wait_for(lambda: redirect(client) == "127.0.0.1:7777")
+
+
+def test_a_node_that_has_just_started_sends_no_client_with_tls_to_a_plain_port():
+    ports = free_ports(3)
+    with Cluster(3, start=False, cluster_enabled="yes") as nodes:
+        for number in nodes.formed:
+            nodes.make(number, nodes.formed, **directives(tls_port=ports[number - 1]))
+        nodes.start(*nodes.formed)
+        nodes.wait_for_leaders()
+        follower, absent = (number for number in nodes.formed if number != nodes.leader())
+        nodes[absent].kill()
+        nodes[follower].kill()
+        nodes.start(follower)
+        with tls(nodes[follower]) as client:
+            def listed_ports():
+                reply = client("GET", "a")
+                if reply and reply.startswith(b"MOVED"):
+                    assert int(reply.split(b":")[1]) in ports, reply
+                listed = {node[1] for slots in client("CLUSTER", "SLOTS") for node in slots[2:]}
+                assert listed <= set(ports), listed
+                return listed
+            wait_for(lambda: listed_ports() == set(ports) - {ports[absent - 1]})
+            nodes.start(absent)
+            wait_for(lambda: listed_ports() == set(ports))
 
 
 def test_a_cluster_can_use_tls_only_and_replace_its_authority():

@@ -118,6 +118,12 @@ static uint64_t epoch_of_node(const struct cluster_state *cluster, uint64_t id)
 
 /* ---- CLUSTER SLOTS and SHARDS ---- */
 
+/* Clients connect to the nodes of CLUSTER SLOTS, and a client with TLS cannot use a plain port. */
+static bool has_port_for(const struct cluster_state *cluster, const struct call *c, uint64_t node)
+{
+    return !c->session->peer.has_tls || membership_tls_port(cluster->membership, node) != 0;
+}
+
 /* Appends a node as CLUSTER SLOTS shows it: address, port, name and metadata. */
 static void reply_slots_node(const struct cluster_state *cluster, struct call *c,
                              const struct member *member)
@@ -162,7 +168,8 @@ static void reply_slots_range(const struct cluster_state *cluster, struct call *
     ASSERT(all > 0); /* the Raft core accepts no configuration without a voter */
     for (uint32_t i = 1; i < all; i++) {
         if (count_mastered_shards(cluster, voters.at[i].node) == 0 &&
-            !has_timed_out(cluster, voters.at[i].node))
+            !has_timed_out(cluster, voters.at[i].node) &&
+            has_port_for(cluster, c, voters.at[i].node))
             voters.at[count++] = voters.at[i];
     }
     reply_array(&c->reply, 2 + count);
@@ -179,7 +186,8 @@ void cluster_reply_slots(struct call *c)
     size_t mark = reply_defer(&c->reply);
     size_t count = 0;
     for (uint32_t shard = 0; shard < cluster->shard_count; shard++) {
-        if (master_of_shard(cluster, shard) == 0)
+        uint64_t master = master_of_shard(cluster, shard);
+        if (master == 0 || !has_port_for(cluster, c, master))
             continue;
         reply_slots_range(cluster, c, shard);
         count++;

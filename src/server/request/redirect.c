@@ -18,11 +18,9 @@ static bool uses_slots(const struct session *session)
     return uses_cluster_mode(session) || !session_has_option(session, SESSION_FOLLOWS_REDIRECTS);
 }
 
-/* Returns 0 if the client does not use TLS, or if the leader's port for TLS is unknown. */
+/* Returns 0 if the leader has not reported a port for TLS. */
 static uint16_t find_tls_port(const struct session *session, uint32_t shard)
 {
-    if (session == NULL || !session->peer.has_tls)
-        return 0;
     const struct requests *requests = requests_of(session);
     return requests->find_tls_port == NULL ? 0 : requests->find_tls_port(requests->context, shard);
 }
@@ -30,7 +28,13 @@ static uint16_t find_tls_port(const struct session *session, uint32_t shard)
 static void write_redirect_to_leader(const struct exec_redirect *redirect,
                                      const struct session *session, struct reply *reply)
 {
-    uint16_t port = find_tls_port(session, redirect->shard);
+    bool has_tls = session != NULL && session->peer.has_tls;
+    uint16_t port = has_tls ? find_tls_port(session, redirect->shard) : 0;
+    if (has_tls && port == 0) {
+        reply_error(reply, "CLUSTERDOWN The leader of slot %u has not reported a tls-port",
+                    redirect->slot);
+        return;
+    }
     const char *colon = strrchr(redirect->leader, ':');
     char code[sizeof("MOVED 16383")] = "REDIRECT";
     if (uses_slots(session))
