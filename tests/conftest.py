@@ -28,3 +28,5 @@ def pytest_configure(config):
     for name in ("target", "variant", "soak", "seed", "case", "directives"):
         setattr(OPTIONS, name, config.getoption(name))
     OPTIONS.runs_make = "MAKELEVEL" not in os.environ
+    if config.option.timeout is None:
+        config.option.timeout = int(config.getini("timeout")) * OPTIONS.slowness

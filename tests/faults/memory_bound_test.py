@@ -8,6 +8,8 @@ import random
 import sys
 import time
 
+import pytest
+
 from data_files import index_memory
 from following import master_of, replication
 from options import OPTIONS
@@ -15,6 +17,8 @@ from peak_memory import PeakMemory
 from quoin import Server, same, wait_for
 from references import debian_redis
 from work import settle, steps
+
+pytestmark = pytest.mark.gigabytes
 
 MIB = 1 << 20
 MEMORY = 64 if OPTIONS.soak else 16             # MiB

@@ -14,6 +14,8 @@ from options import OPTIONS
 from peak_memory import PeakMemory
 from quoin import E, Server, ask, same, wait_for
 
+pytestmark = pytest.mark.gigabytes
+
 MIB = 1 << 20
 MEMORY = 16 * MIB if OPTIONS.soak else MIB
 COUNT = 3_200_000 if OPTIONS.soak else 16_000
@@ -105,11 +107,11 @@ def test_commands_load_few_pages_also_after_a_crash_and_a_restore():
         same(count(server, "page_index_builds"), 0)
         dest = os.path.join(server.directory, "backup")
         with memory_within_bound(server), server.client(timeout=PATIENCE) as client:
-            admin_json("backup", "-u", url(server), dest)
+            admin_json("backup", "-u", url(server), dest, timeout=PATIENCE)
             ask(client, "SAVE", "OK")
         check_memory(server)
         with Server(start=False, **SMALL) as restored:
-            admin_json("restore", dest, "--dir", restored.data)
+            admin_json("restore", dest, "--dir", restored.data, timeout=PATIENCE)
             check_reads(restored.start())
             check_memory(restored)
         with memory_within_bound(server), server.client(timeout=PATIENCE) as client:
@@ -120,7 +122,7 @@ def test_commands_load_few_pages_also_after_a_crash_and_a_restore():
             wait_for_sweep(server, (len(KEYS) + 1) * COUNT)  # A sorted set has two rows per member.
         check_memory(server)
         server.stop()
-        admin("inspect", server.data, code=0)
+        admin("inspect", server.data, code=0, timeout=PATIENCE)
 
 
 def test_a_directory_of_an_older_version_is_converted_despite_a_crash():
@@ -137,7 +139,9 @@ def test_a_directory_of_an_older_version_is_converted_despite_a_crash():
 @pytest.mark.first
 def test_replicas_new_members_and_new_leaders_read_pages():
     keys = ["list", "zset"]
-    with Cluster(3, count=4, log_tail="64kb", flush_age_ms=100, **SMALL) as nodes:
+    # Three nodes fill LevelDB on one machine, so a write may wait long for a compaction.
+    with Cluster(3, count=4, log_tail="64kb", flush_age_ms=100, forward_timeout=1000 * PATIENCE,
+                 **SMALL) as nodes:
         fill(nodes[1], keys)
         nodes.wait_until_stored()
         nodes.add(4, nodes.formed)

@@ -31,6 +31,7 @@ def test_discard_forgets_the_queue(r):
          ("EXEC", E("ERR EXEC without MULTI")), ("DISCARD", E("ERR DISCARD without MULTI")))
 
 
+@pytest.mark.quoin_only  # These are the texts of Redis. Valkey has others.
 def test_multi_and_watch_are_refused_inside_multi(r):
     asks(r, ("MULTI", "OK"), ("MULTI", E("ERR MULTI calls can not be nested")),
          ("WATCH a", E("ERR WATCH inside MULTI is not allowed")), ("SET a 1", "QUEUED"),

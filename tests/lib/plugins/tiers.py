@@ -17,6 +17,7 @@ CLIENT_MODES = {"protocol": {"direct": "first", "follower": "full", "shards": "f
                 "clients": {"direct": "first", "follower": "soak", "shards": "full"}}
 CLIENT_FOLDERS = tuple(CLIENT_MODES)
 SHARED_SERVER = "server"
+GIGABYTES_SECONDS = 3600
 
 
 def folder_of(node):
@@ -103,6 +104,8 @@ def pytest_collection_modifyitems(config, items):
     for position, item in enumerate(items):
         item.position, item.group = position, group_of(item)
         item.add_marker(pytest.mark.xdist_group(str(numbers.setdefault(item.group, len(numbers)))))
+        if OPTIONS.soak and item.get_closest_marker("gigabytes"):
+            item.add_marker(pytest.mark.timeout(GIGABYTES_SECONDS))
         for marker in item.iter_markers("also_named"):
             item.extra_keyword_matches.update(marker.args)
     yield
