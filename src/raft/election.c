@@ -69,16 +69,12 @@ static bool is_voter_or_leaving(const struct raft *raft)
     return raft->commit < raft->membership.index && self != NULL && self->is_voter;
 }
 
-/* Returns whether this node may start a campaign for the next term. The next term must not exceed
- * RAFT_TERM_MAX, and the log's table of terms must have room for the no-op of that term. */
+/* Returns whether this node may start a campaign for the next term. */
 static bool may_campaign(const struct raft *raft)
 {
     if (raft->rows_lost || raft->promises_lost || !raft->is_electable)
         return false;
-    if (raft->hard.term >= RAFT_TERM_MAX)
-        return false;
-    return is_voter_or_leaving(raft) &&
-           raft_log_has_room(&raft->log, raft->log.last + 1, raft->hard.term + 1);
+    return raft->hard.term < RAFT_TERM_MAX && is_voter_or_leaving(raft);
 }
 
 /* Requests votes from all other voters; the next raft_ready sends the messages. Earlier answers of
@@ -355,7 +351,7 @@ void raft_on_timeout_now(struct raft *raft)
  *
  * The leader first waits until it has contact to a quorum: otherwise it would lose the election,
  * and the followers that it still reaches would lose their leader. It also waits until the no-op of
- * this term is committed, because terms that commit nothing would fill the table of terms. */
+ * this term is committed, because a further term would only add an uncommitted entry. */
 bool raft_campaign_after_failed_transfer(struct raft *raft)
 {
     ASSERT(raft->role == RAFT_LEADER);

@@ -59,21 +59,18 @@ struct raft_log {
      * range. */
     struct raft_term_range *ranges;
     uint32_t range_count;
-    uint32_t range_max;
+    uint32_t range_capacity;
 };
 
-void raft_log_init(struct raft_log *log, const struct raft_restored *restored,
-                   uint32_t spare_ranges);
+void raft_log_init(struct raft_log *log, const struct raft_restored *restored);
 void raft_log_fini(struct raft_log *log);
 /* returns 0 if the log has no such entry */
 raft_term raft_log_term(const struct raft_log *log, raft_index index);
 raft_term raft_log_last_term(const struct raft_log *log);
-bool raft_log_has_room(const struct raft_log *log, raft_index first, raft_term term);
-void raft_log_append(struct raft_log *log, raft_term term); /* REQUIRES: raft_log_has_room */
+void raft_log_append(struct raft_log *log, raft_term term);
 /* Deletes the entries from `first` on. REQUIRES: first > base_index. */
 void raft_log_remove_from(struct raft_log *log, raft_index first);
 void raft_log_compact(struct raft_log *log, raft_index index);
-raft_index raft_log_lowest_allowed_start(const struct raft_log *log);
 void raft_log_reset(struct raft_log *log, raft_index index, raft_term term);
 /* Returns the largest index <= `index` whose term is <= `term`. The result is not below the log
  * start, unless `index` itself is. */

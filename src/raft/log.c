@@ -17,28 +17,21 @@
 
 #include "base/mem.h"
 
-/* Restores the terms of the log. The table has room for spare_ranges ranges in addition to the
- * restored ones. */
-void raft_log_init(struct raft_log *log, const struct raft_restored *restored,
-                   uint32_t spare_ranges)
+enum { RANGES_START = 4 };
+
+void raft_log_init(struct raft_log *log, const struct raft_restored *restored)
 {
-    uint32_t ranges = 0;
-    raft_term term = 0;
-    for (size_t i = 0; i < restored->term_count; i++) {
-        ASSERT(restored->terms[i] >= restored->base_term && restored->terms[i] >= term);
-        ASSERT(restored->terms[i] > 0 && restored->terms[i] <= restored->hard.term);
-        ranges += restored->terms[i] != term;
-        term = restored->terms[i];
-    }
     *log = (struct raft_log){
         .base_index = restored->base_index,
         .base_term = restored->base_term,
         .last = restored->base_index,
-        .range_max = ranges + spare_ranges,
+        .ranges = mem_alloc(sizeof(*log->ranges) * RANGES_START),
+        .range_capacity = RANGES_START,
     };
-    log->ranges = mem_alloc(sizeof(*log->ranges) * log->range_max);
-    for (size_t i = 0; i < restored->term_count; i++)
+    for (size_t i = 0; i < restored->term_count; i++) {
+        ASSERT(restored->terms[i] <= restored->hard.term);
         raft_log_append(log, restored->terms[i]);
+    }
     log->submitted = log->stored = log->last;
 }
 
@@ -80,25 +73,22 @@ raft_term raft_log_last_term(const struct raft_log *log)
     return log->range_count == 0 ? log->base_term : log->ranges[log->range_count - 1].term;
 }
 
-/* Returns whether an entry of `term` can be stored at index `first`, after the entries from `first`
- * on were removed. This needs a free place in the table of ranges, unless the entry before `first`
- * has the same term. */
-bool raft_log_has_room(const struct raft_log *log, raft_index first, raft_term term)
-{
-    ASSERT(first > log->base_index && first <= log->last + 1);
-    uint32_t left = count_ranges_until(log, first - 1);
-    return left < log->range_max || log->ranges[left - 1].term == term;
-}
-
 /* Appends an entry of `term`. Terms never decrease in the log: a leader appends only entries of its
- * own term, and followers copy its log. */
+ * own term, and followers copy its log.
+ *
+ * The table has no limit of its own: it has at most one range for each entry, and the caller limits
+ * the entries (L12). Any number of leaders in a row may fail to commit their no-op. If these filled
+ * the table, no later no-op could be appended, and nothing would ever be committed or compacted. */
 void raft_log_append(struct raft_log *log, raft_term term)
 {
     ASSERT(term > 0 && term >= raft_log_last_term(log));
     log->last++;
     if (log->range_count > 0 && log->ranges[log->range_count - 1].term == term)
         return;
-    ASSERT(log->range_count < log->range_max);
+    if (log->range_count == log->range_capacity) {
+        log->range_capacity *= 2;
+        log->ranges = mem_realloc(log->ranges, sizeof(*log->ranges) * log->range_capacity);
+    }
     log->ranges[log->range_count++] = (struct raft_term_range){log->last, term};
 }
 
@@ -137,16 +127,6 @@ void raft_log_compact(struct raft_log *log, raft_index index)
         log->ranges[0].first = index + 1;
 }
 
-/* Returns the lowest log start that leaves half of the table of ranges free. If elections are
- * frequent and entries are rare, old entries that are kept for slow followers could fill the table,
- * and no new term would have room. */
-raft_index raft_log_lowest_allowed_start(const struct raft_log *log)
-{
-    uint32_t kept = log->range_max / 2;
-    return log->range_count <= kept ? log->base_index
-                                    : log->ranges[log->range_count - kept].first - 1;
-}
-
 /* Empties the log after a snapshot was installed. The log start becomes the index of the snapshot.
  * `generation` changes because batches of the old log may still be on their way to the disk. */
 void raft_log_reset(struct raft_log *log, raft_index index, raft_term term)
@@ -182,7 +162,7 @@ void raft_log_check(const struct raft_log *log)
 {
     ASSERT(log->last >= log->base_index && log->submitted <= log->last);
     ASSERT(log->stored <= log->submitted);
-    ASSERT(log->range_count <= log->range_max);
+    ASSERT(log->range_count <= log->range_capacity);
     ASSERT((log->range_count == 0) == (log->last == log->base_index));
     for (uint32_t i = 0; i < log->range_count; i++) {
         const struct raft_term_range *range = &log->ranges[i];

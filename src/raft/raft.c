@@ -15,7 +15,6 @@ static void check_config(const struct raft_config *config)
     ASSERT(config->election_min_us < config->election_max_us);
     ASSERT(config->clock_drift_ppm < 500000);
     ASSERT(config->append_entries_max > 0 && config->inflight_max > 0);
-    ASSERT(config->term_ranges_max >= 2);
 }
 
 /* Returns the duration of the lease: election_min_us * (1 - drift) / (1 + drift), see lease.c. The
@@ -49,7 +48,7 @@ static void restore_members(struct raft *raft, const struct raft_restored *resto
  * log start. */
 static void restore_state(struct raft *raft, const struct raft_restored *restored)
 {
-    raft_log_init(&raft->log, restored, raft->config.term_ranges_max);
+    raft_log_init(&raft->log, restored);
     raft->hard = restored->hard;
     raft->rows_lost = restored->rows_lost;
     raft->promises_lost = restored->promises_lost;
@@ -328,11 +327,6 @@ struct raft_hard_state raft_hard_state(const struct raft *raft)
 raft_term raft_term_now(const struct raft *raft)
 {
     return raft->hard.term;
-}
-
-raft_index raft_lowest_allowed_log_start(const struct raft *raft)
-{
-    return raft_log_lowest_allowed_start(&raft->log);
 }
 
 raft_index raft_base_index(const struct raft *raft)

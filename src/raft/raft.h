@@ -1,6 +1,6 @@
 /* The Raft core: the state and the decisions of one member of one Raft group. The core does no I/O,
- * reads no clock, holds no payloads and allocates memory only in raft_new. Terms and chapters refer
- * to Ongaro's thesis (2014). Laws: L3, L4, L9.
+ * reads no clock and holds no payloads. Terms and chapters refer to Ongaro's thesis (2014). Laws:
+ * L3, L4, L9.
  *
  * The caller owns the log (index -> term, payload). The core tracks only the term of each index,
  * and the configurations. A configuration is the list of voters and learners; a members entry is a
@@ -117,12 +117,7 @@ struct raft_config {
     uint32_t clock_drift_ppm;
     uint32_t append_entries_max; /* maximum number of entries in one append message; not 0 */
     uint32_t inflight_max;       /* maximum number of unanswered appends to each peer; not 0 */
-    /* How many term ranges the log may have in addition to the restored ones; at least 2. A term
-     * range is a sequence of entries with the same term. At the limit, this node does not campaign,
-     * and it accepts no entries of a new term until raft_note_compacted has removed a range. 1024
-     * is plenty. */
-    uint32_t term_ranges_max;
-    uint64_t seed; /* for the random election timeouts */
+    uint64_t seed;               /* for the random election timeouts */
 #ifdef RAFT_MUTANTS
     int mutant; /* enum raft_mutant: a planted bug, in simulators only */
 #endif
@@ -332,9 +327,10 @@ struct raft_ready {
 
 struct raft;
 
-/* Creates the Raft core of one member. Allocates all memory that the core ever uses: about 13 KiB,
- * 72 bytes * inflight_max and 16 bytes * term_ranges_max. Asserts that the fields of `restored` are
- * in the documented ranges, so the caller must first verify what it has read from disk. */
+/* Creates the Raft core of one member. It needs about 13 KiB and 72 bytes * inflight_max. Only its
+ * table of terms grows later, by 16 bytes for each term in the log. Asserts that the fields of
+ * `restored` are in the documented ranges, so the caller must first verify what it has read from
+ * disk. */
 struct raft *raft_new(const struct raft_config *config, const struct raft_restored *restored,
                       uint64_t now_us);
 void raft_free(struct raft *raft); /* NULL is legal */
@@ -521,10 +517,6 @@ raft_node raft_leader(const struct raft *raft);
 struct raft_hard_state raft_hard_state(const struct raft *raft);
 raft_term raft_term_now(const struct raft *raft);
 raft_index raft_base_index(const struct raft *raft);
-/* Returns the lowest log start that is allowed when the caller keeps old entries for slow
- * followers. Even older entries could fill the table of term ranges, and the log would have no room
- * for new terms. */
-raft_index raft_lowest_allowed_log_start(const struct raft *raft);
 raft_term raft_base_term(const struct raft *raft);
 raft_index raft_last_index(const struct raft *raft);
 raft_index raft_commit_index(const struct raft *raft);

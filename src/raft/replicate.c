@@ -231,31 +231,22 @@ static bool may_truncate(const struct raft *raft, raft_index first)
            raft_members_can_undo_from(raft, first);
 }
 
-/* Appends the entries of the message from `first` on and returns the index of the last one. If the
- * table of terms is full, the later entries are not appended, and the leader sends them again. */
-static raft_index append_received_entries(struct raft *raft, const struct raft_append *append,
-                                          raft_index first)
+/* Appends the entries of the message from `first` on. They replace the end of this log. */
+static void append_received_entries(struct raft *raft, const struct raft_append *append,
+                                    raft_index first)
 {
     ASSERT(first > raft->log.base_index && first <= raft->log.last + 1);
-    raft_index end = append->prev_index + append->count + 1;
-    raft_index index = first;
-    for (; index < end; index++) {
-        raft_term term = append->terms[index - append->prev_index - 1];
-        if (!raft_log_has_room(&raft->log, index, term))
-            break;
-        if (index <= raft->log.last) {
-            raft_log_remove_from(&raft->log, index);
-            raft_members_undo_from(raft, index);
-        }
-        raft_log_append(&raft->log, term);
+    if (first <= raft->log.last) {
+        raft_log_remove_from(&raft->log, first);
+        raft_members_undo_from(raft, first);
     }
+    for (raft_index index = first; index <= append->prev_index + append->count; index++)
+        raft_log_append(&raft->log, append->terms[index - append->prev_index - 1]);
     for (uint32_t i = 0; i < append->change_count; i++) {
-        const struct raft_membership *change = &append->changes[i];
-        if (change->index >= first && change->index < index)
+        if (append->changes[i].index >= first)
             /* Thesis 4.1: a configuration is in effect as soon as it is in the log. */
-            raft_members_adopt(raft, change);
+            raft_members_adopt(raft, &append->changes[i]);
     }
-    return index - 1;
 }
 
 /* Returns whether the entry before the new ones has the same term in both logs. Then all earlier
@@ -310,7 +301,7 @@ struct raft_accepted raft_on_append(struct raft *raft, const struct raft_message
         return none;
     }
     if (first <= last)
-        last = append_received_entries(raft, append, first);
+        append_received_entries(raft, append, first);
     if (last > raft->log.base_index && last > raft->follower.matched)
         raft->follower.matched = last;
     ASSERT(raft->follower.matched <= raft->log.last);

@@ -59,11 +59,7 @@ static uint64_t find_tail_begin(const struct shard *shard)
     ASSERT(shard->compaction.mark.index <= entry_log_last(&shard->log));
     if (!must_keep_tail(shard))
         return shard->compaction.mark.index;
-    uint64_t index =
-        entry_log_find_tail(&shard->log, shard->compaction.mark.index, shard->tail_max);
-    uint64_t least = raft_lowest_allowed_log_start(shard->raft);
-    index = index > least ? index : least;
-    return index < shard->compaction.mark.index ? index : shard->compaction.mark.index;
+    return entry_log_find_tail(&shard->log, shard->compaction.mark.index, shard->tail_max);
 }
 
 /* Moves the log start on disk. The tail is kept on disk as well. Otherwise a follower that lacks

@@ -10,7 +10,6 @@ enum {
     CLOCK_DRIFT_PPM = 1000,
     APPEND_ENTRIES_MAX = 256,
     INFLIGHT_MAX = 64,
-    TERM_RANGES_MAX = 1024,
     MARKS_START = 64,
 };
 
@@ -176,7 +175,6 @@ static struct raft *new_raft(const struct shard *shard, const struct shard_optio
         .clock_drift_ppm = CLOCK_DRIFT_PPM,
         .append_entries_max = APPEND_ENTRIES_MAX,
         .inflight_max = INFLIGHT_MAX,
-        .term_ranges_max = TERM_RANGES_MAX,
         .seed = options->seed,
     };
     struct raft_restored restored = {

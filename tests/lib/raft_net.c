@@ -18,7 +18,6 @@ struct raft_config raft_net_config(void)
         .clock_drift_ppm = 10000,
         .append_entries_max = RAFT_NET_ENTRIES_MAX,
         .inflight_max = 8,
-        .term_ranges_max = 256,
     };
 }
 

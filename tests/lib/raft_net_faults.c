@@ -193,7 +193,6 @@ struct raft_net_options raft_faults_draw_net(struct prng *prng, const struct raf
     config.heartbeat_us = prng_between(prng, 20000, 45000);
     config.append_entries_max = (uint32_t)draw_of(prng, entries, COUNT_OF(entries));
     config.inflight_max = (uint32_t)draw_of(prng, windows, COUNT_OF(windows));
-    config.term_ranges_max = prng_chance(prng, 100000) ? 8 : 256;
     config.clock_drift_ppm = faults->drift_ppm;
     struct prng holds = prng_init(~seed);
     return (struct raft_net_options){

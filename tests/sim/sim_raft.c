@@ -28,6 +28,7 @@ enum {
     LIVENESS_ELECTIONS_MAX = 80, /* the longest liveness phase, in election timeouts */
     TIMEOUT_DOUBLINGS_MAX = 2,
     ENTRIES_MAX = 600,
+    TAIL_ENTRIES = 5, /* kept for slow followers in the liveness phase */
     NEVER = -1,
 };
 
@@ -543,15 +544,13 @@ static void heal(struct sim *sim)
     sim->action_due_us = net->now_us;
 }
 
-/* If the log has room for few terms only, no entries are kept for slow followers. */
 static void act_in_health(struct sim *sim)
 {
     struct raft_net *net = sim->net;
-    raft_index keep = net->options.config.term_ranges_max > 8 ? 5 : 0;
     sim->action_due_us = net->now_us + net->options.config.heartbeat_us;
     for (uint32_t n = 0; n < net->node_count; n++) {
         raft_net_apply(net, n);
-        raft_net_compact(net, n, keep);
+        raft_net_compact(net, n, TAIL_ENTRIES);
         raft_net_collect(net, n);
     }
     give_up_installs(sim);

@@ -14,12 +14,10 @@ static struct raft_message append_of(raft_node from, raft_term of_term, raft_ind
 }
 
 /* Creates a Raft core without a network, for tests about one follower. */
-static struct raft *new_core(raft_term hard_term, const raft_term *terms, size_t count,
-                             uint32_t ranges_max)
+static struct raft *new_core(raft_term hard_term, const raft_term *terms, size_t count)
 {
     struct raft_config config = raft_net_config();
     config.id = 1;
-    config.term_ranges_max = ranges_max;
     struct raft_restored restored = {
         .hard = {hard_term, 0},
         .terms = terms,
@@ -118,7 +116,7 @@ static void raft_follower_commits_no_further_than_its_log_is_known_to_match(void
 {
     (void)state;
     const raft_term terms[] = {1, 1, 1};
-    struct raft *raft = new_core(1, terms, 3, 8);
+    struct raft *raft = new_core(1, terms, 3);
     struct raft_message beat = {.kind = RAFT_HEARTBEAT, .from = 2, .term = 2};
     beat.heartbeat.commit = 3;
     (void)step(raft, beat);
@@ -140,7 +138,7 @@ static void raft_follower_refuses_entries_after_a_gap(void **state)
 {
     (void)state;
     const raft_term terms[] = {1, 1};
-    struct raft *raft = new_core(3, terms, 2, 8);
+    struct raft *raft = new_core(3, terms, 2);
     const raft_term more[] = {3};
     struct raft_accepted accepted = step(raft, append_of(2, 3, 3, 1, more, 1));
     assert_true(accepted.last < accepted.first);
@@ -160,7 +158,7 @@ static void raft_follower_drops_conflicting_entries_and_all_later_entries(void *
 {
     (void)state;
     const raft_term terms[] = {1, 2, 2, 2, 2};
-    struct raft *raft = new_core(4, terms, 5, 8);
+    struct raft *raft = new_core(4, terms, 5);
     const raft_term leaders[] = {2, 3};
     struct raft_accepted accepted = step(raft, append_of(2, 4, 1, 1, leaders, 2));
     assert_int_equal(accepted.first, 3);
@@ -177,7 +175,7 @@ static void raft_follower_drops_conflicting_entries_and_all_later_entries(void *
 static void raft_follower_keeps_what_a_late_append_does_not_mention(void **state)
 {
     (void)state;
-    struct raft *raft = new_core(1, NULL, 0, 8);
+    struct raft *raft = new_core(1, NULL, 0);
     const raft_term terms[] = {1, 1, 1};
     struct raft_accepted accepted = step(raft, append_of(2, 1, 0, 0, terms, 3));
     assert_int_equal(accepted.first, 1);
@@ -195,7 +193,7 @@ static void raft_follower_keeps_what_a_late_append_does_not_mention(void **state
 static void raft_follower_refuses_to_cut_committed_entries(void **state)
 {
     (void)state;
-    struct raft *raft = new_core(1, NULL, 0, 8);
+    struct raft *raft = new_core(1, NULL, 0);
     const raft_term terms[] = {1, 1, 1};
     struct raft_message append = append_of(2, 1, 0, 0, terms, 3);
     append.append.commit = 2;
@@ -216,7 +214,7 @@ static void raft_follower_refuses_to_cut_committed_entries(void **state)
 static void raft_completion_of_a_replaced_entry_acknowledges_nothing(void **state)
 {
     (void)state;
-    struct raft *raft = new_core(1, NULL, 0, 8);
+    struct raft *raft = new_core(1, NULL, 0);
     const raft_term old_terms[] = {1, 1}, new_terms[] = {2, 2};
     struct raft_ready first, second;
     (void)step(raft, append_of(2, 1, 0, 0, old_terms, 2));
@@ -244,7 +242,7 @@ static void raft_completion_of_a_replaced_entry_acknowledges_nothing(void **stat
 static void raft_write_from_before_a_truncation_does_not_confirm_new_entries(void **state)
 {
     (void)state;
-    struct raft *raft = new_core(1, NULL, 0, 8);
+    struct raft *raft = new_core(1, NULL, 0);
     const raft_term ones[] = {1, 1}, two[] = {2};
     struct raft_ready first;
     (void)step(raft, append_of(2, 1, 0, 0, ones, 2));
@@ -561,7 +559,7 @@ static void raft_install_is_acknowledged_after_the_reset_is_stored(void **state)
 {
     (void)state;
     const raft_term terms[] = {1, 1};
-    struct raft *raft = new_core(5, terms, 2, 8);
+    struct raft *raft = new_core(5, terms, 2);
     struct raft_message notice = {.kind = RAFT_INSTALL, .from = 2, .term = 5, .install = {40, 4}};
     struct raft_membership membership = {30, {2, {{1, true}, {2, true}}}};
     struct raft_ready ready;
@@ -594,7 +592,7 @@ static void raft_install_keeps_a_log_that_holds_the_mark(void **state)
 {
     (void)state;
     const raft_term terms[] = {1, 2, 2};
-    struct raft *raft = new_core(5, terms, 3, 8);
+    struct raft *raft = new_core(5, terms, 3);
     struct raft_membership membership = {0, {3, {{1, true}, {2, true}, {3, true}}}};
     assert_true(raft_note_snapshot_installed(raft, 2, 2, &membership));
     assert_int_equal(raft_last_index(raft), 3);
@@ -607,7 +605,7 @@ static void raft_install_keeps_a_log_that_holds_the_mark(void **state)
 static void raft_install_at_or_below_commit_is_answered_and_not_taken(void **state)
 {
     (void)state;
-    struct raft *raft = new_core(1, NULL, 0, 8);
+    struct raft *raft = new_core(1, NULL, 0);
     const raft_term terms[] = {1, 1, 1};
     struct raft_message append = append_of(2, 1, 0, 0, terms, 3);
     append.append.commit = 3;
@@ -627,30 +625,23 @@ static void raft_install_at_or_below_commit_is_answered_and_not_taken(void **sta
     raft_free(raft);
 }
 
-/* L12: the number of different terms in the log is limited. Entries are accepted up to the limit,
- * then refused, and accepted again after a compaction. */
-static void raft_appends_are_cut_where_the_term_table_is_full(void **state)
+/* Each leader reaches this follower with its no-op, and ends before that is committed. Nothing can
+ * be compacted, so the log must take all of them, and the follower must still be able to lead. */
+static void raft_recovers_after_thousands_of_terms_without_a_commit(void **state)
 {
     (void)state;
-    struct raft *raft = new_core(9, NULL, 0, 3);
-    const raft_term terms[] = {1, 2, 3, 3, 4, 5};
-    struct raft_accepted accepted = step(raft, append_of(2, 9, 0, 0, terms, 2));
-    assert_int_equal(accepted.last, 2);
-    struct raft_message append = append_of(2, 9, 0, 0, terms, 6);
-    append.append.commit = 6;
-    accepted = step(raft, append);
-    assert_int_equal(accepted.first, 3);
-    assert_int_equal(accepted.last, 4);
-    assert_int_equal(raft_commit_index(raft), 4);
-    (void)answer_after_store(raft);
-    accepted = step(raft, append);
-    assert_true(accepted.last < accepted.first);
-    raft_note_applied(raft, 4);
-    raft_note_compacted(raft, 1);
-    accepted = step(raft, append);
-    assert_int_equal(accepted.first, 5);
-    assert_int_equal(accepted.last, 5);
+    enum { TERMS = 3000 };
+    struct raft *raft = new_core(1, NULL, 0);
+    for (raft_term term = 1; term <= TERMS; term++) {
+        struct raft_accepted accepted =
+            step(raft, append_of(2, term, term - 1, term - 1, &term, 1));
+        assert_int_equal(accepted.last, term);
+        assert_int_equal(answer_after_store(raft).append_answer.index, term);
+    }
+    assert_int_equal(raft_commit_index(raft), 0);
     raft_check(raft);
+    raft_tick(raft, 2 * raft_net_config().election_max_us);
+    assert_int_equal(raft_role(raft), RAFT_PRE_CANDIDATE);
     raft_free(raft);
 }
 
@@ -659,7 +650,7 @@ static void raft_refuses_and_counts_messages_that_make_no_sense(void **state)
 {
     (void)state;
     const raft_term ones[] = {1, 1}, falling[] = {2, 1}, future[] = {1, 9}, zero[] = {0};
-    struct raft *raft = new_core(2, ones, 2, 8);
+    struct raft *raft = new_core(2, ones, 2);
     struct raft_membership twice = {3, {2, {{4, true}, {4, true}}}};
     struct raft_membership nobody = {3, {1, {{4, false}}}};
     struct raft_membership no_id = {3, {1, {{0, true}}}};
@@ -840,7 +831,7 @@ int main(void)
         TEST(raft_install_is_acknowledged_after_the_reset_is_stored),
         TEST(raft_install_keeps_a_log_that_holds_the_mark),
         TEST(raft_install_at_or_below_commit_is_answered_and_not_taken),
-        TEST(raft_appends_are_cut_where_the_term_table_is_full),
+        TEST(raft_recovers_after_thousands_of_terms_without_a_commit),
         TEST(raft_refuses_and_counts_messages_that_make_no_sense),
         TEST(raft_leader_refuses_answers_beyond_its_own_log_and_rounds),
         TEST(raft_restarted_follower_of_a_quiet_leader_learns_the_commit_index),
