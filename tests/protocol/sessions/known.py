@@ -82,6 +82,12 @@ def subscribes_in_transaction(found):
         any(name.endswith("SUBSCRIBE") for name in names(found))
 
 
+def subscribes_after_commit(found):
+    left, right = [[item for item in items if "__key" not in repr(item)]
+                   for items in (found.left[1:], found.right[1:])]
+    return subscribes_in_transaction(found) and left == right
+
+
 def tracks_in_transaction(found):
     """A client that turns BCAST on also gets the keys that its transaction has changed before."""
     rest = [item for item in found.right if not names_keys(item)]
@@ -258,6 +264,9 @@ def rows_of(via_follower, several_shards):
         # with the reference here.
         rows = [row for row in rows
                 if row[2] not in (subscribes_in_transaction, precedes_monitor_lines)]
+        rows.append(("0 HELLO 3; 0 CONFIG SET notify-keyspace-events KA; 0 MULTI; 0 PSUBSCRIBE *; "
+                     "0 SET k v; 0 EXEC", "so the client gets no events of its own transaction",
+                     subscribes_after_commit))
         # It is the first, because it ends the case.
         rows.insert(0, ("0 MULTI; 0 CONFIG SET notify-keyspace-events KA; 0 EXEC",
                         "a setting of the cluster cannot change inside a transaction",
