@@ -79,15 +79,27 @@ static bool replaces_entries(const struct shard *shard, const struct raft_messag
     return false;
 }
 
+static bool is_log_full_above(const struct shard *shard, uint64_t index)
+{
+    return shard->apply_backlog_max != 0 &&
+           shard_log_bytes_above(shard, index) >= 2 * shard->apply_backlog_max;
+}
+
+/* True if the log is full of uncommitted entries of earlier leaders. They are committed only
+ * together with the no-op of this leader (thesis 3.6.2). */
+static bool needs_noop(const struct shard *shard, const struct raft_message *message)
+{
+    return is_log_full_above(shard, raft_commit_index(shard->raft)) &&
+           raft_term_at(shard->raft, raft_last_index(shard->raft)) < message->term;
+}
+
 /* True if this follower must refuse the entries because its log is full (L12): LevelDB is too slow,
- * or the entries are not committed yet. The leader tries again later. Entries that replace others
- * are accepted even then: a log may be full of entries that will never be committed, and only their
- * replacement frees space. */
+ * or the entries are not committed yet. The leader tries again later. Uncommitted entries free
+ * their space only when they are replaced or committed, so what this needs is never refused. */
 static bool log_is_full(const struct shard *shard, const struct raft_message *message)
 {
-    return shard->apply_backlog_max != 0 && message->append.count > 0 &&
-           shard_backlog_bytes(shard) >= 2 * shard->apply_backlog_max &&
-           !replaces_entries(shard, message);
+    return message->append.count > 0 && is_log_full_above(shard, shard->compaction.mark.index) &&
+           !replaces_entries(shard, message) && !needs_noop(shard, message);
 }
 
 /* True if the message raises the commit index. The shard uses the new commit index even if it
@@ -99,6 +111,14 @@ static bool raises_commit(const struct shard *shard, const struct raft_message *
     raft_index committed =
         append->commit < append->prev_index ? append->commit : append->prev_index;
     return committed > raft_commit_index(shard->raft);
+}
+
+/* True if the message follows an uncommitted entry of this log. Its commit may depend on an
+ * acknowledgement that was lost, so the shard answers even if it refuses the entries. */
+static bool needs_acknowledgement(const struct shard *shard, const struct raft_message *message)
+{
+    return message->append.prev_index > raft_commit_index(shard->raft) &&
+           message->append.prev_index <= raft_last_index(shard->raft);
 }
 
 /* Handles an append message. The Raft core receives only the terms and the configurations of the
@@ -114,7 +134,7 @@ static void handle_append(struct shard *shard, uint64_t boot_us, struct raft_mes
     if (count > 0)
         changes = mem_alloc(count * sizeof(*changes));
     bool is_full_now = log_is_full(shard, message);
-    if (is_full_now && raises_commit(shard, message)) {
+    if (is_full_now && (raises_commit(shard, message) || needs_acknowledgement(shard, message))) {
         shard->refused_entries++;
         message->append.count = count = 0;
         is_full_now = false;

@@ -412,6 +412,18 @@ def test_a_large_log_entry_is_sent_only_once_over_slow_links():
                 assert seconds < (middle - begin) / 3, f"the next write took {seconds:.2f} s"
 
 
+@pytest.mark.first
+def test_a_leader_that_ends_directly_after_a_write_larger_than_the_backlog_is_replaced():
+    """The followers have the entry, but have not yet heard that it is committed."""
+    size = 40 << 20
+    with Cluster(3, maxmemory="16mb") as nodes:
+        leader = nodes[nodes.leader()]
+        with leader.client() as client:
+            same(client("SET", "large", os.urandom(size)), b"OK")
+            leader.kill()
+        same(nodes.on_leader("STRLEN", "large"), size)
+
+
 def test_followers_apply_entries_after_maxmemory_was_raised():
     """More rows may then wait for a flush, on the followers, too."""
     with Cluster(3, has_links=True, maxmemory="100mb", flush_age_ms=60000) as cluster:

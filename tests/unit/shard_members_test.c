@@ -339,6 +339,54 @@ static void a_log_full_of_uncommitted_entries_accepts_their_replacement(void **s
     trio_fini(&trio);
 }
 
+/* The leader ends when both followers have stored a large entry, but do not know that it is
+ * committed. They can apply it only after the no-op of the next leader. */
+static void a_log_full_of_uncommitted_entries_accepts_the_next_leader(void **state)
+{
+    (void)state;
+    struct trio trio = {.apply_backlog_max = 500};
+    trio_init(&trio, 3);
+    for (uint32_t i = 0; i < 3; i++)
+        trio.sides[i].wants_flush = true;
+    struct trio_side *leader = trio_serve(&trio);
+    trio_turns(&trio, 10);
+    struct trio_side *side = trio_other(&trio, leader, NULL);
+    struct trio_side *third = trio_other(&trio, leader, side);
+    trio.value_size = 2000;
+    uint64_t index = trio_propose(&trio, leader);
+    trio_collect(&trio, leader);
+    trio_crash(leader);
+    assert_true(shard_last_index(side->shard) == index && shard_last_index(third->shard) == index);
+    (void)trio_serve(&trio);
+    trio_turns(&trio, 50);
+    assert_int_equal(trio_row(side, index), leader->node);
+    assert_int_equal(trio_row(third, index), leader->node);
+    trio_fini(&trio);
+}
+
+static void a_full_follower_repeats_a_lost_acknowledgement(void **state)
+{
+    (void)state;
+    struct trio trio = {.apply_backlog_max = 500};
+    trio_init(&trio, 3);
+    struct trio_side *leader = trio_serve(&trio);
+    trio_turns(&trio, 10);
+    struct trio_side *side = trio_other(&trio, leader, NULL);
+    trio_crash(trio_other(&trio, leader, side));
+    trio.value_size = 2000;
+    uint64_t index = trio_propose(&trio, leader);
+    trio_collect(&trio, leader);
+    side->is_cut = true;
+    (void)trio_propose(&trio, leader);
+    trio_turns(&trio, 8);
+    assert_int_equal(side->shard->synced_index, index);
+    side->is_cut = false;
+    raft_note_unreachable(leader->shard->raft, side->node);
+    trio_turns(&trio, 50);
+    assert_true(shard_applied_index(leader->shard) >= index);
+    trio_fini(&trio);
+}
+
 /* ---- entries that are kept for slow followers ---- */
 
 static void a_tail_is_kept_for_slow_followers_and_does_not_count_for_admission(void **state)
@@ -513,6 +561,8 @@ int main(void)
         cmocka_unit_test(thousands_of_leaders_leave_room_for_the_next_term),
         cmocka_unit_test(a_follower_that_is_behind_its_log_does_not_campaign),
         cmocka_unit_test(a_log_full_of_uncommitted_entries_accepts_their_replacement),
+        cmocka_unit_test(a_log_full_of_uncommitted_entries_accepts_the_next_leader),
+        cmocka_unit_test(a_full_follower_repeats_a_lost_acknowledgement),
         cmocka_unit_test(a_tail_is_kept_for_slow_followers_and_does_not_count_for_admission),
         cmocka_unit_test(a_follower_behind_the_tail_needs_an_install),
         cmocka_unit_test(the_tail_outlives_a_restart),
