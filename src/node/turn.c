@@ -206,7 +206,7 @@ static void flush_shards(struct node *node)
                 is_wanted ||
                 (is_long && (id == pinning || wal_pinned_bytes(node->wal, id) > wal_max)) ||
                 admin_needs_flush(node->admin, id) || cuts_need_flush(node->cuts, id) ||
-                transfer_needs_flush(node->transfer, id),
+                transfer_needs_flush(node->transfer, id) || shard_log_is_full(node->shards[id]),
             .lacks_room = health_lacks_flush_space(node->health),
             .is_last = is_last,
             .cluster_version = limits->cluster_version,

@@ -85,6 +85,11 @@ static bool is_log_full_above(const struct shard *shard, uint64_t index)
            shard_log_bytes_above(shard, index) >= 2 * shard->apply_backlog_max;
 }
 
+bool shard_log_is_full(const struct shard *shard)
+{
+    return is_log_full_above(shard, shard->compaction.mark.index);
+}
+
 /* True if the log is full of uncommitted entries of earlier leaders. They are committed only
  * together with the no-op of this leader (thesis 3.6.2). */
 static bool needs_noop(const struct shard *shard, const struct raft_message *message)
@@ -96,9 +101,9 @@ static bool needs_noop(const struct shard *shard, const struct raft_message *mes
 /* True if this follower must refuse the entries because its log is full (L12): LevelDB is too slow,
  * or the entries are not committed yet. The leader tries again later. Uncommitted entries free
  * their space only when they are replaced or committed, so what this needs is never refused. */
-static bool log_is_full(const struct shard *shard, const struct raft_message *message)
+static bool must_refuse_entries(const struct shard *shard, const struct raft_message *message)
 {
-    return message->append.count > 0 && is_log_full_above(shard, shard->compaction.mark.index) &&
+    return message->append.count > 0 && shard_log_is_full(shard) &&
            !replaces_entries(shard, message) && !needs_noop(shard, message);
 }
 
@@ -133,7 +138,7 @@ static void handle_append(struct shard *shard, uint64_t boot_us, struct raft_mes
         count += entries[i].kind == ENTRY_MEMBERS;
     if (count > 0)
         changes = mem_alloc(count * sizeof(*changes));
-    bool is_full_now = log_is_full(shard, message);
+    bool is_full_now = must_refuse_entries(shard, message);
     if (is_full_now && (raises_commit(shard, message) || needs_acknowledgement(shard, message))) {
         shard->refused_entries++;
         message->append.count = count = 0;

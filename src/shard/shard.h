@@ -284,6 +284,9 @@ uint64_t shard_flushed_index(const struct shard *shard); /* LevelDB has the rows
  * the WAL need space for these entries, so new writes wait when there are too many (L6). */
 uint64_t shard_backlog_bytes(const struct shard *shard);
 bool shard_backlog_is_full(const struct shard *shard); /* it has reached apply_backlog_max */
+/* True if the backlog has reached twice this limit. A follower then refuses further entries, so its
+ * applied ones must be flushed at once, however few they are. */
+bool shard_log_is_full(const struct shard *shard);
 /* Returns the payload bytes of the entries after `index`. */
 uint64_t shard_log_bytes_above(const struct shard *shard, uint64_t index);
 /* Returns the maximum bytes of old entries that the log keeps for slow followers. */

@@ -413,15 +413,18 @@ def test_a_large_log_entry_is_sent_only_once_over_slow_links():
 
 
 @pytest.mark.first
-def test_a_leader_that_ends_directly_after_a_write_larger_than_the_backlog_is_replaced():
-    """The followers have the entry, but have not yet heard that it is committed."""
-    size = 40 << 20
-    with Cluster(3, maxmemory="16mb") as nodes:
+@pytest.mark.parametrize("sizes", [[40], [3, 22]], ids=["alone", "with_unflushed_rows"])
+def test_a_leader_that_ends_after_a_write_that_fills_the_logs_is_replaced(sizes):
+    """The followers have the last entry, but have not yet heard that it is committed. Their logs
+    are full at 24 MiB, and the rows are flushed at 4 MiB."""
+    with Cluster(3, maxmemory="16mb", flush_age_ms=3_600_000) as nodes:
         leader = nodes[nodes.leader()]
         with leader.client() as client:
-            same(client("SET", "large", os.urandom(size)), b"OK")
+            for size in sizes:
+                same(client("SET", size, os.urandom(size << 20)), b"OK")
             leader.kill()
-        same(nodes.on_leader("STRLEN", "large"), size)
+        for size in sizes:
+            same(nodes.on_leader("STRLEN", size), size << 20)
 
 
 def test_followers_apply_entries_after_maxmemory_was_raised():
