@@ -658,6 +658,7 @@ bool call_permits_queue(const struct call *c, struct bytes name, uint32_t key_fl
 
 bool call_check_queue_key(struct call *c, struct bytes key)
 {
+    ASSERT(!c->has_moved); /* The locks belong to the event loop. */
     if (!c->is_aborted && !c->env->may_use_queue_key(c, key))
         c->is_aborted = c->wrong_shard = true;
     return !c->is_aborted;

@@ -149,6 +149,16 @@ def test_long_work_decides_which_commands_move_to_a_helper_thread():
 
 
 @pytest.mark.quoin_only
+def test_an_action_on_a_queue_is_never_long_work():
+    """It reads the locks of its further keys, which no helper thread may do."""
+    with Server(shards=4) as server, server.client() as r:
+        ask(r, "DEBUG LONG-WORK 1", "OK")
+        for number in range(16):
+            reply = r("SQS", "CreateQueue", f"queue{number}")
+            assert f"queue{number}" in repr(reply) and not isinstance(reply, Exception), reply
+
+
+@pytest.mark.quoin_only
 def test_populate_respects_entry_max_and_maxmemory():
     with Server(entry_max="1mb", maxmemory="20mb", flush_bytes="1mb") as server, \
             server.client() as r:

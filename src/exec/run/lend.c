@@ -156,7 +156,7 @@ static void hold_event(struct call *c, char event_class, const char *event, stru
     struct lend *lend = run_of(c)->lend;
     struct held_event held = {
         .event = event, .key_size = key.size, .database = c->database, .event_class = event_class};
-    if (!lend->has_events || command_uses_queues(c->command))
+    if (!lend->has_events)
         return;
     buf_append(&lend->events, bytes_of(&held, sizeof(held)));
     buf_append(&lend->events, key);
@@ -202,11 +202,14 @@ static void use_lent_call(struct lend *lend, struct call *c)
 }
 
 /* A command without a fiber cannot be suspended. It returns at once and is started again on a fiber
- * (run_without_fiber). Two kinds of commands stay on the event loop: those that may wait for a key,
- * because their work is seldom long, and commands inside a run that uses all shards. */
+ * (run_without_fiber). Three kinds of commands stay on the event loop: those that may wait for a
+ * key, because their work is seldom long, commands inside a run that uses all shards, and actions
+ * on queues. These read permissions and locks while they run, which belong to the loop. */
 enum call_thread exec_move_command_to_helper(struct call *c)
 {
     struct run *run = run_of(c);
+    if (command_uses_queues(c->command))
+        return CALL_SAME_THREAD;
     if (run == NULL)
         return (c->command->flags & CMD_BLOCKING) == 0 ? CALL_NEEDS_FIBER : CALL_SAME_THREAD;
     if (run->shard == NULL || !run->is_exclusive || run->lend != NULL ||
