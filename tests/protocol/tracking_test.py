@@ -436,6 +436,14 @@ def test_no_invalidation_precedes_the_transaction_that_switches_to_resp3():
             same(reply[0], b"invalidate")
 
 
+def test_the_receiver_of_redirected_messages_gets_the_reply_to_its_write_first(server):
+    with server.client(protocol=3) as receiver, server.client() as s:
+        same(s("CLIENT", "TRACKING", "ON", "BCAST", "REDIRECT", receiver("CLIENT", "ID")), b"OK")
+        for number in range(200):
+            same(receiver("SET", "k", number), b"OK")
+            same(receiver.read(), [b"invalidate", [b"k"]])
+
+
 @pytest.mark.quoin_only
 def test_no_message_precedes_the_transaction_that_subscribes_to_it():
     with Server() as server, server.client() as s:

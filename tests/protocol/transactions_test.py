@@ -38,6 +38,13 @@ def test_multi_and_watch_are_refused_inside_multi(r):
          ("EXEC", ["OK"]))
 
 
+def test_hello_inside_multi_applies_to_the_next_commands_for_the_connection(server):
+    with server.client() as r:
+        *_, replies = r.pipeline(("MULTI",), ("HELLO", 3), ("SET", "a", 1), ("CLIENT", "INFO"),
+                                 ("EXEC",))
+        assert replies[2].startswith(b"txt:"), replies
+
+
 def test_an_error_while_queueing_discards_the_block(r):
     for wrong in ("NOSUCH", "GET", "SET a", "CONFIG NOSUCH", "OBJECT ENCODING"):
         asks(r, ("MULTI", "OK"), ("SET a 1", "QUEUED"))

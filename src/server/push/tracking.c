@@ -648,6 +648,9 @@ void tracking_start(struct tracking *tracking, struct session *session,
     now->is_noloop = wanted->is_noloop;
     now->is_caching_set = now->is_redirect_broken = false;
     now->redirect = wanted->redirect;
+    struct session *receiver = invalidation_find_receiver(session->sessions, wanted->redirect);
+    if (receiver != NULL)
+        session_set_option(receiver, SESSION_IS_RECEIVER, true);
 }
 
 void tracking_set_caching(struct session *session)

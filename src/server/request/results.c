@@ -19,7 +19,7 @@ bool results_command_runs_here(const struct request *request, const struct comma
 
 bool results_must_be_awaited(const struct session *session, const struct command *command)
 {
-    if (session->tracking != NULL)
+    if (session->tracking != NULL || session_has_option(session, SESSION_IS_RECEIVER))
         return true;
     if (!session_is_subscribed(session))
         return false;
@@ -349,6 +349,7 @@ static void run_queued_command(struct session *session, const struct queued *que
     size_t begin = out->size;
     (void)stopwatch_lap_us(&requests->stopwatch);
     queued->command->function(&call);
+    reply->protocol = session->protocol; /* HELLO also applies to the next commands. */
     struct exec_inner inner = {.session = session,
                                .command = queued->command,
                                .argv = queued->argv,

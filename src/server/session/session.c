@@ -358,7 +358,7 @@ void session_reset_settings(struct session *session)
     /* As in Redis, the request after CLIENT REPLY SKIP has no reply, also if it is RESET. */
     if (session->reply_mode != REPLY_SKIP)
         session->reply_mode = REPLY_ON;
-    session->options &= SESSION_FOLLOWS_REDIRECTS;
+    session->options &= SESSION_FOLLOWS_REDIRECTS | SESSION_IS_RECEIVER;
     session_set_label(session, LABEL_NAME, (struct bytes){0});
 }
 

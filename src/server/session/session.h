@@ -64,7 +64,8 @@ enum session_option {
     SESSION_NO_EVICT = 1 << 0,          /* CLIENT NO-EVICT ON */
     SESSION_READONLY = 1 << 1,          /* READONLY: accepts stale reads from replicas */
     SESSION_FOLLOWS_REDIRECTS = 1 << 2, /* CLIENT CAPA redirect: understands the error REDIRECT */
-    SESSION_REPLICA = 1 << 3, /* SYNC or PSYNC: receives the replication stream of Redis */
+    SESSION_REPLICA = 1 << 3,     /* SYNC or PSYNC: receives the replication stream of Redis */
+    SESSION_IS_RECEIVER = 1 << 4, /* CLIENT TRACKING ON REDIRECT has named this client */
 };
 
 /* The texts of CLIENT SETNAME and CLIENT SETINFO. */
