@@ -52,6 +52,8 @@ class Judge:
         self.step = []    # the last request, and those that it executes
         self.monitors = set()
         self.has_noloop = False
+        self.has_script = self.has_wrong_read = False
+        self.has_stopped = False  # A connection has turned tracking off.
         self.spans_shards = False  # The last step has committed a transaction over several shards.
         self.queue = []   # the requests whose replies EXEC returns
 
@@ -59,7 +61,12 @@ class Judge:
         self.asked[who] = words
         is_exec = str(words[0]).upper() == "EXEC"
         self.has_noloop |= "NOLOOP" in words
-        self.step = [request_of(one) for one in [words, *(self.queued.get(who, []) * is_exec)]]
+        requests = [words, *(self.queued.get(who, []) * is_exec)]
+        self.step = [request_of(one) for one in requests]
+        self.has_script = any(str(one[0]).upper().startswith(("EVAL", "FCALL")) for one in requests)
+        if any(one[:1] == ["RESET"] or one[:3] == ["CLIENT", "TRACKING", "OFF"]
+               for one in ([str(word).upper() for word in one] for one in self.step)):
+            self.has_stopped = True
 
     def forget(self, who):
         self.asked.pop(who, None)
@@ -97,7 +104,8 @@ class Judge:
         rest = [item for item in right if not known.is_invalidation(item)]
         if self.alike(words, left, rest):
             left = rest  # The conditions compare exactly, but a reply may have any order.
-        found = known.Received(words, self.step, left, right, self.has_noloop, self.spans_shards)
+        found = known.Received(words, self.step, left, right, self.has_noloop, self.has_stopped,
+                               self.has_wrong_read, self.has_script, self.spans_shards)
         return self.forgives and known.forgives(found)
 
     def note(self, who, words, items):
@@ -112,6 +120,7 @@ class Judge:
         elif name == "RESET":
             self.monitors.discard(who)
         replies = [item for item in items if not is_message(item)]
+        self.has_wrong_read |= "XREAD" in known.names(self) and "ERR syntax" in repr(replies)
         if replies:
             self.asked.pop(who, None)
         if replies == [b"QUEUED"]:
@@ -156,6 +165,8 @@ class Judge:
             if b'"client"' in text.lower():
                 text = re.sub(rb'"([\d.:]+)"', lambda match: self.name(side, match), text)
             return Simple(b"0.000000 [%s %s] %s" % (database, str(source).encode(), text))
+        if item[:1] == [b"tracking-redir-broken"]:
+            return type(item)([item[0], side.ids[item[1]]])
         if isinstance(item, list) and is_invalidation(item):
             return type(item)([*item[:-1], item[-1] and sorted(item[-1])])
         return item

@@ -4,7 +4,6 @@ valkey-server 8 is the reference, and Quoin follows Redis 7.2. So most rows are 
 these two."""
 
 import functools
-import itertools
 from collections import namedtuple
 
 import families
@@ -20,8 +19,11 @@ GROUP_COMMANDS = {"XGROUP", "XREADGROUP", "XACK", "XCLAIM", "XAUTOCLAIM"}
 # left, right: what a connection has received from the reference and from Quoin in one step.
 # words: the request of this connection. step: the request of the step, which may be another
 # connection's, and the requests that it executes if it is EXEC. has_noloop: a client has used
-# CLIENT TRACKING with NOLOOP. spans_shards: the step has committed a transaction over shards.
-Received = namedtuple("Received", "words step left right has_noloop spans_shards")
+# CLIENT TRACKING with NOLOOP. has_stopped: a client has turned tracking off. has_wrong_read: an
+# XREAD had a syntax error. has_script: the step runs a script. spans_shards: it has committed a
+# transaction over shards.
+Received = namedtuple("Received", "words step left right has_noloop has_stopped has_wrong_read "
+                                  "has_script spans_shards")
 
 
 def has_no_subscription(found):
@@ -88,12 +90,51 @@ def subscribes_after_commit(found):
     return subscribes_in_transaction(found) and left == right
 
 
+def counts_before_subscription(found):
+    """The leader executes a script before the follower changes the subscriptions."""
+    counts = found.has_script and {"PUBSUB", "PUBLISH", "SPUBLISH"} & set(names(found))
+    if counts and found.left and found.right and found.left[0] != found.right[0] and \
+            any(name.endswith("SUBSCRIBE") for name in names(found)):
+        raise families.Undefined
+    return False
+
+
+def unblocks_after_commit(found):
+    """A write of the same transaction may have served the blocked client before."""
+    unblocks = any([str(word).upper() for word in words[:2]] == ["CLIENT", "UNBLOCK"]
+                   for words in found.step[1:])
+    if unblocks and len(found.step) > 2 and found.left and found.right and \
+            found.left != found.right:
+        raise families.Undefined
+    return False
+
+
+def invalidates_reads_of_script(found):
+    """The keys are invalidated at once, and no longer when they change."""
+    rest = [item for item in found.right if not names_keys(item)]
+    if found.has_script and rest == found.left != found.right:
+        raise families.Undefined
+    return False
+
+
 def tracks_in_transaction(found):
     """A client that turns BCAST on also gets the keys that its transaction has changed before."""
-    rest = [item for item in found.right if not names_keys(item)]
+    rest = [item for item in found.right if not names_keys(item) and
+            not (OPTIONS.via_follower and is_invalidation_of_all(item))]
     turns_on = any([str(word).upper() for word in words[:3]] == ["CLIENT", "TRACKING", "ON"]
                    for words in found.step[1:])
-    return turns_on and rest == found.left != found.right
+    is_known = turns_on and rest == found.left != found.right
+    if is_known and OPTIONS.via_follower:
+        raise families.Undefined  # Keys that it has read are invalidated now, not at their change.
+    return is_known
+
+
+def keeps_old_reads(found):
+    """The reference still reports keys that a client has read before it turned tracking off."""
+    rest = [item for item in found.left if not names_keys(item)]
+    if found.has_stopped and rest == found.right != found.left:
+        raise families.Undefined
+    return False
 
 
 def swaps_databases(found):
@@ -106,15 +147,14 @@ def swaps_databases(found):
 
 def reads_own_write(found):
     """The reference then still sends the next invalidation of the key, and Quoin does not."""
-    rest = [item for item in found.right if not is_invalidation(item)]
-    if len(found.step) > 2 and found.words[0] == "EXEC" and rest == found.left != found.right:
+    if len(found.step) > 2 and names(found)[0] == "EXEC" and has_further_invalidations(found):
         raise families.Undefined
     return False
 
 
 def stores_its_count(found):
-    is_invalidated = found.right[:1] == found.left and all(map(is_invalidation, found.right[1:]))
-    if str(found.words[0]).upper() == "PFCOUNT" and len(found.right) > 1 and is_invalidated:
+    rest = [item for item in found.right if not names_keys(item)]
+    if "PFCOUNT" in names(found) and rest == found.left != found.right:
         raise families.Undefined
     return False
 
@@ -130,10 +170,26 @@ def waits_for_value(found):
 
 def keeps_writer(found):
     """A client with NOLOOP may have read what it has written, so it is told of the next change."""
-    rest = [item for item in found.right if not is_invalidation(item)]
-    if found.has_noloop and rest == found.left != found.right:
+    if found.has_noloop and has_further_invalidations(found):
         raise families.Undefined
     return False
+
+
+def tracks_wrong_read(found):
+    """The reference records no keys if a word before STREAMS is unknown."""
+    if found.has_wrong_read and has_further_invalidations(found):
+        raise families.Undefined
+    return False
+
+
+def has_further_invalidations(found):
+    """Whether Quoin has sent all that the reference has sent, and besides only invalidations."""
+    further = list(found.right)
+    for item in found.left:
+        if item not in further:
+            return False
+        further.remove(item)
+    return bool(further) and all(is_invalidation(item) or names_keys(item) for item in further)
 
 
 def changes_group(found):
@@ -182,11 +238,9 @@ def repeats_invalidations(found):
 
 def precedes_monitor_lines(found):
     """Lines of MONITOR wait for the commit like replies, so copies of invalidations come first."""
-    rest = list(itertools.dropwhile(names_keys, found.right))
-    copies = found.right[:len(found.right) - len(rest)]
-    has_line = bool(rest) and is_monitor_line(rest[0])
-    return has_line and len(rest) == len(found.left) and bool(copies) and \
-        all(copy in rest for copy in copies)
+    rest = [item for at, item in enumerate(found.right)
+            if not (names_keys(item) and item in found.right[at + 1:])]
+    return any(map(is_monitor_line, rest)) and len(rest) == len(found.left) < len(found.right)
 
 
 def is_monitor_line(item):
@@ -230,6 +284,11 @@ ROWS = [
      "events are published when their transaction is committed", configures_events),
     ("0 HELLO 3; 0 CLIENT TRACKING ON NOLOOP; 0 GET k; 0 SET k 1; 1 SET k 2",
      "the reference forgets a client with NOLOOP when it writes", keeps_writer),
+    ("0 HELLO 3; 0 CLIENT TRACKING ON; 0 GET k; 0 CLIENT TRACKING OFF; 0 CLIENT TRACKING ON; "
+     "1 SET k v", "the reads are forgotten when the last client turns tracking off",
+     keeps_old_reads),
+    ("0 HELLO 3; 0 CLIENT TRACKING ON; 0 XREAD v STREAMS a $; 1 SET a v",
+     "the keys of a read are recorded even if it fails", tracks_wrong_read),
     ("0 HELLO 3; 0 CLIENT TRACKING ON BCAST; 1 XADD s 1-1 f v; 1 XGROUP CREATE s g 0",
      "changes of consumer groups are reported, too", changes_group),
     ("0 HELLO 3; 0 CONFIG SET notify-keyspace-events KA; 0 PSUBSCRIBE *; 0 MULTI; "
@@ -267,11 +326,18 @@ def rows_of(via_follower, several_shards):
         rows.append(("0 HELLO 3; 0 CONFIG SET notify-keyspace-events KA; 0 MULTI; 0 PSUBSCRIBE *; "
                      "0 SET k v; 0 EXEC", "so the client gets no events of its own transaction",
                      subscribes_after_commit))
+        rows.append(("0 MULTI; 0 PSUBSCRIBE a; 0 EVAL return~redis.call('PUBSUB','NUMPAT') 0; "
+                     "0 EXEC", "and its scripts do not count it", counts_before_subscription))
+        rows.append(("0 BLPOP a 0; 1 MULTI; 1 CLIENT UNBLOCK <0>; 1 RPUSH a v; 1 EXEC",
+                     "CLIENT UNBLOCK also follows the commit", unblocks_after_commit))
         # It is the first, because it ends the case.
         rows.insert(0, ("0 MULTI; 0 CONFIG SET notify-keyspace-events KA; 0 EXEC",
                         "a setting of the cluster cannot change inside a transaction",
                         configures_cluster))
     if several_shards:
+        rows.append(("0 HELLO 3; 0 CLIENT TRACKING ON; 0 EVAL return~redis.call('GET','b') 0",
+                     "the reply of a script over shards cannot be cached",
+                     invalidates_reads_of_script))
         rows.append(("0 HELLO 3; 0 CLIENT TRACKING ON BCAST; 1 MSET a 1 b 2 c 3 d 4",
                      "each shard reports its keys when they are prepared, and when they are "
                      "committed", repeats_invalidations))
@@ -329,12 +395,13 @@ def orders():
          reply_before_events_of_a_pop)]
 
 
-# A follower executes CLIENT KILL when the answer arrives. It may have applied the entry by then,
-# and agrees with the reference in this case. It also agrees if it delays an event until a forwarded
-# transaction has its reply, and if it shows the lines of a forwarded script before the reply. The
-# events of a pop may arrive after its answer. So these differences are forgiven, but not demanded.
-NOT_DEMANDED = (ends_before_commit, waits_for_nodes, reply_before_own_lines,
-                reply_before_events_of_a_pop)
+# A follower executes CLIENT when the answer arrives. Whether it then agrees with the reference
+# depends on whether the entry, or the answer to a blocked client, has arrived before. It also
+# agrees if it delays an event until a forwarded transaction has its reply, and if it shows the
+# lines of a forwarded script before the reply. The events of a pop may arrive after its answer. So
+# these differences are forgiven, but not demanded.
+NOT_DEMANDED = (ends_before_commit, tracks_in_transaction, waits_for_nodes, reply_before_own_lines,
+                reply_before_events_of_a_pop, unblocks_after_commit)
 
 
 def demanded():
