@@ -19,9 +19,9 @@ def tree():
     return Tree(ROOT, BUILD)
 
 
-def expect_silence(*words):
+def expect_silence(*words, niceness=0):
     done = subprocess.run(words, cwd=ROOT, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          text=True, preexec_fn=lambda: os.nice(19))
+                          text=True, preexec_fn=lambda: os.nice(niceness))
     if done.returncode != 0:
         pytest.fail(f"{words[0]} has ended with {done.returncode}\n{done.stdout}", pytrace=False)
 
@@ -61,4 +61,4 @@ def test_clang_tidy_accepts_the_c_sources(tree):
     flags = subprocess.run(["make", "-s", "cflags", "CC=clang"], cwd=ROOT, check=True,
                            capture_output=True, text=True).stdout.split()
     expect_silence("clang-tidy", "--quiet", *(path for path in tree.paths if path.endswith(".c")),
-                   "--", *flags, "-DNODE_MUTANTS")
+                   "--", *flags, "-DNODE_MUTANTS", niceness=19)
