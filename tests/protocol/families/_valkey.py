@@ -4,6 +4,7 @@ differential.py compares Quoin with valkey-server, which otherwise behaves like 
 difference is accepted as narrowly as possible, and a row in KNOWN proves that it exists.
 """
 
+from families import Undefined
 from resp import Error, to_bytes, typed
 
 NO_INTEGER = Error(b"ERR value is not an integer or out of range")
@@ -58,8 +59,11 @@ def bitcount(words, _left, right):
     return right == NO_INTEGER and len(words) == 5
 
 
-def lrem(_words, left, _right):
-    return typed(left) == typed(BEYOND)
+def lrem(_words, left, right):
+    is_refused = typed(left) == typed(BEYOND)
+    if is_refused and isinstance(right, int) and right > 0:
+        raise Undefined  # The lists differ from now on.
+    return is_refused
 
 
 def scan(words, left, right):
