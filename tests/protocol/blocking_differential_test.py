@@ -92,6 +92,9 @@ class Draw:
                 steps.append((ACTOR, self.one(ACTING)(self)))
             else:
                 block = [self.one(ACTING)(self) for _ in range(self.random.randint(1, 4))]
+                if OPTIONS.via_follower and any(words[0] != "CLIENT" for words in block):
+                    # A follower unblocks after the commit, when a write may have served the client.
+                    block = [words for words in block if words[0] != "CLIENT"]
                 steps += [(ACTOR, words) for words in [["MULTI"], *block, ["EXEC"]]]
         return steps
 
