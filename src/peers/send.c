@@ -40,12 +40,29 @@ static void send_message(struct peers *peers, struct peer *peer, struct link *li
     peers->counters.frames_out++;
 }
 
+static void write_channel(struct peer *peer, enum peers_channel channel)
+{
+    struct link *link = peer_active_link(peer, channel);
+    if (link != NULL && link_unsent_bytes(link) > 0 && !peer_holds_answers(peer, link))
+        link_write(link);
+}
+
+/* The next leader is elected within a millisecond. A home that enters there cannot wait for the
+ * results of this leader any longer, such as that of the RAFT TRANSFER itself. */
+static void write_results_before_transfer(struct peers *peers)
+{
+    for (size_t i = 0; i < peers->peer_count; i++)
+        write_channel(peers->peers[i], PEERS_FORWARD);
+}
+
 void peers_send_message(struct peers *peers, uint32_t group, const struct raft_message *message)
 {
     ASSERT(message->kind != RAFT_APPEND && group < PEERS_GROUPS_MAX);
     struct peer *peer = peers_find(peers, message->to);
     if (peer == NULL)
         return;
+    if (message->kind == RAFT_TIMEOUT_NOW)
+        write_results_before_transfer(peers);
     struct link *link =
         peer_active_link(peer, message->kind == RAFT_INSTALL ? PEERS_APPEND : PEERS_CONTROL);
     bool is_heartbeat = message->kind == RAFT_HEARTBEAT && peer->heartbeat_count < PEERS_GROUPS_MAX;
@@ -340,11 +357,8 @@ void peers_flush(struct peers *peers)
             send_heartbeats(peers, peer, control);
         }
         send_entry_parts(peers, peer);
-        for (int channel = 0; channel < PEERS_CHANNELS; channel++) {
-            struct link *link = peer_active_link(peer, (enum peers_channel)channel);
-            if (link != NULL && link_unsent_bytes(link) > 0 && !peer_holds_answers(peer, link))
-                link_write(link);
-        }
+        for (int channel = 0; channel < PEERS_CHANNELS; channel++)
+            write_channel(peer, (enum peers_channel)channel);
     }
 }
 

@@ -8,10 +8,10 @@ from options import built
 
 
 @contextlib.contextmanager
-def preloaded(library, variable, **directives):
+def preloaded(library, variable, has_links=True, **directives):
     """A cluster whose nodes have the library in front; with a file for each that rules it."""
     path = built(f"preload/{library}")
-    with Cluster(3, start=False, has_links=True, **directives) as cluster:
+    with Cluster(3, start=False, has_links=has_links, **directives) as cluster:
         rules = {number: os.path.join(cluster.directory, f"rule-{number}")
                  for number in cluster.servers}
         try:

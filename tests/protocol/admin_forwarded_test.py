@@ -1,11 +1,13 @@
 """RAFT and FAILOVER through a follower, which forwards them to the leader.
 """
 
+import pathlib
 import signal
 
 import pytest
 
 from cluster import Cluster, shard_line
+from preload import preloaded
 from quoin import E, ask, asks, same, wait_for
 
 pytestmark = [pytest.mark.quoin_only, pytest.mark.full]
@@ -55,6 +57,18 @@ def test_a_transfer_through_a_follower_replies_ok_and_happens_once():
                         wait_for(lambda: nodes.leader() == to, what=f"the leadership of node {to}")
                         ask(client, "SET a 1", "OK")
                     same(term(nodes), before + 1)
+
+
+def test_the_reply_to_a_transfer_arrives_before_the_next_leader_is_elected():
+    with preloaded("preempted_sender.so", "PREEMPTED_SENDER", has_links=False) as (nodes, rules):
+        for home in (0, 1, 0, 1):
+            others, rule = followers(nodes), pathlib.Path(rules[nodes.leader()])
+            with nodes[others[home]].client() as client:
+                ask(client, "SET a 1", "OK")
+                rule.touch()
+                ask(client, f"RAFT TRANSFER 0 {others[0]}", "OK")
+                rule.unlink()
+            wait_for(lambda: nodes.leader() == others[0], what="the new leadership")
 
 
 def test_a_change_is_not_repeated_at_the_next_leader():
