@@ -45,6 +45,27 @@ def test_hello_inside_multi_applies_to_the_next_commands_for_the_connection(serv
         assert replies[2].startswith(b"txt:"), replies
 
 
+def test_hello_inside_multi_applies_to_the_next_commands_for_data_and_counts_once(server):
+    with server.client() as r:
+        r("CONFIG", "RESETSTAT")
+        *_, replies = r.pipeline(("MULTI",), ("SET", "a", 1), ("CLIENT", "INFO"), ("LPOP", "l", 1),
+                                 ("HELLO", 3), ("LPOP", "l", 1), ("HELLO", 4), ("LPOP", "l", 1),
+                                 ("HELLO", 2, "SETNAME", "a blank"), ("LPOP", "l", 1),
+                                 ("HELLO", 2, "SETNAME", "two"), ("LPOP", "l", 1), ("EXEC",))
+        same(replies[2::2], [NULL_ARRAY, None, None, None, NULL_ARRAY])
+        assert replies[1].startswith(b"id="), replies
+        same(r("CLIENT", "GETNAME"), b"two")
+        assert b"cmdstat_hello:calls=4," in r("INFO", "commandstats")
+
+
+@pytest.mark.quoin_only  # Valkey 8 refuses SUNSUBSCRIBE without a subscription.
+def test_a_shard_channel_does_not_choose_the_shard_of_a_transaction(r):
+    for channel in "abcdefgh":
+        *_, replies = r.pipeline(("MULTI",), ("SUNSUBSCRIBE", channel), ("MSET", "k", 1, "l", 2),
+                                 ("EXEC",))
+        same(replies, [[b"sunsubscribe", channel.encode(), 0], b"OK"])
+
+
 def test_an_error_while_queueing_discards_the_block(r):
     for wrong in ("NOSUCH", "GET", "SET a", "CONFIG NOSUCH", "OBJECT ENCODING"):
         asks(r, ("MULTI", "OK"), ("SET a 1", "QUEUED"))

@@ -1,5 +1,7 @@
 #include "exec/request/local_commands.h"
 
+#include <ctype.h>
+
 #include "commands/call_run.h"
 #include "exec/coordinator/attempts.h"
 #include "exec/run/reports.h"
@@ -9,6 +11,7 @@ struct deferred_command {
     const struct queued *queued;
     size_t reply_at;
     int database;
+    uint8_t protocol;
 };
 
 /* ---- commands that run at their place ---- */
@@ -49,11 +52,36 @@ bool exec_must_defer(const struct run *run, const struct command *command)
            !uses_stored_scripts(command);
 }
 
+static bool is_client_name(struct bytes name)
+{
+    size_t at = 0;
+    while (at < name.size && isgraph(name.data[at]))
+        at++;
+    return at == name.size;
+}
+
+uint8_t exec_selected_protocol(const struct queued *queued)
+{
+    const struct bytes *argv = queued->argv;
+    if (!command_has_trait(queued->command, TRAIT_OPTIONS_LOG_IN) || queued->argc % 2 != 0)
+        return 0;
+    for (int i = 2; i < queued->argc; i += 2) {
+        if (!bytes_is_word(argv[i], "setname") || !is_client_name(argv[i + 1]))
+            return 0;
+    }
+    return bytes_is_word(argv[1], "2") ? 2 : bytes_is_word(argv[1], "3") ? 3 : 0;
+}
+
 void exec_defer_command(struct run *run, struct deferred_commands *deferred,
                         const struct queued *queued)
 {
-    const struct deferred_command command = {queued, run->call.reply.out->size, run->call.database};
+    struct call *c = &run->call;
+    const struct deferred_command command = {queued, c->reply.out->size, c->database,
+                                             c->reply.protocol};
     buf_append(&deferred->commands, bytes_of(&command, sizeof(command)));
+    uint8_t protocol = exec_selected_protocol(queued);
+    if (protocol != 0)
+        call_set_protocol(c, protocol);
 }
 
 /* `report_at` is the cursor of exec_complete_report. */
@@ -87,6 +115,7 @@ static void run_commands(struct run *run, const struct deferred_command *command
     ASSERT(commands[count - 1].reply_at <= out->size);
     buf_append(&rest, bytes_of(out->data + begin, out->size - begin));
     out->size = begin;
+    call_set_protocol(&run->call, commands[0].protocol);
     for (size_t i = 0; i < count; i++) {
         const struct queued *queued = commands[i].queued;
         if (has_new_user && callbacks->refuse_queued(callbacks->context, run->request->session,

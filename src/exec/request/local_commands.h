@@ -4,7 +4,7 @@
  *   - Most queued commands are *deferred*: they run when the request has succeeded, and their
  *     replies are inserted at their places. The home of a forwarded EXEC does the same.
  *   - A script needs each reply at once, and EVALSHA needs the SCRIPT LOAD before it. Such a
- * command runs at its place, but only when the request has locked all shards.
+ *     command runs at its place, but only when the request has locked all shards.
  *   - The effects of SELECT and PUBLISH end with the attempt. */
 #pragma once
 
@@ -17,6 +17,10 @@ struct deferred_commands {
 
 /* Returns whether the queued command must be deferred. */
 bool exec_must_defer(const struct run *run, const struct command *command);
+
+/* Returns the protocol, 2 or 3, that the command will select for the replies after it. Returns 0
+ * unless it is a valid HELLO without a password, which cannot fail. */
+uint8_t exec_selected_protocol(const struct queued *queued);
 
 /* Defers the command, whose reply belongs at the present end of the reply. The caller reports it as
  * INNER_DEFERRED. */

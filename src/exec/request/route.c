@@ -125,6 +125,13 @@ static bool route_watched_keys(const struct exec *exec, const struct request *re
     return route.is_one;
 }
 
+/* A home keeps such a command, so its shard channels must not count: the leader would choose
+ * another shard for the rest of the transaction. */
+static bool is_for_connection(const struct command *command)
+{
+    return (command->runs & RUN_LOCAL) != 0 && !command_publishes(command);
+}
+
 /* Shard 0 stores the records of the cluster. A repeated request must find its token even if it
  * watches other keys, so these decide last. */
 static bool route_transaction(const struct exec *exec, const struct request *request,
@@ -134,7 +141,8 @@ static bool route_transaction(const struct exec *exec, const struct request *req
     if (exec_request_changes_records(request))
         *shard = 0;
     for (int i = 0; i < request->queue_count; i++) {
-        if (!route_command(exec, &request->queue[i], shard))
+        const struct queued *queued = &request->queue[i];
+        if (!is_for_connection(queued->command) && !route_command(exec, queued, shard))
             return false;
     }
     if (*shard == ROUTER_NONE && request->token != NULL && exec_has_transactions(exec))

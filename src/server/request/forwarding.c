@@ -189,7 +189,7 @@ static struct forward_command *describe_queue(const struct request *request, int
     *count = 0;
     for (int i = 0; i < request->queue_count; i++) {
         const struct queued *queued = &request->queue[i];
-        if (!results_command_runs_here(request, queued->command))
+        if (results_command_runs_at_leader(request, queued))
             commands[(*count)++] = (struct forward_command){queued->argv, queued->argc};
     }
     return commands;

@@ -4,15 +4,21 @@
 #include "base/number.h"
 #include "codec/resp/resp_size.h"
 #include "commands/call_run.h"
+#include "exec/request/local_commands.h"
 #include "server/request/command_stats.h"
 #include "server/request/permissions.h"
 #include "server/request/requests.h"
 
-bool results_command_runs_here(const struct request *request, const struct command *command)
+static bool runs_here(const struct request *request, const struct command *command)
 {
     return request->token == NULL && (command->runs & RUN_LOCAL) != 0 &&
            !command_has_trait(command, TRAIT_SELECTS) && !command_publishes(command) &&
            command->group != GROUP_SCRIPTING; /* EVALSHA may need the SCRIPT LOAD before it. */
+}
+
+bool results_command_runs_at_leader(const struct request *request, const struct queued *queued)
+{
+    return !runs_here(request, queued->command) || exec_selected_protocol(queued) != 0;
 }
 
 /* ---- sending ---- */
@@ -325,9 +331,10 @@ void results_record_awaited(struct session *session, const struct home_answer *a
     record_outcome(&replay);
 }
 
-/* Executes a command of a forwarded transaction on this node. */
+/* Executes a command of a forwarded transaction on this node. is_recorded: the leader's report has
+ * counted it already. */
 static void run_queued_command(struct session *session, const struct queued *queued,
-                               struct reply *reply)
+                               bool is_recorded, struct reply *reply)
 {
     struct requests *requests = requests_of(session);
     if (permissions_refuse_queued_command(requests, session, queued, reply))
@@ -350,6 +357,8 @@ static void run_queued_command(struct session *session, const struct queued *que
     (void)stopwatch_lap_us(&requests->stopwatch);
     queued->command->function(&call);
     reply->protocol = session->protocol; /* HELLO also applies to the next commands. */
+    if (is_recorded)
+        return;
     struct exec_inner inner = {.session = session,
                                .command = queued->command,
                                .argv = queued->argv,
@@ -387,17 +396,18 @@ bool results_complete_transaction(struct session *session, const struct home_ans
         reply_array(reply, (size_t)request->queue_count);
     for (int i = 0; i < request->queue_count; i++) {
         const struct queued *queued = &request->queue[i];
-        bool is_here = results_command_runs_here(request, queued->command);
-        if (!is_here)
+        bool is_here = runs_here(request, queued->command);
+        bool is_at_leader = results_command_runs_at_leader(request, queued);
+        if (is_at_leader)
             record_commands(&replay, queued);
         if (!is_executed)
             continue;
         struct bytes rest = bytes_of(from_leader.data + at, from_leader.size - at);
-        size_t size = is_here ? 0 : resp_reply_size(rest);
-        buf_append(reply->out, bytes_of(rest.data, size));
+        size_t size = is_at_leader ? resp_reply_size(rest) : 0;
+        buf_append(reply->out, bytes_of(rest.data, is_here ? 0 : size));
         at += size;
         if (is_here)
-            run_queued_command(session, queued, reply);
+            run_queued_command(session, queued, is_at_leader, reply);
         else if (size == 0)
             reply_error(reply, "INDETERMINATE The reply of the leader is incomplete");
         else
