@@ -487,6 +487,8 @@ class Pair:
                 shortest = self.shrink(steps[:found[0] + 1])
                 # What differs once may depend on a moment that has passed.
                 again = self.difference(shortest)
+                print(f"before shrinking, step {found[0]} differed: {steps[found[0]:found[0] + 1]}",
+                      *map(shorten, found[1:]), sep="\n")
                 fail(shortest if again else steps, *(again or found), case)
 
     def last_words(self):

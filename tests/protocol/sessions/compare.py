@@ -51,6 +51,7 @@ class Judge:
         self.queued = {}  # connection: the requests of its transaction
         self.step = []    # the last request, and those that it executes
         self.monitors = set()
+        self.spoiled = set()  # connections with a changed watched key, as the reference lists them
         self.has_noloop = False
         self.has_script = self.has_wrong_read = False
         self.has_stopped = False  # A connection has turned tracking off.
@@ -216,11 +217,22 @@ class Judge:
         """The fields that both servers have, of the connections of the case."""
         lines = text.removeprefix("txt:").splitlines()
         clients = [dict(word.split("=", 1) for word in line.split(" ")) for line in lines]
-        if OPTIONS.via_follower:  # Only the leader knows that a watched key has changed.
-            clients = [{**one, "flags": one["flags"].replace("d", "") or "N"} for one in clients]
-        return sorted([side.ids[int(fields["id"])], *[fields[name] for name in FIELDS],
+        clients = {side.ids[int(one["id"])]: one for one in clients if int(one["id"]) in side.ids}
+        if OPTIONS.via_follower:
+            self.hide_spoiled_watches(side, clients)
+        return sorted([who, *[fields[name] for name in FIELDS],
                        str(side.ids.get(int(fields["redir"]), fields["redir"]))]
-                      for fields in clients if int(fields["id"]) in side.ids)
+                      for who, fields in clients.items())
+
+    def hide_spoiled_watches(self, side, clients):
+        """Only the leader knows that a watched key has changed. So a follower shows no flag d, and
+        still queues the commands of the transaction."""
+        if side is self.sides[0]:
+            self.spoiled = {who for who, fields in clients.items() if "d" in fields["flags"]}
+        for who, fields in clients.items():
+            fields["flags"] = fields["flags"].replace("d", "") or "N"
+            if who in self.spoiled and "x" in fields["flags"]:
+                fields["multi"] = "any"
 
     def tracking(self, side, reply):
         found = dict(families.pairs(reply))

@@ -123,7 +123,10 @@ def tracks_in_transaction(found):
             not (OPTIONS.via_follower and is_invalidation_of_all(item))]
     turns_on = any([str(word).upper() for word in words[:3]] == ["CLIENT", "TRACKING", "ON"]
                    for words in found.step[1:])
-    is_known = turns_on and rest == found.left != found.right
+    left = found.left
+    if OPTIONS.via_follower and any(map(is_invalidation_of_all, found.right)):
+        left = [item for item in left if not names_keys(item)]  # The null includes these keys.
+    is_known = turns_on and rest == left and found.left != found.right
     if is_known and OPTIONS.via_follower:
         raise families.Undefined  # Keys that it has read are invalidated now, not at their change.
     return is_known

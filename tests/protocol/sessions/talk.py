@@ -160,10 +160,18 @@ class Talk:
             for side in self.sides:
                 side.send(who, words)
         self.expire([one[1] for one in self.judge.step if has_short_life(one)])
+        if str(words[0]).upper() == "QUIT":
+            self.wait_for_end(who)
         received = self.results()
         if not received[0][who] and self.sides[0].clients[who] and self.sides[0].is_waiting(who):
             self.waiting.add(who)
         return self.judge.difference(who, *received)
+
+    def wait_for_end(self, who):
+        """Without replies, nothing else shows that Quoin has executed the QUIT."""
+        poll = select.poll()
+        poll.register(self.sides[1].clients[who].socket, select.POLLRDHUP)
+        poll.poll(self.patience * 1000)
 
     def expire(self, keys):
         """Looks up the keys in all databases after they have expired, which deletes them."""
