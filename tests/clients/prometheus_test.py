@@ -149,6 +149,7 @@ def test_promtool_accepts_the_metrics_of_leaders_and_followers():
 
 def test_promtool_accepts_the_metrics_of_a_server_whatever_bytes_its_labels_have():
     with Server(http_port=free_port()) as server, server.client() as client:
+        client("CONFIG", "RESETSTAT")  # Placing the leaders of a mode may have counted errors.
         client.pipeline(("SET", "a", 1), ("CONFIG", "GET", "port"),
                         *(("EVAL", "return {err=ARGV[1]}", 0, code + b" x")
                           for code in (b"\xff", b"\xfe", b"%FF", b'"\\')))

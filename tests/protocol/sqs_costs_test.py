@@ -1,6 +1,8 @@
 """The work of the actions on messages does not grow with the queue.
 With --soak, the large queues have a million messages or 100,000 groups."""
 
+import time
+
 import pytest
 
 from managing_queues import PATIENCE
@@ -13,7 +15,7 @@ from work import settle, steps
 pytestmark = [pytest.mark.quoin_only, pytest.mark.modes(follower="soak")]
 
 MESSAGES, GROUPS = (1_000_000, 100_000) if OPTIONS.soak else (10_000, 5_000)
-ROUNDS = 20
+ROUNDS, SECONDS = 20, 1.5
 GROWTH_MAX = 2.5  # of the steps; the trees of a million rows have four levels instead of two
 
 
@@ -41,6 +43,16 @@ def measure_round(queue, counter, number, members):
     return steps(counter) - before
 
 
+def least_steps(queue, counter, members):
+    """Of a round. With several shards, the fill leaves work in the background, which counts, too.
+    So the rounds continue for a while, however quick they are."""
+    rounds, idle, end = [], [], time.monotonic() + SECONDS
+    while len(rounds) < ROUNDS or OPTIONS.several_shards and time.monotonic() < end:
+        idle.append(-steps(counter) + steps(counter))
+        rounds.append(measure_round(queue, counter, len(rounds), members))
+    return min(rounds) - min(idle)
+
+
 def create_in_first_shard(client, fifo, attributes):
     """The leader of this shard counts the steps."""
     while shard_of((queue := Queue(client, fifo, **attributes)).name, OPTIONS.shards or 1) != 0:
@@ -59,9 +71,7 @@ def compare_sizes(server, large, fifo, members, receives, **attributes):
 
             def without_delay(name):
                 return {**members(name), "DelaySeconds": 0}
-            idle = min(-steps(counter) + steps(counter) for _ in range(ROUNDS))
-            found.append(min(measure_round(queue, counter, n, without_delay)
-                             for n in range(ROUNDS)) - idle)
+            found.append(least_steps(queue, counter, without_delay))
             queue("DeleteQueue")
         print(f"{found[0]} steps with 100 messages, {found[1]} with {large}")
         assert found[1] <= GROWTH_MAX * found[0]
