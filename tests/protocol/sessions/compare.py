@@ -98,6 +98,8 @@ class Judge:
             self.note(who, words, left[who])
             if not same:
                 return {f"connection {who}": left[who]}, {f"connection {who}": right[who]}
+        if self.forgives and known.may_differ_later(self):
+            raise Undefined
         return None
 
     def is_known(self, who, left, right):
@@ -105,8 +107,12 @@ class Judge:
         rest = [item for item in right if not known.is_invalidation(item)]
         if self.alike(words, left, rest):
             left = rest  # The conditions compare exactly, but a reply may have any order.
+        rests = [[item for item in items
+                  if not (known.names_keys(item) or known.is_invalidation_of_all(item))]
+                 for items in (left, right)]
         found = known.Received(words, self.step, left, right, self.has_noloop, self.has_stopped,
-                               self.has_wrong_read, self.has_script, self.spans_shards)
+                               self.has_wrong_read, self.has_script, self.spans_shards,
+                               self.alike(words, *rests))
         return self.forgives and known.forgives(found)
 
     def note(self, who, words, items):
@@ -218,6 +224,9 @@ class Judge:
         lines = text.removeprefix("txt:").splitlines()
         clients = [dict(word.split("=", 1) for word in line.split(" ")) for line in lines]
         clients = {side.ids[int(one["id"])]: one for one in clients if int(one["id"]) in side.ids}
+        if OPTIONS.via_follower and len(self.step) > 2:  # The list is made after the writes.
+            for fields in clients.values():
+                fields["flags"] = fields["flags"].replace("R", "")
         if OPTIONS.via_follower:
             self.hide_spoiled_watches(side, clients)
         return sorted([who, *[fields[name] for name in FIELDS],

@@ -21,9 +21,9 @@ GROUP_COMMANDS = {"XGROUP", "XREADGROUP", "XACK", "XCLAIM", "XAUTOCLAIM"}
 # connection's, and the requests that it executes if it is EXEC. has_noloop: a client has used
 # CLIENT TRACKING with NOLOOP. has_stopped: a client has turned tracking off. has_wrong_read: an
 # XREAD had a syntax error. has_script: the step runs a script. spans_shards: it has committed a
-# transaction over shards.
+# transaction over shards. has_same_rest: only the invalidations differ.
 Received = namedtuple("Received", "words step left right has_noloop has_stopped has_wrong_read "
-                                  "has_script spans_shards")
+                                  "has_script spans_shards has_same_rest")
 
 
 def has_no_subscription(found):
@@ -91,9 +91,10 @@ def subscribes_after_commit(found):
 
 
 def counts_before_subscription(found):
-    """The leader executes a script before the follower changes the subscriptions."""
-    counts = found.has_script and {"PUBSUB", "PUBLISH", "SPUBLISH"} & set(names(found))
-    if counts and found.left and found.right and found.left[0] != found.right[0] and \
+    """The leader counts the receivers before the follower changes the subscriptions."""
+    counts = {"PUBSUB", "PUBLISH", "SPUBLISH"} & set(names(found))
+    is_executed = all(items and isinstance(items[0], list) for items in (found.left, found.right))
+    if counts and is_executed and found.left[0] != found.right[0] and \
             any(name.endswith("SUBSCRIBE") for name in names(found)):
         raise families.Undefined
     return False
@@ -117,19 +118,22 @@ def invalidates_reads_of_script(found):
     return False
 
 
+def queues_tracking(found):
+    return any([str(word).upper() for word in words[:3]] == ["CLIENT", "TRACKING", "ON"]
+               for words in found.step[1:])
+
+
 def tracks_in_transaction(found):
-    """A client that turns BCAST on also gets the keys that its transaction has changed before."""
-    rest = [item for item in found.right if not names_keys(item) and
-            not (OPTIONS.via_follower and is_invalidation_of_all(item))]
-    turns_on = any([str(word).upper() for word in words[:3]] == ["CLIENT", "TRACKING", "ON"]
-                   for words in found.step[1:])
-    left = found.left
-    if OPTIONS.via_follower and any(map(is_invalidation_of_all, found.right)):
-        left = [item for item in left if not names_keys(item)]  # The null includes these keys.
-    is_known = turns_on and rest == left and found.left != found.right
-    if is_known and OPTIONS.via_follower:
-        raise families.Undefined  # Keys that it has read are invalidated now, not at their change.
-    return is_known
+    """A client that turns BCAST on also gets the keys that its transaction has changed before. A
+    follower turns it on after the commit: it sends the keys of the entries that it applies later,
+    or a null, and invalidates the keys that were read now instead of at their change."""
+    if not queues_tracking(found) or found.left == found.right:
+        return False
+    if not OPTIONS.via_follower:
+        return found.left == [item for item in found.right if not names_keys(item)]
+    if found.has_same_rest:
+        raise families.Undefined
+    return False
 
 
 def keeps_old_reads(found):
@@ -158,6 +162,13 @@ def reads_own_write(found):
 def stores_its_count(found):
     rest = [item for item in found.right if not names_keys(item)]
     if "PFCOUNT" in names(found) and rest == found.left != found.right:
+        raise families.Undefined
+    return False
+
+
+def shows_old_count(found):
+    if "PFCOUNT" in names(found) and (found.has_script or len(found.step) > 1) and \
+            len(found.left) >= len(found.right) > 0 and "HYLL" in repr(found.right):
         raise families.Undefined
     return False
 
@@ -231,7 +242,8 @@ def repeats_invalidations(found):
                 {key for item in messages for key in item[-1] or []},
                 sum(map(is_invalidation_of_all, messages)))
     (rest, keys, nulls), (own_rest, own_keys, own_nulls) = split(found.left), split(found.right)
-    if not found.spans_shards or sorted(map(repr, rest)) != sorted(map(repr, own_rest)):
+    has_same_rest = found.has_same_rest or sorted(map(repr, rest)) == sorted(map(repr, own_rest))
+    if not found.spans_shards or not has_same_rest:
         return False
     if own_nulls > nulls and not {"FLUSHALL", "FLUSHDB", "SWAPDB"} & set(names(found)):
         raise families.Undefined
@@ -341,6 +353,8 @@ def rows_of(via_follower, several_shards):
         rows.append(("0 HELLO 3; 0 CLIENT TRACKING ON; 0 EVAL return~redis.call('GET','b') 0",
                      "the reply of a script over shards cannot be cached",
                      invalidates_reads_of_script))
+        rows.append(("0 PFADD a 1; 0 MULTI; 0 PFCOUNT a; 0 MGET a b c d; 0 EXEC",
+                     "PFCOUNT has no lock for storing its result", shows_old_count))
         rows.append(("0 HELLO 3; 0 CLIENT TRACKING ON BCAST; 1 MSET a 1 b 2 c 3 d 4",
                      "each shard reports its keys when they are prepared, and when they are "
                      "committed", repeats_invalidations))
@@ -411,6 +425,15 @@ def demanded():
     """(steps, reason) of the differences that must exist."""
     return [(steps, why) for steps, why, forgiver in rows() + REPLIES + orders()
             if not (OPTIONS.via_follower and forgiver in NOT_DEMANDED)]
+
+
+def may_differ_later(judge):
+    """Whether the last step may have had a known difference that no connection has received. A
+    follower may have invalidated a read at a client that cannot receive it (tracks_in_transaction).
+    And over shards, PFCOUNT does not store its result, because it has only a lock for reading."""
+    is_nested = judge.has_script or len(judge.step) > 1
+    return OPTIONS.via_follower and len(judge.step) > 2 and queues_tracking(judge) or \
+        OPTIONS.several_shards and is_nested and "PFCOUNT" in names(judge)
 
 
 def forgives(found):

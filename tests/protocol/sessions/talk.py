@@ -7,8 +7,8 @@ import time
 
 from families import _valkey
 from options import OPTIONS
-from quoin import parse_info
-from resp import ConnectionClosed
+from quoin import parse_info, wait_for
+from resp import ConnectionClosed, ProtocolError
 
 from . import compare
 from .draw import CONNECTIONS, DISCONNECT, has_short_life
@@ -73,6 +73,10 @@ class Side:
             except (ConnectionClosed, ConnectionError):
                 into[who].append(CLOSED)
                 self.disconnect(who)
+            except ProtocolError:
+                if self.server.is_redis:  # Valkey 8.0 copies line breaks into errors of FUNCTION.
+                    raise compare.Undefined from None
+                raise
 
     def count_transactions(self):
         """Those over several shards that the nodes of Quoin have committed."""
@@ -80,6 +84,14 @@ class Side:
         infos = [others.call(node, "INFO", "stats") for node in others.servers] if others else []
         return sum(int(parse_info(info)["txn_committed"])
                    for info in [self.control("INFO", "stats"), *infos])
+
+    def wait_for_forwarded_requests(self):
+        """Without replies, nothing else shows that a follower has completed a request."""
+        def are_complete():
+            info = parse_info(self.control("INFO", "everything"))
+            return int(info["forwarded_requests_open"]) <= int(info["blocked_clients"])
+        wait_for(are_complete, what="the forwarded requests")
+        self.server.companions.wait_until_applied(self.control)
 
     def is_waiting(self, who):
         """Whether the request of the connection waits for a key."""
@@ -163,8 +175,11 @@ class Talk:
         if str(words[0]).upper() == "QUIT":
             self.wait_for_end(who)
         received = self.results()
-        if not received[0][who] and self.sides[0].clients[who] and self.sides[0].is_waiting(who):
-            self.waiting.add(who)
+        if not received[0][who] and self.sides[0].clients[who]:
+            if self.sides[0].is_waiting(who):
+                self.waiting.add(who)
+            elif self.sides[1].server.companions:
+                self.sides[1].wait_for_forwarded_requests()
         return self.judge.difference(who, *received)
 
     def wait_for_end(self, who):
