@@ -6,7 +6,7 @@
 #include "admin/cluster/role.h"
 #include "base/mem.h"
 #include "sentinel/internal.h"
-#include "server/commands/client_names.h"
+#include "commands/hello.h"
 #include "server/request/requests.h"
 
 enum {
@@ -21,8 +21,7 @@ enum {
 static bool check_word(const char *directive, const char *value, size_t size_min, struct buf *error)
 {
     size_t size = strlen(value);
-    if (size >= size_min && size <= MEMBERS_HOST_MAX &&
-        client_names_is_valid(bytes_of_string(value)))
+    if (size >= size_min && size <= MEMBERS_HOST_MAX && hello_is_valid_name(bytes_of_string(value)))
         return true;
     buf_printf(error, "%s: needs 1 to %d printable characters without spaces", directive,
                MEMBERS_HOST_MAX);

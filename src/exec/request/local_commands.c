@@ -1,8 +1,7 @@
 #include "exec/request/local_commands.h"
 
-#include <ctype.h>
-
 #include "commands/call_run.h"
+#include "commands/hello.h"
 #include "exec/coordinator/attempts.h"
 #include "exec/run/reports.h"
 #include "exec/run/undo.h"
@@ -52,26 +51,6 @@ bool exec_must_defer(const struct run *run, const struct command *command)
            !uses_stored_scripts(command);
 }
 
-static bool is_client_name(struct bytes name)
-{
-    size_t at = 0;
-    while (at < name.size && isgraph(name.data[at]))
-        at++;
-    return at == name.size;
-}
-
-uint8_t exec_selected_protocol(const struct queued *queued)
-{
-    const struct bytes *argv = queued->argv;
-    if (!command_has_trait(queued->command, TRAIT_OPTIONS_LOG_IN) || queued->argc % 2 != 0)
-        return 0;
-    for (int i = 2; i < queued->argc; i += 2) {
-        if (!bytes_is_word(argv[i], "setname") || !is_client_name(argv[i + 1]))
-            return 0;
-    }
-    return bytes_is_word(argv[1], "2") ? 2 : bytes_is_word(argv[1], "3") ? 3 : 0;
-}
-
 void exec_defer_command(struct run *run, struct deferred_commands *deferred,
                         const struct queued *queued)
 {
@@ -79,7 +58,7 @@ void exec_defer_command(struct run *run, struct deferred_commands *deferred,
     const struct deferred_command command = {queued, c->reply.out->size, c->database,
                                              c->reply.protocol};
     buf_append(&deferred->commands, bytes_of(&command, sizeof(command)));
-    uint8_t protocol = exec_selected_protocol(queued);
+    uint8_t protocol = hello_selected_protocol(queued->command, queued->argv, queued->argc);
     if (protocol != 0)
         call_set_protocol(c, protocol);
 }

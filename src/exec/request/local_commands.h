@@ -18,10 +18,6 @@ struct deferred_commands {
 /* Returns whether the queued command must be deferred. */
 bool exec_must_defer(const struct run *run, const struct command *command);
 
-/* Returns the protocol, 2 or 3, that the command will select for the replies after it. Returns 0
- * unless it is a valid HELLO without a password, which cannot fail. */
-uint8_t exec_selected_protocol(const struct queued *queued);
-
 /* Defers the command, whose reply belongs at the present end of the reply. The caller reports it as
  * INNER_DEFERRED. */
 void exec_defer_command(struct run *run, struct deferred_commands *deferred,

@@ -1,4 +1,5 @@
 /* The command table of CLIENT, and the subcommands for the caller's own connection. */
+#include "commands/hello.h"
 #include "server/commands/client_commands.h"
 #include "server/push/tracking.h"
 
@@ -38,7 +39,7 @@ static void client_setinfo(struct call *c)
                    (const char *)c->argv[2].data);
         return;
     }
-    if (!client_names_is_valid(c->argv[3])) {
+    if (!hello_is_valid_name(c->argv[3])) {
         call_error(c, "ERR %.*s cannot contain spaces, newlines or special characters.",
                    (int)c->argv[2].size, (const char *)c->argv[2].data);
         return;

@@ -1,20 +1,12 @@
 /* Names are words of printable ASCII characters, as in Redis. */
 #include "server/commands/client_names.h"
 
+#include "commands/hello.h"
 #include "server/session/session.h"
-
-bool client_names_is_valid(struct bytes text)
-{
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] < '!' || text.data[i] > '~')
-            return false;
-    }
-    return true;
-}
 
 bool client_names_check(struct call *c, struct bytes name)
 {
-    if (client_names_is_valid(name))
+    if (hello_is_valid_name(name))
         return true;
     call_error(c, "ERR Client names cannot contain spaces, newlines or special characters.");
     return false;

@@ -10,6 +10,3 @@ bool client_names_set(struct call *c, struct bytes name);
 
 /* Returns whether the name is valid. Replies with an error if not. */
 bool client_names_check(struct call *c, struct bytes name);
-
-/* Returns whether every byte is a printable ASCII character other than space. */
-bool client_names_is_valid(struct bytes text);

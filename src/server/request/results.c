@@ -4,7 +4,7 @@
 #include "base/number.h"
 #include "codec/resp/resp_size.h"
 #include "commands/call_run.h"
-#include "exec/request/local_commands.h"
+#include "commands/hello.h"
 #include "server/request/command_stats.h"
 #include "server/request/permissions.h"
 #include "server/request/requests.h"
@@ -18,7 +18,8 @@ static bool runs_here(const struct request *request, const struct command *comma
 
 bool results_command_runs_at_leader(const struct request *request, const struct queued *queued)
 {
-    return !runs_here(request, queued->command) || exec_selected_protocol(queued) != 0;
+    return !runs_here(request, queued->command) ||
+           hello_selected_protocol(queued->command, queued->argv, queued->argc) != 0;
 }
 
 /* ---- sending ---- */
