@@ -2,26 +2,28 @@
 
 import contextlib
 import os
+from unittest import mock
 
 from cluster import Cluster
 from options import built
 
 
+def in_front(library, variable, path):
+    """A context for starting servers. AddressSanitizer would refuse to come after the library."""
+    options = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
+    return mock.patch.dict(os.environ, {"LD_PRELOAD": built(f"preload/{library}"), variable: path,
+                                        "ASAN_OPTIONS": options})
+
+
 @contextlib.contextmanager
 def preloaded(library, variable, has_links=True, **directives):
     """A cluster whose nodes have the library in front; with a file for each that rules it."""
-    path = built(f"preload/{library}")
     with Cluster(3, start=False, has_links=has_links, **directives) as cluster:
         rules = {number: os.path.join(cluster.directory, f"rule-{number}")
                  for number in cluster.servers}
-        try:
-            os.environ["LD_PRELOAD"] = path
-            for number, server in cluster.servers.items():
-                os.environ[variable] = rules[number]
+        for number, server in cluster.servers.items():
+            with in_front(library, variable, rules[number]):
                 server.start(wait=False)
-        finally:
-            os.environ.pop("LD_PRELOAD", None)
-            os.environ.pop(variable, None)
         cluster.start_all()
         yield cluster, rules
 
@@ -29,11 +31,8 @@ def preloaded(library, variable, has_links=True, **directives):
 def start_preloaded(server, library, variable):
     """Starts a server with the library in front, and returns the path of the file that rules it."""
     path = os.path.join(server.directory, "rule")
-    os.environ.update({"LD_PRELOAD": built(f"preload/{library}"), variable: path})
-    try:
+    with in_front(library, variable, path):
         server.start()
-    finally:
-        del os.environ["LD_PRELOAD"], os.environ[variable]
     return path
 
 
