@@ -416,6 +416,7 @@ void owner_note_synced(struct owner *owner)
     if (owner->is_verifying)
         return;
     owner->required = owner->acked_count;
+    owner->has_unsynced_base = false;
 }
 
 void owner_disconnect(struct owner *owner)
@@ -549,7 +550,13 @@ static bool fits(const struct comparison *comparison, int database, int key)
     const struct model_key *actual = &comparison->owner->actual.keys[database][key];
     bool may_be_over = fold->is_present && fold->expire_ms != 0 &&
                        fold->expire_ms <= comparison->owner->world->latest_ms;
-    return (may_be_over && !actual->is_present) || model_keys_equal(fold, actual);
+    /* The reads that gave the base may have deleted an expired key. If the power has gone before
+     * this was synced, and the clock was set back, the key has not expired yet. */
+    bool may_be_back = comparison->owner->has_unsynced_base && actual->is_present &&
+                       !comparison->owner->base.keys[database][key].is_present &&
+                       actual->expire_ms != 0 && actual->expire_ms <= comparison->owner->base_ms;
+    return (may_be_over && !actual->is_present) || (may_be_back && !fold->is_present) ||
+           model_keys_equal(fold, actual);
 }
 
 static void compare_key(struct comparison *comparison, int database, int key)
@@ -709,6 +716,8 @@ static void adopt(struct owner *owner)
     owner->actual.watched = MODEL_NO_KEY;
     model_copy(&owner->acked, &owner->actual);
     model_copy(&owner->base, &owner->actual);
+    owner->has_unsynced_base = keeps_history(owner);
+    owner->base_ms = owner->world->latest_ms;
     owner->is_verifying = false;
 }
 

@@ -29,10 +29,12 @@ struct owner {
     struct op **ops;
     size_t op_count, op_capacity;
     size_t acked_count;
-    size_t required;   /* how many of the answered requests are synced */
-    uint64_t serial;   /* makes each value unique */
-    int sent_database; /* the database that the last SELECT has chosen */
-    int watching;      /* number of requests that still belong to the WATCH; 0: none */
+    size_t required;        /* how many of the answered requests are synced */
+    bool has_unsynced_base; /* The log was not synced since `base` was read from the node. */
+    int64_t base_ms;        /* the latest time of the world at that moment */
+    uint64_t serial;        /* makes each value unique */
+    int sent_database;      /* the database that the last SELECT has chosen */
+    int watching;           /* number of requests that still belong to the WATCH; 0: none */
     int watched;
 
     bool is_scanning;
