@@ -18,10 +18,20 @@ def park(server, other, *requests):
     for number, request in enumerate(requests, before + 1):
         clients.append(server.client())
         clients[-1].send(*request.split())
-        wait_for(lambda count=number:
-                 parse_info(other("INFO", "clients"))["blocked_clients"] == str(count), 10,
-                 "a blocked client")
+        wait_until_blocked(server, other, number)
     return clients
+
+
+def wait_until_blocked(server, other, count):
+    """A follower counts its client at once, while the leaders may still examine the keys."""
+    def is_blocked():
+        own, nodes = parse_info(other("INFO", "clients")), server.companions
+        if not nodes:
+            return int(own["blocked_clients"]) == count
+        infos = [own, *(parse_info(nodes.call(node, "INFO", "clients")) for node in nodes.servers)]
+        return int(own["blocked_clients"]) == count == sum(int(info["blocked_requests"])
+                                                           for info in infos)
+    wait_for(is_blocked, 10, "the blocked clients")
 
 
 def still_waits(client, other):
@@ -157,8 +167,10 @@ def test_a_client_that_needs_more_elements_does_not_block_later_clients(server, 
     three, two, first, second = clients
     ask(r, "RPUSH k a", 1)
     same(first.read(), [b"k", b"a"])
+    wait_until_blocked(server, r, 3)
     asks(r, ("RPUSH k b c d", 3), ("LRANGE to 0 -1", [b"b", b"c", b"d"]))
     same(three.read(), [b"b", b"c", b"d"])
+    wait_until_blocked(server, r, 2)
     asks(r, ("RPUSH k e f g", 3), ("EXISTS k", 0))
     same(two.read(), [b"e", b"f"])
     same(second.read(), [b"k", b"g"])

@@ -285,7 +285,8 @@ def test_a_transaction_reports_the_scripts_that_are_not_stored(r):
     *replies, last = r.pipeline(["MULTI"], *calls, ["EXEC"])[-1]
     same(replies, [sha(script).encode() for script in scripts[:-1]])
     same(last, b"ERR the scripts that wait to be stored are too large")
-    ask(r, "SCRIPT FLUSH", "OK")
+    # The flush follows these 63 MiB, which a slow machine does not store within forward-timeout.
+    wait_for(lambda: r("SCRIPT", "FLUSH") == b"OK", 120, "the flush")
 
 
 @pytest.mark.quoin_only
