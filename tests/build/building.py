@@ -12,7 +12,7 @@ from options import ROOT
 
 def run(*words, cwd=ROOT, **variables):
     """Runs a command with only these variables, so that settings of a calling make do not apply.
-    It gets only the processor time that the other tests leave."""
+    It gets only the processor time that the other tests leave: mark its test as `idle`."""
     return subprocess.run([str(word) for word in words], cwd=cwd, capture_output=True, text=True,
                           env={"PATH": os.environ["PATH"], **variables},
                           preexec_fn=lambda: os.nice(19))

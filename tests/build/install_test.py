@@ -8,6 +8,8 @@ import pytest
 from building import complaint, run
 from options import ROOT
 
+pytestmark = pytest.mark.idle
+
 MANIFEST = """\
 build  cmd:sh        shell          =           =          =          is installed
 build  cmd:rows      rows-dev       =           rows-devel rows-apk   is missing

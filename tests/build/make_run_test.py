@@ -16,6 +16,8 @@ from building import complaint, is_listening, run, started
 from options import ROOT, built
 from quoin import free_port
 
+pytestmark = pytest.mark.idle
+
 NOBODY = 65534
 
 

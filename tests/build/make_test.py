@@ -9,6 +9,8 @@ import pytest
 from building import complaint, make, run
 from options import built
 
+pytestmark = pytest.mark.idle
+
 SOURCE = "src/base/buf.c"
 
 

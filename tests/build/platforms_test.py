@@ -14,7 +14,7 @@ from building import make, run, started
 from options import ROOT
 from quoin import free_port
 
-pytestmark = pytest.mark.full
+pytestmark = [pytest.mark.full, pytest.mark.idle]
 
 ARM64 = f"{ROOT}/build/arm64"
 SOURCES = [path for pattern in ("src/**/*.c", "utils/admin/**/*.c")
@@ -75,7 +75,6 @@ def arm_build(tmp_path_factory):
     shutil.rmtree(build)
 
 
-@pytest.mark.timeout(600)
 def test_a_server_for_aarch64_at_o0_without_dygraphs_works_under_qemu(arm_build, tmp_path):
     server, lines = arm_build
     assert sum("will have no charts" in line for line in lines) == 1

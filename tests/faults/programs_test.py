@@ -13,7 +13,7 @@ def test_program(name):
     tap.check(built(f"faults/{name}"))
 
 
-@pytest.mark.timeout(1200)
+@pytest.mark.idle
 @pytest.mark.parametrize("runs", ["three", "one", "lives", "archive", "repairs",
                                   pytest.param("forming", marks=pytest.mark.first)])
 def test_a_crash_at_any_durable_step_loses_nothing(runs):

@@ -10,7 +10,7 @@ import socket
 import time
 
 # recv() allocates this size first. From 128 KiB on, malloc maps and unmaps memory for each call.
-TIMEOUT = 20  # seconds
+TIMEOUT = 60  # seconds. A request may compute for 10, on a third of a processor.
 RECEIVE_SIZE = 120 << 10
 RUN_MIN = 8  # so many bulk strings in a row are parsed together
 BULK, SIMPLE, INTEGER, ERROR, ARRAY, CR, LF = b"$+:-*\r\n"

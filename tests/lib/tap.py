@@ -22,7 +22,7 @@ LOWEST_PRIORITY = 19
 
 def run(*words, computes=False):
     """Returns the exit code and the output. A program that computes, and uses no real clock, gets
-    only the processor time that the other tests leave."""
+    only the processor time that the other tests leave: mark its test as `idle`."""
     def prepare():
         die_with_parent()
         os.nice(LOWEST_PRIORITY if computes else 0)

@@ -5,7 +5,7 @@ import pytest
 import tap
 from options import OPTIONS, built
 
-pytestmark = pytest.mark.timeout(1200)
+pytestmark = pytest.mark.idle
 
 
 @pytest.mark.repeats_others

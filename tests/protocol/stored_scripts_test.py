@@ -285,8 +285,13 @@ def test_a_transaction_reports_the_scripts_that_are_not_stored(r):
     *replies, last = r.pipeline(["MULTI"], *calls, ["EXEC"])[-1]
     same(replies, [sha(script).encode() for script in scripts[:-1]])
     same(last, b"ERR the scripts that wait to be stored are too large")
-    # The flush follows these 63 MiB, which a slow machine does not store within forward-timeout.
-    wait_for(lambda: r("SCRIPT", "FLUSH") == b"OK", 120, "the flush")
+
+    def has_flushed():
+        """It follows these 63 MiB, which a slow machine does not store within forward-timeout."""
+        reply = r("SCRIPT", "FLUSH")
+        assert reply == b"OK" or reply.startswith((b"CLUSTERDOWN", b"INDETERMINATE")), reply
+        return reply == b"OK"
+    wait_for(has_flushed, 120, "the flush")
 
 
 @pytest.mark.quoin_only

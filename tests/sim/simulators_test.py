@@ -9,7 +9,7 @@ import pytest
 import tap
 from options import OPTIONS, ROOT, built
 
-pytestmark = pytest.mark.timeout(1200)
+pytestmark = pytest.mark.idle
 
 SEEDS = "tests/sim/planted_bugs.txt"
 # simulator -> its build with planted bugs, their list, and how many seeds a search may take

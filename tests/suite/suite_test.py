@@ -73,6 +73,27 @@ def test_shared_server_is_replaced(r):
     assert "FAILED tests/protocol/a_test.py::test_own_server[direct] " in output, output
 
 
+def test_a_failure_does_not_spread_through_the_shared_server(tree):
+    code, output = run(tree, "protocol/a_test.py", """
+def test_fails_before_it_cleans_up(r):
+    ask(r, "CONFIG SET requirepass secret", "OK")
+    same(1, 2)
+def test_next(r):
+    ask(r, "PING", "PONG")
+""", "--tier=first")
+    same((code, output.splitlines()[-1]), (1, "1 passed, 1 failed"))
+
+
+def test_only_an_idle_test_may_outlast_the_usual_timeout(tree):
+    _, output = run(tree, "faults/a_test.py", """
+def test_usual(): time.sleep(1000)
+@pytest.mark.idle
+def test_idle(): time.sleep(2)
+""", "--tier=full", "--timeout=1", "-o", "timeout_func_only=true")
+    assert "FAILED tests/faults/a_test.py::test_usual" in output, output
+    same(output.splitlines()[-1], "1 passed, 1 failed")
+
+
 def test_a_file_that_cannot_be_imported_is_a_failure(tree):
     code, output = run(tree, "faults/a_test.py", "import nothing\n", "--tier=first")
     assert code != 0 and output.endswith("0 passed, 1 failed\n"), output

@@ -55,7 +55,7 @@ def test_shellcheck_accepts_the_shell_scripts(tree):
 
 
 @pytest.mark.full
-@pytest.mark.timeout(1200)
+@pytest.mark.idle
 def test_clang_tidy_accepts_the_c_sources(tree):
     """It also has the warnings of clang. Two programs of faults/ need the planted bugs."""
     flags = subprocess.run(["make", "-s", "cflags", "CC=clang"], cwd=ROOT, check=True,

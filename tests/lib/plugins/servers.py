@@ -14,6 +14,7 @@ from plugins.tiers import CLIENT_FOLDERS, folder_of, without_group
 
 SERVER_FOLDERS = ("protocol", "clients", "faults", "upgrade")
 LOGS_MAX = 8  # of the servers that have ended last
+HAS_FAILED = pytest.StashKey[bool]()
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -50,11 +51,14 @@ def shared_servers(mode):
 
 
 @pytest.fixture
-def server(shared_servers, shared_directives):
-    """The Server that the tests of a file share. It is replaced if a test has ended it."""
+def server(request, shared_servers, shared_directives):
+    """The Server that the tests of a file share. It is replaced if a test has ended it or has
+    failed, since it may then be busy, paused or without its usual settings."""
     if not shared_servers or not is_alive(shared_servers[-1]):
         shared_servers.append(quoin.SHARED.enter_context(quoin.Server(**shared_directives)))
-    return shared_servers[-1]
+    yield shared_servers[-1]
+    if request.node.stash.get(HAS_FAILED, False):
+        shared_servers.clear()
 
 
 def is_alive(server):
@@ -110,11 +114,12 @@ def pytest_runtest_call(item):
 
 
 @pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_makereport(call):
+def pytest_runtest_makereport(item, call):
     report = (yield).get_result()
     if call.excinfo and call.excinfo.errisinstance(BuildsCluster):
         report.outcome, report.longrepr = "skipped", ("", 0, BuildsCluster.REASON)
     elif report.failed:
+        item.stash[HAS_FAILED] = True
         logs = quoin.ENDED_LOGS[-LOGS_MAX:] + [server.end_of_log() for server in quoin.SERVERS]
         report.sections += logs
 

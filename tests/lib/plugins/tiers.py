@@ -18,6 +18,8 @@ CLIENT_MODES = {"protocol": {"direct": "first", "follower": "full", "shards": "f
 CLIENT_FOLDERS = tuple(CLIENT_MODES)
 SHARED_SERVER = "server"
 GIGABYTES_SECONDS = 3600
+# A program with the lowest priority may have to wait until all other tests of its tier have ended.
+IDLE_SECONDS = {"first": 1200, "full": 3600, "soak": 3600}
 
 
 def folder_of(node):
@@ -106,6 +108,8 @@ def pytest_collection_modifyitems(config, items):
         item.add_marker(pytest.mark.xdist_group(str(numbers.setdefault(item.group, len(numbers)))))
         if OPTIONS.soak and item.get_closest_marker("gigabytes"):
             item.add_marker(pytest.mark.timeout(GIGABYTES_SECONDS))
+        elif item.get_closest_marker("idle"):
+            item.add_marker(pytest.mark.timeout(IDLE_SECONDS[tier_of(item)]))
         for marker in item.iter_markers("also_named"):
             item.extra_keyword_matches.update(marker.args)
     yield
