@@ -3,6 +3,7 @@
 #include "exec/exec.h"
 
 #include "codec/row_key.h"
+#include "commands/call_run.h"
 #include "exec/background/background.h"
 #include "exec/background/own_request.h"
 #include "exec/coordinator/coordinators.h"
@@ -43,8 +44,12 @@ static void record_keyspace_event(struct call *c, char event_class, const char *
                       (struct txn_event){(uint8_t)c->database, bytes_of_string(event), key});
         return;
     }
-    uint32_t shard = exec_shard_of_key(exec, key);
-    exec_record_event(&exec->shards[shard], c->database, event_class, event, key);
+    struct exec_shard *es = &exec->shards[exec_shard_of_key(exec, key)];
+    uint64_t index = exec_record_event(es, c->database, event_class, event, key);
+    /* The reply waits for the event, even if the command leaves no change, as SET with a past time.
+     * Otherwise the next requests of the client could overtake the event. */
+    if (c->shard.hot == es->hot && index > c->shard.gate)
+        call_set_gate(c, index);
 }
 
 static bool permits_key(const struct call *c, struct bytes key, uint32_t key_flags)

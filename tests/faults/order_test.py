@@ -61,6 +61,30 @@ def check_order(client, subscribers, rounds, has_events=True):
         same(received(subscriber, len(texts)), texts)
 
 
+def requests_without_changes(one, other, has_misses, spans_shards):
+    """Groups of requests that leave nothing to store, each with the keys of its events."""
+    missed = [one] if has_misses else []
+    return [([("SET", one, 1, "PXAT", 1)], [one]), ([("GET", one)], missed),
+            ([("MULTI",), ("SET", one, 1), ("DEL", one), ("EXEC",)], [one]),
+            ([("EVAL", "redis.call('SET', KEYS[1], 1, 'PXAT', 1)", 1, one)], [one]),
+            ([("EVAL_RO", "redis.call('GET', KEYS[1])", 1, one)], missed),
+            ([("MSETEX", 2, one, 1, other, 1, "PXAT", 1)] if spans_shards else
+             [("MSETEX", 1, one, 1, "PXAT", 1), ("SET", other, 1, "PXAT", 1)], [one, other])]
+
+
+def check_order_without_changes(client, subscribers, spans_shards):
+    for classes in ("E$m", "E$"):
+        same(client("CONFIG", "SET", "notify-keyspace-events", classes), b"OK")
+        requests, texts = [], []
+        for one, other in ((FIRST, SECOND), (SECOND, FIRST)):
+            for group, keys in requests_without_changes(one, other, "m" in classes, spans_shards):
+                requests += [*group, ("PUBLISH", "news", len(requests))]
+                texts += [*keys, str(requests[-1][2])]
+        same([reply for reply in client.pipeline(*requests) if isinstance(reply, Error)], [])
+        for subscriber in subscribers:
+            same(received(subscriber, len(texts)), texts)
+
+
 def test_messages_and_events_of_a_single_node_arrive_in_their_order():
     for directives in ({}, {"shards": 2}, {"shards": 2, "cluster-enabled": "yes"},
                        {"shards": 2, "memory-only": "yes"}):
@@ -68,6 +92,8 @@ def test_messages_and_events_of_a_single_node_arrive_in_their_order():
             check_order(client, [subscribe(other)], 8, has_events=False)
             same(client("CONFIG", "SET", "notify-keyspace-events", "E$"), b"OK")
             check_order(client, [other], 8)
+            has_transactions = not directives.keys() & {"cluster-enabled", "memory-only"}
+            check_order_without_changes(client, [other], spans_shards=has_transactions)
 
 
 def test_commands_for_the_server_wait_for_earlier_writes():
@@ -106,6 +132,7 @@ def test_subscribers_of_all_nodes_receive_messages_and_events_in_their_order():
             for number in cluster.servers:
                 with cluster.client(number, timeout=PATIENCE) as client:
                     check_order(client, subscribers, 2)
+                    check_order_without_changes(client, subscribers, spans_shards=True)
             cluster.links.heal()
         for subscriber in subscribers:
             subscriber.close()

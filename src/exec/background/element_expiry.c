@@ -37,13 +37,13 @@ static void delete_elements(struct exec_shard *es, struct keyspace *keyspace, st
 {
     uint64_t order = object->order;
     exec_open_entry(es);
-    exec_record_event(es, keyspace->database, 'h', "hexpired", name);
+    (void)exec_record_event(es, keyspace->database, 'h', "hexpired", name);
     uint32_t count = hot_expire_elements(es->hot, keyspace, object, (int64_t)(es->now_us / 1000));
     if (hot_has_page_failure(es->hot))
         return;
     counters_of(es->exec)->expired_subkeys += keyspace_is_internal(keyspace) ? 0 : count;
     if (hot_find(es->hot, keyspace, order, name, HOT_HEAD, &object) == HOT_MISSING)
-        exec_record_event(es, keyspace->database, 'g', "del", name);
+        (void)exec_record_event(es, keyspace->database, 'g', "del", name);
 }
 
 void exec_expire_elements(struct exec_shard *es, struct keyspace *keyspace, struct object *object,

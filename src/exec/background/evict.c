@@ -219,7 +219,7 @@ void exec_evict_object(struct exec_shard *es, struct keyspace *keyspace, struct 
     if (eviction->open.index != es->hot->open_index)
         eviction->open = (struct evicted){.index = es->hot->open_index};
     eviction->open.bytes += hot_recorded_size(object);
-    exec_record_event(es, keyspace->database, 'e', "evicted", object_key(object));
+    (void)exec_record_event(es, keyspace->database, 'e', "evicted", object_key(object));
     count_tombstone(es, sizeof(*object) + object_key_size(object));
     hot_evict_key(es->hot, keyspace, object);
     exec_close_full_entry(es);

@@ -132,7 +132,7 @@ static void delete_expired_object(struct exec_shard *es, struct keyspace *keyspa
     exec_open_entry(es);
     if (object_expire_ms(object) == hot_earliest_expiry_ms(object)) {
         counters_of(es->exec)->expired_keys += !keyspace_is_internal(keyspace);
-        exec_record_event(es, keyspace->database, 'x', "expired", name);
+        (void)exec_record_event(es, keyspace->database, 'x', "expired", name);
         hot_delete_expired_key(es->hot, keyspace, object);
         return;
     }

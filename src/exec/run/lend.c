@@ -169,8 +169,8 @@ static void record_held_events(struct lend *lend)
         struct held_event held;
         memcpy(&held, lend->events.data + at, sizeof(held));
         at += sizeof(held);
-        exec_record_event(lend->es, held.database, held.event_class, held.event,
-                          bytes_of(lend->events.data + at, held.key_size));
+        (void)exec_record_event(lend->es, held.database, held.event_class, held.event,
+                                bytes_of(lend->events.data + at, held.key_size));
         at += held.key_size;
     }
     ASSERT(at == lend->events.size);

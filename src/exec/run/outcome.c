@@ -72,8 +72,10 @@ static void queue_events_of_run(struct run *run)
     if (run->call.shard.gate > index || NODE_MUTANT(script_messages_overtake_writes))
         index = run->call.shard.gate;
     if (index == 0) {
-        if (!run->has_published) /* Otherwise the reply comes first. */
-            exec_publish_messages(run->exec, run->request);
+        if (run->has_published) /* The reply comes first. */
+            return;
+        exec_publish_messages(run->exec, run->request);
+        run->request->result.has_ungated_events = true;
         return;
     }
     call_set_gate(&run->call, index);

@@ -80,27 +80,28 @@ static void enqueue_event(struct exec_shard *es, struct waiting_event waiting, u
     buf_append(&es->events.queue, bytes_of(&waiting, sizeof(waiting)));
 }
 
-void exec_record_event(struct exec_shard *es, int database, char event_class, const char *event,
-                       struct bytes key)
+uint64_t exec_record_event(struct exec_shard *es, int database, char event_class, const char *event,
+                           struct bytes key)
 {
     ASSERT(event != NULL && key.size <= OBJECT_KEY_MAX);
     /* Internal keyspaces have no keys of clients. */
     if (database >= HOT_DATABASES || !exec_is_event_class_enabled(es->exec, event_class))
-        return;
+        return 0;
     ASSERT(database >= 0 && database < HOT_DATABASES && (event_class == 'm' || es->hot->is_open));
     struct waiting_event waiting = {.event = event, .name_size = key.size, .database = database};
     if (es->events.held != NULL && !NODE_MUTANT(events_overtake_messages)) {
         buf_append(es->events.held, bytes_of(&waiting, sizeof(waiting)));
         buf_append(es->events.held, key);
-        return;
+        return 0;
     }
     uint64_t index = event_class == 'm' ? exec_gate_of_next_event(es) : es->hot->open_index;
     if (index == 0) { /* The event depends on no uncommitted change. */
         publish_event(es->exec, &waiting, key.data);
-        return;
+        return 0;
     }
     enqueue_event(es, waiting, index);
     buf_append(&es->events.queue, key);
+    return index;
 }
 
 static struct waiting_event describe_message(const struct exec_message *message)

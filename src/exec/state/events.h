@@ -22,9 +22,10 @@ struct event_queue {
 
 /* Stores an event until its log entry is applied. The event belongs to a change in the open entry
  * of the shard, or to a key that was not found (class 'm'). `event` must be a static text. Events
- * whose class is not configured are ignored. */
-void exec_record_event(struct exec_shard *es, int database, char event_class, const char *event,
-                       struct bytes key);
+ * whose class is not configured are ignored. Returns the index of that entry, or 0 if the event was
+ * ignored, was published at once, or is collected by a run. */
+uint64_t exec_record_event(struct exec_shard *es, int database, char event_class, const char *event,
+                           struct bytes key);
 
 bool exec_is_event_class_enabled(const struct exec *exec, char event_class);
 

@@ -188,6 +188,8 @@ struct request_result {
      * the error. */
     bool is_error_counted;
     bool has_published; /* The transaction or script has published messages. */
+    /* It has published keyspace events at once, because it has left no change to wait for. */
+    bool has_ungated_events;
     /* The request has occupied this node for too long, so no other node may execute it. Also valid
      * while the request waits. Only request_clear_result resets this field. */
     bool is_culprit;
@@ -251,6 +253,7 @@ static inline void request_clear_result(struct request *request)
 {
     struct request_result *result = &request->result;
     result->has_failed = result->is_error_counted = result->has_published = false;
+    result->has_ungated_events = false;
     result->is_culprit = result->is_undone = result->is_recorded = false;
     result->busy_us = 0;
 }
@@ -335,6 +338,7 @@ static inline void request_begin(struct request *request)
     result->redirect.reason = EXEC_REDIRECT_NONE;
     result->database = request->database;
     result->has_failed = result->is_error_counted = result->has_published = false;
+    result->has_ungated_events = false;
     result->is_undone = result->is_recorded = false;
     result->changes = result->busy_us = 0;
 }

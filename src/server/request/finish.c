@@ -28,6 +28,7 @@ void session_finish_request(struct session *session, const struct exec_gate *gat
         order_note_error(session, reply, session_mutes_reply(session));
     if (gate_count > 0)
         order_note_gates(session, gates, gate_count);
+    order_note_events(session, gate_count > 0);
     if (session->request->result.has_published)
         order_note_messages(session);
     session->front_end->functions->end_request(session, gates, gate_count);

@@ -156,9 +156,17 @@ void order_note_gates(struct session *session, const struct exec_gate *gates, in
             gate->index > newest->index)
             order->newest = *gate;
     }
-    if (requests_of(session)->pubsub->exchange.link_count > 0 &&
-        publishes_events(session->sessions->config))
-        note_sent_messages(order);
+}
+
+void order_note_events(struct session *session, bool has_gates)
+{
+    const struct config *config = session->sessions->config;
+    if (requests_of(session)->pubsub->exchange.link_count == 0 || !publishes_events(config))
+        return;
+    /* The event of a miss may have no gate, and is not noted in the result of a plain command. */
+    if (has_gates || session->request->result.has_ungated_events ||
+        config_has_event_class(config, 'm'))
+        note_sent_messages(order_of(session));
 }
 
 void order_note_messages(struct session *session)

@@ -62,6 +62,9 @@ void order_end_pipeline(struct session *session);
 /* To be called for a request with gates, before output_finish_reply. */
 void order_note_gates(struct session *session, const struct exec_gate *gates, int gate_count);
 
+/* To be called for each completed request, because it may have caused keyspace events. */
+void order_note_events(struct session *session, bool has_gates);
+
 /* To be called after a request has published messages, or has queued them until its gate opens.
  * Must follow order_note_gates. */
 void order_note_messages(struct session *session);
