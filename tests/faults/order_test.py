@@ -62,18 +62,24 @@ def check_order(client, subscribers, rounds, has_events=True):
 
 
 def requests_without_changes(one, other, has_misses, spans_shards):
-    """Groups of requests that leave nothing to store, each with the keys of its events."""
+    """Groups of requests whose replies depend on no change, each with the keys of its events.
+    XREADGROUP creates its consumer before it blocks, and replies after a timeout. XREAD looks for
+    its key twice, as in Redis."""
     missed = [one] if has_misses else []
     return [([("SET", one, 1, "PXAT", 1)], [one]), ([("GET", one)], missed),
             ([("MULTI",), ("SET", one, 1), ("DEL", one), ("EXEC",)], [one]),
             ([("EVAL", "redis.call('SET', KEYS[1], 1, 'PXAT', 1)", 1, one)], [one]),
             ([("EVAL_RO", "redis.call('GET', KEYS[1])", 1, one)], missed),
+            ([("XGROUP", "CREATE", one, "g", "$", "MKSTREAM")], [one]),
+            *(([("XREADGROUP", "GROUP", "g", consumer, "BLOCK", 1, "STREAMS", one, ">")], [one])
+              for consumer in range(4)),
+            ([("DEL", one)], []), ([("XREAD", "BLOCK", 1, "STREAMS", one, 0)], missed * 2),
             ([("MSETEX", 2, one, 1, other, 1, "PXAT", 1)] if spans_shards else
              [("MSETEX", 1, one, 1, "PXAT", 1), ("SET", other, 1, "PXAT", 1)], [one, other])]
 
 
 def check_order_without_changes(client, subscribers, spans_shards):
-    for classes in ("E$m", "E$"):
+    for classes in ("E$tm", "E$t"):
         same(client("CONFIG", "SET", "notify-keyspace-events", classes), b"OK")
         requests, texts = [], []
         for one, other in ((FIRST, SECOND), (SECOND, FIRST)):

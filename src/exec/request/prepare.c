@@ -5,6 +5,7 @@
 #include "exec/load/load.h"
 #include "exec/request/route.h"
 #include "exec/state/entry.h"
+#include "exec/state/events.h"
 #include "exec/state/state.h"
 #include "keyspace/signals/watch.h"
 
@@ -16,6 +17,9 @@ void exec_prepare_call(struct exec_shard *es, struct call *c, struct request *re
 {
     exec_prepare_call_without_shard(es->exec, c, request, exec_read_time_us(es));
     call_use_shard(c, es->hot);
+    /* The command may have caused events before it blocked. Its timeout must not overtake them. */
+    if (request->wait.block.is_timed_out)
+        call_set_gate(c, exec_gate_of_queued_events(es));
     ASSERT(c->shard.keyspace->database == request->database || command_uses_queues(c->command));
 }
 

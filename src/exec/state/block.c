@@ -235,6 +235,7 @@ enum exec_result exec_block_request(struct exec_shard *es, struct request *reque
     if (!block->is_waiting) {
         block->is_waiting = true;
         block->shard = es->id;
+        request->result.has_ungated_events = true;
         block->timeout_us = block->deadline_us = UINT64_MAX;
         waiter_init(&block->waiter);
         /* The parts of a transaction leave waiters themselves, except in queues. */

@@ -61,14 +61,18 @@ static bool has_queued_events(const struct exec_shard *es)
            es->events.newest_term == es->leadership.term;
 }
 
+uint64_t exec_gate_of_queued_events(const struct exec_shard *es)
+{
+    return has_queued_events(es) ? es->events.newest_index : 0;
+}
+
 /* A missing key may have been deleted by an entry that is not applied yet, and a message must
  * follow the earlier writes of its client. To keep the queue in log order, both also wait for all
  * events before them. */
 uint64_t exec_gate_of_next_event(const struct exec_shard *es)
 {
-    uint64_t newest = hot_last_change_index(es->hot);
-    return has_queued_events(es) && es->events.newest_index > newest ? es->events.newest_index
-                                                                     : newest;
+    uint64_t changed = hot_last_change_index(es->hot), queued = exec_gate_of_queued_events(es);
+    return queued > changed ? queued : changed;
 }
 
 /* Appends an event to the queue of the shard. The caller appends its name and its text. */

@@ -35,6 +35,10 @@ void exec_store_event(struct request *request, int database, struct bytes name, 
 /* Collects new events of the shard in the result of the request, until a call with NULL. */
 void exec_hold_events(struct exec_shard *es, struct request *request);
 
+/* Returns the log index at which all queued events and messages are published; 0: there are none.
+ */
+uint64_t exec_gate_of_queued_events(const struct exec_shard *es);
+
 /* Returns the log index for an event or message that belongs to no change; 0: it need not wait. */
 uint64_t exec_gate_of_next_event(const struct exec_shard *es);
 

@@ -188,7 +188,8 @@ struct request_result {
      * the error. */
     bool is_error_counted;
     bool has_published; /* The transaction or script has published messages. */
-    /* It has published keyspace events at once, because it has left no change to wait for. */
+    /* It may have caused keyspace events even if its reply has no gate: it has left no change to
+     * wait for, or it was blocked. */
     bool has_ungated_events;
     /* The request has occupied this node for too long, so no other node may execute it. Also valid
      * while the request waits. Only request_clear_result resets this field. */
