@@ -133,13 +133,13 @@ $(BUILD)/llhttp/%.o: /usr/share/llhttp/%.c $(BUILD)/flags
 	@mkdir -p $(@D)
 	$(call show,CC $<)$(CC) $(CFLAGS_ALL) -w -c $< -o $@
 
-# The files of the web page are compiled in (src/web/files.h).
+# The files of the web page are compiled in (src/server/web/files.h).
 DYGRAPHS ?= /usr/share/javascript/dygraphs
 CHARTS   := $(wildcard $(DYGRAPHS)/dygraph.min.js $(DYGRAPHS)/dygraph.css)
-PAGE     := $(sort $(wildcard src/web/page/*.*)) $(CHARTS)
-$(BUILD)/page/files.o: src/web/embed.sh src/web/files.h $(PAGE) $(call record,$(BUILD)/page/inputs,$(PAGE)) $(BUILD)/flags
+PAGE     := $(sort $(wildcard src/server/web/page/*.*)) $(CHARTS)
+$(BUILD)/page/files.o: src/server/web/embed.sh src/server/web/files.h $(PAGE) $(call record,$(BUILD)/page/inputs,$(PAGE)) $(BUILD)/flags
 	$(if $(CHARTS),,@echo "Note: the web page will have no charts; for them, install libjs-dygraphs or set DYGRAPHS=FOLDER.")
-	$(call show,CC src/web/page)sh $< $(PAGE) >$(@:.o=.c) && $(CC) $(CFLAGS_ALL) -c $(@:.o=.c) -o $@
+	$(call show,CC src/server/web/page)sh $< $(PAGE) >$(@:.o=.c) && $(CC) $(CFLAGS_ALL) -c $(@:.o=.c) -o $@
 
 # Each program with all of SRC also needs these objects.
 EMBEDDED := $(LLHTTP_SRC:/usr/share/%.c=$(BUILD)/%.o) $(BUILD)/page/files.o

@@ -7,11 +7,11 @@
 
 ASAN := -fsanitize=address,undefined -fno-sanitize-recover=all
 
-# Reports each durable step to the test (base/steps.h), and has the hooks of planted bugs.
+# Reports each durable step to the test (base/util/steps.h), and has the hooks of planted bugs.
 FLAGS.steps           := -DDURABLE_STEPS -DNODE_MUTANTS -DFORWARD_MUTANTS
 # Counts its work instead of measuring time (tests/counting/steps.c).
 FLAGS.counting        := -O1 -w -fsanitize-coverage=trace-pc
-# The planted bugs of each simulator. A struct of raft/ has another layout with them.
+# The planted bugs of each simulator. A struct of raft/core/ has another layout with them.
 FLAGS.mutants         := -DRAFT_MUTANTS
 FLAGS.forward-mutants := -DFORWARD_MUTANTS
 FLAGS.node-mutants    := -DNODE_MUTANTS
@@ -45,12 +45,12 @@ SIM_SRC     := $(wildcard tests/sim/*/*.c)
 FUZZ_SRC    := $(wildcard tests/fuzz/*_fuzz.c)
 STEPS_SRC   := $(patsubst %,tests/faults/%.c,crash_matrix_test wal_bound_test log_turn_test durable_trace)
 # The sources with hooks. Their objects are linked before the library, and so replace those in it.
-STEPS_OBJ   := $(call objects,$(shell grep -lE '"(base/steps|base/mutants|forward/mutants)\.h"' $(SRC)),steps)
+STEPS_OBJ   := $(call objects,$(shell grep -lE '"(base/util/steps|base/util/mutants|router/forward/mutants)\.h"' $(SRC)),steps)
 
 # A fuzzer may use Lua without the engine. The linker must still take the replaced functions of Lua.
 FUZZ_LIBS := -u __wrap_luaS_newlstr -u __wrap_luaH_set $(TEST_LIBS)
 
-UNIT    := $(call programs,unit,$(wildcard tests/unit/*_test.c),unit,$(TESTLIB),$(TEST_LIBS))
+UNIT    := $(call programs,unit,$(filter tests/unit/%_test.c,$(C_FILES)),unit,$(TESTLIB),$(TEST_LIBS))
 FUZZ    := $(call programs,fuzz,$(FUZZ_SRC),,$(call objects,tests/fuzz/driver.c) $(TESTLIB),$(FUZZ_LIBS))
 FUZZED  := $(call programs,fuzzed,$(FUZZ_SRC),,$(TESTLIB),-fsanitize=fuzzer $(FUZZ_LIBS))
 TOOLS   := $(call programs,tools,$(wildcard tests/tools/*.c),,$(LIB),$(HIREDIS) $(LIBS))
@@ -84,12 +84,12 @@ COUNTING := $(call program,$(BUILD)/counting/quoin-server,$(call objects,$(SRC) 
 with_mutants = $(call programs,$2/sim,tests/sim/$1.c,$2,$(call library,$(BUILD)/$2/parts.a,$(call objects,$3,$2) $4),\
                    $(TEST_LIBS))
 SIM_PLAIN   := $(call programs,sim,tests/sim/sim_node.c,,$(call objects,$(SIM_SRC)) $(TESTLIB),$(TEST_LIBS))
-SIM_RAFT    := $(call with_mutants,sim_raft,mutants,$(wildcard src/base/*.c src/raft/*.c tests/lib/raft_net*.c))
+SIM_RAFT    := $(call with_mutants,sim_raft,mutants,$(wildcard src/base/util/*.c src/raft/core/*.c tests/lib/raft_net*.c))
 SIM_FORWARD := $(call with_mutants,sim_forward,forward-mutants,\
-                   $(wildcard src/base/*.c src/codec/*.c src/codec/*/*.c src/rpc/*.c src/forward/*.c \
+                   $(wildcard $(patsubst %,src/%/*.c,base/util base/codec base/resp raft/rpc router/forward) \
                               tests/sim/relay/*.c))
 # Only the sources with planted bugs are compiled again. Their objects replace those in the library.
-NODE_HOOKS  := $(shell grep -lE '"(base/mutants|keyspace/hot_held)\.h"' $(SRC) $(SIM_SRC))
+NODE_HOOKS  := $(shell grep -lE '"(base/util/mutants|data/keyspace/hot_held)\.h"' $(SRC) $(SIM_SRC))
 SIM_NODE    := $(call programs,node-mutants/sim,tests/sim/sim_node.c,node-mutants,$(call objects,$(NODE_HOOKS),node-mutants) \
                    $(call objects,$(filter-out $(NODE_HOOKS),$(SIM_SRC))) $(TESTLIB),$(TEST_LIBS))
 SIM         := $(SIM_RAFT) $(SIM_FORWARD) $(SIM_PLAIN)

@@ -23,7 +23,7 @@ export function runsOf(first, count) {
     }))];
 }
 
-// From src/txn/message.h.
+// From src/exec/txn/message.h.
 const STEP = 1, RESULT = 2, PREPARE = 3, VOTE = 4, OUTCOME = 5;
 const OK = 0;
 const HAS_CHANGES = 1 << 3, COMMIT = 1 << 4, ENDS_WAIT = 1 << 8;

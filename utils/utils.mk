@@ -1,6 +1,6 @@
 # The utilities, and targets that are neither the build nor a test. The macros are in the Makefile.
 
-C_FILES := $(wildcard $(foreach folder,src tests utils,$(folder)/*/*.[ch] $(folder)/*/*/*.[ch]))
+C_FILES := $(wildcard $(foreach folder,src tests utils,$(folder)/*/*.[ch] $(folder)/*/*/*.[ch]) tests/unit/*/*/*.c)
 
 ADMIN_OBJ := $(call objects,$(wildcard utils/admin/*.c utils/admin/*/*.c))
 $(ADMIN): $(call program,$(BUILD)/quoin-admin,$(ADMIN_OBJ) $(LIB),$(LIBS))
@@ -27,7 +27,7 @@ format: ## lay the sources out with clang-format
 
 PREFIX     ?= /usr/local
 SYSCONFDIR ?= $(if $(filter /usr /usr/local,$(PREFIX:%/=%)),,$(PREFIX))/etc
-VERSION    := $(shell sed -n 's/^.define QUOIN_VERSION "\([^"]*\)".*/\1/p' src/codec/redis_version.h 2>/dev/null)
+VERSION    := $(shell sed -n 's/^.define QUOIN_VERSION "\([^"]*\)".*/\1/p' src/base/codec/redis_version.h 2>/dev/null)
 DEB        ?= $(BUILD)/quoin_$(VERSION)-1_$(shell dpkg --print-architecture).deb
 PROGRAMS   := VERSION=$(VERSION) SERVER=$(SERVER) ADMIN=$(ADMIN)
 INSTALL    := $(PROGRAMS) PREFIX="$(PREFIX)" SYSCONFDIR="$(SYSCONFDIR)" DESTDIR="$(DESTDIR)" utils/package/install

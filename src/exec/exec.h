@@ -7,8 +7,8 @@
  * loop thread calls these functions. */
 #pragma once
 
-#include "base/stopwatch.h"
-#include "commands/command.h"
+#include "base/util/stopwatch.h"
+#include "commands/core/command.h"
 #include "exec/state/request.h"
 
 struct call;
@@ -232,8 +232,8 @@ bool exec_is_full(const struct exec *exec);
 #define EXEC_NO_ROOM "OOM command not allowed when used memory > 'maxmemory'."
 
 /* Returns how many followers count for min-replicas-to-write, in the shard with the fewest of them
- * among those that this node leads; -1: it leads none. With too few, writes get EXEC_NO_REPLICAS.
- */
+ * among those that this node leads; -1: it leads none. With too few, writes get
+ * EXEC_NO_REPLICAS. */
 int exec_count_good_replicas(const struct exec *exec);
 #define EXEC_NO_REPLICAS "NOREPLICAS Not enough good replicas to write."
 
@@ -269,7 +269,7 @@ struct exec_redirect exec_find_redirect(struct exec *exec, const struct command 
 void exec_enable_forwarding(struct exec *exec);
 
 /* Returns to which shards a command with RUN_ALL_SHARDS must be sent, and how their replies are
- * merged (placement/gather.h). The arguments may be invalid; the first shard then replies the
+ * merged (router/slots/gather.h). The arguments may be invalid; the first shard then replies the
  * error. */
 struct gather_plan exec_plan_gather(struct exec *exec, const struct queued *command);
 
@@ -295,8 +295,8 @@ bool exec_shard_waits_for_leader(const struct exec *exec, uint32_t shard);
 /* Returns how often this node has lost the leadership of a shard. */
 uint64_t exec_lost_leaderships(const struct exec *exec);
 
-/* Return the records of the cluster (keyspace/records/records.h), their owner
- * (exec/records/owner.h), and the scripts among them (exec/records/stored_scripts.h). */
+/* Return the records of the cluster (data/keyspace/records.h), their owner
+ * (exec/catalog/owner.h), and the scripts among them (exec/catalog/stored_scripts.h). */
 struct records *exec_records(const struct exec *exec);
 struct record_owner *exec_record_owner(const struct exec *exec);
 struct stored_scripts *exec_stored_scripts(const struct exec *exec);
@@ -305,7 +305,7 @@ struct stored_scripts *exec_stored_scripts(const struct exec *exec);
  * before requests are executed, and after entries were applied. */
 void exec_apply_records(struct exec *exec);
 
-/* Returns the command for a record write (exec/records/writer.h) or a batch of an upstream, or
+/* Returns the command for a record write (exec/catalog/writer.h) or a batch of an upstream, or
  * NULL.
  */
 const struct command *exec_find_record_write_command(struct bytes name);
@@ -313,17 +313,17 @@ const struct command *exec_find_record_write_command(struct bytes name);
 /* Returns the error with which this node refuses writes, for instance on a full disk, or NULL. */
 const char *exec_get_write_refusal(const struct exec *exec);
 
-/* Copy the applied records of the upstream (codec/upstream.h). The text of the target is valid
+/* Copy the applied records of the upstream (base/codec/upstream.h). The text of the target is valid
  * until an entry is applied. */
 void exec_get_upstream_target(const struct exec *exec, struct upstream_target *target);
 void exec_get_upstream_position(const struct exec *exec, uint32_t shard,
                                 struct upstream_position *position);
 
-/* Returns the error for clients while an import has left any shard incomplete, or NULL. O(shards).
- */
+/* Returns the error for clients while an import has left any shard incomplete, or NULL.
+ * O(shards). */
 const char *exec_get_loading_error(const struct exec *exec);
-/* Returns whether a shard that this turn visits (shard/agenda.h) follows an upstream, or has been
- * left incomplete by one. */
+/* Returns whether a shard that this turn visits (raft/group/agenda.h) follows an upstream, or has
+ * been left incomplete by one. */
 bool exec_active_shard_has_upstream(const struct exec *exec);
 #define EXEC_LOADING "LOADING Redis is loading the dataset in memory"
 
@@ -344,7 +344,7 @@ void exec_unwatch_all(struct exec *exec, struct watch_set *set);
  * keep for the same client need this name, too. */
 uint64_t exec_name_watches(struct exec *exec, struct watch_set *set);
 
-/* Replaces the content of `out` by the keys of the set and of `others` (keyspace/signals/watch.h;
+/* Replaces the content of `out` by the keys of the set and of `others` (data/keyspace/watch.h;
  * may be NULL). As request.block_state of an EXEC, this list stands for request.watches, and can be
  * sent to any node. REQUIRES: exec_has_transactions. */
 void exec_list_watched_keys(struct watch_set *set, struct list *others, struct buf *out);
@@ -361,7 +361,7 @@ struct script_engine *exec_script_engine(struct exec *exec);
 bool exec_request_changes_records(const struct request *request);
 
 /* SCRIPT KILL and FUNCTION KILL: end all scripts of EVAL, or all functions of FCALL, that run on
- * this node. If the results for them differ, returns the largest one. net/PEER.md has these
+ * this node. If the results for them differ, returns the largest one. base/net/PEER.md has these
  * numbers. */
 enum exec_kill {
     EXEC_KILL_NONE = 0,
@@ -397,8 +397,9 @@ bool exec_get_running_function(const struct exec *exec, struct exec_running_func
 bool exec_find_library_of_function(struct exec *exec, struct bytes name, struct bytes *library);
 
 /* For FUNCTION LOAD: compiles a library and runs its code once. Appends the library to `data` in
- * the form of its record (script/library.h). Returns false and writes the reason to `error` if the
- * code is invalid. May suspend the run. REQUIRES: the command runs on a fiber (RUN_SUSPENDS). */
+ * the form of its record (commands/lua/library.h). Returns false and writes the reason to `error`
+ * if the code is invalid. May suspend the run. REQUIRES: the command runs on a fiber
+ * (RUN_SUSPENDS). */
 bool exec_check_library(struct exec *exec, struct bytes code, struct buf *data, struct buf *error);
 
 /* Adds the commands that exec implements itself because they use several shards or can be
@@ -416,8 +417,8 @@ MUST_USE struct exec_redirect exec_get_keys_in_slot(struct call *c);
 void exec_reply_slot_stats(struct call *c);
 
 /* The tables of several shards together do not fit into the processor's cache. So with several
- * shards, exec_prefetch_table only fetches what this function needs to fetch the place of the key.
- */
+ * shards, exec_prefetch_table only fetches what this function needs to fetch the place of the
+ * key. */
 void exec_prefetch_place(const struct exec *exec, int database,
                          const struct exec_hashed_key *hashed);
 

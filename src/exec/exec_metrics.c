@@ -2,12 +2,12 @@
 
 #include "exec/coordinator/coordinators.h"
 #include "exec/executor.h"
-#include "exec/part/parts.h"
+#include "exec/participant/parts.h"
 #include "exec/request/queue_sampler.h"
 #include "exec/state/counters.h"
 #include "exec/state/loan.h"
 #include "exec/warm/warm.h"
-#include "metrics/metrics.h"
+#include "base/metrics/metrics.h"
 
 /* ---- counters ---- */
 

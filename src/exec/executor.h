@@ -2,15 +2,15 @@
  * server/ uses exec/exec.h. */
 #pragma once
 
-#include "base/log.h"
-#include "base/turn_time.h"
-#include "commands/call.h"
+#include "base/util/log.h"
+#include "base/util/turn_time.h"
+#include "commands/core/call.h"
 #include "exec/exec.h"
-#include "forward/home.h"
-#include "keyspace/hot.h"
-#include "os/worker.h"
-#include "shard/shard.h"
-#include "types/value.h"
+#include "router/forward/home.h"
+#include "data/keyspace/hot.h"
+#include "base/os/worker.h"
+#include "raft/group/shard.h"
+#include "data/value/value.h"
 
 struct disk;
 struct rpc;
@@ -29,7 +29,7 @@ struct exec_limits {
     bool keeps_warm;         /* the directive warm-keys; false in the memory-only mode */
     uint64_t paged_size_min; /* the directive paged-value-min */
     uint32_t page_rows_max;  /* the directive page-max-elements; 0: the default */
-    /* Commands with at least this much work run on a helper thread (commands/call.h). 0:
+    /* Commands with at least this much work run on a helper thread (commands/core/call.h). 0:
      * CALL_LONG_WORK, or the number of DEBUG LONG-WORK. Simulators set a low number. */
     uint64_t long_work_min;
     uint64_t backlog_max; /* When a shard has more unflushed bytes, its writes wait. */
@@ -96,8 +96,8 @@ void exec_free(struct exec *exec); /* No job and no run may be active. NULL is l
 /* Frees all suspended runs when the process ends. Their requests get no reply. */
 void exec_abandon_runs(struct exec *exec);
 
-/* Requests the helper threads of offloads (exec/run/offload.h) to stop early. To be called when the
- * process is about to end. */
+/* Requests the helper threads of offloads (exec/task/offload.h) to stop early. To be called when
+ * the process is about to end. */
 void exec_cancel_offloads(struct exec *exec);
 
 /* Writes the list of the keys in memory for the next start. Blocks. REQUIRES: no job is active. */
@@ -114,13 +114,13 @@ bool exec_is_defragmenting(const struct exec *exec);
  * out, because their objects cannot move. */
 uint64_t exec_unused_pool_memory(const struct exec *exec);
 
-/* Sets the home of forwarded requests (forward/home.h), to which exec passes all applied entries.
- * To be called once, before the first entry is applied. Borrows it. */
+/* Sets the home of forwarded requests (router/forward/home.h), to which exec passes all applied
+ * entries. To be called once, before the first entry is applied. Borrows it. */
 void exec_set_home(struct exec *exec, struct home *home);
 
-/* Lets transactions over several shards reach other nodes (txn/wire.h). exec_connect_transactions
- * is called at most once, and borrows `rpc`. exec_send_transaction_messages is called in each turn
- * before the links are flushed. */
+/* Lets transactions over several shards reach other nodes (exec/txn/wire.h).
+ * exec_connect_transactions is called at most once, and borrows `rpc`.
+ * exec_send_transaction_messages is called in each turn before the links are flushed. */
 void exec_connect_transactions(struct exec *exec, struct rpc *rpc);
 void exec_send_transaction_messages(struct exec *exec);
 
@@ -133,8 +133,8 @@ void exec_refuse_writes(struct exec *exec, const char *error, size_t deletes_max
  * the reason, or INDETERMINATE if they are executed already. */
 struct exec_stall {
     const char *reason; /* borrowed; NULL: writes make progress */
-    /* True: no entry is committed. False: entries are committed, but the backlog does not shrink.
-     */
+    /* True: no entry is committed. False: entries are committed, but the backlog does not
+     * shrink. */
     bool is_commit;
     bool is_cut_off; /* No quorum confirms the leadership, so reads end, too. Implies is_commit. */
 };
@@ -170,8 +170,8 @@ void exec_set_leader(struct exec *exec, uint32_t shard, const char *address);
  * receive the index with the next heartbeat. */
 void exec_announce_commit(struct exec *exec, uint32_t shard);
 
-/* Records that replicas have read the keys of a sample (forward/read_sample.h). Returns false if
- * the shard is busy, and the call should be repeated later. */
+/* Records that replicas have read the keys of a sample (router/forward/read_sample.h). Returns
+ * false if the shard is busy, and the call should be repeated later. */
 MUST_USE bool exec_use_sampled_keys(struct exec *exec, uint32_t shard, struct bytes sample);
 
 /* Must be called after a snapshot has replaced the rows of the shard. `index` is the log index of
@@ -215,8 +215,8 @@ void exec_propose_entries(struct exec *exec); /* closes the open entries and pro
 void exec_apply_entries(struct exec *exec);   /* applies committed entries, which opens gates */
 void exec_end_turn(struct exec *exec);        /* pages out objects and frees garbage */
 
-/* Makes the shards without work quiet, after all phases of a turn. REQUIRES: they have an agenda.
- */
+/* Makes the shards without work quiet, after all phases of a turn. REQUIRES: they have an
+ * agenda. */
 void exec_deactivate_shards(struct exec *exec);
 /* Asserts that a quiet shard has no work, and has not changed since it was last active. */
 void exec_check_quiet(const struct exec *exec, uint32_t shard);

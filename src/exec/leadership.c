@@ -3,18 +3,18 @@
  * When the leadership is lost, all changes in memory that are not applied yet are dropped (L9).
  * Runs that still use objects are aborted first. None of their changes was proposed, so their
  * requests are redirected as if they had never run. */
-#include "base/mutants.h"
+#include "base/util/mutants.h"
 #include "exec/background/background.h"
 #include "exec/coordinator/coordinators.h"
 #include "exec/load/load.h"
-#include "exec/part/parts.h"
-#include "exec/records/stored_scripts.h"
+#include "exec/participant/parts.h"
+#include "exec/catalog/stored_scripts.h"
 #include "exec/replica/freshness.h"
 #include "exec/request/dispatch.h"
 #include "exec/request/replica.h"
-#include "exec/run/culprits.h"
-#include "exec/run/run.h"
-#include "exec/run/suspend.h"
+#include "exec/task/culprits.h"
+#include "exec/task/run.h"
+#include "exec/task/suspend.h"
 #include "exec/state/block.h"
 #include "exec/state/effects.h"
 #include "exec/state/events.h"
@@ -24,7 +24,7 @@
 #include "exec/state/loan.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
-#include "keyspace/signals/watch.h"
+#include "data/keyspace/watch.h"
 
 /* A coordinator uses only its first shard. The loss of another one ends its present attempt. */
 static void abort_runs(struct exec_shard *es)

@@ -1,5 +1,5 @@
 /* The phases of a turn in their order, and the functions that report whether the loop may sleep. */
-#include "base/mutants.h"
+#include "base/util/mutants.h"
 #include "exec/background/background.h"
 #include "exec/background/defragment.h"
 #include "exec/background/evict.h"
@@ -8,15 +8,15 @@
 #include "exec/coordinator/coordinators.h"
 #include "exec/load/load.h"
 #include "exec/paging/paging.h"
-#include "exec/part/parts.h"
-#include "exec/part/remote_waiters.h"
-#include "exec/records/owner.h"
+#include "exec/participant/parts.h"
+#include "exec/participant/remote_waiters.h"
+#include "exec/catalog/owner.h"
 #include "exec/replica/freshness.h"
 #include "exec/replica/txn_positions.h"
 #include "exec/request/admit.h"
 #include "exec/request/dispatch.h"
 #include "exec/request/replica.h"
-#include "exec/run/run.h"
+#include "exec/task/run.h"
 #include "exec/state/block.h"
 #include "exec/state/counters.h"
 #include "exec/state/entry.h"
@@ -27,8 +27,8 @@
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
 #include "exec/warm/warm.h"
-#include "keyspace/signals/watch.h"
-#include "txn/wire.h"
+#include "data/keyspace/watch.h"
+#include "exec/txn/wire.h"
 
 enum { EMPTY_ENTRY_SIZE = 128 }; /* in the WAL, with the header of a batch, at most */
 

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "membership/cluster_list.h"
+#include "raft/membership/cluster_list.h"
 
 /* Returns the host name or address at which other nodes reach this node: the configured one, or the
  * first bound address that is not a wildcard. */

@@ -1,8 +1,8 @@
 /* Derives the addresses of this node from its configuration. */
 #pragma once
 
-#include "config/config.h"
-#include "membership/identity.h"
+#include "base/config/config.h"
+#include "raft/membership/identity.h"
 
 /* Returns the port on which clients connect. If they can only use TLS, this is the TLS port. */
 int64_t address_client_port(const struct config *config);

@@ -2,7 +2,7 @@
  * components, in the reverse order of open.c. */
 #include <unistd.h>
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "node/internal.h"
 
 /* Waits for jobs in progress, because they use memory that is freed next, and for suspended

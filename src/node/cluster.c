@@ -2,10 +2,10 @@
  * of the shards, and the agreement on the time. */
 #include <stdio.h>
 
-#include "base/mutants.h"
-#include "exec/run/culprits.h"
-#include "forward/home.h"
-#include "membership/links.h"
+#include "base/util/mutants.h"
+#include "exec/task/culprits.h"
+#include "router/forward/home.h"
+#include "raft/membership/links.h"
 #include "node/address.h"
 #include "node/internal.h"
 #include "server/resp/tls_settings.h"
@@ -468,7 +468,7 @@ static void step_down_if_ids_run_out(struct node *node)
     }
 }
 
-/* Lets health/ look for problems, and tells exec/ which requests must not wait any longer. */
+/* Lets raft/health/ look for problems, and tells exec/ which requests must not wait any longer. */
 static void check_health(struct node *node)
 {
     if (!health_step(node->health, node->now.boot_us))

@@ -2,7 +2,7 @@
 
 #include "node/node.h"
 #include "node/ports.h"
-#include "os/descriptors.h"
+#include "base/os/descriptors.h"
 
 enum {
     /* Files for listeners, the server log, the write-ahead log and temporary files of workers. */
@@ -12,7 +12,7 @@ enum {
     PER_CLUSTER = 256, /* files for four links to each of 32 nodes, and for handshakes */
     TABLES_MAX = NODE_OPEN_FILES_SUM,
     TABLES_SHARE = 5,       /* LevelDB keeps at most a fifth of the limit open for reading tables */
-    VALUE_FILES_MAX = 2048, /* for all shards together (store/kv/kv_values.h) */
+    VALUE_FILES_MAX = 2048, /* for all shards together (fsm/blob/kv_values.h) */
     VALUE_FILES_SHARE = 8,
 };
 
@@ -39,8 +39,8 @@ uint32_t node_value_files_max(const struct config *config)
 }
 
 /* Returns how many clients are possible with this limit of open files. If the limit is small,
- * LevelDB opens fewer tables and there are fewer value files, so that files are left for clients.
- */
+ * LevelDB opens fewer tables and there are fewer value files, so that files are left for
+ * clients. */
 static uint64_t count_possible_clients(const struct config *config, uint64_t limit)
 {
     uint64_t tables = limit / TABLES_SHARE;

@@ -3,7 +3,7 @@
  * (node_limit_clients). */
 #pragma once
 
-#include "config/config.h"
+#include "base/config/config.h"
 
 enum { NODE_OPEN_FILES_SUM = 4096 }; /* tables that LevelDB keeps open, all shards together */
 

@@ -1,23 +1,23 @@
 #include "node/directory.h"
 
-#include "base/mem.h"
-#include "base/prng.h"
-#include "base/steps.h"
-#include "builder/builder.h"
-#include "membership/cluster_list.h"
-#include "membership/version_plan.h"
+#include "base/util/mem.h"
+#include "base/util/prng.h"
+#include "base/util/steps.h"
+#include "ops/bulkload/builder.h"
+#include "raft/membership/cluster_list.h"
+#include "raft/membership/version_plan.h"
 #include "node/address.h"
 #include "node/descriptors.h"
-#include "os/disk_null.h"
-#include "os/filesystem.h"
-#include "os/path.h"
-#include "repair/recover.h"
-#include "repair/quarantine.h"
-#include "repair/restoring.h"
-#include "shard/shard.h"
-#include "store/kv/kv_leveldb.h"
-#include "store/kv/kv_temporary.h"
-#include "store/kv/kv_values.h"
+#include "base/os/disk_null.h"
+#include "base/os/filesystem.h"
+#include "base/os/path.h"
+#include "ops/repair/recover.h"
+#include "ops/repair/quarantine.h"
+#include "ops/repair/restoring.h"
+#include "raft/group/shard.h"
+#include "fsm/leveldb/kv_leveldb.h"
+#include "fsm/leveldb/kv_temporary.h"
+#include "fsm/blob/kv_values.h"
 
 /* Creates the directory, unless it exists. */
 static bool make_dir(struct directory *directory, const char *path, struct buf *error)
@@ -259,7 +259,7 @@ static bool discard_incomplete_build(struct directory *directory, struct buf *er
     return true;
 }
 
-/* Completes or refuses what repair/ has begun in an earlier process. */
+/* Completes or refuses what ops/repair/ has begun in an earlier process. */
 static bool finish_repairs(struct directory *directory, struct buf *error)
 {
     const char *dir = directory->config->dir;

@@ -1,15 +1,15 @@
-/* The data directory: its lock, the file that identifies it (membership/identity.h), and the
+/* The data directory: its lock, the file that identifies it (raft/membership/identity.h), and the
  * environment that opens its databases. It is opened before any other file, so that no data is read
  * or written for the wrong node or cluster.
  *
- * With `memory-only yes`, the disk stores nothing (os/disk_null.h), and the few rows are in memory
- * (store/kv/kv_temporary.h). */
+ * With `memory-only yes`, the disk stores nothing (base/os/disk_null.h), and the few rows are in
+ * memory (fsm/leveldb/kv_temporary.h). */
 #pragma once
 
-#include "membership/identity.h"
-#include "membership/slot_setting.h"
+#include "raft/membership/identity.h"
+#include "raft/membership/slot_setting.h"
 #include "node/node.h"
-#include "os/lock.h"
+#include "base/os/lock.h"
 
 struct directory {
     const struct config *config;
@@ -33,7 +33,7 @@ MUST_USE bool directory_open(struct directory *directory, const struct node_opti
                              struct buf *error);
 
 /* Call this after a start has failed with `error`. If a member of a cluster has lost promises,
- * makes the next directory_open set its files aside (repair/quarantine.h), clears `error`, and
+ * makes the next directory_open set its files aside (ops/repair/quarantine.h), clears `error`, and
  * returns true. */
 MUST_USE bool directory_prepare_rejoin(struct directory *directory, struct buf *error);
 

@@ -1,9 +1,10 @@
-/* Opens the components of forward/, and reports leaders and problems to them in each turn. */
-#include "base/mutants.h"
+/* Opens the components of router/forward/, and reports leaders and problems to them in each
+ * turn. */
+#include "base/util/mutants.h"
 #include "exec/state/effects.h"
-#include "forward/home.h"
-#include "forward/links.h"
-#include "forward/serving.h"
+#include "router/forward/home.h"
+#include "router/forward/links.h"
+#include "router/forward/serving.h"
 #include "node/internal.h"
 
 void node_open_forwarding(struct node *node)

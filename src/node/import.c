@@ -1,12 +1,12 @@
-/* The import of the files of Redis at a start without own data (sync/load/rdb_load.h). Only a node
+/* The import of the files of Redis at a start without own data (ops/import/rdb_load.h). Only a node
  * that begins a new cluster imports them: a single node, or the founder at the moment when it would
  * found the cluster. A member that has lost its data receives the data from the others instead. */
 #include <poll.h>
 
 #include "node/address.h"
 #include "node/internal.h"
-#include "os/service.h"
-#include "sync/load/rdb_load.h"
+#include "base/os/service.h"
+#include "ops/import/rdb_load.h"
 
 /* An import may take longer than systemd waits for a start. */
 static bool may_continue(void *context, uint64_t *now_us)

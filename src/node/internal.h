@@ -2,11 +2,11 @@
  * and tests include this header. */
 #pragma once
 
-#include "admin/admin.h"
-#include "archive/archive.h"
-#include "membership/cluster_list.h"
-#include "membership/membership.h"
-#include "membership/upgrade.h"
+#include "ops/admin/admin.h"
+#include "ops/archive/archive.h"
+#include "raft/membership/cluster_list.h"
+#include "raft/membership/membership.h"
+#include "raft/membership/upgrade.h"
 #include "node/directory.h"
 #include "node/limits.h"
 #include "node/node.h"
@@ -16,13 +16,13 @@
 #include "node/startup.h"
 #include "node/stopping.h"
 #include "node/workers.h"
-#include "observe/observe.h"
-#include "peers/peers.h"
-#include "sentinel/sentinel.h"
-#include "shard/agenda.h"
-#include "sync/in/upstream.h"
-#include "sync/cut/cut.h"
-#include "sync/save/saves.h"
+#include "ops/observe/observe.h"
+#include "raft/peers/peers.h"
+#include "ops/sentinel/sentinel.h"
+#include "raft/group/agenda.h"
+#include "ops/import/upstream.h"
+#include "ops/cut/cut.h"
+#include "ops/export/saves.h"
 
 enum {
     NODE_SOURCE_WAKE = SERVER_SOURCE_KINDS, /* the eventfd with which workers wake the event loop */
@@ -47,7 +47,7 @@ struct shard_published {
 struct watchdog {
     /* Only the pulse thread uses these fields. */
     uint64_t turn_us, turn_ticks; /* the event loop has been in this turn for so many ticks */
-    uint64_t step, step_ticks;    /* the same for its step (exec/run/culprits.h) */
+    uint64_t step, step_ticks;    /* the same for its step (exec/task/culprits.h) */
     uint64_t hang_ticks;          /* a turn is too long after so many ticks */
     uint64_t logged_step;
     /* A thread that has crashed writes `crashed`, and then sets the flag for the pulse thread. */
@@ -65,7 +65,7 @@ struct node_timings {
     uint64_t log_sync_us; /* time of all syncs of the log, as of the last report */
 };
 
-/* The components of forward/ that only forward.c uses; all NULL if there are no links. */
+/* The components of router/forward/ that only forward.c uses; all NULL if there are no links. */
 struct forwarding_parts {
     struct transport *transport;
     struct serving *serving; /* the requests that this node executes for other nodes */

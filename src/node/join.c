@@ -1,7 +1,7 @@
 /* The start of a node that belongs to no cluster yet: it waits until one is formed, or until it is
- * added to one (membership/formation.h). */
-#include "membership/formation.h"
-#include "membership/version_plan.h"
+ * added to one (raft/membership/formation.h). */
+#include "raft/membership/formation.h"
+#include "raft/membership/version_plan.h"
 #include "node/internal.h"
 
 /* Maximum sleep of the event loop, in microseconds. */

@@ -1,7 +1,7 @@
 #include "node/limits.h"
 
-#include "os/memory.h"
-#include "types/containers/pack.h"
+#include "base/os/memory.h"
+#include "data/containers/pack.h"
 
 enum {
     /* If maxmemory is 0, objects may use this percentage of the machine's memory. */

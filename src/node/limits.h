@@ -2,11 +2,11 @@
  * Limits that are not configured depend on the memory and the disk of the machine. */
 #pragma once
 
-#include "config/config.h"
+#include "base/config/config.h"
 #include "exec/executor.h"
-#include "health/health.h"
-#include "metrics/metrics.h"
-#include "transfer/transfer.h"
+#include "raft/health/health.h"
+#include "base/metrics/metrics.h"
+#include "raft/snapshot/transfer.h"
 
 /* All sizes are in bytes. */
 struct limits {

@@ -12,12 +12,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "codec/redis_version.h"
+#include "base/codec/redis_version.h"
 #include "node/node.h"
-#include "os/clock.h"
-#include "os/crash.h"
-#include "os/memory.h"
-#include "os/service.h"
+#include "base/os/clock.h"
+#include "base/os/crash.h"
+#include "base/os/memory.h"
+#include "base/os/service.h"
 
 enum { EARLY_ERROR_SIZE = 8192 }; /* enough for a path and an explanation */
 

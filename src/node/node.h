@@ -2,13 +2,13 @@
  * the event loop. To find your way in the program, read node_turn in turn.c first. */
 #pragma once
 
-#include "base/log.h"
-#include "base/turn_time.h"
-#include "config/config.h"
-#include "net/loop.h"
-#include "os/disk.h"
+#include "base/util/log.h"
+#include "base/util/turn_time.h"
+#include "base/config/config.h"
+#include "base/net/loop.h"
+#include "base/os/disk.h"
 #include "server/server.h"
-#include "store/kv/kv.h"
+#include "fsm/leveldb/kv.h"
 
 struct node;
 

@@ -2,19 +2,19 @@
 #include <stdio.h>
 #include <sys/eventfd.h>
 
-#include "admin/cluster/cluster_state.h"
-#include "base/mem.h"
-#include "commands/all/register.h"
+#include "ops/cluster/cluster_state.h"
+#include "base/util/mem.h"
+#include "commands/registry/register.h"
 #include "exec/exec_metrics.h"
-#include "keyspace/head_row.h"
+#include "data/keyspace/head_row.h"
 #include "node/address.h"
 #include "node/descriptors.h"
 #include "node/internal.h"
-#include "peers/peers_metrics.h"
+#include "raft/peers/peers_metrics.h"
 #include "server/resp/tls_settings.h"
-#include "shard/openings.h"
-#include "transfer/transfer_metrics.h"
-#include "wal/wal_metrics.h"
+#include "raft/group/openings.h"
+#include "raft/snapshot/transfer_metrics.h"
+#include "raft/wal/wal_metrics.h"
 
 enum {
     EVENTS_MAX = 1024,
@@ -25,7 +25,7 @@ enum {
      * small maxmemory has flushes of 4 MB, and a delayed flush has up to 12 MB. */
     BUSY_MEMTABLE_SUM = 12 << 20,
     /* A start on a full disk writes up to two memtables into the space of the ballast, which is a
-     * twelfth of a small disk (health/ballast.c). */
+     * twelfth of a small disk (raft/health/ballast.c). */
     BUSY_MEMTABLE_DISK_SHARE = 24,
     OPEN_FILES_MIN = 64,
     OPENING_THREADS = 8, /* they mostly wait for the disk */
@@ -38,7 +38,7 @@ enum {
 
 /* ---- configuration ---- */
 
-/* Gives membership/ its directives, and the addresses under which this node is reached. */
+/* Gives raft/membership/ its directives, and the addresses under which this node is reached. */
 static void configure_membership(struct node *node)
 {
     struct member self;
@@ -326,8 +326,8 @@ static void open_workers(struct node *node)
 
 /* ---- components ---- */
 
-/* Creates health/ before the log is opened, because it finds out whether the disk is full. The log
- * then uses small segments. */
+/* Creates raft/health/ before the log is opened, because it finds out whether the disk is full. The
+ * log then uses small segments. */
 static void open_health(struct node *node)
 {
     ASSERT(node->wal == NULL && node->shards == NULL);
@@ -341,7 +341,8 @@ static void open_health(struct node *node)
     node->health = health_new(&options);
 }
 
-/* Passes to health/ the components that it checks. They did not exist when health/ was created. */
+/* Passes to raft/health/ the components that it checks. They did not exist when raft/health/ was
+ * created. */
 static void connect_health_to_components(struct node *node)
 {
     struct health_subjects subjects = {
@@ -361,7 +362,7 @@ static bool has_open_entry(void *context, uint32_t shard)
     return exec_has_open_entry(node->exec, shard);
 }
 
-/* Creates membership/, which adds and removes nodes and keeps the links to all members. */
+/* Creates raft/membership/, which adds and removes nodes and keeps the links to all members. */
 static void open_membership(struct node *node)
 {
     ASSERT(node->shards != NULL && node->directory.identity.cluster_id != 0);
@@ -409,7 +410,7 @@ static void handle_installed_snapshot(void *context, uint32_t shard, uint64_t in
     exec_handle_installed_snapshot(node->exec, shard, index, rows);
 }
 
-/* Creates transfer/, which sends and receives snapshots. */
+/* Creates raft/snapshot/, which sends and receives snapshots. */
 static void open_transfer(struct node *node)
 {
     struct transfer_options options = {
@@ -686,8 +687,8 @@ static bool open_components(struct node *node, struct buf *error)
         return false;
     if (!open_loop(node, error) || !node_open_peers(node, error) || !node_join_cluster(node, error))
         return false;
-    /* An import or an invitation may have replaced the identity, also by one of an older version.
-     */
+    /* An import or an invitation may have replaced the identity, also by one of an older
+     * version. */
     limits_update(&node->limits, node->directory.identity.version.used);
     ports_set_start_phase(node->ports, "is reading its log and opening its shards");
     open_health(node);

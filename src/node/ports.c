@@ -1,9 +1,9 @@
 #include "node/ports.h"
 
-#include "base/mem.h"
-#include "net/tls.h"
-#include "sentinel/sentinel.h"
-#include "sqs/sqs.h"
+#include "base/util/mem.h"
+#include "base/net/tls.h"
+#include "ops/sentinel/sentinel.h"
+#include "server/sqs/sqs.h"
 
 /* What the loop and CONFIG SET need of a port that speaks HTTP. */
 struct http_port {

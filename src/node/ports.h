@@ -7,9 +7,9 @@
  * and ports_detach is also called after an attempt that has failed. */
 #pragma once
 
-#include "admin/cluster/cluster_state.h"
-#include "net/loop.h"
-#include "web/web.h"
+#include "ops/cluster/cluster_state.h"
+#include "base/net/loop.h"
+#include "server/web/web.h"
 
 struct ports;
 struct rpc;

@@ -1,9 +1,9 @@
 #include "node/read_index.h"
 
-#include "base/mem.h"
-#include "codec/fields.h"
+#include "base/util/mem.h"
+#include "base/codec/fields.h"
 #include "exec/executor.h"
-#include "shard/agenda.h"
+#include "raft/group/agenda.h"
 
 enum { REQUESTS_MAX = 4096 }; /* Further requests get no useful answer. */
 

@@ -9,10 +9,10 @@
  * A request without a useful answer is repeated by exec/ as a new round. */
 #pragma once
 
-#include "base/turn_time.h"
-#include "config/config.h"
-#include "rpc/rpc.h"
-#include "shard/shard.h"
+#include "base/util/turn_time.h"
+#include "base/config/config.h"
+#include "raft/rpc/rpc.h"
+#include "raft/group/shard.h"
 
 struct exec;
 

@@ -1,9 +1,9 @@
 #include "node/resident.h"
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "exec/executor.h"
-#include "os/memory.h"
-#include "store/kv/kv_values.h"
+#include "base/os/memory.h"
+#include "fsm/blob/kv_values.h"
 
 enum {
     CHECK_PERIOD_US = 100000,

@@ -10,9 +10,9 @@
  *     many, objects are moved together (exec/background/defragment.h). */
 #pragma once
 
-#include "metrics/metrics.h"
-#include "os/worker.h"
-#include "store/kv/kv.h"
+#include "base/metrics/metrics.h"
+#include "base/os/worker.h"
+#include "fsm/leveldb/kv.h"
 
 struct exec;
 

@@ -3,10 +3,10 @@
  * clients can connect, but their commands wait. */
 #pragma once
 
-#include "base/log.h"
-#include "config/config.h"
-#include "metrics/metrics.h"
-#include "shard/shard.h"
+#include "base/util/log.h"
+#include "base/config/config.h"
+#include "base/metrics/metrics.h"
+#include "raft/group/shard.h"
 
 struct slot_rules;
 

@@ -1,9 +1,9 @@
 #include "node/stopping.h"
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "exec/executor.h"
-#include "exec/run/culprits.h"
-#include "sentinel/sentinel.h"
+#include "exec/task/culprits.h"
+#include "ops/sentinel/sentinel.h"
 
 enum {
     /* A stopping node waits at most this long for commands in progress. */

@@ -6,8 +6,8 @@
  * after a second signal. */
 #pragma once
 
-#include "admin/process/shutdown.h"
-#include "health/health.h"
+#include "ops/admin/shutdown.h"
+#include "raft/health/health.h"
 #include "server/server.h"
 
 struct exec;

@@ -2,7 +2,7 @@
  * their order. Nothing in this file blocks, except small writes to the log (write_log_inline). */
 #include <unistd.h>
 
-#include "exec/run/culprits.h"
+#include "exec/task/culprits.h"
 #include "node/internal.h"
 
 enum {
@@ -148,8 +148,8 @@ static void acknowledge_durable_batches(struct node *node)
  *
  * In the mode ALWAYS, the event loop thread also syncs each batch while all clients wait for the
  * log anyway. That saves two thread switches for each sync, and the requests that arrive meanwhile
- * form one large batch. In the mode EVERYSEC, a sync has to write more, and no reply waits for it.
- */
+ * form one large batch. In the mode EVERYSEC, a sync has to write more, and no reply waits for
+ * it. */
 static void write_log_inline(struct node *node)
 {
     if (!node_is_alone(node) || node->now.boot_us < node->timings.log_slow_until_us)

@@ -1,14 +1,14 @@
 /* Names the request during which this node crashes or hangs: in the log, and to the home of the
- * request, which then does not repeat it (forward/notice.h).
+ * request, which then does not repeat it (router/forward/notice.h).
  *
  * In both cases the event loop cannot send anything, so the pulse thread does. A signal handler
  * must not use the links itself, because its thread may hold their lock or one of the allocator. */
 #include <time.h>
 
-#include "exec/run/culprits.h"
-#include "forward/home.h"
+#include "exec/task/culprits.h"
+#include "router/forward/home.h"
 #include "node/internal.h"
-#include "os/crash.h"
+#include "base/os/crash.h"
 #include "server/request/command_stats.h"
 
 enum {

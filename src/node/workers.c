@@ -1,6 +1,6 @@
 #include "node/workers.h"
 
-#include "base/assert.h"
+#include "base/util/assert.h"
 
 enum {
     QUEUE_MAX = 16384,   /* maximum number of waiting jobs of one worker */
@@ -78,8 +78,8 @@ void workers_run_job(struct workers *workers, size_t position)
             position -= waiting;
             continue;
         }
-        /* The workers of the log and of the store have one thread each, so their jobs run in order.
-         */
+        /* The workers of the log and of the store have one thread each, so their jobs run in
+         * order. */
         bool ran = worker == workers->readers ? worker_run_job_at(worker, position)
                                               : worker_run_oldest_job(worker);
         ASSERT(ran);

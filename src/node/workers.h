@@ -2,7 +2,7 @@
  * kind do not delay the others. */
 #pragma once
 
-#include "os/worker.h"
+#include "base/os/worker.h"
 
 struct workers {
     struct worker *wal;     /* writes and syncs the log; every reply may wait for it */

@@ -3,10 +3,10 @@
 
 #include <stdlib.h>
 
-#include "base/hash.h"
-#include "base/mem.h"
-#include "base/number.h"
-#include "metrics/metrics.h"
+#include "base/util/hash.h"
+#include "base/util/mem.h"
+#include "base/util/number.h"
+#include "base/metrics/metrics.h"
 #include "server/request/requests.h"
 #include "server/resp/connection.h"
 #include "server/stats/stats_metrics.h"
@@ -306,7 +306,7 @@ static void collect_percentiles(void *context, struct metric_output *out)
         for (size_t i = 0; entry->latency != NULL && i < percentiles->count; i++) {
             double percent = 0;
             bool is_number = number_parse_double(bytes_of_string(percentiles->items[i]), &percent);
-            ASSERT(is_number); /* config/ has checked the list */
+            ASSERT(is_number); /* base/config/ has checked the list */
             struct percentile value = {(double)latency_percentile(entry->latency, percent)};
             metrics_put_object(out, name_command(entry, &name), percentiles->items[i], &value);
         }

@@ -1,9 +1,9 @@
 /* Connects the components of the server, and calls them in the phases of a turn. */
 #include "server/server.h"
 
-#include "base/mem.h"
-#include "exec/records/owner.h"
-#include "server/caller/caller.h"
+#include "base/util/mem.h"
+#include "exec/catalog/owner.h"
+#include "server/gateway/caller.h"
 #include "server/commands/config_commands.h"
 #include "server/commands/register.h"
 #include "server/commands/settings.h"

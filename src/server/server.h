@@ -14,15 +14,15 @@
  * No phase visits all clients, so idle connections cost nothing. */
 #pragma once
 
-#include "base/assert.h"
-#include "base/buf.h"
-#include "base/log.h"
-#include "base/turn_time.h"
-#include "commands/command.h"
-#include "config/config.h"
+#include "base/util/assert.h"
+#include "base/util/buf.h"
+#include "base/util/log.h"
+#include "base/util/turn_time.h"
+#include "commands/core/command.h"
+#include "base/config/config.h"
 #include "exec/exec.h"
-#include "net/loop.h"
-#include "rpc/rpc.h"
+#include "base/net/loop.h"
+#include "raft/rpc/rpc.h"
 #include "server/resp/socketless.h"
 #include "server/session/server_owner.h"
 #include "server/stats/latency_monitor.h"
@@ -65,7 +65,7 @@ bool server_is_open(const struct server *server);
 struct requests *server_requests(struct server *server);
 const struct sessions *server_sessions(const struct server *server);
 
-/* Returns the front end for ports with other protocols (server/caller/caller.h). */
+/* Returns the front end for ports with other protocols (server/gateway/caller.h). */
 struct callers *server_callers(struct server *server);
 
 /* Closes all clients and frees the server. Must be called before exec is freed; exec must execute
@@ -122,13 +122,14 @@ struct session *server_client_new(struct server *server);
 struct batch_options;
 struct batch *server_begin_batch(struct server *server, const struct batch_options *options);
 
-/* Sets where the requests come from that other nodes forward to this node (forward/serving.h). To
- * be called once; without it, there are none. Borrows it until server_free. */
+/* Sets where the requests come from that other nodes forward to this node
+ * (router/forward/serving.h). To be called once; without it, there are none. Borrows it until
+ * server_free. */
 struct serving;
 void server_set_serving(struct server *server, struct serving *serving);
-/* Sets the home (forward/home.h), which forwards requests to the leaders of other shards. To be
- * called once, before clients connect. Without this call, and with `cluster-enabled yes`, clients
- * are redirected. The home is borrowed until server_free. */
+/* Sets the home (router/forward/home.h), which forwards requests to the leaders of other shards. To
+ * be called once, before clients connect. Without this call, and with `cluster-enabled yes`,
+ * clients are redirected. The home is borrowed until server_free. */
 struct home;
 void server_set_home(struct server *server, struct home *home);
 

@@ -11,7 +11,7 @@ from options import built
 
 pytestmark = pytest.mark.idle
 
-SOURCE = "src/base/buf.c"
+SOURCE = "src/base/util/buf.c"
 
 
 def compile_one(build, *words, **variables):
@@ -21,7 +21,7 @@ def compile_one(build, *words, **variables):
 def test_an_object_is_compiled_again_for_a_header_or_a_flag_but_not_for_a_makefile(tmp_path):
     assert compile_one(tmp_path) == [f"CC {SOURCE}"]
     assert compile_one(tmp_path, "--what-if=Makefile", "--what-if=tests/tests.mk") == []
-    assert compile_one(tmp_path, "--what-if=src/base/bytes.h") == [f"CC {SOURCE}"]
+    assert compile_one(tmp_path, "--what-if=src/base/util/bytes.h") == [f"CC {SOURCE}"]
     assert compile_one(tmp_path, "CFLAGS=-DNAME='\"a b\"'") == [f"CC {SOURCE}"]
     assert compile_one(tmp_path, "CFLAGS=-DNAME='\"a b\"'") == []
     assert "-Wall" in compile_one(tmp_path, "V=1")[-1]
@@ -78,7 +78,7 @@ def test_a_lua_without_a_static_library_gets_one_sentence(tmp_path):
 
 def test_a_deleted_source_leaves_the_library(tmp_path):
     library = f"{tmp_path}/libquoin.a"
-    make(f"BUILD={tmp_path}", "EMBEDDED=", f"SRC={SOURCE} src/base/bytes.c", library)
+    make(f"BUILD={tmp_path}", "EMBEDDED=", f"SRC={SOURCE} src/base/util/bytes.c", library)
     assert make(f"BUILD={tmp_path}", "EMBEDDED=", f"SRC={SOURCE}", library) == [f"AR {library}"]
     assert subprocess.check_output(["ar", "t", library]) == b"buf.o\n"
 

@@ -10,7 +10,7 @@
 #include <sys/socket.h>
 #include <sys/uio.h>
 
-#include "base/hash.h"
+#include "base/util/hash.h"
 #include "node/node.h"
 
 enum {

@@ -1,5 +1,5 @@
 """quoin-admin backup, verify and restore. Each kind of backup is restored, and compared with what
-the original had. tests/unit/backup_test.c has the files alone, with power cuts."""
+the original had. tests/unit/ops/backup/backup_test.c has the files alone, with power cuts."""
 
 import contextlib
 import glob

@@ -1,4 +1,4 @@
-/* Tests a crash at every durable step (base/steps.h). Whole nodes run on a simulated disk and
+/* Tests a crash at every durable step (base/util/steps.h). Whole nodes run on a simulated disk and
  * store. They are stopped before and after each step, and the unsynced data is lost, kept or torn.
  * In other runs the first disk call of the step fails. After the restart, the data must contain
  * every acknowledged write, be the result of a committed prefix of the requests, and obey the laws
@@ -33,15 +33,15 @@
 
 #include <cmocka.h>
 
-#include "base/mem.h"
-#include "base/mutants.h"
+#include "base/util/mem.h"
+#include "base/util/mutants.h"
 #include "kv_memory.h"
 #include "steps/archive_user.h"
 #include "steps/box.h"
 #include "steps/building.h"
 #include "steps/forming.h"
 #include "steps/repairs.h"
-#include "shard/internal.h"
+#include "raft/group/internal.h"
 #include "soak.h"
 
 enum {
@@ -734,8 +734,8 @@ static void a_member_that_was_killed_keeps_its_promises_through_a_power_cut(void
     try_all_lives("member", MEMBER_STRIDE);
 }
 
-/* Tests the steps of repair/ itself. The long form also tests the steps of the store and the log
- * in between, and a power cut after each kill. */
+/* Tests the steps of ops/repair/ itself. The long form also tests the steps of the store and the
+ * log in between, and a power cut after each kill. */
 static void try_repair(const char *name)
 {
     if (is_soak()) {

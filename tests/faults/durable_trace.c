@@ -24,16 +24,16 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/endian.h"
-#include "base/mem.h"
-#include "base/mutants.h"
-#include "base/number.h"
-#include "base/prng.h"
+#include "base/util/endian.h"
+#include "base/util/mem.h"
+#include "base/util/mutants.h"
+#include "base/util/number.h"
+#include "base/util/prng.h"
 #include "kv_memory.h"
-#include "shard/internal.h"
+#include "raft/group/internal.h"
 #include "steps/box.h"
-#include "store/store_state.h"
-#include "wal/scan.h"
+#include "fsm/store/store_state.h"
+#include "raft/wal/scan.h"
 
 struct trace {
     struct box *box;

@@ -2,7 +2,8 @@
  * tla/trace converts the lines to behaviours, which the TLA+ model Forwarding must allow.
  *
  *   forward_trace SEED [MUTANT]   SEED: of a cluster in sim_node, which draws all faults from it
- *                                 MUTANT: a planted bug of base/mutants.h or forward/mutants.h
+ *                                 MUTANT: a planted bug of base/util/mutants.h or
+ *                                 router/forward/mutants.h
  *
  * Fields: h: id of the home, r: random number of its process, l: id of the leader, s: shard,
  * t: term, ep: epoch, c: client, n: number of a request, i: log index
@@ -38,12 +39,12 @@
 #include <string.h>
 
 #include "../sim/node/cluster.h"
-#include "base/number.h"
-#include "exec/run/outcome.h"
+#include "base/util/number.h"
+#include "exec/task/outcome.h"
 #include "exec/state/effects.h"
-#include "forward/effect.h"
-#include "forward/home_internal.h"
-#include "forward/serving.h"
+#include "router/forward/effect.h"
+#include "router/forward/home_internal.h"
+#include "router/forward/serving.h"
 #include "trace/events.h"
 
 enum { RUNNING_MAX = 4096 };
@@ -341,8 +342,8 @@ REPLACED(void, serving_finish_request, struct serving *serving, struct serving_c
     __real_serving_finish_request(serving, client, result);
 }
 
-/* Returns whether the open entry has changes of the request, so that it must also get its result.
- */
+/* Returns whether the open entry has changes of the request, so that it must also get its
+ * result. */
 static bool has_effect(const struct exec_shard *es, const struct request *request, uint64_t index)
 {
     return request->origin != NULL && exec_request_may_write(request) && es->hot->is_open &&

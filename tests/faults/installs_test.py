@@ -12,7 +12,7 @@ from storm import Worker
 from work import TURN_STEPS, longest_turn
 from workloads import Follower, Unknown
 
-KEPT_SECONDS = 4    # MEMBER_STILL_US in src/transfer/log_retention.c, less one second
+KEPT_SECONDS = 4    # MEMBER_STILL_US in src/raft/snapshot/log_retention.c, less one second
 MB = 1 << 20
 
 

@@ -22,10 +22,10 @@
 
 #include <leveldb/c.h>
 
-#include "base/endian.h"
-#include "codec/rows.h"
-#include "store/kv/kv_leveldb.h"
-#include "store/store.h"
+#include "base/util/endian.h"
+#include "base/codec/rows.h"
+#include "fsm/leveldb/kv_leveldb.h"
+#include "fsm/store/store.h"
 
 enum { FILES_MAX = 256, FDS_MAX = 1024, PATH_SIZE = 256 };
 

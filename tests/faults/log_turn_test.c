@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "steps/box.h"
 
 enum {

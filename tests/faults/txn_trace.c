@@ -2,12 +2,12 @@
  * JSON. tla/trace converts the lines to behaviours, which the TLA+ model Transactions must allow.
  *
  *   txn_trace SEED [MUTANT]   SEED: as in sim_node --transactions, but never a storm
- *                             MUTANT: a planted bug of base/mutants.h
+ *                             MUTANT: a planted bug of base/util/mutants.h
  *
  * Fields: x: id of the attempt, s: shard, t: term, i: log index
  *
  *   {"e":"send","x","s","kind","status","flags","t","i"}
- *                                 a node sends a message (txn/message.h)
+ *                                 a node sends a message (exec/txn/message.h)
  *   {"e":"decide","x","s","i"}    the coordinator has put its decision into this entry
  *   {"e":"entry","s","t","i"}     the first node has applied this entry; its rows follow:
  *   {"e":"row","x","s","row"}     "prepare", "commit", "abort", or "forget" for a deleted D row
@@ -17,13 +17,13 @@
 #include <stdio.h>
 
 #include "../sim/node/cluster.h"
-#include "base/number.h"
-#include "codec/row_key.h"
-#include "codec/rows.h"
-#include "exec/part/parts.h"
+#include "base/util/number.h"
+#include "base/codec/row_key.h"
+#include "base/codec/rows.h"
+#include "exec/participant/parts.h"
 #include "exec/state/state.h"
 #include "node/internal.h"
-#include "shard/internal.h"
+#include "raft/group/internal.h"
 #include "trace/events.h"
 
 static struct {

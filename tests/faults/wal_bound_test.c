@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "exec/state/state.h"
 #include "steps/box.h"
 

@@ -1,5 +1,5 @@
 /* Passes any bytes to the parser of the manifest of an AOF. No path may leave the folder. */
-#include "sync/load/redis_files.h"
+#include "ops/import/redis_files.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

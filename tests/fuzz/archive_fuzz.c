@@ -1,7 +1,7 @@
 /* Reads any bytes as a file of the archive: as they are, after a valid header, and as the payloads
  * of records with valid checksums. Each entry that is returned must be valid, and must be encoded
  * to the bytes that it was read from. The bytes are also parsed as the name of a file. */
-#include "archive/format.h"
+#include "ops/archive/format.h"
 #include "sim_disk.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,14 +1,14 @@
 /* Reads any bytes as a backup, as verify and restore do. No assertion may fail. Checksums would
  * stop almost every input, so the input also changes a valid backup before its checksums are
  * computed: the text of the manifest, the bytes of a file, or the sections in a file. */
-#include "backup/fold.h"
-#include "backup/reader.h"
-#include "backup/restore.h"
-#include "base/endian.h"
-#include "base/hash.h"
-#include "codec/row_key.h"
+#include "ops/backup/fold.h"
+#include "ops/backup/reader.h"
+#include "ops/backup/restore.h"
+#include "base/util/endian.h"
+#include "base/util/hash.h"
+#include "base/codec/row_key.h"
 #include "sim_disk.h"
-#include "store/kv/kv_temporary.h"
+#include "fsm/leveldb/kv_temporary.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

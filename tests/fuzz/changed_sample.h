@@ -2,7 +2,7 @@
  * valid sample. */
 #pragma once
 
-#include "base/buf.h"
+#include "base/util/buf.h"
 
 enum { SAMPLE_CHANGE_SIZE = 3, SAMPLE_CHANGES_MAX = 4 };
 

@@ -1,7 +1,7 @@
 /* Decodes any bytes as the rows of an entry and as the value of a C row. No assertion may fail, and
  * each change that is decoded must become one valid request. */
-#include "codec/changes/changes.h"
-#include "codec/resp/resp_parser.h"
+#include "base/codec/changes.h"
+#include "base/resp/resp_parser.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

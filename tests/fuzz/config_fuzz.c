@@ -1,8 +1,8 @@
 /* Loads any bytes as a configuration file. A file that is refused must have an error text. A file
  * that loads can be rewritten, and a second rewrite must not change it. Texts with an include line
  * are skipped, because they would read other files of this machine. */
-#include "config/config.h"
-#include "config/line.h"
+#include "base/config/config.h"
+#include "base/config/line.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

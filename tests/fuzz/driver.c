@@ -15,9 +15,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/assert.h"
-#include "base/buf.h"
-#include "base/prng.h"
+#include "base/util/assert.h"
+#include "base/util/buf.h"
+#include "base/util/prng.h"
 #include "number_options.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -199,8 +199,8 @@ static void run_drawn_inputs(struct driver *driver)
     buf_free(&input);
 }
 
-/* Many formats begin with a byte that selects the kind, and mutations rarely leave only one byte.
- */
+/* Many formats begin with a byte that selects the kind, and mutations rarely leave only one
+ * byte. */
 static void run_single_bytes(struct driver *driver)
 {
     for (int number = 0; number <= UINT8_MAX; number++) {

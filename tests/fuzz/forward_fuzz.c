@@ -1,13 +1,13 @@
 /* Handles any bytes as messages about forwarded requests. The bytes are used as a batch from
  * another node, as the payloads of valid messages, and as the rows of a log entry. A message that
  * is decoded must be encoded to the same bytes. */
-#include "base/version.h"
-#include "codec/fields.h"
-#include "codec/row_key.h"
-#include "codec/rows.h"
-#include "forward/effect.h"
-#include "forward/home.h"
-#include "forward/serving.h"
+#include "base/util/version.h"
+#include "base/codec/fields.h"
+#include "base/codec/row_key.h"
+#include "base/codec/rows.h"
+#include "router/forward/effect.h"
+#include "router/forward/home.h"
+#include "router/forward/serving.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -254,8 +254,8 @@ static void try_receipts(struct receipts *receipts, struct bytes in)
     buf_free(&key);
 }
 
-/* The home sends its request for the second shard, enters again, and gets a receipt of the input.
- */
+/* The home sends its request for the second shard, enters again, and gets a receipt of the
+ * input. */
 static void give_receipts(struct pair *pair, struct bytes in)
 {
     struct forward_message message = {.kind = FORWARD_WELCOME, .shard = 1, .epoch = 2};

@@ -2,10 +2,10 @@
  * depend on how the bytes are split into reads. The bytes are also used as payloads of valid frames
  * of every kind, as a handshake message, as a member list, and as a Raft message. A message that is
  * decoded must be encoded to the same bytes. */
-#include "peers/hello.h"
-#include "peers/link.h"
-#include "peers/message.h"
-#include "codec/fields.h"
+#include "raft/peers/hello.h"
+#include "raft/peers/link.h"
+#include "raft/peers/message.h"
+#include "base/codec/fields.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

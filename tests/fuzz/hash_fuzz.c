@@ -1,6 +1,6 @@
 /* Decodes hashes from any bytes, also with fields that have an expiry time (type_fuzz.h). */
 #include "type_fuzz.h"
-#include "types/hash/hash.h"
+#include "data/hash/hash.h"
 
 static void fill(struct edit *edit, bool is_large)
 {

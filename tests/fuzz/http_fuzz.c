@@ -1,10 +1,10 @@
 /* Parses bytes as the requests of one HTTP connection. The result must not depend on how the bytes
  * are split into reads, and a request must keep the limits. Random bytes are rarely HTTP, so each
  * input is also used as a list of changes to a valid stream. */
-#include "base/mem.h"
-#include "base/prng.h"
+#include "base/util/mem.h"
+#include "base/util/prng.h"
 #include "changed_sample.h"
-#include "http/parser.h"
+#include "base/http/parser.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* Handles any bytes as a HyperLogLog. No assertion may fail, and no read may be outside of the
  * bytes. If the value can be merged, elements can be added, and all encodings of the result must
  * have the same registers. */
-#include "types/string/hyperloglog.h"
+#include "data/string/hyperloglog.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

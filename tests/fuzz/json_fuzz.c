@@ -5,9 +5,9 @@
  * Each input is used twice: as it is, and with each byte standing for a fragment of JSON. */
 #include <lauxlib.h>
 
-#include "base/assert.h"
-#include "base/buf.h"
-#include "script/json.h"
+#include "base/util/assert.h"
+#include "base/util/buf.h"
+#include "commands/lua/json.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

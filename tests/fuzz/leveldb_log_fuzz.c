@@ -1,6 +1,6 @@
 /* Handles any bytes as a LevelDB log. No read may be outside of the bytes, and the end that is
  * found must be inside. */
-#include "store/kv/leveldb_log.h"
+#include "fsm/leveldb/leveldb_log.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,6 +1,6 @@
 /* Decodes lists from any bytes (type_fuzz.h). */
 #include "type_fuzz.h"
-#include "types/list/list.h"
+#include "data/list/list.h"
 
 static void fill(struct edit *edit, bool is_large)
 {

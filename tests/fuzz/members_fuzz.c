@@ -1,6 +1,6 @@
 /* Decodes any bytes as the members of a group. No assertion may fail, and members that are decoded
  * must be encoded to the same bytes. An empty input means a single voter. */
-#include "codec/members.h"
+#include "base/codec/members.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,8 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/assert.h"
-#include "script/libraries.h"
+#include "base/util/assert.h"
+#include "commands/lua/libraries.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* Parses any bytes as the description of another node, and judges a cluster with this node. No
  * assertion may fail. */
-#include "base/mem.h"
-#include "observe/findings.h"
+#include "base/util/mem.h"
+#include "ops/observe/findings.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,7 +5,7 @@
  *   what  := mod 16: 0 changes a byte of the K row, 1 of the key of a row, 2 and 3 of its value,
  *            4 deletes the row, 5 truncates its value, 6 gives it the value of another row,
  *            others are commands that run afterwards */
-#include "codec/rows.h"
+#include "base/codec/rows.h"
 #include "paged_sample.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

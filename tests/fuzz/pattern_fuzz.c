@@ -3,7 +3,7 @@
  *
  * The first byte chooses the replacement, the second the position or count, and the third the size
  * of the text. Each further byte chooses a character of the text or a fragment of the pattern. */
-#include "script/internal.h"
+#include "commands/lua/internal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,9 +5,9 @@
  *   kind  := bit 0: a FIFO queue; bit 1: the page index is built again from the damaged rows
  *   what  := mod 5: 0 changes a byte of a row's key, 1 of its value, 2 of the K row,
  *            3 deletes the row, 4 truncates its value */
-#include "codec/rows.h"
+#include "base/codec/rows.h"
 #include "paged_box.h"
-#include "types/queue/queue.h"
+#include "data/queue/queue.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,9 +1,9 @@
 /* Parses any bytes as a stream of requests. The result must not depend on how the bytes are split
  * into reads, and every argument must be inside the input. The first byte chooses the limits and
  * the sizes of the reads. */
-#include "base/mem.h"
-#include "base/prng.h"
-#include "codec/resp/resp_parser.h"
+#include "base/util/mem.h"
+#include "base/util/prng.h"
+#include "base/resp/resp_parser.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* Handles any bytes as replies. The first reply must end inside of the bytes, and must have the
  * same size without the bytes after it. */
-#include "base/assert.h"
-#include "codec/resp/resp_size.h"
+#include "base/util/assert.h"
+#include "base/resp/resp_size.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

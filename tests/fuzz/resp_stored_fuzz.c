@@ -1,6 +1,6 @@
 /* Converts any bytes as a stored reply. No assertion may fail. Bytes that are refused leave nothing
  * in the output, and what was accepted once is accepted again. */
-#include "codec/resp/resp_stored.h"
+#include "base/resp/resp_stored.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

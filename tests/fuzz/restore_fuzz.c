@@ -3,11 +3,11 @@
  *
  *   input := 0 type:u8 body                     any bytes
  *          | sample:u8 (at:u8 how:u8 byte:u8)*  a sample with replaced, added or removed bytes */
-#include "rdb/rdb.h"
+#include "data/rdb/rdb.h"
 #include "rdb_body.h"
 #include "rdb_samples.h"
-#include "types/all/types.h"
-#include "types/value.h"
+#include "data/registry/types.h"
+#include "data/value/value.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* Decodes any bytes as a row key. No assertion may fail, and a key that is decoded must be encoded
  * to the same bytes. */
-#include "codec/row_key.h"
-#include "codec/txn_rows.h"
+#include "base/codec/row_key.h"
+#include "base/codec/txn_rows.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,8 +3,8 @@
  *
  * Each input byte chooses a fragment of Lua code, so most inputs compile. Larger byte values stand
  * for single characters. */
-#include "base/prng.h"
-#include "script/engine.h"
+#include "base/util/prng.h"
+#include "commands/lua/engine.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,6 +1,6 @@
 /* Decodes any bytes as the report of a node with a sentinel-port. A report that is decoded must be
  * encoded to the same bytes, except for unknown flags. */
-#include "sentinel/report.h"
+#include "ops/sentinel/report.h"
 
 enum { AT_FLAGS = 16, KNOWN_FLAGS = 3 };
 

@@ -1,6 +1,6 @@
 /* Decodes sets from any bytes (type_fuzz.h). */
 #include "type_fuzz.h"
-#include "types/set/set.h"
+#include "data/set/set.h"
 
 static void fill(struct edit *edit, bool is_large)
 {

@@ -4,9 +4,9 @@
 #include <json-c/json.h>
 
 #include "changed_sample.h"
-#include "sqs/decode.h"
-#include "sqs/encode.h"
-#include "sqs/errors.h"
+#include "server/sqs/decode.h"
+#include "server/sqs/encode.h"
+#include "server/sqs/errors.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,9 +1,9 @@
 /* Parses and verifies the signatures of changed requests. The two samples were signed by botocore.
  * A changed request may be accepted only if it still has the signed content. */
 #include "changed_sample.h"
-#include "http/parser.h"
-#include "sqs/errors.h"
-#include "sqs/signature.h"
+#include "base/http/parser.h"
+#include "server/sqs/errors.h"
+#include "server/sqs/signature.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

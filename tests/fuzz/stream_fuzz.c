@@ -1,7 +1,7 @@
 /* Decodes streams from any bytes, with groups, consumers, pending entries, producers and their
  * messages (type_fuzz.h). A stream has no inline form. */
 #include "type_fuzz.h"
-#include "types/stream/stream.h"
+#include "data/stream/stream.h"
 
 static void add(struct edit *edit, uint64_t ms, uint64_t seq)
 {

@@ -1,8 +1,8 @@
 /* Decodes any bytes as a message of a transaction, as each kind of its payload, and as a P row.
  * What is decoded must be encoded to the same bytes. */
-#include "codec/rows.h"
-#include "txn/message.h"
-#include "base/mem.h"
+#include "base/codec/rows.h"
+#include "exec/txn/message.h"
+#include "base/util/mem.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -12,7 +12,7 @@
 #pragma once
 
 #include "type_box.h"
-#include "types/all/types.h"
+#include "data/registry/types.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,10 +4,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/endian.h"
-#include "base/hash.h"
-#include "base/mem.h"
-#include "wal/scan.h"
+#include "base/util/endian.h"
+#include "base/util/hash.h"
+#include "base/util/mem.h"
+#include "raft/wal/scan.h"
 
 enum {
     GROUPS = 4,

@@ -6,9 +6,9 @@
  *            | 1 (at:u8 byte:u8)*                   changes to the bytes of a valid set
  *            | 2 count:u8 (damage:u8 name_size:u8 name score:le64)*     element rows
  *   damage  := below 240: none; otherwise it is added to the first byte of the element */
-#include "base/assert.h"
-#include "types/all/types.h"
-#include "types/zset/zset.h"
+#include "base/util/assert.h"
+#include "data/registry/types.h"
+#include "data/zset/zset.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -23,16 +23,16 @@ DIRECTIVES = {"wal-segment-size": SEGMENT, "log-tail": 0}
 # A log without entries has the current segment and the next one.
 SEGMENTS_MAX = 2
 # It keeps the files of a burst of writes as spare files for up to two minutes, but not over a
-# restart (src/wal/FORMAT.md; WAL_SPARES_MAX and WAL_SPARES_MIN). tests/unit/wal_test.c checks that
+# restart (src/raft/wal/FORMAT.md; WAL_SPARES_MAX and WAL_SPARES_MIN). wal_test.c checks that
 # they are deleted after that time.
 SPARES_MAX = 64
 SPARES_AFTER_START_MAX = 2
 # What deleted keys leave in memory: the table of a database keeps the smallest size of each of its
 # TABLE_PARTS parts, a header and seven slots, in each of HOT_DATABASES databases
-# (src/keyspace/table.c). Any other remainder was counted wrongly.
+# (src/data/keyspace/table.c). Any other remainder was counted wrongly.
 PARTS_MAX = 512 * 16
 PART_MEMORY = 8 + 7 * 8
-# By kind, of a shard without keys (src/store/FORMAT.md): identity, applied index, databases,
+# By kind, of a shard without keys (src/fsm/store/FORMAT.md): identity, applied index, databases,
 # members and the number of SCRIPT FLUSH commands; the counts of 16 databases. A generation that was
 # received has one more: where it began.
 ROWS_WITHOUT_KEYS = {"M": 5, "N": 16}
@@ -127,7 +127,7 @@ class Bounds:
     def check_rows(self, homes=0):
         """Of a server that was stopped after check(0). homes: how many nodes its cluster has ever
         had. Their last receipts are deleted only after ten idle seconds, and a removed node leaves
-        a tombstone. Each takes one row, and so does their list (src/codec/receipts.h)."""
+        a tombstone. Each takes one row, and so does their list (src/base/codec/receipts.h)."""
         report = json.loads(subprocess.run([ADMIN, "inspect", "--json", self.server.data],
                                            timeout=60,
                                            capture_output=True, text=True, check=False).stdout)

@@ -7,7 +7,7 @@
 #include <openssl/x509v3.h>
 #include <stdio.h>
 
-#include "base/assert.h"
+#include "base/util/assert.h"
 
 struct authority {
     EVP_PKEY *key;

@@ -24,7 +24,7 @@ CHURNS = {
 }
 
 # More than a filter of FILTER_SMALL_SLOTS places has room for. When few of them are left it is too
-# large, and a scan makes a new one while the others are being deleted (keyspace/filter/filter.h).
+# large, and a scan makes a new one while the others are being deleted (data/keyspace/filter.h).
 MANY = 20000
 
 

@@ -1,8 +1,8 @@
 /* Handles the output of a shard's Raft core as a node does. For tests of a shard without peers. */
 #pragma once
 
-#include "base/assert.h"
-#include "shard/shard.h"
+#include "base/util/assert.h"
+#include "raft/group/shard.h"
 
 static inline void collect(struct shard *shard, uint64_t boot_us)
 {

@@ -10,7 +10,7 @@
  * `high` can be computed from any hash. */
 #pragma once
 
-#include "base/endian.h"
+#include "base/util/endian.h"
 
 enum { COLLISION_SIZE = 16, COLLISIONS_MAX = 65536 };
 

@@ -9,7 +9,7 @@ import struct
 
 from quoin import StartFailed
 
-BATCH_HEADER = 56  # of src/wal/FORMAT.md
+BATCH_HEADER = 56  # of src/raft/wal/FORMAT.md
 TABLE_FOOTER = 48  # bytes at the end of a table of LevelDB
 TABLE_MAGIC = struct.pack("<Q", 0xdb4775248b80fb57)
 
@@ -42,7 +42,7 @@ def files(server, ending):
 
 
 def value_files(server):
-    """The files with large values, by src/store/FORMAT.md."""
+    """The files with large values, by src/fsm/store/FORMAT.md."""
     return [path for path in files(server, "") if os.path.basename(path).startswith("values-")]
 
 
@@ -73,7 +73,7 @@ def read_varint(file):
 
 
 def batches(path):
-    """(offset, size, number) of the batches of a log segment, by src/wal/FORMAT.md."""
+    """(offset, size, number) of the batches of a log segment, by src/raft/wal/FORMAT.md."""
     with open(path, "rb") as file:
         data = file.read()
     segment = int(os.path.basename(path).split(".")[0], 16)

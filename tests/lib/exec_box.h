@@ -13,20 +13,20 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/version.h"
-#include "commands/all/register.h"
+#include "base/util/version.h"
+#include "commands/registry/register.h"
 #include "commands/generic/generic_commands.h"
 #include "commands/string/string_commands.h"
 #include "exec/executor.h"
 #include "exec/state/state.h"
 #include "collect.h"
-#include "keyspace/head_row.h"
+#include "data/keyspace/head_row.h"
 #include "kv_memory.h"
 #include "puppet.h"
 #include "server/request/redirect.h"
-#include "shard/internal.h"
+#include "raft/group/internal.h"
 #include "sim_disk.h"
-#include "store/kv/kv_values.h"
+#include "fsm/blob/kv_values.h"
 
 #define BOX_UNUSED __attribute__((unused))
 

@@ -7,7 +7,7 @@
 
 #include "exec_box.h"
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 
 enum { PAIR_ENTRIES_MAX = 128 };
 

@@ -6,7 +6,7 @@
 
 #include "exec_box.h"
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 
 enum { ENTRIES_MAX = 64, SECOND_US = 1000000 };
 

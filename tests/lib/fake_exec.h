@@ -8,15 +8,15 @@
 
 #include <stdlib.h>
 
-#include "base/mem.h"
-#include "base/number.h"
-#include "commands/call_run.h"
+#include "base/util/mem.h"
+#include "base/util/number.h"
+#include "commands/core/call_run.h"
 #include "exec/exec.h"
-#include "placement/gather.h"
+#include "router/slots/gather.h"
 #include "exec/executor.h"
-#include "exec/records/stored_scripts.h"
+#include "exec/catalog/stored_scripts.h"
 #include "exec/state/effects.h"
-#include "script/engine.h"
+#include "commands/lua/engine.h"
 
 enum { FAKE_SHARDS = 4, FAKE_KEYS_MAX = 256, FAKE_WAITING_MAX = 64, FAKE_SLOT = 7 };
 

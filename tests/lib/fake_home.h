@@ -1,10 +1,11 @@
-/* Replaces src/forward/home.c in tests of server/. The test plays the leader: it reads the requests
- * that were sent, and answers them. One .c file of the test program includes this header. */
+/* Replaces src/router/forward/home.c in tests of server/. The test plays the leader: it reads the
+ * requests that were sent, and answers them. One .c file of the test program includes this
+ * header. */
 #pragma once
 
-#include "base/assert.h"
-#include "base/mem.h"
-#include "forward/home.h"
+#include "base/util/assert.h"
+#include "base/util/mem.h"
+#include "router/forward/home.h"
 
 enum {
     FAKE_SENT_MAX = 2048,

@@ -1,9 +1,9 @@
 #include "hot_box.h"
 
-#include "codec/row_key.h"
-#include "codec/slot.h"
-#include "keyspace/head_row.h"
-#include "types/all/types.h"
+#include "base/codec/row_key.h"
+#include "base/codec/slot.h"
+#include "data/keyspace/head_row.h"
+#include "data/registry/types.h"
 
 void hot_box_load_begin(struct hot_box_load *load, struct hot *hot, struct keyspace *keyspace,
                         uint64_t order, struct bytes key, struct object *object, bool needs_value)

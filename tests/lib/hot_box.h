@@ -2,7 +2,7 @@
  * checked against their invariants. */
 #pragma once
 
-#include "keyspace/hot.h"
+#include "data/keyspace/hot.h"
 #include "row_map.h"
 
 /* Loads a cold key into memory, in the same steps as exec/. */

@@ -10,17 +10,17 @@
 
 #include <cmocka.h>
 
-#include "base/endian.h"
-#include "base/prng.h"
-#include "codec/rows.h"
+#include "base/util/endian.h"
+#include "base/util/prng.h"
+#include "base/codec/rows.h"
 #include "kv_memory.h"
 #include "row_map.h"
 #include "sim_disk.h"
-#include "store/export.h"
-#include "store/import.h"
-#include "store/kv/kv_leveldb.h"
-#include "store/kv/kv_values.h"
-#include "store/store.h"
+#include "fsm/store/export.h"
+#include "fsm/store/import.h"
+#include "fsm/leveldb/kv_leveldb.h"
+#include "fsm/blob/kv_values.h"
+#include "fsm/store/store.h"
 
 struct install_side {
     char dir[96];

@@ -1,8 +1,8 @@
 #include "kv_memory.h"
 
-#include "base/list.h"
-#include "base/mem.h"
-#include "codec/rows.h"
+#include "base/util/list.h"
+#include "base/util/mem.h"
+#include "base/codec/rows.h"
 #include "sim_disk.h"
 
 /* The value of a row after one batch. */

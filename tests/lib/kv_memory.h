@@ -1,4 +1,4 @@
-/* Implements store/kv/kv.h in memory, for simulators and tests. Only durable batches survive a
+/* Implements fsm/leveldb/kv.h in memory, for simulators and tests. Only durable batches survive a
  * simulated crash, and writes fail in the same ways as in LevelDB.
  *
  * After a failed write, a handle still returns OK, but its later batches are lost when the database
@@ -9,8 +9,8 @@
  * snapshots. */
 #pragma once
 
-#include "os/disk.h"
-#include "store/kv/kv.h"
+#include "base/os/disk.h"
+#include "fsm/leveldb/kv.h"
 
 struct kv_env *kv_memory_new(void);
 

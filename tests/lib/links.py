@@ -6,10 +6,10 @@
     links.cut_channel(1, 2, FORWARD)             # the same for one of the four connections
     links.heal()
 
-Who dials is read from the first frame of a connection (net/PEER.md: HELLO), so one port per node
-serves all its links, and every node is given the same list of members. Bytes on a cut way are not
-lost but late, as TCP makes it of lost packets; so is the news that an end was closed. One thread
-moves everything.
+Who dials is read from the first frame of a connection (base/net/PEER.md: HELLO), so one port per
+node serves all its links, and every node is given the same list of members. Bytes on a cut way are
+not lost but late, as TCP makes it of lost packets; so is the news that an end was closed. One
+thread moves everything.
 """
 
 import collections

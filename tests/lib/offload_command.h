@@ -4,10 +4,10 @@
 
 #include "exec_box.h"
 
-#include "base/mem.h"
-#include "commands/command_rows.h"
+#include "base/util/mem.h"
+#include "commands/core/command_rows.h"
 #include "commands/generic/dump.h"
-#include "exec/run/offload.h"
+#include "exec/task/offload.h"
 
 struct offload_dump {
     struct offload_work work;

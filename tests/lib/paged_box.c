@@ -1,9 +1,9 @@
 #include "paged_box.h"
 
-#include "base/mem.h"
-#include "codec/row_key.h"
-#include "codec/rows.h"
-#include "types/paged/builder.h"
+#include "base/util/mem.h"
+#include "base/codec/row_key.h"
+#include "base/codec/rows.h"
+#include "data/paged/builder.h"
 
 /* Appends at most `count` rows from position `at` on that are below `to`, and returns their end. */
 static size_t append_rows(const struct row_map *rows, size_t at, struct bytes to, size_t count,

@@ -9,9 +9,9 @@
  *     if (paged_box_end(&box, &edit)) ... update the model ... */
 #pragma once
 
-#include "base/prng.h"
+#include "base/util/prng.h"
 #include "row_map.h"
-#include "types/paged/pager.h"
+#include "data/paged/pager.h"
 
 enum { PAGED_BOX_ID = 77, PAGED_BOX_INDEX_ID = 78 };
 

@@ -1,12 +1,12 @@
-/* A small type whose values are always paged, for the tests of src/types/paged/ itself.
+/* A small type whose values are always paged, for the tests of src/data/paged/ itself.
  *
  * An element row has any key and any value that does not begin with SAMPLE_DAMAGED. If its value is
  * not empty, it has a row in SAMPLE_BY_VALUE: the first byte of the value and then the key, with
- * the size of the value modulo 3. If the size of its value is even, its key is also in SAMPLE_EVEN.
- */
+ * the size of the value modulo 3. If the size of its value is even, its key is also in
+ * SAMPLE_EVEN. */
 #pragma once
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "paged_box.h"
 
 enum { SAMPLE_BY_VALUE = 1, SAMPLE_EVEN, SAMPLE_ORDERS, SAMPLE_DAMAGED = 0xff };

@@ -4,7 +4,7 @@
 
 #include "exec_rival.h"
 
-#include "exec/part/part.h"
+#include "exec/participant/part.h"
 
 enum { FIRST = 0, OTHER = 1, ATTEMPTS_MAX = 4, ANSWER_TURNS_MAX = 8000 };
 

@@ -17,8 +17,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "peers/peers.h"
-#include "os/clock.h"
+#include "raft/peers/peers.h"
+#include "base/os/clock.h"
 
 enum {
     BOX_NODES_MAX = 3,

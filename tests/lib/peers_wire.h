@@ -4,7 +4,7 @@
 
 #include "peers_box.h"
 
-#include "codec/frame.h"
+#include "base/codec/frame.h"
 
 static inline void wire_turn(struct box *box, size_t at)
 {

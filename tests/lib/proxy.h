@@ -11,7 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/assert.h"
+#include "base/util/assert.h"
 
 enum { PROXY_PAIRS_MAX = 256, PROXY_PIECE = 16384 };
 

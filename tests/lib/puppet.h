@@ -4,10 +4,10 @@
  * leader. */
 #pragma once
 
-#include "base/assert.h"
-#include "base/buf.h"
-#include "codec/members.h"
-#include "shard/shard.h"
+#include "base/util/assert.h"
+#include "base/util/buf.h"
+#include "base/codec/members.h"
+#include "raft/group/shard.h"
 
 enum { PUPPET_NODE = 2, PUPPET_RIVAL = 3, PUPPET_ANSWERS_MAX = 16 };
 

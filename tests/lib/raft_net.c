@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "raft_net_check.h"
 
 enum { ID_STEP = 16 }; /* the node at position n has the id n + 1, then n + 1 + 16, … */

@@ -15,8 +15,8 @@
  * A violation is written to standard error, and the process aborts. */
 #pragma once
 
-#include "base/prng.h"
-#include "raft/raft.h"
+#include "base/util/prng.h"
+#include "raft/core/raft.h"
 
 enum {
     RAFT_NET_NODES_MAX = 9,

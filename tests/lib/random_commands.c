@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/assert.h"
+#include "base/util/assert.h"
 
 /* The templates of the commands. Words are separated by spaces. Placeholders:
  *   %H %S %Z %L %X %T  a key: hash, set, sorted set, list, stream, string; %K any

@@ -3,8 +3,8 @@
  * lengths of names and values cover all encodings in memory and in rows. */
 #pragma once
 
-#include "base/buf.h"
-#include "base/prng.h"
+#include "base/util/buf.h"
+#include "base/util/prng.h"
 
 enum {
     RANDOM_WORDS_MAX = 400,

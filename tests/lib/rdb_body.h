@@ -1,8 +1,8 @@
 /* Reads a serialized value that a test has written without its format byte and footer. */
 #pragma once
 
-#include "rdb/rdb.h"
-#include "rdb/value.h"
+#include "data/rdb/rdb.h"
+#include "data/rdb/value.h"
 
 /* Reads the body as part of a payload, like RESTORE. Returns NULL if the body is invalid or a
  * string. */

@@ -1,10 +1,10 @@
 /* One small value in each serialized form that RESTORE accepts, without type and footer
- * (rdb/rdb.h). Fuzzers and tests of damaged input start from these samples. The encoder in
+ * (data/rdb/rdb.h). Fuzzers and tests of damaged input start from these samples. The encoder in
  * tests/protocol/dump_test.py generated them, and that test compares their meaning with
  * redis-server. */
 #pragma once
 
-#include "rdb/rdb.h"
+#include "data/rdb/rdb.h"
 
 struct rdb_sample {
     uint8_t type; /* enum rdb_type */

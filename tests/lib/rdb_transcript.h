@@ -1,8 +1,8 @@
 /* Parses an RDB file whose bytes arrive in portions, and describes what the parser has returned. */
 #pragma once
 
-#include "rdb/file.h"
-#include "types/all/types.h"
+#include "data/rdb/file.h"
+#include "data/registry/types.h"
 
 static inline void transcribe_item(const struct rdb_item *item, struct buf *out)
 {

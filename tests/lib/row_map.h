@@ -2,7 +2,7 @@
  * must have. */
 #pragma once
 
-#include "base/buf.h"
+#include "base/util/buf.h"
 
 struct row_map_item {
     struct buf key;
@@ -18,7 +18,7 @@ struct row_map {
 
 void row_map_free(struct row_map *map); /* leaves an empty map */
 void row_map_copy(struct row_map *to, const struct row_map *from);
-/* Applies encoded rows (codec/rows.h); ASSERTs that they are valid. */
+/* Applies encoded rows (base/codec/rows.h); ASSERTs that they are valid. */
 void row_map_fold(struct row_map *map, struct bytes rows);
 
 /* Returns the value of a row, borrowed until the map changes, or NULL if the row does not exist. */

@@ -1,6 +1,6 @@
 #include "rows_in_memory.h"
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "row_map.h"
 
 struct memory_source {

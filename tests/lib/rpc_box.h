@@ -2,7 +2,7 @@
  * moves it to another box. */
 #pragma once
 
-#include "rpc/rpc.h"
+#include "raft/rpc/rpc.h"
 
 enum { RPC_BOX_NODES = 4 }; /* node ids are below this number */
 

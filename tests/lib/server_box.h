@@ -10,11 +10,11 @@
 
 #include <cmocka.h>
 
-#include "admin/process/info_command.h"
-#include "admin/process/shutdown.h"
-#include "config/config.h"
+#include "ops/admin/info_command.h"
+#include "ops/admin/shutdown.h"
+#include "base/config/config.h"
 #include "fake_exec.h"
-#include "metrics/metrics.h"
+#include "base/metrics/metrics.h"
 #include "server/server.h"
 #include "server/session/session.h"
 

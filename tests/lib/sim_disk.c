@@ -3,8 +3,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "base/list.h"
-#include "base/mem.h"
+#include "base/util/list.h"
+#include "base/util/mem.h"
 
 /* The content of a file. `undo` stores the old content of each sector that was written since the
  * last sync, so that a crash can restore it. */

@@ -10,8 +10,8 @@
  * slash, and need not exist. `remove` also removes an empty directory. */
 #pragma once
 
-#include "base/prng.h"
-#include "os/disk.h"
+#include "base/util/prng.h"
+#include "base/os/disk.h"
 
 struct disk *sim_disk_new(void);
 void sim_disk_free(struct disk *disk); /* all handles must be closed; NULL is legal */

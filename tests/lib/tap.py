@@ -60,7 +60,7 @@ def programs(pattern, **marks):
     """A parameter for each source below tests/ that matches: its name without the ending. `marks`
     has a list of markers for some of the names. -k also finds a program by its cmocka tests."""
     found = []
-    for path in sorted(glob.glob(os.path.join(ROOT, "tests", pattern))):
+    for path in sorted(glob.glob(os.path.join(ROOT, "tests", pattern), recursive=True)):
         name = os.path.basename(path).removesuffix(".c")
         with open(path) as file:
             tests = pytest.mark.also_named(*C_TEST.findall(file.read()))

@@ -1,6 +1,6 @@
 /* Up to three members of one shard, each with its own simulated disk and database. The test starts
  * each turn. Messages are delivered immediately, unless the test cuts a member off. Everything is
- * in this header, because only some test programs link src/shard. */
+ * in this header, because only some test programs link src/raft/group. */
 #pragma once
 
 #include <setjmp.h>
@@ -11,11 +11,11 @@
 
 #include <cmocka.h>
 
-#include "base/endian.h"
-#include "base/mem.h"
-#include "codec/rows.h"
+#include "base/util/endian.h"
+#include "base/util/mem.h"
+#include "base/codec/rows.h"
 #include "kv_memory.h"
-#include "shard/internal.h"
+#include "raft/group/internal.h"
 #include "sim_disk.h"
 
 #define TRIO_UNUSED __attribute__((unused))

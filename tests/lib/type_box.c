@@ -1,6 +1,6 @@
 #include "type_box.h"
 
-#include "types/all/types.h"
+#include "data/registry/types.h"
 
 enum { OBJECT_ID_SIZE = 8, ROW_PREFIX = 1 + OBJECT_ID_SIZE };
 

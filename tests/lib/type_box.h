@@ -3,7 +3,7 @@
 #pragma once
 
 #include "row_map.h"
-#include "types/value.h"
+#include "data/value/value.h"
 
 enum { TYPE_BOX_ID = 77 };
 

@@ -1,5 +1,5 @@
-/* A write-ahead log on a simulated disk with a manual worker, for the tests of src/wal. Everything
- * is in this header, because only some test programs link src/wal. */
+/* A write-ahead log on a simulated disk with a manual worker, for the tests of src/raft/wal.
+ * Everything is in this header, because only some test programs link src/raft/wal. */
 #pragma once
 
 #include <setjmp.h>
@@ -11,11 +11,11 @@
 
 #include <stdio.h>
 
-#include "codec/rows.h"
+#include "base/codec/rows.h"
 #include "sim_disk.h"
-#include "wal/batch.h"
-#include "wal/format.h"
-#include "wal/wal.h"
+#include "raft/wal/batch.h"
+#include "raft/wal/format.h"
+#include "raft/wal/wal.h"
 
 #define BOX_UNUSED __attribute__((unused))
 

@@ -180,7 +180,7 @@ OTHERWISE = {"cluster-announce-hostname", "latency-tracking-info-percentiles",
 
 @pytest.mark.quoin_only
 def test_config_checks_and_stores_directives_without_effect(r):
-    with open(os.path.join(ROOT, "src/config/table.c")) as table:
+    with open(os.path.join(ROOT, "src/base/config/table.c")) as table:
         names = re.findall(r'^    IGNORED_\w+\("([^"]+)"', table.read(), re.MULTILINE)
     words = ("maybe", "900", "-5", "1kb", "100000000000000000000", "900 1 300", "", "yes", "no")
     accepted = refused = 0

@@ -1,6 +1,6 @@
 """http-port: probes, /resp, /metrics, the files of the page, and the defences against other sites.
 
-unit/http_server_test.c has the syntax of HTTP and its limits of time, and protected_mode_test.py
+http_server_test.c has the syntax of HTTP and its limits of time, and protected_mode_test.py
 has clients of other machines.
 """
 
@@ -283,7 +283,7 @@ def test_only_host_names_of_the_operator_get_commands_and_metrics(r):
 # --- Files --------------------------------------------------------------------------------------
 
 def test_the_files_of_the_page_are_compiled_in(server):
-    for path in pathlib.Path(ROOT, "src/web/page").glob("*.*"):
+    for path in pathlib.Path(ROOT, "src/server/web/page").glob("*.*"):
         same(expect(get(HTTP, "/" + path.name), 200).body, path.read_bytes())
     script = expect(get(HTTP, "/dygraph.min.js?v=1"), 200, "Dygraph")
     assert script.headers["Content-Type"].startswith("text/javascript")

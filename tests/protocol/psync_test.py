@@ -321,7 +321,7 @@ FEED_DIGESTS = {2: "3664bee5733f47cf"}
 
 def test_the_bytes_of_the_stream_change_only_with_feed_version():
     with open(os.path.join(os.path.dirname(os.path.abspath(__file__)),
-                           "../../src/sync/out/feed.h")) as header:
+                           "../../src/ops/export/feed.h")) as header:
         version = int(re.search(r"FEED_VERSION = (\d+)", header.read())[1])
     # In this cluster version, each shard has an entry of its own for FLUSHALL.
     with Server(shards=2, repl_ping_replica_period=1, cluster_version_max="0.3") as server, \

@@ -1,4 +1,4 @@
-"""Commands whose keys are in several shards (src/exec/spread): they act as with one shard.
+"""Commands whose keys are in several shards (src/exec/multikey): they act as with one shard.
 
 `differential.py --shards 16` compares their replies with those of Redis. This file compares what
 the reference cannot show: newer commands, events and hits. It also tests their waits and limits.

@@ -1,5 +1,5 @@
-/* Simulates the forwarding of requests (src/forward) with random faults. Each run is determined by
- * its seed.
+/* Simulates the forwarding of requests (src/router/forward) with random faults. Each run is
+ * determined by its seed.
  *
  *   sim_forward --seeds FROM:COUNT                 many runs; one TAP line
  *   sim_forward --seed N                           one run, with a trace
@@ -28,10 +28,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/mem.h"
-#include "base/number.h"
-#include "base/version.h"
-#include "forward/mutants.h"
+#include "base/util/mem.h"
+#include "base/util/number.h"
+#include "base/util/version.h"
+#include "router/forward/mutants.h"
 #include "relay/relay.h"
 
 /* ---- nodes and links ---- */

@@ -12,8 +12,8 @@
  * second phase there are no faults, and the nodes must recover in bounded time. node/alone.h and
  * node/cluster.h list the checks.
  *
- * Planted bugs (base/mutants.h) need -DNODE_MUTANTS. Those of the lease are in sim_raft: in a whole
- * node, a leader without a quorum steps down before the others can elect a new one, so reads
+ * Planted bugs (base/util/mutants.h) need -DNODE_MUTANTS. Those of the lease are in sim_raft: in a
+ * whole node, a leader without a quorum steps down before the others can elect a new one, so reads
  * without a lease are never wrong here. */
 #include <signal.h>
 #include <stdio.h>
@@ -22,9 +22,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/mutants.h"
-#include "base/number.h"
-#include "base/prng.h"
+#include "base/util/mutants.h"
+#include "base/util/number.h"
+#include "base/util/prng.h"
 #include "node/alone.h"
 #include "node/cluster.h"
 

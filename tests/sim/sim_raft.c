@@ -18,7 +18,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "raft/mutants.h"
+#include "raft/core/mutants.h"
 #include "raft_net.h"
 #include "raft_net_check.h"
 #include "raft_net_faults.h"

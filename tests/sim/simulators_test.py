@@ -13,9 +13,9 @@ pytestmark = pytest.mark.idle
 
 SEEDS = "tests/sim/planted_bugs.txt"
 # simulator -> its build with planted bugs, their list, and how many seeds a search may take
-BUGS = {"sim_raft": ("mutants/sim/sim_raft", "src/raft/mutants.h", 20_000),
-        "sim_forward": ("forward-mutants/sim/sim_forward", "src/forward/mutants.h", 2_000),
-        "sim_node": ("node-mutants/sim/sim_node", "src/base/mutants.h", 2_400)}
+BUGS = {"sim_raft": ("mutants/sim/sim_raft", "src/raft/core/mutants.h", 20_000),
+        "sim_forward": ("forward-mutants/sim/sim_forward", "src/router/forward/mutants.h", 2_000),
+        "sim_node": ("node-mutants/sim/sim_node", "src/base/util/mutants.h", 2_400)}
 FAILURE = re.compile(r"^not ok .*?seed (\d+)", re.MULTILINE)
 
 

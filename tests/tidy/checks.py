@@ -57,10 +57,10 @@ def includes_have_no_cycles(tree):
     return complaints
 
 
-def leveldb_is_seen_by_the_store_only(tree):
-    return [(path, line, f"<{included}> belongs to src/store")
+def leveldb_is_seen_by_its_folder_only(tree):
+    return [(path, line, f"<{included}> belongs to src/fsm/leveldb")
             for path in tree.c_paths("src/", "utils/", "tests/lib/")
-            if not path.startswith("src/store/")
+            if not path.startswith("src/fsm/leveldb/")
             for line, _, included in tree.source(path).includes()
             if included.startswith("leveldb/")]
 
@@ -172,12 +172,12 @@ def nothing_mutable_is_global(tree):
             for line, text in tree.source(path).variables()]
 
 
-# What makes something durable. Files are replaced and directories made by os/disk.c, in steps of
-# its own; what a name here stands for inside its own file is a call on behalf of its callers.
+# What makes something durable. Files are replaced and directories made by base/os/disk.c, in
+# steps of its own; what a name here stands for inside its own file is a call for its callers.
 DURABLE_CALL = re.compile(
     r"\bops->(?:sync|sync_dir|rename|remove|allocate|write|make_dir|destroy|push_out)\s*\("
     r"|\b(?:wal_put_(?:mark|base|reset|hard_state)|identity_write|lock_take)\s*\(")
-DURABLE_HELPERS = {"src/wal/writer.c": ["sync_file", "sync_dir"]}
+DURABLE_HELPERS = {"src/raft/wal/writer.c": ["sync_file", "sync_dir"]}
 
 
 def closing(code, opened):
@@ -190,7 +190,7 @@ def closing(code, opened):
 
 
 def durable_calls_are_steps(tree):
-    """Each stands in a DURABLE_STEP: so the crash matrix knows of it (src/base/steps.h)."""
+    """Each stands in a DURABLE_STEP: so the crash matrix knows of it (src/base/util/steps.h)."""
     complaints = []
     for path in tree.c_paths("src/"):
         helpers = DURABLE_HELPERS.get(path, [])
@@ -210,7 +210,7 @@ def durable_calls_are_steps(tree):
 
 
 def durable_steps_are_taken(tree):
-    path = "src/base/steps.h"
+    path = "src/base/util/steps.h"
     if path not in tree.paths:
         return []
     text = " ".join(tree.source(other).code for other in tree.c_paths("src/") if other != path)
@@ -325,7 +325,7 @@ def marks_of(check):
 CHECKS = [
     *STRUCTURE_CHECKS,
     includes_have_no_cycles,
-    leveldb_is_seen_by_the_store_only,
+    leveldb_is_seen_by_its_folder_only,
     quoted_includes_are_used,
     functions_are_called,
     files_are_short,

@@ -29,9 +29,9 @@ def ring(folder, names):
 
 def release(number, kinds, log_format=2):
     """The sources of a release, and what 0.1.0 has recorded."""
-    return {"src/codec/redis_version.h": f'#define QUOIN_VERSION "0.{number}.0"\n',
-            "src/base/version.h": "VERSION_OLDEST = VERSION_0_1,\n"
-                                  f"VERSION_NEWEST = VERSION_0_{number},\n",
+    return {"src/base/codec/redis_version.h": f'#define QUOIN_VERSION "0.{number}.0"\n',
+            "src/base/util/version.h": "VERSION_OLDEST = VERSION_0_1,\n"
+                                       f"VERSION_NEWEST = VERSION_0_{number},\n",
             "src/rpc/rpc.h": f"enum rpc_kind {{ {kinds} }};\n",
             "src/wal/a.c": f"enum {{ WAL_FORMAT = {log_format} }};\n",
             "conf/CHANGELOG.md": "# Changes\n## 0.1.0\n",
@@ -42,7 +42,7 @@ def release(number, kinds, log_format=2):
 # check, good files, bad files, where the bad ones must be found
 SAMPLES = [
     (checks.releases_are_recorded, release(1, ""), release(2, ""),
-     [("src/codec/redis_version.h", 1)] * 2),
+     [("src/base/codec/redis_version.h", 1)] * 2),
     (checks.formats_change_only_with_the_version,
      release(1, "A = 1, /* a, b */ B"), release(1, "A = 1, B, C", 3),
      [("src/rpc/rpc.h", 1), ("src/wal/a.c", 1)]),
@@ -69,6 +69,10 @@ SAMPLES = [
      {"src/layers.txt": "base:\n", "src/base/a.h": HEADER},
      {"src/layers.txt": "base:\nraft: base\n", "src/base/a.h": HEADER},
      [("src/layers.txt", 1)]),
+    (structure.top_folders_are_layers,
+     {"src/layers.txt": "base/a:\nbase/b:\nraft/a: base/b\nraft: raft/a\n"},
+     {"src/layers.txt": "base/a:\nraft/a: base/a\nbase/b: raft/a\n"},
+     [("src/layers.txt", 1)]),
     (structure.folders_have_no_cycles,
      {"src/store/a.c": calling("a", "b"), "src/store/kv/b.c": calling("b"),
       "src/store/kv/b.h": '#include "store/api.h"\n'},
@@ -83,8 +87,8 @@ SAMPLES = [
      {"src/base/a.h": '#include "base/b.h"\n', "src/base/b.h": HEADER},
      {"src/base/a.h": '\n#include "base/b.h"\n', "src/base/b.h": '#include "base/a.h"\n'},
      [("src/base/b.h", 1)]),
-    (checks.leveldb_is_seen_by_the_store_only,
-     {"src/store/a.c": "#include <leveldb/c.h>\n"},
+    (checks.leveldb_is_seen_by_its_folder_only,
+     {"src/fsm/leveldb/a.c": "#include <leveldb/c.h>\n"},
      {"src/exec/a.c": "\n#include <leveldb/c.h>\n"},
      [("src/exec/a.c", 2)]),
     (checks.quoted_includes_are_used,
@@ -173,18 +177,19 @@ SAMPLES = [
                        "    int e = DURABLE_STEP(x, f->ops->sync(f));\n"
                        "    DURABLE_STEP_VOID(y, wal_put_mark(f, (e)));\n"
                        "    f->ops->read(f); /* ops->sync(f) */\n}\n",
-      "src/wal/writer.c": "static int sync_file(struct f *f)\n{\n    return f->ops->sync(f);\n}\n"},
+      "src/raft/wal/writer.c":
+          "static int sync_file(struct f *f)\n{\n    return f->ops->sync(f);\n}\n"},
      {"src/store/b.c": "int b;\nvoid c(struct f *f)\n{\n    DURABLE_STEP(x, g(f));\n"
                        "    f->ops->rename(f);\n    wal_put_base(f);\n}\n",
-      "src/wal/writer.c": "void d(struct f *f)\n{\n    sync_file(f);\n}\n"},
-     [("src/store/b.c", 2), ("src/store/b.c", 2), ("src/wal/writer.c", 1)]),
+      "src/raft/wal/writer.c": "void d(struct f *f)\n{\n    sync_file(f);\n}\n"},
+     [("src/store/b.c", 2), ("src/store/b.c", 2), ("src/raft/wal/writer.c", 1)]),
     (checks.durable_steps_are_taken,
-     {"src/base/steps.h": "#define L(X) \\\n    X(one) \\\n    X(two) \n",
+     {"src/base/util/steps.h": "#define L(X) \\\n    X(one) \\\n    X(two) \n",
       "src/store/a.c": "void a(void)\n{\n    DURABLE_STEP(one, f());\n"
                        "    DURABLE_STEP_VOID(\n        two, f());\n}\n"},
-     {"src/base/steps.h": "#define L(X) \\\n    X(one) \\\n    X(two) \n",
+     {"src/base/util/steps.h": "#define L(X) \\\n    X(one) \\\n    X(two) \n",
       "src/store/a.c": "void a(void)\n{\n    DURABLE_STEP(one, f());\n}\n"},
-     [("src/base/steps.h", 3)]),
+     [("src/base/util/steps.h", 3)]),
     (checks.structs_have_no_typedef,
      {"src/base/a.h": "typedef uint64_t raft_index;\ntypedef void x_fn(struct x *x);\n"},
      {"src/base/a.h": "\ntypedef struct x x;\n", "src/base/b.h": "typedef enum { A } b;\n"},

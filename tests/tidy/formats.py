@@ -11,9 +11,9 @@ ENUMS = ("change_kind", "entry_kind", "forward_flag", "forward_kind", "frame_kin
          "upstream_mode", "wal_record_kind")
 # The numbers of formats are found by their names, except where they belong to other programs.
 FORMAT_NAME = re.compile(r"(\w+_)?(VERSION|FORMAT|PROTOCOL)")
-FOREIGN = ("src/rdb/", "src/server/", "src/http/", "src/net/")
+FOREIGN = ("src/data/rdb/", "src/server/", "src/base/http/", "src/base/net/")
 RECORDED = re.compile(r"tests/upgrade/(\d+\.\d+\.\d+)/formats\.txt")
-RELEASE_HEADER, VERSION_HEADER = "src/codec/redis_version.h", "src/base/version.h"
+RELEASE_HEADER, VERSION_HEADER = "src/base/codec/redis_version.h", "src/base/util/version.h"
 
 
 def release_of(tree):

@@ -4,6 +4,7 @@ Calls are read from the object files. A sub-folder counts as a folder.
 """
 
 import functools
+import itertools
 import os
 import re
 import subprocess
@@ -113,6 +114,14 @@ def layers_name_existing_folders(tree):
             for folder in read_layers(tree)[0] if folder not in folders]
 
 
+def top_folders_are_layers(tree):
+    """If the lines of each top folder stand together, no top folder can use one above it."""
+    tops = [top for top, _ in itertools.groupby(folder.split("/")[0]
+                                                for folder in read_layers(tree)[0])]
+    return [(LAYERS, 1, f"the lines of {top}/ do not stand together")
+            for top in sorted(set(tops)) if tops.count(top) > 1]
+
+
 # --- Cycles ---------------------------------------------------------------------------------------
 
 def cycles(edges):
@@ -170,6 +179,7 @@ STRUCTURE_CHECKS = [
     sources_are_compiled,
     uses_point_down_only,
     layers_name_existing_folders,
+    top_folders_are_layers,
     folders_have_no_cycles,
     cycles_of_calls_are_small,
 ]

@@ -4,7 +4,7 @@
  * "ignored", minimum, maximum, default, and the choices separated by blanks. */
 #include <stdio.h>
 
-#include "config/directive.h"
+#include "base/config/directive.h"
 
 static const char *kind_name(enum config_kind kind)
 {

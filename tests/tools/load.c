@@ -21,9 +21,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/assert.h"
-#include "base/mem.h"
-#include "base/prng.h"
+#include "base/util/assert.h"
+#include "base/util/mem.h"
+#include "base/util/prng.h"
 #include "number_options.h"
 
 enum kind { KIND_SET, KIND_DEL, KIND_INCR, KIND_APPEND, KIND_BLOCK, KIND_COUNT };

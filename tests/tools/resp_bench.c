@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "codec/resp/resp_parser.h"
-#include "codec/resp/resp_reply.h"
+#include "base/resp/resp_parser.h"
+#include "base/resp/resp_reply.h"
 
 enum {
     REQUESTS = 64, /* a pipeline that fits the first-level cache */

@@ -10,7 +10,7 @@ SLOW = ["config_rewrite_test", "exec_changes_test", "exec_paging_test", "exec_pa
         "script_engine_test", "value_property_test"]
 
 
-@pytest.mark.parametrize("name", tap.programs("unit/*_test.c",
+@pytest.mark.parametrize("name", tap.programs("unit/**/*_test.c",
                                               **dict.fromkeys(SLOW, [pytest.mark.soak])))
 def test_unit(name):
     tap.check(built(f"unit/{name}"))
@@ -18,6 +18,6 @@ def test_unit(name):
 
 @pytest.mark.full
 @pytest.mark.repeats_others
-@pytest.mark.parametrize("name", tap.programs("unit/*_test.c"))
+@pytest.mark.parametrize("name", tap.programs("unit/**/*_test.c"))
 def test_with_address_sanitizer(name):
     tap.check(built(f"unit/{name}", "asan"))

@@ -30,7 +30,7 @@ def release_in(*commit):
 def find_commit():
     """The newest ancestor with another QUOIN_VERSION. So a release needs no tag."""
     present = release_in()
-    changes = git("log", "--format=%H", "-G", DEFINITION, "--", "src/codec/*version.h").split()
+    changes = git("log", "--format=%H", "-G", DEFINITION, "--", "src/*version.h").split()
     for commit in ["HEAD", *(change + "^" for change in changes)]:
         if release_in(commit) not in (None, present):
             return git("rev-parse", commit).strip()

@@ -1,7 +1,7 @@
 ------------------------------- MODULE Archive -------------------------------
 (***************************************************************************)
 (* This model describes how one shard of one node writes its archive       *)
-(* (src/archive/README.md), and when it may compact its log: law L3 of     *)
+(* (src/ops/archive/README.md), and when it may compact its log: law L3 of *)
 (* src/ARCHITECTURE.md.  A power cut can come between any two steps.       *)
 (*                                                                         *)
 (* An entry is the number of power cuts before it was written.  Entries    *)

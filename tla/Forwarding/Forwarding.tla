@@ -1,7 +1,8 @@
 ------------------------------ MODULE Forwarding ------------------------------
 (***************************************************************************)
 (* This model describes how a forwarded write takes effect exactly once:   *)
-(* law L8 of src/ARCHITECTURE.md, and the protocol in src/forward/home.h.  *)
+(* law L8 of src/ARCHITECTURE.md, and the protocol in                      *)
+(* src/router/forward/home.h.                                              *)
 (*                                                                         *)
 (* A node, called the home, forwards the writes of one client to the       *)
 (* leader of a shard.  Leaders change, links break, and messages are late. *)

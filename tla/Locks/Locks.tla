@@ -1,8 +1,8 @@
 --------------------------------- MODULE Locks ---------------------------------
 (***************************************************************************)
-(* This model describes the locks of transactions (src/txn/locks.h): that  *)
-(* nothing deadlocks or starves, although a script finds out only while it *)
-(* runs which keys it needs.                                               *)
+(* This model describes the locks of transactions (src/exec/txn/locks.h):  *)
+(* that nothing deadlocks or starves, although a script finds out only     *)
+(* while it runs which keys it needs.                                      *)
 (*                                                                         *)
 (* A client sends one request after the other.  A request asks for any     *)
 (* locks in any order, and may need an exclusive lock on a key that it has *)

@@ -1,8 +1,8 @@
 ------------------------------- MODULE Receipts -------------------------------
 (***************************************************************************)
 (* This model describes how long a shard keeps the receipts of a home, and *)
-(* whose receipts the home may trust (law L8, src/codec/receipts.h).  The  *)
-(* home has no replica of the shard.                                       *)
+(* whose receipts the home may trust (law L8, src/base/codec/receipts.h).  *)
+(* The home has no replica of the shard.                                   *)
 (*                                                                         *)
 (* The entry with the effect of a write also stores a receipt.  The shard  *)
 (* keeps the receipt until the home confirms that it has the result.  When *)

@@ -2,7 +2,7 @@
 (***************************************************************************)
 (* This model describes how a generation keeps large values in value files *)
 (* while LevelDB contains pointers to them: law L2 of src/ARCHITECTURE.md, *)
-(* and src/store/kv/kv_values.h.  A power cut can follow any step.         *)
+(* and src/fsm/blob/kv_values.h.  A power cut can follow any step.         *)
 (*                                                                         *)
 (* One key is enough.  Each flush writes the next version of its value.    *)
 (* The versions are numbered from 1.  A file is modelled as two sets of    *)

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "base/bytes.h"
+#include "base/util/bytes.h"
 
 /* Initialize only `to`. */
 struct json {

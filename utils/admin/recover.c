@@ -1,5 +1,5 @@
 /* The plan is made from copies of the databases (inspect/scratch.h), so that nothing is changed
- * without --force. repair/recover.h does the work. */
+ * without --force. ops/repair/recover.h does the work. */
 #include "recover.h"
 
 #include <errno.h>
@@ -10,13 +10,13 @@
 
 #include "inspect/scratch.h"
 #include "json.h"
-#include "os/disk_read_only.h"
-#include "os/lock.h"
-#include "os/path.h"
-#include "os/random.h"
-#include "repair/recover.h"
-#include "store/kv/kv_leveldb.h"
-#include "store/kv/kv_values.h"
+#include "base/os/disk_read_only.h"
+#include "base/os/lock.h"
+#include "base/os/path.h"
+#include "base/os/random.h"
+#include "ops/repair/recover.h"
+#include "fsm/leveldb/kv_leveldb.h"
+#include "fsm/blob/kv_values.h"
 
 enum { CACHE_SIZE = 8 << 20 };
 

@@ -5,10 +5,10 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "base/number.h"
+#include "base/util/number.h"
 #include "client.h"
 #include "json.h"
-#include "os/clock.h"
+#include "base/os/clock.h"
 
 enum { LINE_SIZE = 2048, PROGRESS_US = 1000000, OPTION_LISTS = 3 };
 

@@ -10,8 +10,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/assert.h"
-#include "base/buf.h"
+#include "base/util/assert.h"
+#include "base/util/buf.h"
 
 /* The exit codes, which are the same for all subcommands. */
 enum tool_exit {

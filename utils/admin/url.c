@@ -2,7 +2,7 @@
 
 #include <ctype.h>
 
-#include "base/number.h"
+#include "base/util/number.h"
 
 enum { DEFAULT_PORT = 6379 };
 

@@ -1,5 +1,5 @@
 /* A blocking stream of bytes to a server, plain or with TLS. Unlike the links between nodes
- * (net/tls.h), it checks the name in the certificate of the server, and its own certificate is
+ * (base/net/tls.h), it checks the name in the certificate of the server, and its own certificate is
  * optional. Each function that fails appends the reason to `error`. */
 #pragma once
 

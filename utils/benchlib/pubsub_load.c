@@ -22,9 +22,9 @@
 #include <sys/socket.h>
 #include <time.h>
 
-#include "base/assert.h"
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/util/assert.h"
+#include "base/util/buf.h"
+#include "base/util/mem.h"
 #include "number_options.h"
 
 enum { SUBSCRIBERS_MAX = 10000, SIZE_MAX_BYTES = 4096, EVENTS_MAX = 256, READ_SIZE = 64 * 1024 };

@@ -26,13 +26,13 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/assert.h"
-#include "base/buf.h"
-#include "base/crc16.h"
-#include "base/mem.h"
-#include "base/prng.h"
+#include "base/util/assert.h"
+#include "base/util/buf.h"
+#include "base/util/crc16.h"
+#include "base/util/mem.h"
+#include "base/util/prng.h"
 #include "number_options.h"
-#include "placement/router.h"
+#include "router/slots/router.h"
 
 enum {
     PORTS_MAX = 16,

@@ -20,8 +20,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/assert.h"
-#include "base/mem.h"
+#include "base/util/assert.h"
+#include "base/util/mem.h"
 #include "number_options.h"
 
 enum {
@@ -116,8 +116,8 @@ static void consume_list(struct load *load, redisContext *connection)
     freeReplyObject(reply);
 }
 
-/* Acknowledges messages of the stream. Each element of `entries` has the form [id, [field, value]].
- */
+/* Acknowledges messages of the stream. Each element of `entries` has the form [id, [field,
+ * value]]. */
 static void acknowledge_messages(struct load *load, redisContext *connection,
                                  const redisReply *entries)
 {

@@ -19,8 +19,8 @@ from web import RESP_TYPE
 SECONDS = 2 if QUICK else 5
 IDLE_ROUNDS = 200
 SAMPLING_SECONDS = 61  # the server samples keys for a while after the last look
-# The subcommands of OBSERVE that update a view of the page (src/web/page/main.js). The page sends
-# them at most every two seconds, and this part each second.
+# The subcommands of OBSERVE that update a view of the page (src/server/web/page/main.js). The
+# page sends them at most every two seconds, and this part each second.
 VIEWS = {"overview": ["HEALTH", "HISTORY SINCE {recently}", "EVENTS SINCE 1000000"],
          "hot keys": ["HEALTH", "HOTKEYS", "BIGKEYS", "SLOTS SINCE {recently}"]}
 # These commands block, or change the connection or the server.

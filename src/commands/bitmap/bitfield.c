@@ -1,12 +1,12 @@
 /* BITFIELD and BITFIELD_RO. One command contains a list of operations, each of which reads or
  * writes an integer at any bit offset of a string. */
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/util/mem.h"
+#include "base/util/number.h"
 #include "commands/bitmap/bitmap_commands.h"
-#include "commands/call.h"
+#include "commands/core/call.h"
 #include "commands/string/string_commands.h"
 #include "commands/string/string_parts.h"
-#include "types/string/bits.h"
+#include "data/string/bits.h"
 
 enum field_kind { FIELD_GET, FIELD_SET, FIELD_INCRBY };
 

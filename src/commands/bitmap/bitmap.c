@@ -2,13 +2,13 @@
  * reported before the key is looked up. */
 #include <limits.h>
 
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/util/mem.h"
+#include "base/util/number.h"
 #include "commands/bitmap/bitmap_commands.h"
-#include "commands/call.h"
+#include "commands/core/call.h"
 #include "commands/string/string_commands.h"
 #include "commands/string/string_parts.h"
-#include "types/string/bits.h"
+#include "data/string/bits.h"
 
 bool bitmap_parse_offset(struct call *c, int position, unsigned step, uint64_t *offset)
 {

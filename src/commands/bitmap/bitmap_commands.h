@@ -3,8 +3,8 @@
  *   bitfield.c  BITFIELD and BITFIELD_RO */
 #pragma once
 
-#include "base/assert.h"
-#include "base/bytes.h"
+#include "base/util/assert.h"
+#include "base/util/bytes.h"
 
 struct call;
 

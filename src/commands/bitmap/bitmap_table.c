@@ -1,5 +1,5 @@
 /* The definitions of the bitmap commands. */
-#include "commands/command_rows.h"
+#include "commands/core/command_rows.h"
 #include "commands/bitmap/bitmap_commands.h"
 
 static const struct argument bitcount_arguments_index_index_unit[] = {

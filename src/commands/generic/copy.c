@@ -1,8 +1,8 @@
 /* COPY and MOVE: copy a value with its expiry to another key or another database. */
-#include "commands/call.h"
+#include "commands/core/call.h"
 #include "commands/generic/generic_commands.h"
-#include "keyspace/hot.h"
-#include "types/all/types.h"
+#include "data/keyspace/hot.h"
+#include "data/registry/types.h"
 
 struct copy_options {
     bool replaces;

@@ -1,10 +1,10 @@
-/* DUMP and RESTORE. rdb/value.h has the format of their payloads. */
+/* DUMP and RESTORE. data/rdb/value.h has the format of their payloads. */
 #include "commands/generic/dump.h"
 
-#include "commands/call.h"
+#include "commands/core/call.h"
 #include "commands/generic/generic_commands.h"
-#include "types/all/types.h"
-#include "types/paged/paged.h"
+#include "data/registry/types.h"
+#include "data/paged/paged.h"
 
 /* ---- DUMP ---- */
 

@@ -1,8 +1,8 @@
 /* The functions that DUMP and MIGRATE share. */
 #pragma once
 
-#include "keyspace/object.h"
-#include "rdb/value.h"
+#include "data/keyspace/object.h"
+#include "data/rdb/value.h"
 
 /* Returns the value of a loaded object for rdb_write_payload. The result points into the object and
  * into `scratch`, which has STRING_INT_TEXT_MAX bytes. */

@@ -1,5 +1,5 @@
 /* Expiry of keys: EXPIRE and its variants, TTL and its variants, PERSIST. */
-#include "commands/expire_time.h"
+#include "commands/core/expire_time.h"
 #include "commands/generic/generic_commands.h"
 
 struct conditions {

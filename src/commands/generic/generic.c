@@ -1,10 +1,10 @@
 /* Commands on keys of any type: existence, deletion, type, renaming. */
-#include "commands/call.h"
+#include "commands/core/call.h"
 #include "commands/generic/generic_commands.h"
-#include "types/all/types.h"
+#include "data/registry/types.h"
 
 /* Implements DEL and UNLINK. Both do the same, because a helper thread always frees large values
- * (keyspace/hot.h). */
+ * (data/keyspace/hot.h). */
 void generic_del(struct call *c)
 {
     enum { ROW_SIZE = 64 }; /* approximate size of the row of a deletion, without the key */

@@ -1,6 +1,6 @@
 /* The definitions of the generic commands that use only one shard. KEYS, SCAN and other commands
  * that iterate over the keyspace are in exec/. */
-#include "commands/command_rows.h"
+#include "commands/core/command_rows.h"
 #include "commands/generic/generic_commands.h"
 
 static const struct argument only_key[] = {ARGUMENT("key", ARG_KEY), ARGUMENTS_END};

@@ -1,5 +1,5 @@
 /* The definitions of the generic commands that use the values of keys, such as SORT and DUMP. */
-#include "commands/command_rows.h"
+#include "commands/core/command_rows.h"
 #include "commands/generic/generic_commands.h"
 
 static const struct argument dump_arguments[] = {

@@ -1,11 +1,11 @@
 /* OBJECT: information about the representation of a key in memory. OBJECT ENCODING replies the
  * names that Redis would reply, with the same limits, because clients and tests compare them. The
- * real representation is different (keyspace/object.h). */
-#include "commands/call.h"
+ * real representation is different (data/keyspace/object.h). */
+#include "commands/core/call.h"
 #include "commands/generic/generic_commands.h"
-#include "commands/help.h"
-#include "keyspace/hot_pages.h"
-#include "types/all/types.h"
+#include "commands/core/help.h"
+#include "data/keyspace/hot_pages.h"
+#include "data/registry/types.h"
 
 enum { EMBSTR_SIZE_MAX = 44 };
 

@@ -5,15 +5,15 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "base/mem.h"
-#include "base/number.h"
-#include "commands/collection.h"
+#include "base/util/mem.h"
+#include "base/util/number.h"
+#include "commands/core/collection.h"
 #include "commands/generic/generic_commands.h"
-#include "types/all/types.h"
-#include "types/hash/hash.h"
-#include "types/list/list.h"
-#include "types/set/set.h"
-#include "types/zset/zset.h"
+#include "data/registry/types.h"
+#include "data/hash/hash.h"
+#include "data/list/list.h"
+#include "data/set/set.h"
+#include "data/zset/zset.h"
 
 struct sort {
     bool is_descending, is_alpha, has_limit, is_unsorted;

@@ -5,12 +5,12 @@
 #include <math.h>
 #include <stdio.h>
 
-#include "base/mem.h"
-#include "base/number.h"
-#include "commands/collection.h"
+#include "base/util/mem.h"
+#include "base/util/number.h"
+#include "commands/core/collection.h"
 #include "commands/geo/geo_commands.h"
 #include "commands/zset/zset_range.h"
-#include "types/zset/zset.h"
+#include "data/zset/zset.h"
 
 bool geo_parse_unit(struct call *c, int at, double *metres)
 {

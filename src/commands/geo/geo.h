@@ -1,7 +1,7 @@
 /* Functions that the geo commands share. They parse and reply units, coordinates and distances. */
 #pragma once
 
-#include "commands/call.h"
+#include "commands/core/call.h"
 #include "commands/geo/geo_math.h"
 
 /* Parses a unit of length ("m", "km", "ft" or "mi"). *metres becomes its length in metres. If the

@@ -3,7 +3,7 @@
 
 #include <math.h>
 
-#include "base/assert.h"
+#include "base/util/assert.h"
 
 #define EARTH_RADIUS_M 6372797.560856
 #define RADIANS        (M_PI / 180.0)

@@ -52,6 +52,6 @@ struct geo_range {
 };
 enum { GEO_RANGES_MAX = 12 };
 
-/* Computes ranges of hashes that together contain every point of the shape. Returns their number.
- */
+/* Computes ranges of hashes that together contain every point of the shape. Returns their
+ * number. */
 int geo_cover_shape(const struct geo_shape *shape, struct geo_range ranges[static GEO_RANGES_MAX]);

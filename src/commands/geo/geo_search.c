@@ -2,12 +2,12 @@
  * polygon. */
 #include <stdlib.h>
 
-#include "base/mem.h"
-#include "base/number.h"
-#include "commands/collection.h"
+#include "base/util/mem.h"
+#include "base/util/number.h"
+#include "commands/core/collection.h"
 #include "commands/geo/geo.h"
 #include "commands/geo/geo_commands.h"
-#include "types/all/types.h"
+#include "data/registry/types.h"
 
 enum { VERTICES_PER_WORK = 200 }; /* see call_expect_work */
 

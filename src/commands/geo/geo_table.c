@@ -1,5 +1,5 @@
 /* The definitions of the geo commands. */
-#include "commands/command_rows.h"
+#include "commands/core/command_rows.h"
 #include "commands/geo/geo_commands.h"
 
 static const struct argument geoadd_arguments_condition[] = {

@@ -1,7 +1,7 @@
 /* HSET, HGET and other commands on fields and values of hashes. */
-#include "types/hash/hash.h"
+#include "data/hash/hash.h"
 
-#include "commands/collection.h"
+#include "commands/core/collection.h"
 #include "commands/hash/hash_commands.h"
 
 static bool find_hash(struct call *c, const struct value **hash)

@@ -1,9 +1,9 @@
 /* Expiry of hash fields: HEXPIRE and its variants as in Redis 7.4; HGETEX, HSETEX and HGETDEL as in
- * Redis 8.0. Expired fields are removed before these commands run (commands/call.c). */
-#include "commands/collection.h"
-#include "commands/expire_time.h"
+ * Redis 8.0. Expired fields are removed before these commands run (commands/core/call.c). */
+#include "commands/core/collection.h"
+#include "commands/core/expire_time.h"
 #include "commands/hash/hash_commands.h"
-#include "types/hash/hash.h"
+#include "data/hash/hash.h"
 
 enum { NO_FIELD = -2, NO_EXPIRY = -1, NOT_MET = 0, DONE = 1, DELETED = 2 };
 

@@ -1,10 +1,10 @@
 /* HINCRBY and HINCRBYFLOAT: fields that contain a number. */
 #include <math.h>
 
-#include "base/number.h"
-#include "commands/collection.h"
+#include "base/util/number.h"
+#include "commands/core/collection.h"
 #include "commands/hash/hash_commands.h"
-#include "types/hash/hash.h"
+#include "data/hash/hash.h"
 
 void hash_hincrby(struct call *c)
 {

@@ -1,7 +1,7 @@
 /* HRANDFIELD and HSCAN. */
-#include "commands/collection.h"
+#include "commands/core/collection.h"
 #include "commands/hash/hash_commands.h"
-#include "types/hash/hash.h"
+#include "data/hash/hash.h"
 
 /* ---- HRANDFIELD ---- */
 

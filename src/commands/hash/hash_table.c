@@ -1,5 +1,5 @@
 /* The definitions of the hash commands. */
-#include "commands/command_rows.h"
+#include "commands/core/command_rows.h"
 #include "commands/hash/hash_commands.h"
 
 static const struct argument hdel_arguments[] = {

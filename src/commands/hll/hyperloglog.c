@@ -1,8 +1,8 @@
 /* PFADD, PFCOUNT, PFMERGE. Commands change a copy of the value and store it only if everything has
  * succeeded, so an error changes nothing. */
-#include "commands/call.h"
+#include "commands/core/call.h"
 #include "commands/hll/hyperloglog_commands.h"
-#include "types/string/hyperloglog.h"
+#include "data/string/hyperloglog.h"
 
 void hyperloglog_reply_damaged_error(struct call *c)
 {

@@ -3,7 +3,7 @@
  *   hyperloglog_debug.c  PFDEBUG PFSELFTEST */
 #pragma once
 
-#include "base/bytes.h"
+#include "base/util/bytes.h"
 
 struct call;
 struct object;

@@ -2,10 +2,10 @@
  * counting on this machine. */
 #include <math.h>
 
-#include "base/prng.h"
-#include "commands/call.h"
+#include "base/util/prng.h"
+#include "commands/core/call.h"
 #include "commands/hll/hyperloglog_commands.h"
-#include "types/string/hyperloglog.h"
+#include "data/string/hyperloglog.h"
 
 /* Converts the value to the dense encoding and stores it. If the value is damaged or too large for
  * the log entry, replies an error and returns false. */

@@ -1,5 +1,5 @@
 /* The definitions of the HyperLogLog commands. */
-#include "commands/command_rows.h"
+#include "commands/core/command_rows.h"
 #include "commands/hll/hyperloglog_commands.h"
 
 static const struct argument pfadd_arguments[] = {

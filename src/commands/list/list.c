@@ -1,8 +1,8 @@
 /* LLEN, LRANGE, LINDEX, LSET, LINSERT, LREM, LTRIM, LPOS: elements of lists by index and
  * content. */
-#include "types/list/list.h"
+#include "data/list/list.h"
 
-#include "commands/collection.h"
+#include "commands/core/collection.h"
 #include "commands/list/list_commands.h"
 
 static bool find_list(struct call *c, const struct value **list)

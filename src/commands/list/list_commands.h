@@ -4,7 +4,7 @@
  *   list_movem.c  moving several elements */
 #pragma once
 
-#include "base/bytes.h"
+#include "base/util/bytes.h"
 
 struct call;
 

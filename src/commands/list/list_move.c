@@ -1,7 +1,7 @@
 /* Pushing, popping and moving elements of lists, and the blocking forms. */
-#include "commands/collection.h"
+#include "commands/core/collection.h"
 #include "commands/list/list_commands.h"
-#include "types/list/list.h"
+#include "data/list/list.h"
 
 /* ---- pushing ---- */
 

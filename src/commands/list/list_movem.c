@@ -1,9 +1,9 @@
 /* LMOVEM and BLMOVEM: moving several elements from one list to another. Source:
  * redis.io/docs/latest/commands/lmovem (Redis 8.10). */
-#include "commands/collection.h"
+#include "commands/core/collection.h"
 #include "commands/list/list_commands.h"
-#include "types/all/types.h"
-#include "types/list/list.h"
+#include "data/registry/types.h"
+#include "data/list/list.h"
 
 struct move {
     bool from_head, to_head;
@@ -153,8 +153,8 @@ static bool try_move(struct call *c, struct move move)
     if (move.count > source->count)
         move.count = source->count;
     collection_load_end(c, c->argv[2], move.to_head, 1);
-    /* The second check is made here, because it may not fail between the changes of the two lists.
-     */
+    /* The second check is made here, because it may not fail between the changes of the two
+     * lists. */
     if (!call_expect_work(c, move.count) || !check_size(c, source, &move) ||
         !call_check_edit_size(c))
         return true;

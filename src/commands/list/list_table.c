@@ -1,5 +1,5 @@
 /* The definitions of the list commands. */
-#include "commands/command_rows.h"
+#include "commands/core/command_rows.h"
 #include "commands/list/list_commands.h"
 
 static const struct argument blmove_arguments_wherefrom[] = {

@@ -1,7 +1,7 @@
 /* SADD, SREM, SMEMBERS, SISMEMBER, SCARD, SMOVE: members of sets. */
-#include "types/set/set.h"
+#include "data/set/set.h"
 
-#include "commands/collection.h"
+#include "commands/core/collection.h"
 #include "commands/set/set_commands.h"
 
 static bool find_set(struct call *c, const struct value **set)

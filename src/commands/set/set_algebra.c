@@ -1,10 +1,10 @@
 /* SINTER, SUNION, SDIFF, and the variants that store or count the result. */
-#include "base/mem.h"
-#include "commands/collection.h"
+#include "base/util/mem.h"
+#include "commands/core/collection.h"
 #include "commands/set/set_commands.h"
-#include "types/all/types.h"
-#include "types/string/hyperloglog.h"
-#include "types/set/set.h"
+#include "data/registry/types.h"
+#include "data/string/hyperloglog.h"
+#include "data/set/set.h"
 
 enum algebra { INTERSECTION, UNION, DIFFERENCE };
 

@@ -1,8 +1,8 @@
 /* SPOP, SRANDMEMBER, SSCAN. */
-#include "base/prng.h"
-#include "commands/collection.h"
+#include "base/util/prng.h"
+#include "commands/core/collection.h"
 #include "commands/set/set_commands.h"
-#include "types/set/set.h"
+#include "data/set/set.h"
 
 /* ---- SPOP ---- */
 

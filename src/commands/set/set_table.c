@@ -1,5 +1,5 @@
 /* The definitions of the set commands. */
-#include "commands/command_rows.h"
+#include "commands/core/command_rows.h"
 #include "commands/set/set_commands.h"
 
 static const struct argument sadd_arguments[] = {

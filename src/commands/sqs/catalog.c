@@ -2,7 +2,7 @@
  * format of its own. A key with an unexpected type counts as missing (L11). */
 #include "commands/sqs/catalog.h"
 
-#include "types/string/string.h"
+#include "data/string/string.h"
 
 enum { KEY_PREFIX_MAX = 16 };
 

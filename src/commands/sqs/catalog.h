@@ -1,12 +1,12 @@
 /* The catalog has everything that must be found without the name of a queue. It consists of keys in
  * the keyspace of the queues, whose names begin with ':' and so are no names of queues
- * (store/FORMAT.md). The keys about one queue have its slot and its lock, and only its actions read
- * them. Functions are O(log n). They may load a key, so no edit may be open. */
+ * (fsm/store/FORMAT.md). The keys about one queue have its slot and its lock, and only its actions
+ * read them. Functions are O(log n). They may load a key, so no edit may be open. */
 #pragma once
 
-#include "commands/queue/remote.h"
-#include "commands/queue/request.h"
-#include "types/zset/zset.h"
+#include "commands/sqs/remote.h"
+#include "commands/sqs/request.h"
+#include "data/zset/zset.h"
 
 /* A copy of the name of a queue, which stays valid when values change. Size 0: none. */
 struct sqs_name {

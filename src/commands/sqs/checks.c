@@ -1,7 +1,7 @@
 /* The checks of queue_commands.h, which reply their errors at once. */
 #include "commands/sqs/queue_commands.h"
 
-#include "commands/queue/remote.h"
+#include "commands/sqs/remote.h"
 
 const struct value *sqs_begin_action(struct call *c, const struct sqs_member *table,
                                      struct sqs_members *members)

@@ -1,6 +1,6 @@
 #include "commands/sqs/json.h"
 
-#include "base/assert.h"
+#include "base/util/assert.h"
 
 static struct json_object *parse_object(struct bytes text, int flags)
 {

@@ -3,7 +3,7 @@
 
 #include <json-c/json.h>
 
-#include "base/buf.h"
+#include "base/util/buf.h"
 
 enum { SQS_JSON_SIZE_MAX = 64 << 10 }; /* of the text, with its white space */
 

@@ -1,7 +1,7 @@
 /* The subcommands of SQS that manage queues (queue/COMMANDS.md). */
 #pragma once
 
-#include "commands/queue/request.h"
+#include "commands/sqs/request.h"
 
 extern const struct command sqs_actions[]; /* ends with a NULL name */
 

@@ -1,7 +1,7 @@
 /* The definition of SQS, which has one subcommand for each action (queue/COMMANDS.md). */
-#include "commands/command_rows.h"
-#include "commands/help.h"
-#include "commands/queue/message_commands.h"
+#include "commands/core/command_rows.h"
+#include "commands/core/help.h"
+#include "commands/sqs/message_commands.h"
 #include "commands/sqs/queue_commands.h"
 
 /* Each action runs on a fiber, because it may need keys that its arguments do not name: the

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "base/number.h"
+#include "base/util/number.h"
 #include "commands/sqs/json.h"
 
 enum { RECEIVE_COUNT_MAX = 1000, ALLOWED_SOURCES_MAX = 10, REASON_SIZE = 128 };

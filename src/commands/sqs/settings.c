@@ -3,7 +3,7 @@
 
 #include <inttypes.h>
 
-#include "base/number.h"
+#include "base/util/number.h"
 #include "commands/sqs/json.h"
 #include "commands/sqs/queue_commands.h"
 

@@ -1,8 +1,8 @@
 #include "commands/sqs/step.h"
 
-#include "commands/command_rows.h"
-#include "commands/call_run.h"
-#include "commands/queue/move.h"
+#include "commands/core/command_rows.h"
+#include "commands/core/call_run.h"
+#include "commands/sqs/move.h"
 #include "commands/sqs/overview.h"
 #include "commands/sqs/queue_commands.h"
 #include "commands/sqs/redrive.h"

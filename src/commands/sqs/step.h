@@ -1,5 +1,5 @@
 /* Actions and operations (queue/remote.h) as commands that no client can send: for background work,
- * and as steps of a transaction, which exec/spread/queues.c coordinates.
+ * and as steps of a transaction, which exec/multikey/queues.c coordinates.
  *
  *   operation := NAME name key data                       replies its answer as a bulk string
  *   step      := NAME subject permits_all answers action argument...

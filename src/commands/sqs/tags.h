@@ -1,7 +1,7 @@
 /* The tags of the queue that a request names. `member` is a map of keys to values. */
 #pragma once
 
-#include "commands/queue/request.h"
+#include "commands/sqs/request.h"
 
 /* Replies an error and returns false if a tag is invalid, or if the queue would have too many tags.
  * queue NULL: the queue is new. */

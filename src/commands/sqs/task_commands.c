@@ -1,7 +1,7 @@
 /* The actions that start, cancel and list move tasks (tasks.h). They name queues by ARNs, so they
  * check the permissions themselves. */
-#include "commands/queue/identity.h"
-#include "commands/queue/move.h"
+#include "commands/sqs/identity.h"
+#include "commands/sqs/move.h"
 #include "commands/sqs/queue_commands.h"
 #include "commands/sqs/tasks.h"
 

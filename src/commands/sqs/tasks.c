@@ -1,7 +1,7 @@
 #include "commands/sqs/tasks.h"
 
-#include "codec/fields.h"
-#include "commands/queue/move.h"
+#include "base/codec/fields.h"
+#include "commands/sqs/move.h"
 
 enum {
     /* The steps of one round take a few milliseconds. All running tasks share these limits. */
@@ -14,7 +14,7 @@ enum {
     DURATION_MAX_MS = 36 * 60 * 60 * 1000, /* the limit of Amazon SQS */
 };
 
-/* ---- the tasks in the catalog (store/FORMAT.md) ---- */
+/* ---- the tasks in the catalog (fsm/store/FORMAT.md) ---- */
 
 static bool read_task(struct fields *fields, struct move_task *task)
 {

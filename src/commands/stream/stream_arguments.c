@@ -2,7 +2,7 @@
  * stream_arguments.h. */
 #include "commands/stream/stream_arguments.h"
 
-#include "base/number.h"
+#include "base/util/number.h"
 
 /* Parses one of the two numbers of an id. Like strtoull, the function accepts spaces, a plus sign
  * and zeros before the digits. */

@@ -2,8 +2,8 @@
  * entries. */
 #pragma once
 
-#include "commands/call.h"
-#include "types/stream/stream.h"
+#include "commands/core/call.h"
+#include "data/stream/stream.h"
 
 /* Parses an id: "ms-seq", or only "ms", which gets the sequence number seq_default. Unless
  * is_strict is true, "-" means the lowest id and "+" the highest one. Returns false if the id is

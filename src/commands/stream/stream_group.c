@@ -1,5 +1,5 @@
 /* XGROUP, XACK and XPENDING: commands on consumer groups. */
-#include "commands/help.h"
+#include "commands/core/help.h"
 #include "commands/stream/stream_arguments.h"
 #include "commands/stream/stream_commands.h"
 

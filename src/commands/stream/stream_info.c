@@ -1,5 +1,5 @@
 /* XINFO: the state of a stream, its groups and its consumers. */
-#include "commands/help.h"
+#include "commands/core/help.h"
 #include "commands/stream/stream_arguments.h"
 #include "commands/stream/stream_commands.h"
 

@@ -1,5 +1,5 @@
 /* The definitions of the stream commands. */
-#include "commands/command_rows.h"
+#include "commands/core/command_rows.h"
 #include "commands/stream/stream_commands.h"
 
 static const struct argument xgroup_create_arguments_id[] = {

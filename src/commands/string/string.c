@@ -1,5 +1,5 @@
 /* GET, SET and their variants: commands on complete string values. */
-#include "commands/expire_time.h"
+#include "commands/core/expire_time.h"
 #include "commands/string/string_commands.h"
 #include "commands/string/string_condition.h"
 

@@ -7,7 +7,7 @@
  *   string_condition.c  conditional commands: DELEX, DELIFEQ, DIGEST */
 #pragma once
 
-#include "keyspace/object.h"
+#include "data/keyspace/object.h"
 
 struct call;
 

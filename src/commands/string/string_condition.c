@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "base/hash.h"
+#include "base/util/hash.h"
 #include "commands/string/string_commands.h"
 
 enum { DIGEST_SIZE = 16 };

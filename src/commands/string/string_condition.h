@@ -4,8 +4,8 @@
  * redis.io/docs/latest/commands/set, .../delex and .../digest. */
 #pragma once
 
-#include "base/assert.h"
-#include "commands/call.h"
+#include "base/util/assert.h"
+#include "commands/core/call.h"
 
 struct string_condition {
     enum string_condition_kind {

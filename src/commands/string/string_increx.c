@@ -4,8 +4,8 @@
 #include <float.h>
 #include <math.h>
 
-#include "base/number.h"
-#include "commands/expire_time.h"
+#include "base/util/number.h"
+#include "commands/core/expire_time.h"
 #include "commands/string/string_commands.h"
 
 /* Integers are computed as long double, too. Its 64 bits of precision represent every sum and every

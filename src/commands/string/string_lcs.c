@@ -2,8 +2,8 @@
  * for all pairs of prefixes. The result is found by going backwards through the table. If there are
  * several longest subsequences, the result is the same as in Redis: a byte of the first string is
  * skipped only if this leaves a longer subsequence than skipping a byte of the second string. */
-#include "base/mem.h"
-#include "commands/call.h"
+#include "base/util/mem.h"
+#include "commands/core/call.h"
 #include "commands/string/string_commands.h"
 
 /* Maximum size of the table. The event loop waits while the table is computed, so this also limits

@@ -1,8 +1,8 @@
 /* INCR and its variants: strings that contain an integer or a floating-point number. */
 #include <math.h>
 
-#include "base/number.h"
-#include "commands/call.h"
+#include "base/util/number.h"
+#include "commands/core/call.h"
 #include "commands/string/string_commands.h"
 
 static void create_number(struct call *c, struct bytes key, int64_t value)

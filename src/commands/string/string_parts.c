@@ -1,6 +1,6 @@
 #include "commands/string/string_parts.h"
 
-#include "types/paged/chunks.h"
+#include "data/paged/chunks.h"
 
 static struct bytes read_piece(const struct object *string, size_t from, size_t to,
                                bool is_transient, char *scratch)

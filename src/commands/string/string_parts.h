@@ -1,9 +1,9 @@
 /* Reads parts of a string for RUN_PARTS commands. The string is in memory or paged, so these
- * functions may cause page faults (types/paged/paged.h). If a fault fails, the call is aborted and
+ * functions may cause page faults (data/paged/paged.h). If a fault fails, the call is aborted and
  * its reply is discarded. */
 #pragma once
 
-#include "commands/call.h"
+#include "commands/core/call.h"
 
 /* Copies `size` bytes from `from` on. Bytes after the end of the string are zeros, and so are all
  * bytes if string is NULL. */

@@ -1,7 +1,7 @@
 /* APPEND, STRLEN, GETRANGE, SETRANGE: parts of strings. */
 #include "commands/string/string_commands.h"
 
-#include "commands/call.h"
+#include "commands/core/call.h"
 #include "commands/string/string_parts.h"
 
 void string_strlen(struct call *c)

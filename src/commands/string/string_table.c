@@ -1,5 +1,5 @@
 /* The definitions of the string commands. */
-#include "commands/command_rows.h"
+#include "commands/core/command_rows.h"
 #include "commands/string/string_commands.h"
 
 static const struct argument only_key[] = {ARGUMENT("key", ARG_KEY), ARGUMENTS_END};

@@ -1,11 +1,11 @@
 /* ZADD, ZREM, ZSCORE, ZRANK and other commands on members and scores. */
-#include "types/zset/zset.h"
+#include "data/zset/zset.h"
 
 #include <math.h>
 
-#include "base/mem.h"
-#include "base/number.h"
-#include "commands/collection.h"
+#include "base/util/mem.h"
+#include "base/util/number.h"
+#include "commands/core/collection.h"
 #include "commands/zset/zset_commands.h"
 #include "commands/zset/zset_range.h"
 

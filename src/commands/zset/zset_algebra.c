@@ -3,13 +3,13 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "base/mem.h"
-#include "base/number.h"
-#include "commands/collection.h"
+#include "base/util/mem.h"
+#include "base/util/number.h"
+#include "commands/core/collection.h"
 #include "commands/zset/zset_commands.h"
 #include "commands/zset/zset_range.h"
-#include "types/all/types.h"
-#include "types/set/set.h"
+#include "data/registry/types.h"
+#include "data/set/set.h"
 
 enum algebra { UNION, INTERSECTION, DIFFERENCE };
 enum aggregate { SUM, LEAST, GREATEST, COUNT };

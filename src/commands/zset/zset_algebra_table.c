@@ -1,5 +1,5 @@
 /* The definitions of the commands that combine several sorted sets, such as ZUNION. */
-#include "commands/command_rows.h"
+#include "commands/core/command_rows.h"
 #include "commands/zset/zset_commands.h"
 
 static const struct argument zdiff_arguments[] = {

@@ -1,8 +1,8 @@
 /* ZPOPMIN, ZPOPMAX, ZMPOP and the blocking forms. */
-#include "commands/collection.h"
+#include "commands/core/collection.h"
 #include "commands/zset/zset_commands.h"
 #include "commands/zset/zset_range.h"
-#include "types/zset/zset.h"
+#include "data/zset/zset.h"
 
 static void notify_pop(struct call *c, bool is_max, struct bytes key)
 {

@@ -1,6 +1,6 @@
 /* ZRANDMEMBER and ZSCAN. */
-#include "base/number.h"
-#include "commands/collection.h"
+#include "base/util/number.h"
+#include "commands/core/collection.h"
 #include "commands/zset/zset_commands.h"
 
 static bool sample_member(const struct value *zset, uint64_t random,

@@ -4,10 +4,10 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "base/mem.h"
-#include "commands/collection.h"
+#include "base/util/mem.h"
+#include "commands/core/collection.h"
 #include "commands/zset/zset_commands.h"
-#include "types/all/types.h"
+#include "data/registry/types.h"
 
 /* ---- arguments ---- */
 

@@ -1,8 +1,8 @@
 /* Ranges of sorted sets: parsing them and converting them to ranks. */
 #pragma once
 
-#include "commands/call.h"
-#include "types/zset/zset.h"
+#include "commands/core/call.h"
+#include "data/zset/zset.h"
 
 enum zset_range_kind { ZSET_BY_RANK, ZSET_BY_SCORE, ZSET_BY_LEX };
 

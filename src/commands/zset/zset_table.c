@@ -1,6 +1,6 @@
 /* The definitions of the sorted-set commands, except those that combine several sorted sets
  * (zset_algebra_table.c). */
-#include "commands/command_rows.h"
+#include "commands/core/command_rows.h"
 #include "commands/zset/zset_commands.h"
 
 static const struct argument bzmpop_arguments_where[] = {

@@ -1,13 +1,13 @@
 #include "exec/background/background.h"
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "exec/background/big_keys.h"
 #include "exec/background/element_expiry.h"
 #include "exec/background/evict.h"
 #include "exec/background/expiry.h"
 #include "exec/background/filter_scan.h"
 #include "exec/paging/paging.h"
-#include "exec/run/run.h"
+#include "exec/task/run.h"
 #include "exec/state/state.h"
 
 struct background *background_new(uint32_t shard_count)

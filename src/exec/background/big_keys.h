@@ -2,7 +2,7 @@
  * leaders and followers, and only while somebody requests its results. */
 #pragma once
 
-#include "base/buf.h"
+#include "base/util/buf.h"
 
 struct exec;
 

@@ -1,7 +1,7 @@
 #include "exec/background/defragment.h"
 
 #include "exec/background/background.h"
-#include "exec/run/offload.h"
+#include "exec/task/offload.h"
 #include "exec/state/state.h"
 
 enum {

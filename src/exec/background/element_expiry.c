@@ -1,15 +1,15 @@
 #include "exec/background/element_expiry.h"
 
-#include "base/mem.h"
-#include "codec/slot.h"
+#include "base/util/mem.h"
+#include "base/codec/slot.h"
 #include "exec/background/background.h"
 #include "exec/background/own_request.h"
-#include "exec/records/following.h"
-#include "exec/run/undo.h"
+#include "exec/catalog/following.h"
+#include "exec/task/undo.h"
 #include "exec/state/counters.h"
 #include "exec/state/entry.h"
-#include "keyspace/hot_pages.h"
-#include "types/all/types.h"
+#include "data/keyspace/hot_pages.h"
+#include "data/registry/types.h"
 
 enum {
     RUNS_MAX = 8, /* in one turn; each deletes about a hundred elements */
@@ -189,8 +189,8 @@ static bool request_expiry(struct exec_shard *es, const struct keyspace *keyspac
            candidates_add(&expiry->keys, keyspace->id, order, key, true);
 }
 
-/* A write that uses only the head of such a value deletes no elements (commands/call.c). A queue
- * limits the work of each command itself. */
+/* A write that uses only the head of such a value deletes no elements (commands/core/call.c). A
+ * queue limits the work of each command itself. */
 static bool request_expiry_for_command(struct exec_shard *es, const struct keyspace *keyspace,
                                        const struct queued *queued, int64_t due_ms)
 {

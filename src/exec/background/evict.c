@@ -1,10 +1,10 @@
 #include "exec/background/evict.h"
 
-#include "base/mem.h"
-#include "base/mutants.h"
+#include "base/util/mem.h"
+#include "base/util/mutants.h"
 #include "exec/background/background.h"
 #include "exec/background/victim_search.h"
-#include "exec/records/following.h"
+#include "exec/catalog/following.h"
 #include "exec/state/counters.h"
 #include "exec/state/entry.h"
 #include "exec/state/events.h"
@@ -43,8 +43,8 @@ struct evicted {
 
 struct eviction {
     struct evicted older, newer;
-    /* Recorded size of the keys that the open entry evicts: keyspace.size does not include it yet.
-     */
+    /* Recorded size of the keys that the open entry evicts: keyspace.size does not include it
+     * yet. */
     struct evicted open;
     /* No check is necessary while the open entry `checked_index` has fewer bytes than this. */
     uint64_t checked_index;

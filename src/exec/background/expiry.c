@@ -9,14 +9,14 @@
  * earliest time of the T rows that it receives later. */
 #include "exec/background/expiry.h"
 
-#include "base/mem.h"
-#include "codec/row_key.h"
+#include "base/util/mem.h"
+#include "base/codec/row_key.h"
 #include "exec/background/background.h"
 #include "exec/background/element_expiry.h"
 #include "exec/background/own_request.h"
 #include "exec/load/load.h"
-#include "exec/records/following.h"
-#include "exec/scan/row_scan.h"
+#include "exec/catalog/following.h"
+#include "exec/load/row_scan.h"
 #include "exec/state/counters.h"
 #include "exec/state/entry.h"
 #include "exec/state/events.h"
@@ -51,8 +51,8 @@ struct expiry_scan {
     struct buf due_rows;  /* were read, and wait until the shard may be changed */
     uint64_t seen_ms;     /* passed_ms before these rows were read */
     /* A due key that passes might never delete: the locks of its readers may overlap, or it may be
-     * paged out between two passes. A request waits for the lock, and pins the key that it loads.
-     */
+     * paged out between two passes. A request waits for the lock, and pins the key that it
+     * loads. */
     struct {
         struct buf name;
         int database;

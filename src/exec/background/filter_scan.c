@@ -1,4 +1,4 @@
-/* Builds the key filter of a keyspace (keyspace/filter/key_filter.h) by reading its K rows in the
+/* Builds the key filter of a keyspace (data/keyspace/key_filter.h) by reading its K rows in the
  * background. This is necessary after a restart, after a received snapshot, and when the filter has
  * become far too large. Leaders and followers do the same. Each shard reads one slice of rows at a
  * time.
@@ -9,10 +9,10 @@
  * later. */
 #include "exec/background/filter_scan.h"
 
-#include "base/mem.h"
-#include "codec/row_key.h"
+#include "base/util/mem.h"
+#include "base/codec/row_key.h"
 #include "exec/background/background.h"
-#include "exec/scan/row_scan.h"
+#include "exec/load/row_scan.h"
 #include "exec/state/state.h"
 
 enum {

@@ -1,15 +1,15 @@
 #include "exec/background/memory.h"
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "exec/background/background.h"
 #include "exec/background/evict.h"
 #include "exec/load/load.h"
-#include "exec/run/offload.h"
-#include "exec/run/run.h"
+#include "exec/task/offload.h"
+#include "exec/task/run.h"
 #include "exec/state/counters.h"
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
-#include "keyspace/hot_pages.h"
+#include "data/keyspace/hot_pages.h"
 
 enum {
     PAGE_OUT_TRIES_MAX = 4096, /* maximum number of objects examined per turn and shard */

@@ -1,11 +1,11 @@
 #include "exec/background/replica_reads.h"
 
-#include "codec/slot.h"
+#include "base/codec/slot.h"
 #include "exec/background/background.h"
 #include "exec/load/load.h"
 #include "exec/state/leader.h"
-#include "forward/home.h"
-#include "forward/read_sample.h"
+#include "router/forward/home.h"
+#include "router/forward/read_sample.h"
 
 static void sample_command(const struct exec_shard *es, int database, const struct queued *command)
 {

@@ -1,5 +1,6 @@
 /* Reads of replicas count for eviction. A replica adds the keys that it reads to the sample of its
- * home (forward/read_sample.h). The leader passes the received samples to exec_use_sampled_keys. */
+ * home (router/forward/read_sample.h). The leader passes the received samples to
+ * exec_use_sampled_keys. */
 #pragma once
 
 #include "exec/state/state.h"

@@ -19,18 +19,18 @@
 
 #include <stdlib.h>
 
-#include "base/endian.h"
-#include "base/mem.h"
-#include "base/mutants.h"
-#include "codec/row_key.h"
+#include "base/util/endian.h"
+#include "base/util/mem.h"
+#include "base/util/mutants.h"
+#include "base/codec/row_key.h"
 #include "exec/background/background.h"
 #include "exec/background/evict.h"
 #include "exec/load/load.h"
-#include "exec/scan/row_scan.h"
+#include "exec/load/row_scan.h"
 #include "exec/state/leader.h"
 #include "exec/state/state.h"
-#include "keyspace/head_row.h"
-#include "store/kv/kv.h"
+#include "data/keyspace/head_row.h"
+#include "fsm/leveldb/kv.h"
 
 enum {
     SLICE_ROWS_MIN = 512, /* Starting a read costs as much as reading about a hundred rows. */
@@ -164,8 +164,8 @@ static void set_range_of_keys(struct victim_search *search)
 
 /* Ends the range where about `rows` keys are expected: keys are sorted by their slots and hashes.
  * Without this limit, the loop would search too many buffered rows when the read begins. If most
- * keys are in the same cluster slot, a slice may have hardly any rows, and the next one is wider.
- */
+ * keys are in the same cluster slot, a slice may have hardly any rows, and the next one is
+ * wider. */
 static void limit_range_of_keys(struct victim_search *search, uint64_t rows)
 {
     const struct hot *hot = search->rows.es->hot;

@@ -1,12 +1,12 @@
 /* Runs the code of a new library once, for FUNCTION LOAD and FUNCTION RESTORE. The run is suspended
  * after each slice, so that other shards continue. */
 #include "exec/commands/eval.h"
-#include "exec/records/functions.h"
-#include "exec/run/run.h"
-#include "exec/run/suspend.h"
+#include "exec/catalog/functions.h"
+#include "exec/task/run.h"
+#include "exec/task/suspend.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
-#include "script/library.h"
+#include "commands/lua/library.h"
 
 enum {
     LOAD_US_MAX = 500000,          /* for the code of one library in FUNCTION LOAD and RESTORE */
@@ -56,8 +56,8 @@ bool exec_check_library(struct exec *exec, struct bytes code, struct buf *data, 
 {
     static const struct script_host host = {.tick = tick_for_library, .log = log_for_library};
     struct run *run = exec->env.context;
-    /* Lua needs the larger stack of a fiber. No other request may change the libraries meanwhile.
-     */
+    /* Lua needs the larger stack of a fiber. No other request may change the libraries
+     * meanwhile. */
     ASSERT(run != NULL && run->is_exclusive);
     exec_add_busy_time(exec, run->request);
     struct check check = {.run = run, .began_us = run->request->result.busy_us};

@@ -6,10 +6,10 @@
 #include <signal.h>
 #include <time.h>
 
-#include "base/number.h"
+#include "base/util/number.h"
 #include "exec/commands/debug.h"
 #include "exec/commands/tables.h"
-#include "exec/run/run.h"
+#include "exec/task/run.h"
 #include "exec/state/state.h"
 
 /* Stops the whole loop, as in Redis. Tests use the command to simulate a node that hangs. */

@@ -4,9 +4,9 @@
 
 #include <stdio.h>
 
-#include "base/buf.h"
-#include "base/hash.h"
-#include "types/all/types.h"
+#include "base/util/buf.h"
+#include "base/util/hash.h"
+#include "data/registry/types.h"
 
 static struct digest digest_of_bytes(struct bytes bytes, uint64_t seed)
 {

@@ -3,7 +3,7 @@
  * Redis. */
 #pragma once
 
-#include "keyspace/object.h"
+#include "data/keyspace/object.h"
 
 /* The digest of a data set. If the data set is empty, all fields are 0. */
 struct digest {
@@ -16,5 +16,5 @@ enum { DIGEST_TEXT_SIZE = 41 };
 struct digest digest_of_value(const struct object *object);
 void digest_add_key(struct digest *sum, int database, struct bytes key,
                     const struct object *object);
-/* Writes 40 hexadecimal digits and a NUL byte. placement/gather.c adds such texts up. */
+/* Writes 40 hexadecimal digits and a NUL byte. router/slots/gather.c adds such texts up. */
 void digest_format(const struct digest *digest, char text[static DIGEST_TEXT_SIZE]);

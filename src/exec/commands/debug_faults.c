@@ -5,7 +5,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "commands/call.h"
+#include "commands/core/call.h"
 #include "exec/commands/debug.h"
 
 /* Reads a page of an empty file. */

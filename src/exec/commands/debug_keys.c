@@ -2,23 +2,23 @@
  * lock all shards, so no other request changes a key meanwhile. */
 #include <stdio.h>
 
-#include "codec/slot.h"
-#include "commands/call_run.h"
+#include "base/codec/slot.h"
+#include "commands/core/call_run.h"
 #include "exec/commands/debug.h"
 #include "exec/commands/debug_digest.h"
 #include "exec/load/load.h"
 #include "exec/request/prepare.h"
-#include "exec/run/key_walk.h"
-#include "exec/run/outcome.h"
-#include "exec/run/run.h"
-#include "exec/run/shards.h"
-#include "exec/run/suspend.h"
+#include "exec/task/key_walk.h"
+#include "exec/task/outcome.h"
+#include "exec/task/run.h"
+#include "exec/task/shards.h"
+#include "exec/task/suspend.h"
 #include "exec/state/counters.h"
 #include "exec/state/entry.h"
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
-#include "keyspace/hot_pages.h"
-#include "types/all/types.h"
+#include "data/keyspace/hot_pages.h"
+#include "data/registry/types.h"
 
 enum {
     RELOAD_SLICE = 1024,

@@ -1,7 +1,7 @@
 /* The part of eval.c that the check of a new library uses, too. */
 #pragma once
 
-#include "base/bytes.h"
+#include "base/util/bytes.h"
 
 struct exec;
 

@@ -1,17 +1,17 @@
 /* FLUSHDB, FLUSHALL and SWAPDB. Each database refers to a keyspace by its id, and these commands
  * only change the ids, so they write O(1) rows. The rows of an unused id are deleted in the
  * background. */
-#include "codec/slot.h"
-#include "commands/call_run.h"
+#include "base/codec/slot.h"
+#include "commands/core/call_run.h"
 #include "exec/commands/tables.h"
 #include "exec/load/load.h"
-#include "exec/records/following.h"
-#include "exec/run/outcome.h"
-#include "exec/run/run.h"
-#include "exec/run/suspend.h"
+#include "exec/catalog/following.h"
+#include "exec/task/outcome.h"
+#include "exec/task/run.h"
+#include "exec/task/suspend.h"
 #include "exec/state/entry.h"
 #include "exec/state/state.h"
-#include "keyspace/signals/watch.h"
+#include "data/keyspace/watch.h"
 
 static bool check_flush_arguments(struct call *c)
 {

@@ -2,21 +2,21 @@
  * which reads one shard after the other, on any node. */
 #include <stdio.h>
 
-#include "base/glob.h"
-#include "base/number.h"
-#include "codec/row_key.h"
-#include "codec/slot.h"
-#include "commands/collection.h"
+#include "base/util/glob.h"
+#include "base/util/number.h"
+#include "base/codec/row_key.h"
+#include "base/codec/slot.h"
+#include "commands/core/collection.h"
 #include "exec/commands/tables.h"
-#include "exec/run/key_walk.h"
-#include "exec/run/outcome.h"
-#include "exec/run/run.h"
-#include "exec/run/shards.h"
+#include "exec/task/key_walk.h"
+#include "exec/task/outcome.h"
+#include "exec/task/run.h"
+#include "exec/task/shards.h"
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
-#include "placement/gather.h"
-#include "placement/router.h"
-#include "types/all/types.h"
+#include "router/slots/gather.h"
+#include "router/slots/router.h"
+#include "data/registry/types.h"
 
 enum {
     KEYS_SLICE = 4096,

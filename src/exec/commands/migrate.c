@@ -6,17 +6,17 @@
  * Meanwhile the shard is locked, so the keys cannot change. Other shards continue. If the
  * leadership is lost or the process ends, the worker closes the connection within a tenth of a
  * second. In this case this node deletes no key, even if the target server has stored some. */
-#include "base/mem.h"
-#include "base/number.h"
-#include "codec/slot.h"
-#include "commands/command_rows.h"
+#include "base/util/mem.h"
+#include "base/util/number.h"
+#include "base/codec/slot.h"
+#include "commands/core/command_rows.h"
 #include "commands/generic/dump.h"
 #include "exec/commands/tables.h"
-#include "exec/run/offload.h"
-#include "exec/run/run.h"
-#include "exec/run/suspend.h"
+#include "exec/task/offload.h"
+#include "exec/task/run.h"
+#include "exec/task/suspend.h"
 #include "exec/state/state.h"
-#include "net/exchange.h"
+#include "base/net/exchange.h"
 
 enum {
     TIMEOUT_DEFAULT_MS = 1000,
@@ -57,7 +57,7 @@ struct migration {
     char target_error[ERROR_SIZE]; /* the first error that the target server returned; "": none */
 };
 
-/* Returns true if the worker thread may read the value in hot memory (exec/run/offload.h). Only
+/* Returns true if the worker thread may read the value in hot memory (exec/task/offload.h). Only
  * the run can load the pages of a paged value. */
 static bool is_big(const struct rdb_source *source)
 {

@@ -1,12 +1,12 @@
-/* Executes record writes (exec/records/writer.h) on the leader of shard 0. A forwarded write is a
+/* Executes record writes (exec/catalog/writer.h) on the leader of shard 0. A forwarded write is a
  * request like any other, with a command that is in no table, so that no client can send it. */
 #include "exec/commands/record_writes.h"
 
-#include "commands/call.h"
-#include "exec/records/changes.h"
-#include "exec/records/owner.h"
-#include "exec/records/record_entry.h"
-#include "exec/records/writer.h"
+#include "commands/core/call.h"
+#include "exec/catalog/changes.h"
+#include "exec/catalog/owner.h"
+#include "exec/catalog/record_entry.h"
+#include "exec/catalog/writer.h"
 #include "exec/state/entry.h"
 #include "exec/state/leader.h"
 #include "exec/state/state.h"

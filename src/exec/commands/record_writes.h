@@ -1,4 +1,4 @@
-/* The execution of record writes (exec/records/writer.h). */
+/* The execution of record writes (exec/catalog/writer.h). */
 #pragma once
 
 struct exec;

@@ -3,13 +3,13 @@
  * not. */
 #include <stdlib.h>
 
-#include "base/mem.h"
-#include "codec/slot.h"
-#include "exec/run/key_walk.h"
-#include "exec/run/run.h"
-#include "exec/run/shards.h"
+#include "base/util/mem.h"
+#include "base/codec/slot.h"
+#include "exec/task/key_walk.h"
+#include "exec/task/run.h"
+#include "exec/task/shards.h"
 #include "exec/state/state.h"
-#include "placement/router.h"
+#include "router/slots/router.h"
 
 enum { STATS_SLICE = 4096 };
 

@@ -1,12 +1,12 @@
 /* CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT. K rows are sorted by slot first, so the rows of a slot
  * form one range. */
-#include "codec/slot.h"
-#include "exec/run/key_walk.h"
-#include "exec/run/run.h"
-#include "exec/run/shards.h"
+#include "base/codec/slot.h"
+#include "exec/task/key_walk.h"
+#include "exec/task/run.h"
+#include "exec/task/shards.h"
 #include "exec/state/leader.h"
 #include "exec/state/state.h"
-#include "placement/router.h"
+#include "router/slots/router.h"
 
 enum { SLOT_SLICE = 4096 };
 

@@ -1,7 +1,7 @@
 /* Command tables of the commands that exec implements. An empty element ends each table. */
 #pragma once
 
-#include "commands/command.h"
+#include "commands/core/command.h"
 
 extern const struct command exec_keys_commands[];
 extern const struct command exec_flush_commands[];

@@ -1,12 +1,12 @@
 #include "exec/commands/upstream_piece.h"
 
-#include "commands/call.h"
-#include "rdb/value.h"
-#include "types/hash/hash.h"
-#include "types/list/list.h"
-#include "types/set/set.h"
-#include "types/stream/stream.h"
-#include "types/zset/zset.h"
+#include "commands/core/call.h"
+#include "data/rdb/value.h"
+#include "data/hash/hash.h"
+#include "data/list/list.h"
+#include "data/set/set.h"
+#include "data/stream/stream.h"
+#include "data/zset/zset.h"
 
 static void add_list(struct edit *edit, const struct value *piece)
 {

@@ -3,11 +3,11 @@
 
 #include <stdio.h>
 
-#include "base/mutants.h"
-#include "codec/fields.h"
+#include "base/util/mutants.h"
+#include "base/codec/fields.h"
 #include "exec/coordinator/txn.h"
-#include "exec/run/suspend.h"
-#include "exec/run/undo.h"
+#include "exec/task/suspend.h"
+#include "exec/task/undo.h"
 #include "exec/state/entry.h"
 
 enum {

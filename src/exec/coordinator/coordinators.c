@@ -2,12 +2,12 @@
  * whose parts cannot answer any more. */
 #include "exec/coordinator/coordinators.h"
 
-#include "base/hash.h"
-#include "base/mem.h"
-#include "base/mutants.h"
-#include "codec/fields.h"
+#include "base/util/hash.h"
+#include "base/util/mem.h"
+#include "base/util/mutants.h"
+#include "base/codec/fields.h"
 #include "exec/coordinator/txn.h"
-#include "forward/report.h"
+#include "router/forward/report.h"
 
 /* So many transactions keep their memory for later requests, without the buffers that are larger
  * than KEPT_SIZE_MAX. */
@@ -121,8 +121,8 @@ static bool is_lost(const struct coordinators *coordinators, uint32_t shard,
     return leader.node == lost_node || leader.node != now.node || leader.term != now.term;
 }
 
-/* A vote stays valid: the part is prepared, or its reads are confirmed. But its waiters are gone.
- */
+/* A vote stays valid: the part is prepared, or its reads are confirmed. But its waiters are
+ * gone. */
 static void check_participants(struct txn *txn, uint64_t lost_node)
 {
     for (uint32_t i = 0; i < txn->count && txn->stage != TXN_IDLE; i++) {

@@ -3,8 +3,8 @@
  * request. */
 #pragma once
 
-#include "base/histogram.h"
-#include "exec/part/parts.h"
+#include "base/util/histogram.h"
+#include "exec/participant/parts.h"
 
 struct coordinators;
 

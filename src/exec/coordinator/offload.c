@@ -1,9 +1,9 @@
 /* Long work of a rule on a helper thread. It uses only memory of the transaction, so unlike
- * exec/run/offload.h it needs no shard, and the fiber always waits for its end. */
+ * exec/task/offload.h it needs no shard, and the fiber always waits for its end. */
 #include "exec/coordinator/txn.h"
-#include "exec/run/suspend.h"
+#include "exec/task/suspend.h"
 #include "exec/state/queue.h"
-#include "os/crash.h"
+#include "base/os/crash.h"
 
 /* On the stack of the fiber, which is not freed before the workers have ended. */
 struct txn_job {

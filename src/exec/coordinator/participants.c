@@ -1,9 +1,9 @@
 /* What all stages of an attempt use: its participants, the messages to them, the wait for their
  * answers, the abort, and the memory of the results. */
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "exec/coordinator/txn.h"
-#include "exec/run/suspend.h"
-#include "exec/run/undo.h"
+#include "exec/task/suspend.h"
+#include "exec/task/undo.h"
 #include "exec/state/queue.h"
 
 enum { CHUNK_SIZE = 8192, PARTICIPANTS_START = 4, BUSY_PERIOD_US = 20000 };

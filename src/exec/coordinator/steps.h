@@ -1,4 +1,4 @@
-/* What the rules for commands over several shards (exec/spread/) use of their transaction. All
+/* What the rules for commands over several shards (exec/multikey/) use of their transaction. All
  * functions are called on the fiber of the coordinator, which holds no shard.
  *
  * The call of the command has its arguments, database, time, reply and block state, but no keys.
@@ -7,8 +7,8 @@
  * coordinator discards the reply, and runs the whole request again. */
 #pragma once
 
-#include "commands/call.h"
-#include "txn/message.h"
+#include "commands/core/call.h"
+#include "exec/txn/message.h"
 
 struct exec;
 struct txn;

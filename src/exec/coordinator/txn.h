@@ -1,12 +1,12 @@
 /* The state of the coordinators, which only the files of this folder use. */
 #pragma once
 
-#include "base/hash_index.h"
+#include "base/util/hash_index.h"
 #include "exec/coordinator/attempts.h"
 #include "exec/coordinator/coordinators.h"
 #include "exec/coordinator/steps.h"
-#include "exec/run/run.h"
-#include "txn/wire.h"
+#include "exec/task/run.h"
+#include "exec/txn/wire.h"
 
 /* The leader of a shard, as this node sees it. */
 struct leader_view {

@@ -1,12 +1,12 @@
 #include "exec/load/bulk_load.h"
 
-#include "base/mem.h"
-#include "commands/call_run.h"
+#include "base/util/mem.h"
+#include "commands/core/call_run.h"
 #include "exec/state/leader.h"
 #include "exec/state/locking.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
-#include "keyspace/hot_pages.h"
+#include "data/keyspace/hot_pages.h"
 
 struct bulk_command {
     struct queued queued;

@@ -1,15 +1,15 @@
 #include "exec/load/load.h"
 
-#include "base/mem.h"
-#include "codec/row_key.h"
+#include "base/util/mem.h"
+#include "base/codec/row_key.h"
 #include "exec/load/load_internal.h"
 #include "exec/state/counters.h"
 #include "exec/state/loan.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
-#include "keyspace/head_row.h"
-#include "keyspace/hot_pages.h"
-#include "types/all/types.h"
+#include "data/keyspace/head_row.h"
+#include "data/keyspace/hot_pages.h"
+#include "data/registry/types.h"
 
 enum {
     /* The loop collects up to this many rows from each of the two row buffers for a slice. */
@@ -334,8 +334,8 @@ void exec_abandon_loads(struct exec_shard *es, const struct keyspace *keyspace)
 
 /* ---- reading from LevelDB ---- */
 
-/* Puts the load on the list of deferred loads. exec_start_deferred_loads starts it in a later turn.
- */
+/* Puts the load on the list of deferred loads. exec_start_deferred_loads starts it in a later
+ * turn. */
 static void defer_load(struct load *load)
 {
     ASSERT(!load->is_running && !load->is_finished);

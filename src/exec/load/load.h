@@ -13,9 +13,9 @@
  * pages. The next load of this head reads the whole string. */
 #pragma once
 
-#include "base/hash_index.h"
+#include "base/util/hash_index.h"
 #include "exec/state/state.h"
-#include "keyspace/hot.h"
+#include "data/keyspace/hot.h"
 
 struct load;
 struct page_read;

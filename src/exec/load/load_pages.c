@@ -1,8 +1,8 @@
 /* The loads of paged values: the load of one page, and the wait for a page index. See load.h. */
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "exec/load/load_internal.h"
 #include "exec/state/counters.h"
-#include "keyspace/hot_pages.h"
+#include "data/keyspace/hot_pages.h"
 
 /* ---- pages ---- */
 

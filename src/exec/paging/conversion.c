@@ -3,9 +3,9 @@
 #include "exec/load/load.h"
 #include "exec/state/counters.h"
 #include "exec/state/entry.h"
-#include "keyspace/hot_pages.h"
-#include "types/all/types.h"
-#include "types/paged/builder.h"
+#include "data/keyspace/hot_pages.h"
+#include "data/registry/types.h"
+#include "data/paged/builder.h"
 
 enum {
     /* The loop processes such a slice in about a millisecond. */

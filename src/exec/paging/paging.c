@@ -1,12 +1,12 @@
 #include "exec/paging/paging.h"
 
-#include "base/mem.h"
-#include "base/version.h"
-#include "commands/call_run.h"
+#include "base/util/mem.h"
+#include "base/util/version.h"
+#include "commands/core/call_run.h"
 #include "exec/paging/conversion.h"
 #include "exec/paging/search.h"
-#include "exec/records/following.h"
-#include "keyspace/hot_pages.h"
+#include "exec/catalog/following.h"
+#include "data/keyspace/hot_pages.h"
 
 enum {
     /* A smaller value is loaded in about a millisecond, and never gets an index by its size. */

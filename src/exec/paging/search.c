@@ -1,8 +1,8 @@
 #include "exec/paging/search.h"
 
-#include "codec/row_key.h"
-#include "keyspace/head_row.h"
-#include "keyspace/hot_pages.h"
+#include "base/codec/row_key.h"
+#include "data/keyspace/head_row.h"
+#include "data/keyspace/hot_pages.h"
 
 enum {
     /* One slice in each review makes 50,000 rows in a second: a few percent of a processor. */

@@ -3,7 +3,7 @@
  * smaller values than before should be paged. */
 #pragma once
 
-#include "exec/scan/row_scan.h"
+#include "exec/load/row_scan.h"
 
 struct paging_search {
     struct row_scan rows;

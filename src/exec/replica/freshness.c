@@ -1,7 +1,7 @@
 #include "exec/replica/freshness.h"
 
-#include "base/mem.h"
-#include "base/mutants.h"
+#include "base/util/mem.h"
+#include "base/util/mutants.h"
 #include "exec/state/state.h"
 
 enum {

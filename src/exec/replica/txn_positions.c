@@ -1,6 +1,6 @@
 #include "exec/replica/txn_positions.h"
 
-#include "codec/txn_history.h"
+#include "base/codec/txn_history.h"
 #include "exec/replica/freshness.h"
 #include "exec/state/events.h"
 #include "exec/state/state.h"

@@ -13,8 +13,8 @@
  *     applies. All its parts are locked or complete by then, so no later read shows older data. */
 #pragma once
 
-#include "base/assert.h"
-#include "base/bytes.h"
+#include "base/util/assert.h"
+#include "base/util/bytes.h"
 
 struct exec;
 struct exec_shard;

@@ -2,17 +2,17 @@
 
 #include <stdio.h>
 
-#include "base/mutants.h"
+#include "base/util/mutants.h"
 #include "exec/background/evict.h"
 #include "exec/background/own_request.h"
 #include "exec/load/load.h"
-#include "exec/records/following.h"
+#include "exec/catalog/following.h"
 #include "exec/replica/freshness.h"
 #include "exec/request/route.h"
-#include "exec/run/run.h"
+#include "exec/task/run.h"
 #include "exec/state/leader.h"
 #include "exec/state/state.h"
-#include "placement/router.h"
+#include "router/slots/router.h"
 
 /* ---- creating a struct admission ---- */
 
@@ -68,7 +68,7 @@ static struct admission redirect_request(struct request *request, struct exec_re
 }
 
 /* Returns whether requests for the shard wait here for the result of an election. If the server
- * forwards requests, they wait in forward/ instead. */
+ * forwards requests, they wait in router/forward/ instead. */
 static bool waits_here_for_leader(const struct exec_shard *es)
 {
     return !es->exec->has_forwarding && exec_waits_for_leader(es);
@@ -316,7 +316,8 @@ static struct admission admit_replica_read(struct exec_shard *es, struct request
 }
 
 /* A request that only reports its timeout uses no key. But ONCE stores this reply, and a shard must
- * have no changes in memory while a whole part is prepared or finished (exec/part/README.md). */
+ * have no changes in memory while a whole part is prepared or finished
+ * (exec/participant/README.md). */
 static bool must_pass_locks(const struct exec_shard *es, const struct request *request)
 {
     return request->step == NULL && (!exec_only_reports_timeout(request) ||

@@ -1,11 +1,11 @@
 /* Which shards a command for the whole database needs, if each of them executes it separately. The
  * home of a client and the coordinator of a transaction follow the same plan. */
-#include "base/number.h"
-#include "codec/slot.h"
-#include "commands/collection.h"
+#include "base/util/number.h"
+#include "base/codec/slot.h"
+#include "commands/core/collection.h"
 #include "exec/state/state.h"
-#include "placement/gather.h"
-#include "placement/router.h"
+#include "router/slots/gather.h"
+#include "router/slots/router.h"
 
 static void plan_one_shard(struct gather_plan *plan, uint32_t shard)
 {

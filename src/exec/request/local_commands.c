@@ -1,10 +1,10 @@
 #include "exec/request/local_commands.h"
 
-#include "commands/call_run.h"
-#include "commands/hello.h"
+#include "commands/core/call_run.h"
+#include "commands/core/hello.h"
 #include "exec/coordinator/attempts.h"
-#include "exec/run/reports.h"
-#include "exec/run/undo.h"
+#include "exec/task/reports.h"
+#include "exec/task/undo.h"
 
 struct deferred_command {
     const struct queued *queued;
@@ -83,8 +83,8 @@ static void run_command(struct run *run, const struct deferred_command *command,
     exec_complete_report(run, report_at, queued->argv, &outcome);
 }
 
-/* The permissions were checked when the commands were deferred, and change only by AUTH or HELLO.
- */
+/* The permissions were checked when the commands were deferred, and change only by AUTH or
+ * HELLO. */
 static void run_commands(struct run *run, const struct deferred_command *commands, size_t count)
 {
     const struct exec_callbacks *callbacks = &run->exec->callbacks;

@@ -8,7 +8,7 @@
  *   - The effects of SELECT and PUBLISH end with the attempt. */
 #pragma once
 
-#include "exec/run/run.h"
+#include "exec/task/run.h"
 
 /* The deferred commands of one attempt. All zero is valid. */
 struct deferred_commands {

@@ -1,6 +1,6 @@
 #include "exec/request/move_driver.h"
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "commands/sqs/tasks.h"
 #include "exec/request/queue_job.h"
 #include "exec/state/leader.h"

@@ -1,24 +1,24 @@
 #include "exec/request/over_shards.h"
 
-#include "codec/changes/change_writer.h"
-#include "commands/call_run.h"
+#include "base/codec/change_writer.h"
+#include "commands/core/call_run.h"
 #include "exec/coordinator/attempts.h"
 #include "exec/coordinator/coordinators.h"
-#include "exec/part/upstream_position.h"
-#include "exec/records/following.h"
+#include "exec/participant/upstream_position.h"
+#include "exec/catalog/following.h"
 #include "exec/request/once.h"
 #include "exec/request/prepare.h"
 #include "exec/request/transaction.h"
 #include "exec/request/watched_keys.h"
-#include "exec/run/reports.h"
-#include "exec/run/suspend.h"
-#include "exec/run/undo.h"
-#include "exec/spread/queues.h"
-#include "exec/spread/spread.h"
+#include "exec/task/reports.h"
+#include "exec/task/suspend.h"
+#include "exec/task/undo.h"
+#include "exec/multikey/queues.h"
+#include "exec/multikey/spread.h"
 #include "exec/state/events.h"
 #include "exec/state/queue.h"
-#include "forward/report.h"
-#include "placement/gather.h"
+#include "router/forward/report.h"
+#include "router/slots/gather.h"
 
 /* A round of queued commands ends at this size, because each round copies its commands. */
 enum { ROUND_SIZE_MAX = 4 << 20 };
@@ -302,7 +302,7 @@ static void execute_request(struct run *run, struct deferred_commands *deferred)
 }
 
 /* The events and messages of a request without a decision also need the first shard. So does a
- * message that has no subscriber on this node, because it is an effect (exec/run/outcome.c). */
+ * message that has no subscriber on this node, because it is an effect (exec/task/outcome.c). */
 static bool commit_attempt(struct run *run, const struct once_reply *once)
 {
     struct txn *txn = exec_txn_of_run(run);

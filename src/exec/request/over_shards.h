@@ -2,7 +2,7 @@
  * and how each of its commands reaches the parts. */
 #pragma once
 
-#include "exec/run/run.h"
+#include "exec/task/run.h"
 
 /* Starts the run of an admitted request at the leader of its first shard. */
 enum exec_result exec_begin_over_shards(struct exec_shard *first, struct request *request);

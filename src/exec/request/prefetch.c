@@ -1,11 +1,11 @@
 /* Fetches keys from memory or from the disk before their requests are executed
  * (server/request/lookup.h). */
-#include "codec/slot.h"
-#include "commands/call_run.h"
+#include "base/codec/slot.h"
+#include "commands/core/call_run.h"
 #include "exec/load/load.h"
 #include "exec/state/state.h"
-#include "placement/router.h"
-#include "types/all/types.h"
+#include "router/slots/router.h"
+#include "data/registry/types.h"
 
 enum { CACHE_LINE_SIZE = 64 };
 

@@ -1,4 +1,4 @@
-/* One operation on queues (commands/queue/remote.h) as a request without a client. The leader of
+/* One operation on queues (commands/sqs/remote.h) as a request without a client. The leader of
  * the first shard runs it, as a transaction if its key is in another shard.
  *
  *   IDLE --> RUNNING --> GATED --> IDLE

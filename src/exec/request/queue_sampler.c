@@ -4,12 +4,12 @@
 
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "commands/sqs/overview.h"
 #include "exec/request/queue_job.h"
 #include "exec/state/leader.h"
 #include "exec/state/state.h"
-#include "metrics/metrics.h"
+#include "base/metrics/metrics.h"
 
 enum {
     SAMPLED_QUEUES_MAX = 1000, /* limits the number of series */

@@ -17,8 +17,8 @@
 
 #include "exec/replica/freshness.h"
 #include "exec/request/dispatch.h"
-#include "exec/run/run.h"
-#include "exec/run/suspend.h"
+#include "exec/task/run.h"
+#include "exec/task/suspend.h"
 #include "exec/state/state.h"
 
 enum { DEFERRED_SIZE_MAX = 32 << 20 };

@@ -1,16 +1,16 @@
 #include "exec/request/route.h"
 
-#include "codec/slot.h"
-#include "codec/txn_rows.h"
-#include "exec/records/following.h"
-#include "exec/records/functions.h"
-#include "exec/records/stored_scripts.h"
+#include "base/codec/slot.h"
+#include "base/codec/txn_rows.h"
+#include "exec/catalog/following.h"
+#include "exec/catalog/functions.h"
+#include "exec/catalog/stored_scripts.h"
 #include "exec/request/watched_keys.h"
-#include "exec/spread/spread.h"
+#include "exec/multikey/spread.h"
 #include "exec/state/state.h"
-#include "keyspace/signals/watch.h"
-#include "placement/router.h"
-#include "script/engine.h"
+#include "data/keyspace/watch.h"
+#include "router/slots/router.h"
+#include "commands/lua/engine.h"
 
 /* ---- requests that only read ---- */
 

@@ -1,9 +1,9 @@
 #include "exec/request/watched_keys.h"
 
-#include "base/endian.h"
-#include "base/mutants.h"
+#include "base/util/endian.h"
+#include "base/util/mutants.h"
 #include "exec/coordinator/attempts.h"
-#include "keyspace/signals/watch.h"
+#include "data/keyspace/watch.h"
 
 enum { NAME_SIZE = sizeof(uint64_t) };
 

@@ -5,7 +5,7 @@
  * missing watch counts as a change: the leader or the link to it has changed since WATCH. */
 #pragma once
 
-#include "exec/run/run.h"
+#include "exec/task/run.h"
 
 /* Returns whether EXEC must fail. A key that has expired but is not deleted yet counts as changed.
  * May suspend a coordinator, and also returns true if its attempt has ended. */

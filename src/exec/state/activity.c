@@ -1,7 +1,7 @@
 /* Begins and ends the visits of shards, sets their time, and keeps the sizes of the quiet ones. */
 #include "exec/state/activity.h"
 
-#include "base/mutants.h"
+#include "base/util/mutants.h"
 #include "exec/state/state.h"
 
 void exec_count_turn(struct exec *exec)

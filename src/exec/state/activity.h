@@ -1,5 +1,5 @@
-/* The part of exec in the agenda (shard/agenda.h). A turn visits only the active shards, so the
- * time and the lease of a quiet shard are old. exec_activate (state.h) renews them.
+/* The part of exec in the agenda (raft/group/agenda.h). A turn visits only the active shards, so
+ * the time and the lease of a quiet shard are old. exec_activate (state.h) renews them.
  *
  * Admitting a request, queuing it, locking a shard for a run, opening an entry, loading a key and
  * completing a row scan all activate the shard. Other code that changes a shard must call

@@ -1,9 +1,9 @@
 #include "exec/state/block.h"
 
-#include "base/hash.h"
-#include "base/mem.h"
-#include "base/mutants.h"
-#include "codec/slot.h"
+#include "base/util/hash.h"
+#include "base/util/mem.h"
+#include "base/util/mutants.h"
+#include "base/codec/slot.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
 

@@ -1,11 +1,11 @@
 /* Commands that wait until a key changes, such as BLPOP.
  *
  * If such a command finds no data, its request is blocked: it enters the queues of its keys. The
- * request runs again from its beginning when a change wakes it (keyspace/signals/waiters.h), when
+ * request runs again from its beginning when a change wakes it (data/keyspace/waiters.h), when
  * its timeout ends, or when another client sends CLIENT UNBLOCK. */
 #pragma once
 
-#include "base/hash_index.h"
+#include "base/util/hash_index.h"
 #include "exec/exec.h"
 
 struct exec_shard;

@@ -1,10 +1,10 @@
 /* The switch of the change stream. The data of its record is version:le64 until_us:le64. */
 #include "exec/state/change_stream.h"
 
-#include "base/endian.h"
+#include "base/util/endian.h"
 #include "exec/state/state.h"
-#include "keyspace/hot_held.h"
-#include "keyspace/records/records.h"
+#include "data/keyspace/hot_held.h"
+#include "data/keyspace/records.h"
 
 enum { RECORD_SIZE = 16 };
 

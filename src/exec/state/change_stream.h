@@ -1,5 +1,5 @@
 /* The switch of the change stream. While the stream is on, the leaders add a C row to each entry
- * (codec/changes/changes.h), also to an empty one.
+ * (base/codec/changes.h), also to an empty one.
  *
  * The stream is on until a time of the log. The leader of each shard stores this time as a record
  * of its own shard (RECORD_CHANGE_STREAM). So a new leader continues the stream without a gap, even

@@ -2,9 +2,9 @@
  * statement that increments it through counters_of. */
 #pragma once
 
-#include "commands/call_run.h"
+#include "commands/core/call_run.h"
 #include "exec/state/state.h"
-#include "forward/report.h"
+#include "router/forward/report.h"
 
 static inline struct exec_counters *counters_of(struct exec *exec)
 {

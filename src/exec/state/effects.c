@@ -1,10 +1,10 @@
 #include "exec/state/effects.h"
 
-#include "base/mutants.h"
+#include "base/util/mutants.h"
 #include "exec/state/entry.h"
 #include "exec/state/state.h"
-#include "forward/effect.h"
-#include "forward/report.h"
+#include "router/forward/effect.h"
+#include "router/forward/report.h"
 
 _Static_assert((int)REPORT_POSITIONS_MAX >= (int)EXEC_SHARDS_MAX, "a request may use all shards");
 

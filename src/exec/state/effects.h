@@ -1,4 +1,4 @@
-/* Records the effects of forwarded requests in the log (forward/home.h explains why). */
+/* Records the effects of forwarded requests in the log (router/forward/home.h explains why). */
 #pragma once
 
 #include "exec/state/request.h"
@@ -28,7 +28,7 @@ struct effect_facts {
 };
 
 /* To be called before a forwarded request is executed on the shard, which no run holds. Prepares
- * what its home wishes (forward/report.h). */
+ * what its home wishes (router/forward/report.h). */
 void exec_begin_forwarded(struct exec_shard *es, const struct request *request);
 
 /* Completes the positions in the report of a forwarded request, whose reply waits for these gates,

@@ -1,11 +1,11 @@
 #include "exec/state/entry.h"
 
-#include "base/endian.h"
-#include "base/mutants.h"
-#include "codec/changes/changes.h"
-#include "codec/txn_history.h"
+#include "base/util/endian.h"
+#include "base/util/mutants.h"
+#include "base/codec/changes.h"
+#include "base/codec/txn_history.h"
 #include "exec/state/state.h"
-#include "keyspace/hot_held.h"
+#include "data/keyspace/hot_held.h"
 
 enum { EFFECTS_KEPT_MAX = 64 << 10 }; /* a larger buffer is freed when the entry closes */
 

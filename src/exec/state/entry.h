@@ -27,8 +27,8 @@ void exec_encode_entry(struct exec_shard *es, struct hot *hot, struct buf *paylo
 void exec_propose_entry(struct exec_shard *es, struct buf *payload);
 
 /* Closes the open entry and proposes it to Raft. An entry without content is discarded. Does
- * nothing if no entry is open. While a part collects changes (keyspace/hot_held.h), only those of
- * other requests are proposed, and an entry is open afterwards. */
+ * nothing if no entry is open. While a part collects changes (data/keyspace/hot_held.h), only those
+ * of other requests are proposed, and an entry is open afterwards. */
 void exec_close_entry(struct exec_shard *es);
 
 /* Does the same if the open entry has reached EXEC_ENTRY_CLOSE_SIZE. */

@@ -6,7 +6,7 @@
  * it is not known before its end for which entry they must wait, and whether the run is aborted. */
 #pragma once
 
-#include "base/buf.h"
+#include "base/util/buf.h"
 
 struct entry;
 struct exec;
@@ -35,8 +35,8 @@ void exec_store_event(struct request *request, int database, struct bytes name, 
 /* Collects new events of the shard in the result of the request, until a call with NULL. */
 void exec_hold_events(struct exec_shard *es, struct request *request);
 
-/* Returns the log index at which all queued events and messages are published; 0: there are none.
- */
+/* Returns the log index at which all queued events and messages are published; 0: there are
+ * none. */
 uint64_t exec_gate_of_queued_events(const struct exec_shard *es);
 
 /* Returns the log index for an event or message that belongs to no change; 0: it need not wait. */

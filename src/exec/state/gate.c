@@ -1,6 +1,6 @@
 #include "exec/state/gate.h"
 
-#include "base/mutants.h"
+#include "base/util/mutants.h"
 #include "exec/state/entry.h"
 #include "exec/state/state.h"
 

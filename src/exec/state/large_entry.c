@@ -1,6 +1,6 @@
 #include "exec/state/large_entry.h"
 
-#include "base/mutants.h"
+#include "base/util/mutants.h"
 #include "exec/state/events.h"
 #include "exec/state/state.h"
 

@@ -9,7 +9,7 @@
  * other entry is applied. The reply to the command is sent when the rows are applied. */
 #pragma once
 
-#include "base/buf.h"
+#include "base/util/buf.h"
 
 struct entry;
 struct exec_shard;

@@ -2,11 +2,11 @@
 
 #include <string.h>
 
-#include "base/mutants.h"
-#include "codec/slot.h"
+#include "base/util/mutants.h"
+#include "base/codec/slot.h"
 #include "exec/state/events.h"
 #include "exec/state/state.h"
-#include "placement/router.h"
+#include "router/slots/router.h"
 
 /* Requests wait this long for a new leader, unless forward-timeout is shorter. With the default
  * election-timeout, an election takes one or two seconds. */

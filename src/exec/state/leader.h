@@ -1,6 +1,6 @@
 /* Which node leads a shard, as far as this node knows, and whether this node may act as its leader:
- * for changes, and for reads (L9). state.h has exec_leads, which returns whether this node leads.
- */
+ * for changes, and for reads (L9). state.h has exec_leads, which returns whether this node
+ * leads. */
 #pragma once
 
 #include "exec/exec.h"

@@ -1,10 +1,10 @@
 #include "exec/state/loan.h"
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "exec/state/entry.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
-#include "keyspace/hot_pages.h"
+#include "data/keyspace/hot_pages.h"
 
 struct held_job {
     struct job *job;

@@ -10,7 +10,7 @@
 #pragma once
 
 #include "exec/state/state.h"
-#include "keyspace/paging/paged_values.h"
+#include "data/keyspace/paged_values.h"
 
 /* Submits the job of the request, whose run holds the shard, to the readers. The `done` function of
  * the job must call exec_end_loan. REQUIRES: the job queue has room. */

@@ -1,11 +1,11 @@
 #include "exec/state/locking.h"
 
-#include "base/mem.h"
-#include "base/mutants.h"
-#include "base/version.h"
+#include "base/util/mem.h"
+#include "base/util/mutants.h"
+#include "base/util/version.h"
 #include "exec/state/block.h"
 #include "exec/state/state.h"
-#include "keyspace/signals/watch.h"
+#include "data/keyspace/watch.h"
 
 enum {
     WAIT_US = 5000000, /* the default of exec_limits.outcome_wait_us */

@@ -1,4 +1,4 @@
-/* The locks of each shard (txn/locks.h), and the requests that wait for them.
+/* The locks of each shard (exec/txn/locks.h), and the requests that wait for them.
  *
  * The parts of transactions hold locks. A request of one shard takes none, because it runs at once
  * or holds its shard: it only waits until no part locks its keys. On a follower, the locks are
@@ -10,7 +10,7 @@
 #pragma once
 
 #include "exec/exec.h"
-#include "txn/locks.h"
+#include "exec/txn/locks.h"
 
 struct exec_shard;
 
@@ -34,8 +34,8 @@ struct shard_locks {
     struct locks *table;
     bool is_used;         /* Somebody holds or awaits a lock. */
     struct list prepared; /* struct lock_user, by ticket */
-    /* The oldest transaction that has succeeded here since exec_wake_late_lock_users last looked.
-     */
+    /* The oldest transaction that has succeeded here since exec_wake_late_lock_users last
+     * looked. */
     bool has_progress;
     struct txn_age progress;
 };
@@ -62,7 +62,7 @@ void exec_append_locks(struct buf *out, const struct queued *command, bool is_ex
 
 void lock_user_init(struct lock_user *user, struct exec_shard *es, struct txn_age age);
 
-/* These functions are those of txn/locks.h, and also wake the requests that may continue. */
+/* These functions are those of exec/txn/locks.h, and also wake the requests that may continue. */
 MUST_USE enum lock_verdict exec_acquire_locks(struct lock_user *user,
                                               const struct lock_request *request,
                                               struct txn_lock *conflict);

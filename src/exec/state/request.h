@@ -5,10 +5,10 @@
  *   struct request_wait     only exec uses it, while the request waits */
 #pragma once
 
-#include "base/list.h"
-#include "codec/resp/resp_reply.h"
-#include "commands/call.h"
-#include "keyspace/signals/waiters.h"
+#include "base/util/list.h"
+#include "base/resp/resp_reply.h"
+#include "commands/core/call.h"
+#include "data/keyspace/waiters.h"
 
 struct exec;
 struct lock_user;
@@ -142,8 +142,8 @@ struct exec_redirect {
     const char *leader;
 };
 
-/* Where a request comes from that another node has forwarded (forward/home.h). Plain data: the
- * caller fills it in. */
+/* Where a request comes from that another node has forwarded (router/forward/home.h). Plain data:
+ * the caller fills it in. */
 struct exec_origin {
     uint64_t home, incarnation; /* the node that the client is connected to, and its process */
     uint64_t number;            /* number of the request at this node */
@@ -154,19 +154,19 @@ struct exec_origin {
     uint64_t watch_name; /* for WATCH with only_shard: the name of the client's watch_set */
     /* Rows that the log entry with the effect of the request must contain as well. */
     struct bytes earlier;
-    /* The home needs to know when the request is being executed (forward/notice.h). */
+    /* The home needs to know when the request is being executed (router/forward/notice.h). */
     bool is_suspect;
-    struct report_writer *report; /* collects what the request does (forward/report.h) */
+    struct report_writer *report; /* collects what the request does (router/forward/report.h) */
 };
 
-/* A key of a request, with its position in the order of K rows (keyspace/hot.h). Plain data:
+/* A key of a request, with its position in the order of K rows (data/keyspace/hot.h). Plain data:
  * exec_prefetch_table fills it in. */
 struct exec_hashed_key {
     struct bytes key; /* data NULL: no key was hashed */
     uint64_t order;
 };
 
-/* Describes a request that is a step of a transaction (exec/part/step.h). Plain data. */
+/* Describes a request that is a step of a transaction (exec/participant/step.h). Plain data. */
 struct request_step {
     uint32_t shard;
     bool is_whole;          /* Its part locks the whole shard. */
@@ -194,11 +194,11 @@ struct request_result {
     /* The request has occupied this node for too long, so no other node may execute it. Also valid
      * while the request waits. Only request_clear_result resets this field. */
     bool is_culprit;
-    /* The transaction or script was ended and has had no effect (exec/run/undo.h). The caller must
+    /* The transaction or script was ended and has had no effect (exec/task/undo.h). The caller must
      * not execute it again. */
     bool is_undone;
-    /* The log entry with the effect of a forwarded request contains origin.earlier and the reply.
-     */
+    /* The log entry with the effect of a forwarded request contains origin.earlier and the
+     * reply. */
     bool is_recorded;
     uint64_t changes; /* number of changed keys */
     uint64_t busy_us; /* time that the loop spent on the request, without its waits */

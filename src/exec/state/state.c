@@ -1,14 +1,14 @@
 #include "exec/state/state.h"
 
-#include "base/mem.h"
-#include "base/version.h"
-#include "codec/slot.h"
+#include "base/util/mem.h"
+#include "base/util/version.h"
+#include "base/codec/slot.h"
 #include "exec/state/effects.h"
 #include "exec/state/events.h"
 #include "exec/state/large_entry.h"
 #include "exec/state/loan.h"
 #include "exec/state/queue.h"
-#include "placement/router.h"
+#include "router/slots/router.h"
 
 static void init_shard(struct exec *exec, const struct exec_options *options, uint32_t id)
 {

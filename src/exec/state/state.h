@@ -2,9 +2,9 @@
  * with its header. The higher layers keep their state behind the pointers in struct exec_parts. */
 #pragma once
 
-#include "base/histogram.h"
-#include "base/log.h"
-#include "base/prng.h"
+#include "base/util/histogram.h"
+#include "base/util/log.h"
+#include "base/util/prng.h"
 #include "exec/executor.h"
 #include "exec/state/activity.h"
 #include "exec/state/block.h"
@@ -16,8 +16,8 @@
 #include "exec/state/leader.h"
 #include "exec/state/locking.h"
 #include "exec/state/queue.h"
-#include "placement/router.h"
-#include "shard/agenda.h"
+#include "router/slots/router.h"
+#include "raft/group/agenda.h"
 
 enum { EXEC_SHARDS_MAX = SHARD_SET_MAX }; /* maximum of the directive `shards` */
 
@@ -25,8 +25,8 @@ struct exec_shard {
     struct exec *exec;
     struct shard *shard;
     uint32_t id;
-    /* NULL while a helper thread uses the hot memory (loan.h). So each use by mistake is noticed.
-     */
+    /* NULL while a helper thread uses the hot memory (loan.h). So each use by mistake is
+     * noticed. */
     struct hot *hot;
     struct loan *loan; /* NULL: the event loop may use the hot memory */
     /* Parts of the hot memory that only the event loop uses, even while it is lent. */
@@ -73,7 +73,7 @@ struct exec_parts {
     struct functions *functions;           /* records/functions.h */
     struct stored_scripts *stored_scripts; /* records/stored_scripts.h */
     struct record_owner *record_owner;     /* records/owner.h */
-    struct txn_wire *txn_wire;             /* txn/wire.h */
+    struct txn_wire *txn_wire;             /* exec/txn/wire.h */
     struct coordinators *coordinators;     /* coordinator/coordinators.h */
     struct parts *txn_parts;               /* part/parts.h */
     struct remote_waiters *remote_waiters; /* part/remote_waiters.h */

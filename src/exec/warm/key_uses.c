@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "forward/read_sample.h"
+#include "router/forward/read_sample.h"
 
 enum {
     STEP_OBJECTS = 32,

@@ -1,8 +1,8 @@
-/* Lists the keys in memory with their last uses (forward/read_sample.h), in passes over the tables
- * of a shard. The objects record their uses anyway, so commands pay nothing for this. */
+/* Lists the keys in memory with their last uses (router/forward/read_sample.h), in passes over the
+ * tables of a shard. The objects record their uses anyway, so commands pay nothing for this. */
 #pragma once
 
-#include "keyspace/hot.h"
+#include "data/keyspace/hot.h"
 
 enum {
     KEY_USES_SLICE_OBJECTS = 4096, /* a slice examines about this many objects */

@@ -1,10 +1,10 @@
 #include "exec/warm/leader_uses.h"
 
-#include "base/mem.h"
-#include "codec/fields.h"
+#include "base/util/mem.h"
+#include "base/codec/fields.h"
 #include "exec/background/background.h"
 #include "exec/warm/key_uses.h"
-#include "forward/read_sample.h"
+#include "router/forward/read_sample.h"
 
 enum {
     PASS_PAUSE_US = 1000 * 1000,  /* between two passes of a shard, and after a failed request */

@@ -1,13 +1,13 @@
 /* A follower requests the keys that its leader has in memory, slice by slice, and passes them to
  * the preloader. The first pass lists all keys, and later ones only those that were used since the
- * pass before. net/PEER.md has the messages.
+ * pass before. base/net/PEER.md has the messages.
  *
  * The follower has all state, and requests a slice only when it has loaded the last one. So a slow
  * follower needs no queue, and one that joins late needs no special case. */
 #pragma once
 
 #include "exec/warm/preloader.h"
-#include "rpc/rpc.h"
+#include "raft/rpc/rpc.h"
 
 struct leader_uses;
 

@@ -2,12 +2,12 @@
 
 #include <stdlib.h>
 
-#include "base/mem.h"
-#include "codec/slot.h"
+#include "base/util/mem.h"
+#include "base/codec/slot.h"
 #include "exec/background/memory.h"
 #include "exec/load/load.h"
 #include "exec/warm/key_uses.h"
-#include "forward/read_sample.h"
+#include "router/forward/read_sample.h"
 
 enum {
     /* No load starts while this many reads are in progress, including those for clients. */

@@ -1,6 +1,6 @@
-/* Loads the keys of a list of uses (forward/read_sample.h) in the background, and gives their
- * objects the recency and frequency of the list. It works on one list at a time, and begins with
- * its most valuable keys.
+/* Loads the keys of a list of uses (router/forward/read_sample.h) in the background, and gives
+ * their objects the recency and frequency of the list. It works on one list at a time, and begins
+ * with its most valuable keys.
  *
  * The loads are those of exec/load/load.h, so no list can break L7. The head of a key is loaded
  * first, because only the head shows whether the value fits into memory. */

@@ -1,10 +1,10 @@
 #include "exec/warm/saved_uses.h"
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "exec/background/background.h"
 #include "exec/warm/key_uses.h"
 #include "exec/warm/uses_file.h"
-#include "forward/read_sample.h"
+#include "router/forward/read_sample.h"
 
 enum {
     FILE_SIZE_MAX = 32 << 20, /* about a million keys */

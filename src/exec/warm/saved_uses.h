@@ -6,7 +6,7 @@
 #pragma once
 
 #include "exec/warm/preloader.h"
-#include "os/disk.h"
+#include "base/os/disk.h"
 
 struct saved_uses_options { /* all pointers are borrowed */
     struct exec *exec;

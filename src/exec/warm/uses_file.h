@@ -2,7 +2,7 @@
  * block, and any thread may call them. The file is advisory, so nothing is synced. */
 #pragma once
 
-#include "os/disk.h"
+#include "base/os/disk.h"
 
 #define USES_FILE_NAME "hot-keys"
 
@@ -15,7 +15,7 @@ struct uses_file {
 
 struct uses_block {
     uint32_t shard;
-    struct buf uses; /* forward/read_sample.h */
+    struct buf uses; /* router/forward/read_sample.h */
 };
 
 /* Replaces *block by the next one. Returns false if the file is missing, has another format, has

@@ -1,8 +1,8 @@
 #include "exec/warm/warm.h"
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "exec/background/background.h"
-#include "exec/run/run.h"
+#include "exec/task/run.h"
 #include "exec/warm/leader_uses.h"
 #include "exec/warm/saved_uses.h"
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "exec/executor.h"
-#include "metrics/metrics.h"
+#include "base/metrics/metrics.h"
 
 struct warm;
 

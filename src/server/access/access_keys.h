@@ -3,7 +3,7 @@
  * the secret itself, because a signature cannot be checked with a hash. */
 #pragma once
 
-#include "keyspace/records/records.h"
+#include "data/keyspace/records.h"
 
 enum {
     ACCESS_KEY_ID_MAX = 128,

@@ -1,7 +1,7 @@
 /* The line that describes a client in CLIENT LIST, CLIENT INFO and ACL LOG. */
 #pragma once
 
-#include "base/buf.h"
+#include "base/util/buf.h"
 
 struct session;
 

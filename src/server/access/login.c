@@ -1,7 +1,7 @@
 #include "server/access/login.h"
 
-#include "codec/hmac.h"
-#include "exec/records/owner.h"
+#include "base/codec/hmac.h"
+#include "exec/catalog/owner.h"
 #include "server/access/protected_mode.h"
 #include "server/push/monitor.h"
 #include "server/push/pubsub.h"

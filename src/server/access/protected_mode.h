@@ -9,6 +9,6 @@ extern const char protected_mode_error[], protected_mode_reason[];
 
 bool protected_mode_refuses(const struct sessions *sessions, bool is_on_this_machine);
 
-/* Closes a connection that was accepted while the users were stale, if protected-mode forbids it.
- */
+/* Closes a connection that was accepted while the users were stale, if protected-mode forbids
+ * it. */
 void protected_mode_apply(struct session *session);

@@ -1,7 +1,7 @@
 #include "server/access/stale_users.h"
 
-#include "base/mutants.h"
-#include "keyspace/records/records.h"
+#include "base/util/mutants.h"
+#include "data/keyspace/records.h"
 #include "server/access/login.h"
 #include "server/session/session.h"
 

@@ -11,7 +11,7 @@
  *     Then they are refused, with two exceptions for users that only the configuration defines:
  *     AUTH is accepted, and so are administrative commands from this machine.
  *     Requests that other nodes have forwarded wait, too. This is rare, because a node transfers
- *     its shards before its users become stale (health/sickness.c).
+ *     its shards before its users become stale (raft/health/sickness.c).
  *
  * A login in this time is *unconfirmed* (login.h). If it needed no password, the leader of a
  * forwarded request checks whether this is still true. If it needed one, nothing is forwarded. */

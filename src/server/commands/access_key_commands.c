@@ -1,10 +1,10 @@
 /* The command ACCESSKEY (server/access/access_keys.h). */
 #include <ctype.h>
 
-#include "commands/call.h"
-#include "commands/command_rows.h"
-#include "commands/help.h"
-#include "os/random.h"
+#include "commands/core/call.h"
+#include "commands/core/command_rows.h"
+#include "commands/core/help.h"
+#include "base/os/random.h"
 #include "server/access/access_keys.h"
 #include "server/commands/acl_commands.h"
 #include "server/session/session.h"

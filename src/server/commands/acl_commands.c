@@ -1,12 +1,12 @@
 /* The command table of ACL, and the subcommands WHOAMI, CAT, GENPASS, LOG and HELP. */
 #include "server/commands/acl_commands.h"
 
-#include "acl/log.h"
-#include "commands/acl_category.h"
-#include "commands/call.h"
-#include "commands/command_rows.h"
-#include "commands/help.h"
-#include "os/random.h"
+#include "commands/acl/log.h"
+#include "commands/core/acl_category.h"
+#include "commands/core/call.h"
+#include "commands/core/command_rows.h"
+#include "commands/core/help.h"
+#include "base/os/random.h"
 #include "server/session/session.h"
 
 static void acl_whoami(struct call *c)

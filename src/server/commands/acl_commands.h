@@ -2,7 +2,7 @@
  * server/session/users.h declares the users. */
 #pragma once
 
-#include "commands/command.h"
+#include "commands/core/command.h"
 
 extern const struct command acl_commands[], access_key_commands[];
 

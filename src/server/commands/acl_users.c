@@ -2,13 +2,13 @@
  * and SAVE. */
 #include <errno.h>
 
-#include "acl/file.h"
-#include "acl/versions.h"
-#include "base/mem.h"
-#include "base/version.h"
-#include "commands/call.h"
-#include "keyspace/records/records.h"
-#include "os/text_file.h"
+#include "commands/acl/file.h"
+#include "commands/acl/versions.h"
+#include "base/util/mem.h"
+#include "base/util/version.h"
+#include "commands/core/call.h"
+#include "data/keyspace/records.h"
+#include "base/os/text_file.h"
 #include "server/commands/acl_commands.h"
 #include "server/request/once.h"
 #include "server/session/server_owner.h"

@@ -1,6 +1,6 @@
 /* The subcommands of CLIENT that concern other connections: LIST, KILL, PAUSE, UNPAUSE, UNBLOCK and
  * EXPLAIN. */
-#include "commands/call.h"
+#include "commands/core/call.h"
 #include "server/access/client_line.h"
 #include "server/commands/client_commands.h"
 #include "server/commands/client_filter.h"

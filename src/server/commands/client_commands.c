@@ -1,11 +1,11 @@
 /* The command table of CLIENT, and the subcommands for the caller's own connection. */
-#include "commands/hello.h"
+#include "commands/core/hello.h"
 #include "server/commands/client_commands.h"
 #include "server/push/tracking.h"
 
-#include "commands/call.h"
-#include "commands/command_rows.h"
-#include "commands/help.h"
+#include "commands/core/call.h"
+#include "commands/core/command_rows.h"
+#include "commands/core/help.h"
 #include "server/access/client_line.h"
 #include "server/commands/client_names.h"
 #include "server/request/run.h"

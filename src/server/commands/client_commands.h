@@ -2,7 +2,7 @@
  * connection. client_admin.c has the subcommands for other connections. */
 #pragma once
 
-#include "commands/command.h"
+#include "commands/core/command.h"
 
 extern const struct command client_commands[];
 

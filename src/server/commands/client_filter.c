@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/util/mem.h"
+#include "base/util/number.h"
 #include "server/access/client_line.h"
 #include "server/session/session.h"
 

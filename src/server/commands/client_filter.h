@@ -3,7 +3,7 @@
  * the lists of ID and of NOT-ID are joined. */
 #pragma once
 
-#include "commands/call.h"
+#include "commands/core/call.h"
 
 struct client_filter;
 

@@ -1,7 +1,7 @@
 /* Names are words of printable ASCII characters, as in Redis. */
 #include "server/commands/client_names.h"
 
-#include "commands/hello.h"
+#include "commands/core/hello.h"
 #include "server/session/session.h"
 
 bool client_names_check(struct call *c, struct bytes name)

@@ -1,7 +1,7 @@
 /* Names of connections, which clients set with CLIENT SETNAME or HELLO … SETNAME. */
 #pragma once
 
-#include "commands/call.h"
+#include "commands/core/call.h"
 
 /* Sets the name of the connection; an empty name removes it. Replies with an error and returns
  * false if the name has spaces, newlines or special characters, which would make CLIENT LIST

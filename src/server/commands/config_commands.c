@@ -1,14 +1,14 @@
-/* CONFIG GET, SET, REWRITE and RESETSTAT. config/ checks and stores the values. Most directives
- * need nothing else, because the program reads their value at each use. For the others, this file
- * applies the new value: it opens listening sockets, and changes keepalive on existing
+/* CONFIG GET, SET, REWRITE and RESETSTAT. base/config/ checks and stores the values. Most
+ * directives need nothing else, because the program reads their value at each use. For the others,
+ * this file applies the new value: it opens listening sockets, and changes keepalive on existing
  * connections. The directives of the whole cluster become records (server/commands/settings.h). */
 #include "server/commands/config_commands.h"
 
-#include "base/mem.h"
-#include "commands/call.h"
-#include "commands/command_rows.h"
-#include "commands/help.h"
-#include "metrics/metrics.h"
+#include "base/util/mem.h"
+#include "commands/core/call.h"
+#include "commands/core/command_rows.h"
+#include "commands/core/help.h"
+#include "base/metrics/metrics.h"
 #include "server/commands/settings.h"
 #include "server/request/record_wait.h"
 #include "server/resp/accept.h"

@@ -1,7 +1,7 @@
 /* CONFIG and its subcommands. */
 #pragma once
 
-#include "commands/command.h"
+#include "commands/core/command.h"
 
 struct acceptor;
 struct metrics;

@@ -2,9 +2,9 @@
  * before they are authenticated. */
 #include "server/commands/connection_commands.h"
 
-#include "codec/redis_version.h"
-#include "commands/call.h"
-#include "commands/command_rows.h"
+#include "base/codec/redis_version.h"
+#include "commands/core/call.h"
+#include "commands/core/command_rows.h"
 #include "server/access/denials.h"
 #include "server/access/login.h"
 #include "server/commands/client_names.h"

@@ -1,7 +1,7 @@
 /* PING, ECHO, HELLO, AUTH, SELECT, QUIT, RESET. */
 #pragma once
 
-#include "commands/command.h"
+#include "commands/core/command.h"
 
 extern const struct command connection_commands[];
 

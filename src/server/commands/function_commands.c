@@ -1,4 +1,4 @@
-/* The command FUNCTION. Each library is a record of the cluster (keyspace/records/records.h), so
+/* The command FUNCTION. Each library is a record of the cluster (data/keyspace/records.h), so
  * all nodes have it, snapshots contain it, and FLUSHALL keeps it. LOAD, DELETE, FLUSH and RESTORE
  * run on the leader of the first shard. The other subcommands show the libraries that this node has
  * applied.
@@ -8,12 +8,12 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "base/glob.h"
-#include "base/mem.h"
-#include "commands/help.h"
-#include "keyspace/records/records.h"
-#include "rdb/rdb.h"
-#include "script/library.h"
+#include "base/util/glob.h"
+#include "base/util/mem.h"
+#include "commands/core/help.h"
+#include "data/keyspace/records.h"
+#include "data/rdb/rdb.h"
+#include "commands/lua/library.h"
 #include "server/request/requests.h"
 #include "server/session/session.h"
 

@@ -1,7 +1,7 @@
 /* FUNCTION manages the function libraries of the cluster. FCALL is in exec/. */
 #pragma once
 
-#include "commands/command.h"
+#include "commands/core/command.h"
 
 extern const struct command function_commands[];
 

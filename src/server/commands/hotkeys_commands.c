@@ -1,9 +1,9 @@
 /* HOTKEYS, with the arguments, errors and replies that Redis 8.8 shows to its clients. */
 #include "server/commands/register.h"
 
-#include "commands/call.h"
-#include "commands/command_rows.h"
-#include "commands/help.h"
+#include "commands/core/call.h"
+#include "commands/core/command_rows.h"
+#include "commands/core/help.h"
 #include "server/access/key_names.h"
 #include "server/request/requests.h"
 #include "server/stats/key_capture.h"

@@ -2,9 +2,9 @@
  * those of the statistics (stats.h). */
 #include "server/commands/register.h"
 
-#include "commands/call.h"
-#include "commands/command_rows.h"
-#include "commands/help.h"
+#include "commands/core/call.h"
+#include "commands/core/command_rows.h"
+#include "commands/core/help.h"
 #include "server/session/session.h"
 #include "server/stats/command_logs.h"
 

@@ -1,8 +1,8 @@
 /* The row of ONCE. server/request/once.h has its rules. */
 #include "server/commands/register.h"
 
-#include "commands/call.h"
-#include "commands/command_rows.h"
+#include "commands/core/call.h"
+#include "commands/core/command_rows.h"
 
 /* Never called: the server executes the command inside of ONCE instead. */
 static void once(struct call *c)

@@ -2,11 +2,11 @@
  * complete, so that no message arrives before the reply. */
 #include "server/commands/pubsub_commands.h"
 
-#include "base/glob.h"
-#include "codec/slot.h"
-#include "commands/call.h"
-#include "commands/command_rows.h"
-#include "commands/help.h"
+#include "base/util/glob.h"
+#include "base/codec/slot.h"
+#include "commands/core/call.h"
+#include "commands/core/command_rows.h"
+#include "commands/core/help.h"
 #include "server/request/finish.h"
 #include "server/request/requests.h"
 

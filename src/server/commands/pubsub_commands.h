@@ -1,7 +1,7 @@
 /* PUBSUB, and SUBSCRIBE, UNSUBSCRIBE and PUBLISH with their variants. */
 #pragma once
 
-#include "commands/command.h"
+#include "commands/core/command.h"
 
 extern const struct command pubsub_commands[];
 

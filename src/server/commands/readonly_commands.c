@@ -1,8 +1,8 @@
-/* READONLY, READWRITE and ASKING, with which clients of Redis Cluster configure their connection.
- */
+/* READONLY, READWRITE and ASKING, with which clients of Redis Cluster configure their
+ * connection. */
 #include "server/commands/register.h"
 
-#include "commands/call.h"
+#include "commands/core/call.h"
 #include "server/session/session.h"
 
 /* READONLY and READWRITE: sets whether a node that does not lead a shard may answer reads of this

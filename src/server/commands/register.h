@@ -1,7 +1,7 @@
 /* The list of the server's command tables. */
 #pragma once
 
-#include "commands/command.h"
+#include "commands/core/command.h"
 
 struct command_logs;
 struct config_context;

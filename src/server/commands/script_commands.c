@@ -1,12 +1,12 @@
-/* The command SCRIPT. Scripts belong to the whole cluster (exec/records/stored_scripts.h). Clients
+/* The command SCRIPT. Scripts belong to the whole cluster (exec/catalog/stored_scripts.h). Clients
  * may send SCRIPT LOAD and SCRIPT FLUSH to any node. In a transaction, these commands reply before
  * the other nodes have received the change. */
 #include "server/commands/register.h"
 
-#include "commands/call.h"
-#include "commands/help.h"
-#include "exec/records/stored_scripts.h"
-#include "script/engine.h"
+#include "commands/core/call.h"
+#include "commands/core/help.h"
+#include "exec/catalog/stored_scripts.h"
+#include "commands/lua/engine.h"
 #include "server/request/record_wait.h"
 #include "server/request/requests.h"
 #include "server/session/session.h"

@@ -1,10 +1,10 @@
 /* The commands TIME, LOLWUT, MODULE and MONITOR. */
 #include "server/commands/register.h"
 
-#include "codec/redis_version.h"
-#include "commands/call.h"
-#include "commands/command_rows.h"
-#include "commands/help.h"
+#include "base/codec/redis_version.h"
+#include "commands/core/call.h"
+#include "commands/core/command_rows.h"
+#include "commands/core/help.h"
 #include "server/push/monitor.h"
 #include "server/request/requests.h"
 

@@ -4,9 +4,9 @@
  * deleted. */
 #include "server/commands/settings.h"
 
-#include "base/mem.h"
-#include "config/value.h"
-#include "exec/records/changes.h"
+#include "base/util/mem.h"
+#include "base/config/value.h"
+#include "exec/catalog/changes.h"
 
 enum { SHARE_RETRY_US = 1000 * 1000 };
 

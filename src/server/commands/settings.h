@@ -9,9 +9,9 @@
  * In all functions, names and values alternate in `pairs`, as in CONFIG SET. */
 #pragma once
 
-#include "base/log.h"
-#include "config/config.h"
-#include "exec/records/owner.h"
+#include "base/util/log.h"
+#include "base/config/config.h"
+#include "exec/catalog/owner.h"
 
 struct record_author;
 struct settings;

@@ -2,7 +2,7 @@
  * only returns errors. */
 #include "server/commands/register.h"
 
-#include "commands/call.h"
+#include "commands/core/call.h"
 #include "server/request/redirect.h"
 #include "server/request/requests.h"
 

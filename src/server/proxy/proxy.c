@@ -1,11 +1,11 @@
 #include "server/proxy/proxy.h"
 
-#include "base/mem.h"
-#include "base/mutants.h"
-#include "exec/records/writer.h"
+#include "base/util/mem.h"
+#include "base/util/mutants.h"
+#include "exec/catalog/writer.h"
 #include "exec/state/effects.h"
-#include "forward/home.h"
-#include "forward/serving.h"
+#include "router/forward/home.h"
+#include "router/forward/serving.h"
 #include "server/request/lifetime.h"
 #include "server/request/requests.h"
 #include "server/request/run.h"
@@ -235,8 +235,8 @@ static void refuse_request(struct proxies *proxies, const struct serving_task *t
     serving_answer(proxies->serving, task->client, task->number, &result);
 }
 
-/* The home writes EXEC and ONCE with their declared names (forward/request.h), whereas all other
- * commands have the names that the client has used. */
+/* The home writes EXEC and ONCE with their declared names (router/forward/request.h), whereas all
+ * other commands have the names that the client has used. */
 static void apply_renames(struct proxy *proxy, int argc, bool ends_transaction)
 {
     const struct command_table *table = proxy->proxies->sessions->table;

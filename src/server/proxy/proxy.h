@@ -1,10 +1,10 @@
 /* The front end for requests that other nodes forward to this node as the leader of a shard
- * (forward/serving.h has the protocol). A *proxy* has the session of one client of another node. So
- * its requests follow the same rules as those of all other clients.
+ * (router/forward/serving.h has the protocol). A *proxy* has the session of one client of another
+ * node. So its requests follow the same rules as those of all other clients.
  *
  * No list or number of clients includes these sessions. The home has the connection, so only the
  * home closes it: for `timeout`, CLIENT KILL, a limit or a deleted user. A proxy ends when
- * forward/serving.h drops its client. */
+ * router/forward/serving.h drops its client. */
 #pragma once
 
 #include "server/session/session.h"

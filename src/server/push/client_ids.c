@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 
 /* Returns the position of `id`, or the position where it must be inserted. */
 static size_t find_id_position(const struct client_ids *clients, uint64_t id)

@@ -2,7 +2,7 @@
  * __keyevent@<db>__:<event>. */
 #pragma once
 
-#include "base/bytes.h"
+#include "base/util/bytes.h"
 
 struct pubsub;
 

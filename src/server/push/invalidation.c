@@ -1,6 +1,6 @@
 #include "server/push/invalidation.h"
 
-#include "base/mutants.h"
+#include "base/util/mutants.h"
 #include "server/push/tracking.h"
 
 struct session *invalidation_find_receiver(const struct sessions *sessions, uint64_t id)

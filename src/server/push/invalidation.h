@@ -8,8 +8,8 @@
 struct session *invalidation_find_receiver(const struct sessions *sessions, uint64_t id);
 
 /* Returns whether an invalidation message for the client may contain the name of the key. The user
- * of the client must be permitted to read the key, and so must the user who receives the message.
- */
+ * of the client must be permitted to read the key, and so must the user who receives the
+ * message. */
 bool invalidation_may_name_key(const struct session *session, struct bytes key);
 
 /* Sends an invalidation message to the client, or to the client of its option REDIRECT.

@@ -1,7 +1,7 @@
 #include "server/push/key_writers.h"
 
-#include "base/hash.h"
-#include "base/mem.h"
+#include "base/util/hash.h"
+#include "base/util/mem.h"
 
 struct write {
     struct hash_node by_key;

@@ -2,7 +2,7 @@
  * of CLIENT TRACKING needs this when the entry is applied. */
 #pragma once
 
-#include "base/hash_index.h"
+#include "base/util/hash_index.h"
 #include "exec/exec.h"
 
 struct key_writers {

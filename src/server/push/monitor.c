@@ -1,6 +1,6 @@
 #include "server/push/monitor.h"
 
-#include "base/words.h"
+#include "base/util/words.h"
 #include "server/session/session.h"
 
 void monitor_show_command(struct monitors *monitors, const struct exec_inner *shown)

@@ -5,8 +5,8 @@
  * client gets every message that any node publishes. UNSUBSCRIBE waits in the same way. */
 #include "server/push/pubsub.h"
 
-#include "base/glob.h"
-#include "base/mem.h"
+#include "base/util/glob.h"
+#include "base/util/mem.h"
 #include "server/session/session.h"
 
 enum {

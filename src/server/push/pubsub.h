@@ -1,9 +1,9 @@
 /* Delivery of published messages to the subscribers on this node, and to other nodes that have
  * subscribers. The commands are in server/commands/pubsub_commands.c, the subscriptions in
- * pubsub/topics.h, and the protocol between nodes in pubsub/exchange.h. */
+ * server/pubsub/topics.h, and the protocol between nodes in server/pubsub/exchange.h. */
 #pragma once
 
-#include "pubsub/exchange.h"
+#include "server/pubsub/exchange.h"
 #include "server/session/session.h"
 
 struct call;

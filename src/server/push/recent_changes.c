@@ -1,6 +1,6 @@
 #include "server/push/recent_changes.h"
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 
 /* A false result needs two changes in one slot while a read is under way. */
 enum { SLOTS = 512 };

@@ -1,7 +1,7 @@
 /* The newest changes of keys that this node has applied, by the hashes of the keys. When the reply
  * to a read arrives from another node, CLIENT TRACKING finds out here whether the value is already
- * old. The table has a fixed size, so it may report a change that did not happen, but misses none.
- */
+ * old. The table has a fixed size, so it may report a change that did not happen, but misses
+ * none. */
 #pragma once
 
 #include <stdbool.h>

@@ -2,11 +2,11 @@
 
 #include <stdlib.h>
 
-#include "base/hash.h"
-#include "base/mem.h"
+#include "base/util/hash.h"
+#include "base/util/mem.h"
 #include "exec/executor.h"
 #include "exec/replica/txn_positions.h"
-#include "forward/home.h"
+#include "router/forward/home.h"
 #include "server/push/client_ids.h"
 #include "server/push/invalidation.h"
 #include "server/push/recent_changes.h"

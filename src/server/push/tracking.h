@@ -21,8 +21,8 @@
  * their whole cache. It does the same again and again while it lags behind a leader. */
 #pragma once
 
-#include "base/hash_index.h"
-#include "commands/command.h"
+#include "base/util/hash_index.h"
+#include "commands/core/command.h"
 #include "server/push/key_writers.h"
 #include "server/session/session.h"
 
@@ -99,8 +99,8 @@ void tracking_repeat_broadcasts(struct session *session, const struct queued *co
 void tracking_invalidate_cache(struct session *session);
 
 /* To be called when the reply of the current request is complete. Sends the messages that had to
- * wait for this reply, and ends the effect of CLIENT CACHING. session->tracking must not be NULL.
- */
+ * wait for this reply, and ends the effect of CLIENT CACHING. session->tracking must not be
+ * NULL. */
 void tracking_end_request(struct session *session);
 
 /* Sends a message to the clients that have read the key, because an applied log entry has changed

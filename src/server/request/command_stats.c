@@ -4,10 +4,10 @@
 
 #include <stdio.h>
 
-#include "base/mem.h"
-#include "codec/resp/resp_size.h"
-#include "commands/call.h"
-#include "forward/report.h"
+#include "base/util/mem.h"
+#include "base/resp/resp_size.h"
+#include "commands/core/call.h"
+#include "router/forward/report.h"
 #include "server/push/monitor.h"
 #include "server/request/requests.h"
 

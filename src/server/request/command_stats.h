@@ -8,7 +8,7 @@
  *   exec -> command_stats -> report ... ANSWER or log ... results -> command_stats -> INFO */
 #pragma once
 
-#include "commands/command.h"
+#include "commands/core/command.h"
 
 struct command_stats;
 struct exec_inner;

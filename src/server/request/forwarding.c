@@ -1,9 +1,9 @@
 #include "server/request/forwarding.h"
 
-#include "base/mem.h"
-#include "base/mutants.h"
-#include "exec/records/owner.h"
-#include "forward/home.h"
+#include "base/util/mem.h"
+#include "base/util/mutants.h"
+#include "exec/catalog/owner.h"
+#include "router/forward/home.h"
 #include "server/request/command_stats.h"
 #include "server/request/finish.h"
 #include "server/request/refusal.h"

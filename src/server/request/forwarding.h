@@ -1,5 +1,6 @@
 /* Sends requests of this node's clients to the leaders of other shards, and passes the replies to
- * the clients. forward/home.h keeps the requests and ensures that each of them takes effect once.
+ * the clients. router/forward/home.h keeps the requests and ensures that each of them takes effect
+ * once.
  *
  * exec returns a request whose shard another node leads with EXEC_REDIRECT_LEADER. Without
  * forwarding, the client receives a redirect. With forwarding, the request is sent to the leader in
@@ -22,11 +23,11 @@
  */
 #pragma once
 
-#include "placement/gather.h"
+#include "router/slots/gather.h"
 #include "server/request/watches.h"
 #include "server/session/session.h"
 
-/* The error for a culprit (forward/notice.h). Clients repeat no request with this code. */
+/* The error for a culprit (router/forward/notice.h). Clients repeat no request with this code. */
 #define FORWARDING_ABORTED                                                                         \
     "ABORTED A node crashed or was busy for too long with this request, so it is not repeated; "   \
     "nothing was changed"

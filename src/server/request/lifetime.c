@@ -1,6 +1,6 @@
 #include "server/request/lifetime.h"
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "server/access/login.h"
 #include "server/push/monitor.h"
 #include "server/request/requests.h"

@@ -1,6 +1,6 @@
 #include "server/request/lookup.h"
 
-#include "keyspace/object.h"
+#include "data/keyspace/object.h"
 #include "server/request/requests.h"
 
 void parsed_request_init(struct parsed_request *parsed, const struct bytes *argv, int argc,

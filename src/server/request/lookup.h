@@ -57,6 +57,6 @@ static inline void lookup_omit_statistics(struct parsed_request *parsed)
 void lookup_command(struct session *session, const struct bytes *argv, int argc,
                     struct parsed_request *parsed);
 
-/* Like lookup_command, for a record write of another node (exec/records/writer.h). Its command has
+/* Like lookup_command, for a record write of another node (exec/catalog/writer.h). Its command has
  * no statistics. */
 void lookup_record_write(struct bytes name, struct parsed_request *parsed);

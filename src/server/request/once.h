@@ -1,7 +1,7 @@
 /* ONCE token command …: the client's side (exec/request/once.h has the rest). */
 #pragma once
 
-#include "commands/command.h"
+#include "commands/core/command.h"
 
 struct session;
 struct transaction;

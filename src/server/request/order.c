@@ -1,7 +1,7 @@
 #include "server/request/order.h"
 
-#include "base/mutants.h"
-#include "forward/home.h"
+#include "base/util/mutants.h"
+#include "router/forward/home.h"
 #include "server/request/requests.h"
 
 static struct order *order_of(const struct session *session)

@@ -1,14 +1,14 @@
 /* CLIENT PAUSE: requests that may change data, or all requests, wait. Keys do not expire and are
  * not evicted meanwhile, because the data must not change.
  *
- * In a cluster the pause is a record with the time of its end (exec/records/changes.h). So each
+ * In a cluster the pause is a record with the time of its end (exec/catalog/changes.h). So each
  * node pauses its own clients and the requests that others forward, and ends the pause by its own
  * clock. A single node writes no record: as in Redis, a restart ends its pause. It writes the
  * record when a second member is added during the pause. */
 #pragma once
 
-#include "commands/call.h"
-#include "exec/records/changes.h"
+#include "commands/core/call.h"
+#include "exec/catalog/changes.h"
 #include "server/session/session.h"
 
 struct waits;

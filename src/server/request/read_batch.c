@@ -7,8 +7,8 @@
  *
  * The batch only fetches the replies. Each request then passes all checks as usual, and takes its
  * reply. If the transaction fails for any reason, the reads are executed one by one. */
-#include "codec/resp/resp_size.h"
-#include "forward/home.h"
+#include "base/resp/resp_size.h"
+#include "router/forward/home.h"
 #include "server/request/command_stats.h"
 #include "server/request/finish.h"
 #include "server/request/refusal.h"

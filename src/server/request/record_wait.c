@@ -2,8 +2,8 @@
  * nodes have. Only the first of these waits can fail. */
 #include "server/request/record_wait.h"
 
-#include "base/mem.h"
-#include "exec/records/owner.h"
+#include "base/util/mem.h"
+#include "exec/catalog/owner.h"
 #include "server/request/finish.h"
 #include "server/request/requests.h"
 

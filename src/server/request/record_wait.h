@@ -1,11 +1,11 @@
 /* Lets a request wait until all nodes use the records that it has changed
- * (exec/records/confirmation.h). So the next command of the client finds the change, whichever node
+ * (exec/catalog/confirmation.h). So the next command of the client finds the change, whichever node
  * executes it. A node that does not answer delays the reply by at most one second. */
 #pragma once
 
-#include "commands/call.h"
+#include "commands/core/call.h"
 #include "exec/exec.h"
-#include "exec/records/writer.h"
+#include "exec/catalog/writer.h"
 
 /* For a request that exec has executed, such as ACL SETUSER. `gate` is its log entry. The request
  * is then completed with the reply that it already has. */

@@ -2,8 +2,8 @@
 
 #include <stdio.h>
 
-#include "codec/slot.h"
-#include "commands/call.h"
+#include "base/codec/slot.h"
+#include "commands/core/call.h"
 #include "server/request/requests.h"
 
 static bool uses_cluster_mode(const struct session *session)

@@ -4,7 +4,7 @@
  * as in Valkey 8 (valkey.io/commands/client-capa). */
 #pragma once
 
-#include "codec/resp/resp_reply.h"
+#include "base/resp/resp_reply.h"
 #include "exec/exec.h"
 
 struct session;

@@ -3,9 +3,9 @@
 
 #include <ctype.h>
 
-#include "commands/call_run.h"
+#include "commands/core/call_run.h"
 #include "exec/request/once.h"
-#include "keyspace/object.h"
+#include "data/keyspace/object.h"
 #include "server/access/denials.h"
 #include "server/request/once.h"
 #include "server/request/requests.h"
@@ -53,7 +53,7 @@ static bool is_queued_command_denied(struct refusal *refusal, const struct sessi
 }
 
 /* A record write of a client needs the permission for the subcommand that has submitted it. The
- * write names this subcommand after its argument (net/PEER.md). */
+ * write names this subcommand after its argument (base/net/PEER.md). */
 static bool is_record_write_denied(struct refusal *refusal, const struct session *session)
 {
     const struct request *request = session->request;

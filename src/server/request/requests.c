@@ -1,6 +1,6 @@
 #include "server/request/requests.h"
 
-#include "keyspace/signals/watch.h"
+#include "data/keyspace/watch.h"
 #include "server/push/events.h"
 #include "server/request/command_stats.h"
 #include "server/request/permissions.h"

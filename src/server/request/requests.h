@@ -1,7 +1,7 @@
 /* The components that all requests pass through, and the pipeline of one session. */
 #pragma once
 
-#include "base/stopwatch.h"
+#include "base/util/stopwatch.h"
 #include "server/access/login.h"
 #include "server/push/monitor.h"
 #include "server/push/pubsub.h"
@@ -112,8 +112,8 @@ static inline bool pipeline_has_forwarded_requests(const struct session *session
     return pipeline_of(session)->forwarded.count > 0;
 }
 
-/* Returns whether the requests of the session may have to be sent to the leaders of several shards.
- */
+/* Returns whether the requests of the session may have to be sent to the leaders of several
+ * shards. */
 static inline bool pipeline_crosses_shards(const struct session *session)
 {
     return session_is_forwarded(session) && requests_of(session)->forwarding.has_many_shards;

@@ -1,5 +1,5 @@
-/* What a forwarded request did comes back with its result (forward/report.h). At the home, these
- * functions pass the report to the same functions that record a request of this node
+/* What a forwarded request did comes back with its result (router/forward/report.h). At the home,
+ * these functions pass the report to the same functions that record a request of this node
  * (command_stats.h, push/tracking.h). So a request is counted once in the cluster, at its home, and
  * it does not matter which node has executed it.
  *
@@ -7,7 +7,7 @@
  * the first time. A request whose client disconnects before the answer is not recorded. */
 #pragma once
 
-#include "forward/home.h"
+#include "router/forward/home.h"
 
 struct command;
 struct queued;

@@ -2,16 +2,16 @@
  * checks whether the client may run it. Then there are three ways:
  *
  *   - Inside MULTI, the request is queued.
- *   - A command that needs no shard is executed by its function in server/commands/ or admin/.
+ *   - A command that needs no shard is executed by its function in server/commands/ or ops/admin/.
  *   - All other commands are executed by exec.
  *
  * At the end, session_finish_request completes the reply and reports this to the front end. */
 #include "server/request/run.h"
 
-#include "base/mutants.h"
-#include "commands/call_run.h"
-#include "keyspace/object.h"
-#include "os/crash.h"
+#include "base/util/mutants.h"
+#include "commands/core/call_run.h"
+#include "data/keyspace/object.h"
+#include "base/os/crash.h"
 #include "server/request/command_stats.h"
 #include "server/request/finish.h"
 #include "server/request/once.h"

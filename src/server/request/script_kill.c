@@ -1,8 +1,8 @@
 #include "server/request/script_kill.h"
 
-#include "base/mem.h"
-#include "codec/fields.h"
-#include "forward/home.h"
+#include "base/util/mem.h"
+#include "base/codec/fields.h"
+#include "router/forward/home.h"
 #include "server/request/finish.h"
 #include "server/session/session.h"
 

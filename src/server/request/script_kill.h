@@ -1,11 +1,11 @@
 /* SCRIPT KILL and FUNCTION KILL for the whole cluster. A script may run on any node: on the leader
  * of its shard, or on a replica. So the node of the client ends its own scripts, sends the command
- * to all linked nodes, and combines their results. net/PEER.md has the format. */
+ * to all linked nodes, and combines their results. base/net/PEER.md has the format. */
 #pragma once
 
-#include "base/list.h"
-#include "commands/call.h"
-#include "rpc/rpc.h"
+#include "base/util/list.h"
+#include "commands/core/call.h"
+#include "raft/rpc/rpc.h"
 
 struct exec;
 struct home;

@@ -1,7 +1,7 @@
 #include "server/request/watches.h"
 
 #include "exec/exec.h"
-#include "keyspace/signals/watch.h"
+#include "data/keyspace/watch.h"
 
 /* Stands for this node where an epoch is expected. */
 #define HERE UINT64_MAX

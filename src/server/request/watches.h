@@ -12,7 +12,7 @@ struct watch_table;
 
 /* The watches of one client. All zero is valid. */
 struct watches {
-    struct list keys;     /* the keys on other nodes (keyspace/signals/watch.h) */
+    struct list keys;     /* the keys on other nodes (data/keyspace/watch.h) */
     struct buf shards;    /* struct watched_shard: each shard with a watched key */
     bool has_other_nodes; /* `keys` is not empty. Its address identifies them in their table. */
 };

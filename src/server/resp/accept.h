@@ -2,8 +2,8 @@
  * protected mode. */
 #pragma once
 
-#include "net/listener.h"
-#include "net/tls.h"
+#include "base/net/listener.h"
+#include "base/net/tls.h"
 #include "server/resp/connection.h"
 #include "server/resp/handshakes.h"
 #include "server/session/server_owner.h"

@@ -1,6 +1,6 @@
 #include "server/resp/batch.h"
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "server/request/requests.h"
 #include "server/resp/connection.h"
 

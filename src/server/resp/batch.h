@@ -5,8 +5,8 @@
  *   batch_begin --> AUTH, if it has a login --> the commands --> the session ends --> done */
 #pragma once
 
-#include "base/assert.h"
-#include "base/buf.h"
+#include "base/util/assert.h"
+#include "base/util/buf.h"
 
 struct conn;
 struct connection;
@@ -44,8 +44,8 @@ MUST_USE bool batch_check_commands(struct bytes commands, struct buf *error);
  * has checked protected mode, as the acceptor does. */
 struct batch *batch_begin(struct connections *connections, const struct batch_options *options);
 
-/* Reports that the client has hung up. The commands are still executed, until one of them blocks.
- */
+/* Reports that the client has hung up. The commands are still executed, until one of them
+ * blocks. */
 void batch_hang_up(struct batch *batch);
 
 /* ---- for connection.c ---- */

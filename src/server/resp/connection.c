@@ -2,8 +2,8 @@
  * input and executes it. */
 #include "server/resp/connection.h"
 
-#include "base/mem.h"
-#include "base/mutants.h"
+#include "base/util/mem.h"
+#include "base/util/mutants.h"
 #include "server/request/lifetime.h"
 #include "server/request/requests.h"
 #include "server/resp/batch.h"

@@ -6,7 +6,7 @@
  * a request, and the socket is not read. */
 #pragma once
 
-#include "net/conn.h"
+#include "base/net/conn.h"
 #include "server/resp/input.h"
 #include "server/resp/io_threads.h"
 #include "server/session/session.h"

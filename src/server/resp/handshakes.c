@@ -1,6 +1,6 @@
 #include "server/resp/handshakes.h"
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "server/request/requests.h"
 #include "server/resp/accept.h"
 

@@ -11,8 +11,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/list.h"
-#include "net/loop.h"
+#include "base/util/list.h"
+#include "base/net/loop.h"
 
 struct acceptor;
 

@@ -1,6 +1,6 @@
 #include "server/resp/input.h"
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "server/request/forwarding.h"
 
 enum {

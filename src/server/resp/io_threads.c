@@ -7,9 +7,9 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "base/list.h"
-#include "base/mem.h"
-#include "os/crash.h"
+#include "base/util/list.h"
+#include "base/util/mem.h"
+#include "base/os/crash.h"
 #include "server/session/buf_pool.h"
 
 enum {
@@ -148,8 +148,8 @@ static void clear_orders(struct orders *orders)
         buf_free(&orders->bytes);
 }
 
-/* Appends the orders of `from` to `to`, and empties `from`. If `to` is empty, no order is copied.
- */
+/* Appends the orders of `from` to `to`, and empties `from`. If `to` is empty, no order is
+ * copied. */
 static void move_orders(struct orders *from, struct orders *to)
 {
     if (to->count == 0) {

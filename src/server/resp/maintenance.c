@@ -1,7 +1,7 @@
 /* Maintenance every 100 ms: frees unused buffers and those of idle clients, closes clients that
  * have timed out, and samples the statistics. The lists of clients are ordered by time. So only
- * clients whose time has come are visited, and the cost does not depend on the number of clients.
- */
+ * clients whose time has come are visited, and the cost does not depend on the number of
+ * clients. */
 #include "server/request/requests.h"
 #include "server/resp/connection.h"
 

@@ -1,15 +1,15 @@
 /* Clients without a socket, for the simulator and for tests. server_client_new creates them. */
 #pragma once
 
-#include "base/assert.h"
-#include "base/buf.h"
+#include "base/util/assert.h"
+#include "base/util/buf.h"
 
 struct session;
 
 void server_client_free(struct session *session);
 
-/* For simulators that check what this node itself replies: no request of the client is forwarded.
- */
+/* For simulators that check what this node itself replies: no request of the client is
+ * forwarded. */
 void server_client_disable_forwarding(struct session *session);
 
 /* Copies bytes to the client's input. Returns false and copies nothing while the server would not

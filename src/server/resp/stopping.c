@@ -2,7 +2,7 @@
  * this time to connect to another node. So each connection is closed as soon as the requests that
  * have begun are answered. Only the client that has sent SHUTDOWN stays connected: as with Redis,
  * the end of its connection shows that the process has ended. */
-#include "forward/home.h"
+#include "router/forward/home.h"
 #include "server/request/requests.h"
 #include "server/resp/accept.h"
 

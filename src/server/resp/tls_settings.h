@@ -1,8 +1,8 @@
-/* Passes the tls directives of the configuration to net/tls.h. */
+/* Passes the tls directives of the configuration to base/net/tls.h. */
 #pragma once
 
-#include "config/config.h"
-#include "net/tls.h"
+#include "base/config/config.h"
+#include "base/net/tls.h"
 
 struct acceptor;
 

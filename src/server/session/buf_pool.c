@@ -1,8 +1,8 @@
 /* The pool stores only buffers of exactly BUF_POOL_SIZE bytes. Larger buffers are freed. */
 #include "server/session/buf_pool.h"
 
-#include "base/assert.h"
-#include "base/mem.h"
+#include "base/util/assert.h"
+#include "base/util/mem.h"
 
 void buf_pool_free(struct buf_pool *pool)
 {

@@ -3,7 +3,7 @@
  * buffer is allocated in each turn, and the buffers are likely to be in the processor's cache. */
 #pragma once
 
-#include "base/buf.h"
+#include "base/util/buf.h"
 
 enum {
     BUF_POOL_SIZE = 16 * 1024, /* size of each buffer in bytes */

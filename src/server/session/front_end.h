@@ -1,12 +1,12 @@
 /* A front end receives requests, and sends their replies: server/resp/ for connections with the
- * Redis protocol, server/caller/ for other protocols, and server/proxy/ for requests that other
+ * Redis protocol, server/gateway/ for other protocols, and server/proxy/ for requests that other
  * nodes forward. It creates a session for each of its clients, and calls session_execute
  * (server/request/run.h). Everything below the session is the same for all front ends. */
 #pragma once
 
-#include "base/list.h"
+#include "base/util/list.h"
 #include "exec/exec.h"
-#include "net/address.h"
+#include "base/net/address.h"
 
 struct config_output_limit;
 struct parsed_request;

@@ -6,9 +6,9 @@
  * requests: a single node commits all its entries. */
 #pragma once
 
-#include "base/buf.h"
+#include "base/util/buf.h"
 #include "exec/state/request.h"
-#include "forward/request.h"
+#include "router/forward/request.h"
 
 /* All zero is valid and empty. */
 struct kept_requests {

@@ -5,8 +5,8 @@
  * request must get exactly one reply. */
 #include "server/session/output.h"
 
-#include "base/mem.h"
-#include "base/mutants.h"
+#include "base/util/mem.h"
+#include "base/util/mutants.h"
 
 enum { BARRIERS_MIN = 8 };
 

@@ -21,15 +21,15 @@
  *     again like any other, and later replies wait for it. It shares a barrier only with
  *     other muted replies.
  *
- * The functions of codec/resp/resp_reply.h append the open reply to `buf`. They keep offsets into
+ * The functions of base/resp/resp_reply.h append the open reply to `buf`. They keep offsets into
  * `buf` while the request waits, so the bytes before the open reply must not move. But a finished
  * item can change its size during this time: a push is added, or a reply is replaced by an error.
  * Then all finished items are first moved to `front`. This is rare, and each byte is moved at most
  * once. No memory is allocated per reply. */
 #pragma once
 
-#include "base/buf.h"
-#include "codec/resp/resp_reply.h"
+#include "base/util/buf.h"
+#include "base/resp/resp_reply.h"
 #include "exec/exec.h"
 #include "server/session/buf_pool.h"
 #include "server/session/kept_requests.h"
@@ -97,11 +97,11 @@ struct output {
     bool keeps_requests;
     struct kept_requests kept;
     /* The next reply shares no barrier with earlier ones. After a lost leadership, the replies of a
-     * barrier are sent together, and the request of this reply may then be blocked for a long time.
-     */
+     * barrier are sent together, and the request of this reply may then be blocked for a long
+     * time. */
     bool begins_barrier;
-    /* enum output_failure: output_check_gates has found a lost write that cannot be executed again.
-     */
+    /* enum output_failure: output_check_gates has found a lost write that cannot be executed
+     * again. */
     uint8_t failed_write;
     uint32_t unsent_repeats;  /* first requests in `kept` that must be executed again */
     struct buf repeated;      /* the new replies of the first barrier, if it has is_repeated */

@@ -1,6 +1,6 @@
 #include "server/session/repeatable.h"
 
-#include "base/mutants.h"
+#include "base/util/mutants.h"
 #include "exec/exec.h"
 
 /* Arguments of at least this size are not copied when the request is kept. */

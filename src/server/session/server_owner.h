@@ -1,7 +1,7 @@
 /* What the server needs from the node that owns it. A function may be NULL. */
 #pragma once
 
-#include "base/buf.h"
+#include "base/util/buf.h"
 
 struct server_owner {
     void *context;
@@ -13,6 +13,7 @@ struct server_owner {
     bool (*load_certificates)(void *context, struct buf *error);
     /* Returns the port to which clients with TLS are redirected for a shard; 0: unknown. */
     uint16_t (*find_tls_port)(void *context, uint32_t shard);
-    /* Returns the version whose formats may be written (base/version.h). NULL: the newest one. */
+    /* Returns the version whose formats may be written (base/util/version.h). NULL: the newest
+     * one. */
     uint16_t (*cluster_version)(void *context);
 };

@@ -1,7 +1,7 @@
 #include "server/session/session.h"
 
-#include "base/mem.h"
-#include "base/mutants.h"
+#include "base/util/mem.h"
+#include "base/util/mutants.h"
 
 void front_end_init(struct front_end *front_end, const struct front_end_functions *functions,
                     bool has_remote_clients)

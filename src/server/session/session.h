@@ -13,11 +13,11 @@
  * stack may still use it. Its front end disconnects it at the end of the phase of the turn. */
 #pragma once
 
-#include "base/hash_index.h"
-#include "base/list.h"
-#include "base/log.h"
-#include "base/turn_time.h"
-#include "pubsub/topics.h"
+#include "base/util/hash_index.h"
+#include "base/util/list.h"
+#include "base/util/log.h"
+#include "base/util/turn_time.h"
+#include "server/pubsub/topics.h"
 #include "server/session/front_end.h"
 #include "server/session/output.h"
 #include "server/session/transaction.h"

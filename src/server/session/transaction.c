@@ -3,7 +3,7 @@
  * pointers. */
 #include "server/session/transaction.h"
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 
 struct transaction *transaction_new(void)
 {

@@ -5,7 +5,7 @@
  *   open | aborted --EXEC, DISCARD, RESET, disconnect--> (none) */
 #pragma once
 
-#include "base/buf.h"
+#include "base/util/buf.h"
 #include "exec/state/request.h"
 
 struct transaction {

@@ -2,12 +2,12 @@
 
 #include <errno.h>
 
-#include "acl/file.h"
-#include "acl/log.h"
-#include "base/hash.h"
-#include "base/mem.h"
-#include "keyspace/records/records.h"
-#include "os/text_file.h"
+#include "commands/acl/file.h"
+#include "commands/acl/log.h"
+#include "base/util/hash.h"
+#include "base/util/mem.h"
+#include "data/keyspace/records.h"
+#include "base/os/text_file.h"
 #include "server/session/session.h"
 
 const char users_deleted[] = "deleted";

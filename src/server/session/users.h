@@ -1,14 +1,14 @@
 /* ACL users. They determine who may log in, and what each connection may do.
  *
  * A user is defined by the configuration (`user` lines, aclfile, requirepass) or by a record of the
- * cluster (ACL SETUSER; keyspace/records/records.h). A record has precedence over the
+ * cluster (ACL SETUSER; data/keyspace/records.h). A record has precedence over the
  * configuration. All nodes apply the same records, so a change by ACL SETUSER is valid on every
  * node. */
 #pragma once
 
-#include "acl/user.h"
-#include "base/log.h"
-#include "config/config.h"
+#include "commands/acl/user.h"
+#include "base/util/log.h"
+#include "base/config/config.h"
 #include "exec/exec.h"
 
 struct acl_event;

@@ -14,8 +14,8 @@
 
 #include <stdint.h>
 
-#include "base/assert.h"
-#include "base/list.h"
+#include "base/util/assert.h"
+#include "base/util/list.h"
 
 struct session;
 

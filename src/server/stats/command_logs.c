@@ -1,6 +1,6 @@
 #include "server/stats/command_logs.h"
 
-#include "config/config.h"
+#include "base/config/config.h"
 
 void command_logs_init(struct command_logs *logs)
 {

@@ -1,6 +1,6 @@
 #include "server/stats/hot_keys.h"
 
-#include "commands/command.h"
+#include "commands/core/command.h"
 #include "server/stats/key_capture.h"
 #include "server/stats/key_sampler.h"
 

@@ -2,9 +2,9 @@
  * OBSERVE. While neither is active, the path of a request only tests is_recording. */
 #pragma once
 
-#include "base/bytes.h"
-#include "base/prng.h"
-#include "base/turn_time.h"
+#include "base/util/bytes.h"
+#include "base/util/prng.h"
+#include "base/util/turn_time.h"
 
 struct capture_options;
 struct command;

@@ -2,8 +2,8 @@
 
 #include <sys/resource.h>
 
-#include "base/mem.h"
-#include "commands/command.h"
+#include "base/util/mem.h"
+#include "commands/core/command.h"
 
 static uint64_t to_microseconds(struct timeval time)
 {

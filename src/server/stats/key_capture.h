@@ -2,9 +2,9 @@
  * in Redis, the keys of a command get equal parts, and databases are not distinguished. */
 #pragma once
 
-#include "base/prng.h"
-#include "base/turn_time.h"
-#include "codec/slot.h"
+#include "base/util/prng.h"
+#include "base/util/turn_time.h"
+#include "base/codec/slot.h"
 #include "server/stats/top_keys.h"
 
 struct command_key;

@@ -1,7 +1,7 @@
 #include "server/stats/key_sampler.h"
 
-#include "base/mem.h"
-#include "commands/command.h"
+#include "base/util/mem.h"
+#include "commands/core/command.h"
 
 /* The ratio is chosen again after each period, or earlier after twice as many samples. A key with
  * 1 % of the load gets at least 250 samples in a window, so its rate is right within about 6 %. */

@@ -3,7 +3,7 @@
 
 #include <math.h>
 
-#include "base/assert.h"
+#include "base/util/assert.h"
 
 enum { EXACT_BITS = 5 }; /* log2 of LATENCY_EXACT */
 

@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/histogram.h"
+#include "base/util/histogram.h"
 
 enum {
     LATENCY_EXACT = 32, /* Each duration below this number of microseconds has its own bucket. */

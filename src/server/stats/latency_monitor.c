@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "base/assert.h"
+#include "base/util/assert.h"
 
 enum {
     GRAPH_COLUMNS = 80,

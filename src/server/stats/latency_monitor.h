@@ -3,7 +3,7 @@
  * Redis, because monitoring tools look for them. */
 #pragma once
 
-#include "base/buf.h"
+#include "base/util/buf.h"
 
 enum latency_kind {
     LATENCY_COMMAND,      /* the loop has executed a command without the flag "fast" */

@@ -4,8 +4,8 @@
 
 #include <stdio.h>
 
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/util/buf.h"
+#include "base/util/mem.h"
 
 struct slowlog_entry {
     struct list link;

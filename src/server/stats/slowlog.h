@@ -4,8 +4,8 @@
  * at most 128 bytes of the client's name, so large commands do not take much memory. */
 #pragma once
 
-#include "base/list.h"
-#include "commands/call.h"
+#include "base/util/list.h"
+#include "commands/core/call.h"
 
 enum { SLOWLOG_ARGS_MAX = 32, SLOWLOG_ARG_SIZE_MAX = 128 };
 

@@ -2,8 +2,8 @@
  * the struct command. */
 #include "server/stats/stats.h"
 
-#include "base/assert.h"
-#include "base/mem.h"
+#include "base/util/assert.h"
+#include "base/util/mem.h"
 
 enum { SLOTS_MIN = 256 };
 

@@ -1,8 +1,8 @@
 /* Statistics for INFO: commands, errors, bytes and connections. CONFIG RESETSTAT resets them. */
 #pragma once
 
-#include "base/list.h"
-#include "commands/command.h"
+#include "base/util/list.h"
+#include "commands/core/command.h"
 #include "server/stats/latency.h"
 
 /* Statistics of one command. Never freed before struct stats, so clients may keep pointers. */

@@ -1,7 +1,7 @@
 /* The rows that describe the counters of stats.h. server/metrics.c collects them. */
 #pragma once
 
-#include "metrics/metrics.h"
+#include "base/metrics/metrics.h"
 
 extern const struct metric stats_metric_rows[];       /* struct stats */
 extern const struct metric stats_rate_metric_rows[];  /* struct stats_rates */

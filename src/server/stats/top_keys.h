@@ -6,7 +6,7 @@
  * share. All weights are exact as long as there were no more keys than entries. */
 #pragma once
 
-#include "base/bytes.h"
+#include "base/util/bytes.h"
 
 enum {
     TOP_KEYS_MAX = 256,

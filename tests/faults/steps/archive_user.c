@@ -1,8 +1,8 @@
 #include "archive_user.h"
 
-#include "archive/reader.h"
-#include "base/hash.h"
-#include "codec/fields.h"
+#include "ops/archive/reader.h"
+#include "base/util/hash.h"
+#include "base/codec/fields.h"
 
 enum { TICKS_MAX = 1000 };
 

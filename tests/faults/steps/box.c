@@ -3,11 +3,11 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "codec/rows.h"
+#include "base/codec/rows.h"
 #include "foretell.h"
 #include "row_map.h"
-#include "store/store_state.h"
-#include "shard/internal.h"
+#include "fsm/store/store_state.h"
+#include "raft/group/internal.h"
 
 enum {
     WIRE_PASSES = 3, /* deliveries per tick: a request, the answer, and the next message */

@@ -2,9 +2,9 @@
 
 #include <stdio.h>
 
-#include "builder/builder.h"
+#include "ops/bulkload/builder.h"
 #include "kv_memory.h"
-#include "shard/internal.h"
+#include "raft/group/internal.h"
 
 enum { KEYS = 40, STARTS_MAX = 3 };
 

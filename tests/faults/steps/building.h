@@ -1,5 +1,5 @@
-/* Builds a data directory (builder/builder.h) and starts a node with it, on a machine that may stop
- * at any step. */
+/* Builds a data directory (ops/bulkload/builder.h) and starts a node with it, on a machine that may
+ * stop at any step. */
 #pragma once
 
 #include "box.h"

@@ -3,12 +3,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/mutants.h"
-#include "forward/mutants.h"
+#include "base/util/mutants.h"
+#include "router/forward/mutants.h"
 #include "kv_memory.h"
-#include "os/clock.h"
-#include "shard/internal.h"
-#include "store/store_state.h"
+#include "base/os/clock.h"
+#include "raft/group/internal.h"
+#include "fsm/store/store_state.h"
 
 enum {
     WALL_START_S = 1700000000,

@@ -1,18 +1,18 @@
-/* A simulated machine with one node, in a build with -DDURABLE_STEPS (base/steps.h). The machine
- * can be stopped before or after any durable step, and its unsynced data is then lost, kept or
- * torn.
+/* A simulated machine with one node, in a build with -DDURABLE_STEPS (base/util/steps.h). The
+ * machine can be stopped before or after any durable step, and its unsynced data is then lost, kept
+ * or torn.
  *
  * To stop the machine, its power is cut: all further calls of the disk and the store fail. The test
  * calls machine_crash as soon as the current job or turn has ended. So nothing that the node does
  * after the stop has an effect. */
 #pragma once
 
-#include "base/prng.h"
-#include "base/steps.h"
-#include "config/config.h"
+#include "base/util/prng.h"
+#include "base/util/steps.h"
+#include "base/config/config.h"
 #include "node/internal.h"
 #include "sim_disk.h"
-#include "store/kv/kv_values.h"
+#include "fsm/blob/kv_values.h"
 
 enum strike {
     STRIKE_BEFORE, /* the machine stops before the call */

@@ -1,10 +1,10 @@
 #include "repairs.h"
 
-#include "base/mem.h"
-#include "os/path.h"
-#include "repair/files.h"
-#include "repair/recover.h"
-#include "repair/quarantine.h"
+#include "base/util/mem.h"
+#include "base/os/path.h"
+#include "ops/repair/files.h"
+#include "ops/repair/recover.h"
+#include "ops/repair/quarantine.h"
 
 enum { ATTEMPTS_MAX = 4 };
 

@@ -1,5 +1,6 @@
-/* The runs for repair/. Only the steps of the repair itself are counted and struck. Each function
- * needs a box of three running machines in which all requests are answered, and stops them. */
+/* The runs for ops/repair/. Only the steps of the repair itself are counted and struck. Each
+ * function needs a box of three running machines in which all requests are answered, and stops
+ * them. */
 #pragma once
 
 #include "box.h"

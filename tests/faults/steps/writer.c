@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/number.h"
+#include "base/util/number.h"
 
 enum {
     VALUE_SIZE_MAX = 1300 * 1024,

@@ -4,8 +4,8 @@
  * transaction or script may be applied partly. */
 #pragma once
 
-#include "base/buf.h"
-#include "base/prng.h"
+#include "base/util/buf.h"
+#include "base/util/prng.h"
 #include "server/server.h"
 
 enum {

@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/mutants.h"
-#include "base/steps.h"
-#include "forward/mutants.h"
+#include "base/util/mutants.h"
+#include "base/util/steps.h"
+#include "router/forward/mutants.h"
 
 int node_mutant_planted, forward_mutant_planted;
 

@@ -3,7 +3,7 @@
 
 #include <stdbool.h>
 
-#include "base/assert.h"
+#include "base/util/assert.h"
 
 /* For %llu. */
 #define U(number) ((unsigned long long)(number))
@@ -17,5 +17,6 @@ PRINTF_LIKE(1, 2) void tell(const char *format, ...);
     type __wrap_##name(__VA_ARGS__); /* NOLINT */                                                  \
     type __wrap_##name(__VA_ARGS__)  /* NOLINT */
 
-/* Plants a bug of base/mutants.h or forward/mutants.h. Returns false if none has this name. */
+/* Plants a bug of base/util/mutants.h or router/forward/mutants.h. Returns false if none has this
+ * name. */
 bool trace_plant(const char *name);

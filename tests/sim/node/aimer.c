@@ -1,11 +1,11 @@
 #include "aimer.h"
 
 #include "cluster.h"
-#include "codec/row_key.h"
-#include "codec/rows.h"
+#include "base/codec/row_key.h"
+#include "base/codec/rows.h"
 #include "node/internal.h"
-#include "peers/peers.h"
-#include "shard/internal.h"
+#include "raft/peers/peers.h"
+#include "raft/group/internal.h"
 
 _Static_assert((int)AIMER_SHARDS_MAX >= (int)CLUSTER_SHARDS_MAX, "a place for each shard");
 
@@ -121,8 +121,8 @@ static void strike(struct cluster *cluster, enum aimed_fault fault, uint32_t sha
     }
 }
 
-/* Both functions return the time until the next fault. `id` is the shard that has taken the step.
- */
+/* Both functions return the time until the next fault. `id` is the shard that has taken the
+ * step. */
 static uint64_t strike_hard(struct cluster *cluster, uint32_t id)
 {
     struct prng *prng = &cluster->modes.prng;

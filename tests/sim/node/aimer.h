@@ -5,7 +5,7 @@
  * aimer only delays the step or transfers the leadership, and the transaction continues. */
 #pragma once
 
-#include "base/prng.h"
+#include "base/util/prng.h"
 
 struct cluster;
 

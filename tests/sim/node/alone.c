@@ -1,7 +1,7 @@
 #include "alone.h"
 
-#include "base/mem.h"
-#include "base/mutants.h"
+#include "base/util/mem.h"
+#include "base/util/mutants.h"
 #include "owner.h"
 #include "shared.h"
 

@@ -1,11 +1,11 @@
 #include "auditor.h"
 
 #include "cluster.h"
-#include "codec/row_key.h"
-#include "codec/rows.h"
-#include "codec/txn_rows.h"
-#include "exec/part/part.h"
-#include "exec/part/step.h"
+#include "base/codec/row_key.h"
+#include "base/codec/rows.h"
+#include "base/codec/txn_rows.h"
+#include "exec/participant/part.h"
+#include "exec/participant/step.h"
 #include "exec/state/state.h"
 #include "node/internal.h"
 

@@ -1,4 +1,5 @@
-/* Checks the rows of transactions over several shards in the committed logs (codec/txn_rows.h):
+/* Checks the rows of transactions over several shards in the committed logs
+ * (base/codec/txn_rows.h):
  *
  *   - Each position in a D row names an entry with a P row of the same transaction.
  *   - The times of a P row, the decision, the finish and the deletion of the D row increase (L15).
@@ -7,8 +8,8 @@
  * It also examines the parts in the memory of the nodes. */
 #pragma once
 
-#include "base/buf.h"
-#include "codec/entry.h"
+#include "base/util/buf.h"
+#include "base/codec/entry.h"
 
 struct cluster;
 struct node;

@@ -2,7 +2,7 @@
 
 #include "cluster.h"
 #include "node/internal.h"
-#include "peers/peers.h"
+#include "raft/peers/peers.h"
 
 enum { SHARDS = 3, STALL_US = 6000000, REPLY_US_MAX = 1500000, TRANSFER_CHANCE = 20000 };
 

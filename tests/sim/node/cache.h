@@ -2,8 +2,8 @@
  *
  * Whenever the client waits for no reply, its cache contains no value that its node has replaced by
  * an applied entry. So each change is invalidated in the end, and the client reads its own writes
- * through any node. Nor does the cache keep a key that a transaction has created, read and deleted.
- */
+ * through any node. Nor does the cache keep a key that a transaction has created, read and
+ * deleted. */
 #pragma once
 
 #include "reader.h"

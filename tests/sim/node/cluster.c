@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/mem.h"
-#include "base/mutants.h"
+#include "base/util/mem.h"
+#include "base/util/mutants.h"
 #include "node/internal.h"
-#include "shard/internal.h"
+#include "raft/group/internal.h"
 
 enum {
     MILLION = 1000000,
@@ -510,8 +510,8 @@ static bool is_installing(const struct cluster *cluster, const struct cluster_no
 }
 
 /* One job makes all steps of the publication, so a crash between two turns never falls between
- * these steps. In half of the cases, the power is therefore cut at one of the next disk operations.
- */
+ * these steps. In half of the cases, the power is therefore cut at one of the next disk
+ * operations. */
 static void interrupt_install(struct cluster *cluster, int at)
 {
     enum { OPERATIONS_OF_PUBLICATION = 12 };

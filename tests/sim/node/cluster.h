@@ -5,7 +5,7 @@
 
 #include "auditor.h"
 #include "caller.h"
-#include "codec/entry.h"
+#include "base/codec/entry.h"
 #include "cutter.h"
 #include "history.h"
 #include "listener.h"

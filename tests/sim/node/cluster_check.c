@@ -1,15 +1,15 @@
 #include <stdio.h>
 
-#include "base/hash.h"
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/util/hash.h"
+#include "base/util/mem.h"
+#include "base/util/number.h"
 #include "cluster.h"
-#include "codec/rows.h"
+#include "base/codec/rows.h"
 #include "exec/state/state.h"
 #include "node/internal.h"
-#include "shard/internal.h"
-#include "codec/row_key.h"
-#include "store/store_state.h"
+#include "raft/group/internal.h"
+#include "base/codec/row_key.h"
+#include "fsm/store/store_state.h"
 
 enum { STAMP_SLACK_US = 200000 };
 

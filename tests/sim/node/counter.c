@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "cluster.h"
-#include "codec/slot.h"
-#include "placement/router.h"
+#include "base/codec/slot.h"
+#include "router/slots/router.h"
 
 /* The value was committed at this time or before, by this log entry or an earlier one. */
 struct sighting {

@@ -2,7 +2,7 @@
  * state of the key, so each reply can be compared with earlier replies of all clients. */
 #pragma once
 
-#include "base/buf.h"
+#include "base/util/buf.h"
 
 struct cluster;
 

@@ -2,11 +2,11 @@
 
 #include <stdlib.h>
 
-#include "base/hash.h"
-#include "base/mem.h"
-#include "base/mutants.h"
+#include "base/util/hash.h"
+#include "base/util/mem.h"
+#include "base/util/mutants.h"
 #include "cluster.h"
-#include "dataset/dataset.h"
+#include "ops/dataset/dataset.h"
 #include "node/internal.h"
 #include "rows_in_memory.h"
 

@@ -1,4 +1,4 @@
-/* Takes cuts (sync/cut/cut.h) on all nodes while the faults happen, and reads each one in many
+/* Takes cuts (ops/cut/cut.h) on all nodes while the faults happen, and reads each one in many
  * small jobs. At the end of the run, each complete cut is compared with the committed log:
  *
  *   - Its records, counts, keys and elements are the fold of the entries up to its time.
@@ -6,9 +6,9 @@
  *   - It has every entry that any node had applied when it began. */
 #pragma once
 
-#include "base/buf.h"
-#include "base/prng.h"
-#include "codec/entry.h"
+#include "base/util/buf.h"
+#include "base/util/prng.h"
+#include "base/codec/entry.h"
 
 struct cluster;
 

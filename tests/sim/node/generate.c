@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "owner.h"
-#include "types/string/string.h"
+#include "data/string/string.h"
 
 enum { MILLION = 1000000, WATCH_STEPS = 3 };
 

@@ -3,13 +3,13 @@
 #include <stdlib.h>
 
 #include "cluster.h"
-#include "codec/changes/changes.h"
-#include "codec/row_key.h"
-#include "codec/rows.h"
-#include "codec/txn_history.h"
-#include "dataset/settle.h"
+#include "base/codec/changes.h"
+#include "base/codec/row_key.h"
+#include "base/codec/rows.h"
+#include "base/codec/txn_history.h"
+#include "ops/dataset/settle.h"
 #include "exec/state/change_stream.h"
-#include "keyspace/hot.h"
+#include "data/keyspace/hot.h"
 #include "node/internal.h"
 #include "rows_in_memory.h"
 

@@ -1,13 +1,13 @@
 /* Checks that one time orders the committed logs (L15). The historian folds all entries in the
  * order of their times, and examines each time at which a P row or a D row changes:
  *
- *   - The settled rows (dataset/settle.h) have the keys of a prepared part exactly from the time of
- *     its decision on.
+ *   - The settled rows (ops/dataset/settle.h) have the keys of a prepared part exactly from the
+ *     time of its decision on.
  *   - If the decision has a C row, this row names each key that a part has created. */
 #pragma once
 
-#include "base/buf.h"
-#include "codec/entry.h"
+#include "base/util/buf.h"
+#include "base/codec/entry.h"
 
 struct cluster;
 

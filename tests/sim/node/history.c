@@ -1,6 +1,6 @@
 #include "history.h"
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "linearize.h"
 
 enum {

@@ -1,10 +1,10 @@
 #include "inspector.h"
 
-#include "base/number.h"
+#include "base/util/number.h"
 #include "cluster.h"
-#include "codec/row_key.h"
-#include "codec/rows.h"
-#include "keyspace/head_row.h"
+#include "base/codec/row_key.h"
+#include "base/codec/rows.h"
+#include "data/keyspace/head_row.h"
 #include "op.h"
 #include "server/server.h"
 

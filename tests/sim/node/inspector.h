@@ -9,7 +9,7 @@
  *   - No counter has a higher value in a reply than in the committed entries (L1). */
 #pragma once
 
-#include "codec/entry.h"
+#include "base/codec/entry.h"
 #include "counter.h"
 #include "talk.h"
 

@@ -1,7 +1,7 @@
 #include "ledger.h"
 
-#include "base/hash.h"
-#include "base/mem.h"
+#include "base/util/hash.h"
+#include "base/util/mem.h"
 #include "cluster.h"
 
 /* The clocks of two leaders differ by less than this, because none of them jumps. */

@@ -8,7 +8,7 @@
  *   - When the queues are empty, a consumer has deleted each acknowledged message. */
 #pragma once
 
-#include "base/bytes.h"
+#include "base/util/bytes.h"
 
 enum { LEDGER_MESSAGES_MAX = 1000, LEDGER_RECEIPTS_MAX = 2 /* maxReceiveCount */ };
 
@@ -48,8 +48,8 @@ struct cluster;
 
 void ledger_fini(struct ledger *ledger);
 
-/* Returns the number of a new message. The messages of a group are sent one call after the other.
- */
+/* Returns the number of a new message. The messages of a group are sent one call after the
+ * other. */
 int ledger_add_message(struct ledger *ledger, enum ledger_queue queue, int group);
 /* Records the id in any reply. An empty id means that the send has failed. */
 void ledger_note_id(struct ledger *ledger, struct cluster *cluster, int message, struct bytes id);

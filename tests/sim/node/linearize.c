@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
-#include "base/hash.h"
-#include "base/mem.h"
+#include "base/util/hash.h"
+#include "base/util/mem.h"
 
 enum { SEEN_MIN = 1024 };
 

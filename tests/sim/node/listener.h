@@ -8,8 +8,8 @@
  *   - The writer adds the entries and runs the scripts. */
 #pragma once
 
-#include "base/buf.h"
-#include "base/prng.h"
+#include "base/util/buf.h"
+#include "base/util/prng.h"
 
 struct cluster;
 

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "base/number.h"
+#include "base/util/number.h"
 #include "cluster.h"
 #include "op.h"
 #include "server/server.h"

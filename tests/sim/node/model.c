@@ -1,6 +1,6 @@
 #include "model.h"
 
-#include "base/number.h"
+#include "base/util/number.h"
 
 enum { LONG_NAME_EACH = 5, LONG_NAME_SIZE = 300 };
 

@@ -7,7 +7,7 @@
  * so only commands whose reply shows whether it has expired may use it. */
 #pragma once
 
-#include "base/buf.h"
+#include "base/util/buf.h"
 
 enum {
     MODEL_DATABASES = 2,

@@ -1,6 +1,6 @@
 #include "modes.h"
 
-#include "base/mutants.h"
+#include "base/util/mutants.h"
 #include "cluster.h"
 
 _Static_assert((int)READER_COUNTERS_MAX >= (int)CLUSTER_SHARDS_MAX, "one counter in each shard");

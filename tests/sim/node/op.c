@@ -1,7 +1,7 @@
 #include "op.h"
 
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/util/mem.h"
+#include "base/util/number.h"
 
 struct op *op_new(enum op_kind kind)
 {

@@ -2,8 +2,8 @@
  * commands. Also reads the replies. */
 #pragma once
 
-#include "base/buf.h"
-#include "base/prng.h"
+#include "base/util/buf.h"
+#include "base/util/prng.h"
 
 enum {
     OP_COMMANDS_MAX = 6,

@@ -2,9 +2,9 @@
 
 #include <stdio.h>
 
-#include "base/mem.h"
-#include "base/number.h"
-#include "codec/slot.h"
+#include "base/util/mem.h"
+#include "base/util/number.h"
+#include "base/codec/slot.h"
 #include "server/server.h"
 
 enum {

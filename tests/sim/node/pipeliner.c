@@ -1,16 +1,16 @@
 #include "pipeliner.h"
 
-#include "base/mem.h"
-#include "base/mutants.h"
-#include "base/number.h"
+#include "base/util/mem.h"
+#include "base/util/mutants.h"
+#include "base/util/number.h"
 #include "cluster.h"
-#include "codec/rows.h"
+#include "base/codec/rows.h"
 #include "exec/state/state.h"
-#include "forward/home_internal.h"
+#include "router/forward/home_internal.h"
 #include "node/internal.h"
 #include "op.h"
 #include "server_view.h"
-#include "codec/row_key.h"
+#include "base/codec/row_key.h"
 
 enum {
     MILLION = 1000000,

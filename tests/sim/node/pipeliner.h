@@ -16,8 +16,8 @@
  *   - WAIT gets no error, and reports no more copies than exist. */
 #pragma once
 
-#include "base/prng.h"
-#include "codec/entry.h"
+#include "base/util/prng.h"
+#include "base/codec/entry.h"
 
 struct cluster;
 

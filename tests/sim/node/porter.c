@@ -1,6 +1,6 @@
 #include "porter.h"
 
-#include "base/number.h"
+#include "base/util/number.h"
 #include "cluster.h"
 #include "server/server.h"
 

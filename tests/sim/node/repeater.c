@@ -1,6 +1,6 @@
 #include "repeater.h"
 
-#include "base/hash.h"
+#include "base/util/hash.h"
 #include "cluster.h"
 #include "exec/state/state.h"
 #include "node/internal.h"

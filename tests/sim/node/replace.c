@@ -3,9 +3,9 @@
  * configurations, and which nodes may be away without costing a majority, are known from the
  * entries that were applied and from the newest lists in the logs. */
 #include "cluster.h"
-#include "membership/internal.h"
+#include "raft/membership/internal.h"
 #include "node/internal.h"
-#include "shard/internal.h"
+#include "raft/group/internal.h"
 
 enum { MILLION = 1000000, TRAP_US = 6000000 };
 

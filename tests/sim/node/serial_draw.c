@@ -1,7 +1,7 @@
 /* Draws the requests that serial.c executes. */
 #include <stdio.h>
 
-#include "base/assert.h"
+#include "base/util/assert.h"
 #include "serial.h"
 
 /* Appends to a key that depends on the data, so the script cannot know its locks in advance. */

@@ -1,6 +1,6 @@
 #include "shared.h"
 
-#include "base/number.h"
+#include "base/util/number.h"
 #include "op.h"
 #include "server/server.h"
 

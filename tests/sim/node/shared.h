@@ -8,7 +8,7 @@
  *   ticket    WATCH, GET n, MULTI SET n+1 EXEC: no number is given out twice */
 #pragma once
 
-#include "base/buf.h"
+#include "base/util/buf.h"
 #include "world.h"
 
 enum {

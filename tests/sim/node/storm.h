@@ -3,8 +3,8 @@
  * fault comes when all nodes work again. There are no other faults.
  *
  * In a storm, the clients of the surviving nodes must not notice anything but a delay. So each
- * error and each missing reply is a violation (caller.c), although it may be correct in other runs.
- */
+ * error and each missing reply is a violation (caller.c), although it may be correct in other
+ * runs. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,6 +1,6 @@
 #include "talk.h"
 
-#include "base/number.h"
+#include "base/util/number.h"
 #include "cluster.h"
 #include "op.h"
 #include "server/server.h"

@@ -1,8 +1,8 @@
 /* A connection of a simulated client that sends some commands and then reads their replies. */
 #pragma once
 
-#include "base/buf.h"
-#include "base/prng.h"
+#include "base/util/buf.h"
+#include "base/util/prng.h"
 
 struct cluster;
 

@@ -1,6 +1,6 @@
 #include "teller.h"
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "cluster.h"
 #include "linearize.h"
 #include "server/server.h"

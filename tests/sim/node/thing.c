@@ -1,9 +1,9 @@
 #include "thing.h"
 
-#include "base/number.h"
-#include "codec/slot.h"
+#include "base/util/number.h"
+#include "base/codec/slot.h"
 #include "op.h"
-#include "placement/router.h"
+#include "router/slots/router.h"
 
 enum { MILLION = 1000000, VALUE_DIGITS = 3 };
 

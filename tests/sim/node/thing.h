@@ -8,9 +8,9 @@
  * violation. */
 #pragma once
 
-#include "base/assert.h"
-#include "base/buf.h"
-#include "base/prng.h"
+#include "base/util/assert.h"
+#include "base/util/buf.h"
+#include "base/util/prng.h"
 
 enum {
     THING_OPS_MAX = 200,   /* then the thing is replaced, because a value is a number of one byte */

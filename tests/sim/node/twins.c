@@ -10,8 +10,8 @@ enum { WRITE_CHANCE = 100000, CACHE_CHANCE = 300000 };
 
 void twins_init(struct twins *twins, const struct cluster *cluster)
 {
-    /* The reads of one cache make the leaders announce commits, and so hide the faults of others.
-     */
+    /* The reads of one cache make the leaders announce commits, and so hide the faults of
+     * others. */
     twins->client_count = 1 + TWIN_READERS + (cluster->seed / 24 % 2 == 0 ? 1 : TWIN_CACHES);
     counter_init(&twins->counters[0], cluster, 0);
     counter_init(&twins->counters[1], cluster, cluster->shards - 1);

@@ -1,7 +1,7 @@
 #include "watcher.h"
 
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/util/mem.h"
+#include "base/util/number.h"
 #include "cluster.h"
 #include "op.h"
 #include "server/server.h"

@@ -6,8 +6,8 @@
  * increments that were sent. A replica may return old values, however. */
 #pragma once
 
-#include "base/buf.h"
-#include "base/prng.h"
+#include "base/util/buf.h"
+#include "base/util/prng.h"
 
 struct cluster;
 

@@ -1,10 +1,10 @@
 /* Lost disks without an operator: a machine starts with a new, empty disk, or with the disk that it
- * had before, and must become a voter again by itself (membership/REJOIN.md). The victims are a
- * fixed minority of the machines, so a majority always keeps its data. */
+ * had before, and must become a voter again by itself (raft/membership/REJOIN.md). The victims are
+ * a fixed minority of the machines, so a majority always keeps its data. */
 #include "cluster.h"
 #include "node/internal.h"
-#include "raft/internal.h"
-#include "shard/internal.h"
+#include "raft/core/internal.h"
+#include "raft/group/internal.h"
 
 enum { MILLION = 1000000 };
 

@@ -1,7 +1,7 @@
 #include "wires.h"
 
-#include "base/mem.h"
-#include "peers/peers.h"
+#include "base/util/mem.h"
+#include "raft/peers/peers.h"
 
 enum { MILLION = 1000000, NOTICE_US_MAX = 400000, EXILE_US_MIN = 5500000, EXILE_US_MORE = 4000000 };
 

@@ -8,8 +8,8 @@
  * serial number. */
 #pragma once
 
-#include "base/buf.h"
-#include "base/prng.h"
+#include "base/util/buf.h"
+#include "base/util/prng.h"
 #include "node/node.h"
 
 enum { WIRES_NODES_MAX = 6 };

@@ -4,14 +4,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/mutants.h"
+#include "base/util/mutants.h"
 #include "exec/state/state.h"
 #include "kv_memory.h"
 #include "node/internal.h"
 #include "sim_disk.h"
-#include "shard/internal.h"
-#include "store/kv/kv_values.h"
-#include "store/store_state.h"
+#include "raft/group/internal.h"
+#include "fsm/blob/kv_values.h"
+#include "fsm/store/store_state.h"
 
 enum {
     MILLION = 1000000,

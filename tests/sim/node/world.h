@@ -2,8 +2,8 @@
  * crashes. All random choices come from one seed. */
 #pragma once
 
-#include "base/prng.h"
-#include "codec/members.h"
+#include "base/util/prng.h"
+#include "base/codec/members.h"
 #include "node/node.h"
 
 #define WORLD_DIR "/data"

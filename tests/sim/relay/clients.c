@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/number.h"
-#include "forward/home_internal.h"
-#include "forward/notice.h"
+#include "base/util/number.h"
+#include "router/forward/home_internal.h"
+#include "router/forward/notice.h"
 #include "relay.h"
 
 static uint32_t new_key(struct world *world)

@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/mem.h"
-#include "forward/effect.h"
-#include "forward/mutants.h"
+#include "base/util/mem.h"
+#include "router/forward/effect.h"
+#include "router/forward/mutants.h"
 #include "relay.h"
 
 static uint32_t find_request(const struct world *world, struct serving_identity from,

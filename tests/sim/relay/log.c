@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "relay.h"
 
 void relay_fail(const struct world *world, const char *what, uint32_t request)

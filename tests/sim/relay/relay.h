@@ -2,10 +2,10 @@
  * clients. sim_forward.c explains the simulation. */
 #pragma once
 
-#include "base/list.h"
-#include "base/prng.h"
-#include "forward/home.h"
-#include "forward/serving.h"
+#include "base/util/list.h"
+#include "base/util/prng.h"
+#include "router/forward/home.h"
+#include "router/forward/serving.h"
 
 enum {
     NODES = 3,

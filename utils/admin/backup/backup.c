@@ -7,10 +7,10 @@
 #include <unistd.h>
 
 #include "../json.h"
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "commands.h"
 #include "copy.h"
-#include "os/lock.h"
+#include "base/os/lock.h"
 #include "prune.h"
 #include "times.h"
 

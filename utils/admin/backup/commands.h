@@ -1,8 +1,8 @@
-/* quoin-admin backup, verify and restore. src/backup/README.md has the design. */
+/* quoin-admin backup, verify and restore. src/ops/backup/README.md has the design. */
 #pragma once
 
 #include "../tool.h"
-#include "backup/manifest.h"
+#include "ops/backup/manifest.h"
 
 extern const struct tool_command backup_command, verify_command, restore_command;
 
@@ -11,7 +11,7 @@ extern const struct tool_command backup_command, verify_command, restore_command
 MUST_USE enum backup_err read_complete_manifest(const char *dir, struct backup_manifest *out,
                                                 struct buf *error);
 
-/* Returns the exit code for an error of src/backup/. */
+/* Returns the exit code for an error of src/ops/backup/. */
 static inline enum tool_exit exit_code_of(enum backup_err err)
 {
     return err == BACKUP_OK                            ? TOOL_OK

@@ -26,8 +26,8 @@ static const struct backup_chain *newest_chain(const struct copy *copy)
     return &copy->manifest.chains[copy->manifest.chain_count - 1];
 }
 
-/* The first manifest has no chain. It shows that the files of the first base are ours to replace.
- */
+/* The first manifest has no chain. It shows that the files of the first base are ours to
+ * replace. */
 static enum copy_result adopt_cluster(struct copy *copy, struct buf *error)
 {
     const struct source_cut *cut = &copy->source.cut;

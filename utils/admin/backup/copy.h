@@ -1,7 +1,7 @@
 /* One round of a backup: brings the directory up to the present state of the cluster. */
 #pragma once
 
-#include "backup/writer.h"
+#include "ops/backup/writer.h"
 #include "source.h"
 
 enum copy_result {

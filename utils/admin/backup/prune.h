@@ -2,7 +2,7 @@
  * writes are ignored. The caller holds the lock of the directory. */
 #pragma once
 
-#include "backup/manifest.h"
+#include "ops/backup/manifest.h"
 
 /* Returns whether the directory has the files of any chain. */
 bool prune_finds_chains(struct disk *disk, const char *dir);

@@ -1,6 +1,6 @@
 /* quoin-admin restore: folds a chain up to a time, and builds a data directory from the result. The
  * old data of the directory are not touched until the backup has been read without an error. */
-#include "backup/restore.h"
+#include "ops/backup/restore.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -9,22 +9,22 @@
 #include <stdlib.h>
 
 #include "../json.h"
-#include "backup/fold.h"
-#include "backup/reader.h"
-#include "base/mem.h"
-#include "base/version.h"
+#include "ops/backup/fold.h"
+#include "ops/backup/reader.h"
+#include "base/util/mem.h"
+#include "base/util/version.h"
 #include "commands.h"
-#include "membership/slot_setting.h"
-#include "os/clock.h"
-#include "os/disk_read_only.h"
-#include "os/lock.h"
-#include "os/path.h"
-#include "os/random.h"
-#include "repair/files.h"
-#include "repair/quarantine.h"
-#include "repair/recover.h"
-#include "repair/restoring.h"
-#include "store/meta.h"
+#include "raft/membership/slot_setting.h"
+#include "base/os/clock.h"
+#include "base/os/disk_read_only.h"
+#include "base/os/lock.h"
+#include "base/os/path.h"
+#include "base/os/random.h"
+#include "ops/repair/files.h"
+#include "ops/repair/quarantine.h"
+#include "ops/repair/recover.h"
+#include "ops/repair/restoring.h"
+#include "fsm/store/meta.h"
 #include "times.h"
 
 /* Each restore makes a cluster of its own. If the number could be chosen, the restores on three

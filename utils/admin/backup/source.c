@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "base/number.h"
+#include "base/util/number.h"
 
 void source_fini(struct source *source)
 {

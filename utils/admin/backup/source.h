@@ -1,10 +1,10 @@
 /* The cluster that a backup copies: a connection to one of its nodes, and the commands BACKUP …
- * (src/backup/FORMAT.md). Each function that fails appends one line to `error`. */
+ * (src/ops/backup/FORMAT.md). Each function that fails appends one line to `error`. */
 #pragma once
 
 #include "../client.h"
-#include "backup/frame.h"
-#include "backup/manifest.h"
+#include "ops/backup/frame.h"
+#include "ops/backup/manifest.h"
 
 enum source_err {
     SOURCE_OK = 0,

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/number.h"
+#include "base/util/number.h"
 
 #define SECOND_US UINT64_C(1000000)
 #define DIGITS    "0123456789"

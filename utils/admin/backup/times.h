@@ -4,7 +4,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/assert.h"
+#include "base/util/assert.h"
 
 /* Accepts "2025-11-12T10:20:30Z", the same with an offset such as "+01:00" instead of the Z, and
  * seconds since 1970. The seconds may have up to six decimals. */

@@ -4,12 +4,12 @@
 #include <stdlib.h>
 
 #include "../json.h"
-#include "backup/reader.h"
-#include "base/mem.h"
-#include "codec/row_key.h"
-#include "codec/rows.h"
+#include "ops/backup/reader.h"
+#include "base/util/mem.h"
+#include "base/codec/row_key.h"
+#include "base/codec/rows.h"
 #include "commands.h"
-#include "os/disk_read_only.h"
+#include "base/os/disk_read_only.h"
 
 enum {
     FLUSHES_MAX = 10,
@@ -49,7 +49,7 @@ static void add_flush(struct verification *check, uint64_t time_us)
     *oldest = time_us > *oldest ? time_us : *oldest;
 }
 
-/* FLUSHDB and FLUSHALL declare the keyspace of a database as garbage (store/FORMAT.md). */
+/* FLUSHDB and FLUSHALL declare the keyspace of a database as garbage (fsm/store/FORMAT.md). */
 static bool has_flush(struct bytes rows)
 {
     struct row row;

@@ -4,7 +4,7 @@
  * modified. */
 #pragma once
 
-#include "os/disk.h"
+#include "base/os/disk.h"
 
 /* `below` must exist as long as the result. Only its operations open (without create), close, read,
  * size, list_dir and free_space are called. */

@@ -1,7 +1,7 @@
 /* Reads quoin.id, and checks whether the directory has data. */
 #include <string.h>
 
-#include "os/path.h"
+#include "base/os/path.h"
 #include "report.h"
 
 static bool has_data(const struct report *report)

@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "dry_run_disk.h"
-#include "os/disk_read_only.h"
-#include "os/path.h"
+#include "base/os/disk_read_only.h"
+#include "base/os/path.h"
 #include "report.h"
 #include "scratch.h"
 

@@ -1,9 +1,9 @@
 /* Reads the write-ahead log: verifies the checksum of each batch, counts the records, and
  * determines the state of each shard that results from them. */
-#include "base/mem.h"
-#include "os/path.h"
+#include "base/util/mem.h"
+#include "base/os/path.h"
 #include "report.h"
-#include "wal/scan.h"
+#include "raft/wal/scan.h"
 
 static void count_record(struct log_report *log, const struct wal_record *record)
 {

@@ -4,11 +4,11 @@
 
 #include <stdio.h>
 
-#include "membership/identity.h"
-#include "shard/shard.h"
-#include "store/generation.h"
-#include "store/kv/kv.h"
-#include "wal/format.h"
+#include "raft/membership/identity.h"
+#include "raft/group/shard.h"
+#include "fsm/store/generation.h"
+#include "fsm/leveldb/kv.h"
+#include "raft/wal/format.h"
 
 enum { RECORD_KINDS = 8, ROW_KINDS = 10 }; /* the last row kind means "unknown" */
 
@@ -23,7 +23,7 @@ struct segment_report {
 /* The state of one shard according to the log. */
 struct group_report {
     uint64_t records[RECORD_KINDS]; /* number of records by kind (enum wal_record_kind) */
-    uint64_t bad_entries;           /* entries whose payload is invalid (codec/entry.h) */
+    uint64_t bad_entries;           /* entries whose payload is invalid (base/codec/entry.h) */
     struct wal_hard_state hard;
     struct wal_position base, mark;
     size_t members_size;

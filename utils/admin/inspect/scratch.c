@@ -12,12 +12,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/mem.h"
-#include "os/disk.h"
-#include "os/disk_read_only.h"
-#include "os/path.h"
-#include "store/kv/kv_leveldb.h"
-#include "store/kv/kv_values.h"
+#include "base/util/mem.h"
+#include "base/os/disk.h"
+#include "base/os/disk_read_only.h"
+#include "base/os/path.h"
+#include "fsm/leveldb/kv_leveldb.h"
+#include "fsm/blob/kv_values.h"
 
 enum { CACHE_SIZE = 8 << 20, ROOT_SIZE = 512, COPY_SIZE = 1 << 20 };
 
@@ -97,7 +97,7 @@ static bool copy_database(const char *from, const char *to, struct buf *error)
     enum disk_err err = real->ops->list_dir(real, from, &names);
     bool is_filled = make_dirs(to) && (err == DISK_OK || err == DISK_ABSENT);
     for (const char *name = NULL; is_filled && (name = path_next_name(&names, name));) {
-        if (strcmp(name, "overlay") == 0) /* see store/kv/kv_overlay.h */
+        if (strcmp(name, "overlay") == 0) /* see fsm/leveldb/kv_overlay.h */
             is_filled =
                 copy_database(path_join(&source, from, name), path_join(&target, to, name), error);
         else if (strcmp(name, "LOCK") != 0)
@@ -121,8 +121,8 @@ static int remove_one(const char *path, const struct stat *status, int type, str
     return 0;
 }
 
-/* The copies have symbolic links to the real data, which the operations of os/disk.h would follow.
- * FTW_PHYS deletes only the links. */
+/* The copies have symbolic links to the real data, which the operations of base/os/disk.h would
+ * follow. FTW_PHYS deletes only the links. */
 static void remove_copies(const char *path)
 {
     (void)nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS);

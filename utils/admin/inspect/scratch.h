@@ -7,7 +7,7 @@
  * from messages. */
 #pragma once
 
-#include "store/kv/kv.h"
+#include "fsm/leveldb/kv.h"
 
 /* Creates the scratch directory in $TMPDIR or /tmp. Returns NULL with the reason in `error` if that
  * fails. */

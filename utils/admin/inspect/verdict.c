@@ -1,7 +1,7 @@
 /* The last line of the report: whether the directory is consistent, and what a start would do. */
 #include <inttypes.h>
 
-#include "base/mem.h"
+#include "base/util/mem.h"
 #include "report.h"
 
 static bool rows_are_lost(const struct report *report, uint32_t shard)

@@ -1,6 +1,0 @@
-/* The command INFO. */
-#pragma once
-
-#include "commands/command.h"
-
-extern const struct command info_commands[]; /* The context is the struct metrics. */

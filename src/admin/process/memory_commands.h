@@ -1,6 +1,0 @@
-/* The command MEMORY. */
-#pragma once
-
-#include "commands/command.h"
-
-extern const struct command memory_commands[]; /* The context is the struct memory_report. */

@@ -1,6 +1,0 @@
-/* ROLE and FAILOVER. */
-#pragma once
-
-#include "commands/command.h"
-
-extern const struct command replication_commands[]; /* The context is the struct cluster_state. */

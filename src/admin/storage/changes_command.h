@@ -1,7 +1,0 @@
-/* CHANGES, which returns the changes after a position (conf/guide/changes.md). The context of the
- * command is the struct cluster_state. */
-#pragma once
-
-#include "commands/command.h"
-
-extern const struct command changes_commands[];

@@ -1,8 +1,0 @@
-/* The metrics of the log, the row buffers and LevelDB, for all shards together. */
-#pragma once
-
-#include "admin/storage/flusher.h"
-#include "metrics/metrics.h"
-
-void storage_add_metrics(struct cluster_state *cluster, struct flusher *flusher,
-                         struct metrics *metrics);

@@ -1,0 +1,18 @@
+/* Bytes as lower-case hexadecimal digits, and UUIDs (RFC 9562). No terminator is written. */
+#pragma once
+
+#include "base/util/bytes.h"
+
+enum { UUID_SIZE = 16, UUID_TEXT_SIZE = 36 };
+
+/* Writes two digits for each byte. */
+void hex_format(struct bytes bytes, void *out);
+
+/* Accepts both cases. Returns -1 if the byte is no hexadecimal digit. */
+int hex_digit_value(uint8_t byte);
+
+/* Sets the bits that make random bytes a UUID of version 4. */
+void uuid_mark_random(uint8_t uuid[static UUID_SIZE]);
+
+/* Writes UUID_TEXT_SIZE bytes. */
+void uuid_format(const uint8_t uuid[static UUID_SIZE], void *out);

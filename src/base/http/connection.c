@@ -1,0 +1,558 @@
+#include "base/http/connection.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/util/mem.h"
+#include "base/net/tls.h"
+
+enum {
+    READ_SIZE = 32 * 1024,
+    WRITE_MAX = 1024 * 1024, /* bytes that are written for one event */
+    JOINED_MAX = 16 * 1024,  /* A body up to this size is written together with its head. */
+    TEXT_MAX = 1024,
+};
+
+enum state { HANDSHAKE, IDLE, READING, HANDLING, WRITING, DRAINING, CLOSED };
+
+struct http_connection {
+    struct http_connections *connections;
+    struct list link; /* on connections->open or connections->closed */
+    struct conn conn;
+    enum state state;
+    enum state after_writing;
+    uint64_t deadline_us; /* in microseconds since boot */
+    struct http_parser *parser;
+    struct buf input;                   /* received, but not parsed; at most READ_SIZE bytes */
+    struct buf head, body;              /* the output, in this order */
+    size_t written;                     /* bytes of the output */
+    void (*notify_hangup)(void *state); /* may be NULL */
+    void *hangup_state;
+    void *owner_state;
+    size_t memory; /* its part of counters.memory */
+    bool is_last;  /* No request follows the one that is being handled. */
+};
+
+/* ---- buffers ---- */
+
+static void borrow_spare(struct buf *buf, struct buf *spare)
+{
+    if (buf->capacity > 0)
+        return;
+    *buf = *spare;
+    *spare = (struct buf){0};
+}
+
+static void return_spare(struct buf *buf, struct buf *spare)
+{
+    if (spare->capacity > 0) {
+        buf_free(buf);
+        return;
+    }
+    *spare = *buf;
+    buf_clear(spare);
+    *buf = (struct buf){0};
+}
+
+/* Counts the bodies of the connection. Returns false if they are large, and exceed the limit. */
+static bool count_memory(struct http_connection *connection)
+{
+    struct http_connections *connections = connection->connections;
+    size_t size = connection->state == CLOSED
+                      ? 0
+                      : http_parser_body_size(connection->parser) + connection->body.size;
+    connections->counters.memory = connections->counters.memory - connection->memory + size;
+    connection->memory = size;
+    return size <= READ_SIZE || connections->limits.memory_max == 0 ||
+           connections->counters.memory <= connections->limits.memory_max;
+}
+
+/* ---- states ---- */
+
+static uint64_t time_limit_us(const struct http_limits *limits, enum state state)
+{
+    switch (state) {
+    case HANDSHAKE:
+    case READING:
+    case DRAINING:
+        return limits->request_us;
+    case IDLE:
+        return limits->idle_us;
+    case WRITING:
+        return limits->write_us;
+    case HANDLING:
+    case CLOSED:
+        return 0;
+    }
+    UNREACHABLE();
+}
+
+static void enter(struct http_connection *connection, enum state state)
+{
+    struct http_connections *connections = connection->connections;
+    connection->state = state;
+    connection->deadline_us = connections->now_us + time_limit_us(&connections->limits, state);
+    list_remove(&connection->link);
+    list_push_back(state == CLOSED ? &connections->closed : &connections->open, &connection->link);
+}
+
+static void watch(struct http_connection *connection, uint32_t what)
+{
+    loop_change_events(connection->connections->loop, &connection->conn.source, what);
+}
+
+static void close_socket(struct http_connection *connection)
+{
+    if (connection->conn.source.fd < 0)
+        return;
+    loop_remove(connection->connections->loop, &connection->conn.source);
+    conn_close(&connection->conn);
+}
+
+static void close_connection(struct http_connection *connection)
+{
+    ASSERT(connection->state != CLOSED);
+    close_socket(connection);
+    connection->connections->counters.connections--;
+    enter(connection, CLOSED);
+    (void)count_memory(connection);
+    if (connection->connections->owner.close != NULL)
+        connection->connections->owner.close(connection->owner_state);
+}
+
+static void drop_connection(struct http_connection *connection)
+{
+    connection->connections->counters.dropped++;
+    close_connection(connection);
+}
+
+/* The loop does not report input that was already read from the socket. It reports at once that
+ * the socket is writable, so this event makes the connection continue in the next turn.
+ *
+ * NET_HANGUP is for the state HANDLING. If all states of a request watch the same events, the
+ * request needs no system call to change them. */
+static void wait_for_input(struct http_connection *connection, bool has_work)
+{
+    has_work |= connection->input.size > 0 || conn_has_input(&connection->conn);
+    uint32_t what = conn_read_event(&connection->conn);
+    watch(connection,
+          what | (what == NET_READABLE ? NET_HANGUP : 0) | (has_work ? NET_WRITABLE : 0));
+}
+
+/* ---- writing ---- */
+
+static void finish_writing(struct http_connection *connection)
+{
+    return_spare(&connection->head, &connection->connections->spare_head);
+    buf_free(&connection->body);
+    (void)count_memory(connection);
+    connection->written = 0;
+    if (connection->after_writing == CLOSED) {
+        close_connection(connection);
+        return;
+    }
+    if (connection->after_writing == DRAINING) {
+        buf_free(&connection->input);
+        conn_end_output(&connection->conn);
+    }
+    enter(connection, connection->after_writing);
+    wait_for_input(connection, connection->state == READING);
+}
+
+static struct bytes next_output(const struct http_connection *connection)
+{
+    bool is_in_head = connection->written < connection->head.size;
+    const struct buf *part = is_in_head ? &connection->head : &connection->body;
+    size_t at = connection->written - (is_in_head ? 0 : connection->head.size);
+    return at == part->size ? (struct bytes){0} : bytes_of(part->data + at, part->size - at);
+}
+
+static void write_output(struct http_connection *connection)
+{
+    size_t before = connection->written;
+    enum conn_err err = CONN_OK;
+    struct bytes rest = next_output(connection);
+    while (rest.size > 0 && err == CONN_OK && connection->written - before < WRITE_MAX) {
+        size_t put = 0;
+        err = conn_write(&connection->conn, rest.data, rest.size, &put);
+        connection->written += put;
+        rest = next_output(connection);
+    }
+    if (err == CONN_BROKEN) {
+        close_connection(connection);
+    } else if (rest.size == 0) {
+        finish_writing(connection);
+    } else if (connection->memory != connection->body.size && !count_memory(connection)) {
+        drop_connection(connection);
+    } else {
+        if (connection->written > before)
+            enter(connection, WRITING);
+        watch(connection, conn_write_event(&connection->conn));
+    }
+}
+
+static void begin_writing(struct http_connection *connection, enum state after)
+{
+    connection->after_writing = after;
+    enter(connection, WRITING);
+    write_output(connection);
+}
+
+static void send_response(struct http_connection *connection, struct http_response response,
+                          struct buf *body, enum state after)
+{
+    struct buf *head = &connection->head;
+    borrow_spare(head, &connection->connections->spare_head);
+    http_response_begin(head, &response, body->size, &connection->connections->date);
+    buf_append_string(head, connection->connections->headers);
+    buf_append_string(head, after == IDLE ? "\r\n" : "Connection: close\r\n\r\n");
+    if (http_parser_is_head(connection->parser))
+        buf_free(body);
+    if (body->size <= JOINED_MAX) {
+        buf_append(head, buf_bytes(body));
+        buf_free(body);
+    }
+    connection->body = *body;
+    *body = (struct buf){0};
+    http_parser_reset(connection->parser);
+    begin_writing(connection, after);
+}
+
+void http_respond(struct http_connection *connection, struct http_response response,
+                  struct buf *body)
+{
+    ASSERT(connection->state == HANDLING);
+    connection->notify_hangup = NULL;
+    if (connection->conn.source.fd < 0) {
+        buf_free(body);
+        close_connection(connection);
+        return;
+    }
+    bool keeps_alive = http_parser_request(connection->parser)->keeps_alive && !connection->is_last;
+    enum state last = connection->input.size > 0 ? DRAINING : CLOSED;
+    send_response(connection, response, body, keeps_alive ? IDLE : last);
+}
+
+void http_respond_text(struct http_connection *connection, struct http_response response,
+                       const char *format, ...)
+{
+    char text[TEXT_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    struct buf body = {0};
+    buf_printf(&body, "%s\n", text);
+    http_respond(connection, response, &body);
+}
+
+/* If a socket with unread input is closed, the kernel resets the connection, and the client may
+ * lose the response. So the input is read and discarded for a while (RFC 9112, 9.6). */
+static void refuse_request(struct http_connection *connection, int status, const char *text)
+{
+    struct buf body = {0};
+    buf_printf(&body, "%s\n", text);
+    send_response(connection, (struct http_response){.status = status}, &body, DRAINING);
+}
+
+/* ---- reading ---- */
+
+static void refuse_bad_request(struct http_connection *connection, int status, const char *text)
+{
+    connection->connections->counters.bad_requests++;
+    refuse_request(connection, status, text);
+}
+
+static void call_handler(struct http_connection *connection)
+{
+    struct http_connections *connections = connection->connections;
+    connections->counters.requests++;
+    enter(connection, HANDLING);
+    connections->handle(connections->context, connection, http_parser_request(connection->parser));
+    if (connection->state == HANDLING && (connection->conn.source.what & NET_HANGUP) == 0)
+        watch(connection, NET_HANGUP);
+}
+
+static void parse_input(struct http_connection *connection)
+{
+    size_t consumed;
+    enum http_parsed parsed =
+        http_parse(connection->parser, buf_bytes(&connection->input), &consumed);
+    buf_consume(&connection->input, consumed);
+    if (connection->input.size == 0)
+        return_spare(&connection->input, &connection->connections->spare_input);
+    if (!count_memory(connection)) {
+        connection->connections->counters.dropped++;
+        refuse_request(connection, 503, "Too many large requests are under way. Try again.");
+        return;
+    }
+    switch (parsed) {
+    case HTTP_PARSED_PART:
+        if (connection->state == IDLE && http_parser_has_begun(connection->parser))
+            enter(connection, READING);
+        wait_for_input(connection, false);
+        return;
+    case HTTP_PARSED_EXPECTATION:
+        buf_append_string(&connection->head, "HTTP/1.1 100 Continue\r\n\r\n");
+        begin_writing(connection, READING);
+        return;
+    case HTTP_PARSED_REQUEST:
+        call_handler(connection);
+        return;
+    case HTTP_PARSED_BAD:
+        refuse_bad_request(connection, http_parser_fault(connection->parser)->status,
+                           http_parser_fault(connection->parser)->text);
+        return;
+    }
+}
+
+static enum conn_err read_input(struct http_connection *connection)
+{
+    struct buf *input = &connection->input;
+    size_t got = 0;
+    borrow_spare(input, &connection->connections->spare_input);
+    enum conn_err err =
+        conn_read(&connection->conn, buf_reserve(input, READ_SIZE), READ_SIZE, &got);
+    input->size += got;
+    return err;
+}
+
+static void read_request(struct http_connection *connection)
+{
+    enum conn_err err = connection->input.size > 0 ? CONN_OK : read_input(connection);
+    if (err == CONN_ENDED && connection->state == READING)
+        refuse_bad_request(connection, 400, "The input has ended in the middle of a request.");
+    else if (err == CONN_ENDED || err == CONN_BROKEN)
+        close_connection(connection);
+    else
+        parse_input(connection);
+}
+
+static void discard_input(struct http_connection *connection)
+{
+    enum conn_err err = read_input(connection);
+    buf_clear(&connection->input);
+    if (err == CONN_ENDED || err == CONN_BROKEN)
+        close_connection(connection);
+    else
+        wait_for_input(connection, false);
+}
+
+/* Examines the first byte. A method of HTTP begins with a capital letter, and TLS never does. */
+static bool begin_handshake(struct http_connection *connection)
+{
+    uint8_t first;
+    if (recv(connection->conn.source.fd, &first, 1, MSG_PEEK) == 1 && first >= 'A' &&
+        first <= 'Z') {
+        refuse_bad_request(connection, 400, "This port uses TLS, but the client does not.");
+        return false;
+    }
+    tls_begin(connection->connections->tls, &connection->conn, false);
+    return true;
+}
+
+static void continue_handshake(struct http_connection *connection)
+{
+    if (connection->conn.session == NULL && !begin_handshake(connection))
+        return;
+    switch (tls_handshake(&connection->conn)) {
+    case TLS_OK:
+        enter(connection, IDLE);
+        wait_for_input(connection, false);
+        return;
+    case TLS_WANTS_READ:
+        watch(connection, NET_READABLE);
+        return;
+    case TLS_WANTS_WRITE:
+        watch(connection, NET_WRITABLE);
+        return;
+    case TLS_ENDED:
+        close_connection(connection);
+        return;
+    case TLS_FAILED:
+        drop_connection(connection);
+        return;
+    }
+}
+
+/* A client that has only ended its input can still receive the response. Further input stays in the
+ * socket. */
+static void handle_hangup(struct http_connection *connection, uint32_t what)
+{
+    if ((what & (NET_HANGUP | NET_BROKEN)) == 0) {
+        watch(connection, NET_HANGUP);
+        return;
+    }
+    void (*notify)(void *state) = connection->notify_hangup;
+    connection->notify_hangup = NULL;
+    if ((what & NET_BROKEN) != 0)
+        close_socket(connection);
+    else
+        watch(connection, 0);
+    if (notify != NULL)
+        notify(connection->hangup_state);
+}
+
+bool http_connection_is_in_handshake(const struct net_source *source)
+{
+    return CONTAINER_OF(source, struct http_connection, conn.source)->state == HANDSHAKE;
+}
+
+void http_connection_handle_event(struct net_source *source, uint32_t what)
+{
+    struct http_connection *connection = CONTAINER_OF(source, struct http_connection, conn.source);
+    switch (connection->state) {
+    case HANDSHAKE:
+        continue_handshake(connection);
+        return;
+    case IDLE:
+    case READING:
+        read_request(connection);
+        if (connection->state == HANDLING && (what & (NET_HANGUP | NET_BROKEN)) != 0)
+            handle_hangup(connection, what);
+        return;
+    case HANDLING:
+        handle_hangup(connection, what);
+        return;
+    case WRITING:
+        write_output(connection);
+        return;
+    case DRAINING:
+        discard_input(connection);
+        return;
+    case CLOSED:
+        return;
+    }
+}
+
+void http_watch_hangup(struct http_connection *connection, void (*notify)(void *state), void *state)
+{
+    ASSERT(connection->state == HANDLING);
+    connection->notify_hangup = notify;
+    connection->hangup_state = state;
+}
+
+const struct conn *http_connection_socket(const struct http_connection *connection)
+{
+    return &connection->conn;
+}
+
+void *http_connection_state(const struct http_connection *connection)
+{
+    return connection->owner_state;
+}
+
+void http_close(struct http_connection *connection)
+{
+    if (connection->state == HANDLING)
+        connection->is_last = true;
+    else if (connection->state == WRITING && connection->after_writing != READING)
+        connection->after_writing = CLOSED;
+    else
+        close_connection(connection);
+}
+
+/* ---- all connections ---- */
+
+static struct http_connection *connection_at(struct list *link)
+{
+    return CONTAINER_OF(link, struct http_connection, link);
+}
+
+/* Closes the oldest connection of the larger group: those that wait for input, or those that write.
+ * So idle clients cannot cut off a response, and clients that do not read cannot make each new
+ * connection replace the one before it. */
+static bool make_room(struct http_connections *connections)
+{
+    struct group {
+        struct http_connection *oldest;
+        size_t count;
+    } readers = {0}, writers = {0};
+    for (struct list *at = connections->open.next; at != &connections->open; at = at->next) {
+        struct http_connection *connection = connection_at(at);
+        struct group *group = connection->state == WRITING ? &writers : &readers;
+        if (connection->state != HANDLING && group->count++ == 0)
+            group->oldest = connection;
+    }
+    struct http_connection *victim =
+        writers.count > readers.count ? writers.oldest : readers.oldest;
+    if (victim != NULL)
+        drop_connection(victim);
+    return victim != NULL;
+}
+
+static bool has_room(const struct http_connections *connections)
+{
+    return connections->counters.connections < connections->limits.connections_max &&
+           (connections->owner.has_room == NULL ||
+            connections->owner.has_room(connections->owner_context));
+}
+
+void http_connections_add(struct http_connections *connections, int fd)
+{
+    enum { KEEPALIVE_S = 60 }; /* finds a dead client whose request waits for a handler */
+    struct http_connection *connection = mem_zero(sizeof(*connection));
+    connection->connections = connections;
+    conn_init(&connection->conn, fd, HTTP_SOURCE_CONNECTION, KEEPALIVE_S);
+    if (!(has_room(connections) || make_room(connections)) ||
+        !conn_watch(&connection->conn, connections->loop, NET_READABLE | NET_HANGUP)) {
+        connections->counters.dropped++;
+        conn_close(&connection->conn);
+        mem_free(connection);
+        return;
+    }
+    connections->counters.connections++;
+    connection->parser = http_parser_new(connections->limits.body_max);
+    list_init(&connection->link);
+    enter(connection, connections->tls != NULL ? HANDSHAKE : IDLE);
+    if (connections->owner.open != NULL)
+        connection->owner_state = connections->owner.open(connections->owner_context, connection,
+                                                          connections->tls != NULL);
+}
+
+static void close_overdue(struct http_connection *connection)
+{
+    if (connection->state == IDLE || connection->state == DRAINING) {
+        close_connection(connection);
+    } else if (connection->state == READING) {
+        connection->connections->counters.dropped++;
+        refuse_request(connection, 408, "The client has sent its request too slowly.");
+    } else {
+        drop_connection(connection);
+    }
+}
+
+void http_connections_close_overdue(struct http_connections *connections)
+{
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &connections->open)
+    {
+        struct http_connection *connection = connection_at(at);
+        if (connection->state != HANDLING && connection->deadline_us <= connections->now_us)
+            close_overdue(connection);
+    }
+}
+
+void http_connections_close_all(struct http_connections *connections)
+{
+    while (!list_is_empty(&connections->open)) {
+        ASSERT(connection_at(connections->open.next)->state != HANDLING);
+        close_connection(connection_at(connections->open.next));
+    }
+    http_connections_free_closed(connections);
+    buf_free(&connections->spare_input);
+    buf_free(&connections->spare_head);
+}
+
+void http_connections_free_closed(struct http_connections *connections)
+{
+    while (!list_is_empty(&connections->closed)) {
+        struct http_connection *connection = connection_at(connections->closed.next);
+        list_remove(&connection->link);
+        http_parser_free(connection->parser);
+        buf_free(&connection->input);
+        buf_free(&connection->head);
+        buf_free(&connection->body);
+        mem_free(connection);
+    }
+}

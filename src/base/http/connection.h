@@ -1,0 +1,118 @@
+/* One connection of an HTTP server. It has one request at a time. Pipelined requests stay in the
+ * socket until the response before them is written.
+ *
+ *   HANDSHAKE --> IDLE --> READING --> HANDLING --> WRITING --> IDLE, or CLOSED
+ *   (with TLS)              |  ^                     |  |
+ *                           |  +--- 100 Continue ----+  +--> DRAINING --> CLOSED
+ *                           +--- a bad or slow request -->
+ *
+ * Every state but HANDLING has a deadline. */
+#pragma once
+
+#include "base/util/list.h"
+#include "base/http/parser.h"
+#include "base/http/response.h"
+#include "base/net/conn.h"
+
+struct http_connection;
+struct tls;
+
+/* Handles a request. It calls http_respond exactly once, now or later; the connection and the
+ * request are valid until then, even if the client disconnects. */
+typedef void http_handler_fn(void *context, struct http_connection *connection,
+                             const struct http_request *request);
+
+struct http_limits {
+    size_t connections_max;
+    size_t body_max; /* of a request, in bytes */
+    uint64_t
+        request_us; /* from the first byte of a request to its last; for HANDSHAKE and DRAINING */
+    uint64_t write_us; /* without any progress of a response */
+    uint64_t idle_us;  /* before and between requests */
+    /* For the bodies of all requests and responses together, in bytes; 0: no limit. At the limit, a
+     * large request gets status 503, and a large response that does not fit into its socket ends
+     * the connection. */
+    size_t memory_max;
+};
+
+/* For an owner that has a state for each connection. Plain data: all NULL, or all set. */
+struct http_owner {
+    /* Returns false if a new connection must replace an old one, as at connections_max. */
+    bool (*has_room)(void *context);
+    /* Returns the state of a new connection. */
+    void *(*open)(void *context, struct http_connection *connection, bool has_tls);
+    /* Called when the connection ends, possibly by http_respond or http_close. */
+    void (*close)(void *state);
+};
+
+/* ---- for handlers ---- */
+
+/* Takes the content of *body, and begins to write the response. For the method HEAD, the body is
+ * left out. No handler is called before this function returns. */
+void http_respond(struct http_connection *connection, struct http_response response,
+                  struct buf *body);
+
+/* Like http_respond, with one line of plain text as the body. */
+void http_respond_text(struct http_connection *connection, struct http_response response,
+                       const char *format, ...) PRINTF_LIKE(3, 4);
+
+/* `notify` is called once if the client disconnects or ends its input before the response. */
+void http_watch_hangup(struct http_connection *connection, void (*notify)(void *state),
+                       void *state);
+
+/* Returns the socket, for its addresses and its certificate. Its fd is -1 if it has broken. */
+const struct conn *http_connection_socket(const struct http_connection *connection);
+
+/* Returns the result of http_owner.open. */
+void *http_connection_state(const struct http_connection *connection);
+
+/* Ends the connection after its response, or at once if it has no complete request. */
+void http_close(struct http_connection *connection);
+
+/* ---- for base/http/server.c ---- */
+
+enum { HTTP_SOURCE_CONNECTION = 1, HTTP_SOURCE_LISTENER, HTTP_SOURCE_TIMER };
+
+/* Plain data: only base/http/ changes it. */
+struct http_counters {
+    uint64_t connections; /* open now */
+    uint64_t requests;    /* complete and valid */
+    uint64_t bad_requests;
+    uint64_t dropped; /* connections closed for a failed handshake, slowness or a limit */
+    uint64_t memory;  /* bytes of the bodies of requests and responses now */
+};
+
+struct http_connections {
+    struct loop *loop;
+    struct http_limits limits;
+    struct tls *tls;     /* for new connections; NULL: plain HTTP */
+    const char *headers; /* lines for every response */
+    http_handler_fn *handle;
+    void *context;
+    struct http_owner owner;
+    void *owner_context;
+    struct http_date date;
+    /* Empty buffers that a connection borrows while it reads or writes. So a connection that waits
+     * has none, and a small request allocates none. */
+    struct buf spare_input, spare_head;
+    uint64_t now_us;  /* in microseconds since boot */
+    struct list open; /* ordered by their last change of state */
+    struct list closed;
+    struct http_counters counters;
+};
+
+/* Takes fd. At connections_max, closes a connection that has waited long for its client.
+ * If all connections wait for handlers, closes the new one. */
+void http_connections_add(struct http_connections *connections, int fd);
+
+bool http_connection_is_in_handshake(const struct net_source *source);
+void http_connection_handle_event(struct net_source *source, uint32_t what);
+
+/* O(connections). */
+void http_connections_close_overdue(struct http_connections *connections);
+
+/* Also frees the spare buffers. REQUIRES: no connection waits for a handler. */
+void http_connections_close_all(struct http_connections *connections);
+
+/* Call this when no event of a closed connection can be used any more. */
+void http_connections_free_closed(struct http_connections *connections);

@@ -1,0 +1,68 @@
+/* The event poll of the loop: reports which watched descriptors are ready (epoll, level-triggered).
+ *
+ * There are no callbacks: net_poll returns an array of events, each with its source. There are no
+ * timers either: the caller passes the longest time to wait. An eventfd that wakes the loop is a
+ * source like any other. Loop thread only. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/util/assert.h"
+
+enum net_what {
+    NET_READABLE = 1 << 0,
+    NET_WRITABLE = 1 << 1,
+    NET_HANGUP =
+        1 << 2, /* the peer has finished sending (it may still read); reported only if requested */
+    /* An error, or both directions are closed; always reported, cannot be requested. */
+    NET_BROKEN = 1 << 3,
+};
+
+/* A watched descriptor, embedded in its owner. The address must not change while the source is
+ * watched. The owner is found by `kind` and CONTAINER_OF. */
+struct net_source {
+    int fd;
+    int kind;      /* set by the owner to identify the type of the source */
+    uint32_t what; /* the requested events of net_what; 0: only NET_BROKEN */
+};
+
+struct net_event {
+    struct net_source *source;
+    uint32_t what;
+};
+
+struct net_events {
+    const struct net_event *events; /* valid until the next net_poll; at most one per source */
+    size_t count;
+};
+
+struct loop;
+
+enum { NET_WAIT_FOREVER = -1 };
+
+/* Creates an event poll. Returns NULL, with errno set, if the kernel refuses. One call of net_poll
+ * returns at most events_max events; the next call returns the others. */
+MUST_USE struct loop *loop_new(size_t events_max);
+void loop_free(struct loop *loop); /* does not close the watched descriptors; NULL is legal */
+
+/* Returns a descriptor that is readable while net_poll has events. Another loop can watch it. */
+int loop_fd(const struct loop *loop);
+
+/* Starts to watch source->fd for the events in source->what. Returns false, with errno set, if the
+ * kernel refuses because of a lack of memory or /proc/sys/fs/epoll/max_user_watches. */
+MUST_USE bool loop_add(struct loop *loop, struct net_source *source);
+
+/* Changes the events that are requested for the source. No system call is made if they are the
+ * same. */
+void loop_change_events(struct loop *loop, struct net_source *source, uint32_t what);
+
+/* Stops watching a source; call this before closing the descriptor. The array that net_poll has
+ * returned may still contain events of the source. So do not remove a source before all events of
+ * this array are handled. */
+void loop_remove(struct loop *loop, struct net_source *source);
+
+/* Waits for events for at most wait_us (0: does not wait; NET_WAIT_FOREVER: no limit). A signal
+ * ends the wait early with no events. */
+struct net_events net_poll(struct loop *loop, int64_t wait_us);

@@ -1,0 +1,683 @@
+/* Functions with which commands find and change keys. They maintain the gate of the reply and the
+ * versions for WATCH, delete expired keys, and cache lookups. See call.h. */
+#include "commands/core/call.h"
+
+#include "commands/core/call_run.h"
+#include "data/keyspace/hot_held.h"
+#include "data/keyspace/hot_pages.h"
+#include "data/keyspace/records.h"
+#include "data/registry/types.h"
+#include "data/paged/chunks.h"
+
+enum {
+    /* Maximum number of attempts to read a cold key, because a disk error may be temporary. */
+    READS_MAX = 5,
+};
+
+/* ---- looking up keys ---- */
+
+/* Makes the reply wait until the log entry with this index is applied. */
+static void make_reply_wait_for(struct call *c, uint64_t index)
+{
+    if (index > c->shard.gate)
+        c->shard.gate = index;
+}
+
+void call_wait_for_all_changes(struct call *c)
+{
+    make_reply_wait_for(c, hot_last_change_index(c->shard.hot));
+}
+
+void call_use_database(struct call *c, int database)
+{
+    ASSERT(database >= 0 && database < HOT_DATABASES);
+    c->database = database;
+    c->shard.keyspace = c->shard.hot == NULL ? NULL : call_choose_keyspace(c, c->shard.hot);
+    call_clear_lookups(c); /* the same argument names another key in the new database */
+}
+
+/* Returns true if the key is an argument of the command. Only lookups of arguments are cached.
+ * Cached keys are compared by address, and the buffer of a key that the command has composed may
+ * contain another key later. */
+static bool is_argument(const struct call *c, struct bytes key)
+{
+    for (int i = 1; i < c->argc && i <= CALL_REMEMBERED_ARGUMENTS; i++) {
+        if (c->argv[i].data == key.data && c->argv[i].size == key.size)
+            return true;
+    }
+    return false;
+}
+
+static void cache_lookup(struct call *c, struct bytes key, uint64_t order, bool has_value,
+                         struct object *object)
+{
+    if (c->lookups.count == CALL_FOUND_MAX || !is_argument(c, key))
+        return;
+    c->lookups.found[c->lookups.count++] =
+        (struct call_found){.key = key, .order = order, .has_value = has_value, .object = object};
+}
+
+static struct call_found *find_cached_lookup(struct call *c, struct bytes key, bool needs_value)
+{
+    for (int i = 0; i < c->lookups.count; i++) {
+        struct call_found *found = &c->lookups.found[i];
+        bool is_same = found->key.data == key.data && found->key.size == key.size;
+        if (is_same && (found->has_value || !needs_value))
+            return found;
+    }
+    return NULL;
+}
+
+static bool is_expired(const struct call *c, const struct object *object)
+{
+    return object_is_expired(object, c->expired_ms);
+}
+
+/* Returns whether only the commands of an upstream may delete expired keys and fields. */
+static bool follows_upstream(const struct call *c)
+{
+    return records_upstream_mode(c->shard.hot->records) != UPSTREAM_OFF;
+}
+
+/* Deletes the key if it has expired, and returns its object or NULL. The deletion is a change of
+ * this run, so the reply waits until it is committed. While CLIENT PAUSE, an upstream or a shared
+ * lock forbids deletions, a read-only command treats the key as missing instead. */
+static struct object *delete_if_expired(struct call *c, struct object *object)
+{
+    if (object == NULL || !object_is_present(object) || !is_expired(c, object))
+        return object;
+    if ((c->env->keeps_expired && (c->command->flags & CMD_WRITE) == 0) || follows_upstream(c) ||
+        hot_keeps_expired(c->shard.hot)) {
+        make_reply_wait_for(c, hot_object_change_index(c->shard.hot, c->shard.keyspace, object));
+        return NULL;
+    }
+    struct bytes key = object_key(object);
+    c->env->notify(c, 'x', "expired", key);
+    c->counts.expired_keys += !keyspace_is_internal(c->shard.keyspace);
+    uint64_t order = object->order;
+    uint8_t name[256];
+    size_t name_size = key.size;
+    struct buf long_name = {0};
+    const uint8_t *name_data = name;
+    if (name_size <= sizeof(name)) {
+        memcpy(name, key.data, name_size);
+    } else {
+        buf_append(&long_name, key);
+        name_data = long_name.data;
+    }
+    hot_delete_expired_key(c->shard.hot, c->shard.keyspace, object);
+    object = table_find(&c->shard.keyspace->table, order, bytes_of(name_data, name_size));
+    buf_free(&long_name);
+    call_clear_lookups(c);
+    return object;
+}
+
+static bool has_expired_elements(const struct call *c, const struct object *object)
+{
+    return object->encoding == ENCODING_VALUE && object->state == OBJECT_LOADED &&
+           value_has_expired_elements(object_tail_pointer(object), c->expired_ms);
+}
+
+/* Deletes the expired elements of a value before a command uses it. Returns the object, which may
+ * have moved. Returns NULL if `object` is NULL. */
+static struct object *delete_expired_elements(struct call *c, struct object *object)
+{
+    while (object != NULL && has_expired_elements(c, object) && !follows_upstream(c) &&
+           !c->is_aborted) {
+        if (hot_keeps_expired(c->shard.hot)) {
+            hot_note_needed_expiry(c->shard.hot);
+            c->is_aborted = true;
+            return NULL;
+        }
+        struct bytes key = object_key(object);
+        c->env->notify(c, 'h', "hexpired", key);
+        uint64_t order = object->order;
+        struct buf name = {0};
+        buf_append(&name, key);
+        uint32_t count = hot_expire_elements(c->shard.hot, c->shard.keyspace, object, c->now_ms);
+        c->counts.expired_subkeys += keyspace_is_internal(c->shard.keyspace) ? 0 : count;
+        c->changes += c->is_aborted; /* A page fault has failed, so the run must be undone. */
+        object = table_find(&c->shard.keyspace->table, order, buf_bytes(&name));
+        if (object == NULL || !object_is_present(object))
+            c->env->notify(c, 'g', "del", buf_bytes(&name));
+        buf_free(&name);
+        call_clear_lookups(c);
+    }
+    return object;
+}
+
+/* Hides expired data from a command on a replica. Returns NULL if the key has expired, and
+ * otherwise the object without its expired fields. The rows remain, because only the leader may
+ * delete them (L10). The fields of a paged value are only hidden with uses_pages. */
+static struct object *hide_expired(struct call *c, struct object *object, bool uses_pages)
+{
+    if (object == NULL || !object_is_present(object))
+        return object;
+    if (is_expired(c, object))
+        return NULL;
+    if (object->state != OBJECT_LOADED || object->encoding != ENCODING_VALUE)
+        return object;
+    bool may_hide = !object_is_paged(object) || uses_pages;
+    if (may_hide && value_has_expired_elements(object_tail_pointer(object), c->now_ms))
+        hot_hide_expired_elements(c->shard.hot, c->shard.keyspace, object, c->now_ms);
+    return value_must_be_deleted(object_tail_pointer(object)) ? NULL : object;
+}
+
+static bool takes_string_parts(const struct call *c)
+{
+    return (c->command->runs & RUN_PARTS) != 0;
+}
+
+/* The commands of an upstream must not fail, so they load a string of any size. */
+static bool is_string_too_long(const struct call *c, const struct object *object)
+{
+    return hot_is_string_too_long(c->shard.hot, c->shard.keyspace, object) &&
+           !call_is_from_upstream(c);
+}
+
+/* Returns whether the object is the head of a string that is not loaded for this command. */
+static bool stays_on_disk(const struct call *c, const struct object *object)
+{
+    return takes_string_parts(c) ? hot_may_page_string(c->shard.hot, c->shard.keyspace, object)
+                                 : is_string_too_long(c, object);
+}
+
+/* Finds the object of a key in memory and updates its access time. Returns false if the key is
+ * cold. */
+static bool find_in_memory(struct call *c, struct bytes key, bool needs_value, uint64_t order,
+                           struct object **object)
+{
+    enum hot_need need = needs_value ? HOT_VALUE : HOT_HEAD;
+    enum hot_found found = hot_find(c->shard.hot, c->shard.keyspace, order, key, need, object);
+    /* A transaction has changed a key that this command has not declared, or the other way round.
+     * Such a key is as unavailable as one of another shard. */
+    if (*object != NULL && (*object)->is_ahead &&
+        !hot_may_use_ahead_object(c->shard.hot, *object)) {
+        c->is_aborted = c->wrong_shard = true;
+        *object = NULL;
+        return true;
+    }
+    if (*object != NULL && !c->keeps_access && (c->command->runs & RUN_NO_TOUCH) == 0)
+        hot_touch_object(c->shard.hot, *object, c->random ^ order << 16);
+    return found != HOT_COLD || (*object != NULL && stays_on_disk(c, *object));
+}
+
+bool call_find_in_memory(struct call *c, struct bytes key, bool needs_value, uint64_t *order,
+                         struct object **object)
+{
+    struct call_found *known = find_cached_lookup(c, key, needs_value);
+    if (known != NULL) {
+        *order = known->order;
+        *object = known->object;
+        return true;
+    }
+    bool is_hashed =
+        c->lookups.hashed_key.data == key.data && c->lookups.hashed_key.size == key.size;
+    *order = is_hashed
+                 ? c->lookups.hashed_order
+                 : hot_key_order(c->shard.hot,
+                                 keyspace_slot_of_key(c->shard.hot, c->shard.keyspace, key), key);
+    if (!find_in_memory(c, key, needs_value, *order, object))
+        return false;
+    *object = c->is_replica ? hide_expired(c, *object, false) : delete_if_expired(c, *object);
+    if (*object != NULL && !c->is_replica && has_expired_elements(c, *object) &&
+        !object_is_paged(*object))
+        *object = delete_expired_elements(c, *object);
+    cache_lookup(c, key, *order, needs_value, *object);
+    return true;
+}
+
+/* Returns true if the key belongs to this shard, and otherwise aborts the run. The router has
+ * checked only the keys that the command declares. A script could use other keys and create a key
+ * in the wrong shard, where no later request would find it. */
+static bool check_key_is_in_shard(struct call *c, uint64_t order)
+{
+    uint64_t slot = order >> 48;
+    if (slot >= c->shard.hot->first_slot && slot <= c->shard.hot->last_slot)
+        return true;
+    c->is_aborted = c->wrong_shard = true;
+    return false;
+}
+
+/* Expired elements change the count of a value, and may delete its key. So a command that uses only
+ * the head removes them too. A write does so only if this is cheap and it can still start again,
+ * because DEL and SET must succeed however many elements have expired. */
+static bool expires_elements_for_head(const struct call *c, const struct object *object)
+{
+    enum { CHEAP_COUNT_MAX = 1024 };
+    const struct value *value = object_tail_pointer(object);
+    if (command_uses_queues(c->command) || (c->changes > 0 && c->env->context == NULL))
+        return false;
+    return (c->command->flags & CMD_WRITE) == 0 || value->count <= CHEAP_COUNT_MAX;
+}
+
+/* Prepares a paged value for the command. A page fault inside an edit must suspend the command, so
+ * a command that may edit the value needs a fiber. It has changed nothing yet, because this lookup
+ * could still have ended with WRONGTYPE. */
+static struct object *use_paged_value(struct call *c, struct object *object, bool needs_value)
+{
+    struct hot *hot = c->shard.hot;
+    call_begin_page_use(c, hot);
+    hot_offer_for_conversion(hot, c->shard.keyspace, object);
+    bool has_expired = value_has_expired_elements(object_tail_pointer(object), c->expired_ms);
+    if (!needs_value && !(has_expired && expires_elements_for_head(c, object)))
+        return object;
+    bool may_edit = has_expired || (c->command->flags & CMD_WRITE) != 0;
+    if (may_edit && c->env->context == NULL && !hot->is_only_copy) {
+        ASSERT(c->changes == 0);
+        call_fail_pages(c, CALL_PAGES_NEED_FIBER);
+    } else if (has_expired) {
+        call_clear_lookups(c);
+        object = c->is_replica ? hide_expired(c, object, true) : delete_expired_elements(c, object);
+    }
+    return c->is_aborted ? NULL : object;
+}
+
+/* Looks up a key, and loads it first if it is cold. Returns its object, which may be that of a
+ * deleted key (OBJECT_ABSENT). Returns NULL if there is no such key or the run was aborted. */
+static struct object *find_object(struct call *c, struct bytes key, bool needs_value,
+                                  uint64_t *order)
+{
+    struct object *object;
+    int failures = 0;
+    if (c->is_aborted)
+        return NULL;
+    while (!call_find_in_memory(c, key, needs_value, order, &object)) {
+        call_clear_lookups(c);
+        bool is_read = c->env->load_cold_key(c, *order, key, needs_value);
+        c->is_aborted |= !is_read && ++failures == READS_MAX;
+        if (c->is_aborted)
+            return NULL;
+    }
+    if (!check_key_is_in_shard(c, *order))
+        return NULL;
+    if (object != NULL && object_is_paged(object))
+        object = use_paged_value(c, object, needs_value);
+    make_reply_wait_for(c, hot_object_change_index(c->shard.hot, c->shard.keyspace, object));
+    return object;
+}
+
+static void count_result(struct call *c, bool exists)
+{
+    if (c->is_aborted || command_uses_queues(c->command))
+        return;
+    c->counts.hits += exists;
+    c->counts.misses += !exists;
+}
+
+static void count_lookup(struct call *c, bool exists, struct bytes key)
+{
+    count_result(c, exists);
+    if (!exists)
+        call_notify(c, 'm', "keymiss", key);
+}
+
+/* Returns true if a writing command has keys that it only reads, such as the source of COPY. Their
+ * lookups count in keyspace_hits. Such a command looks for its target only with call_find_head. For
+ * keys that are both read and changed (GETDEL), commands call call_count_read. */
+static bool has_sources(const struct command *command)
+{
+    for (int i = 0; i < COMMAND_KEY_SPECS_MAX; i++) {
+        const struct key_spec *spec = &command->key_specs[i];
+        if (spec->begin == KEY_BEGIN_NONE)
+            break;
+        if ((spec->flags & KEY_RO) != 0)
+            return true;
+    }
+    return false;
+}
+
+static struct object *find_existing_object(struct call *c, struct bytes key, bool needs_value)
+{
+    uint64_t order;
+    struct object *object = find_object(c, key, needs_value, &order);
+    return object != NULL && object_is_present(object) ? object : NULL;
+}
+
+static struct object *find_object_and_count_lookup(struct call *c, struct bytes key,
+                                                   bool needs_value)
+{
+    struct object *object = find_existing_object(c, key, needs_value);
+    if ((c->command->flags & CMD_READONLY) != 0 || has_sources(c->command))
+        count_lookup(c, object != NULL, key);
+    return object;
+}
+
+uint64_t call_count_elements(struct call *c, struct bytes key)
+{
+    const struct object *object = find_existing_object(c, key, true);
+    if (object == NULL || object->type == TYPE_STRING)
+        return 0;
+    return ((const struct value *)object_tail_pointer(object))->count;
+}
+
+void call_count_read(struct call *c, bool exists)
+{
+    if ((c->command->flags & CMD_READONLY) == 0)
+        count_lookup(c, exists, c->argv[1]);
+}
+
+struct object *call_find_without_event(struct call *c, struct bytes key)
+{
+    struct object *object =
+        find_existing_object(c, key, call_needs_values(c->command, c->argv, c->argc));
+    count_result(c, object != NULL);
+    return object;
+}
+
+/* Prepares the head of a string for a command that needs its bytes. */
+static struct object *use_long_string(struct call *c, struct object *object)
+{
+    if (!takes_string_parts(c)) {
+        call_fail_pages(c, CALL_PAGES_TOO_MANY);
+        return NULL;
+    }
+    call_begin_page_use(c, c->shard.hot);
+    hot_page_string(c->shard.hot, c->shard.keyspace, object);
+    return object;
+}
+
+static struct object *use_bytes(struct call *c, struct object *object)
+{
+    return object != NULL && object->state == OBJECT_HEAD ? use_long_string(c, object) : object;
+}
+
+struct object *call_find(struct call *c, struct bytes key)
+{
+    bool needs_value = call_needs_values(c->command, c->argv, c->argc);
+    struct object *object = find_object_and_count_lookup(c, key, needs_value);
+    return needs_value ? use_bytes(c, object) : object;
+}
+
+struct object *call_find_again(struct call *c, struct bytes key)
+{
+    return use_bytes(c, call_peek(c, key));
+}
+
+struct object *call_peek(struct call *c, struct bytes key)
+{
+    return find_existing_object(c, key, true);
+}
+
+struct object *call_find_head(struct call *c, struct bytes key)
+{
+    struct object *object = find_existing_object(c, key, false);
+    if ((c->command->flags & CMD_READONLY) != 0)
+        count_lookup(c, object != NULL, key);
+    return object;
+}
+
+bool call_find_string(struct call *c, struct bytes key, struct object **object)
+{
+    *object = call_find(c, key);
+    if (*object == NULL || (*object)->type == TYPE_STRING)
+        return true;
+    call_error_wrong_type(c);
+    return false;
+}
+
+/* A fault after a change must suspend the command. */
+bool call_expect_string_writes(struct call *c, const struct object *string)
+{
+    if (string != NULL && string->state == OBJECT_HEAD && c->env->context == NULL)
+        call_fail_pages(c, CALL_PAGES_NEED_FIBER);
+    return !c->is_aborted;
+}
+
+bool call_find_value(struct call *c, struct bytes key, enum object_type type,
+                     const struct value **value)
+{
+    const struct object *object =
+        find_object_and_count_lookup(c, key, call_needs_values(c->command, c->argv, c->argc));
+    *value = NULL;
+    if (object == NULL)
+        return true;
+    if (object->type == (uint8_t)type) {
+        *value = object_tail_pointer(object);
+        return true;
+    }
+    call_error_wrong_type(c);
+    return false;
+}
+
+/* ---- changing keys ---- */
+
+/* Called after each change of a key. Clears the cache of lookups, counts the change, and makes the
+ * reply wait for the open entry. */
+static void finish_change(struct call *c)
+{
+    ASSERT(!c->is_replica);
+    call_clear_lookups(c);
+    c->changes++;
+    make_reply_wait_for(c, c->shard.hot->open_index);
+}
+
+/* Returns true if an expiry is in the past, so that the key must be deleted. */
+static bool is_expiry_past(const struct call *c, int64_t expire_ms)
+{
+    return expire_ms != CALL_NO_EXPIRE && expire_ms <= c->expired_ms;
+}
+
+void call_set_string(struct call *c, struct bytes key, struct bytes value, int64_t expire_ms)
+{
+    ASSERT(expire_ms >= CALL_KEEP_EXPIRE);
+    uint64_t order;
+    struct object *object = find_object(c, key, false, &order);
+    bool is_present = object != NULL && object_is_present(object);
+    if (c->is_aborted)
+        return;
+    if (expire_ms == CALL_KEEP_EXPIRE)
+        expire_ms = is_present ? object_expire_ms(object) : CALL_NO_EXPIRE;
+    if (is_expiry_past(c, expire_ms)) {
+        (void)call_delete(c, key);
+        return;
+    }
+    (void)hot_set_string(c->shard.hot, c->shard.keyspace, order, key, object, value, expire_ms);
+    finish_change(c);
+    if (!is_present)
+        call_notify(c, 'n', "new", key);
+}
+
+void call_write_string(struct call *c, struct bytes key, size_t offset, struct bytes bytes)
+{
+    uint64_t order;
+    struct object *object = use_bytes(c, find_object(c, key, true, &order));
+    if (c->is_aborted)
+        return;
+    ASSERT(object != NULL && object_is_present(object));
+    if (object->state == OBJECT_HEAD &&
+        !chunks_prepare_write(hot_paged_of(object), offset, bytes.size))
+        return;
+    (void)hot_write_string(c->shard.hot, c->shard.keyspace, object, offset, bytes);
+    finish_change(c);
+}
+
+void call_set_int(struct call *c, struct bytes key, int64_t value)
+{
+    uint64_t order;
+    struct object *object = find_object(c, key, true, &order);
+    if (c->is_aborted)
+        return;
+    ASSERT(object != NULL && object_is_present(object));
+    (void)hot_set_int(c->shard.hot, c->shard.keyspace, object, value);
+    finish_change(c);
+}
+
+bool call_edit_begin(struct call *c, struct bytes key, enum object_type type, struct edit *edit)
+{
+    uint64_t order;
+    struct object *object = find_object(c, key, true, &order);
+    if (c->is_aborted)
+        return false;
+    if (object != NULL && object_is_present(object) && object->type != (uint8_t)type) {
+        call_error_wrong_type(c);
+        return false;
+    }
+    if (!call_check_edit_size(c))
+        return false;
+    hot_edit_begin(c->shard.hot, c->shard.keyspace, order, key, object, type, edit);
+    return true;
+}
+
+void call_edit_end(struct call *c, struct bytes key, struct edit *edit, bool has_changed)
+{
+    struct object *object = edit->object;
+    bool existed = object != NULL;
+    if (hot_has_page_failure(c->shard.hot))
+        has_changed = existed; /* The run must be undone. */
+    if (!existed)
+        object =
+            table_find(&c->shard.keyspace->table, edit->order, key); /* a deleted key, or NULL */
+    object =
+        hot_edit_end(c->shard.hot, c->shard.keyspace, edit->order, key, object, edit, has_changed);
+    /* A key that did not exist before and does not exist now has no rows, so nothing has
+     * changed. */
+    bool exists = object != NULL && object_is_present(object);
+    if (!has_changed || (!existed && !exists)) {
+        call_clear_lookups(c);
+        return;
+    }
+    finish_change(c);
+    if (existed && object == NULL)
+        call_notify(c, 'g', "del", key);
+    if (!existed)
+        call_notify(c, 'n', "new", key);
+}
+
+void call_set_value(struct call *c, struct bytes key, struct value *value, int64_t expire_ms)
+{
+    ASSERT(!value_must_be_deleted(value) && value->object_id == 0);
+    uint64_t order;
+    struct object *object = find_object(c, key, false, &order);
+    bool is_present = object != NULL && object_is_present(object);
+    if (expire_ms == CALL_KEEP_EXPIRE)
+        expire_ms = is_present ? object_expire_ms(object) : CALL_NO_EXPIRE;
+    if (c->is_aborted || is_expiry_past(c, expire_ms)) {
+        value_free(value);
+        (void)call_delete(c, key);
+        return;
+    }
+    (void)hot_set_value(c->shard.hot, c->shard.keyspace, order, key, object, value, expire_ms);
+    finish_change(c);
+    if (!is_present)
+        call_notify(c, 'n', "new", key);
+}
+
+bool call_delete(struct call *c, struct bytes key)
+{
+    uint64_t order;
+    struct object *object = find_object(c, key, false, &order);
+    if (c->is_aborted || object == NULL || !object_is_present(object))
+        return false;
+    hot_delete_key(c->shard.hot, c->shard.keyspace, object);
+    finish_change(c);
+    return true;
+}
+
+void call_set_expire(struct call *c, struct bytes key, int64_t expire_ms)
+{
+    ASSERT(expire_ms >= 0);
+    uint64_t order;
+    struct object *object = find_object(c, key, false, &order);
+    if (c->is_aborted)
+        return;
+    ASSERT(object != NULL && object_is_present(object));
+    if (is_expiry_past(c, expire_ms))
+        hot_delete_key(c->shard.hot, c->shard.keyspace, object);
+    else
+        (void)hot_set_expire(c->shard.hot, c->shard.keyspace, object, expire_ms);
+    finish_change(c);
+}
+
+void call_rename(struct call *c, struct bytes from, struct bytes to)
+{
+    ASSERT(!bytes_equal(from, to));
+    uint64_t from_order, to_order;
+    (void)call_delete(c, to);
+    /* `from` must be looked up first. Looking up `to` may suspend the run to load a cold key.
+     * Meanwhile the object of a deleted key may be freed, but not the object of an existing key. */
+    struct object *from_object = find_object(c, from, false, &from_order);
+    struct object *to_object = find_object(c, to, false, &to_order);
+    if (c->is_aborted)
+        return;
+    ASSERT(from_object != NULL && object_is_present(from_object) && from_object != to_object);
+    hot_rename_key(c->shard.hot, c->shard.keyspace, from_object, to_order, to, to_object);
+    finish_change(c);
+    call_notify(c, 'n', "new", to);
+}
+
+void call_note_record_changes(struct call *c, size_t size)
+{
+    hot_add_open_size(c->shard.hot, size);
+    finish_change(c);
+}
+
+static bool put_record(struct call *c, int kind, struct bytes name, struct bytes data)
+{
+    ASSERT((c->command->runs & RUN_CHANGES_RECORDS) != 0 && c->shard.hot->is_open);
+    if (name.size > RECORD_NAME_MAX) {
+        call_error(c, "ERR the name is longer than %d bytes", RECORD_NAME_MAX);
+        return false;
+    }
+    if (!call_check_entry_size(c, name.size + data.size))
+        return false;
+    records_put(c->shard.hot->records, c->shard.hot->open_index, (enum record_kind)kind, name,
+                data);
+    call_note_record_changes(c, name.size + data.size);
+    return true;
+}
+
+bool call_put_record(struct call *c, int kind, struct bytes name, struct bytes data)
+{
+    ASSERT(kind != RECORD_LIBRARY);
+    return put_record(c, kind, name, data);
+}
+
+bool call_put_library(struct call *c, struct bytes name, struct bytes data, struct bytes code)
+{
+    if (!put_record(c, RECORD_LIBRARY, name, data))
+        return false;
+    hot_describe_loaded_library(c->shard.hot, code);
+    return true;
+}
+
+void call_delete_record(struct call *c, int kind, struct bytes name)
+{
+    ASSERT((c->command->runs & RUN_CHANGES_RECORDS) != 0 && c->shard.hot->is_open);
+    if (kind == RECORD_LIBRARY)
+        hot_describe_deleted_library(c->shard.hot, name);
+    records_delete(c->shard.hot->records, c->shard.hot->open_index, (enum record_kind)kind, name);
+    call_note_record_changes(c, name.size);
+}
+
+bool call_permits_queue(const struct call *c, struct bytes name, uint32_t key_flags)
+{
+    ASSERT(command_uses_queues(c->command) && !c->has_moved);
+    return c->env->permits_key(c, name, key_flags);
+}
+
+bool call_check_queue_key(struct call *c, struct bytes key)
+{
+    ASSERT(!c->has_moved); /* The locks belong to the event loop. */
+    if (!c->is_aborted && !c->env->may_use_queue_key(c, key))
+        c->is_aborted = c->wrong_shard = true;
+    return !c->is_aborted;
+}
+
+void call_count_message(struct call *c, enum message_event event)
+{
+    c->counts.messages[event] += !c->is_aborted;
+}
+
+/* Commands report their events without checking whether the change was made. */
+void call_notify(struct call *c, char event_class, const char *event, struct bytes key)
+{
+    if (!c->is_aborted)
+        c->env->notify(c, event_class, event, key);
+}
+
+int64_t call_expire_ms(const struct call *c, const struct object *object)
+{
+    (void)c;
+    return object_expire_ms(object);
+}

@@ -1,0 +1,489 @@
+/* The interface that command functions use. struct call is one run of a command on a shard.
+ * Commands use keys, values, replies and the time of the log. They do not use rows, sockets, Raft
+ * or the clock.
+ *
+ * Rules for a command function:
+ *   - It checks its arguments before it changes anything. After an error reply, nothing has
+ *     changed.
+ *   - A pointer to an object is valid until the next call of a function of this header that takes
+ *     the same key or changes anything, because a change may move objects.
+ *   - It does not maintain versions for WATCH, the number of changes, the deletion of expired keys
+ *     or the gate of the reply. The functions of this header do.
+ *
+ * call_run.h has the functions that create and run a call. */
+#pragma once
+
+#include "base/util/bytes.h"
+#include "base/resp/resp_reply.h"
+#include "commands/core/command.h"
+#include "data/keyspace/object.h"
+#include "data/value/value.h"
+
+struct hot;
+struct keyspace;
+struct page_read;
+struct paged;
+struct session;
+struct sqs_remote;
+struct call_env;
+struct command_table;
+
+enum { CALL_FOUND_MAX = 4, CALL_REMEMBERED_ARGUMENTS = 8 };
+
+/* A cached lookup. If a command looks up the same argument again, the cached result is returned. */
+struct call_found {
+    struct bytes key; /* compared by address and size, not by content */
+    uint64_t order;
+    bool has_value;        /* the value is in memory, not only the head */
+    struct object *object; /* NULL if there is no such key */
+};
+
+/* The lookups that need not be repeated. */
+struct call_lookups {
+    /* An argument that was hashed before the run, and its result of hot_key_order. The argument is
+     * compared by address. data NULL: none. */
+    struct bytes hashed_key;
+    uint64_t hashed_order;
+    int count;
+    struct call_found found[CALL_FOUND_MAX];
+};
+
+/* The shard whose keys the command uses. */
+struct call_shard {
+    struct hot *hot;           /* NULL for RUN_LOCAL and RUN_ALL_SHARDS */
+    struct keyspace *keyspace; /* the keyspace of call.database, or that of the queues */
+    /* Log index of the newest unapplied change that the reply depends on; see hot.h. */
+    uint64_t gate;
+    uint64_t entry_size_max; /* maximum size of the log entry, checked by call_check_entry_size */
+};
+
+/* The state of a blocking command; see call_block. */
+struct call_block {
+    /* These fields describe the earlier runs of the request. */
+    bool was_blocked;
+    bool is_timed_out; /* the request must not block again */
+    /* The state that an earlier run has passed to call_block, maybe on another node; else empty. */
+    struct bytes state;
+    struct buf *state_out; /* call_block stores the state here; NULL: the run must not block */
+
+    /* These fields are the result of this run. */
+    bool is_blocked;                  /* call_block returned true */
+    bool has_new_state;               /* call_block has stored a state that was not there before */
+    bool leaves_data;                 /* see call_leave_data */
+    uint8_t awaited_type;             /* type of the keys that the request waits for */
+    bool awaits_group, awaits_claims; /* see call_set_awaited_group */
+    struct bytes awaited_group;       /* name of the consumer group; points into the arguments */
+    int64_t timeout_ms;
+    int64_t retry_ms; /* see call_retry_after; 0: no retry */
+};
+
+/* How a page fault has ended. Each result except the first aborts the call. */
+enum call_page_result {
+    CALL_PAGES_LOADED,
+    CALL_PAGES_AWAITED,    /* the request waits for loads, and the command then starts again */
+    CALL_PAGES_NEED_FIBER, /* the command starts again on a fiber */
+    CALL_PAGES_UNREADABLE,
+    CALL_PAGES_DAMAGED,
+    CALL_PAGES_TOO_MANY, /* the pages or the reply do not fit into memory */
+};
+
+/* The use of paged values by the present command (call_pages.c). */
+struct call_pages {
+    struct hot *hot; /* the command is the user of the pager of this shard; NULL: of none */
+    enum call_page_result result; /* the first failure */
+    size_t reply_begin;           /* size of the reply buffer before the first use */
+    /* Bytes of all pages of the shard, plus 1, before a transaction or script first used one. */
+    uint64_t memory_before;
+};
+
+/* Where a command continues that has announced long work. */
+enum call_thread {
+    CALL_SAME_THREAD,
+    CALL_HELPER_THREAD, /* the command has moved to a helper thread */
+    CALL_NEEDS_FIBER,   /* the command must return, and starts again on a fiber */
+};
+
+/* The directives that command functions read. Plain data: node/limits.c fills it in. */
+struct call_limits {
+    uint64_t string_size_max;   /* proto-max-bulk-len */
+    uint64_t hll_sparse_max;    /* hll-sparse-max-bytes */
+    uint64_t sqs_in_flight_max; /* sqs-in-flight-max; 0: no limit */
+};
+
+/* Functions and settings that exec/ provides to commands. Plain data: exec/ fills it in, and
+ * commands only read it. */
+struct call_env {
+    /* Suspends the run and reads the rows of a cold key. Returns false if the read failed; a later
+     * call may succeed. */
+    bool (*load_cold_key)(struct call *c, uint64_t order, struct bytes key, bool needs_value);
+    /* Loads pages as pager.fault does (data/paged/pager.h), and may suspend the run. */
+    enum call_page_result (*load_pages)(struct call *c, struct paged *paged,
+                                        struct page_read **reads, size_t count);
+    void (*report_damaged_pages)(struct call *c);
+    /* begin_long_work: see call_expect_work; NULL: every command stays on its thread. end_long_work
+     * is called after a command function has returned on a helper thread. */
+    enum call_thread (*begin_long_work)(struct call *c);
+    void (*end_long_work)(struct call *c);
+    void (*notify)(struct call *c, char event_class, const char *event, struct bytes key);
+    bool (*permits_key)(const struct call *c, struct bytes key, uint32_t key_flags);
+    /* See call_check_queue_key. Before it returns false, it lets the request start again. */
+    bool (*may_use_queue_key)(const struct call *c, struct bytes key);
+    void *context;          /* the run, if it can be suspended; otherwise NULL */
+    uint64_t long_work_min; /* see call_expect_work; usually CALL_LONG_WORK */
+    int databases;          /* number of databases that clients can use */
+    bool refuses_writes;    /* writes are refused now; see call_may_store_result */
+    bool has_many_shards;   /* there are several shards; a run can use the keys of only one */
+    bool keeps_expired;     /* expired keys are not deleted now (CLIENT PAUSE) */
+    struct call_limits limits;
+};
+
+/* What happens to a message of a queue. */
+enum message_event { MESSAGE_SENT, MESSAGE_RECEIVED, MESSAGE_DELETED, MESSAGE_MOVED };
+
+/* What a call has counted for INFO since call_take_counts. exec_collect_counts adds it up. */
+struct call_counts {
+    uint32_t hits, misses;
+    uint32_t expired_keys, expired_subkeys;
+    uint32_t messages[MESSAGE_MOVED + 1]; /* by enum message_event */
+};
+
+/* Commands read these fields. Only the files of this folder write them. */
+struct call {
+    const struct bytes *argv;
+    int argc;
+    const struct command *command;
+    const struct command_table *table; /* for COMMAND and call_context */
+    struct reply reply;
+    int database;
+    int64_t now_ms; /* Unix time from the log; never decreases (L10) */
+    int64_t now_us;
+    /* Keys and fields have expired if their time is at most this one. It equals now_ms, except for
+     * the commands of an upstream, which sends its own deletions. */
+    int64_t expired_ms;
+    uint64_t random;     /* a new random number for each run */
+    bool in_transaction; /* in a transaction or script, where a command must not block */
+    bool in_script;
+    bool is_replica;       /* another node leads the shard: the run must not change data */
+    bool keeps_access;     /* reading a key does not update its access time (CLIENT NO-TOUCH) */
+    bool has_failed;       /* an error reply was written */
+    bool is_error_counted; /* INFO has already counted this error (only in scripts) */
+    /* True after a key could not be read. From then on, the functions of this header report all
+     * keys as missing, and change, count and notify nothing. call_run replaces the reply by an
+     * error. */
+    bool is_aborted;
+    bool wrong_shard; /* the run was aborted because a key belongs to another shard */
+    /* The command has failed for a reason that Redis does not have: a key of another shard,
+     * entry-max, or unreadable rows. A transaction or script must not continue without it. */
+    bool fails_run;
+    uint64_t changes;  /* number of keys changed so far */
+    uint64_t gap_size; /* bytes of zeros that the run has added to strings without logging them */
+    const struct type_env *types; /* NULL if the command runs without a shard */
+    struct session *session;      /* only used by connection-local commands */
+    struct call_env *env;         /* provided by exec/ */
+    struct sqs_remote *remote;    /* NULL unless an action of SQS is a step of a transaction */
+    struct call_block block;
+
+    /* Command functions do not use the fields below. */
+    struct call_shard shard;
+    bool has_reserved; /* call_check_edit_size has already checked the size of the arguments */
+    /* The command must start again on a fiber, for long work or for a paged value. */
+    bool needs_fiber;
+    bool has_moved; /* call_expect_work has moved the command to a helper thread */
+    struct call_counts counts;
+    struct call_pages pages;
+    struct call_lookups lookups; /* the last field, because call_init does not clear its array */
+};
+
+/* Returns the component that has added the command to the table (command_table_add). */
+static inline void *call_context(const struct call *c)
+{
+    return command_table_find_context(c->table, c->argv[0]);
+}
+
+/* Returns whether a master or an AOF has sent the command. Only such commands ignore expiry. */
+static inline bool call_is_from_upstream(const struct call *c)
+{
+    return c->expired_ms != c->now_ms;
+}
+
+#define CALL_CROSS_SLOT "CROSSSLOT Keys in request don't hash to the same slot"
+
+/* Each of these functions writes an error reply and sets has_failed. Clients compare the texts, so
+ * they must not change. */
+void call_error(struct call *c, const char *format, ...)
+    PRINTF_LIKE(2, 3);                       /* format includes the error code */
+void call_error_syntax(struct call *c);      /* ERR syntax error */
+void call_error_wrong_type(struct call *c);  /* WRONGTYPE Operation against a key holding … */
+void call_error_not_integer(struct call *c); /* ERR value is not an integer or out of range */
+void call_error_not_float(struct call *c);   /* ERR value is not a valid float */
+
+/* Like call_error, for a reason that Redis does not have. It also ends the transaction or script
+ * (fails_run). */
+void call_error_and_fail_run(struct call *c, const char *text);
+
+/* Sets has_failed, after the caller has written an error to c->reply with other functions. */
+void call_note_error(struct call *c);
+
+/* Makes the command write to another reply, for example to a temporary buffer or with another
+ * version of RESP. Returns the previous reply. */
+static inline struct reply call_swap_reply(struct call *c, struct reply reply)
+{
+    struct reply previous = c->reply;
+    c->reply = reply;
+    return previous;
+}
+
+/* Sets the version of RESP for the reply of this command (HELLO, RESET). */
+void call_set_protocol(struct call *c, uint8_t protocol);
+
+/* Sets keeps_access for the commands that follow in the same transaction (CLIENT NO-TOUCH). */
+void call_set_keeps_access(struct call *c, bool keeps_access);
+
+/* These functions parse an argument. If it is invalid, they reply one of the errors above and
+ * return false. call_parse_int_range replies `error`, or "value is not an integer …" if error is
+ * NULL. */
+bool call_parse_int(struct call *c, int position, int64_t *value);
+bool call_parse_int_range(struct call *c, int position, int64_t min, int64_t max, int64_t *value,
+                          const char *error);
+bool call_parse_float(struct call *c, int position, long double *value);
+
+/* Parses a timeout in milliseconds; 0 means no timeout. Replies an error and returns false if the
+ * timeout is invalid. As in Redis, the time at which it ends must fit into 64 bits. */
+bool call_parse_timeout_ms(struct call *c, int position, int64_t *timeout_ms);
+
+/* Checks a timeout that was parsed already. Replies an error and returns false if it is negative or
+ * ends at a time that does not fit into 64 bits. */
+bool call_check_timeout(struct call *c, int64_t timeout_ms);
+
+/* A command that may take long calls this when it has computed how much work is left. The unit is
+ * about a microsecond: the work of changing or copying one element. Short work returns true at
+ * once. Before long work, the command moves to a helper thread, so that it does not block other
+ * clients. This may need another start of the command: then the result is false, and the command
+ * must return at once. The command must not have replied or changed anything before. Objects that
+ * it has found remain valid. */
+enum { CALL_LONG_WORK = 4000 };
+enum { CALL_READS_PER_WORK = 8, CALL_BYTES_PER_WORK = 1024 };
+
+bool call_begin_long_work(struct call *c); /* only for call_expect_work */
+
+static inline bool call_expect_work(struct call *c, uint64_t work)
+{
+    return work < c->env->long_work_min || call_begin_long_work(c);
+}
+
+/* The same for a command that only reads `count` elements. */
+static inline bool call_expect_reads(struct call *c, uint64_t count)
+{
+    return call_expect_work(c, count / CALL_READS_PER_WORK);
+}
+
+/* The same for a command that copies or reads `size` bytes. */
+static inline bool call_expect_bytes(struct call *c, uint64_t size)
+{
+    return call_expect_work(c, size / CALL_BYTES_PER_WORK);
+}
+
+/* Returns true if the argument at `position` exists and equals `word`, ignoring case. */
+bool call_is_word(const struct call *c, int position, const char *word);
+
+/* Looks up a key. Returns NULL if the key does not exist. An expired key is deleted, and the reply
+ * waits until the deletion is committed. The value is in memory unless the command is
+ * RUN_HEAD_ONLY or RUN_PARTS. A string that is too long to be loaded aborts the call. */
+struct object *call_find(struct call *c, struct bytes key);
+
+/* Like call_find, but the lookup is neither counted in keyspace_hits and keyspace_misses nor
+ * reported as the event "keymiss". The value is loaded. */
+struct object *call_find_again(struct call *c, struct bytes key);
+
+/* Like call_find_again, for a caller that does not read the bytes of a string. Of a string that is
+ * too long to be loaded, it returns the head. */
+struct object *call_peek(struct call *c, struct bytes key);
+
+/* Like call_find, but a missing key is not reported as the event "keymiss". Of a string that is
+ * too long to be loaded, it returns the head. */
+struct object *call_find_without_event(struct call *c, struct bytes key);
+
+/* Like call_find, but never loads the value. Callers may use type, expiry and size of the
+ * object. */
+struct object *call_find_head(struct call *c, struct bytes key);
+
+/* Returns the number of elements of the key's value. Returns 0 for a string or if there is no such
+ * key. The lookup is not counted. The value is loaded. */
+uint64_t call_count_elements(struct call *c, struct bytes key);
+
+/* Looks up a string. Replies WRONGTYPE and returns false if the key has another type. *object is
+ * NULL if there is no such key. string_size and string_value (data/keyspace/object.h) read it. */
+bool call_find_string(struct call *c, struct bytes key, struct object **object);
+
+/* A RUN_PARTS command may find a paged string, which it reads with string/string_parts.h. If it
+ * uses the string again after its first change, it calls this function before. If the result is
+ * false, the command must return at once, and starts again on a fiber. `string` may be NULL. */
+bool call_expect_string_writes(struct call *c, const struct object *string);
+
+/* Looks up a value of this type. Replies WRONGTYPE and returns false if the key has another type.
+ * *value is NULL if there is no such key. For RUN_HEAD_ONLY commands, only the head of the value
+ * may be in memory (VALUE_FORM_HEAD). */
+bool call_find_value(struct call *c, struct bytes key, enum object_type type,
+                     const struct value **value);
+
+/* Returns true if a blocking command should examine its keys, which are `count` arguments from
+ * `first` on. Returns false if the request was blocked before, and either none of its keys has the
+ * awaited type or the request has timed out. The command must then block again or reply nil. */
+bool call_should_examine_keys(struct call *c, int first, int count, enum object_type type);
+
+/* call_edit_begin begins a change of a value that is not a string. It sets edit->value to the value
+ * of the key, or to a new empty value if there is no such key. It replies an error and returns
+ * false if the key has another type (WRONGTYPE), or if the arguments do not fit into the log entry.
+ * The size is checked only before the first change of a run.
+ *
+ * Between call_edit_begin and call_edit_end, the command changes edit->value with the functions of
+ * the type. Of the functions in this header, it may call only call_error and call_notify.
+ * call_edit_end deletes the key if the value has become empty (and notifies "del"), and discards a
+ * new value that is empty or unchanged. The expiry is kept. */
+bool call_edit_begin(struct call *c, struct bytes key, enum object_type type, struct edit *edit);
+
+/* Replies an error and returns false if the arguments of the command do not fit into the log entry.
+ * call_edit_begin does the same. A command that begins its reply before its first edit must call
+ * this before the reply. */
+bool call_check_edit_size(struct call *c);
+void call_edit_end(struct call *c, struct bytes key, struct edit *edit, bool has_changed);
+
+/* Sets the key to a value and replaces any old value. Takes ownership of the value, which must not
+ * be empty and must not belong to a key. expire_ms has the same meaning as in call_set_string.
+ * call_check_value_size must be called before; it checks that the value fits into the log entry,
+ * and replies an error and returns false if not. */
+void call_set_value(struct call *c, struct bytes key, struct value *value, int64_t expire_ms);
+bool call_check_value_size(struct call *c, const struct value *value);
+
+/* Call this before a change, with the size of the value that will be written. Replies an error and
+ * returns false if the log entry would exceed entry-max. */
+bool call_check_entry_size(struct call *c, size_t size);
+
+/* Replies an error and returns false if a string of this size would exceed proto-max-bulk-len. Call
+ * this before changing a part of a string, with the size after the change. */
+bool call_check_string_size(struct call *c, uint64_t size);
+
+/* Counts `size` bytes of zeros that a string gains. They need memory but no room in the log entry.
+ * Replies an error and returns false if the run has added too many. */
+bool call_check_gap_size(struct call *c, uint64_t size);
+
+/* Returns true if a read-only command may store its result in the value, as PFCOUNT does with the
+ * count. Returns false while writes are refused, or if `size` more bytes do not fit into the log
+ * entry. */
+bool call_may_store_result(const struct call *c, size_t size);
+
+enum { CALL_KEEP_EXPIRE = -1, CALL_NO_EXPIRE = 0 };
+
+/* Sets the key to a copy of the string and replaces any old value. expire_ms is an absolute time,
+ * CALL_NO_EXPIRE or CALL_KEEP_EXPIRE. If the time has passed already, the key is deleted
+ * instead. */
+void call_set_string(struct call *c, struct bytes key, struct bytes value, int64_t expire_ms);
+
+/* Overwrites a part of an existing string. If offset is beyond the old end, fills the gap with
+ * zeros. The expiry is kept. call_check_entry_size must be called before. */
+void call_write_string(struct call *c, struct bytes key, size_t offset, struct bytes bytes);
+
+/* Replaces an existing string by `value` as decimal text. The expiry is kept. */
+void call_set_int(struct call *c, struct bytes key, int64_t value);
+
+/* Deletes a key. Returns false if there was no such key. */
+bool call_delete(struct call *c, struct bytes key);
+
+/* Sets the expiry of an existing key to an absolute time or to CALL_NO_EXPIRE. If the time has
+ * passed already, deletes the key. */
+void call_set_expire(struct call *c, struct bytes key, int64_t expire_ms);
+
+/* Renames the existing key `from` to `to` and keeps its expiry. Any old value of `to` is deleted.
+ * The names must be different. O(1), even for large values. */
+void call_rename(struct call *c, struct bytes from, struct bytes to);
+
+/* A blocking command calls this if its keys contain nothing to return. If the result is true, the
+ * request is blocked, and the command must return at once without a reply. When one of its keys
+ * changes in any way, the command function is called again from its beginning. Several blocked
+ * requests run in the order of their arrival. The request also ends by timeout or CLIENT UNBLOCK.
+ * Changes that the run made before stay, such as the new consumer of XREADGROUP.
+ *
+ * If the result is false, the command must reply nil, because it runs in a transaction or has timed
+ * out.
+ *
+ * timeout_ms counts from the first run; 0 means no timeout. The next run finds a copy of `state` in
+ * c->block.state. For example, XREAD stores the id there that `$` had in the first run. If another
+ * node becomes the leader, the next run is on that node. So the format must not depend on the
+ * machine, and the command must accept any bytes (L11). */
+bool call_block(struct call *c, int64_t timeout_ms, struct bytes state);
+
+/* Call this before call_block if other requests may find data in the keys in which this request has
+ * not found enough. Then the next blocked request runs, too. */
+void call_leave_data(struct call *c);
+
+/* Call this before call_block if the request must run again after this time, which is positive,
+ * even if no key has changed. */
+void call_retry_after(struct call *c, int64_t retry_ms);
+
+/* Call this before call_block if the request waits for new entries of a consumer group. Each entry
+ * is delivered to one consumer only. So if several requests wait for the group and one of them
+ * finds no entry, exec/ does not run the others. Requests that can also claim pending entries
+ * (`claims`) may find an entry when the others do not, so they have a queue of their own. */
+void call_set_awaited_group(struct call *c, struct bytes group, bool claims);
+
+/* Call this before call_block if the request waits for a message of the queue that it names. All
+ * such requests wait for the same time, so call_retry_after counts only for the first of them. */
+void call_set_awaited_queue(struct call *c);
+
+/* These functions write or delete a record of the cluster: an ACL user or a function library
+ * (data/keyspace/records.h). Only RUN_CHANGES_RECORDS commands may call these functions; they
+ * run on the first shard. The change belongs to the open log entry, and the reply waits for this
+ * entry. call_put_record replies an error and returns false if the record does not fit into the
+ * entry. A deleted record must exist. */
+bool call_put_record(struct call *c, int kind, struct bytes name, struct bytes data);
+/* call_put_record for a function library. `code` is the argument of FUNCTION LOAD. */
+bool call_put_library(struct call *c, struct bytes name, struct bytes data, struct bytes code);
+void call_delete_record(struct call *c, int kind, struct bytes name);
+/* For a command that has changed the records itself, and so added `size` bytes to the entry. */
+void call_note_record_changes(struct call *c, size_t size);
+
+/* For RUN_SQS commands: returns whether the client's user may run this command with a queue that
+ * its key specs do not name. key_flags (enum key_flag) say what the command does with the queue; 0:
+ * any pattern of the user that matches the name is enough. */
+bool call_permits_queue(const struct call *c, struct bytes name, uint32_t key_flags);
+
+/* For a RUN_SQS command in a request of one shard: returns whether it may use the key. If the key
+ * is in another shard or is locked, aborts the run, which then starts again as a transaction. */
+MUST_USE bool call_check_queue_key(struct call *c, struct bytes key);
+
+/* Counts one message for INFO. REQUIRES: its edit has begun, so the command does not restart. */
+void call_count_message(struct call *c, enum message_event event);
+
+/* Reports a keyspace event. A command calls this once for each event that it causes. event_class is
+ * one of the letters "g$lshzxetmdn" of the directive notify-keyspace-events. */
+void call_notify(struct call *c, char event_class, const char *event, struct bytes key);
+
+int64_t call_expire_ms(const struct call *c, const struct object *object); /* 0: no expiry */
+
+/* Returns the time since the object was last used, with a precision of about 0.1 s. Only useful in
+ * RUN_NO_TOUCH commands, because the lookup of any other command updates the access time. */
+int64_t call_idle_seconds(const struct call *c, const struct object *object);
+
+/* The policy allkeys-lfu and similar ones count how often an object is used. These functions return
+ * whether the current policy does that, and whether it also needs the time of the last use. */
+bool call_counts_uses(const struct call *c);
+bool call_measures_idle_time(const struct call *c);
+
+/* Returns the logarithmic counter of uses. REQUIRES: call_counts_uses. */
+uint8_t call_use_counter(const struct call *c, const struct object *object);
+/* Sets the counter; -1: as for a new key. Does nothing if the policy does not count uses. */
+void call_set_use_counter(const struct call *c, struct object *object, int counter);
+
+/* Sets the access time as if the object had been used `seconds` ago, even after CLIENT NO-TOUCH.
+ * Does nothing if the policy does not need this time. */
+void call_set_idle_seconds(const struct call *c, struct object *object, int64_t seconds);
+
+/* Counts a lookup of the key argv[1] in keyspace_hits, or in keyspace_misses if the key does not
+ * exist, which is also the event "keymiss". Only commands that read a key and also change it, like
+ * GETDEL, must call this. Lookups of other commands are counted automatically. */
+void call_count_read(struct call *c, bool exists);
+
+/* Makes the functions of this header use another database, which must exist. Objects that were
+ * looked up before stay valid until the next change. The session keeps the database that is in use
+ * when the command ends, so COPY and MOVE switch back, and SELECT does not. */
+void call_use_database(struct call *c, int database);

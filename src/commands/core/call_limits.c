@@ -1,0 +1,109 @@
+/* Checks of limits: the sizes of keys, strings and log entries, and the work on the loop. See
+ * call.h. */
+#include "commands/core/call_run.h"
+#include "data/keyspace/hot_held.h"
+#include "data/keyspace/records.h"
+#include "data/registry/types.h"
+
+#define ENTRY_TOO_LARGE "ERR the change does not fit into one log entry (entry-max)"
+
+bool call_check_string_size(struct call *c, uint64_t size)
+{
+    if (size <= c->env->limits.string_size_max && size <= STRING_SIZE_MAX)
+        return true;
+    call_error(c, "ERR string exceeds maximum allowed size (proto-max-bulk-len)");
+    return false;
+}
+
+bool call_check_entry_size(struct call *c, size_t size)
+{
+    /* Each chunk of a string is a row of its own: 64 bytes are added for its header and its key.
+     * open_size is the size of the earlier changes in the open entry, for example those of the same
+     * transaction. */
+    uint64_t rows = (uint64_t)size + (size / STRING_CHUNK_SIZE + 4) * 64;
+    bool counts_twice = hot_has_change_stream(c->shard.hot);
+    if (c->shard.hot->open_size + (rows << counts_twice) <= c->shard.entry_size_max)
+        return true;
+    call_error_and_fail_run(c, counts_twice ? ENTRY_TOO_LARGE
+                                   "; it counts twice while the change stream is on"
+                                            : ENTRY_TOO_LARGE);
+    return false;
+}
+
+bool call_has_exceeded_entry_size(const struct call *c)
+{
+    return c->fails_run &&
+           bytes_start_with(buf_bytes(c->reply.out), BYTES_LITERAL("-" ENTRY_TOO_LARGE));
+}
+
+bool call_check_value_size(struct call *c, const struct value *value)
+{
+    return call_check_entry_size(c, value_rows_size(value));
+}
+
+bool call_check_edit_size(struct call *c)
+{
+    size_t size = 0;
+    if (c->has_reserved)
+        return true;
+    if (!call_expect_work(c, (uint64_t)c->argc))
+        return false;
+    for (int i = 1; i < c->argc; i++)
+        size += c->argv[i].size + VALUE_ROW_OVERHEAD;
+    c->has_reserved = call_check_entry_size(c, size);
+    return c->has_reserved;
+}
+
+bool call_check_gap_size(struct call *c, uint64_t size)
+{
+    enum { GAPS_SIZE_MAX = 1 << 30 };
+    if (c->gap_size + size <= GAPS_SIZE_MAX) {
+        c->gap_size += size;
+        return true;
+    }
+    call_error_and_fail_run(
+        c, "ERR a script or transaction may fill at most 1 GB of strings with zeros");
+    return false;
+}
+
+void call_reserve_entry_size(struct call *c, uint64_t size)
+{
+    c->shard.entry_size_max -= size;
+}
+
+bool call_may_store_result(const struct call *c, size_t size)
+{
+    bool is_read_only =
+        c->expired_ms != 0 && records_upstream_mode(c->shard.hot->records) != UPSTREAM_OFF;
+    return !c->is_replica && !c->env->refuses_writes && !is_read_only &&
+           !hot_keeps_expired(c->shard.hot) &&
+           c->shard.hot->open_size + size <= c->shard.entry_size_max;
+}
+
+bool call_has_long_key(const struct command *command, const struct bytes *argv, int argc)
+{
+    bool is_long = false;
+    for (int i = 1; i < argc && !is_long; i++)
+        is_long = argv[i].size > OBJECT_KEY_MAX;
+    if (!is_long) /* usually no argument is that long, and the keys need not be found */
+        return false;
+    struct command_key_list list;
+    command_key_list_init(&list, command, argv, argc);
+    is_long = false;
+    for (int i = 0; i < list.count && !is_long; i++)
+        is_long = argv[list.keys[i].position].size > OBJECT_KEY_MAX;
+    command_key_list_fini(&list);
+    return is_long;
+}
+
+bool call_begin_long_work(struct call *c)
+{
+    if (c->is_aborted)
+        return false;
+    if (c->env->begin_long_work == NULL)
+        return true;
+    enum call_thread thread = c->env->begin_long_work(c);
+    c->has_moved |= thread == CALL_HELPER_THREAD;
+    c->needs_fiber = thread == CALL_NEEDS_FIBER;
+    return !c->needs_fiber;
+}

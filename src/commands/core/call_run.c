@@ -1,0 +1,203 @@
+/* Runs the command of a call, alone or inside a transaction or script. See call_run.h. */
+#include "commands/core/call_run.h"
+
+#include "base/codec/slot.h"
+
+/* Prefetches the first keys of a command that uses several, so that the waits for
+ * memory overlap. */
+static void fetch_keys(const struct call *c)
+{
+    enum { KEYS_MAX = 32 };
+    const struct key_spec *spec = &c->command->key_specs[0];
+    /* The first key was fetched before (exec/request/prefetch.c). */
+    if (spec->begin != KEY_BEGIN_INDEX || spec->find != KEY_FIND_RANGE || spec->last == 0 ||
+        c->argc <= spec->begin_index + spec->step || c->shard.keyspace == NULL)
+        return;
+    struct command_key keys[KEYS_MAX];
+    uint64_t orders[KEYS_MAX];
+    int count = command_find_keys(c->command, c->argv, c->argc, keys, KEYS_MAX);
+    count = count < KEYS_MAX ? count : KEYS_MAX;
+    for (int i = 0; i < count; i++) {
+        struct bytes key = c->argv[keys[i].position];
+        orders[i] = hot_order_of_key(c->shard.hot, key);
+        table_prefetch(&c->shard.keyspace->table, orders[i]);
+    }
+    for (int i = 0; i < count; i++)
+        (void)table_prefetch_object(&c->shard.keyspace->table, orders[i]);
+}
+
+static const char *choose_abort_error(const struct call *c)
+{
+    if (c->wrong_shard)
+        return CALL_CROSS_SLOT;
+    if (c->pages.result == CALL_PAGES_TOO_MANY)
+        return "OOM the command needs more of a large value at once than maxmemory allows; use the "
+               "value in parts, or a hash tag if the keys of the command are in several shards";
+    return "IOERR a value could not be read from disk; see the log";
+}
+
+/* `reply_begin` is the offset of the reply, which is discarded. */
+static void end_aborted_command(struct call *c, size_t reply_begin)
+{
+    c->is_aborted = false;
+    c->reply.out->size = reply_begin;
+    if (c->needs_fiber || call_awaits_pages(c)) {
+        c->counts.hits = c->counts.misses = 0; /* The next start repeats the lookups. */
+        return;
+    }
+    c->fails_run = true;
+    call_error(c, "%s", choose_abort_error(c));
+    c->wrong_shard = false;
+    c->pages.result = CALL_PAGES_LOADED;
+}
+
+/* The function may move to a helper thread. The call continues on the event loop. */
+static inline void run_function(struct call *c)
+{
+    c->command->function(c);
+    if (c->has_moved) {
+        c->has_moved = false;
+        c->env->end_long_work(c);
+    }
+    if (c->pages.hot != NULL)
+        call_end_page_use(c);
+}
+
+void call_run(struct call *c)
+{
+    ASSERT(!c->is_aborted);
+    /* The offset at which the reply begins. It stays valid while the command is suspended; see
+     * server/session/output.h. */
+    size_t begin = c->reply.out->size;
+    fetch_keys(c);
+    run_function(c);
+    if (c->is_aborted)
+        end_aborted_command(c, begin);
+}
+
+/* ---- while a command runs ---- */
+
+void call_set_gate(struct call *c, uint64_t index)
+{
+    c->shard.gate = index;
+}
+
+void call_count_changes(struct call *c, uint64_t count)
+{
+    c->changes += count;
+}
+
+void call_add_lookups(struct call *c, uint32_t hits, uint32_t misses)
+{
+    c->counts.hits += hits;
+    c->counts.misses += misses;
+}
+
+void call_ignore_expiry(struct call *c)
+{
+    c->expired_ms = 0;
+}
+
+void call_set_env(struct call *c, struct call_env *env)
+{
+    c->env = env;
+}
+
+void call_abort(struct call *c)
+{
+    c->is_aborted = true;
+}
+
+void call_set_error_counted(struct call *c, bool is_counted)
+{
+    c->is_error_counted = is_counted;
+}
+
+void call_discard_result(struct call *c, int database)
+{
+    c->has_failed = true;
+    c->is_error_counted = false;
+    c->database = database;
+    c->changes = 0;
+}
+
+/* ---- the commands inside a transaction or script ---- */
+
+void call_begin_transaction(struct call *c)
+{
+    ASSERT(!c->in_transaction);
+    c->in_transaction = true;
+}
+
+void call_end_transaction(struct call *c)
+{
+    c->has_failed = c->is_error_counted = false;
+}
+
+void call_set_command(struct call *c, const struct command *command, const struct bytes *argv,
+                      int argc)
+{
+    c->command = command;
+    c->argv = argv;
+    c->argc = argc;
+}
+
+struct call_outer call_enter_script_command(struct call *c, const struct command *command,
+                                            const struct bytes *argv, int argc, struct reply reply)
+{
+    ASSERT(!c->in_script);
+    struct call_outer outer = {.command = c->command,
+                               .argv = c->argv,
+                               .argc = c->argc,
+                               .reply = call_swap_reply(c, reply),
+                               .in_transaction = c->in_transaction};
+    call_set_command(c, command, argv, argc);
+    c->in_transaction = c->in_script = true;
+    return outer;
+}
+
+void call_leave_script_command(struct call *c, const struct call_outer *outer)
+{
+    call_set_command(c, outer->command, outer->argv, outer->argc);
+    c->reply = outer->reply;
+    c->in_transaction = outer->in_transaction;
+    c->in_script = c->has_failed = false;
+    call_clear_lookups(c);
+}
+
+void call_begin_inner(struct call *c, uint64_t random)
+{
+    call_use_database(c, c->database); /* FLUSHDB or SWAPDB may have replaced the keyspace. */
+    c->has_reserved = c->has_failed = c->is_error_counted = false;
+    c->random = random;
+}
+
+bool call_end_inner(struct call *c)
+{
+    bool may_continue = !c->fails_run;
+    c->fails_run = false;
+    return may_continue;
+}
+
+bool call_run_inner(struct call *c, uint64_t random)
+{
+    call_begin_inner(c, random);
+    call_run(c);
+    return call_end_inner(c);
+}
+
+bool call_run_queue_action(struct call *c, struct sqs_remote *remote, const struct command *command,
+                           const struct bytes *argv, int argc, struct buf *out)
+{
+    const struct call_outer step = {c->command, c->argv, c->argc, c->reply, c->in_transaction};
+    call_set_command(c, command, argv, argc);
+    c->reply = (struct reply){out, c->reply.protocol, c->reply.bound};
+    c->remote = remote;
+    run_function(c);
+    bool has_failed = c->has_failed;
+    c->has_failed = c->fails_run;
+    c->remote = NULL;
+    c->reply = step.reply;
+    call_set_command(c, step.command, step.argv, step.argc);
+    return has_failed;
+}

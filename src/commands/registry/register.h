@@ -1,0 +1,7 @@
+/* Registers the commands of commands/ and of its sub-folders. */
+#pragma once
+
+#include "commands/core/command.h"
+
+/* Adds the commands of all data types (data/value/registry.h), the generic commands and COMMAND. */
+void command_table_add_all(struct command_table *table);

@@ -1,0 +1,758 @@
+/* Hot memory and the log: this file turns changes into the rows of an entry, follows applied
+ * entries, and restores the applied state when leadership is lost.
+ *
+ * On the leader an applied entry changes no object, because memory already contains its effect. It
+ * only releases the slots of the ring. A follower has not executed the entry: it applies the rows
+ * to its objects (hot_mirror.c), or drops the objects and loads them again when they are needed.
+ *
+ * Rows that hot_mirror_entry receives may come from another member, and are checked (L11). */
+#include "base/util/endian.h"
+#include "base/util/mutants.h"
+#include "base/codec/row_key.h"
+#include "data/keyspace/ahead_order.h"
+#include "data/keyspace/database_rows.h"
+#include "data/keyspace/head_row.h"
+#include "data/keyspace/hot_describe.h"
+#include "data/keyspace/hot_internal.h"
+#include "data/keyspace/records.h"
+#include "data/keyspace/watch.h"
+#include "data/registry/types.h"
+
+enum {
+    /* The event loop releases this many changes in one to four milliseconds. Only an entry with
+     * more changes is released in several turns, so the ring does not grow. */
+    RELEASED_AT_ONCE = 5000,
+    /* If an entry of another leader changes more keys, all objects are dropped. */
+    DROPPED_AT_ONCE = 50000,
+};
+
+static void append_keyspace_ids(struct hot *hot, struct buf *rows)
+{
+    ASSERT(hot->is_open);
+    struct buf key = {0};
+    row_key_append_meta(&key, HOT_MAP_NAME);
+    uint8_t *at = rows_append_space(rows, ROW_PUT, buf_bytes(&key), DATABASE_MAP_SIZE);
+    put_le32(at, hot->next_id);
+    for (int i = 0; i < HOT_DATABASES; i++)
+        put_le32(at + 4 + 4 * i, hot->databases[i]->id);
+    buf_free(&key);
+}
+
+static void append_key_counts(struct keyspace *keyspace, struct buf *rows)
+{
+    uint8_t key[5] = {ROW_KIND_KEYSPACE};
+    put_be32(key + 1, keyspace->id);
+    uint8_t *at =
+        rows_append_space(rows, ROW_PUT, bytes_of(key, sizeof(key)), DATABASE_COUNTS_SIZE);
+    ASSERT(keyspace->keys >= 0 && keyspace->expiring >= 0 && keyspace->expiring <= keyspace->keys);
+    put_le64(at, (uint64_t)keyspace->keys);
+    put_le64(at + 8, (uint64_t)keyspace->expiring);
+    put_le64(at + 16, (uint64_t)keyspace->size);
+    keyspace->counts_changed = false;
+}
+
+/* Appends the element rows of a value that has become too large for its K row or needs a page
+ * index, and gives it an object id. A value that already has element rows needs nothing here,
+ * because commands append these rows immediately. */
+static void append_value_rows(struct hot *hot, const struct hot_slot *slot, struct buf *rows)
+{
+    struct value *value = object_tail_pointer(slot->object);
+    if (value_is_paged(value)) {
+        hot_append_page_rows(hot, value, rows);
+        return;
+    }
+    const struct type *type = type_of(value->type);
+    uint64_t size = object_value_size(slot->object);
+    bool needs_index =
+        size >= hot->pages->policy.hot_min && hot_needs_index_first(hot, value->type, size);
+    if (value->object_id == 0 && (needs_index || type->inline_size(value) > VALUE_INLINE_MAX)) {
+        value_set_object_id(value, hot_new_object_id(hot));
+        type->emit(value, rows);
+    }
+    if (needs_index)
+        hot_offer_for_conversion(hot, slot->keyspace, slot->object);
+}
+
+/* Forgets which chunks of a string have changed. Only a string with chunk rows needs to know. */
+static void forget_changed_chunks(struct keyspace *keyspace, struct string_raw *raw)
+{
+    ASSERT(raw->object_id == 0 && mem_size(raw->dirty) <= keyspace->memory);
+    keyspace->memory -= mem_size(raw->dirty);
+    string_raw_clear_dirty(raw);
+}
+
+void hot_append_element_rows(struct hot *hot, const struct hot_slot *slot, struct buf *rows)
+{
+    ASSERT(slot->index == hot->open_index);
+    struct object *object = slot->object;
+    if (object->encoding == ENCODING_RAW) {
+        struct string_raw *raw = object_tail_pointer(object);
+        if (raw->object_id == 0 && raw->size > STRING_INLINE_MAX)
+            string_raw_set_object_id(raw, hot_new_object_id(hot));
+        if (raw->object_id != 0 && raw->data != NULL) {
+            slot->keyspace->memory -= string_raw_memory(raw);
+            string_raw_append_changed_chunks(raw, rows);
+            slot->keyspace->memory += string_raw_memory(raw);
+        } else if (string_raw_pages(raw) != NULL) {
+            string_raw_append_changed_pages(raw, hot->open_index, rows);
+        } else if (raw->object_id == 0) {
+            forget_changed_chunks(slot->keyspace, raw);
+        }
+    }
+    if (object->encoding == ENCODING_VALUE)
+        append_value_rows(hot, slot, rows);
+}
+
+void hot_append_expiry_rows(const struct hot_slot *slot, struct buf *rows)
+{
+    const struct object *object = slot->object;
+    int64_t due_ms = hot_earliest_expiry_ms(object);
+    if (due_ms == slot->logged_due_ms)
+        return;
+    if (slot->logged_due_ms != 0)
+        head_row_append_expiry(rows, ROW_DELETE, slot->keyspace->id, object, slot->logged_due_ms);
+    if (due_ms != 0)
+        head_row_append_expiry(rows, ROW_PUT, slot->keyspace->id, object, due_ms);
+}
+
+_Static_assert((int)HOT_DATABASES == (int)ROW_NAMING_DATABASES, "one id for each database");
+
+/* Names a changed key that gets no K row. No client watches or caches an internal key. */
+static void append_naming_row(const struct hot_slot *slot, struct buf *rows)
+{
+    if (!keyspace_is_internal(slot->keyspace))
+        head_row_append_naming(rows, slot->keyspace->database, slot->object);
+}
+
+/* Appends the K row of a changed key. is_logged is true if the key already had a K row. A new key
+ * is written with ROW_PUT_NEW, so that every node adds the key to its key filter. A key that was
+ * created and deleted in the same entry is named, because a client may have cached it. It gets no
+ * delete of its K row, because the key filter would lose a hash that it never got. */
+void hot_append_key_row(const struct hot_slot *slot, struct buf *rows)
+{
+    struct object *object = slot->object;
+    ASSERT(object->state != OBJECT_LOADING);
+    if (object_is_present(object))
+        head_row_append(rows, object->is_logged ? ROW_PUT : ROW_PUT_NEW, slot->keyspace->id,
+                        object);
+    else if (object->is_logged)
+        head_row_append(rows, ROW_DELETE, slot->keyspace->id, object);
+    else if (!NODE_MUTANT(brief_keys_are_not_named))
+        append_naming_row(slot, rows);
+}
+
+/* Closes an entry in the memory-only mode, in which changes of keys have no rows. Records the times
+ * of expiry, because there are no T rows either. */
+static void close_entry_without_rows(struct hot *hot, struct buf *rows)
+{
+    ASSERT(hot->is_only_copy);
+    buf_clear(&hot->open_rows); /* G rows of flushed databases */
+    for (uint64_t at = hot->open_from; at < hot->tail; at++) {
+        const struct hot_slot *slot = &hot->ring[at & hot->ring_mask];
+        if (slot->object == NULL)
+            continue;
+        if (slot->object->encoding == ENCODING_RAW)
+            forget_changed_chunks(slot->keyspace, object_tail_pointer(slot->object));
+        if (object_is_present(slot->object))
+            keyspace_note_due_time(slot->keyspace, hot_earliest_expiry_ms(slot->object));
+        if (hot->names_changed_keys)
+            append_naming_row(slot, rows);
+    }
+    hot->open_from = hot->tail;
+    hot->is_open = false;
+}
+
+uint64_t hot_measure_object(struct object *object)
+{
+    if (object->encoding == ENCODING_VALUE && object->state == OBJECT_LOADED) {
+        const struct value *value = object_tail_pointer(object);
+        uint64_t size = value_is_paged(value) ? hot_paged_value_size(value) : value_memory(value);
+        uint64_t units = size / OBJECT_SIZE_UNIT;
+        const struct sized_tail tail =
+            sized_tail_of(value, units < UINT32_MAX ? (uint32_t)units : UINT32_MAX);
+        memcpy(object_tail(object), &tail, sizeof(tail));
+    }
+    return hot_recorded_size(object);
+}
+
+/* The size of the keyspace may come from a wrong N row, so it is kept above 0 (L11). */
+void hot_record_size(const struct hot_slot *slot, uint64_t size)
+{
+    struct keyspace *keyspace = slot->keyspace;
+    if (size == slot->logged_size)
+        return;
+    keyspace->size += (int64_t)(size - slot->logged_size);
+    if (keyspace->size < 0)
+        keyspace->size = 0;
+    keyspace->counts_changed = true;
+}
+
+void hot_close_entry(struct hot *hot, struct buf *rows)
+{
+    ASSERT(hot->is_open && hot->open_index > hot->released && hot->held.active == NULL);
+    ASSERT(hot->head <= hot->open_from && hot->open_from <= hot->tail);
+    for (uint64_t at = hot->open_from; at < hot->tail; at++) {
+        const struct hot_slot *slot = &hot->ring[at & hot->ring_mask];
+        if (slot->object != NULL)
+            hot_record_size(slot, hot_measure_object(slot->object));
+    }
+    if (hot_has_change_stream(hot))
+        hot_append_changes_row(hot, rows);
+    if (hot->map_changed)
+        append_keyspace_ids(hot, rows);
+    hot->map_changed = false;
+    records_append_changes(hot->records, rows);
+    if (hot->is_only_copy) {
+        close_entry_without_rows(hot, rows);
+        return;
+    }
+    for (uint32_t rest = hot->used_keyspaces; rest != 0;) {
+        struct keyspace *keyspace = hot_next_used_keyspace(hot, &rest);
+        if (keyspace->counts_changed)
+            append_key_counts(keyspace, rows);
+    }
+    buf_append(rows, buf_bytes(&hot->open_rows));
+    if (hot->open_rows.capacity > HOT_GARBAGE_SIZE)
+        buf_free(&hot->open_rows);
+    buf_clear(&hot->open_rows);
+    for (uint64_t at = hot->open_from; at < hot->tail; at++) {
+        struct hot_slot *slot = &hot->ring[at & hot->ring_mask];
+        if (slot->object == NULL)
+            continue;
+        hot_append_element_rows(hot, slot, rows);
+        hot_append_expiry_rows(slot, rows);
+    }
+    for (uint64_t at = hot->open_from; at < hot->tail; at++) {
+        struct hot_slot *slot = &hot->ring[at & hot->ring_mask];
+        if (slot->object == NULL)
+            continue;
+        hot_append_key_row(slot, rows);
+        slot->object->is_logged = object_is_present(slot->object);
+    }
+    hot->open_from = hot->tail;
+    hot->is_open = false;
+}
+
+/* ---- M and N rows ---- */
+
+static struct hot_flushed *find_flushed_keyspace(const struct hot *hot, uint32_t id)
+{
+    for (size_t i = 0; i < hot->flushes.count; i++) {
+        if (hot->flushes.at[i].id == id)
+            return &hot->flushes.at[i];
+    }
+    return NULL;
+}
+
+/* Reads the counts of a keyspace from the value of its N row. If an entry that is not applied yet
+ * has flushed the keyspace, stores the counts in hot->flushes: the keyspace is restored with them
+ * if that entry is never committed. If the row is damaged, the counts do not change, and some keys
+ * of the keyspace may be missing in memory. */
+static void read_applied_key_counts(struct hot *hot, uint32_t ksid, struct bytes value)
+{
+    int64_t keys, expiring, size;
+    struct keyspace *keyspace = hot_find_keyspace(hot, ksid);
+    if (!database_decode_counts(value, &keys, &expiring, &size)) {
+        if (keyspace != NULL)
+            keyspace->is_complete = false;
+        return;
+    }
+    struct hot_flushed *flushed = keyspace == NULL ? find_flushed_keyspace(hot, ksid) : NULL;
+    if (keyspace != NULL) {
+        keyspace->keys_applied = keys;
+        keyspace->expiring_applied = expiring;
+        keyspace->size_applied = size;
+    } else if (flushed != NULL) {
+        flushed->keys_applied = keys;
+        flushed->expiring_applied = expiring;
+        flushed->size_applied = size;
+    }
+}
+
+/* Applies a row with a record, with the keyspace ids of the databases or an unfinished page index
+ * (M rows), or with the key counts of a keyspace (N row). Returns false for all other rows. */
+static bool apply_meta_row(struct hot *hot, const struct row *row)
+{
+    ASSERT(row->key.size > 0); /* rows_next refuses empty keys. */
+    struct row_key key;
+    if (records_apply_row(hot->records, hot->released, row))
+        return true;
+    if ((row->key.data[0] != ROW_KIND_META && row->key.data[0] != ROW_KIND_KEYSPACE) ||
+        !row_key_decode(row->key, &key))
+        return false;
+    if (key.kind == ROW_KIND_META && bytes_equal(key.name, HOT_UNFINISHED_INDEX_NAME))
+        hot_restore_unfinished_index(hot, row->value);
+    if (row->op == ROW_DELETE)
+        return false;
+    if (key.kind == ROW_KIND_META && bytes_equal(key.name, HOT_MAP_NAME))
+        return database_decode_map(row->value, &hot->applied_next_id, hot->applied_ids);
+    if (key.kind == ROW_KIND_KEYSPACE)
+        read_applied_key_counts(hot, key.ksid, row->value);
+    return true;
+}
+
+/* Updates the key filter for an applied row, on leaders and followers. The filter does not have
+ * keys that are not applied yet. Their objects are in the ring and cannot be dropped, so no lookup
+ * needs the filter for them. */
+static void update_key_filter(struct hot *hot, const struct row *row)
+{
+    ASSERT(row->key.size > 0);
+    struct row_key key;
+    if (row->op == ROW_PUT || row->key.data[0] != ROW_KIND_KEY || hot->is_only_copy ||
+        !row_key_decode(row->key, &key))
+        return;
+    struct keyspace *keyspace = hot_find_keyspace(hot, key.ksid);
+    if (keyspace != NULL && !NODE_MUTANT(new_keys_miss_the_filter))
+        key_filter_apply_row(&keyspace->filter, row, row_key_order(&key));
+}
+
+/* ---- applied entries that this node executed ---- */
+
+/* Frees the ring if it is empty and large, so that one large transaction does not occupy memory for
+ * ever. */
+static void shrink_ring(struct hot *hot)
+{
+    ASSERT(hot->head <= hot->tail);
+    if (hot->head < hot->tail)
+        return;
+    ahead_order_free(hot->ahead_order);
+    hot->ahead_order = NULL;
+    if (hot->ring_mask < HOT_RING_KEPT)
+        return;
+    mem_free(hot->ring);
+    hot->ring = mem_zero(HOT_RING_MIN * sizeof(*hot->ring));
+    hot->ring_mask = HOT_RING_MIN - 1;
+}
+
+bool hot_has_applied_changes(const struct hot *hot)
+{
+    return hot->head < hot->open_from &&
+           hot->ring[hot->head & hot->ring_mask].index <= hot->released;
+}
+
+/* Returns how many changes to release at once if the next one is the oldest of its entry: all
+ * changes of the entry, or a slice if there are very many. */
+static size_t choose_release_count(const struct hot *hot)
+{
+    uint64_t at = hot->head + RELEASED_AT_ONCE;
+    bool is_large = at < hot->open_from && hot->ring[at & hot->ring_mask].index ==
+                                               hot->ring[hot->head & hot->ring_mask].index;
+    return is_large ? RELEASED_AT_ONCE : SIZE_MAX;
+}
+
+/* Drops the tombstones of deleted keys. */
+void hot_release_applied_changes(struct hot *hot)
+{
+    ASSERT(hot->head <= hot->open_from && hot->open_from <= hot->tail);
+    uint64_t index = 0;
+    for (size_t left = 1; left > 0 && hot_has_applied_changes(hot); left--) {
+        struct hot_slot *slot = &hot->ring[hot->head & hot->ring_mask];
+        if (slot->index != index)
+            left = choose_release_count(hot);
+        index = slot->index;
+        ASSERT(slot->object == NULL || hot_ring_position(hot, slot->object) == hot->head);
+        hot->head++;
+        if (slot->object == NULL)
+            continue;
+        hot_leave_ring(slot);
+        if (slot->object->state == OBJECT_ABSENT)
+            hot_object_drop(hot, slot->keyspace, slot->object);
+    }
+    shrink_ring(hot);
+}
+
+/* Removes flushed keyspaces from hot->flushes if their flush is applied (up to the log index
+ * `index`), because such a keyspace is never restored. */
+static void remove_applied_flushes(struct hot *hot, uint64_t index)
+{
+    ASSERT(index == hot->released);
+    size_t count = 0;
+    while (count < hot->flushes.count && hot->flushes.at[count].index <= index)
+        count++;
+    if (count == 0)
+        return;
+    hot->flushes.count -= count;
+    memmove(hot->flushes.at, hot->flushes.at + count,
+            hot->flushes.count * sizeof(*hot->flushes.at));
+}
+
+void hot_handle_own_applied_entry(struct hot *hot, uint64_t index, struct bytes rows)
+{
+    ASSERT(index > hot->released);
+    ASSERT(!hot->is_open || index < hot->open_index); /* the open entry is not in the log yet */
+    hot->released = index;
+    struct row row;
+    while (rows_next(&rows, &row) == ROWS_OK) {
+        if (!apply_meta_row(hot, &row))
+            update_key_filter(hot, &row);
+    }
+    hot_release_applied_changes(hot);
+    remove_applied_flushes(hot, index);
+}
+
+/* ---- applied entries of other leaders ---- */
+
+/* Prepares a keyspace that has rows in LevelDB, but no objects in memory. If it has keys, or if its
+ * N row was damaged, it is not complete in memory, and a scan must build its filter. */
+static void mark_keyspace_incomplete(struct keyspace *keyspace)
+{
+    ASSERT(keyspace->table.count == 0);
+    keyspace->is_complete &= keyspace->keys_applied == 0;
+    if (!keyspace->is_complete)
+        key_filter_reset(&keyspace->filter);
+}
+
+/* Creates a keyspace that a database has in the applied state, but not in memory. It is either new,
+ * or this node had flushed it by an entry that was never committed. In the second case its rows
+ * exist, but its objects were dropped. */
+static struct keyspace *restore_keyspace(const struct hot *hot, int database)
+{
+    ASSERT(database >= 0 && database < HOT_DATABASES); /* Only databases are flushed. */
+    struct keyspace *keyspace = hot_keyspace_new(hot->applied_ids[database], database);
+    const struct hot_flushed *flushed = find_flushed_keyspace(hot, keyspace->id);
+    /* The filter may lack keys that were added to the filter of the earlier struct. */
+    if (hot->is_updating_filters)
+        key_filter_reset(&keyspace->filter);
+    if (flushed == NULL)
+        return keyspace;
+    keyspace->keys_applied = flushed->keys_applied;
+    keyspace->expiring_applied = flushed->expiring_applied;
+    keyspace->size_applied = flushed->size_applied;
+    mark_keyspace_incomplete(keyspace);
+    return keyspace;
+}
+
+/* Notifies the watches of databases that were flushed or swapped. */
+static void notify_changed_databases(struct hot *hot, struct keyspace *const *before)
+{
+    for (int i = 0; i < HOT_DATABASES; i++) {
+        if (hot->databases[i] != before[i])
+            watch_notify_database(hot->signals.watches, i, NULL, NULL);
+    }
+}
+
+/* Gives each database the keyspace that it has in the applied state. After SWAPDB the keyspaces
+ * keep their objects. */
+static void assign_applied_keyspaces(struct hot *hot)
+{
+    ASSERT(!hot->is_open && hot->head == hot->tail);
+    hot->next_id = hot->applied_next_id;
+    struct keyspace *old[HOT_KEYSPACES], *before[HOT_KEYSPACES];
+    memcpy(old, hot->databases, sizeof(old));
+    memcpy(before, hot->databases, sizeof(before));
+    for (int i = 0; i < HOT_KEYSPACES; i++) {
+        struct keyspace *keyspace = NULL;
+        for (int j = 0; j < HOT_KEYSPACES; j++) {
+            if (old[j] == NULL || old[j]->id != hot->applied_ids[i])
+                continue;
+            keyspace = old[j];
+            old[j] = NULL;
+        }
+        hot->databases[i] = keyspace != NULL ? keyspace : restore_keyspace(hot, i);
+        hot->databases[i]->database = i;
+        if (hot->databases[i] != before[i])
+            hot_use_keyspace(hot, i);
+    }
+    notify_changed_databases(hot, before);
+    for (int j = 0; j < HOT_KEYSPACES; j++) {
+        if (old[j] == NULL)
+            continue;
+        hot_clear_ring_slots(hot, old[j]);
+        garbage_add_keyspace(&hot->garbage, old[j]);
+    }
+}
+
+/* Sets the counts of the keyspace to the counts as of the applied index. */
+static void reset_counts(struct hot *hot, struct keyspace *keyspace)
+{
+    keyspace->keys = keyspace->keys_applied;
+    keyspace->expiring = keyspace->expiring_applied;
+    keyspace->size = keyspace->size_applied;
+    keyspace->has_restored_counts = true;
+    if (keyspace->size != 0)
+        hot_use_keyspace(hot, keyspace->database);
+}
+
+/* Sets the key counts of all databases to the counts as of the applied index. */
+static void reset_to_applied_counts(struct hot *hot)
+{
+    ASSERT(!hot->is_open && hot->head == hot->tail);
+    for (int i = 0; i < HOT_KEYSPACES; i++) {
+        struct keyspace *keyspace = hot->databases[i];
+        reset_counts(hot, keyspace);
+        keyspace->counts_changed = false;
+    }
+}
+
+/* Notifies the watches of a changed key. If the key is deleted, watches that were set after it had
+ * expired are not notified. */
+static void notify_watches(struct hot *hot, const struct row *row, int database, struct bytes key)
+{
+    ASSERT(database >= 0 && database < HOT_KEYSPACES);
+    if (watch_is_empty(hot->signals.watches))
+        return;
+    if (row->op == ROW_DELETE)
+        watch_notify_expired_key(hot->signals.watches, database, key);
+    else
+        watch_notify_key(hot->signals.watches, database, key);
+}
+
+static bool is_being_loaded(const struct object *object)
+{
+    return object != NULL &&
+           (object->state == OBJECT_LOADING || object->state == OBJECT_LOADING_BODY);
+}
+
+/* An object that is being loaded is only marked as stale, because the load still uses it. */
+void hot_make_key_cold(struct hot *hot, struct keyspace *keyspace, struct object *object)
+{
+    keyspace->is_complete = false;
+    if (is_being_loaded(object))
+        object->is_stale = 1;
+    else if (object != NULL)
+        hot_object_drop(hot, keyspace, object);
+}
+
+/* Updates or drops the object of a changed key. */
+static void apply_key_row(struct hot *hot, struct mirrored_entry *entry, const struct row *row,
+                          const struct row_key *key)
+{
+    ASSERT(hot->head == hot->tail); /* the ring is empty, so every object equals its applied rows */
+    if (row_ksid_is_naming(key->ksid)) {
+        /* The key was written, so this also concerns a watch that was set after an expiry. */
+        if (!watch_is_empty(hot->signals.watches))
+            watch_notify_key(hot->signals.watches, (int)(key->ksid - ROW_NAMING_KSID), key->name);
+        return;
+    }
+    struct keyspace *keyspace = hot_find_keyspace(hot, key->ksid);
+    if (keyspace == NULL)
+        return;
+    notify_watches(hot, row, keyspace->database, key->name);
+    uint64_t order = row_key_order(key);
+    struct object *object = table_find(&keyspace->table, order, key->name);
+    if (entry->mirror == NULL || keyspace->database >= HOT_DATABASES || is_being_loaded(object) ||
+        !hot_mirror_key_row(hot, entry, keyspace, object, row, key))
+        hot_make_key_cold(hot, keyspace, object);
+}
+
+void hot_mirror_entry(struct hot *hot, uint64_t index, struct bytes rows, struct hot_mirror *mirror,
+                      bool has_elements)
+{
+    struct mirrored_entry entry = {.mirror = mirror,
+                                   .rows = has_elements ? rows : bytes_of(NULL, 0)};
+    ASSERT(hot->flushes.count == 0);
+    ASSERT(hot->head == hot->tail && !hot->is_open && index > hot->released);
+    hot->released = index;
+    struct row row;
+    struct row_key key;
+    while (rows_next(&rows, &row) == ROWS_OK) {
+        uint8_t kind = row.key.data[0];
+        if (kind == ROW_KIND_META) {
+            (void)apply_meta_row(hot, &row);
+            assign_applied_keyspaces(hot);
+        } else if (kind == ROW_KIND_KEYSPACE) {
+            (void)apply_meta_row(hot, &row);
+        } else if (kind == ROW_KIND_KEY && row_key_decode(row.key, &key)) {
+            update_key_filter(hot, &row);
+            apply_key_row(hot, &entry, &row, &key);
+        }
+    }
+    buf_free(&entry.ranges);
+    reset_to_applied_counts(hot);
+}
+
+bool hot_update_filters(struct hot *hot, enum row_op op, struct bytes *rows, size_t count)
+{
+    ASSERT(op == ROW_PUT_NEW || op == ROW_DELETE);
+    struct row row;
+    hot->is_updating_filters = true;
+    for (; count > 0 && rows_next(rows, &row) == ROWS_OK; count--) {
+        if (row.op == op)
+            update_key_filter(hot, &row);
+    }
+    return count > 0 || rows->size == 0;
+}
+
+void hot_end_filter_update(struct hot *hot)
+{
+    hot->is_updating_filters = false;
+}
+
+/* Drops all objects of a database in O(1): they become garbage, which a helper thread frees. Counts
+ * and key filter do not change. */
+static void drop_all_objects(struct hot *hot, int database)
+{
+    struct keyspace *old = hot->databases[database];
+    old->is_complete &= old->keys_applied == 0;
+    if (old->table.count == 0)
+        return;
+    struct keyspace *fresh = mem_alloc(sizeof(*fresh));
+    *fresh = *old;
+    fresh->table = (struct table){0};
+    object_pool_init(&fresh->pool);
+    fresh->memory = 0;
+    fresh->paged = NULL;
+    fresh->ahead_from = hot->tail;
+    hot->databases[database] = fresh;
+    old->filter = (struct key_filter){0};
+    garbage_add_keyspace(&hot->garbage, old);
+}
+
+void hot_mirror_key_rows(struct hot *hot, struct bytes rows, size_t count,
+                         struct hot_mirror *mirror)
+{
+    ASSERT(hot->head == hot->tail && !hot->is_open);
+    struct mirrored_entry entry = {.mirror = mirror};
+    struct row row;
+    struct row_key key;
+    for (int i = 0; i < HOT_KEYSPACES && count > DROPPED_AT_ONCE; i++) {
+        drop_all_objects(hot, i);
+        watch_notify_database(hot->signals.watches, i, NULL, NULL);
+    }
+    while (count <= DROPPED_AT_ONCE && rows_next(&rows, &row) == ROWS_OK) {
+        if (row_key_decode(row.key, &key))
+            apply_key_row(hot, &entry, &row, &key);
+    }
+}
+
+/* Drops all objects in the ring. They are loaded again from the applied rows when a command needs
+ * them. If there are very many, all other objects are dropped, too, unless some are held. */
+static void drop_objects_in_ring(struct hot *hot)
+{
+    if (hot->tail - hot->head > DROPPED_AT_ONCE && hot->held.count == 0) {
+        for (int i = 0; i < HOT_KEYSPACES; i++)
+            drop_all_objects(hot, i);
+        hot->head = hot->tail;
+    }
+    for (; hot->head < hot->tail; hot->head++) {
+        struct hot_slot *slot = &hot->ring[hot->head & hot->ring_mask];
+        if (slot->object == NULL)
+            continue;
+        ASSERT(hot_ring_position(hot, slot->object) == hot->head);
+        hot_leave_ring(slot);
+        slot->keyspace->is_complete = false;
+        hot_object_drop(hot, slot->keyspace, slot->object);
+    }
+    hot->open_from = hot->tail;
+    shrink_ring(hot);
+}
+
+static void return_to_applied_state(struct hot *hot)
+{
+    ASSERT(!hot->is_replica && !hot->is_expiring && !hot->is_only_copy);
+    hot_clear_savepoint(hot);
+    drop_objects_in_ring(hot);
+    hot->is_open = false;
+    hot->map_changed = false;
+    hot->map_index = 0;
+    buf_clear(&hot->open_rows);
+    hot_drop_descriptions(hot);
+    records_drop_unapplied_changes(hot->records);
+    assign_applied_keyspaces(hot);
+    hot->flushes.count = 0;
+    reset_to_applied_counts(hot);
+}
+
+/* It is not known yet whether the entries that are ahead will be committed. So memory returns to
+ * the applied state. If the entries are committed, they arrive through hot_mirror_entry. */
+void hot_drop_unapplied_changes(struct hot *hot)
+{
+    ASSERT(hot->held.count == 0 && hot->held.active == NULL);
+    return_to_applied_state(hot);
+    hot->is_replica = true;
+    hot->open_index = 0;
+}
+
+void hot_undo_open_entry(struct hot *hot)
+{
+    ASSERT(hot->is_open && !hot_has_earlier_changes(hot));
+    ASSERT(hot->open_index == hot->released + 1);
+    return_to_applied_state(hot);
+}
+
+void hot_encode_and_undo_open_entry(struct hot *hot, struct buf *rows)
+{
+    ASSERT(hot->open_index == hot->released + 1);
+    struct hot_changes *changes = hot->changes;
+    hot->changes = NULL;
+    hot_close_entry(hot, rows);
+    hot->changes = changes;
+    return_to_applied_state(hot);
+}
+
+void hot_set_term(struct hot *hot, uint64_t term)
+{
+    ASSERT(term > 0 && term < 1ULL << 24);
+    /* A node leads a term at most once, so an object id is never assigned twice. */
+    ASSERT(term << 40 > hot->last_object_id);
+    ASSERT(!hot->is_open && hot->head == hot->tail);
+    hot->is_replica = false;
+    hot->last_object_id = term << 40;
+}
+
+/* True if half of the object ids of this term are used. The leader then steps down, because the
+ * next term has new ids. */
+bool hot_needs_new_term(const struct hot *hot)
+{
+    return (hot->last_object_id & OBJECTS_OF_TERM_MAX) >= OBJECTS_OF_TERM_MAX / 2;
+}
+
+/* Restores the keyspace ids of the databases. If the row is damaged, the databases keep their
+ * initial ids. */
+void hot_restore_keyspace_ids(struct hot *hot, struct bytes value)
+{
+    ASSERT(hot->tail == 1); /* no key has changed yet */
+    if (database_decode_map(value, &hot->applied_next_id, hot->applied_ids))
+        assign_applied_keyspaces(hot);
+}
+
+void hot_restore_key_counts(struct hot *hot, uint32_t ksid, struct bytes value)
+{
+    ASSERT(hot->head == hot->tail);
+    read_applied_key_counts(hot, ksid, value);
+    struct keyspace *keyspace = hot_find_keyspace(hot, ksid);
+    if (keyspace == NULL || NODE_MUTANT(counts_are_not_restored))
+        return;
+    reset_counts(hot, keyspace);
+    mark_keyspace_incomplete(keyspace);
+}
+
+/* Replaces all databases by empty ones, because the rows of the old objects no longer exist. */
+static void replace_by_empty_databases(struct hot *hot)
+{
+    ASSERT(hot->head == hot->tail);
+    for (int i = 0; i < HOT_KEYSPACES; i++) {
+        struct keyspace *old = hot->databases[i];
+        hot_clear_ring_slots(hot, old);
+        garbage_add_keyspace(&hot->garbage, old);
+        hot->databases[i] = hot_keyspace_new(hot->applied_ids[i], i);
+    }
+}
+
+void hot_replace_by_snapshot(struct hot *hot, uint64_t index, struct bytes rows)
+{
+    ASSERT(hot->is_replica);
+    ASSERT(hot->head == hot->tail && !hot->is_open && hot->flushes.count == 0);
+    struct row row;
+    hot->released = index;
+    if (NODE_MUTANT(installs_keep_objects))
+        return;
+    hot->applied_next_id = HOT_DATABASES + 1; /* the initial value, which an M row may replace */
+    records_clear(hot->records);
+    hot_restore_unfinished_index(hot, bytes_of(NULL, 0));
+    for (int i = 0; i < HOT_KEYSPACES; i++)
+        hot->applied_ids[i] = database_initial_keyspace_id(i);
+    for (struct bytes rest = rows; rows_next(&rest, &row) == ROWS_OK;)
+        (void)apply_meta_row(hot, &row);
+    /* The counts can only be read after the databases have their new ids, so the rows are read
+     * twice. */
+    replace_by_empty_databases(hot);
+    for (int i = 0; i < HOT_DATABASES; i++)
+        watch_notify_database(hot->signals.watches, i, NULL, NULL); /* Any key may have changed. */
+    hot->next_id = hot->applied_next_id;
+    for (struct bytes rest = rows; rows_next(&rest, &row) == ROWS_OK;)
+        (void)apply_meta_row(hot, &row);
+    reset_to_applied_counts(hot);
+    for (int i = 0; i < HOT_KEYSPACES; i++)
+        mark_keyspace_incomplete(hot->databases[i]);
+}

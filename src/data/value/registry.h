@@ -1,0 +1,71 @@
+/* The list of all data types. A type is registered here, and nowhere else (README.md).
+ *
+ * The layers of a type cannot be one struct, because data/keyspace/ would then depend on commands/.
+ * So this file only names the parts, and each layer makes a constant table of the parts that it
+ * needs:
+ *
+ *   VALUE(constant, number, type, codec)
+ *       A kind of value. K rows contain the number, so it never changes; a new type takes the next
+ *       one. `type` is its struct type (value.h), and `codec` its struct rdb_codec (rdb/codec.h).
+ *   GROUP(constant, name, category constant, category name)
+ *       The group of its commands in COMMAND DOCS, and their ACL category. ACL CAT lists the
+ *       categories in the order of this file, which is the order of Redis.
+ *   COMMANDS(rows)
+ *       An array of struct command.
+ *
+ * Strings need no VALUE, because they are part of the object of their key (data/keyspace/object.h).
+ * Bitmaps, HyperLogLogs and coordinates are stored as strings and sorted sets. */
+#pragma once
+
+/* clang-format off */
+#define DATA_TYPES(VALUE, GROUP, COMMANDS)                                                         \
+    VALUE(TYPE_SET, 3, set_type, set_codec)                                                        \
+    GROUP(GROUP_SET, "set", ACL_SET, "set")                                                        \
+    COMMANDS(set_commands)                                                                         \
+                                                                                                   \
+    VALUE(TYPE_ZSET, 4, zset_type, zset_codec)                                                     \
+    GROUP(GROUP_SORTED_SET, "sorted-set", ACL_SORTEDSET, "sortedset")                              \
+    COMMANDS(zset_commands) COMMANDS(zset_algebra_commands)                                        \
+                                                                                                   \
+    VALUE(TYPE_LIST, 2, list_type, list_codec)                                                     \
+    GROUP(GROUP_LIST, "list", ACL_LIST, "list")                                                    \
+    COMMANDS(list_commands)                                                                        \
+                                                                                                   \
+    VALUE(TYPE_HASH, 5, hash_type, hash_codec)                                                     \
+    GROUP(GROUP_HASH, "hash", ACL_HASH, "hash")                                                    \
+    COMMANDS(hash_commands)                                                                        \
+                                                                                                   \
+    GROUP(GROUP_STRING, "string", ACL_STRING, "string")                                            \
+    COMMANDS(string_commands)                                                                      \
+                                                                                                   \
+    GROUP(GROUP_BITMAP, "bitmap", ACL_BITMAP, "bitmap")                                            \
+    COMMANDS(bitmap_commands)                                                                      \
+                                                                                                   \
+    GROUP(GROUP_HYPERLOGLOG, "hyperloglog", ACL_HYPERLOGLOG, "hyperloglog")                        \
+    COMMANDS(hyperloglog_commands)                                                                 \
+                                                                                                   \
+    GROUP(GROUP_GEO, "geo", ACL_GEO, "geo")                                                        \
+    COMMANDS(geo_commands)                                                                         \
+                                                                                                   \
+    VALUE(TYPE_STREAM, 6, stream_type, stream_codec)                                               \
+    GROUP(GROUP_STREAM, "stream", ACL_STREAM, "stream")                                            \
+    COMMANDS(stream_commands)                                                                      \
+                                                                                                   \
+    VALUE(TYPE_QUEUE, 7, queue_type, queue_codec)                                                  \
+    GROUP(GROUP_SQS, "sqs", ACL_SQS, "sqs")                                                        \
+    COMMANDS(queue_commands)
+/* clang-format on */
+
+/* An argument of DATA_TYPES for a kind of line that a table does not need. */
+#define DATA_SKIP(...)
+
+#define TYPE_CONSTANT(constant, number, type, codec) constant = (number),
+#define TYPE_PLUS_ONE(...)                           +1
+
+enum object_type {
+    TYPE_NONE = 0,
+    TYPE_STRING = 1,
+    /* All numbers are below this one. A table does not compile if a number is skipped. */
+    TYPE_COUNT = 2 DATA_TYPES(TYPE_PLUS_ONE, DATA_SKIP, DATA_SKIP),
+    DATA_TYPES(TYPE_CONSTANT, DATA_SKIP, DATA_SKIP)
+};

@@ -1,0 +1,60 @@
+#include "exec/load/row_scan.h"
+
+#include "exec/state/loan.h"
+#include "exec/state/state.h"
+
+void row_scan_init(struct row_scan *scan, const struct row_scan_kind *kind, struct exec_shard *es)
+{
+    *scan = (struct row_scan){.kind = kind, .es = es};
+}
+
+void row_scan_fini(struct row_scan *scan)
+{
+    ASSERT(!scan->is_running);
+    buf_free(&scan->from);
+    buf_free(&scan->to);
+}
+
+static void end_read(struct job *job)
+{
+    struct row_scan *scan = CONTAINER_OF(job, struct row_scan, read.job);
+    if (scan->kind->uses_hot_memory && exec_hold_job_if_lent(scan->es, job, end_read))
+        return;
+    exec_activate(scan->es);
+    scan->is_running = false;
+    scan->kind->on_slice(scan, shard_read_end(scan->es->shard, &scan->read));
+    ASSERT(!scan->is_running);
+    store_read_fini(&scan->read);
+}
+
+bool row_scan_read(struct row_scan *scan, size_t rows_max)
+{
+    struct exec_shard *es = scan->es;
+    ASSERT(!scan->is_running);
+    scan->read = (struct store_read){
+        .from = buf_bytes(&scan->from),
+        .to = buf_bytes(&scan->to),
+        .rows_max = rows_max,
+        .bytes_max = scan->kind->slice_size_max,
+        .heads_only = scan->kind->heads_only,
+    };
+    if (worker_is_full(es->exec->readers) || !shard_read_begin(es->shard, &scan->read))
+        return false;
+    scan->read.job.done = end_read;
+    scan->is_running = worker_submit(es->exec->readers, &scan->read.job);
+    ASSERT(scan->is_running);
+    return true;
+}
+
+void row_scan_advance(struct row_scan *scan)
+{
+    buf_clear(&scan->from);
+    buf_append(&scan->from, buf_bytes(scan->read.complete ? &scan->to : &scan->read.next));
+}
+
+struct buf row_scan_take_rows(struct row_scan *scan)
+{
+    struct buf rows = scan->read.rows;
+    scan->read.rows = (struct buf){0};
+    return rows;
+}

@@ -1,0 +1,125 @@
+/* The rule "copy": the command runs in scratch memory, with the complete values of the keys that it
+ * reads and the heads of the others. The changed keys are then replaced in their shards. */
+#include "base/util/number.h"
+#include "exec/multikey/rules.h"
+#include "exec/multikey/scratch.h"
+#include "exec/multikey/spread.h"
+
+/* Runs the command with the keys that were added, and frees the scratch memory. */
+static bool run_and_write_back(struct scratch *scratch)
+{
+    scratch->keeps_changes = true;
+    bool continues = scratch_fetch(scratch) && scratch_run(scratch) && scratch_report(scratch) &&
+                     scratch_write_back(scratch);
+    scratch_fini(scratch);
+    return continues;
+}
+
+bool spread_copy_sources(struct spread *spread)
+{
+    struct scratch scratch;
+    scratch_init(&scratch, spread);
+    for (int i = 0; i < spread->key_count; i++) {
+        bool is_read = (spread->keys[i].flags & KEY_ACCESS) != 0;
+        scratch_add_key(&scratch,
+                        scratch_need_of(spread, i, is_read ? EXCERPT_WHOLE : EXCERPT_HEAD));
+    }
+    return run_and_write_back(&scratch);
+}
+
+/* Returns the database of the destination. If an option is invalid, the result does not matter. */
+static int find_database_of_copy(const struct call *c)
+{
+    int database = c->database;
+    int64_t number;
+    for (int at = 3; at + 1 < c->argc; at++) {
+        if (call_is_word(c, at, "db") && number_parse_i64(c->argv[++at], &number) && number >= 0 &&
+            number < c->env->databases)
+            database = (int)number;
+    }
+    return database;
+}
+
+bool spread_copy_command(struct spread *spread)
+{
+    struct scratch scratch;
+    struct scratch_need target = scratch_need_of(spread, 1, EXCERPT_HEAD);
+    target.database = find_database_of_copy(spread->c);
+    scratch_init(&scratch, spread);
+    scratch_add_key(&scratch, scratch_need_of(spread, 0, EXCERPT_WHOLE));
+    scratch_add_key(&scratch, target);
+    return run_and_write_back(&scratch);
+}
+
+/* ---- SORT ---- */
+
+/* Returns the text after the first "->" that follows the star of a pattern, which may be empty. */
+static struct bytes field_of_pattern(struct bytes pattern)
+{
+    const uint8_t *star = pattern.size == 0 ? NULL : memchr(pattern.data, '*', pattern.size);
+    const uint8_t *end = pattern.data + pattern.size;
+    const uint8_t *arrow = star == NULL ? NULL : memmem(star, (size_t)(end - star), "->", 2);
+    return arrow == NULL ? bytes_of(NULL, 0) : bytes_of(arrow + 2, (size_t)(end - arrow - 2));
+}
+
+/* Returns what the patterns need of each key that they name. */
+static struct scratch_need find_need_of_patterns(const struct spread *spread)
+{
+    const struct call *c = spread->c;
+    struct bytes *fields = txn_allocate(spread->txn, (size_t)c->argc * sizeof(*fields));
+    struct scratch_need need = {
+        .database = c->database, .kind = EXCERPT_FIELDS, .arguments = fields};
+    for (int at = c->command->options_at, option;
+         (option = spread_next_option(c->command, c->argv, c->argc, &at)) != 0;) {
+        fields[need.argument_count] = field_of_pattern(c->argv[option + 1]);
+        need.argument_count += fields[need.argument_count].size > 0;
+    }
+    return need;
+}
+
+/* A run reports the keys that it misses, and the next run has them. The first run finds the keys of
+ * BY, the second one those of GET within LIMIT, and the third one misses no new key. */
+static bool fetch_keys_of_patterns(struct scratch *scratch, struct scratch_need need)
+{
+    do {
+        if (!scratch_fetch(scratch) || !scratch_run(scratch))
+            return false;
+    } while (scratch_add_missed_keys(scratch, need) > 0);
+    return true;
+}
+
+bool spread_has_undeclared_keys(const struct command *command, const struct bytes *argv, int argc)
+{
+    if (!command_has_trait(command, TRAIT_KEY_PATTERNS))
+        return false;
+    for (int at = command->options_at, option;
+         (option = spread_next_option(command, argv, argc, &at)) != 0;) {
+        struct bytes value = argv[option + 1];
+        if ((bytes_is_word(argv[option], "by") || bytes_is_word(argv[option], "get")) &&
+            value.size > 0 && memchr(value.data, '*', value.size) != NULL)
+            return true;
+    }
+    return false;
+}
+
+bool spread_sort(struct spread *spread)
+{
+    const struct call *c = spread->c;
+    if (!spread_has_undeclared_keys(c->command, c->argv, c->argc))
+        return spread_store_result(spread);
+    struct scratch scratch;
+    struct scratch_need need = find_need_of_patterns(spread);
+    scratch_init(&scratch, spread);
+    scratch.keeps_changes = true;
+    scratch_add_key(&scratch, scratch_need_of(spread, 0, EXCERPT_WHOLE));
+    if (spread->key_count > 1) { /* A pattern may name the destination, too. */
+        struct scratch_need target = need;
+        target.key = spread_key(spread, 1);
+        target.is_exclusive = true;
+        scratch_add_key(&scratch, target);
+    }
+    bool continues = fetch_keys_of_patterns(&scratch, need) && scratch_report(&scratch) &&
+                     scratch_write_back(&scratch);
+    scratch_fini(&scratch);
+    return continues;
+}

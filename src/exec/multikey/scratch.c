@@ -1,0 +1,356 @@
+#include "exec/multikey/scratch.h"
+
+#include "base/util/hash.h"
+#include "commands/core/call_run.h"
+#include "commands/generic/dump.h"
+#include "exec/state/state.h"
+
+/* The loop decodes and encodes about this many bytes of values in a millisecond. */
+enum { LOOP_SIZE_MAX = 64 << 10 };
+
+/* In scratch->events, the key follows this struct. */
+struct scratch_event {
+    const char *name;
+    size_t key_size;
+    int database;
+    char event_class;
+};
+
+static void record_event(struct call *c, char event_class, const char *name, struct bytes key);
+static enum call_thread begin_long_work(struct call *c);
+
+void scratch_init(struct scratch *scratch, const struct spread *spread)
+{
+    const struct exec *exec = txn_exec(spread->txn);
+    *scratch = (struct scratch){.spread = spread,
+                                .env = {.begin_long_work = begin_long_work,
+                                        .notify = record_event,
+                                        .long_work_min = exec->env.long_work_min,
+                                        .databases = exec->env.databases,
+                                        .limits = exec->env.limits},
+                                .types = exec->limits.types};
+    scratch->types.hash_seed = exec->hash_seed;
+    scratch->end = scratch->unfetched = &scratch->first;
+}
+
+void scratch_fini(struct scratch *scratch)
+{
+    for (struct scratch_key *key = scratch->first; key != NULL; key = key->next) {
+        hash_index_remove(&scratch->keys, &key->by_name);
+        buf_free(&key->payload);
+    }
+    hash_index_fini(&scratch->keys);
+    buf_free(&scratch->reply);
+    buf_free(&scratch->block_state);
+    buf_free(&scratch->events);
+}
+
+/* ---- keys ---- */
+
+static struct scratch_key *find_key(const struct scratch *scratch, int database, struct bytes name)
+{
+    struct hash_node *node =
+        hash_index_find(&scratch->keys, hash_bytes(name, scratch->types.hash_seed));
+    for (; node != NULL; node = hash_index_find_next(&scratch->keys, node)) {
+        struct scratch_key *key = CONTAINER_OF(node, struct scratch_key, by_name);
+        if (key->need.database == database && bytes_equal(key->need.key, name))
+            return key;
+    }
+    return NULL;
+}
+
+void scratch_add_key(struct scratch *scratch, struct scratch_need need)
+{
+    ASSERT(need.kind != EXCERPT_HEAD || need.is_exclusive); /* A shared head would count a hit. */
+    struct scratch_key *key = find_key(scratch, need.database, need.key);
+    if (key != NULL) {
+        bool is_exclusive = key->need.is_exclusive || need.is_exclusive;
+        if (key->need.kind == EXCERPT_HEAD)
+            key->need = need;
+        key->need.is_exclusive = is_exclusive;
+        return;
+    }
+    key = txn_allocate(scratch->spread->txn, sizeof(*key));
+    *key = (struct scratch_key){.need = need};
+    hash_index_add(&scratch->keys, &key->by_name, hash_bytes(need.key, scratch->types.hash_seed));
+    *scratch->end = key;
+    scratch->end = &key->next;
+}
+
+struct scratch_need scratch_need_of(const struct spread *spread, int index, enum excerpt_kind kind)
+{
+    return (struct scratch_need){.database = spread->c->database,
+                                 .key = spread_key(spread, index),
+                                 .is_exclusive = (spread->c->command->flags & CMD_WRITE) != 0,
+                                 .kind = kind};
+}
+
+static struct txn_call make_fetch(const struct spread *spread, const struct scratch_need *need)
+{
+    int argc = 3 + need->argument_count;
+    struct bytes *argv = txn_allocate(spread->txn, (size_t)argc * sizeof(*argv) + 1);
+    uint8_t *kind = (uint8_t *)(argv + argc);
+    *kind = (uint8_t)need->kind;
+    argv[0] = need->is_exclusive ? BYTES_LITERAL(EXCERPT_FOR_CHANGE_COMMAND)
+                                 : BYTES_LITERAL(EXCERPT_COMMAND);
+    argv[1] = need->key;
+    argv[2] = bytes_of(kind, 1);
+    for (int i = 0; i < need->argument_count; i++)
+        argv[3 + i] = need->arguments[i];
+    return (struct txn_call){.shard = txn_shard_of_key(spread->txn, need->key),
+                             .database = (uint8_t)need->database,
+                             .flags = TXN_COMMAND_INTERNAL,
+                             .argv = argv,
+                             .argc = argc};
+}
+
+bool scratch_fetch(struct scratch *scratch)
+{
+    const struct spread *spread = scratch->spread;
+    struct scratch_key *first = *scratch->unfetched;
+    size_t count = 0;
+    for (const struct scratch_key *key = first; key != NULL; key = key->next)
+        count++;
+    struct txn_call *calls = txn_allocate(spread->txn, count * sizeof(*calls)), *call = calls;
+    for (const struct scratch_key *key = first; key != NULL; key = key->next)
+        *call++ = make_fetch(spread, &key->need);
+    scratch->unfetched = scratch->end;
+    if (!spread_execute_checked(spread, calls, count))
+        return false;
+    call = calls;
+    for (struct scratch_key *key = first; key != NULL; key = key->next, call++) {
+        if (!excerpt_decode(call->result.reply, &key->excerpt))
+            return spread_fail_bad_reply(spread);
+        scratch->fetched_size += key->excerpt.payload.size;
+    }
+    if (scratch->fetched_size > EXCERPTS_SIZE_MAX)
+        txn_fail(spread->txn, BYTES_LITERAL(EXCERPTS_TOO_LARGE));
+    return scratch->fetched_size <= EXCERPTS_SIZE_MAX;
+}
+
+/* ---- the run, which may be on a helper thread ---- */
+
+/* Each command reports each key that it changes, so the events also find the changed keys. */
+static void record_event(struct call *c, char event_class, const char *name, struct bytes key)
+{
+    struct scratch *scratch = CONTAINER_OF(c->env, struct scratch, env);
+    struct scratch_event event = {name, key.size, c->database, event_class};
+    buf_append(&scratch->events, bytes_of(&event, sizeof(event)));
+    buf_append(&scratch->events, key);
+    if (event_class == 'm')
+        return;
+    struct scratch_key *changed = find_key(scratch, c->database, key);
+    ASSERT(changed != NULL);
+    changed->is_changed = changed->need.is_exclusive;
+}
+
+static bool next_event(struct bytes *rest, struct scratch_event *event, struct bytes *key)
+{
+    if (rest->size == 0)
+        return false;
+    memcpy(event, rest->data, sizeof(*event));
+    *key = bytes_of(rest->data + sizeof(*event), event->key_size);
+    *rest = bytes_of(key->data + key->size, rest->size - sizeof(*event) - key->size);
+    return true;
+}
+
+static enum call_thread begin_long_work(struct call *c)
+{
+    return CONTAINER_OF(c->env, struct scratch, env)->is_on_loop ? CALL_NEEDS_FIBER
+                                                                 : CALL_SAME_THREAD;
+}
+
+static bool load_key(struct hot *hot, const struct scratch_key *key)
+{
+    struct keyspace *keyspace = hot->databases[key->need.database];
+    struct bytes name = key->need.key;
+    struct rdb_result result;
+    if (key->excerpt.type == TYPE_NONE)
+        return true;
+    if (rdb_read_payload(key->excerpt.payload, &hot->env, &result) != RDB_OK)
+        return false;
+    uint64_t order = hot_order_of_key(hot, name);
+    if (result.value == NULL)
+        (void)hot_set_string(hot, keyspace, order, name, NULL, buf_bytes(&result.text),
+                             key->excerpt.expire_ms);
+    else
+        (void)hot_set_value(hot, keyspace, order, name, NULL, rdb_result_take_value(&result),
+                            key->excerpt.expire_ms);
+    rdb_result_free(&result);
+    return true;
+}
+
+static void save_key(struct hot *hot, struct scratch_key *key)
+{
+    char text[STRING_INT_TEXT_MAX];
+    struct bytes name = key->need.key;
+    struct object *object;
+    if (hot_find(hot, hot->databases[key->need.database], hot_order_of_key(hot, name), name,
+                 HOT_VALUE, &object) != HOT_PRESENT)
+        return;
+    struct rdb_source source = dump_source_of(object, text);
+    source.is_lossless = true;
+    rdb_write_payload(&source, &key->payload);
+    key->expire_ms = object_expire_ms(object);
+}
+
+static void prepare_call(struct scratch *scratch, struct hot *hot)
+{
+    const struct call *outer = scratch->spread->c;
+    struct call *c = &scratch->call;
+    struct reply reply = {&scratch->reply, outer->reply.protocol, &scratch->bound};
+    buf_clear(&scratch->reply);
+    buf_clear(&scratch->events);
+    buf_clear(&scratch->block_state);
+    buf_append(&scratch->block_state, outer->block.state);
+    call_init(c, &(struct call_setup){
+                     .argv = outer->argv,
+                     .argc = outer->argc,
+                     .command = outer->command,
+                     .table = outer->table,
+                     .reply = reply,
+                     .database = outer->database,
+                     .now_us = (uint64_t)outer->now_us,
+                     .random = outer->random,
+                     .in_transaction = outer->in_transaction,
+                     .env = &scratch->env,
+                     .entry_size_max = UINT64_MAX, /* The parts check their own entries. */
+                     .was_blocked = outer->block.was_blocked,
+                     .is_timed_out = outer->block.is_timed_out,
+                     .block_state = outer->block.state_out == NULL ? NULL : &scratch->block_state,
+                 });
+    if (outer->in_script)
+        (void)call_enter_script_command(c, c->command, c->argv, c->argc, reply);
+    if (call_is_from_upstream(outer))
+        call_ignore_expiry(c);
+    call_use_shard(c, hot);
+}
+
+static void run_in_new_memory(void *context)
+{
+    struct scratch *scratch = context;
+    struct hot *hot = hot_new(scratch->types.hash_seed);
+    hot_set_shard(hot, (struct hot_shard){.last_slot = SLOT_COUNT - 1, .is_memory_only = true});
+    hot_set_encoding_limits(hot, &scratch->types);
+    hot_set_term(hot, 1);
+    hot_open_entry(hot, 1);
+    for (struct scratch_key *key = scratch->first; key != NULL; key = key->next) {
+        key->is_changed = false;
+        buf_clear(&key->payload);
+        scratch->has_bad_excerpt |= !load_key(hot, key);
+    }
+    prepare_call(scratch, hot);
+    call_run(&scratch->call);
+    for (struct scratch_key *key = scratch->first; key != NULL; key = key->next) {
+        if (key->is_changed && scratch->keeps_changes)
+            save_key(hot, key);
+    }
+    hot_free(hot);
+}
+
+bool scratch_run(struct scratch *scratch)
+{
+    ASSERT(*scratch->unfetched == NULL);
+    struct reply_bound *bound = scratch->spread->c->reply.bound;
+    scratch->bound = bound != NULL ? *bound : (struct reply_bound){.size_max = SIZE_MAX};
+    scratch->is_on_loop = scratch->fetched_size <= LOOP_SIZE_MAX;
+    if (scratch->is_on_loop)
+        run_in_new_memory(scratch);
+    if (!scratch->is_on_loop || scratch->call.needs_fiber) {
+        scratch->is_on_loop = false;
+        if (!txn_offload(scratch->spread->txn, run_in_new_memory, scratch))
+            return false;
+    }
+    if (bound != NULL && scratch->bound.is_exceeded)
+        reply_bound_set_exceeded(bound, true);
+    return !scratch->has_bad_excerpt || spread_fail_bad_reply(scratch->spread);
+}
+
+/* ---- the result ---- */
+
+size_t scratch_add_missed_keys(struct scratch *scratch, struct scratch_need need)
+{
+    struct bytes rest = buf_bytes(&scratch->events), key;
+    size_t count = 0;
+    for (struct scratch_event event; next_event(&rest, &event, &key);) {
+        if (find_key(scratch, event.database, key) != NULL)
+            continue;
+        uint8_t *copy = txn_allocate(scratch->spread->txn, key.size);
+        memcpy(copy, key.data, key.size);
+        need.key = bytes_of(copy, key.size);
+        scratch_add_key(scratch, need);
+        count++;
+    }
+    return count;
+}
+
+bool scratch_report(struct scratch *scratch)
+{
+    const struct spread *spread = scratch->spread;
+    const struct call *c = &scratch->call;
+    struct bytes rest = buf_bytes(&scratch->events), key;
+    ASSERT(!c->fails_run);
+    for (struct scratch_event event; next_event(&rest, &event, &key);) {
+        struct bytes name = bytes_of(event.name, strlen(event.name));
+        txn_add_event(spread->txn, event.event_class,
+                      (struct txn_event){(uint8_t)event.database, name, key});
+    }
+    txn_count_lookups(spread->txn, c->counts.hits, c->counts.misses);
+    if (c->block.is_blocked)
+        return spread_block(spread, &c->block);
+    reply_append(&spread->c->reply, buf_bytes(&scratch->reply));
+    if (c->has_failed)
+        call_note_error(spread->c);
+    return true;
+}
+
+static struct txn_call make_write(const struct spread *spread, const struct scratch_key *key)
+{
+    struct bytes name = key->need.key;
+    struct bytes restore[] = {BYTES_LITERAL("restore"),
+                              name,
+                              spread_format_number(spread, key->expire_ms),
+                              buf_bytes(&key->payload),
+                              BYTES_LITERAL("replace"),
+                              BYTES_LITERAL("absttl")};
+    struct bytes del[] = {BYTES_LITERAL("del"), name};
+    struct txn_call call =
+        key->payload.size > 0
+            ? spread_make_call(spread, name, TXN_COMMAND_QUIET, restore, COUNT_OF(restore))
+            : spread_make_call(spread, name, TXN_COMMAND_QUIET, del, COUNT_OF(del));
+    call.database = (uint8_t)key->need.database;
+    return call;
+}
+
+bool scratch_write_back(struct scratch *scratch)
+{
+    const struct spread *spread = scratch->spread;
+    ASSERT(scratch->keeps_changes);
+    struct txn_call *calls = txn_allocate(spread->txn, scratch->keys.count * sizeof(*calls));
+    size_t count = 0;
+    for (const struct scratch_key *key = scratch->first; key != NULL; key = key->next) {
+        if (key->is_changed)
+            calls[count++] = make_write(spread, key);
+    }
+    return spread_execute_checked(spread, calls, count);
+}
+
+bool scratch_run_without_keys(const struct spread *spread)
+{
+    struct scratch scratch;
+    scratch_init(&scratch, spread);
+    bool continues = scratch_run(&scratch) && scratch_report(&scratch);
+    scratch_fini(&scratch);
+    return continues;
+}
+
+bool scratch_lock_keys(const struct spread *spread)
+{
+    struct scratch scratch;
+    scratch_init(&scratch, spread);
+    for (int i = 0; i < spread->key_count; i++)
+        scratch_add_key(&scratch, scratch_need_of(spread, i, EXCERPT_HEAD));
+    bool continues = scratch_fetch(&scratch);
+    scratch_fini(&scratch);
+    return continues;
+}

@@ -1,0 +1,89 @@
+/* Runs the unchanged function of a command at the coordinator, in *scratch memory*: a private hot
+ * memory without rows, which has excerpts of the keys (excerpt.h). So the reply, the precedence of
+ * errors, the events and the hits are those of one shard.
+ *
+ *   scratch_add_key ... -> scratch_fetch -> scratch_run -> scratch_report -> scratch_write_back
+ *
+ * Each function that returns bool returns false if the attempt has ended. */
+#pragma once
+
+#include "base/util/hash_index.h"
+#include "exec/multikey/excerpt.h"
+#include "exec/multikey/rules.h"
+
+/* Which excerpt of a key the command needs. The bytes are borrowed. */
+struct scratch_need {
+    int database;
+    struct bytes key;
+    bool is_exclusive; /* The command may change the key. */
+    enum excerpt_kind kind;
+    const struct bytes *arguments;
+    int argument_count;
+};
+
+/* In the memory of the transaction. */
+struct scratch_key {
+    struct hash_node by_name;
+    struct scratch_key *next; /* in the order of scratch_add_key */
+    struct scratch_need need;
+    struct excerpt excerpt; /* set by scratch_fetch */
+    /* The result of the last run: whether the key was changed, and its new value. */
+    bool is_changed;
+    struct buf payload; /* empty: the key does not exist, or keeps_changes is false */
+    int64_t expire_ms;
+};
+
+/* The rules only read the fields, except for keeps_changes. */
+struct scratch {
+    const struct spread *spread;
+    bool keeps_changes; /* scratch_run serializes the changed keys for scratch_write_back */
+    struct hash_index keys;
+    struct scratch_key *first, **end, **unfetched;
+    uint64_t fetched_size;
+
+    struct call_env env;
+    struct type_env types;
+    bool is_on_loop; /* The run must return before long work. */
+    /* A copy of the client's bound, which the loop changes whenever it sends earlier replies. */
+    struct reply_bound bound;
+
+    /* The result of the last run. */
+    struct call call; /* has_failed, changes, block and counts are valid */
+    struct buf reply, block_state, events;
+    bool has_bad_excerpt;
+};
+
+/* The struct must not move. */
+void scratch_init(struct scratch *scratch, const struct spread *spread);
+void scratch_fini(struct scratch *scratch);
+
+/* Adds a key, which is missing for the command otherwise. If it was added before, it keeps the
+ * earlier kind, unless that is EXCERPT_HEAD. */
+void scratch_add_key(struct scratch *scratch, struct scratch_need need);
+
+/* Returns the need for a declared key, without arguments. */
+struct scratch_need scratch_need_of(const struct spread *spread, int index, enum excerpt_kind kind);
+
+/* Locks the keys that were added since the last call, and reads their excerpts, in one round. */
+MUST_USE bool scratch_fetch(struct scratch *scratch);
+
+/* Runs the command with the fetched keys, on a helper thread if that takes long. Has no effect on
+ * the transaction, so it may be repeated with more keys. */
+MUST_USE bool scratch_run(struct scratch *scratch);
+
+/* Adds each key that the last run has missed and that was not added before, with the other fields
+ * of `need`. Returns their number. */
+size_t scratch_add_missed_keys(struct scratch *scratch, struct scratch_need need);
+
+/* Makes the result of the last run that of the command: its events and hits, and its reply or its
+ * wait. The caller must change the keys accordingly. */
+MUST_USE bool scratch_report(struct scratch *scratch);
+
+/* Replaces or deletes the changed keys in their shards, in one round. REQUIRES: keeps_changes. */
+MUST_USE bool scratch_write_back(struct scratch *scratch);
+
+/* Runs and reports the command as if none of its keys existed. It must not change any. */
+MUST_USE bool scratch_run_without_keys(const struct spread *spread);
+
+/* Only locks the declared keys exclusively. */
+MUST_USE bool scratch_lock_keys(const struct spread *spread);

@@ -1,0 +1,178 @@
+/* The rule "split": each shard runs the command with its own keys, in one round of steps, and the
+ * replies are merged. */
+#include "base/util/number.h"
+#include "base/resp/resp_size.h"
+#include "exec/multikey/rules.h"
+#include "exec/multikey/scratch.h"
+#include "exec/state/state.h"
+
+/* ---- dividing the keys ---- */
+
+/* Chooses the call of each key, and counts the arguments of each call. */
+static void assign_keys(const struct spread *spread, struct split_form form, struct split *split)
+{
+    uint32_t newest[EXEC_SHARDS_MAX]; /* of each shard, 1 plus the position of its last call */
+    memset(newest, 0, txn_exec(spread->txn)->shard_count * sizeof(*newest));
+    for (int i = 0; i < spread->key_count; i++) {
+        uint32_t shard = txn_shard_of_key(spread->txn, spread_key(spread, i));
+        if (newest[shard] == 0 || (form.keeps_order && newest[shard] != split->count)) {
+            split->calls[split->count++] =
+                (struct txn_call){.shard = shard,
+                                  .database = (uint8_t)spread->c->database,
+                                  .flags = form.flags,
+                                  .argc = form.head_count};
+            newest[shard] = (uint32_t)split->count;
+        }
+        split->call_of_key[i] = newest[shard] - 1;
+        split->calls[newest[shard] - 1].argc += form.width;
+    }
+}
+
+struct split spread_split_keys(const struct spread *spread, struct split_form form)
+{
+    struct txn *txn = spread->txn;
+    size_t keys = (size_t)spread->key_count, shards = txn_exec(txn)->shard_count;
+    size_t calls_max = form.keeps_order || keys < shards ? keys : shards;
+    struct split split = {.calls = txn_allocate(txn, calls_max * sizeof(*split.calls)),
+                          .call_of_key = txn_allocate(txn, keys * sizeof(uint32_t))};
+    assign_keys(spread, form, &split);
+
+    size_t total = split.count * (size_t)form.head_count + keys * (size_t)form.width;
+    struct bytes *arguments = txn_allocate(txn, total * sizeof(*arguments));
+    struct bytes **ends = txn_allocate(txn, split.count * sizeof(struct bytes *));
+    for (size_t i = 0; i < split.count; i++) {
+        memcpy(arguments, form.head, (size_t)form.head_count * sizeof(*arguments));
+        split.calls[i].argv = arguments;
+        ends[i] = arguments + form.head_count;
+        arguments += split.calls[i].argc;
+    }
+    for (size_t i = 0; i < keys; i++) {
+        for (int k = 0; k < form.width; k++)
+            *ends[split.call_of_key[i]]++ = spread->c->argv[spread->keys[i].position + k];
+    }
+    return split;
+}
+
+static bool has_events(const struct spread *spread)
+{
+    return txn_exec(spread->txn)->limits.events[0] != 0;
+}
+
+/* For a command that has only keys, or pairs of key and value, and fails for no reason of Redis. */
+static bool run_on_all_shards(const struct spread *spread, int width, struct split *split)
+{
+    struct bytes name = spread_command_name(spread->c);
+    *split = spread_split_keys(spread, (struct split_form){.head = &name,
+                                                           .head_count = 1,
+                                                           .width = width,
+                                                           .flags = txn_reply_flags(spread->c),
+                                                           .keeps_order = has_events(spread)});
+    return spread_execute_checked(spread, split->calls, split->count);
+}
+
+/* ---- MGET, MSET, DEL, UNLINK, EXISTS, TOUCH ---- */
+
+/* Removes the first `size` bytes of *rest, and returns them. */
+static struct bytes take_bytes(struct bytes *rest, size_t size)
+{
+    struct bytes taken = bytes_of(rest->data, size);
+    *rest = bytes_of(rest->data + size, rest->size - size);
+    return taken;
+}
+
+bool spread_mget(struct spread *spread)
+{
+    struct reply *reply = &spread->c->reply;
+    struct split split;
+    size_t total_size = 0, count;
+    if (!run_on_all_shards(spread, 1, &split))
+        return false;
+    struct bytes *values = txn_allocate(spread->txn, split.count * sizeof(*values));
+    for (size_t i = 0; i < split.count; i++) {
+        values[i] = split.calls[i].result.reply;
+        size_t head_size = resp_array_head_size(values[i], &count);
+        if (head_size == 0)
+            return spread_fail_bad_reply(spread);
+        (void)take_bytes(&values[i], head_size);
+        total_size += values[i].size;
+    }
+    reply_array(reply, (size_t)spread->key_count);
+    reply_reserve(reply, total_size);
+    for (int i = 0; i < spread->key_count; i++) {
+        struct bytes *rest = &values[split.call_of_key[i]];
+        size_t size = resp_reply_size(*rest);
+        if (size == 0)
+            return spread_fail_bad_reply(spread);
+        reply_append(reply, take_bytes(rest, size));
+    }
+    return true;
+}
+
+bool spread_mset(struct spread *spread)
+{
+    struct split split;
+    if (spread->c->argc % 2 == 0) /* The command function has the error. */
+        return scratch_run_without_keys(spread);
+    if (!run_on_all_shards(spread, 2, &split))
+        return false;
+    reply_ok(&spread->c->reply);
+    return true;
+}
+
+bool spread_sum(struct spread *spread)
+{
+    struct split split;
+    int64_t sum = 0, count;
+    if (!run_on_all_shards(spread, 1, &split))
+        return false;
+    for (size_t i = 0; i < split.count; i++) {
+        struct bytes rest = split.calls[i].result.reply, line;
+        if (!resp_take_line(&rest, &line) ||
+            !number_parse_i64(bytes_of(line.data + 1, line.size - 1), &count) || count < 0 ||
+            count >= split.calls[i].argc)
+            return spread_fail_bad_reply(spread);
+        sum += count;
+    }
+    reply_int(&spread->c->reply, sum);
+    return true;
+}
+
+/* ---- MIGRATE ---- */
+
+/* Ranks the replies of the shards: the one with the highest rank is that of the command. */
+static int rank_migration(const struct txn_result *result)
+{
+    if ((result->flags & TXN_RESULT_FAILED) != 0)
+        return result->reply.size > 1 && result->reply.data[1] == 'E' ? 3 : 2; /* ERR, IOERR */
+    return bytes_equal(result->reply, BYTES_LITERAL("+NOKEY\r\n")) ? 0 : 1;
+}
+
+/* Each shard sends its keys over a connection of its own. No attempt can undo this. So all keys are
+ * locked first, and the request does not start again afterwards. */
+bool spread_migrate(struct spread *spread)
+{
+    struct call *c = spread->c;
+    if (c->in_transaction || c->argv[3].size > 0) /* The command function has the errors. */
+        return scratch_run_without_keys(spread);
+    if (!scratch_lock_keys(spread))
+        return false;
+    int head_count = spread->keys[0].position;
+    const struct bytes *head = spread_copy_arguments(spread, head_count, 0);
+    struct split split = spread_split_keys(
+        spread, (struct split_form){.head = head,
+                                    .head_count = head_count,
+                                    .width = 1,
+                                    .flags = txn_reply_flags(c) | TXN_COMMAND_MAY_BLOCK});
+    txn_set_abort_error(spread->txn,
+                        "IOERR a shard lost its leader during MIGRATE. No key was deleted, but the "
+                        "target server may have stored some");
+    if (!txn_execute(spread->txn, split.calls, split.count))
+        return false;
+    const struct txn_result *chosen = &split.calls[0].result;
+    for (size_t i = 1; i < split.count; i++) {
+        if (rank_migration(&split.calls[i].result) > rank_migration(chosen))
+            chosen = &split.calls[i].result;
+    }
+    txn_pass_reply(c, chosen);
+    return true;
+}

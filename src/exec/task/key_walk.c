@@ -1,0 +1,320 @@
+#include "exec/task/key_walk.h"
+
+#include "base/util/mem.h"
+#include "base/codec/row_key.h"
+#include "exec/task/outcome.h"
+#include "exec/task/run.h"
+#include "exec/task/shards.h"
+#include "exec/task/suspend.h"
+#include "exec/task/walk.h"
+#include "exec/state/state.h"
+#include "data/keyspace/ahead_order.h"
+#include "data/keyspace/head_row.h"
+
+enum { LARGE_SLICE = 1000 }; /* number of objects that take about a tenth of a millisecond */
+
+_Static_assert(ROW_KEY_HASH_MAX == (1ULL << TABLE_CURSOR_BITS) - 1,
+               "a position in the table takes the place of a hash in an order number");
+
+/* A key with a change that is not applied yet. It is used instead of the K row of the same key. */
+struct ahead_key {
+    uint64_t order;
+    size_t name_at; /* position in slice->names */
+    size_t name_size;
+    int64_t expire_ms;
+    uint8_t type;
+    bool is_present;
+};
+
+struct ahead_keys {
+    struct ahead_key *keys; /* in the order of the K rows */
+    size_t count;
+    bool is_cut; /* More changed keys follow. The first of them has the order number `next`. */
+    uint64_t next;
+};
+
+/* Copies about keys_max keys whose changes are not applied yet. There may be more, because all keys
+ * with the same order number must be in the same slice. */
+static struct ahead_keys copy_changed_keys(struct exec_shard *es, uint32_t ksid, uint64_t from,
+                                           size_t keys_max, struct buf *names)
+{
+    struct ahead_keys ahead = {0};
+    struct buf keys = {0};
+    const struct object *object;
+    struct ahead_walk walk = ahead_order_begin_walk(es->hot, ksid, from);
+    for (uint64_t last = from; (object = ahead_walk_next(&walk)) != NULL; last = object->order) {
+        ASSERT(object->order >= last);
+        if (ahead.count >= keys_max && object->order != last) {
+            ahead.is_cut = true;
+            ahead.next = object->order;
+            break;
+        }
+        struct bytes key = object_key(object);
+        struct ahead_key copy = {
+            .order = object->order,
+            .name_at = names->size,
+            .name_size = key.size,
+            .expire_ms = object_expire_ms(object),
+            .type = object->type,
+            .is_present = object_is_present(object),
+        };
+        buf_append(&keys, bytes_of(&copy, sizeof(copy)));
+        buf_append(names, key);
+        ahead.count++;
+    }
+    ahead.keys = (struct ahead_key *)(void *)keys.data;
+    return ahead;
+}
+
+/* Decodes the next K row of the slice. Returns false at the end. Skips damaged rows, which the
+ * store has already counted. */
+static bool decode_next_key_row(struct bytes *rest, struct walked_key *walked)
+{
+    struct row row;
+    while (rows_next(rest, &row) == ROWS_OK) {
+        struct row_key key;
+        struct head head;
+        if (!row_key_decode(row.key, &key) || key.kind != ROW_KIND_KEY ||
+            !head_row_decode(row.value, &head))
+            continue;
+        *walked = (struct walked_key){.order = row_key_order(&key),
+                                      .key = key.name,
+                                      .type = head.type,
+                                      .expire_ms = head.expire_ms};
+        return true;
+    }
+    return false;
+}
+
+/* Adds a changed key to the result. A tombstone is not added: it only hides the K row of the
+ * deleted key. */
+static void add_changed_key(struct key_slice *slice, const struct ahead_key *ahead)
+{
+    ASSERT(ahead->name_at + ahead->name_size <= slice->names.size);
+    if (!ahead->is_present)
+        return;
+    slice->keys[slice->count++] = (struct walked_key){
+        .order = ahead->order,
+        .key = bytes_of(slice->names.data + ahead->name_at, ahead->name_size),
+        .type = ahead->type,
+        .expire_ms = ahead->expire_ms,
+    };
+}
+
+/* Returns whether the key of this row has a change that is not applied yet. Different keys can have
+ * the same order number, so their names are compared. */
+static bool is_replaced_by_change(const struct key_slice *slice, const struct ahead_keys *ahead,
+                                  size_t at, const struct walked_key *walked)
+{
+    ASSERT(at <= ahead->count);
+    for (; at < ahead->count && ahead->keys[at].order == walked->order; at++) {
+        struct bytes name =
+            bytes_of(slice->names.data + ahead->keys[at].name_at, ahead->keys[at].name_size);
+        if (bytes_equal(name, walked->key))
+            return true;
+    }
+    return false;
+}
+
+/* Merges K rows and changed keys, which have the same order. Keys past the end of the slice are
+ * left for the next slice. */
+static void merge_keys(struct key_slice *slice, const struct ahead_keys *ahead)
+{
+    ASSERT(slice->count == 0 && slice->keys != NULL);
+    struct bytes rest = buf_bytes(&slice->rows.rows);
+    struct walked_key walked;
+    size_t at = 0;
+    while (decode_next_key_row(&rest, &walked) && (!ahead->is_cut || walked.order < ahead->next)) {
+        while (at < ahead->count && ahead->keys[at].order < walked.order)
+            add_changed_key(slice, &ahead->keys[at++]);
+        if (!is_replaced_by_change(slice, ahead, at, &walked))
+            slice->keys[slice->count++] = walked;
+    }
+    while (at < ahead->count && (slice->is_complete || ahead->keys[at].order < slice->next))
+        add_changed_key(slice, &ahead->keys[at++]);
+}
+
+static size_t count_rows(const struct walk_rows *rows)
+{
+    struct bytes rest = buf_bytes(&rows->rows);
+    struct row row;
+    size_t count = 0;
+    while (rows_next(&rest, &row) == ROWS_OK)
+        count++;
+    return count;
+}
+
+/* Sets the range of LevelDB keys from the order number to the end of the keyspace. */
+static void set_read_range(struct buf *from, struct buf *to, uint32_t ksid, uint64_t order)
+{
+    ASSERT(from->size == 0 && to->size == 0);
+    row_key_append_slot_prefix(from, ksid, (uint16_t)(order >> 48), order & ROW_KEY_HASH_MAX);
+    row_key_append_key_prefix(to, ksid);
+    row_key_advance_past_prefix(to);
+}
+
+/* Waits while another run has locked the shard, because no other run may read its changes. Returns
+ * false if the run was aborted. */
+static bool wait_for_other_runs(struct run *run, const struct exec_shard *es)
+{
+    while (es->holder != NULL && es->holder != run) {
+        if (exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED)
+            return false;
+    }
+    return true;
+}
+
+/* Starts to read the K rows of the database. exec_start_row_read may wait for the shard. If FLUSHDB
+ * or SWAPDB gives the database another keyspace in the meantime, the read starts again with the new
+ * keyspace. Returns false if the rows cannot be read. Another run may then have locked the
+ * shard. */
+static bool begin_database_walk(struct walk *walk, struct run *run, struct exec_shard *es,
+                                int database, uint64_t from, size_t keys_max, struct buf *low,
+                                struct buf *high)
+{
+    for (;;) {
+        uint32_t ksid = es->hot->databases[database]->id;
+        buf_clear(low);
+        buf_clear(high);
+        set_read_range(low, high, ksid, from);
+        exec_start_row_read(walk, run, es, buf_bytes(low), buf_bytes(high), keys_max);
+        if (walk->is_lost)
+            return false;
+        if (es->hot->databases[database]->id == ksid)
+            return true;
+        struct walk_rows outdated;
+        if (exec_finish_row_read(walk, &outdated))
+            walk_rows_free(&outdated);
+    }
+}
+
+/* Determines where the slice ends. Both the read of the rows and the copy of the changed keys may
+ * have stopped at their limit. The slice ends at the smaller of the two positions. */
+static void set_slice_end(struct key_slice *slice, const struct ahead_keys *ahead)
+{
+    ASSERT(slice->count == 0);
+    struct row_key next;
+    slice->is_complete =
+        slice->rows.is_complete || !row_key_decode(buf_bytes(&slice->rows.next), &next);
+    if (!slice->is_complete)
+        slice->next = row_key_order(&next);
+    if (ahead->is_cut && (slice->is_complete || ahead->next < slice->next)) {
+        slice->is_complete = false;
+        slice->next = ahead->next;
+    }
+    ASSERT(!ahead->is_cut || (!slice->is_complete && slice->next <= ahead->next));
+}
+
+/* ---- the memory-only mode ---- */
+
+/* Also waits for the next turn before a large slice, so that KEYS does not block the loop. */
+static bool wait_for_objects(struct run *run, const struct exec_shard *es, size_t keys_max)
+{
+    if (keys_max >= LARGE_SLICE && exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED)
+        return false;
+    return wait_for_other_runs(run, es);
+}
+
+/* Copies type, expiry and name of the objects into the slice. Skips tombstones. */
+static void copy_objects(struct key_slice *slice, const struct buf *objects)
+{
+    ASSERT(slice->keys == NULL && slice->names.size == 0);
+    size_t count = objects->size / sizeof(struct object *);
+    slice->keys = mem_alloc((count + 1) * sizeof(*slice->keys));
+    for (size_t i = 0; i < count; i++) {
+        const struct object *object;
+        memcpy(&object, objects->data + i * sizeof(struct object *), sizeof(struct object *));
+        if (!object_is_present(object))
+            continue;
+        struct bytes key = object_key(object);
+        buf_append(&slice->names, key);
+        slice->keys[slice->count++] = (struct walked_key){
+            .order = object->order,
+            .key = bytes_of(NULL, key.size),
+            .type = object->type,
+            .expire_ms = object_expire_ms(object),
+        };
+    }
+    /* The names have moved while the buffer grew, so the pointers are set last. */
+    const uint8_t *name = slice->names.data;
+    for (size_t i = 0; i < slice->count; i++) {
+        slice->keys[i].key.data = name;
+        name += slice->keys[i].key.size;
+    }
+}
+
+/* Reads a slice from the table of objects, which contains all keys. */
+static bool read_slice_of_objects(struct run *run, struct exec_shard *es, int database,
+                                  uint64_t from, size_t keys_max, struct key_slice *slice)
+{
+    ASSERT(es->hot->is_only_copy);
+    if (!wait_for_objects(run, es, keys_max))
+        return false;
+    const struct keyspace *keyspace = es->hot->databases[database];
+    uint64_t slot_bits = from & ~ROW_KEY_HASH_MAX, cursor = from & ROW_KEY_HASH_MAX;
+    struct buf objects = {0};
+    slice->is_complete = !table_read_slice(&keyspace->table, &cursor, keys_max, &objects);
+    slice->next = slot_bits | cursor;
+    copy_objects(slice, &objects);
+    buf_free(&objects);
+    exec_add_gate(run, es, hot_last_change_index(es->hot));
+    return true;
+}
+
+bool key_slice_read(struct run *run, struct exec_shard *es, int database, uint64_t from,
+                    size_t keys_max, struct key_slice *slice)
+{
+    ASSERT(run->exec->env.context == run);
+    ASSERT(!run->is_aborted);
+    ASSERT(keys_max > 0 && database >= 0 && database < HOT_KEYSPACES);
+    *slice = (struct key_slice){0};
+    if (!wait_for_other_runs(run, es))
+        return false;
+    if (es->hot->is_only_copy)
+        return read_slice_of_objects(run, es, database, from, keys_max, slice);
+    struct buf low = {0}, high = {0};
+    struct walk walk;
+    if (!begin_database_walk(&walk, run, es, database, from, keys_max, &low, &high)) {
+        buf_free(&low);
+        buf_free(&high);
+        return false;
+    }
+    const struct hot *hot = es->hot;
+    uint64_t term = es->leadership.term;
+    struct ahead_keys ahead =
+        copy_changed_keys(es, hot->databases[database]->id, from, keys_max, &slice->names);
+    exec_add_gate(run, es, hot_last_change_index(hot));
+    bool is_ok = exec_finish_row_read(&walk, &slice->rows);
+    /* If the leadership was lost during the read, the rows may be old (L9). */
+    is_ok = is_ok && es->leadership.term == term && exec_run_may_read_shard(run, es);
+    buf_free(&low);
+    buf_free(&high);
+    if (is_ok) {
+        set_slice_end(slice, &ahead);
+        size_t count_max = count_rows(&slice->rows) + ahead.count;
+        slice->keys = mem_alloc((count_max + 1) * sizeof(*slice->keys));
+        merge_keys(slice, &ahead);
+        ASSERT(slice->count <= count_max);
+    }
+    mem_free(ahead.keys);
+    if (!is_ok)
+        key_slice_free(slice);
+    return is_ok;
+}
+
+void key_slice_free(struct key_slice *slice)
+{
+    ASSERT(slice->keys != NULL || slice->count == 0);
+    mem_free(slice->keys);
+    walk_rows_free(&slice->rows);
+    buf_free(&slice->names);
+    *slice = (struct key_slice){0};
+}
+
+void key_slice_reply_error(struct call *c, const struct exec_shard *es)
+{
+    if (exec_run_may_read_shard(run_of(c), es))
+        call_error_and_fail_run(c, "IOERR keys could not be read from disk; see the log");
+    else
+        call_error(c, "TRYAGAIN This node lost the leadership of a shard while it read the keys");
+}

@@ -1,0 +1,290 @@
+#include "exec/task/lend.h"
+
+#include "base/util/mem.h"
+#include "base/util/mutants.h"
+#include "commands/core/call_run.h"
+#include "exec/task/faults.h"
+#include "exec/task/fiber.h"
+#include "exec/task/outcome.h"
+#include "exec/task/run.h"
+#include "exec/task/suspend.h"
+#include "exec/state/counters.h"
+#include "exec/state/effects.h"
+#include "exec/state/entry.h"
+#include "exec/state/events.h"
+#include "exec/state/loan.h"
+#include "exec/state/state.h"
+#include "base/os/crash.h"
+
+/* A keyspace event that the command has reported on the helper thread. In lend->events, the key
+ * follows the struct. */
+struct held_event {
+    const char *event;
+    size_t key_size;
+    int database;
+    char event_class;
+};
+
+/* One command, or one encoded entry, that moves to a helper thread. It returns to the event loop to
+ * load a cold key, and then moves to the thread again. */
+struct lend {
+    struct job job;
+    struct run *run;
+    struct exec_shard *es;
+    struct hot *hot;     /* the hot memory of the shard */
+    struct call_env env; /* used instead of exec->env, which belongs to the event loop */
+    struct call_env *loop_env;
+    struct buf reply; /* the reply of the command; the client's buffer belongs to the loop */
+    struct reply_bound bound;
+    struct reply loop_reply;
+    struct buf events;
+    bool has_events; /* keyspace events are enabled */
+};
+
+/* ---- on the event loop: the job of the helper thread ---- */
+
+/* Resumes the fiber of the run on the helper thread, until the fiber needs the event loop. */
+static void run_lend_job(struct job *job)
+{
+    struct lend *lend = CONTAINER_OF(job, struct lend, job);
+    const void *outer = crash_swap_subject(lend->run->request);
+    bool is_suspended = fiber_resume(lend->run->fiber);
+    (void)crash_swap_subject(outer);
+    ASSERT(is_suspended); /* The fiber ends on the event loop, to which its pool belongs. */
+}
+
+static void end_lend_job(struct job *job)
+{
+    exec_end_loan(CONTAINER_OF(job, struct lend, job)->es);
+}
+
+static struct lend *lend_new(struct run *run)
+{
+    ASSERT(run->lend == NULL && run->shard != NULL && run->is_exclusive);
+    struct lend *lend = mem_zero(sizeof(*lend));
+    lend->job = (struct job){.run = run_lend_job, .done = end_lend_job};
+    lend->run = run;
+    lend->es = run->shard;
+    lend->hot = run->shard->hot;
+    run->lend = lend;
+    return lend;
+}
+
+static void lend_free(struct lend *lend)
+{
+    ASSERT(!exec_is_lent(lend->es) && lend->reply.size == 0);
+    lend->run->lend = NULL;
+    buf_free(&lend->events);
+    mem_free(lend);
+}
+
+void exec_continue_on_helper(struct run *run)
+{
+    ASSERT(run->wants_helper && run->shard->holder == run);
+    run->wants_helper = false;
+    run->keeps_objects = true; /* until the fiber runs on the loop again */
+    counters_of(run->exec)->suspensions++;
+    exec_lend_shard(run->shard, &run->lend->job, run->request);
+}
+
+void exec_abandon_lend(struct exec_shard *es)
+{
+    if (!exec_is_lent(es))
+        return;
+    exec_abandon_loan(es);
+    buf_free(&es->holder->lend->reply);
+    lend_free(es->holder->lend);
+}
+
+/* ---- on the fiber: moving to the helper thread and back ---- */
+
+/* Suspends the fiber; exec_resume_run then calls exec_continue_on_helper. Returns true on the
+ * helper thread, or false on the event loop if the job queue is full. In both cases, the objects
+ * that the command has found are valid: no entry of the shard is applied in between. */
+static bool move_to_helper(struct run *run)
+{
+    ASSERT(run->exec->env.context == run && !exec_is_lent(run->shard));
+    if (worker_is_full(run->exec->readers))
+        return false;
+    exec_separate_earlier_changes(run);
+    run->wants_helper = true;
+    fiber_yield(run->fiber);
+    return true;
+}
+
+/* Returns on the event loop. */
+static void return_to_loop(struct run *run)
+{
+    fiber_yield(run->fiber);
+    ASSERT(run->exec->env.context == run && !exec_is_lent(run->shard));
+    run->keeps_objects = false;
+}
+
+/* ---- long commands ---- */
+
+/* Loads a cold key for a command on the helper thread. Only the event loop can do this. */
+static bool load_cold_key_from_helper(struct call *c, uint64_t order, struct bytes key,
+                                      bool needs_value)
+{
+    struct run *run = run_of(c);
+    struct lend *lend = run->lend;
+    return_to_loop(run);
+    call_set_env(c, lend->loop_env);
+    /* If the key cannot be loaded, the command changes nothing more and ends soon. */
+    if (run->is_aborted || !exec_load_cold_key(c, order, key, needs_value))
+        return false;
+    if (move_to_helper(run))
+        call_set_env(c, &lend->env);
+    return true;
+}
+
+/* The same for pages. */
+static enum call_page_result load_pages_from_helper(struct call *c, struct paged *paged,
+                                                    struct page_read **reads, size_t count)
+{
+    struct run *run = run_of(c);
+    return_to_loop(run);
+    call_set_env(c, run->lend->loop_env);
+    enum call_page_result result = exec_load_pages(c, paged, reads, count);
+    if (result == CALL_PAGES_LOADED && move_to_helper(run))
+        call_set_env(c, &run->lend->env);
+    return result;
+}
+
+static void hold_event(struct call *c, char event_class, const char *event, struct bytes key)
+{
+    struct lend *lend = run_of(c)->lend;
+    struct held_event held = {
+        .event = event, .key_size = key.size, .database = c->database, .event_class = event_class};
+    if (!lend->has_events)
+        return;
+    buf_append(&lend->events, bytes_of(&held, sizeof(held)));
+    buf_append(&lend->events, key);
+}
+
+static void record_held_events(struct lend *lend)
+{
+    size_t at = 0;
+    while (at < lend->events.size) {
+        struct held_event held;
+        memcpy(&held, lend->events.data + at, sizeof(held));
+        at += sizeof(held);
+        (void)exec_record_event(lend->es, held.database, held.event_class, held.event,
+                                bytes_of(lend->events.data + at, held.key_size));
+        at += held.key_size;
+    }
+    ASSERT(at == lend->events.size);
+}
+
+/* Gives the command its own environment and reply buffer, because the event loop uses the usual
+ * ones for other clients. */
+static void prepare_lent_call(struct lend *lend, struct call *c)
+{
+    ASSERT(lend->run == run_of(c));
+    lend->has_events = lend->run->exec->limits.events[0] != 0;
+    lend->loop_env = c->env;
+    lend->env = *c->env;
+    lend->env.load_cold_key = load_cold_key_from_helper;
+    lend->env.load_pages = load_pages_from_helper;
+    lend->env.notify = hold_event;
+    lend->loop_reply = c->reply;
+    if (c->reply.bound != NULL)
+        lend->bound = (struct reply_bound){.size_max = c->reply.bound->size_max};
+}
+
+static void use_lent_call(struct lend *lend, struct call *c)
+{
+    call_set_env(c, &lend->env);
+    struct reply reply = c->reply;
+    reply.out = &lend->reply;
+    reply.bound = lend->loop_reply.bound == NULL ? NULL : &lend->bound;
+    (void)call_swap_reply(c, reply);
+}
+
+/* A command without a fiber cannot be suspended. It returns at once and is started again on a fiber
+ * (run_without_fiber). Three kinds of commands stay on the event loop: those that may wait for a
+ * key, because their work is seldom long, commands inside a run that uses all shards, and actions
+ * on queues. These read permissions and locks while they run, which belong to the loop. */
+enum call_thread exec_move_command_to_helper(struct call *c)
+{
+    struct run *run = run_of(c);
+    if (command_uses_queues(c->command))
+        return CALL_SAME_THREAD;
+    if (run == NULL)
+        return (c->command->flags & CMD_BLOCKING) == 0 ? CALL_NEEDS_FIBER : CALL_SAME_THREAD;
+    if (run->shard == NULL || !run->is_exclusive || run->lend != NULL ||
+        ((c->command->flags & CMD_BLOCKING) != 0 && !c->in_transaction))
+        return CALL_SAME_THREAD;
+    ASSERT(c == &run->call);
+    struct lend *lend = lend_new(run);
+    prepare_lent_call(lend, c);
+    if (!move_to_helper(run)) {
+        lend_free(lend);
+        return CALL_SAME_THREAD;
+    }
+    use_lent_call(lend, c);
+    return CALL_HELPER_THREAD;
+}
+
+void exec_return_command_to_loop(struct call *c)
+{
+    struct run *run = run_of(c);
+    struct lend *lend = run->lend;
+    if (c->env == &lend->env)
+        return_to_loop(run);
+    call_set_env(c, lend->loop_env);
+    (void)call_swap_reply(c, lend->loop_reply);
+    if (lend->bound.is_exceeded)
+        reply_bound_set_exceeded(c->reply.bound, true);
+    reply_move_from(&c->reply, &lend->reply);
+    if (!run->is_aborted)
+        record_held_events(lend);
+    lend_free(lend);
+}
+
+/* ---- large entries ---- */
+
+/* Encoding so many bytes of rows takes about a microsecond, which is one unit of
+ * call_expect_work. */
+enum { ENTRY_BYTES_PER_WORK = 512 };
+
+void exec_close_entry_of_run(struct run *run)
+{
+    struct exec_shard *es = run->shard;
+    /* An open entry of a run that does not hold its shard belongs to other requests, and so does
+     * that of a step. */
+    bool has_entry = es != NULL && run->is_exclusive && !run->is_replica && !run->is_aborted;
+    if (!has_entry || run->request->step != NULL)
+        return;
+    bool is_large = es->hot->is_open && exec_run_has_changes(run) && !run->call.block.is_blocked &&
+                    es->hot->open_size / ENTRY_BYTES_PER_WORK >= run->exec->env.long_work_min;
+    /* The writes of earlier requests must be proposed in this turn (server/request/order.h). */
+    if (is_large && !NODE_MUTANT(runs_delay_earlier_writes))
+        exec_separate_earlier_changes(run);
+    hot_clear_savepoint(es->hot);
+    if (!is_large)
+        return;
+    exec_record_effect_of_run(run);
+    struct lend *lend = lend_new(run);
+    struct buf payload = {0};
+    bool has_moved = move_to_helper(run);
+    exec_encode_entry(es, lend->hot, &payload);
+    if (has_moved)
+        return_to_loop(run);
+    lend_free(lend);
+    if (!run->is_aborted) {
+        exec_propose_entry(es, &payload);
+        return;
+    }
+    buf_free(&payload); /* hot_drop_unapplied_changes drops the changes. */
+    exec_forget_effect(run->request);
+}
+
+bool exec_has_open_entry(const struct exec *exec, uint32_t shard)
+{
+    ASSERT(shard < exec->shard_count);
+    const struct exec_shard *es = &exec->shards[shard];
+    /* After a helper thread has encoded the entry of a run, the run still has to propose it. */
+    bool is_encoding = es->holder != NULL && es->holder->lend != NULL;
+    return is_encoding || es->hot->is_open;
+}

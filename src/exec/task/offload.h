@@ -1,0 +1,30 @@
+/* An offload moves work that waits for another server (MIGRATE) to a helper thread. Meanwhile the
+ * run is suspended, and it has locked its shard. Work that only needs the processor uses lend.h.
+ *
+ * If the leadership is lost, the run ends at once, but the thread may continue for a while and read
+ * values of the command's keys. These values must not change until the thread is done. Therefore
+ * the keys are removed from hot memory, and later commands load new copies. Values of at least
+ * HOT_GARBAGE_SIZE bytes become garbage, which is not freed while the shard has an active offload.
+ * For this reason the thread may read such big values in hot memory, but no smaller ones. */
+#pragma once
+
+#include <stdatomic.h>
+
+#include "exec/task/run.h"
+
+/* The work of an offload. It is embedded in a struct that contains its data. */
+struct offload_work {
+    void (*run)(struct offload_work *work); /* called on the helper thread */
+    /* Frees the work. Called only if exec_offload_work returned false, perhaps much later. */
+    void (*free)(struct offload_work *work);
+    atomic_bool is_given_up; /* true if the run was cancelled; long work should then stop */
+};
+
+/* Runs the work on a thread of the worker. Returns true when the work is done. Returns false if the
+ * run was aborted; exec then frees the work. */
+MUST_USE bool exec_offload_work(struct run *run, struct worker *worker, struct offload_work *work);
+
+void exec_free_offloads(struct exec *exec); /* To be called after the workers were freed. */
+
+/* Returns the number of helper threads that may be reading values of the shard. */
+size_t exec_count_offloads(const struct exec_shard *es);

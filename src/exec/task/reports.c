@@ -1,0 +1,123 @@
+#include "exec/task/reports.h"
+
+#include "base/codec/fields.h"
+#include "exec/task/run.h"
+
+/* In run->reports, the struct is followed by its error, and for a command of a script by its
+ * arguments, each after its size. The arguments of other commands belong to the request. A
+ * deferred command has room for the largest error. */
+struct held_report {
+    enum inner_report kind;
+    bool is_dropped;
+    struct exec_inner inner;
+};
+
+enum { ERROR_KEPT_MAX = 256 }; /* Only the code of an error is counted. */
+
+static void send_report(const struct exec_callbacks *callbacks, enum inner_report kind,
+                        const struct exec_inner *inner)
+{
+    if ((kind == INNER_COMMAND || kind == INNER_DEFERRED) && callbacks->inner != NULL)
+        callbacks->inner(callbacks->context, inner);
+    else if (kind == INNER_SCRIPT && callbacks->script != NULL)
+        callbacks->script(callbacks->context, inner);
+    else if (kind == INNER_DENIAL)
+        (void)callbacks->denial(callbacks->context, inner->session, inner->command,
+                                inner->container, inner->argv, inner->argc, false);
+}
+
+void exec_report_inner(struct run *run, enum inner_report kind, const struct exec_inner *inner)
+{
+    if (!run->undo.may_start_again) {
+        send_report(&run->exec->callbacks, kind, inner);
+        return;
+    }
+    struct held_report held = {.kind = kind, .inner = *inner};
+    if (held.inner.error.size > ERROR_KEPT_MAX)
+        held.inner.error.size = ERROR_KEPT_MAX;
+    buf_append(&run->reports, bytes_of(&held, sizeof(held)));
+    if (kind == INNER_DEFERRED)
+        (void)buf_extend(&run->reports, ERROR_KEPT_MAX);
+    else
+        buf_append(&run->reports, held.inner.error);
+    for (int i = 0; inner->in_script && i < inner->argc; i++) {
+        put_u64(&run->reports, inner->argv[i].size);
+        buf_append(&run->reports, inner->argv[i]);
+    }
+    if (run->reports.size > HELD_REPORTS_MAX)
+        exec_send_held_reports(run);
+}
+
+/* The arguments of a script's command are stored in *arguments. */
+static struct held_report read_report(struct fields *fields, struct buf *arguments)
+{
+    struct held_report held;
+    memcpy(&held, read_bytes(fields, sizeof(held)).data, sizeof(held));
+    size_t room = held.kind == INNER_DEFERRED ? ERROR_KEPT_MAX : held.inner.error.size;
+    held.inner.error.data = read_bytes(fields, room).data;
+    if (held.inner.in_script) {
+        struct bytes *argv =
+            (void *)buf_reserve(arguments, (size_t)held.inner.argc * sizeof(*argv));
+        for (int i = 0; i < held.inner.argc; i++)
+            argv[i] = read_bytes(fields, read_u64(fields));
+        held.inner.argv = argv;
+    }
+    return held;
+}
+
+/* Moves *cursor to the next report of a deferred command. Returns false if there is none. */
+static bool find_deferred_report(const struct run *run, size_t *cursor, struct held_report *held)
+{
+    struct buf arguments = {0};
+    while (*cursor < run->reports.size) {
+        struct fields fields =
+            fields_of(bytes_of(run->reports.data + *cursor, run->reports.size - *cursor));
+        *held = read_report(&fields, &arguments);
+        if (held->kind == INNER_DEFERRED)
+            break;
+        *cursor = run->reports.size - fields.rest.size;
+    }
+    buf_free(&arguments);
+    return *cursor < run->reports.size;
+}
+
+void exec_complete_report(struct run *run, size_t *cursor, const struct bytes *argv,
+                          const struct exec_inner *outcome)
+{
+    struct held_report held;
+    if (!find_deferred_report(run, cursor, &held) || held.inner.argv != argv)
+        return;
+    uint8_t *at = run->reports.data + *cursor;
+    *cursor += sizeof(held) + ERROR_KEPT_MAX;
+    held.is_dropped = outcome == NULL;
+    if (outcome != NULL) {
+        size_t size = outcome->error.size < ERROR_KEPT_MAX ? outcome->error.size : ERROR_KEPT_MAX;
+        held.inner.busy_us = outcome->busy_us;
+        held.inner.has_failed = outcome->has_failed;
+        held.inner.error.size = size;
+        if (size > 0)
+            memcpy(at + sizeof(held), outcome->error.data, size);
+    }
+    memcpy(at, &held, sizeof(held));
+}
+
+void exec_send_held_reports(struct run *run)
+{
+    struct buf arguments = {0};
+    for (struct fields fields = fields_of(buf_bytes(&run->reports)); fields.rest.size > 0;) {
+        struct held_report held = read_report(&fields, &arguments);
+        if (held.is_dropped)
+            continue;
+        if (run->has_decision)
+            held.inner.gate = held.inner.seen = (struct exec_gate){
+                run->shard->id, run->shard->leadership.term, run->call.shard.gate, false};
+        send_report(&run->exec->callbacks, held.kind, &held.inner);
+    }
+    buf_free(&arguments);
+    exec_drop_held_reports(run);
+}
+
+void exec_drop_held_reports(struct run *run)
+{
+    buf_free(&run->reports);
+}

@@ -1,0 +1,162 @@
+/* The messages between the coordinator of a transaction and its parts. README.md explains the
+ * protocol, and base/net/PEER.md the encoding. Each message has the id of the attempt, and the
+ * shard of the part.
+ *
+ *   coordinator                  part
+ *     STEP     ----------------->  locks, and executes commands
+ *              <-----------------  RESULT
+ *     PREPARE  ----------------->  commits a P row, or confirms its reads and ends
+ *              <-----------------  VOTE
+ *     OUTCOME  ----------------->  proposes or drops its rows, and unlocks
+ *              <-----------------  FINISHED, when this entry is committed
+ *              <-----------------  QUERY, if a prepared part lacks the outcome
+ *              <-----------------  WAKE, if an awaited key has data
+ *     BUSY     ----------------->  refuses the requests that wait for the locks of a slow script */
+#pragma once
+
+#include "base/codec/txn_rows.h"
+
+enum { TXN_MESSAGE_MAX = 1000 << 20 }; /* maximum bytes of the locks and the payload together */
+#define TXN_TIME_MAX_US (UINT64_C(1) << 62) /* calculations with a later time could overflow */
+
+enum txn_kind {
+    TXN_STEP = 1, /* flags, age, term, time_us, locks, payload: commands */
+    /* status, flags, term, index: the results show no later entry; payload: results, or as the
+     * status says */
+    TXN_RESULT = 2,
+    TXN_PREPARE = 3, /* term */
+    TXN_VOTE = 4, /* status, index: of the P row, or 0 if the part has only read; payload: error */
+    /* flags, payload: the value of the F row. An abort also ends a part that is not prepared, a
+     * step that waits for locks, and the waiters of the attempt. */
+    TXN_OUTCOME = 5,
+    TXN_FINISHED = 6, /* The shard has no P row of this committed transaction, and never will. */
+    TXN_QUERY = 7,
+    TXN_WAKE = 8,
+    TXN_BUSY = 9, /* term, flags; repeated while the script runs, and not answered */
+    TXN_KINDS = 10,
+};
+
+enum txn_status {
+    TXN_OK = 0,
+    /* An older transaction has a lock (wait-die). The part has ended. The payload is the lock that
+     * was refused (txn_lock_next), or empty for the lock of the whole shard. */
+    TXN_CONFLICT = 1,
+    /* This node does not lead the shard, or not in the term of the part, or the part has ended. */
+    TXN_LOST = 2,
+    /* The part has ended, and the transaction must fail. The payload is the error, without '-'. */
+    TXN_REFUSED = 3,
+    TXN_STATUSES = 4,
+};
+
+enum txn_flag {
+    /* STEP: the transaction has no lock in any shard, so the step may wait for older ones. */
+    TXN_MAY_WAIT = 1 << 0,
+    TXN_WHOLE_SHARD = 1 << 1, /* STEP: locks the whole shard; only in the first step of a part */
+    /* STEP: the results must have their changes as commands, even if the change stream of this
+     * shard is off. RESULT: they have them. */
+    TXN_DESCRIBED = 1 << 2,
+    TXN_HAS_CHANGES = 1 << 3, /* RESULT: the part has changes, by this step or by an earlier one */
+    TXN_COMMIT = 1 << 4,      /* OUTCOME: commit; else abort */
+    TXN_NO_TOUCH = 1 << 5,    /* STEP: CLIENT NO-TOUCH is on */
+    /* STEP: the transaction has a command that adds data, or writes. So a part without room, or
+     * with a full disk, refuses it before it changes anything. */
+    TXN_ADDS_DATA = 1 << 6,
+    TXN_WRITES = 1 << 7,
+    /* OUTCOME: only ends the waiters of the attempt. It is no outcome for a prepared part. */
+    TXN_ENDS_WAIT = 1 << 8,
+    TXN_IN_FUNCTION = 1 << 9, /* BUSY: the script is a function of FCALL */
+    TXN_IMPORTED = 1 << 10,   /* STEP: an upstream has sent the commands, which ignore expiry */
+    /* STEP: the home of the request waits until it has applied the index of the RESULT. So the part
+     * announces the commit at once. */
+    TXN_ANNOUNCES = 1 << 11,
+};
+
+/* Orders transactions for wait-die. It is the same for all attempts of a request. */
+struct txn_age {
+    uint64_t time_us; /* wall time of the arrival at the coordinator */
+    uint64_t tie;     /* differs for all transactions with this time */
+};
+
+static inline bool txn_is_older(struct txn_age a, struct txn_age b)
+{
+    return a.time_us != b.time_us ? a.time_us < b.time_us : a.tie < b.tie;
+}
+
+/* Plain data. The bytes are borrowed. */
+struct txn_message {
+    enum txn_kind kind;
+    struct txn_id id;
+    uint32_t shard; /* of the part */
+    enum txn_status status;
+    uint16_t flags; /* enum txn_flag */
+    /* The term of the leader that has the part. 0 in the first STEP, which creates the part. A
+     * later STEP or a PREPARE never creates one. */
+    uint64_t term;
+    uint64_t index;
+    struct txn_age age;
+    uint64_t time_us;   /* the time of the transaction, for TTLs */
+    struct bytes locks; /* txn_lock_next; the part adds the keys of the commands itself */
+    struct bytes payload;
+};
+
+void txn_message_encode(struct buf *out, const struct txn_message *message);
+/* Decodes exactly one message, which points into `bytes`. Checks the locks, but not the payload. */
+MUST_USE bool txn_message_decode(struct bytes bytes, struct txn_message *out);
+
+/* ---- the payload of STEP: commands, which the part executes in their order ---- */
+
+enum txn_command_flag {
+    TXN_COMMAND_RESP3 = 1 << 0,
+    TXN_COMMAND_IN_SCRIPT = 1 << 1,
+    /* The name is one of the internal commands of exec/multikey/, which no client can send. */
+    TXN_COMMAND_INTERNAL = 1 << 2,
+    /* The command is not inside MULTI or a script. If it would block, it leaves a waiter in the
+     * queues of its keys, and its result has TXN_RESULT_BLOCKED. */
+    TXN_COMMAND_MAY_BLOCK = 1 << 3,
+    TXN_COMMAND_QUIET = 1 << 4,  /* causes no events, counts no hits, and touches no keys */
+    TXN_COMMAND_STORED = 1 << 5, /* The reply has the protocol REPLY_STORED, for ONCE. */
+};
+
+struct txn_command {
+    uint8_t database;
+    uint8_t flags;          /* enum txn_command_flag */
+    int argc;               /* at least 1 */
+    struct bytes arguments; /* for txn_command_read_arguments */
+};
+
+void txn_command_append(struct buf *out, uint8_t database, uint8_t flags, const struct bytes *argv,
+                        int argc);
+/* Removes the first command from *rest. Returns false at the end, and for invalid bytes; in this
+ * case rest->size is not 0. */
+MUST_USE bool txn_command_next(struct bytes *rest, struct txn_command *command);
+/* Fills in command->argc arguments, which point into the message. */
+void txn_command_read_arguments(const struct txn_command *command, struct bytes *argv);
+
+/* ---- the payload of RESULT: one result for each command ---- */
+
+enum txn_result_flag {
+    TXN_RESULT_FAILED = 1 << 0,    /* the reply is an error */
+    TXN_RESULT_FAILS_RUN = 1 << 1, /* call.fails_run; no further result follows */
+    TXN_RESULT_BLOCKED = 1 << 2,
+};
+
+struct txn_result {
+    uint8_t flags; /* enum txn_result_flag */
+    uint32_t hits, misses;
+    uint64_t changed_keys; /* call.changes */
+    struct bytes reply;
+    struct bytes events;  /* txn_event_next */
+    struct bytes changes; /* commands for the C row of the decision (base/codec/changes.h) */
+};
+
+void txn_result_append(struct buf *out, const struct txn_result *result);
+MUST_USE bool txn_result_next(struct bytes *rest, struct txn_result *result); /* as above */
+
+/* A keyspace event whose class is configured. The coordinator publishes it after the decision. */
+struct txn_event {
+    uint8_t database;
+    struct bytes name, key;
+};
+
+void txn_event_append(struct buf *out, const struct txn_event *event);
+MUST_USE bool txn_event_next(struct bytes *rest, struct txn_event *event); /* as above */

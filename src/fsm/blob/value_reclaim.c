@@ -1,0 +1,369 @@
+/* Frees the disk space of values that were replaced or deleted.
+ *
+ * A put does not read the old row, so nobody counts dead values. Instead, this file looks up a
+ * sample of the keys of a value file in LevelDB. A value is dead if LevelDB does not point to it.
+ * If most values of the sample are dead, the living values of the file are written again, in a
+ * batch like any other, and the file is deleted.
+ *
+ * A value must never replace a newer one. So one slice looks up the keys and writes the batch, and
+ * no other batch is written in between (REQUIRES of kv_ops.reclaim_values). */
+#include "base/util/mutants.h"
+#include "base/util/steps.h"
+#include "fsm/blob/kv_values_state.h"
+
+enum {
+    SAMPLE_SIZE = 128,
+    BLOCKS_PER_SAMPLE = 16, /* the blocks from which the sample comes */
+    /* A file is rewritten if this part of its values is dead, in percent. While clients write new
+     * values, each copy adds to the load of the disk, so it must free much. While they mostly
+     * delete, the disk may be full, so every freed byte counts. Small files on a large disk can
+     * wait until nearly nothing is left to copy. */
+    DEAD_WHEN_WRITING = 80,
+    DEAD_WHEN_DELETING = 50,
+    DEAD_WHEN_SMALL = 95,
+    SMALL_SIZE_MAX = 1 << 30, /* of all value files of a database */
+    SMALL_SHARE = 8, /* the free disk space is at least so many times as large, for all databases */
+    /* A slice ends when it has read and copied about this many bytes. While flushes follow each
+     * other without a pause, one slice runs after each of them. So a slice must free at least what
+     * a flush of flush-bytes adds. */
+    SLICE_SIZE = 16 << 20,
+    INDEX_COST = 32 << 10, /* reading an index costs as much as copying this many bytes */
+    STEPS_MAX = 8,         /* a seek costs as much as about this many steps of an iterator */
+};
+
+/* Finds keys in LevelDB. Most keys of a block ascend, and often they are close together. */
+struct finder {
+    const struct kv_ops *ops;
+    struct kv_iterator *iterator;
+    uint64_t mark;
+    struct bytes last; /* the key that was searched last; empty: none */
+};
+
+static void move_to_key(struct finder *finder, struct bytes wanted)
+{
+    struct bytes key;
+    struct bytes value;
+    bool is_ahead = finder->last.size > 0 && bytes_compare(finder->last, wanted) < 0;
+    finder->last = wanted;
+    for (int i = 0; is_ahead && i < STEPS_MAX; i++) {
+        if (!finder->ops->row(finder->iterator, &key, &value) || bytes_compare(key, wanted) >= 0)
+            return;
+        finder->ops->next(finder->iterator);
+    }
+    finder->ops->seek(finder->iterator, wanted);
+}
+
+/* Returns true if LevelDB points to the value of the entry. */
+static bool is_alive(struct finder *finder, uint32_t file, const struct value_entry *entry)
+{
+    struct bytes key;
+    struct bytes value;
+    move_to_key(finder, entry->key);
+    if (!finder->ops->row(finder->iterator, &key, &value) || !bytes_equal(key, entry->key) ||
+        !value_is_pointer(finder->mark, value))
+        return false;
+    struct value_place place = value_pointer_decode(value);
+    return (place.file == file && place.offset == entry->offset) ||
+           NODE_MUTANT(moved_values_return);
+}
+
+static struct finder finder_new(struct values_kv *self)
+{
+    struct finder finder = {.ops = self->inner->ops, .mark = self->mark};
+    finder.iterator = finder.ops->iterator_new(self->inner, NULL);
+    return finder;
+}
+
+static enum kv_err finder_free(struct finder *finder, enum kv_err err, struct buf *error)
+{
+    if (err == KV_OK)
+        err = finder->ops->iterator_err(finder->iterator, error);
+    finder->ops->iterator_free(finder->iterator);
+    return err;
+}
+
+static enum kv_err report_damage(const struct values_kv *self, const struct value_file *file,
+                                 enum kv_err err, struct buf *error)
+{
+    if (err != KV_OK)
+        buf_printf(error, "%s: the index of value file %u cannot be read", self->files.dir,
+                   file->number);
+    return err;
+}
+
+/* ---- choosing a file ---- */
+
+/* Returns whether the value files are small, also compared with the free disk space. The other
+ * databases on this disk may have as many dead values. */
+static bool are_files_small(struct values_kv *self)
+{
+    struct disk *disk = self->files.disk;
+    uint64_t size = value_files_total_size(&self->files);
+    uint64_t free_bytes = 0;
+    return size < SMALL_SIZE_MAX &&
+           disk->ops->free_space(disk, self->files.dir, &free_bytes) == DISK_OK &&
+           free_bytes / SMALL_SHARE / self->options.database_count >= size;
+}
+
+/* Returns a file that must be rewritten after all, because free disk space has become scarce. The
+ * newest file still grows. */
+static struct value_file *find_spared_file(struct values_kv *self)
+{
+    struct value_files *files = &self->files;
+    const struct value_file *newest = value_files_last(files);
+    for (size_t i = 0; i < files->count; i++) {
+        struct value_file *file = &files->files[i];
+        if (file->is_spared && file->retired_at == 0 && file != newest)
+            return are_files_small(self) ? NULL : file;
+    }
+    return NULL;
+}
+
+/* Returns the file that was not examined for the longest time, if enough values were replaced since
+ * then. The newest file still grows. */
+static struct value_file *choose_file(struct values_kv *self)
+{
+    struct value_files *files = &self->files;
+    struct value_file *spared = find_spared_file(self);
+    if (spared != NULL)
+        return spared;
+    const struct value_file *newest = value_files_last(files);
+    struct value_file *oldest = NULL;
+    uint64_t changes = self->reclaim.replaced + self->reclaim.deleted;
+    for (size_t i = 0; i < files->count; i++) {
+        struct value_file *file = &files->files[i];
+        if (file->retired_at == 0 && file != newest && file->checked_at <= changes &&
+            (oldest == NULL || file->checked_at < oldest->checked_at))
+            oldest = file;
+    }
+    /* `changes` are eighths, so an eighth of all values may be dead since the last time. */
+    bool is_due = oldest != NULL && changes - oldest->checked_at >= value_files_total_count(files);
+    return is_due ? oldest : NULL;
+}
+
+struct sample {
+    uint64_t size; /* bytes of the values in the sample */
+    uint64_t dead;
+};
+
+static void sample_index(struct finder *finder, uint32_t file, struct value_index *index,
+                         uint32_t step, struct sample *sample)
+{
+    struct value_entry entry;
+    finder->last = (struct bytes){0};
+    for (uint32_t i = 0; value_index_next(index, &entry); i++) {
+        if (i % step != 0)
+            continue;
+        sample->size += entry.size;
+        if (!is_alive(finder, file, &entry))
+            sample->dead += entry.size;
+    }
+}
+
+/* Counts the blocks of a file. */
+static enum kv_err count_blocks(const struct value_file *file, uint64_t *count)
+{
+    enum kv_err err = KV_OK;
+    *count = 0;
+    for (uint64_t end = file->size; end > 0 && err == KV_OK; ++*count)
+        err = value_block_find_begin(file->handle, end, &end);
+    return err;
+}
+
+/* Looks up about SAMPLE_SIZE values, which come from blocks at equal distances. */
+static enum kv_err take_sample(struct values_kv *self, const struct value_file *file,
+                               struct sample *sample, struct buf *error)
+{
+    uint64_t blocks = 0;
+    enum kv_err err = count_blocks(file, &blocks);
+    uint64_t block_step = (blocks + BLOCKS_PER_SAMPLE - 1) / BLOCKS_PER_SAMPLE;
+    uint64_t step = file->count / block_step / SAMPLE_SIZE + 1;
+    struct value_index index = {0};
+    struct finder finder = finder_new(self);
+    uint64_t end = file->size;
+    for (uint64_t i = 0; end > 0 && err == KV_OK; i++) {
+        if (i % block_step == 0) {
+            self->reclaim.spent += INDEX_COST;
+            err = value_index_read(file->handle, end, &index);
+            if (err == KV_OK)
+                sample_index(&finder, file->number, &index, (uint32_t)step, sample);
+            end = index.begin;
+        } else {
+            err = value_block_find_begin(file->handle, end, &end);
+        }
+    }
+    value_index_free(&index);
+    err = report_damage(self, file, err, error);
+    return finder_free(&finder, err, error);
+}
+
+/* Decides whether the file must be rewritten now. */
+static bool judge_file(struct values_kv *self, struct value_file *file, const struct sample *sample)
+{
+    const struct value_reclaim *reclaim = &self->reclaim;
+    uint64_t changes = reclaim->replaced + reclaim->deleted - file->checked_at;
+    uint64_t deleted = reclaim->deleted - file->deleted_at;
+    bool is_deleting = deleted > changes / 2;
+    uint64_t percent = is_deleting ? DEAD_WHEN_DELETING : DEAD_WHEN_WRITING;
+    bool is_dead = sample->dead * 100 >= sample->size * percent;
+    file->is_spared = is_dead && !is_deleting &&
+                      sample->dead * 100 < sample->size * DEAD_WHEN_SMALL && are_files_small(self);
+    return is_dead && !file->is_spared;
+}
+
+static enum kv_err examine_next_file(struct values_kv *self, bool *more, struct buf *error)
+{
+    struct value_file *file = choose_file(self);
+    *more = file != NULL;
+    if (file == NULL)
+        return KV_OK;
+    struct sample sample = {0};
+    file->is_spared = false;
+    enum kv_err err = take_sample(self, file, &sample, error);
+    if (err == KV_OK && judge_file(self, file, &sample)) {
+        self->reclaim.file = file->number;
+        self->reclaim.end = file->size;
+    }
+    /* A damaged file is not examined again, until the database is opened again. */
+    file->checked_at = err == KV_OK ? self->reclaim.replaced + self->reclaim.deleted : UINT64_MAX;
+    file->deleted_at = self->reclaim.deleted;
+    return err;
+}
+
+/* ---- moving values ---- */
+
+struct slice {
+    struct values_kv *self;
+    struct value_file file; /* a copy, because the batch may add a file to the array */
+    struct kv_batch *batch;
+    struct finder finder;
+    struct buf value;
+    bool has_values; /* the batch is not empty */
+};
+
+/* Copies a living value to the batch. */
+static enum kv_err move_value(struct slice *slice, const struct value_entry *entry,
+                              struct buf *error)
+{
+    struct values_kv *self = slice->self;
+    struct value_place place = {.file = slice->file.number,
+                                .size = entry->size,
+                                .offset = entry->offset,
+                                .checksum = entry->checksum};
+    buf_clear(&slice->value);
+    enum kv_err err = value_files_read(&self->files, &place, &slice->value, error);
+    if (err == KV_OK)
+        self->kv.ops->batch_put(slice->batch, entry->key, buf_bytes(&slice->value));
+    self->reclaim.spent += entry->size;
+    slice->has_values = true;
+    return err;
+}
+
+static enum kv_err move_block(struct slice *slice, struct value_index *index, struct buf *error)
+{
+    struct value_entry entry;
+    enum kv_err err = KV_OK;
+    uint32_t count = 0;
+    slice->finder.last = (struct bytes){0};
+    for (; err == KV_OK && value_index_next(index, &entry); count++) {
+        if (is_alive(&slice->finder, slice->file.number, &entry))
+            err = move_value(slice, &entry, error);
+    }
+    if (err != KV_OK || count == index->count)
+        return err;
+    return report_damage(slice->self, &slice->file, KV_DAMAGED, error);
+}
+
+static enum kv_err move_blocks(struct slice *slice, struct buf *error)
+{
+    struct value_reclaim *reclaim = &slice->self->reclaim;
+    struct value_index index = {0};
+    enum kv_err err = KV_OK;
+    while (reclaim->end > 0 && reclaim->spent < SLICE_SIZE) {
+        reclaim->spent += INDEX_COST;
+        err = value_index_read(slice->file.handle, reclaim->end, &index);
+        err = report_damage(slice->self, &slice->file, err, error);
+        if (err == KV_OK)
+            err = move_block(slice, &index, error);
+        if (err != KV_OK)
+            break;
+        reclaim->end = index.begin;
+    }
+    value_index_free(&index);
+    return err;
+}
+
+/* Writes the batch. After the last block, the same batch deletes the V row of the file. So a start
+ * after a crash finds either the V row, or a file that no row needs. */
+static enum kv_err write_moved_values(const struct slice *slice, struct buf *error)
+{
+    struct values_kv *self = slice->self;
+    uint8_t key[VALUES_KEY_SIZE];
+    bool is_finished = self->reclaim.end == 0;
+    if (!is_finished && !slice->has_values)
+        return KV_OK;
+    if (values_write_early(slice->batch) == KV_FULL)
+        return KV_FULL;
+    if (is_finished)
+        self->kv.ops->batch_delete(slice->batch, values_key(slice->file.number, key));
+    return DURABLE_STEP(values_moved, self->kv.ops->write(&self->kv, slice->batch, error));
+}
+
+static enum kv_err write_slice(struct values_kv *self, const struct value_file *file,
+                               struct buf *error)
+{
+    struct slice slice = {.self = self, .file = *file};
+    slice.batch = self->kv.ops->batch_new(&self->kv);
+    slice.finder = finder_new(self);
+    enum kv_err err = move_blocks(&slice, error);
+    err = finder_free(&slice.finder, err, error);
+    if (err == KV_OK)
+        err = write_moved_values(&slice, error);
+    self->kv.ops->batch_free(slice.batch);
+    buf_free(&slice.value);
+    return err;
+}
+
+/* Moves values until the slice is full or the file has no living values. */
+static enum kv_err move_values(struct values_kv *self, struct buf *error)
+{
+    struct value_reclaim *reclaim = &self->reclaim;
+    struct value_file *file = value_files_find(&self->files, reclaim->file);
+    ASSERT(file != NULL && file->retired_at == 0 && file != value_files_last(&self->files));
+    uint64_t replaced = reclaim->replaced;
+    uint64_t deleted = reclaim->deleted;
+    enum kv_err err = write_slice(self, file, error);
+    /* Moving values replaces no values of clients. */
+    reclaim->replaced = replaced;
+    reclaim->deleted = deleted;
+    file = value_files_find(&self->files, reclaim->file);
+    if (err == KV_OK && reclaim->end > 0)
+        return KV_OK;
+    reclaim->file = 0;
+    if (err == KV_OK) {
+        value_files_retire(&self->files, file);
+    } else if (err == KV_FULL && self->write_err == KV_OK) {
+        /* The living values need more space than is free. Other files may have none. */
+        file->checked_at = replaced + deleted;
+        err = KV_OK;
+    } else {
+        file->checked_at = UINT64_MAX;
+    }
+    return err;
+}
+
+enum kv_err value_reclaim_slice(struct values_kv *self, bool *more, struct buf *error)
+{
+    *more = self->is_durable;
+    self->reclaim.spent = 0;
+    enum kv_err err = KV_OK;
+    while (*more && err == KV_OK && self->reclaim.spent < SLICE_SIZE) {
+        if (self->reclaim.file != 0)
+            err = move_values(self, error);
+        else
+            err = examine_next_file(self, more, error);
+    }
+    if (self->is_durable && err == KV_OK && value_files_delete_retired(&self->files))
+        *more = true;
+    return err;
+}

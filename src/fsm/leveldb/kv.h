@@ -1,0 +1,152 @@
+/* The interface between the store and its database: a durable map, sorted by memcmp, which is
+ * written in atomic, synced batches. kv_leveldb.c implements it with LevelDB. The simulator
+ * implements it in memory (tests/lib/kv_memory.h), loses what was not durable and fails on demand.
+ *
+ * After an error the database must be closed and opened again (L2). This does not apply to
+ * KV_ABSENT and KV_LOCKED, after which no database is open. It does not apply to a read that
+ * returns KV_DAMAGED either: the same block would still be damaged, and all other rows can be read.
+ *
+ * Several threads may use one database at the same time, but only one may close it, after all
+ * others have finished. All functions may block, except snapshot_new and snapshot_free, which only
+ * take a short lock. Every error text names the directory. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/util/buf.h"
+
+enum kv_err {
+    KV_OK = 0,
+    KV_ABSENT,  /* the database does not exist, and options.create is not set */
+    KV_LOCKED,  /* this process or another one has the database open */
+    KV_DAMAGED, /* the data fails its checksum or has an invalid form */
+    KV_FULL,    /* no space left */
+    KV_IO,      /* any other error */
+};
+
+/* The result of kv_ops.get_now. */
+enum kv_now {
+    KV_NOW_UNKNOWN = 0, /* The key must be looked up with `get`. */
+    KV_NOW_READ,
+    KV_NOW_ON_DISK, /* The kernel has begun to read the value, and `get` will wait for it. */
+};
+
+struct kv_options {
+    bool create; /* create the database if it does not exist */
+    /* Bytes that LevelDB collects in memory before it writes them to a sorted file; 0: default. */
+    size_t write_buffer_size;
+    uint32_t open_files_max; /* 0: default */
+};
+
+/* The number of bytes at the beginning of a value that kv_ops.head always returns. They contain the
+ * type, the flags and the expiry of a K row (FORMAT.md). For a K row that is
+ * not a string, or has an object id, kv_ops.head returns the complete value. */
+enum { KV_HEAD_SIZE = 10 };
+
+/* Opens databases. Each implementation has its own struct, which begins with this one. */
+struct kv_env;
+struct kv; /* an open database */
+/* A batch of puts and deletes that become visible and durable together. If it changes a key several
+ * times, the last change counts. */
+struct kv_batch;
+struct kv_snapshot; /* the content of a database at one moment */
+struct kv_iterator;
+
+struct kv_env_ops {
+    /* Opens a database. On KV_OK, error may have a note for the server log: a torn tail was cut
+     * off. If an earlier process was killed, some rows may exist only in the page cache. They are
+     * durable after the directory `path` was synced, or after the first successful write. */
+    enum kv_err (*open)(struct kv_env *env, const char *path, const struct kv_options *options,
+                        struct kv **out, struct buf *error);
+    /* Removes the database and its directory; the database must not be open. Returns KV_OK if it
+     * does not exist. */
+    enum kv_err (*destroy)(struct kv_env *env, const char *path, struct buf *error);
+};
+
+struct kv_ops {
+    void (*close)(struct kv *kv); /* REQUIRES: no snapshots or iterators are left */
+
+    struct kv_batch *(*batch_new)(struct kv *kv);
+    void (*batch_free)(struct kv_batch *batch);
+    /* Copies the key and the value. */
+    void (*batch_put)(struct kv_batch *batch, struct bytes key, struct bytes value);
+    void (*batch_delete)(struct kv_batch *batch, struct bytes key);
+    /* Writes and syncs a batch. On KV_OK the complete batch is durable. After an error, opening the
+     * database again finds either the complete batch or nothing of it. There is no write without a
+     * sync (L2). Afterwards the batch can only be freed. */
+    enum kv_err (*write)(struct kv *kv, struct kv_batch *batch, struct buf *error);
+
+    struct kv_snapshot *(*snapshot_new)(struct kv *kv);
+    void (*snapshot_free)(struct kv *kv, struct kv_snapshot *snapshot);
+    /* Sets *found, and appends the value to `out` if the key exists. snapshot NULL: reads the
+     * newest state. */
+    enum kv_err (*get)(struct kv *kv, const struct kv_snapshot *snapshot, struct bytes key,
+                       struct buf *out, bool *found, struct buf *error);
+
+    /* The following functions take only microseconds. They return the newest state, but possibly
+     * without the changes of a batch whose `write` has not returned. A database has all of them or
+     * none (NULL).
+     *
+     * get_now appends the value of a key to `out` if it returns KV_NOW_READ. */
+    enum kv_now (*get_now)(struct kv *kv, struct bytes key, struct buf *out);
+    /* Returns true if the head of a K row is known without reading its value. *head then has all
+     * bytes before the string, and *value_size is the size of the complete value. */
+    bool (*head_now)(struct kv *kv, struct bytes key, struct bytes *head, uint64_t *value_size);
+    /* Lets the processor fetch the memory in which get_now and head_now will search the key. */
+    void (*prefetch)(struct kv *kv, struct bytes key);
+
+    struct kv_iterator *(*iterator_new)(struct kv *kv, const struct kv_snapshot *snapshot);
+    /* Like iterator_new, but the blocks that the iterator reads do not displace others in a cache.
+     * May be NULL; call kv_new_uncached_iterator. */
+    struct kv_iterator *(*uncached_iterator_new)(struct kv *kv, const struct kv_snapshot *snapshot);
+    void (*iterator_free)(struct kv_iterator *iterator);
+    /* Moves the iterator to the first key >= from. */
+    void (*seek)(struct kv_iterator *iterator, struct bytes from);
+    /* Returns true and the current row, which is valid until the iterator moves. Returns false
+     * after the last row and after an error; iterator_err returns that error. */
+    bool (*row)(struct kv_iterator *iterator, struct bytes *key, struct bytes *value);
+    /* Like `row`, but costs less for a large value: *head is the complete value, or only its first
+     * KV_HEAD_SIZE bytes. */
+    bool (*head)(struct kv_iterator *iterator, struct bytes *key, struct bytes *head);
+    /* Returns the size of the complete value in bytes, without reading a large value. REQUIRES:
+     * `head` has returned true at this position. */
+    uint64_t (*value_size)(struct kv_iterator *iterator);
+    void (*next)(struct kv_iterator *iterator);
+    enum kv_err (*iterator_err)(const struct kv_iterator *iterator, struct buf *error);
+
+    /* Makes the database write the rows that it has in memory to a sorted file, so that the next
+     * open replays little. */
+    void (*write_memtable)(struct kv *kv);
+    /* Opens some more of the sorted files, so that their first reads are as fast as later ones.
+     * Returns false if none is left, or if enough are open. May be NULL; call kv_open_tables. */
+    bool (*open_tables)(struct kv *kv);
+    /* Frees the disk space of deleted rows in the range from first to last. Does nothing if the
+     * range has too many other rows to rewrite. */
+    void (*reclaim)(struct kv *kv, struct bytes first, struct bytes last);
+    /* Does one slice of the work that frees the disk space of replaced values, which can include
+     * writing a batch. Sets *more if there is more to do. REQUIRES: no other thread writes, and no
+     * batch exists. */
+    enum kv_err (*reclaim_values)(struct kv *kv, bool *more, struct buf *error);
+    uint64_t (*size)(struct kv *kv); /* approximate bytes on disk */
+};
+
+struct kv_env {
+    const struct kv_env_ops *ops;
+};
+
+struct kv {
+    const struct kv_ops *ops;
+};
+
+static inline bool kv_open_tables(struct kv *kv)
+{
+    return kv->ops->open_tables != NULL && kv->ops->open_tables(kv);
+}
+
+static inline struct kv_iterator *kv_new_uncached_iterator(struct kv *kv,
+                                                           const struct kv_snapshot *snapshot)
+{
+    return kv->ops->uncached_iterator_new != NULL ? kv->ops->uncached_iterator_new(kv, snapshot)
+                                                  : kv->ops->iterator_new(kv, snapshot);
+}

@@ -1,0 +1,596 @@
+/* The only file that calls LevelDB. Four properties of LevelDB determine its form:
+ *
+ * - Its C interface reports errors only as text, so classify_error_text classifies them by their
+ *   words.
+ * - It syncs the data of a log file, but not the directory entry of a new one, so op_write syncs
+ *   the directory.
+ * - It refuses a log with a torn tail like a damaged one, so open_and_cut_torn_log lets
+ *   leveldb_log.c distinguish them.
+ * - It accepts no writes after it has failed to merge a damaged table, so create_overlay begins a
+ *   second database for them (kv_overlay.h). */
+#include "fsm/leveldb/kv_leveldb.h"
+
+#include <leveldb/c.h>
+
+#include "base/util/mem.h"
+#include "base/os/disk.h"
+#include "base/os/worker.h"
+#include "fsm/leveldb/kv_overlay.h"
+#include "fsm/leveldb/leveldb_log.h"
+#include "fsm/leveldb/leveldb_tables.h"
+
+enum {
+    BLOOM_BITS_PER_KEY = 10,
+    /* Size in bytes of the largest key range that one job compacts. The range has about 32 MiB of
+     * deleted rows (SWEEP_PIECE_SIZE). LevelDB must copy all other rows in the range. */
+    RECLAIM_SIZE_MAX = 256 << 20,
+    OPEN_FILES_MIN = 74, /* LevelDB uses 10 files itself and needs room for 64 tables */
+    TABLES_AT_ONCE = 8,  /* op_open_tables then takes a few milliseconds */
+    OVERLAYS_MAX = 8,    /* An overlay that is damaged itself gets an overlay, too. */
+};
+
+struct leveldb_env {
+    struct kv_env env;
+    struct disk *disk;
+    leveldb_cache_t *cache;
+    leveldb_filterpolicy_t *bloom;
+};
+
+/* The state of op_open_tables. */
+struct table_opening {
+    char *list;       /* of the tables that existed at its first call; NULL: there was none */
+    const char *next; /* position in `list` */
+    uint32_t left;    /* number of tables that it may still open */
+};
+
+struct leveldb_kv {
+    struct kv kv;
+    struct kv_env *env;
+    struct disk *disk;
+    char *path;
+    uint32_t depth; /* number of databases that this one is an overlay of */
+    leveldb_t *db;
+    leveldb_options_t *options;
+    leveldb_writeoptions_t *synced;
+    struct table_opening tables;
+};
+
+/* The pointers to kv_batch and kv_snapshot point to LevelDB's own objects. This file only casts
+ * them and passes them back to LevelDB. */
+static leveldb_writebatch_t *library_batch(const struct kv_batch *batch)
+{
+    return (leveldb_writebatch_t *)(size_t)batch;
+}
+
+static const leveldb_snapshot_t *library_snapshot(const struct kv_snapshot *snapshot)
+{
+    return (const leveldb_snapshot_t *)(const void *)snapshot;
+}
+
+struct kv_iterator {
+    leveldb_iterator_t *library;
+    const struct leveldb_kv *owner;
+};
+
+static struct leveldb_kv *kv_of(struct kv *kv)
+{
+    return CONTAINER_OF(kv, struct leveldb_kv, kv);
+}
+
+static struct leveldb_env *env_of(struct kv_env *env)
+{
+    return CONTAINER_OF(env, struct leveldb_env, env);
+}
+
+static const char *data_or_empty(struct bytes bytes)
+{
+    return bytes.size == 0 ? "" : (const char *)bytes.data;
+}
+
+static bool text_contains(const char *text, const char *part)
+{
+    return strstr(text, part) != NULL;
+}
+
+/* Classifies an error of LevelDB by its text, for example "Corruption: …" or "IO error: path:
+ * strerror", because LevelDB has no error codes. */
+static enum kv_err classify_error_text(const char *text)
+{
+    if (strncmp(text, "Corruption", strlen("Corruption")) == 0)
+        return KV_DAMAGED;
+    /* A table is shorter than the MANIFEST says, or it is missing. */
+    if (text_contains(text, ".ldb: Invalid argument") || text_contains(text, ".ldb: No such file"))
+        return KV_DAMAGED;
+    if (text_contains(text, "No space left on device") ||
+        text_contains(text, "Disk quota exceeded"))
+        return KV_FULL;
+    if (text_contains(text, "IO error: lock "))
+        return KV_LOCKED;
+    if (text_contains(text, "does not exist (create_if_missing is false)"))
+        return KV_ABSENT;
+    return KV_IO;
+}
+
+/* Converts LevelDB's error text, which is NULL on success, and frees it. */
+static enum kv_err convert_error(char *text, const char *path, struct buf *error)
+{
+    if (text == NULL)
+        return KV_OK;
+    enum kv_err err = classify_error_text(text);
+    buf_printf(error, "%s: LevelDB: %s", path, text);
+    leveldb_free(text);
+    return err;
+}
+
+static leveldb_options_t *options_new(const struct leveldb_env *env,
+                                      const struct kv_options *wanted)
+{
+    leveldb_options_t *options = leveldb_options_create();
+    leveldb_options_set_create_if_missing(options, wanted->create);
+    leveldb_options_set_paranoid_checks(options, 1);
+    leveldb_options_set_cache(options, env->cache);
+    leveldb_options_set_filter_policy(options, env->bloom);
+    /* Measured with 60-byte rows, half of them random: 20 % less disk space at the same speed. */
+    leveldb_options_set_compression(options, leveldb_snappy_compression);
+    if (wanted->write_buffer_size > 0)
+        leveldb_options_set_write_buffer_size(options, wanted->write_buffer_size);
+    if (wanted->open_files_max > 0) {
+        uint32_t files = wanted->open_files_max;
+        files = files < OPEN_FILES_MIN ? OPEN_FILES_MIN : files;
+        leveldb_options_set_max_open_files(options, (int)(files & INT32_MAX));
+    }
+    return options;
+}
+
+static void kv_free(struct leveldb_kv *kv)
+{
+    leveldb_writeoptions_destroy(kv->synced);
+    leveldb_options_destroy(kv->options);
+    leveldb_free(kv->tables.list);
+    mem_free(kv->path);
+    mem_free(kv);
+}
+
+/* Checksums are verified on every read, so a damaged block is an error and never a wrong value. */
+static leveldb_readoptions_t *read_options_new(const struct kv_snapshot *snapshot)
+{
+    leveldb_readoptions_t *options = leveldb_readoptions_create();
+    leveldb_readoptions_set_verify_checksums(options, 1);
+    if (snapshot != NULL)
+        leveldb_readoptions_set_snapshot(options, library_snapshot(snapshot));
+    return options;
+}
+
+static void op_close(struct kv *kv)
+{
+    leveldb_close(kv_of(kv)->db);
+    kv_free(kv_of(kv));
+}
+
+static struct kv_batch *op_batch_new(struct kv *kv)
+{
+    (void)kv;
+    return (struct kv_batch *)(void *)leveldb_writebatch_create();
+}
+
+static void op_batch_free(struct kv_batch *batch)
+{
+    leveldb_writebatch_destroy(library_batch(batch));
+}
+
+static void op_batch_put(struct kv_batch *batch, struct bytes key, struct bytes value)
+{
+    ASSERT(batch != NULL && key.size > 0);
+    leveldb_writebatch_put(library_batch(batch), data_or_empty(key), key.size, data_or_empty(value),
+                           value.size);
+}
+
+static void op_batch_delete(struct kv_batch *batch, struct bytes key)
+{
+    ASSERT(batch != NULL && key.size > 0);
+    leveldb_writebatch_delete(library_batch(batch), data_or_empty(key), key.size);
+}
+
+static void create_overlay(const struct leveldb_kv *base, struct buf *error);
+
+/* Writes a batch and syncs the directory. LevelDB syncs only the data of its log file. If it has
+ * created a new log file for this batch, a power cut could lose the file together with the batch.
+ * Without a new file the directory has no changes, and its sync takes microseconds. */
+static enum kv_err op_write(struct kv *kv, struct kv_batch *batch, struct buf *error)
+{
+    struct leveldb_kv *self = kv_of(kv);
+    char *text = NULL;
+    leveldb_write(self->db, self->synced, library_batch(batch), &text);
+    enum kv_err err = convert_error(text, self->path, error);
+    if (err == KV_DAMAGED && self->depth < OVERLAYS_MAX)
+        create_overlay(self, error);
+    if (err != KV_OK)
+        return err;
+    enum disk_err synced = self->disk->ops->sync_dir(self->disk, self->path);
+    if (synced == DISK_OK)
+        return KV_OK;
+    buf_printf(error, "%s: cannot sync the directory: %s", self->path, disk_err_text(synced));
+    return synced == DISK_FULL ? KV_FULL : KV_IO;
+}
+
+static struct kv_snapshot *op_snapshot_new(struct kv *kv)
+{
+    return (struct kv_snapshot *)(size_t)leveldb_create_snapshot(kv_of(kv)->db);
+}
+
+static void op_snapshot_free(struct kv *kv, struct kv_snapshot *snapshot)
+{
+    leveldb_release_snapshot(kv_of(kv)->db, library_snapshot(snapshot));
+}
+
+static enum kv_err op_get(struct kv *kv, const struct kv_snapshot *snapshot, struct bytes key,
+                          struct buf *out, bool *found, struct buf *error)
+{
+    ASSERT(key.size > 0);
+    struct leveldb_kv *self = kv_of(kv);
+    leveldb_readoptions_t *options = read_options_new(snapshot);
+    char *text = NULL;
+    size_t size = 0;
+    char *value = leveldb_get(self->db, options, data_or_empty(key), key.size, &size, &text);
+    leveldb_readoptions_destroy(options);
+    *found = value != NULL;
+    if (value != NULL)
+        buf_append(out, bytes_of(value, size));
+    leveldb_free(value);
+    return convert_error(text, self->path, error);
+}
+
+/* LevelDB copies the read options, so they can be freed before the iterator. */
+static struct kv_iterator *new_iterator(struct kv *kv, const struct kv_snapshot *snapshot,
+                                        bool fills_cache)
+{
+    leveldb_readoptions_t *options = read_options_new(snapshot);
+    leveldb_readoptions_set_fill_cache(options, fills_cache);
+    struct kv_iterator *iterator = mem_alloc(sizeof(*iterator));
+    iterator->library = leveldb_create_iterator(kv_of(kv)->db, options);
+    iterator->owner = kv_of(kv);
+    leveldb_readoptions_destroy(options);
+    return iterator;
+}
+
+static struct kv_iterator *op_iterator_new(struct kv *kv, const struct kv_snapshot *snapshot)
+{
+    return new_iterator(kv, snapshot, true);
+}
+
+static struct kv_iterator *op_uncached_iterator_new(struct kv *kv,
+                                                    const struct kv_snapshot *snapshot)
+{
+    return new_iterator(kv, snapshot, false);
+}
+
+static void op_iterator_free(struct kv_iterator *iterator)
+{
+    leveldb_iter_destroy(iterator->library);
+    mem_free(iterator);
+}
+
+static void op_seek(struct kv_iterator *iterator, struct bytes from)
+{
+    leveldb_iter_seek(iterator->library, data_or_empty(from), from.size);
+}
+
+static bool op_read_row(struct kv_iterator *iterator, struct bytes *key, struct bytes *value)
+{
+    if (!leveldb_iter_valid(iterator->library))
+        return false;
+    size_t size = 0;
+    const char *data = leveldb_iter_key(iterator->library, &size);
+    *key = bytes_of(data, size);
+    data = leveldb_iter_value(iterator->library, &size);
+    *value = bytes_of(data, size);
+    return true;
+}
+
+static uint64_t op_value_size(struct kv_iterator *iterator)
+{
+    struct bytes key;
+    struct bytes value;
+    return op_read_row(iterator, &key, &value) ? value.size : 0;
+}
+
+static void op_next(struct kv_iterator *iterator)
+{
+    ASSERT(leveldb_iter_valid(iterator->library)); /* LevelDB checks it only in debug builds */
+    leveldb_iter_next(iterator->library);
+}
+
+static enum kv_err op_iterator_err(const struct kv_iterator *iterator, struct buf *error)
+{
+    char *text = NULL;
+    leveldb_iter_get_error(iterator->library, &text);
+    return convert_error(text, iterator->owner->path, error);
+}
+
+/* Makes LevelDB write its memtable to a table, which is the first step of every compaction. No
+ * other table is rewritten, because the range to compact contains no rows: all row keys begin with
+ * letters. */
+static void op_write_memtable(struct kv *kv)
+{
+    leveldb_compact_range(kv_of(kv)->db, "\x01", 1, "\x01", 1);
+}
+
+static uint64_t disk_size_of_range(struct kv *kv, struct bytes first, struct bytes last)
+{
+    ASSERT(first.size == 0 || bytes_compare(first, last) <= 0);
+    const char *from[] = {data_or_empty(first)};
+    const char *to[] = {data_or_empty(last)};
+    const size_t from_size[] = {first.size};
+    const size_t to_size[] = {last.size};
+    uint64_t size = 0;
+    leveldb_approximate_sizes(kv_of(kv)->db, 1, from, from_size, to, to_size, &size);
+    return size;
+}
+
+static uint64_t op_size(struct kv *kv)
+{
+    return disk_size_of_range(kv, bytes_of(NULL, 0), BYTES_LITERAL("\xff"));
+}
+
+/* The size of a range is found in the index of each table that contains its beginning. So LevelDB
+ * opens this table, but reads no rows, and ignores errors. */
+static bool op_open_tables(struct kv *kv)
+{
+    struct table_opening *tables = &kv_of(kv)->tables;
+    if (tables->list == NULL)
+        tables->next = tables->list = leveldb_property_value(kv_of(kv)->db, "leveldb.sstables");
+    struct buf key = {0};
+    int count = 0;
+    for (; count < TABLES_AT_ONCE && tables->left > 0 && leveldb_tables_next(&tables->next, &key);
+         count++, tables->left--) {
+        buf_append_u8(&key, 0); /* The first key itself lies before the table. */
+        (void)disk_size_of_range(kv, buf_bytes(&key), buf_bytes(&key));
+    }
+    buf_free(&key);
+    return count == TABLES_AT_ONCE;
+}
+
+/* Frees the disk space of deleted rows. By itself, LevelDB merges deletes with the deleted rows
+ * only after enough other writes to the same range. On a full disk, where writes are refused, a
+ * FLUSHALL would then never free space. A range with many other rows is not compacted here, because
+ * rewriting it needs too much time and disk space. */
+static void op_reclaim(struct kv *kv, struct bytes first, struct bytes last)
+{
+    ASSERT(bytes_compare(first, last) <= 0);
+    if (disk_size_of_range(kv, first, last) <= RECLAIM_SIZE_MAX)
+        leveldb_compact_range(kv_of(kv)->db, data_or_empty(first), first.size, data_or_empty(last),
+                              last.size);
+}
+
+/* LevelDB itself frees the space of replaced rows. */
+static enum kv_err op_reclaim_values(struct kv *kv, bool *more, struct buf *error)
+{
+    (void)kv;
+    (void)error;
+    *more = false;
+    return KV_OK;
+}
+
+static const struct kv_ops leveldb_kv_ops = {
+    .close = op_close,
+    .batch_new = op_batch_new,
+    .batch_free = op_batch_free,
+    .batch_put = op_batch_put,
+    .batch_delete = op_batch_delete,
+    .write = op_write,
+    .snapshot_new = op_snapshot_new,
+    .snapshot_free = op_snapshot_free,
+    .get = op_get,
+    .iterator_new = op_iterator_new,
+    .uncached_iterator_new = op_uncached_iterator_new,
+    .iterator_free = op_iterator_free,
+    .seek = op_seek,
+    .row = op_read_row,
+    .head = op_read_row,
+    .value_size = op_value_size,
+    .next = op_next,
+    .iterator_err = op_iterator_err,
+    .write_memtable = op_write_memtable,
+    .open_tables = op_open_tables,
+    .reclaim = op_reclaim,
+    .reclaim_values = op_reclaim_values,
+    .size = op_size,
+};
+
+struct opening {
+    struct job job;
+    struct leveldb_kv *kv;
+    char *text; /* LevelDB's error text, or NULL */
+};
+
+static void run_open_job(struct job *job)
+{
+    struct opening *opening = CONTAINER_OF(job, struct opening, job);
+    struct leveldb_kv *kv = opening->kv;
+    kv->db = leveldb_open(kv->options, kv->path, &opening->text);
+}
+
+/* Opens the database in a background thread. LevelDB starts its compaction thread during the first
+ * open, with the scheduling priority of the thread that opens. So compactions do not compete with
+ * the event loop for processor time. */
+static enum kv_err open_in_background(struct leveldb_kv *kv, struct buf *error)
+{
+    struct opening opening = {.job = {.run = run_open_job}, .kv = kv};
+    worker_call_in_background("quoin-store", &opening.job);
+    return convert_error(opening.text, kv->path, error);
+}
+
+/* Opens the database. If LevelDB refuses its log as damaged, the log may only have a torn tail.
+ * Then the tail is cut off, and LevelDB opens a second time. LevelDB takes its lock before it reads
+ * a log, so no other process writes the log meanwhile. */
+static enum kv_err open_and_cut_torn_log(struct leveldb_kv *kv, struct buf *error)
+{
+    size_t before = error->size;
+    enum kv_err err = open_in_background(kv, error);
+    if (err != KV_DAMAGED)
+        return err;
+    struct buf note = {0};
+    if (leveldb_log_cut_torn_ends(kv->disk, kv->path, &note)) {
+        error->size = before;
+        err = open_in_background(kv, error);
+    }
+    buf_append(error, buf_bytes(&note));
+    buf_free(&note);
+    return err;
+}
+
+static enum kv_err open_one_database(struct kv_env *env, const char *path,
+                                     const struct kv_options *wanted, struct kv **out,
+                                     struct buf *error)
+{
+    ASSERT(path[0] != 0);
+    struct leveldb_kv *kv = mem_zero(sizeof(*kv));
+    kv->kv.ops = &leveldb_kv_ops;
+    kv->env = env;
+    kv->disk = env_of(env)->disk;
+    kv->path = mem_copy_string(path);
+    kv->options = options_new(env_of(env), wanted);
+    kv->tables.left = (wanted->open_files_max > 0 ? wanted->open_files_max : OPEN_FILES_MIN) / 2;
+    kv->synced = leveldb_writeoptions_create();
+    leveldb_writeoptions_set_sync(kv->synced, 1);
+    enum kv_err err = open_and_cut_torn_log(kv, error);
+    if (err != KV_OK) {
+        kv_free(kv);
+        return err;
+    }
+    *out = &kv->kv;
+    return KV_OK;
+}
+
+/* ---- overlays ---- */
+
+static const char *make_overlay_path(struct buf *out, const char *base, const char *suffix)
+{
+    buf_clear(out);
+    buf_printf(out, "%s/overlay%s", base, suffix);
+    buf_append_u8(out, 0);
+    return (const char *)out->data;
+}
+
+/* Creates an empty overlay, which the next opening finds. Until then, LevelDB refuses all writes to
+ * the base. If this fails, the next failed write tries again. */
+static void create_overlay(const struct leveldb_kv *base, struct buf *error)
+{
+    const struct kv_options options = {.create = true};
+    struct buf path = {0};
+    struct kv *overlay;
+    const char *name = make_overlay_path(&path, base->path, "");
+    buf_append_string(error, "; ");
+    if (open_one_database(base->env, name, &options, &overlay, error) == KV_OK) {
+        op_close(overlay);
+        buf_printf(error, "later writes go to %s", name);
+    }
+    buf_free(&path);
+}
+
+/* Syncs the directory of the overlay, as the caller of `open` does for the base. */
+static enum kv_err sync_overlay(struct disk *disk, const char *path, struct buf *error)
+{
+    enum disk_err err = disk->ops->sync_dir(disk, path);
+    if (err == DISK_OK)
+        return KV_OK;
+    buf_printf(error, "%s: cannot sync the directory: %s", path, disk_err_text(err));
+    return err == DISK_FULL ? KV_FULL : KV_IO;
+}
+
+/* LevelDB writes CURRENT last when it creates a database. Any error other than a missing file is
+ * left to the opening. */
+static bool has_overlay(struct disk *disk, const char *base)
+{
+    struct buf path = {0};
+    struct disk_file *file;
+    enum disk_err err =
+        disk->ops->open_cached(disk, make_overlay_path(&path, base, "/CURRENT"), &file);
+    if (err == DISK_OK)
+        file->ops->close(file);
+    buf_free(&path);
+    return err != DISK_ABSENT;
+}
+
+static enum kv_err open_with_overlays(struct kv_env *env, const char *path,
+                                      const struct kv_options *wanted, uint32_t depth,
+                                      struct kv **out, struct buf *error)
+{
+    struct kv *base, *overlay;
+    struct disk *disk = env_of(env)->disk;
+    enum kv_err err = open_one_database(env, path, wanted, &base, error);
+    if (err != KV_OK)
+        return err;
+    kv_of(base)->depth = depth;
+    if (depth > 0)
+        err = sync_overlay(disk, path, error);
+    if (err == KV_OK && depth < OVERLAYS_MAX && has_overlay(disk, path)) {
+        struct buf name = {0};
+        err = open_with_overlays(env, make_overlay_path(&name, path, ""), wanted, depth + 1,
+                                 &overlay, error);
+        buf_free(&name);
+        if (err == KV_OK)
+            base = kv_overlay_new(base, overlay);
+    }
+    if (err == KV_OK)
+        *out = base;
+    else
+        op_close(base);
+    return err;
+}
+
+/* ---- the environment ---- */
+
+static enum kv_err env_open_database(struct kv_env *env, const char *path,
+                                     const struct kv_options *wanted, struct kv **out,
+                                     struct buf *error)
+{
+    return open_with_overlays(env, path, wanted, 0, out, error);
+}
+
+static enum kv_err destroy_one_database(struct kv_env *env, const char *path, struct buf *error)
+{
+    ASSERT(path[0] != 0);
+    const struct kv_options none = {0};
+    leveldb_options_t *options = options_new(env_of(env), &none);
+    char *text = NULL;
+    leveldb_destroy_db(options, path, &text);
+    leveldb_options_destroy(options);
+    return convert_error(text, path, error);
+}
+
+/* Deletes the overlay first, because LevelDB deletes a directory only if it is empty. */
+static enum kv_err env_destroy_database(struct kv_env *env, const char *path, struct buf *error)
+{
+    struct disk *disk = env_of(env)->disk;
+    struct buf overlay = {0}, names = {0};
+    enum kv_err err = KV_OK;
+    if (disk->ops->list_dir(disk, make_overlay_path(&overlay, path, ""), &names) == DISK_OK)
+        err = env_destroy_database(env, (const char *)overlay.data, error);
+    buf_free(&overlay);
+    buf_free(&names);
+    return err == KV_OK ? destroy_one_database(env, path, error) : err;
+}
+
+static const struct kv_env_ops leveldb_env_ops = {
+    .open = env_open_database,
+    .destroy = env_destroy_database,
+};
+
+struct kv_env *kv_leveldb_new(struct disk *disk, size_t cache_size)
+{
+    struct leveldb_env *env = mem_alloc(sizeof(*env));
+    *env = (struct leveldb_env){.env = {.ops = &leveldb_env_ops}, .disk = disk};
+    env->cache = leveldb_cache_create_lru(cache_size);
+    env->bloom = leveldb_filterpolicy_create_bloom(BLOOM_BITS_PER_KEY);
+    return &env->env;
+}
+
+void kv_leveldb_free(struct kv_env *env)
+{
+    if (env == NULL)
+        return;
+    leveldb_cache_destroy(env_of(env)->cache);
+    leveldb_filterpolicy_destroy(env_of(env)->bloom);
+    mem_free(env_of(env));
+}

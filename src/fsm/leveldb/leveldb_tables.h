@@ -1,0 +1,13 @@
+/* Reads the property "leveldb.sstables", LevelDB's list of its tables. Each table has a line like
+ *
+ *    17:2356092['E\x00\x01a' @ 5 : 1 .. 'K\x00b' @ 9 : 1]
+ *
+ * LevelDB does not escape backslashes and quotes, so a key that has them may be read wrongly. The
+ * result is therefore only a hint. */
+#pragma once
+
+#include "base/util/buf.h"
+
+/* Sets `key` to the first key of the next table, and advances *text behind it. Returns false if no
+ * table is left. *text ends with a zero. */
+bool leveldb_tables_next(const char **text, struct buf *key);

@@ -1,0 +1,155 @@
+/* A row buffer does not copy any row. Keys and values stay in the payload of their log entry, which
+ * the WAL and slow followers need anyway, so a row is in memory once. */
+#include "fsm/store/row_buffer.h"
+
+#include "base/util/endian.h"
+#include "base/util/mem.h"
+#include "base/codec/rows.h"
+#include "fsm/store/meta.h"
+#include "base/codec/row_key.h"
+
+enum {
+    ENTRIES_AT_FIRST = 16,
+    ROWS_AT_ONCE = 64,
+    FREED_SIZE_MAX = 4 << 20, /* of the entries that row_buffer_free_some releases */
+};
+
+struct row_buffer *row_buffer_new(void)
+{
+    struct row_buffer *buffer = mem_zero(sizeof(*buffer));
+    buffer->refs = 1;
+    buffer->rows = tree_new();
+    list_init(&buffer->node);
+    return buffer;
+}
+
+static void retain_entry(struct row_buffer *buffer, struct entry *entry)
+{
+    if (buffer->entry_count == buffer->entry_capacity) {
+        size_t capacity =
+            buffer->entry_capacity == 0 ? ENTRIES_AT_FIRST : buffer->entry_capacity * 2;
+        buffer->entries = mem_realloc(buffer->entries, capacity * sizeof(struct entry *));
+        buffer->entry_capacity = capacity;
+    }
+    ASSERT(buffer->entry_count == 0 || buffer->last_index < entry->index);
+    buffer->last_index = entry->index;
+    buffer->entries[buffer->entry_count++] = entry_retain(entry);
+    buffer->payload_size += entry->size;
+}
+
+static void note_new_expiry(struct row_counts *counts, struct bytes row_key)
+{
+    struct row_key key;
+    if (row_key_decode(row_key, &key) &&
+        (counts->expiry_ms == 0 || key.expire_ms < counts->expiry_ms))
+        counts->expiry_ms = key.expire_ms > 0 ? key.expire_ms : 1;
+}
+
+/* In LevelDB, each naming row would be a tombstone, which is written and which scans must skip. */
+static bool is_naming_row(const struct row *row)
+{
+    return row->op == ROW_DELETE && row->key.data[0] == ROW_KIND_KEY &&
+           row->key.size >= ROW_KEY_K_SIZE && row_ksid_is_naming(get_be32(row->key.data + 1));
+}
+
+/* Returns whether the row belongs into the buffer. */
+static bool count_row(struct row_counts *counts, const struct row *row)
+{
+    uint8_t kind = row->key.data[0];
+    if (kind == ROW_KIND_REQUEST || kind == ROW_KIND_CHANGES || kind == ROW_KIND_FINISH ||
+        is_naming_row(row))
+        return false; /* These rows are for the receipts, and for the readers of the log. */
+    counts->rows++;
+    if (kind == ROW_KIND_KEY) {
+        counts->key_rows++;
+    } else if (meta_is_reserved_key(row->key)) {
+        counts->ignored++;
+        return false;
+    } else if (kind == ROW_KIND_SWEEP && row->op != ROW_DELETE) {
+        counts->names_garbage = true;
+    } else if (kind == ROW_KIND_EXPIRY && row->op != ROW_DELETE) {
+        note_new_expiry(counts, row->key);
+    }
+    return true;
+}
+
+void row_buffer_collect_rows(struct tree *tree, const struct entry *entry,
+                             struct row_counts *counts)
+{
+    ASSERT(tree != NULL && counts->rows == 0);
+    struct bytes rest = entry_rows(entry);
+    struct tree_item items[ROWS_AT_ONCE];
+    size_t count = 0;
+    struct row row;
+    enum rows_err err;
+    while ((err = rows_next(&rest, &row)) == ROWS_OK) {
+        if (!count_row(counts, &row))
+            continue;
+        bool deleted = row.op == ROW_DELETE;
+        items[count++] = (struct tree_item){.key = row.key, .value = row.value, .flag = deleted};
+        if (count == ROWS_AT_ONCE) {
+            tree_put_all(tree, items, count);
+            count = 0;
+        }
+    }
+    tree_put_all(tree, items, count);
+    ASSERT(err == ROWS_END); /* entries are verified when they are created or read */
+}
+
+static void add_entry(struct row_buffer *buffer, struct entry *entry,
+                      const struct row_counts *counts)
+{
+    buffer->row_count += counts->rows;
+    buffer->key_row_count += counts->key_rows;
+    buffer->names_garbage |= counts->names_garbage;
+    if (counts->expiry_ms != 0 && counts->expiry_ms < buffer->new_expiry_ms)
+        buffer->new_expiry_ms = counts->expiry_ms;
+    ASSERT(tree_count_max(buffer->rows) <= buffer->row_count);
+    retain_entry(buffer, entry);
+}
+
+struct row_counts row_buffer_add(struct row_buffer *buffer, struct entry *entry)
+{
+    struct row_counts counts = {0};
+    row_buffer_collect_rows(buffer->rows, entry, &counts);
+    add_entry(buffer, entry, &counts);
+    return counts;
+}
+
+void row_buffer_replace_rows(struct row_buffer *buffer, struct tree *rows, struct entry *entry,
+                             const struct row_counts *counts)
+{
+    ASSERT(buffer->refs > 0 && rows != buffer->rows);
+    tree_free(buffer->rows);
+    buffer->rows = rows;
+    add_entry(buffer, entry, counts);
+}
+
+bool row_buffer_free_some(struct row_buffer *buffer, size_t entry_max)
+{
+    ASSERT(buffer->refs == 0 && list_is_empty(&buffer->node));
+    tree_free(buffer->rows);
+    buffer->rows = NULL;
+    for (size_t size = 0; entry_max > 0 && size < FREED_SIZE_MAX && buffer->entry_count > 0;
+         entry_max--) {
+        struct entry *entry = buffer->entries[--buffer->entry_count];
+        buffer->payload_size -= entry->size;
+        size += entry->size;
+        entry_release(entry);
+    }
+    if (buffer->entry_count > 0)
+        return false;
+    ASSERT(buffer->payload_size == 0);
+    mem_free(buffer->entries);
+    mem_free(buffer);
+    return true;
+}
+
+/* Returns the approximate memory in bytes. The index of a buffer that is being freed no longer
+ * exists. */
+size_t row_buffer_memory(const struct row_buffer *buffer)
+{
+    size_t index = buffer->rows == NULL ? 0 : tree_memory(buffer->rows);
+    size_t entries = buffer->entry_count * sizeof(struct entry);
+    return index + entries + buffer->entry_capacity * sizeof(struct entry *) + buffer->payload_size;
+}

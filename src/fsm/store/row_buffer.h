@@ -1,0 +1,61 @@
+/* The row buffer has the rows of applied entries that are not in LevelDB yet. It is an ordered map
+ * whose keys and values point into the log entries, and it holds a reference to each of these
+ * entries. A newer row replaces an older one of the same key.
+ *
+ * Only the event loop thread uses the reference count. Each read in progress holds a reference, so
+ * the rows that it refers to outlive the flush. The event loop fills the buffer; once it is frozen,
+ * any thread may read it. */
+#pragma once
+
+#include "base/util/list.h"
+#include "base/util/tree.h"
+#include "base/codec/entry.h"
+
+struct row_buffer {
+    struct list node; /* in the list of retired buffers */
+    uint32_t refs;
+    struct tree *rows; /* the rows by key; the flag of an item marks a deleted row */
+    struct entry **entries;
+    size_t entry_count;
+    size_t entry_capacity;
+    uint64_t last_index; /* of the newest entry */
+    size_t payload_size; /* payload bytes of the entries */
+    /* Number of rows in the entries. Replaced rows are included, because a restart would read them
+     * as well. */
+    size_t row_count;
+    size_t key_row_count; /* how many of these are K rows */
+    bool names_garbage;   /* the buffer has a new G row, which names rows to sweep */
+    /* The earliest time of the T rows since store_take_new_expiry_ms; at first 0. A flush passes it
+     * on to the next active buffer. */
+    uint64_t new_expiry_ms;
+};
+
+struct row_buffer *row_buffer_new(void); /* returns an empty buffer with one reference */
+
+/* The rows that row_buffer_collect_rows has found in an entry. */
+struct row_counts {
+    size_t rows; /* replaced and ignored rows are included */
+    size_t key_rows;
+    size_t ignored; /* rows whose keys only the store may write (FORMAT.md) */
+    bool names_garbage;
+    uint64_t expiry_ms; /* the earliest time of a new T row; 0: there is none */
+};
+
+/* Adds the rows of an entry of kind ROWS and retains the entry. */
+struct row_counts row_buffer_add(struct row_buffer *buffer, struct entry *entry);
+
+/* row_buffer_add consists of these two steps. Any thread may call the first one, which adds the
+ * rows of the entry to a tree that no other thread uses. The second one, on the event loop,
+ * replaces the tree of the buffer, and retains the entry. The new tree must also contain all rows
+ * of the old one. */
+void row_buffer_collect_rows(struct tree *tree, const struct entry *entry,
+                             struct row_counts *counts);
+void row_buffer_replace_rows(struct row_buffer *buffer, struct tree *rows, struct entry *entry,
+                             const struct row_counts *counts);
+
+/* Releases up to entry_max entries, and not many more than 4 MiB. Returns true, and frees the
+ * buffer, when no entry is left. This spreads the release of a quarter of a million entries over
+ * several turns. REQUIRES: no references are left. */
+bool row_buffer_free_some(struct row_buffer *buffer, size_t entry_max);
+
+size_t row_buffer_memory(const struct row_buffer *buffer);

@@ -1,0 +1,209 @@
+/* The internals of struct store, which only the files of this folder share.
+ *
+ *            store_handle_error             last user is done: job            success
+ *      OPEN ------------> DEAD ------------------------> OPENING ------------------> OPEN
+ *                                                         |   ^
+ *                                       temporary error   |   | job, after a pause
+ *                                                         v   |
+ *                                    FAILED <-permanent- CLOSED
+ *
+ * store_give_up_rows leads from any phase except OPENING to FAILED; kv may still be open then.
+ *
+ * After an error on a full disk, the phase stays DEAD until there is space. Until then, LevelDB can
+ * still be read (store_is_readable). */
+#pragma once
+
+#include "base/util/list.h"
+#include "base/codec/receipts.h"
+#include "fsm/store/export.h"
+#include "fsm/store/generation.h"
+#include "fsm/store/import.h"
+#include "fsm/store/meta.h"
+#include "fsm/store/row_buffer.h"
+#include "fsm/store/sweep.h"
+
+enum store_phase {
+    STORE_PHASE_OPEN,
+    /* An error occurred: no new job may use LevelDB, and it is closed when the running jobs have
+     * ended (L2). */
+    STORE_PHASE_DEAD,
+    STORE_PHASE_OPENING, /* a job is opening LevelDB */
+    STORE_PHASE_CLOSED,  /* opening failed, and a later attempt may succeed */
+    /* Rows are lost (L4): opening failed for good, or store_give_up_rows was called. */
+    STORE_PHASE_FAILED,
+};
+
+/* What the store must not do while an import publishes and adopts new rows (import.h). */
+enum store_hold {
+    STORE_HOLD_NONE,
+    /* No flushes: CURRENT may name the new generation, so the snapshot mark must not rise above the
+     * index of that generation (L3). */
+    STORE_HOLD_FLUSHES,
+    /* No jobs at all: CURRENT names the new generation, and the store switches to it when the last
+     * job that uses the old one has ended. */
+    STORE_HOLD_ALL,
+};
+
+/* The rows of one flush. They stay in memory until LevelDB has them durably, which may take several
+ * attempts. */
+struct store_frozen {
+    struct row_buffer *buffer; /* NULL: nothing is frozen */
+    struct buf edits;          /* deletes and G rows of the sweep, which no log entry contains */
+    size_t edit_count;
+    bool edits_name_garbage;
+    struct buf receipt_rows; /* see receipts_take_changes */
+    struct meta meta;        /* the log position of LevelDB after the flush */
+    size_t values_size;      /* set by the job: the bytes that go to value files */
+};
+
+enum work_kind {
+    WORK_NONE,
+    WORK_OPEN,
+    WORK_WRITE_MEMTABLE,
+    WORK_OPEN_TABLES,
+    WORK_SWEEP,
+    WORK_RECLAIM,
+    WORK_RECLAIM_VALUES,
+};
+
+/* The maintenance job. A store has only one at a time. Until it ends, the event loop must not
+ * change the fields that the job uses. */
+struct work {
+    struct job job;
+    enum work_kind kind;
+    struct store *store; /* a job of kind WORK_OPEN reads only the constant fields */
+    struct kv *kv;
+    enum store_err err;
+    struct buf error;
+    struct meta found; /* result of WORK_OPEN: the M rows that were read */
+    /* For WORK_RECLAIM: the first and the last key of the range. The sweep owns the keys. */
+    struct bytes first;
+    struct bytes last;
+    bool more; /* result of WORK_RECLAIM_VALUES and WORK_OPEN_TABLES: further slices are due */
+};
+
+/* The next entry to be applied, if it is large: a helper thread adds its rows to those of the
+ * active row buffer (large_entry.c). All zero: none. */
+struct store_preparation {
+    struct job job;
+    struct entry *entry;
+    const struct tree *base; /* the rows of the active buffer */
+    struct tree *rows;       /* the result: the rows of the buffer and of the entry */
+    struct row_counts counts;
+    bool is_running;
+};
+
+/* The rows in LevelDB's memory, which LevelDB would have to replay at its next opening. */
+struct memtable_estimate {
+    size_t size;
+    size_t values_size;   /* bytes in value files to which these rows point */
+    size_t busy_size_max; /* store_options.busy_memtable_size_max */
+};
+
+struct store {
+    /* These fields are constant, except that an adopted import replaces generation and path. */
+    struct generation_dir dir; /* the store owns dir.path */
+    char generation[GENERATION_NAME_SIZE];
+    struct buf path; /* "DIR/generation" with a 0 byte */
+    struct kv_options kv_options;
+    struct meta_identity identity;
+
+    enum store_phase phase;
+    /* NULL in CLOSED and OPENING, and in FAILED unless store_give_up_rows was called. */
+    struct kv *kv;
+    uint32_t users;              /* number of jobs that use kv */
+    struct list exports;         /* each export holds a LevelDB snapshot of kv */
+    struct store_import *import; /* the import in progress, or NULL */
+    enum store_hold hold;
+    enum store_err err;
+    struct buf error;    /* why LevelDB is not open; with a 0 byte */
+    uint64_t now_ms;     /* time of the last store_maintenance_begin */
+    uint64_t open_at_ms; /* earliest time of the next attempt to open LevelDB */
+    bool lacks_room;     /* the disk has less space than store_disk_space_needed */
+    bool is_closing;     /* store_prepare_close was called */
+    /* True after the disk lacked space or a job found it full. A compaction of LevelDB may have
+     * failed meanwhile, and only the next write reports that. So a flush is due, even without new
+     * rows. */
+    bool is_doubted;
+    /* Failed reads and failed attempts to open LevelDB since the last successful flush. */
+    uint32_t failures;
+    uint64_t flush_at_ms;    /* earliest time of the next flush */
+    uint32_t flush_failures; /* consecutive failed flushes */
+    struct buf damage;       /* the first damage that a read or LevelDB found; with a 0 byte */
+
+    struct row_buffer *active;
+    struct receipts *receipts; /* of all applied entries */
+    size_t small_rows_max;     /* entries with more rows are prepared */
+    struct store_preparation preparation;
+    struct store_frozen frozen;
+    bool flush_under_way; /* the job of a flush has not ended yet */
+    struct meta applied;  /* the log position of all applied rows, including buffered ones */
+    struct meta flushed;
+    struct list retired; /* released row buffers, which are freed a few entries at a time */
+
+    struct memtable_estimate memtable;
+    bool has_closed_tables; /* LevelDB was opened with rows, and WORK_OPEN_TABLES is due */
+    bool sweep_pending;
+    bool sweep_again; /* new G rows became durable after the current pass had begun */
+    struct sweep sweep;
+    bool values_pending;   /* value files may have dead values */
+    uint64_t values_at_ms; /* earliest time of the next slice that moves values */
+    struct work work;
+    struct store_counters counters;
+};
+
+/* Handles an error of LevelDB: the phase becomes DEAD, and LevelDB will be closed and opened again
+ * (L2). Does nothing if an earlier error has already done this. */
+void store_handle_error(struct store *store, enum store_err err, const struct buf *error);
+
+/* Handles an error of a read. Damage is only recorded, because opening LevelDB again would not
+ * repair it, and all other rows can still be read. After any other error LevelDB is opened
+ * again. */
+void store_handle_read_error(struct store *store, enum store_err err, const struct buf *error);
+void store_handle_flush_error(struct store *store, enum store_err err, const struct buf *error);
+
+/* Returns STORE_DAMAGED and appends the reason to `error` if a row of LevelDB cannot be encoded
+ * (base/codec/rows.h). Sizes from LevelDB are checked, because they come from a disk (L11). */
+enum store_err store_check_row_sizes(struct bytes key, struct bytes value, struct buf *error);
+
+/* A view (view.h) uses an export only to hold its LevelDB snapshot. The first function takes the
+ * snapshot. The second one begins a job, which store_export_finish_read ends. */
+void store_export_take_snapshot(struct store *store, struct store_export *export);
+void store_export_begin_reading(struct store_export *export);
+
+/* Aborts every export that is not reading a chunk, because LevelDB has failed or is about to be
+ * closed. */
+void store_abort_exports(struct store *store, enum store_err err, struct bytes why);
+
+/* Resets the store after an import has replaced store->kv: drops all buffered rows and old errors,
+ * and takes the log position from `meta`. REQUIRES: no job uses the old generation. */
+void store_reset_after_import(struct store *store, const struct meta *meta);
+
+/* Releases a reference to the buffer. After the last release, the entries of the buffer are freed a
+ * few at a time. */
+void store_release_buffer(struct store *store, struct row_buffer *buffer);
+
+/* Adds the rows of the entry to the active row buffer, or uses the result of its preparation. */
+struct row_counts store_add_rows(struct store *store, struct entry *entry);
+/* Forgets the result of a preparation, because the rows were replaced or the store is closed. */
+void store_drop_preparation(struct store *store);
+
+/* Frees up to entry_max entries of retired buffers. */
+void store_free_retired_buffers(struct store *store, size_t entry_max);
+
+/* Opens the generation and reads its M rows. Blocks. */
+MUST_USE enum store_err store_open_generation(const struct store *store, struct kv **out,
+                                              struct meta *meta, struct buf *error);
+
+/* Reads the receipts of a generation into `receipts`, which must be empty. Blocks. */
+MUST_USE enum store_err store_read_receipts(struct kv *kv, const char *path,
+                                            struct receipts *receipts, struct buf *error);
+
+/* To be called when LevelDB has no rows in its memory, or is about to write them to a table. */
+static inline void store_reset_memtable_size(struct store *store)
+{
+    store->memtable.size = store->memtable.values_size = 0;
+}
+
+/* Schedules a sweep, because G rows have become durable. */
+void store_schedule_sweep(struct store *store);

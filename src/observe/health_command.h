@@ -1,6 +1,0 @@
-/* OBSERVE HEALTH: surveys the members, and replies with the findings (FORMAT.md). */
-#pragma once
-
-#include "commands/call.h"
-
-void observe_health_command(struct call *c); /* the context is the struct observe */

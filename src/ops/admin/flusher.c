@@ -1,0 +1,48 @@
+#include "ops/admin/flusher.h"
+
+#include "base/util/mem.h"
+#include "raft/group/agenda.h"
+
+void flusher_init(struct flusher *flusher, const struct cluster_state *cluster)
+{
+    *flusher = (struct flusher){.cluster = cluster,
+                                .marks_wanted = mem_zero(cluster->shard_count * sizeof(uint64_t))};
+}
+
+void flusher_fini(struct flusher *flusher)
+{
+    mem_free(flusher->marks_wanted);
+}
+
+void flusher_flush_shard(struct flusher *flusher, uint32_t shard)
+{
+    flusher->marks_wanted[shard] = shard_applied_index(flusher->cluster->shards[shard]);
+    shard_request_turn(flusher->cluster->shards[shard]);
+}
+
+void flusher_flush_all(struct flusher *flusher)
+{
+    for (uint32_t id = 0; id < flusher->cluster->shard_count; id++)
+        flusher_flush_shard(flusher, id);
+}
+
+bool flusher_needs_flush(struct flusher *flusher, uint32_t shard)
+{
+    uint64_t *wanted = &flusher->marks_wanted[shard];
+    if (*wanted == 0)
+        return false;
+    /* Otherwise the mark could never reach the index, and the shard would flush all the time. */
+    ASSERT(*wanted <= shard_applied_index(flusher->cluster->shards[shard]));
+    if (shard_status(flusher->cluster->shards[shard]).mark >= *wanted)
+        *wanted = 0;
+    return *wanted != 0;
+}
+
+bool flusher_is_active(const struct flusher *flusher)
+{
+    for (uint32_t id = 0; id < flusher->cluster->shard_count; id++) {
+        if (flusher->marks_wanted[id] != 0)
+            return true;
+    }
+    return false;
+}

@@ -1,0 +1,237 @@
+/* Decides for which shards the archive is on, and switches the change stream.
+ *
+ * The records of the readers decide both. But they belong to shard 0, which this node may apply
+ * later than other shards. So the archive of a shard is also on while the records may be outdated:
+ *
+ *   - after a start that has found files, until shard 0 has caught up, and
+ *   - when entries of the shard begin to have C rows, until shard 0 has passed their time.
+ *
+ * Without these rules, this node would compact entries that a reader needs. The reader would get
+ * an error and not wrong data, so the rules need not cover every case. */
+#include "ops/archive/internal.h"
+#include "base/codec/changes.h"
+#include "exec/exec.h"
+#include "exec/catalog/owner.h"
+#include "exec/state/change_stream.h"
+#include "raft/group/agenda.h"
+#include "ops/cut/watermarks.h"
+
+enum {
+    RENEW_MAX_US = 60 * 1000 * 1000,
+    RESUBMIT_US = 500 * 1000,
+    /* The log times of two shards differ by less, unless clock-skew-max is larger. */
+    SKEW_US = 1000 * 1000,
+};
+
+static struct bytes name_of_kind(enum archive_kind kind)
+{
+    return kind == ARCHIVE_FOR_BACKUP ? BYTES_LITERAL("backup") : BYTES_LITERAL("stream");
+}
+
+/* ---- the records ---- */
+
+/* No record is ever deleted, so a deletion only means that the rows of shard 0 are replaced. */
+static void apply_record(void *context, const struct record *record)
+{
+    struct archive *archive = context;
+    for (int kind = 0; kind < ARCHIVE_KIND_COUNT && record->exists; kind++) {
+        if (bytes_equal(buf_bytes(&record->name), name_of_kind((enum archive_kind)kind)))
+            archive->demand.records[kind] = reader_record_parse(buf_bytes(&record->data));
+    }
+    const struct reader_record *stream = &archive->demand.records[ARCHIVE_FOR_STREAM];
+    if (stream->written_us != 0)
+        exec_set_change_stream(archive->options.exec,
+                               (struct change_stream_setting){.version = stream->written_us,
+                                                              .until_us = stream->until_us});
+}
+
+void archive_open_demand(struct archive *archive)
+{
+    record_owner_set_handler(exec_record_owner(archive->options.exec), RECORD_READER,
+                             (struct record_handler){.apply = apply_record, .context = archive});
+    for (uint32_t id = 0; id < archive->options.shard_count; id++)
+        archive->demand.had_files |= archive->shards[id].files.count > 0;
+    archive_observe(archive, archive->options.keep_us);
+}
+
+static uint64_t renewal_interval_us(const struct archive *archive)
+{
+    return archive->keep_us / 8 < RENEW_MAX_US ? archive->keep_us / 8 : RENEW_MAX_US;
+}
+
+/* The last use may be one interval later than the time in the record. */
+static uint64_t lifetime_us(const struct archive *archive)
+{
+    return archive->keep_us + renewal_interval_us(archive);
+}
+
+bool archive_has_reader(const struct archive *archive, enum archive_kind kind)
+{
+    return archive->keep_us != 0 &&
+           archive->options.now->wall_us < archive->demand.records[kind].until_us;
+}
+
+/* ---- using the archive ---- */
+
+const char *archive_refusal(const struct archive *archive)
+{
+    if (archive->options.is_memory_only)
+        return "ERR this command needs the log on disk, and memory-only is yes";
+    return archive->keep_us == 0 ? "ERR this command needs the archive, and archive-keep is 0"
+                                 : NULL;
+}
+
+static void submit_record(struct archive *archive, enum archive_kind kind, bool is_use)
+{
+    struct record_writer *writer = record_owner_writer(exec_record_owner(archive->options.exec));
+    uint64_t now_us = archive->options.now->boot_us, last_us = archive->demand.submitted_us[kind];
+    if ((last_us != 0 && now_us - last_us < RESUBMIT_US) ||
+        record_writer_find(writer, name_of_kind(kind), 0) != NULL)
+        return;
+    archive->demand.submitted_us[kind] = now_us;
+    struct buf argument = {0};
+    record_change_append_reader(&argument, name_of_kind(kind), lifetime_us(archive), is_use);
+    record_write_release(record_writer_submit(writer, RECORD_CHANGE_READER, name_of_kind(kind),
+                                              buf_bytes(&argument), NULL));
+    buf_free(&argument);
+}
+
+/* An entry from before since_us proves nothing: its leader may have turned the stream off since. */
+static bool is_stream_on_everywhere(const struct archive *archive)
+{
+    uint64_t since_us = archive->demand.records[ARCHIVE_FOR_STREAM].since_us;
+    for (uint32_t id = 0; id < archive->options.shard_count; id++) {
+        const struct archive_shard *as = &archive->shards[id];
+        if (as->seen.on_since_us == 0 || shard_watermark_us(as->shard) < since_us)
+            return false;
+    }
+    return true;
+}
+
+bool archive_use(struct archive *archive, enum archive_kind kind)
+{
+    ASSERT(archive_refusal(archive) == NULL);
+    const struct reader_record *record = &archive->demand.records[kind];
+    uint64_t now_us = archive->options.now->wall_us, interval_us = renewal_interval_us(archive);
+    bool is_ready = archive_has_reader(archive, kind);
+    if (is_ready && kind == ARCHIVE_FOR_STREAM && !is_stream_on_everywhere(archive)) {
+        watermarks_request(archive->options.watermarks, UINT64_MAX);
+        is_ready = false;
+    }
+    /* While the stream is not ready, each write of the record also raises the highest watermark.
+     * This is necessary if the log time is ahead of the wall clock. */
+    if (!is_ready || now_us >= record->used_us + interval_us ||
+        now_us + interval_us >= record->until_us)
+        submit_record(archive, kind, true);
+    return is_ready;
+}
+
+/* ---- entries ---- */
+
+bool archive_entry_has_stream(const struct entry *entry)
+{
+    struct bytes changes;
+    return changes_find(entry_rows(entry), &changes);
+}
+
+bool archive_entry_has_changes(const struct entry *entry)
+{
+    struct bytes rows = entry_rows(entry), changes;
+    return changes_find(rows, &changes) ? changes.size > 0 : rows.size > 0;
+}
+
+/* ---- each turn ---- */
+
+/* Applies a lower archive-keep to the records. Only one node does this, because the configuration
+ * files of the nodes may differ. */
+static void shorten_records(struct archive *archive)
+{
+    if (shard_lead_term(archive->shards[0].shard) == 0)
+        return;
+    for (int kind = 0; kind < ARCHIVE_KIND_COUNT; kind++) {
+        const struct reader_record *record = &archive->demand.records[kind];
+        if (record->until_us > archive->options.now->wall_us &&
+            record->until_us > record->used_us + lifetime_us(archive))
+            submit_record(archive, (enum archive_kind)kind, false);
+    }
+}
+
+/* The handler of the records runs somewhat later than their entries are applied. */
+static void update_known_state(struct archive *archive)
+{
+    struct archive_demand *demand = &archive->demand;
+    const struct shard *first = archive->shards[0].shard;
+    if (record_owner_applied_index(exec_record_owner(archive->options.exec)) < demand->next.index)
+        return;
+    demand->known = demand->next;
+    demand->next = (struct archive_records_state){
+        .index = shard_applied_index(first),
+        .watermark_us = shard_watermark_us(first),
+        .has_caught_up = demand->known.has_caught_up || shard_is_readable(first),
+    };
+}
+
+/* Returns whether the shard has applied entries or a snapshot, or has lost its rows, since the last
+ * call. */
+static bool examine_entries(struct archive_shard *as)
+{
+    struct archive_seen *seen = &as->seen;
+    uint64_t applied = shard_applied_index(as->shard);
+    bool had_lost_rows = seen->has_lost_rows;
+    seen->has_lost_rows = shard_has_lost_rows(as->shard);
+    if (applied <= seen->index || seen->has_lost_rows)
+        return seen->has_lost_rows != had_lost_rows;
+    if (seen->index < shard_log_start(as->shard)) {
+        seen->index = shard_log_start(as->shard);
+        seen->on_since_us = 0;
+        seen->changed_us = shard_log_start_time_us(as->shard);
+    }
+    while (seen->index < applied) {
+        const struct entry *entry = shard_applied_entry(as->shard, ++seen->index);
+        if (entry->kind != ENTRY_ROWS)
+            continue;
+        if (!archive_entry_has_stream(entry))
+            seen->on_since_us = 0;
+        else if (seen->on_since_us == 0)
+            seen->on_since_us = entry_stamp_us(entry);
+        if (archive_entry_has_changes(entry))
+            seen->changed_us = entry_stamp_us(entry);
+    }
+    return true;
+}
+
+/* Returns whether the records may lack a reader that other nodes know. */
+static bool may_lack_record(struct archive *archive, const struct archive_shard *as)
+{
+    if (archive->keep_us == 0)
+        return false;
+    if (archive->demand.had_files && !archive->demand.known.has_caught_up)
+        return true;
+    uint64_t needed_us = as->seen.on_since_us + SKEW_US;
+    if (as->seen.on_since_us == 0 || archive->demand.known.watermark_us >= needed_us)
+        return false;
+    watermarks_request(archive->options.watermarks, needed_us);
+    return true;
+}
+
+void archive_observe(struct archive *archive, uint64_t keep_us)
+{
+    archive->keep_us = archive->options.is_memory_only ? 0 : keep_us;
+    update_known_state(archive);
+    shorten_records(archive);
+    bool has_reader = archive_has_reader(archive, ARCHIVE_FOR_BACKUP) ||
+                      archive_has_reader(archive, ARCHIVE_FOR_STREAM);
+    struct agenda *agenda = shard_agenda(archive->shards[0].shard);
+    if (has_reader && !archive->shards[0].is_on)
+        agenda_request_turn_of_all(agenda);
+    AGENDA_FOR_EACH(agenda, id, archive->options.shard_count)
+    {
+        struct archive_shard *as = &archive->shards[id];
+        archive->progress += examine_entries(as);
+        bool is_needed = has_reader || may_lack_record(archive, as);
+        if (is_needed && !as->is_on)
+            archive_turn_on(as);
+        else if (!is_needed && as->is_on)
+            archive_turn_off(as);
+    }
+}

@@ -1,0 +1,400 @@
+#include "ops/backup/backups.h"
+
+#include <inttypes.h>
+
+#include "ops/backup/export.h"
+#include "ops/archive/archive.h"
+#include "base/util/endian.h"
+#include "base/util/mem.h"
+#include "commands/core/call.h"
+#include "commands/core/command_rows.h"
+#include "commands/core/help.h"
+#include "exec/catalog/owner.h"
+#include "raft/membership/slot_setting.h"
+#include "server/access/denials.h"
+#include "server/request/finish.h"
+#include "server/session/session.h"
+#include "fsm/store/meta.h"
+
+#define NO_CUT "TRYAGAIN this connection has no cut; send BACKUP BEGIN"
+
+/* ---- the clients ---- */
+
+static struct backup_client *find_client(struct backups *backups, const struct session *session)
+{
+    for (size_t i = 0; i < BACKUPS_MAX; i++) {
+        struct backup_client *client = &backups->clients[i];
+        if (client->export != NULL && client->session_id == session->id) {
+            client->used_us = backups->cluster->now->boot_us;
+            return client;
+        }
+    }
+    return NULL;
+}
+
+static void drop_client(struct backup_client *client) /* NULL is legal */
+{
+    if (client == NULL || client->export == NULL)
+        return;
+    backup_export_free(client->export);
+    client->export = NULL;
+}
+
+void backups_update(struct backups *backups)
+{
+    for (size_t i = 0; i < BACKUPS_MAX; i++) {
+        struct backup_client *client = &backups->clients[i];
+        if (client->export != NULL &&
+            (session_find(backups->sessions, client->session_id) == NULL ||
+             backups->cluster->now->boot_us - client->used_us > BACKUP_IDLE_MAX_US))
+            drop_client(client);
+    }
+}
+
+void backups_fini(struct backups *backups)
+{
+    for (size_t i = 0; i < BACKUPS_MAX; i++)
+        drop_client(&backups->clients[i]);
+}
+
+/* ---- BACKUP BEGIN and BACKUP READ, which wait ---- */
+
+static void reply_members(struct reply *reply, const struct cluster_state *cluster, bool has_tls)
+{
+    struct members members = cluster_current_members(cluster);
+    struct buf address = {0};
+    reply_array(reply, members.count);
+    for (uint32_t i = 0; i < members.count; i++) {
+        buf_clear(&address);
+        buf_printf(&address, "%s:%u", members.at[i].host,
+                   cluster_client_port(cluster, &members.at[i], has_tls));
+        reply_bulk(reply, buf_bytes(&address));
+    }
+    buf_free(&address);
+}
+
+/* Replies the slot rules for a restore into several shards. One shard has no rules, so this node
+ * names those with which it would create such a cluster. */
+static void reply_slot_rules(struct reply *reply, const struct cluster_state *cluster)
+{
+    const struct config *config = cluster->config;
+    struct slot_rules rules = cluster->identity->slot_rules;
+    struct slot_setting setting;
+    struct buf text = {0};
+    if (cluster->shard_count == 1 &&
+        slot_setting_parse((const char *const *)config->key_groups.items, config->key_groups.count,
+                           config->cluster_enabled, &setting, &text))
+        rules = slot_setting_choose(&setting, 2, cluster->identity->version.used);
+    buf_clear(&text);
+    slot_rules_append(&text, &rules);
+    reply_bulk(reply, buf_bytes(&text));
+    buf_free(&text);
+}
+
+static void reply_cut(struct reply *reply, const struct cluster_state *cluster,
+                      const struct backup_export *export, bool has_tls)
+{
+    reply_map(reply, 8);
+    reply_bulk_string(reply, "cluster");
+    reply_bulk_string(reply, metric_number(cluster->identity->cluster_id).text);
+    reply_bulk_string(reply, "rows");
+    reply_int(reply, meta_format_version(cluster->identity->version.used));
+    reply_bulk_string(reply, "time");
+    reply_int(reply, (int64_t)backup_export_time_us(export));
+    reply_bulk_string(reply, "archive");
+    reply_int(reply, archive_refusal(cluster->archive) == NULL);
+    reply_bulk_string(reply, "indexes");
+    reply_array(reply, cluster->shard_count);
+    for (uint32_t shard = 0; shard < cluster->shard_count; shard++)
+        reply_int(reply, (int64_t)backup_export_last_index(export, shard));
+    reply_bulk_string(reply, "members");
+    reply_members(reply, cluster, has_tls);
+    /* A leader may have used this version already, even if this node does not yet. */
+    reply_bulk_string(reply, "version");
+    reply_int(reply, cluster->identity->version.required);
+    reply_bulk_string(reply, "slots");
+    reply_slot_rules(reply, cluster);
+}
+
+static bool is_wait_over(struct session *session, void *state)
+{
+    struct backup_client *client = find_client(state, session);
+    return client == NULL || backup_export_poll(client->export) != BACKUP_EXPORT_WAITING;
+}
+
+/* An older tool leaves out P and D rows, so its backups would have parts of transactions. */
+static bool may_have_transactions(const struct cluster_state *cluster)
+{
+    return cluster->shard_count > 1 && cluster->identity->version.required >= VERSION_0_4;
+}
+
+static void end_wait(struct session *session, void *state)
+{
+    struct backups *backups = state;
+    struct backup_client *client = find_client(backups, session);
+    struct reply reply = session_begin_reply(session);
+    if (client == NULL) {
+        reply_error(&reply, NO_CUT);
+    } else if (backup_export_error(client->export) != NULL) {
+        reply_error(&reply, "%s", backup_export_error(client->export));
+        if (!backup_export_has_gap(client->export))
+            drop_client(client);
+    } else if (backup_export_has_stream(client->export)) {
+        backup_export_reply_part(client->export, &reply);
+    } else if (!client->keeps_transactions && may_have_transactions(backups->cluster)) {
+        reply_error(&reply, "ERR a cluster with several shards needs quoin-admin 0.4 or later");
+        drop_client(client);
+    } else {
+        reply_cut(&reply, backups->cluster, client->export, session->peer.has_tls);
+    }
+    session_finish_delayed_reply(session);
+}
+
+static const struct wait_kind export_wait = {
+    .name = "backup", .is_over = is_wait_over, .resume = end_wait, .at_stop = WAIT_STOP_CLOSES};
+
+static bool check_option(struct call *c, const char *word)
+{
+    bool is_valid = c->argc == 2 || (c->argc == 3 && call_is_word(c, 2, word));
+    if (!is_valid)
+        call_error_syntax(c);
+    return is_valid;
+}
+
+/* A backup has all keys, so a user with key patterns gets none. */
+static bool check_permission(struct call *c)
+{
+    bool is_permitted = denials_may_read_all_keys(c->session);
+    if (!is_permitted)
+        call_error(c, "NOPERM BACKUP needs the permission to read all keys");
+    return is_permitted;
+}
+
+static void begin_command(struct call *c)
+{
+    struct backups *backups = call_context(c);
+    bool has_rows = c->argc == 2 || !call_is_word(c, 2, "norows");
+    bool keeps_transactions = call_is_word(c, c->argc - 1, "transactions");
+    if (c->argc != 2 + !has_rows + keeps_transactions) {
+        call_error_syntax(c);
+        return;
+    }
+    if (!check_permission(c))
+        return;
+    if (backups->cluster->config->memory_only) {
+        call_error(c, "ERR a backup copies the data on disk, and with memory-only there are none");
+        return;
+    }
+    drop_client(find_client(backups, c->session));
+    backups->sessions = c->session->sessions;
+    for (size_t i = 0; i < BACKUPS_MAX; i++) {
+        if (backups->clients[i].export == NULL) {
+            backups->clients[i] = (struct backup_client){
+                backup_export_new(backups->cluster, has_rows), c->session->id,
+                backups->cluster->now->boot_us, keeps_transactions};
+            session_wait(c->session, &export_wait, backups, WAIT_NO_DEADLINE);
+            return;
+        }
+    }
+    call_error(c, "TRYAGAIN this node serves %d backups already", BACKUPS_MAX);
+}
+
+/* Returns NULL after an error reply. */
+static struct backup_export *find_export(struct call *c)
+{
+    struct backup_client *client = find_client(call_context(c), c->session);
+    if (client == NULL)
+        call_error(c, NO_CUT);
+    return client != NULL && check_permission(c) ? client->export : NULL;
+}
+
+static void read_command(struct call *c)
+{
+    struct backup_export *export = find_export(c);
+    if (export != NULL && !backup_export_has_stream(export))
+        call_error(c, "ERR there is nothing to read; send BACKUP BASE or BACKUP LOG");
+    else if (export != NULL)
+        session_wait(c->session, &export_wait, call_context(c), WAIT_NO_DEADLINE);
+}
+
+/* ---- the other subcommands ---- */
+
+static struct backup_export *find_export_for_stream(struct call *c)
+{
+    struct backup_export *export = find_export(c);
+    if (export == NULL || !backup_export_has_opened_base(export))
+        return export;
+    call_error(c, "ERR the base is the last stream of a cut; send BACKUP BEGIN");
+    return NULL;
+}
+
+static void base_command(struct call *c)
+{
+    struct backup_export *export = find_export_for_stream(c);
+    if (export == NULL)
+        return;
+    if (!backup_export_has_rows(export)) {
+        call_error(c, "ERR the cut was taken with NOROWS");
+        return;
+    }
+    backup_export_open_base(export);
+    reply_ok(&c->reply);
+}
+
+static bool parse_indexes(struct call *c, uint64_t *indexes)
+{
+    for (int i = 2; i < c->argc; i++) {
+        int64_t index;
+        if (!call_parse_int_range(c, i, 1, INT64_MAX, &index, "ERR a log index is at least 1"))
+            return false;
+        indexes[i - 2] = (uint64_t)index;
+    }
+    return true;
+}
+
+static void log_command(struct call *c)
+{
+    uint32_t count = ((const struct backups *)call_context(c))->cluster->shard_count;
+    struct backup_export *export = find_export_for_stream(c);
+    if (export == NULL)
+        return;
+    uint64_t *indexes = mem_alloc(count * sizeof(*indexes));
+    if ((uint32_t)c->argc - 2 != count) {
+        call_error(c, "ERR one index is needed for each of the %" PRIu32 " shards", count);
+    } else if (parse_indexes(c, indexes)) {
+        backup_export_open_log(export, indexes);
+        reply_ok(&c->reply);
+    }
+    mem_free(indexes);
+}
+
+/* Nothing waits for the write: if it fails, INFO shows an older time. */
+static void record_backup(const struct backups *backups, uint64_t time_us)
+{
+    struct record_writer *writer = record_owner_writer(exec_record_owner(backups->cluster->exec));
+    uint8_t argument[sizeof(time_us)];
+    put_le64(argument, time_us);
+    if (record_writer_count(writer, RECORD_CHANGE_BACKUP) < BACKUPS_MAX)
+        record_write_release(record_writer_submit(writer, RECORD_CHANGE_BACKUP, BYTES_LITERAL(""),
+                                                  bytes_of(argument, sizeof(argument)), NULL));
+}
+
+static void end_command(struct call *c)
+{
+    struct backups *backups = call_context(c);
+    struct backup_client *client = find_client(backups, c->session);
+    if (!check_option(c, "stored") || (c->argc == 3 && find_export(c) == NULL))
+        return;
+    if (c->argc == 3)
+        record_backup(backups, backup_export_time_us(client->export));
+    drop_client(client);
+    reply_ok(&c->reply);
+}
+
+static void help_command(struct call *c)
+{
+    static const char *const lines[] = {
+        "BEGIN [NOROWS] [TRANSACTIONS]",
+        "    Take a cut of all shards for this connection, and describe it. With NOROWS, the cut",
+        "    costs less, but allows only LOG. Several shards need TRANSACTIONS, which confirms",
+        "    that the client keeps the rows of transactions.",
+        "LOG <index> [<index> ...]",
+        "    Open the stream of the log entries of each shard, from its index up to the cut.",
+        "BASE",
+        "    Open the stream of all rows of the cut.",
+        "READ",
+        "    Return the next part of the stream, or null at its end.",
+        "END [STORED]",
+        "    Free the cut. With STORED, its time becomes backup_last_time in INFO.",
+        "The program quoin-admin sends these commands.",
+        NULL,
+    };
+    help_reply(c, "BACKUP", lines);
+}
+
+static const struct argument begin_arguments[] = {
+    {.name = "norows", .type = ARG_PURE_TOKEN, .token = "NOROWS", .flags = ARG_OPTIONAL},
+    {.name = "transactions",
+     .type = ARG_PURE_TOKEN,
+     .token = "TRANSACTIONS",
+     .flags = ARG_OPTIONAL},
+    ARGUMENTS_END,
+};
+
+static const struct argument log_arguments[] = {
+    {.name = "index", .type = ARG_INTEGER, .flags = ARG_MULTIPLE},
+    ARGUMENTS_END,
+};
+
+static const struct argument end_arguments[] = {
+    {.name = "stored", .type = ARG_PURE_TOKEN, .token = "STORED", .flags = ARG_OPTIONAL},
+    ARGUMENTS_END,
+};
+
+#define ROW(name_, arity_, function_)                                                              \
+    .name = (name_), .arity = (arity_), .function = (function_), .since = "7.2.0",                 \
+    .group = GROUP_SERVER, .runs = RUN_LOCAL
+#define FLAGS (CMD_ADMIN | CMD_NOSCRIPT | CMD_NO_MULTI)
+
+static const struct command subcommands[] = {
+    {ROW("base", 2, base_command), .flags = FLAGS, .complexity = "O(1)",
+     .summary = "Opens the stream of all rows of the cut."},
+    {ROW("begin", -2, begin_command), .arguments = begin_arguments, .flags = FLAGS,
+     .complexity = "O(N) where N is the number of shards",
+     .summary = "Takes a cut of all shards for a backup."},
+    {ROW("end", -2, end_command), .flags = FLAGS, .arguments = end_arguments, .complexity = "O(1)",
+     .summary = "Frees the cut of a backup."},
+    {ROW("help", 2, help_command), .flags = CMD_LOADING | CMD_STALE, .complexity = "O(1)",
+     .summary = "Explains the subcommands."},
+    {ROW("log", -3, log_command), .flags = FLAGS, .arguments = log_arguments,
+     .complexity = "O(N) where N is the number of shards",
+     .summary = "Opens the stream of the log entries up to the cut."},
+    {ROW("read", 2, read_command), .flags = FLAGS,
+     .complexity = "O(1); a part has at most two megabytes",
+     .summary = "Returns the next part of the stream of a backup."},
+    {0},
+};
+
+const struct command backup_commands[] = {
+    {ROW("backup", -2, NULL), .traits = TRAIT_REVEALS, .subcommands = subcommands,
+     .complexity = "Depends on subcommand.",
+     .summary = "A container for the commands that copy the cluster for a backup."},
+    {0},
+};
+
+/* ---- the time of the last backup ---- */
+
+struct backup_values {
+    uint64_t last_time_s, count;
+};
+
+static const struct metric rows[] = {
+    {"backup_last_time", METRIC_GAUGE, UNIT_SECONDS, METRIC_AT(struct backup_values, last_time_s),
+     "The Unix time up to which the newest backup of the cluster reaches; 0: there is none."},
+    {"backups_in_progress", METRIC_GAUGE, UNIT_COUNT, METRIC_AT(struct backup_values, count),
+     "Connections that are copying a backup from this node."},
+    {0},
+};
+
+static void collect(void *context, struct metric_output *out)
+{
+    const struct backups *backups = context;
+    struct backup_values values = {0};
+    struct bytes data;
+    if (records_find_applied(exec_records(backups->cluster->exec), RECORD_BACKUP, BYTES_LITERAL(""),
+                             &data) &&
+        data.size == sizeof(uint64_t))
+        values.last_time_s = get_le64(data.data) / 1000000;
+    for (size_t i = 0; i < BACKUPS_MAX; i++)
+        values.count += backups->clients[i].export != NULL;
+    metrics_put(out, &values);
+}
+
+void backups_init(struct backups *backups, const struct cluster_state *cluster,
+                  struct metrics *metrics)
+{
+    static const struct metric_table table = {
+        .section = SECTION_PERSISTENCE, .rows = rows, .collect = collect};
+    *backups = (struct backups){.cluster = cluster};
+    metrics_add(metrics, &table, backups);
+}

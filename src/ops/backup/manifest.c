@@ -1,0 +1,244 @@
+#include "ops/backup/manifest.h"
+
+#include <errno.h>
+#include <inttypes.h>
+
+#include "base/util/hash.h"
+#include "base/util/mem.h"
+#include "base/util/number.h"
+#include "base/util/version.h"
+#include "base/os/path.h"
+
+/* A cluster below version 0.3 gets the first format, which older programs can restore. The last
+ * format is written only if there are slot rules. */
+enum { FORMAT_OF_0_1 = 1, FORMAT_OF_0_3 = 2, VERSION = 3 };
+
+/* The text that is not parsed yet. After the first mistake, nothing more is read. */
+struct parser {
+    struct bytes rest;
+    bool has_failed;
+};
+
+static bool continues_with(const struct parser *parser, const char *text)
+{
+    return !parser->has_failed && bytes_start_with(parser->rest, bytes_of_string(text));
+}
+
+static void skip(struct parser *parser, size_t size)
+{
+    parser->rest = bytes_of(parser->rest.data + size, parser->rest.size - size);
+}
+
+/* Reads the text `before`, and the decimal number after it. */
+static uint64_t read_number(struct parser *parser, const char *before)
+{
+    uint64_t number = 0;
+    size_t size = 0;
+    parser->has_failed = !continues_with(parser, before);
+    if (parser->has_failed)
+        return 0;
+    skip(parser, strlen(before));
+    while (size < parser->rest.size && parser->rest.data[size] >= '0' &&
+           parser->rest.data[size] <= '9')
+        size++;
+    parser->has_failed = !number_parse_u64(bytes_of(parser->rest.data, size), &number);
+    skip(parser, size);
+    return number;
+}
+
+static bool parse_slot_rules(struct parser *parser, struct slot_rules *rules)
+{
+    if (!continues_with(parser, "\nslots "))
+        return false;
+    skip(parser, strlen("\nslots "));
+    struct bytes text = bytes_of(parser->rest.data, 0);
+    while (text.size < parser->rest.size && text.data[text.size] != '\n')
+        text.size++;
+    skip(parser, text.size);
+    return slot_rules_decode(text, rules);
+}
+
+static bool parse_chain(struct parser *parser, struct backup_manifest *manifest)
+{
+    struct backup_chain chain;
+    size_t count = manifest->chain_count;
+    chain.number = read_number(parser, "\nchain ");
+    chain.from_us = read_number(parser, " from ");
+    chain.until_us = read_number(parser, " until ");
+    chain.base_file_count = read_number(parser, " base-files ");
+    chain.file_count = read_number(parser, " files ");
+    chain.size = read_number(parser, " size ");
+    chain.sum = read_number(parser, " sum ");
+    if (parser->has_failed || count == BACKUP_CHAINS_MAX || chain.number > BACKUP_NUMBER_MAX ||
+        chain.number <= (count == 0 ? 0 : manifest->chains[count - 1].number) ||
+        chain.from_us == 0 || chain.from_us > chain.until_us || chain.until_us > INT64_MAX ||
+        chain.base_file_count > chain.file_count || chain.file_count > BACKUP_NUMBER_MAX)
+        return false;
+    backup_manifest_add_chain(manifest, &chain);
+    return true;
+}
+
+static bool parse_body(struct parser *parser, uint64_t format, struct backup_manifest *manifest)
+{
+    manifest->cluster_id = read_number(parser, "\ncluster ");
+    manifest->row_version = read_number(parser, "\nrows ");
+    if (format > FORMAT_OF_0_1) {
+        manifest->cluster_version = read_number(parser, "\nversion ");
+        if (manifest->cluster_version < VERSION_0_3)
+            return false;
+    }
+    if (format > FORMAT_OF_0_3 && !parse_slot_rules(parser, &manifest->slot_rules))
+        return false;
+    while (continues_with(parser, "\nshard ") && manifest->shard_count < BACKUP_SHARDS_MAX) {
+        struct backup_position *position = &manifest->positions[manifest->shard_count];
+        if (read_number(parser, "\nshard ") != manifest->shard_count++)
+            return false;
+        position->index = read_number(parser, " index ");
+        position->term = read_number(parser, " term ");
+        position->stamp_us = read_number(parser, " stamp ");
+    }
+    while (continues_with(parser, "\nchain "))
+        if (!parse_chain(parser, manifest))
+            return false;
+    return !parser->has_failed && bytes_equal(parser->rest, BYTES_LITERAL("\n")) &&
+           manifest->shard_count > 0;
+}
+
+/* Removes the last line from *text, and returns whether it has the checksum of the other lines. */
+static bool remove_valid_sum(struct bytes *text)
+{
+    if (text->size == 0)
+        return false;
+    size_t size = text->size - 1;
+    while (size > 0 && text->data[size - 1] != '\n')
+        size--;
+    struct parser last = {.rest = bytes_of(text->data + size, text->size - size)};
+    text->size = size;
+    return read_number(&last, "sum ") == hash_bytes(*text, 0) && !last.has_failed &&
+           bytes_equal(last.rest, BYTES_LITERAL("\n"));
+}
+
+static enum backup_err parse(struct bytes text, const char *path, struct backup_manifest *out,
+                             struct buf *error)
+{
+    if (!remove_valid_sum(&text)) {
+        buf_printf(error, "%s: wrong checksum", path);
+        return BACKUP_DAMAGED;
+    }
+    struct parser parser = {.rest = text};
+    uint64_t version = read_number(&parser, "quoin-backup ");
+    if (version > VERSION) {
+        buf_printf(error, "%s: format version %" PRIu64 " needs a newer program", path, version);
+        return BACKUP_NEWER;
+    }
+    if (version >= FORMAT_OF_0_1 && parse_body(&parser, version, out))
+        return BACKUP_OK;
+    buf_printf(error, "%s: invalid content near byte %zu", path, text.size - parser.rest.size);
+    return BACKUP_DAMAGED;
+}
+
+enum backup_err backup_manifest_read(struct disk *disk, const char *dir,
+                                     struct backup_manifest *out, struct buf *error)
+{
+    struct buf path_text = {0}, text = {0};
+    const char *path = path_join(&path_text, dir, "MANIFEST");
+    *out = (struct backup_manifest){0};
+    enum disk_err read = disk_read_file(disk, path, &text);
+    enum backup_err err = read == DISK_ABSENT ? BACKUP_ABSENT : BACKUP_DISK;
+    if (read == DISK_OK)
+        err = parse(buf_bytes(&text), path, out, error);
+    else
+        buf_printf(error, "%s: %s", path, read == DISK_ABSENT ? "missing" : strerror(errno));
+    if (err != BACKUP_OK)
+        backup_manifest_fini(out);
+    buf_free(&text);
+    buf_free(&path_text);
+    return err;
+}
+
+static void append_text(struct buf *text, const struct backup_manifest *manifest)
+{
+    bool has_version = manifest->cluster_version >= VERSION_0_3;
+    bool has_rules = has_version && slot_rules_exist(&manifest->slot_rules);
+    buf_printf(text, "quoin-backup %d\ncluster %" PRIu64 "\nrows %" PRIu64 "\n",
+               has_rules     ? VERSION
+               : has_version ? FORMAT_OF_0_3
+                             : FORMAT_OF_0_1,
+               manifest->cluster_id, manifest->row_version);
+    if (has_version)
+        buf_printf(text, "version %" PRIu64 "\n", manifest->cluster_version);
+    if (has_rules) {
+        buf_append_string(text, "slots ");
+        slot_rules_append(text, &manifest->slot_rules);
+        buf_append_string(text, "\n");
+    }
+    for (uint64_t shard = 0; shard < manifest->shard_count; shard++) {
+        const struct backup_position *position = &manifest->positions[shard];
+        buf_printf(text, "shard %" PRIu64 " index %" PRIu64 " term %" PRIu64 " stamp %" PRIu64 "\n",
+                   shard, position->index, position->term, position->stamp_us);
+    }
+    for (size_t i = 0; i < manifest->chain_count; i++) {
+        const struct backup_chain *chain = &manifest->chains[i];
+        buf_printf(text,
+                   "chain %" PRIu64 " from %" PRIu64 " until %" PRIu64 " base-files %" PRIu64
+                   " files %" PRIu64 " size %" PRIu64 " sum %" PRIu64 "\n",
+                   chain->number, chain->from_us, chain->until_us, chain->base_file_count,
+                   chain->file_count, chain->size, chain->sum);
+    }
+    buf_printf(text, "sum %" PRIu64 "\n", hash_bytes(buf_bytes(text), 0));
+}
+
+enum backup_err backup_manifest_write(struct disk *disk, const char *dir,
+                                      const struct backup_manifest *manifest, struct buf *error)
+{
+    ASSERT(manifest->shard_count > 0 && manifest->shard_count <= BACKUP_SHARDS_MAX);
+    struct buf path_text = {0}, text = {0};
+    const char *path = path_join(&path_text, dir, "MANIFEST");
+    append_text(&text, manifest);
+    enum disk_err err = disk_replace_file(disk, dir, path, buf_bytes(&text));
+    if (err != DISK_OK)
+        buf_printf(error, "%s: %s", path, strerror(errno));
+    buf_free(&text);
+    buf_free(&path_text);
+    return err == DISK_OK ? BACKUP_OK : BACKUP_DISK;
+}
+
+void backup_manifest_fini(struct backup_manifest *manifest)
+{
+    mem_free(manifest->chains);
+    *manifest = (struct backup_manifest){0};
+}
+
+void backup_manifest_add_chain(struct backup_manifest *manifest, const struct backup_chain *chain)
+{
+    size_t count = manifest->chain_count++;
+    ASSERT(count < BACKUP_CHAINS_MAX);
+    ASSERT(count == 0 || manifest->chains[count - 1].number < chain->number);
+    manifest->chains = mem_realloc(manifest->chains, (count + 1) * sizeof(*chain));
+    manifest->chains[count] = *chain;
+}
+
+size_t backup_manifest_drop_chains_before(struct backup_manifest *manifest, uint64_t time_us)
+{
+    size_t count = 0;
+    while (count + 1 < manifest->chain_count && manifest->chains[count + 1].from_us <= time_us)
+        count++;
+    manifest->chain_count -= count;
+    if (count > 0)
+        memmove(manifest->chains, manifest->chains + count,
+                manifest->chain_count * sizeof(*manifest->chains));
+    return count;
+}
+
+const struct backup_chain *backup_manifest_find_chain(const struct backup_manifest *manifest,
+                                                      uint64_t time_us,
+                                                      const struct backup_chain *before)
+{
+    size_t count = before == NULL ? manifest->chain_count : (size_t)(before - manifest->chains);
+    for (size_t i = count; i > 0; i--) {
+        const struct backup_chain *chain = &manifest->chains[i - 1];
+        if (chain->from_us <= time_us && time_us <= chain->until_us)
+            return chain;
+    }
+    return NULL;
+}

@@ -1,0 +1,76 @@
+/* The file MANIFEST of a backup (FORMAT.md). A file belongs to the backup only if the manifest
+ * counts it, so replacing the manifest is the one step that commits new files. */
+#pragma once
+
+#include "base/util/assert.h"
+#include "base/codec/slot_rules.h"
+#include "base/os/disk.h"
+
+enum {
+    BACKUP_SHARDS_MAX = 1024,
+    BACKUP_CHAINS_MAX = 10000,
+    BACKUP_NUMBER_MAX = 99999999, /* of a chain or a file; their names have eight digits */
+};
+
+/* Plain data: one base, and the log that follows it. Times are those of the log, in microseconds
+ * since 1970. */
+struct backup_chain {
+    uint64_t number;
+    uint64_t from_us;         /* The base is the state at this time. */
+    uint64_t until_us;        /* The files contain all changes up to this time. */
+    uint64_t base_file_count; /* the first files, which contain the base */
+    uint64_t file_count;
+    uint64_t size; /* of all files, in bytes */
+    uint64_t sum;  /* the checksum of the last file; 0: there is no file */
+};
+
+/* Plain data: the last log entry of a shard that the newest chain contains. The term and the stamp
+ * show whether the cluster still has the same entry at this index. */
+struct backup_position {
+    uint64_t index;
+    uint64_t term;     /* 0: unknown, so the chain cannot be continued */
+    uint64_t stamp_us; /* 0: the entry has no time */
+};
+
+/* Plain data. A zeroed struct is the manifest of a directory without a backup. */
+struct backup_manifest {
+    uint64_t cluster_id;
+    uint64_t shard_count;
+    uint64_t row_version; /* the highest version of fsm/store/FORMAT.md that a row may have */
+    /* The highest version of the cluster (base/util/version.h). One below 0.3 is read back as 0. */
+    uint64_t cluster_version;
+    struct slot_rules slot_rules; /* for a restore into several shards */
+    struct backup_position positions[BACKUP_SHARDS_MAX];
+    struct backup_chain *chains; /* oldest first; freed by backup_manifest_fini */
+    size_t chain_count;
+};
+
+enum backup_err {
+    BACKUP_OK = 0,
+    BACKUP_ABSENT,  /* There is no manifest. */
+    BACKUP_NEWER,   /* A newer program has written the backup. */
+    BACKUP_DAMAGED, /* A file is missing, or has a wrong content. */
+    BACKUP_DISK,    /* A file cannot be read or written. */
+};
+
+/* All functions of this folder that return an error append one line to `error`, which names the
+ * file. After an error of backup_manifest_read, *out is zeroed. */
+MUST_USE enum backup_err backup_manifest_read(struct disk *disk, const char *dir,
+                                              struct backup_manifest *out, struct buf *error);
+/* REQUIRES: the manifest has a shard, and the files that it counts are durable. */
+MUST_USE enum backup_err backup_manifest_write(struct disk *disk, const char *dir,
+                                               const struct backup_manifest *manifest,
+                                               struct buf *error);
+void backup_manifest_fini(struct backup_manifest *manifest);
+
+/* Copies the chain to the end. REQUIRES: fewer than BACKUP_CHAINS_MAX, all with lower numbers. */
+void backup_manifest_add_chain(struct backup_manifest *manifest, const struct backup_chain *chain);
+
+/* Removes the oldest chains that no restore to time_us or later needs, and returns their number. */
+size_t backup_manifest_drop_chains_before(struct backup_manifest *manifest, uint64_t time_us);
+
+/* Returns the newest chain that covers the time and is older than `before`, or NULL. before NULL:
+ * any chain. */
+const struct backup_chain *backup_manifest_find_chain(const struct backup_manifest *manifest,
+                                                      uint64_t time_us,
+                                                      const struct backup_chain *before);

@@ -1,0 +1,124 @@
+#include "ops/backup/restore.h"
+
+#include "base/util/endian.h"
+#include "base/codec/upstream.h"
+#include "ops/dataset/dataset.h"
+
+/* A kind that is not listed describes what the old cluster was doing: a pause, the readers of its
+ * archive, its last backup, or the master that it followed. A restored cluster that followed this
+ * master would lose the restored data with its first full synchronization. */
+static bool is_inherited(enum record_kind kind)
+{
+    return kind == RECORD_USER || kind == RECORD_LIBRARY || kind == RECORD_SCRIPT ||
+           kind == RECORD_SETTING || kind == RECORD_ACCESS_KEY;
+}
+
+/* The record of a script has the log index at which it was stored, and the script of EVAL with the
+ * lowest index is deleted first (fsm/store/FORMAT.md). The new log begins at index 1 again. With
+ * their old indexes, the restored scripts would displace all new ones. */
+static void reset_script_index(struct buf *data)
+{
+    enum { INDEX_OFFSET = 1 };
+    if (data->size >= INDEX_OFFSET + sizeof(uint64_t))
+        put_le64(data->data + INDEX_OFFSET, 1);
+}
+
+static bool copy_records(const struct backup_restore *restore, struct dataset *walk)
+{
+    struct dataset_record record;
+    struct buf data = {0};
+    enum row_step step;
+    while ((step = dataset_next_record(walk, &record)) == ROW_STEP_ROW) {
+        if (!is_inherited(record.kind))
+            continue;
+        buf_clear(&data);
+        buf_append(&data, record.data);
+        if (record.kind == RECORD_SCRIPT)
+            reset_script_index(&data);
+        if (!builder_add_record(restore->builder, (uint8_t)record.kind, record.name,
+                                buf_bytes(&data)))
+            break;
+    }
+    buf_free(&data);
+    return step == ROW_STEP_END;
+}
+
+static bool add_key(const struct backup_restore *restore, int database,
+                    const struct dataset_key *key)
+{
+    struct builder *builder = restore->builder;
+    /* With other slots, the request of a token may belong to any shard. */
+    if (database == DATASET_TOKENS && restore->changes_slots)
+        return builder_add_token(builder, 0, 1, key->name, key->row_value);
+    if (database == DATASET_TOKENS)
+        return builder_add_token(builder, key->shard, restore->shard_count, key->name,
+                                 key->row_value);
+    if (database == DATASET_QUEUES)
+        return builder_add_queue_key(builder, key->name, key->row_value);
+    return builder_add_key(builder, database, key->name, key->row_value);
+}
+
+static bool copy_key(const struct backup_restore *restore, struct dataset *walk, int database,
+                     const struct dataset_key *key, uint64_t *size)
+{
+    struct builder *builder = restore->builder;
+    if (!add_key(restore, database, key))
+        return false;
+    struct bytes element, value;
+    enum row_step step;
+    *size += key->name.size + key->row_value.size;
+    while ((step = dataset_next_element(walk, &element, &value)) == ROW_STEP_ROW) {
+        if (!builder_add_element(builder, element, value))
+            return false;
+        *size += element.size + value.size;
+    }
+    return step == ROW_STEP_END;
+}
+
+static bool copy_keys(const struct backup_restore *restore, struct dataset *walk)
+{
+    uint64_t size = 0;
+    for (int database = 0; database < DATASET_KEYSPACES; database++) {
+        struct dataset_key key;
+        enum row_step step;
+        dataset_begin_database(walk, database);
+        while ((step = dataset_next_key(walk, &key)) == ROW_STEP_ROW) {
+            if (!copy_key(restore, walk, database, &key, &size))
+                return false;
+            if (restore->report_progress != NULL)
+                restore->report_progress(restore->context, size);
+        }
+        if (step != ROW_STEP_END)
+            return false;
+    }
+    return true;
+}
+
+bool backup_restore_finds_incomplete_import(struct row_source *const *sources, uint32_t shard_count)
+{
+    bool is_incomplete = false;
+    struct dataset *walk = dataset_new(sources, shard_count, 0);
+    for (uint32_t shard = 0; shard < shard_count; shard++) {
+        struct dataset_record record;
+        struct upstream_position position;
+        dataset_begin_records(walk, shard);
+        while (dataset_next_record(walk, &record) == ROW_STEP_ROW)
+            is_incomplete |= record.kind == RECORD_UPSTREAM_POSITION &&
+                             upstream_position_parse(record.data, &position) &&
+                             upstream_is_incomplete(position.mode);
+    }
+    dataset_free(walk);
+    return is_incomplete;
+}
+
+bool backup_restore_copy(const struct backup_restore *restore, struct buf *error)
+{
+    struct dataset *walk =
+        dataset_new(restore->sources, restore->shard_count, (int64_t)(restore->time_us / 1000));
+    bool is_done = copy_records(restore, walk) && copy_keys(restore, walk);
+    if (!is_done)
+        buf_append_string(error, dataset_error(walk) != NULL ? dataset_error(walk)
+                                                             : builder_error(restore->builder));
+    dataset_free(walk);
+    return is_done;
+}

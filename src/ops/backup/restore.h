@@ -1,0 +1,26 @@
+/* Copies the data of a backup to a new data directory, and decides what a restored cluster
+ * inherits: keys, tokens of ONCE, users, function libraries, scripts and settings. */
+#pragma once
+
+#include "ops/bulkload/builder.h"
+#include "base/codec/row_source.h"
+
+struct backup_restore {
+    struct row_source *const *sources; /* one for each shard of the backup */
+    uint32_t shard_count;
+    uint64_t time_us; /* of the sources; keys that have expired at this time are left out */
+    struct builder *builder;
+    bool changes_slots; /* The builder has other slot rules than the sources. */
+    /* Optional. Called after each key, with the bytes that were copied so far. */
+    void (*report_progress)(void *context, uint64_t done_size);
+    void *context;
+};
+
+/* Returns whether a shard was in the middle of an import from Redis, so that it has only a part of
+ * the keys. Such a state must not be restored, because it would look complete. Blocks. */
+bool backup_restore_finds_incomplete_import(struct row_source *const *sources,
+                                            uint32_t shard_count);
+
+/* Adds everything to the builder, but does not finish it. Blocks. On false, appends one line to
+ * `error`. */
+MUST_USE bool backup_restore_copy(const struct backup_restore *restore, struct buf *error);

@@ -1,0 +1,144 @@
+#include "ops/backup/writer.h"
+
+#include <errno.h>
+#include <inttypes.h>
+
+#include "base/codec/row_key.h"
+#include "data/keyspace/records.h"
+
+void backup_writer_init(struct backup_writer *writer, struct disk *disk, const char *dir,
+                        struct backup_manifest *manifest)
+{
+    *writer = (struct backup_writer){.disk = disk, .dir = dir, .manifest = manifest};
+}
+
+void backup_writer_fini(struct backup_writer *writer)
+{
+    buf_free(&writer->content);
+    buf_free(&writer->rows);
+}
+
+enum backup_err backup_writer_begin_chain(struct backup_writer *writer, uint64_t from_us,
+                                          struct buf *error)
+{
+    size_t count = writer->manifest->chain_count;
+    uint64_t number = count == 0 ? 1 : writer->manifest->chains[count - 1].number + 1;
+    if (count == BACKUP_CHAINS_MAX || number > BACKUP_NUMBER_MAX) {
+        buf_printf(error, "%s: too many bases; delete old ones, or use another directory",
+                   writer->dir);
+        return BACKUP_DISK;
+    }
+    writer->chain = (struct backup_chain){.number = number, .from_us = from_us};
+    writer->is_new_chain = true;
+    buf_clear(&writer->content);
+    struct buf path_text = {0};
+    const char *path = backup_chain_path(&path_text, writer->dir, number);
+    enum disk_err err = disk_make_dir(writer->disk, path);
+    if (err != DISK_OK)
+        buf_printf(error, "%s: %s", path, strerror(errno));
+    buf_free(&path_text);
+    return err == DISK_OK ? BACKUP_OK : BACKUP_DISK;
+}
+
+void backup_writer_continue_chain(struct backup_writer *writer)
+{
+    ASSERT(writer->manifest->chain_count > 0);
+    writer->chain = writer->manifest->chains[writer->manifest->chain_count - 1];
+    writer->is_new_chain = false;
+    buf_clear(&writer->content);
+}
+
+static enum backup_err write_file(struct backup_writer *writer, struct buf *error)
+{
+    struct backup_chain *chain = &writer->chain;
+    struct backup_file_id id = {writer->manifest->cluster_id, chain->number, chain->file_count + 1};
+    struct backup_file_facts facts = {.previous_sum = chain->sum, .until_us = chain->until_us};
+    if (id.number > BACKUP_NUMBER_MAX || writer->content.size > BACKUP_CONTENT_SIZE_MAX) {
+        buf_printf(error, "%s: too many files, or a log entry that is too large", writer->dir);
+        return BACKUP_DISK;
+    }
+    enum backup_err err = backup_file_write(writer->disk, writer->dir, &id,
+                                            buf_bytes(&writer->content), &facts, error);
+    if (err != BACKUP_OK)
+        return err;
+    chain->file_count++;
+    chain->size += facts.size;
+    chain->sum = facts.sum;
+    buf_clear(&writer->content);
+    return BACKUP_OK;
+}
+
+/* A restore makes new T rows, and does not read the rows that only the log has. The records that a
+ * backup itself changes are left out, or each backup of an idle cluster would write a file. */
+static bool is_needed(struct bytes key)
+{
+    if (records_is_key_of_kind(key, RECORD_READER) || records_is_key_of_kind(key, RECORD_BACKUP))
+        return false;
+    uint8_t first = key.size == 0 ? 0 : key.data[0];
+    return first == ROW_KIND_KEY || first == ROW_KIND_ELEMENT || first == ROW_KIND_META ||
+           first == ROW_KIND_KEYSPACE || first == ROW_KIND_SWEEP || first == ROW_KIND_PREPARED ||
+           first == ROW_KIND_DECISION;
+}
+
+static bool copy_needed_rows(struct bytes rows, struct buf *out)
+{
+    struct row row;
+    struct row_key key;
+    enum rows_err err;
+    buf_clear(out);
+    while ((err = rows_next(&rows, &row)) == ROWS_OK) {
+        if (!is_needed(row.key))
+            continue;
+        if (!row_key_decode(row.key, &key))
+            return false;
+        rows_append(out, row.op, row.key, row.value);
+    }
+    return err == ROWS_END;
+}
+
+enum backup_err backup_writer_add(struct backup_writer *writer,
+                                  const struct backup_section *section, struct buf *error)
+{
+    ASSERT(section->shard < writer->manifest->shard_count);
+    if (!copy_needed_rows(section->rows, &writer->rows)) {
+        buf_printf(error, "%s: not changed, because shard %" PRIu32 " has an invalid row",
+                   writer->dir, section->shard);
+        return BACKUP_DAMAGED;
+    }
+    struct backup_section kept = {section->shard, section->stamp_us, buf_bytes(&writer->rows)};
+    if (kept.rows.size > 0)
+        backup_section_append(&writer->content, &kept);
+    return writer->content.size < BACKUP_CONTENT_SIZE ? BACKUP_OK : write_file(writer, error);
+}
+
+/* The copy takes the place of the manifest only when it is durable. */
+static void copy_with_chain(const struct backup_writer *writer, struct backup_manifest *copy)
+{
+    const struct backup_manifest *old = writer->manifest;
+    *copy = *old;
+    copy->chains = NULL;
+    copy->chain_count = 0;
+    for (size_t i = 0; i < old->chain_count - !writer->is_new_chain; i++)
+        backup_manifest_add_chain(copy, &old->chains[i]);
+    backup_manifest_add_chain(copy, &writer->chain);
+}
+
+enum backup_err backup_writer_commit(struct backup_writer *writer, uint64_t until_us,
+                                     const struct backup_position *positions, struct buf *error)
+{
+    ASSERT(until_us >= writer->chain.from_us);
+    writer->chain.until_us = until_us;
+    enum backup_err err = writer->content.size == 0 ? BACKUP_OK : write_file(writer, error);
+    if (err != BACKUP_OK)
+        return err;
+    if (writer->is_new_chain)
+        writer->chain.base_file_count = writer->chain.file_count;
+    struct backup_manifest next;
+    copy_with_chain(writer, &next);
+    memcpy(next.positions, positions, next.shard_count * sizeof(*positions));
+    err = backup_manifest_write(writer->disk, writer->dir, &next, error);
+    backup_manifest_fini(err == BACKUP_OK ? writer->manifest : &next);
+    if (err == BACKUP_OK)
+        *writer->manifest = next;
+    return err;
+}

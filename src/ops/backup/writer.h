@@ -1,0 +1,43 @@
+/* Appends sections to a chain, and commits them with the manifest.
+ *
+ *   backup_writer_begin_chain, _add (rows of the base), _commit      a new chain
+ *   backup_writer_continue_chain, _add (log entries), _commit        more log for the newest chain
+ *
+ * Until backup_writer_commit has succeeded, the manifest and all files that it counts are
+ * unchanged, so the caller may begin again at any time. After BACKUP_DISK it must not: the new
+ * manifest may be on the disk, and has to be read again first. */
+#pragma once
+
+#include "ops/backup/file.h"
+
+struct backup_writer {
+    struct disk *disk;
+    const char *dir;
+    struct backup_manifest *manifest;
+    struct backup_chain chain; /* with the files that are not committed yet */
+    bool is_new_chain;
+    struct buf content; /* the sections of the next file */
+    struct buf rows;    /* scratch */
+};
+
+/* Borrows all arguments. The caller holds the lock of the directory, and has set the cluster and
+ * the number of shards in the manifest. */
+void backup_writer_init(struct backup_writer *writer, struct disk *disk, const char *dir,
+                        struct backup_manifest *manifest);
+void backup_writer_fini(struct backup_writer *writer);
+
+/* Both discard what is not committed. REQUIRES for backup_writer_continue_chain: a chain exists. */
+MUST_USE enum backup_err backup_writer_begin_chain(struct backup_writer *writer, uint64_t from_us,
+                                                   struct buf *error);
+void backup_writer_continue_chain(struct backup_writer *writer);
+
+/* Copies the rows that a restore needs, and writes a file if enough are collected. The sections of
+ * a shard must be added in the order of their stamps. Invalid rows: BACKUP_DAMAGED. */
+MUST_USE enum backup_err backup_writer_add(struct backup_writer *writer,
+                                           const struct backup_section *section, struct buf *error);
+
+/* Makes the added sections part of the backup. They contain all changes up to until_us, and end
+ * at these positions, one for each shard. */
+MUST_USE enum backup_err backup_writer_commit(struct backup_writer *writer, uint64_t until_us,
+                                              const struct backup_position *positions,
+                                              struct buf *error);

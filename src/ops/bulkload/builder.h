@@ -1,0 +1,107 @@
+/* Makes a complete data directory from keys in any order, without a running server. The result is
+ * a single node of a new cluster, whose shards begin with a snapshot at log index 1. A server can
+ * start with it at any address, and other nodes can then be added.
+ *
+ *     builder_new --> builder_add_* --> builder_finish --> builder_free
+ *
+ * The builder assigns slots, shards, hashes and object ids, and writes the N and T rows. So the
+ * keys may come from a cluster with other shards and another seed. Memory does not depend on the
+ * size of the data. During builder_finish, the data needs its disk space twice.
+ *
+ * The file DIR/BUILDING exists from builder_new until everything else is durable. A directory with
+ * this file is never used: builder_discard_incomplete deletes what the builder has written.
+ *
+ * All functions block. The caller holds the lock of the directory (base/os/lock.h). The first error
+ * is final: later calls do nothing and return false, and builder_error has its text. */
+#pragma once
+
+#include "raft/membership/identity.h"
+#include "fsm/leveldb/kv.h"
+#include "data/value/value.h"
+
+struct builder;
+
+struct builder_options {
+    struct disk *disk;
+    /* An existing directory without a log and without shards. Other files are not touched, except
+     * that quoin.id is replaced. Borrowed. */
+    const char *dir;
+    uint32_t shards;
+    struct slot_rules slot_rules; /* If there are any, the version is at least 0.4. */
+    /* The cluster version whose formats the rows and records have; 0: VERSION_OLDEST. Programs that
+     * do not know it refuse the directory. At most VERSION_NEWEST. */
+    uint16_t version;
+    uint64_t seed; /* a random number, from which the ids of the cluster are drawn */
+    /* The only member. node 0: the number is 1. store_id 0: a new one is drawn. The address may be
+     * empty. */
+    struct member self;
+    uint64_t stamp_us;   /* the log time at which the new cluster begins (L10); may be 0 */
+    size_t memory_max;   /* for the sorter; 0: its default */
+    struct kv_env *kv;   /* opens the databases of the shards; NULL: LevelDB with value files */
+    bool avoids_threads; /* for simulators */
+    /* Optional. builder_finish calls it every few megabytes with the bytes of rows that it has
+     * written, and their total. If it returns false, the build fails. */
+    bool (*report_progress)(void *context, uint64_t done_size, uint64_t total_size);
+    void *context;
+};
+
+/* Never returns NULL. If the directory cannot be used, builder_error has the reason. An incomplete
+ * earlier build is discarded first. */
+struct builder *builder_new(const struct builder_options *options);
+/* Deletes everything that was written, unless builder_finish has succeeded. NULL is legal. */
+void builder_free(struct builder *builder);
+
+/* Returns one line about the first error, or NULL. */
+const char *builder_error(const struct builder *builder);
+
+/* Adds a key in the form of its rows (fsm/store/FORMAT.md). `head` is the value of its K row. If
+ * that has an object id, the E rows of the key follow through builder_add_element, in any order,
+ * before the next key. `element` is the part of the row key after the object id. `database` is 0
+ * to 15. A key that is added twice, and a damaged head, are errors. Expired keys are not left
+ * out. */
+bool builder_add_key(struct builder *builder, int database, struct bytes key, struct bytes head);
+bool builder_add_element(struct builder *builder, struct bytes element, struct bytes value);
+
+/* The same for a key of the keyspace of the queues. Raises the version of the directory to 0.3. */
+bool builder_add_queue_key(struct builder *builder, struct bytes key, struct bytes head);
+
+/* Adds a token of ONCE that shard `shard` of `shard_count` shards had; `head` and the E rows are as
+ * in builder_add_key. The slot of its request is unknown, so each new shard that has slots of the
+ * old shard gets the token. If several old shards had the same token, one of them is kept. */
+bool builder_add_token(struct builder *builder, uint32_t shard, uint32_t shard_count,
+                       struct bytes token, struct bytes head);
+
+/* Adds a record of the cluster; `kind` is an enum record_kind (data/keyspace/records.h). */
+bool builder_add_record(struct builder *builder, uint8_t kind, struct bytes name,
+                        struct bytes data);
+/* The same for a record that each shard has for itself. */
+bool builder_add_record_to_all_shards(struct builder *builder, uint8_t kind, struct bytes name,
+                                      struct bytes data);
+
+/* A key whose value is added in the form that it has in memory, in one or several pieces. */
+struct builder_piece {
+    int database;
+    struct bytes key;
+    int64_t expire_ms; /* 0: no expiry */
+    /* The next elements, as a value without an object id (data/rdb/file.h describes pieces). The
+     * builder may give it an object id; the caller frees it. NULL: the value is a string. */
+    struct value *value;
+    /* The next bytes of a string. Except in the last piece, a multiple of STRING_CHUNK_SIZE. */
+    struct bytes text;
+    bool is_first, is_last;
+};
+
+/* Adds the next piece of a key. The pieces of one key follow each other. */
+bool builder_add_piece(struct builder *builder, const struct builder_piece *piece);
+
+/* Writes the shards, the log and quoin.id, makes them durable, and deletes BUILDING. */
+MUST_USE bool builder_finish(struct builder *builder);
+
+/* The content of the new quoin.id. Valid until builder_free. */
+const struct identity *builder_identity(const struct builder *builder);
+uint64_t builder_key_count(const struct builder *builder); /* without tokens and queues */
+
+/* If `dir` has the file BUILDING, deletes quoin.id, the log, the shards and then this file, and
+ * sets *was_incomplete. Returns false and appends a line to `error` if a deletion fails. */
+MUST_USE bool builder_discard_incomplete(struct disk *disk, const char *dir, bool *was_incomplete,
+                                         struct buf *error);

@@ -1,0 +1,256 @@
+/* Writes the sorted rows to the stores, one shard after the other. Each store receives them like a
+ * snapshot (fsm/store/import.h). The keys ascend, so LevelDB hardly has to merge tables. A second
+ * thread writes one chunk of rows while the first one merges the next. */
+#include "base/util/endian.h"
+#include "base/util/words.h"
+#include "ops/bulkload/state.h"
+#include "base/codec/row_key.h"
+#include "data/keyspace/head_row.h"
+#include "data/keyspace/hot.h"
+#include "base/os/random.h"
+#include "fsm/store/import.h"
+#include "fsm/leveldb/kv_leveldb.h"
+#include "fsm/blob/kv_values.h"
+
+enum {
+    CHUNK_SIZE = 4 << 20, /* Each chunk costs up to three syncs. */
+    CACHE_SIZE = 1 << 20,
+    OPEN_FILES_MAX = 128,
+    VALUE_FILES_SUM = 256, /* The server keeps the value files of all shards open. */
+};
+
+struct key_counts {
+    uint64_t keys, expiring, size;
+};
+
+struct writing {
+    struct builder *builder;
+    struct kv_env *kv;
+    struct worker *worker;
+    struct bytes members;
+    struct sorter_cursor *cursor;
+    struct row next; /* the next row of the sorter, if has_next is set */
+    bool has_next;
+    uint64_t done_size;
+
+    /* The current shard. */
+    struct store *store;
+    struct store_import import;
+    struct buf filled, written; /* chunks; the job of the import reads the second one */
+    struct key_counts counts[HOT_KEYSPACES]; /* by ksid; the last ones are those of the queues */
+};
+
+/* ---- the jobs of the import ---- */
+
+static void submit_job(struct writing *writing)
+{
+    bool is_submitted = worker_submit(writing->worker, &writing->import.job);
+    ASSERT(is_submitted);
+}
+
+/* Waits for the job, if there is one. Returns false after any error. */
+static bool wait_for_job(struct writing *writing)
+{
+    struct store_import *import = &writing->import;
+    if (import->is_busy) {
+        worker_take_job(writing->worker, &import->job);
+        if (store_import_end_job(writing->store, import) != STORE_OK)
+            (void)builder_fail(writing->builder, "%.*s", (int)import->error.size,
+                               (const char *)import->error.data);
+    }
+    return builder_error(writing->builder) == NULL;
+}
+
+static bool write_chunk(struct writing *writing)
+{
+    const struct builder_options *options = &writing->builder->options;
+    if (!wait_for_job(writing))
+        return false;
+    struct buf empty = writing->written;
+    buf_clear(&empty);
+    writing->written = writing->filled;
+    writing->filled = empty;
+    store_import_write(&writing->import, buf_bytes(&writing->written));
+    submit_job(writing);
+    return options->report_progress == NULL ||
+           options->report_progress(options->context, writing->done_size,
+                                    writing->builder->rows_size) ||
+           builder_fail(writing->builder, "it was interrupted");
+}
+
+static bool publish_rows(struct writing *writing)
+{
+    const struct store_meta meta = {.applied_index = BUILDER_INDEX,
+                                    .applied_term = BUILDER_TERM,
+                                    .stamp_us = writing->builder->options.stamp_us,
+                                    .members = writing->members};
+    if (!write_chunk(writing) || !wait_for_job(writing))
+        return false;
+    bool is_newer = store_import_finish(writing->store, &writing->import, &meta);
+    ASSERT(is_newer);
+    submit_job(writing);
+    /* Opening the store deletes the first, empty generation. */
+    return wait_for_job(writing);
+}
+
+/* ---- rows ---- */
+
+static void count_key(struct writing *writing, struct bytes row_key, struct bytes value)
+{
+    struct head head;
+    bool is_valid = head_row_decode(value, &head);
+    uint32_t ksid = get_be32(row_key.data + 1);
+    /* The sorter has verified its checksum. */
+    ASSERT(is_valid && (ksid < HOT_QUEUES || ksid == HOT_QUEUES_ID));
+    struct key_counts *counts = &writing->counts[ksid == HOT_QUEUES_ID ? HOT_QUEUES : ksid];
+    counts->keys++;
+    counts->expiring += head.expire_ms != 0;
+    counts->size += head_row_recorded_size(row_key.size - ROW_KEY_K_SIZE, &head);
+}
+
+/* Copies the rows of the shard whose kind is below `end_kind`. */
+static bool copy_rows(struct writing *writing, uint32_t shard, uint8_t end_kind)
+{
+    for (; writing->has_next; writing->has_next = sorter_next(writing->cursor, &writing->next)) {
+        const struct row *row = &writing->next;
+        struct bytes key =
+            bytes_of(row->key.data + BUILDER_SHARD_SIZE, row->key.size - BUILDER_SHARD_SIZE);
+        if (get_be16(row->key.data) != shard || key.data[0] >= end_kind)
+            break;
+        if (key.data[0] == ROW_KIND_KEY)
+            count_key(writing, key, row->value);
+        rows_append(&writing->filled, ROW_PUT, key, row->value);
+        writing->done_size += row->key.size + row->value.size;
+        if (writing->filled.size >= CHUNK_SIZE && !write_chunk(writing))
+            return false;
+    }
+    return true;
+}
+
+static void append_keyspace_ids(struct buf *rows)
+{
+    struct buf key = {0};
+    row_key_append_meta(&key, HOT_MAP_NAME);
+    uint8_t *value = rows_append_space(rows, ROW_PUT, buf_bytes(&key), 4 + 4 * HOT_DATABASES);
+    put_le32(value, builder_ksid(HOT_DATABASES));
+    for (int database = 0; database < HOT_DATABASES; database++)
+        put_le32(value + 4 + 4 * database, builder_ksid(database));
+    buf_free(&key);
+}
+
+static void append_key_counts(const struct key_counts *counts, struct buf *rows)
+{
+    struct buf key = {0};
+    for (uint32_t ksid = 0; ksid < HOT_KEYSPACES; ksid++) {
+        if (counts[ksid].keys == 0)
+            continue;
+        buf_clear(&key);
+        row_key_append_keyspace(&key, ksid == HOT_QUEUES ? HOT_QUEUES_ID : ksid);
+        uint8_t *value = rows_append_space(rows, ROW_PUT, buf_bytes(&key), 24);
+        put_le64(value, counts[ksid].keys);
+        put_le64(value + 8, counts[ksid].expiring);
+        put_le64(value + 16, counts[ksid].size);
+    }
+    buf_free(&key);
+}
+
+/* The order is E, K, "M databases", the records ("M r"), N, T. */
+static bool write_rows(struct writing *writing, uint32_t shard)
+{
+    memset(writing->counts, 0, sizeof(writing->counts));
+    if (!copy_rows(writing, shard, ROW_KIND_META))
+        return false;
+    append_keyspace_ids(&writing->filled);
+    if (!copy_rows(writing, shard, ROW_KIND_KEYSPACE))
+        return false;
+    append_key_counts(writing->counts, &writing->filled);
+    return copy_rows(writing, shard, UINT8_MAX);
+}
+
+static bool check_nothing_is_repeated(struct builder *builder)
+{
+    struct bytes repeated = sorter_repeated_key(builder->sorter);
+    struct row_key key;
+    if (repeated.size == 0)
+        return true;
+    repeated = bytes_of(repeated.data + BUILDER_SHARD_SIZE, repeated.size - BUILDER_SHARD_SIZE);
+    if (!row_key_decode(repeated, &key) || key.kind != ROW_KIND_KEY)
+        return builder_fail(builder, "a value has the same element twice");
+    struct buf name = {0};
+    words_append_ascii(&name, key.name);
+    (void)builder_fail(builder, "database %u has the same key twice: %.*s", key.ksid - 1,
+                       (int)name.size, (const char *)name.data);
+    buf_free(&name);
+    return false;
+}
+
+/* ---- shards ---- */
+
+static bool open_store(struct writing *writing, uint32_t shard)
+{
+    struct builder *builder = writing->builder;
+    struct buf dir = {0}, error = {0};
+    buf_printf(&dir, "%s/shard-%04u%c", builder->options.dir, shard, 0);
+    const struct store_options options = {.dir = (const char *)dir.data,
+                                          .disk = builder->options.disk,
+                                          .env = writing->kv,
+                                          .identity = builder->identity.cluster_id,
+                                          .shard = shard,
+                                          .open_files_max = OPEN_FILES_MAX,
+                                          .create = true,
+                                          .members = writing->members};
+    if (store_open(&writing->store, &options, &error) != STORE_OK)
+        (void)builder_fail(builder, "%.*s", (int)error.size, (const char *)error.data);
+    buf_free(&dir);
+    buf_free(&error);
+    return writing->store != NULL;
+}
+
+static bool write_shard(struct writing *writing, uint32_t shard)
+{
+    if (!open_store(writing, shard))
+        return false;
+    store_import_begin(writing->store, &writing->import);
+    submit_job(writing);
+    bool is_ok = write_rows(writing, shard) && check_nothing_is_repeated(writing->builder) &&
+                 publish_rows(writing);
+    (void)wait_for_job(writing);
+    store_import_fini(&writing->import);
+    store_free(writing->store);
+    return is_ok;
+}
+
+bool builder_write_shards(struct builder *builder, struct bytes members)
+{
+    const struct builder_options *options = &builder->options;
+    if (!sorter_finish(builder->sorter, SORTER_SEQUENTIAL))
+        return false;
+    struct kv_env *leveldb = NULL, *values = NULL;
+    if (options->kv == NULL) {
+        struct kv_values_options wanted = {.files_max = VALUE_FILES_SUM / options->shards + 1,
+                                           .database_count = options->shards};
+        random_fill(&wanted.seed, sizeof(wanted.seed));
+        leveldb = kv_leveldb_new(options->disk, CACHE_SIZE);
+        values = kv_values_new(options->disk, leveldb, &wanted);
+    }
+    struct writing writing = {
+        .builder = builder,
+        .kv = values != NULL ? values : options->kv,
+        .worker =
+            options->avoids_threads ? worker_new_manual(1) : worker_new("quoin-build", 1, 1, -1),
+        .members = members,
+        .cursor = sorter_cursor_new(builder->sorter),
+    };
+    writing.has_next = sorter_next(writing.cursor, &writing.next);
+    bool is_ok = true;
+    for (uint32_t shard = 0; is_ok && shard < options->shards; shard++)
+        is_ok = write_shard(&writing, shard);
+    ASSERT(!is_ok || !writing.has_next);
+    sorter_cursor_free(writing.cursor);
+    worker_free(writing.worker);
+    buf_free(&writing.filled);
+    buf_free(&writing.written);
+    kv_values_free(values);
+    kv_leveldb_free(leveldb);
+    return is_ok;
+}

@@ -1,0 +1,121 @@
+/* Several old shards may have the same token, and a new shard keeps only the one that was added
+ * last. The others must leave no E rows, because nothing would ever delete these. So the tokens are
+ * sorted by themselves first, with each head directly before its elements:
+ *
+ *   key := shard:be16 name_size:be32 name ~number:be64 (HEAD | ELEMENT element) */
+#include "base/util/endian.h"
+#include "ops/bulkload/state.h"
+#include "base/codec/slot.h"
+#include "data/keyspace/head_row.h"
+#include "router/slots/router.h"
+
+enum {
+    HEAD,
+    ELEMENT,
+    NAME_OFFSET = BUILDER_SHARD_SIZE + 4,
+    NUMBER_SIZE = 8,
+    MEMORY_MAX = 8 << 20,
+};
+
+static bool fail_sorting(struct builder *builder)
+{
+    return builder_fail(builder, "%s", sorter_error(builder->tokens.sorter));
+}
+
+/* Adds a row of the last token for each of its shards. */
+static bool add_row(struct builder *builder, uint8_t kind, struct bytes element, struct bytes value)
+{
+    const struct builder_tokens *tokens = &builder->tokens;
+    for (uint32_t shard = tokens->first_shard; shard <= tokens->last_shard; shard++) {
+        struct buf *key = builder_begin_row(builder, shard);
+        put_be32(buf_extend(key, 4), (uint32_t)tokens->name.size);
+        buf_append(key, buf_bytes(&tokens->name));
+        put_be64(buf_extend(key, NUMBER_SIZE), ~tokens->count);
+        buf_append_u8(key, kind);
+        buf_append(key, element);
+        if (key->size > ROWS_KEY_MAX)
+            return builder_fail(builder, "the row of a token is damaged");
+        if (!sorter_add(tokens->sorter, ROW_PUT_NEW, buf_bytes(key), value))
+            return fail_sorting(builder);
+    }
+    return true;
+}
+
+static struct sorter *new_sorter(const struct builder_options *options)
+{
+    bool has_less = options->memory_max != 0 && options->memory_max < MEMORY_MAX;
+    size_t memory_max = has_less ? options->memory_max : MEMORY_MAX;
+    return sorter_new(&(struct sorter_options){
+        .disk = options->disk, .dir = options->dir, .memory_max = memory_max});
+}
+
+bool builder_add_token(struct builder *builder, uint32_t shard, uint32_t shard_count,
+                       struct bytes token, struct bytes value)
+{
+    struct builder_tokens *tokens = &builder->tokens;
+    struct head head;
+    if (builder_error(builder) != NULL)
+        return false;
+    if (!head_row_decode(value, &head))
+        return builder_fail(builder, "the row of a token is damaged");
+    if (tokens->sorter == NULL)
+        tokens->sorter = new_sorter(&builder->options);
+    uint32_t shards = builder->options.shards;
+    uint32_t end_slot =
+        shard + 1 == shard_count ? SLOT_COUNT : router_first_slot(shard_count, shard + 1);
+    tokens->first_shard = router_shard_of_slot(shards, router_first_slot(shard_count, shard));
+    tokens->last_shard = router_shard_of_slot(shards, (uint16_t)(end_slot - 1));
+    tokens->takes_elements = head.object_id != 0;
+    tokens->count++;
+    builder->current = (struct builder_key){0};
+    buf_clear(&tokens->name);
+    buf_append(&tokens->name, token);
+    return add_row(builder, HEAD, bytes_of(NULL, 0), value);
+}
+
+bool builder_add_token_element(struct builder *builder, struct bytes element, struct bytes value)
+{
+    return add_row(builder, ELEMENT, element, value);
+}
+
+static bool copy_newest_tokens(struct builder *builder, struct sorter_cursor *cursor)
+{
+    struct buf kept = {0}; /* the shard and the name of the last token that was kept */
+    bool is_ok = true, is_kept = false;
+    for (struct row row; is_ok && sorter_next(cursor, &row);) {
+        struct bytes name =
+            bytes_of(row.key.data + NAME_OFFSET, get_be32(row.key.data + BUILDER_SHARD_SIZE));
+        struct bytes prefix = bytes_of(row.key.data, NAME_OFFSET + name.size);
+        size_t offset = prefix.size + NUMBER_SIZE + 1;
+        if (row.key.data[offset - 1] == ELEMENT) {
+            struct bytes element = bytes_of(row.key.data + offset, row.key.size - offset);
+            is_ok = !is_kept || builder_add_element(builder, element, row.value);
+            continue;
+        }
+        is_kept = !bytes_equal(prefix, buf_bytes(&kept));
+        buf_clear(&kept);
+        buf_append(&kept, prefix);
+        is_ok = !is_kept || builder_put_token(builder, get_be16(row.key.data), name, row.value);
+    }
+    buf_free(&kept);
+    return is_ok;
+}
+
+bool builder_choose_tokens(struct builder *builder)
+{
+    struct sorter *sorter = builder->tokens.sorter;
+    if (sorter == NULL)
+        return true;
+    if (!sorter_finish(sorter, SORTER_SEQUENTIAL))
+        return fail_sorting(builder);
+    struct sorter_cursor *cursor = sorter_cursor_new(sorter);
+    bool is_ok = copy_newest_tokens(builder, cursor);
+    sorter_cursor_free(cursor);
+    if (sorter_error(sorter) != NULL)
+        is_ok = fail_sorting(builder);
+    else if (sorter_repeated_key(sorter).size > 0)
+        is_ok = builder_fail(builder, "a value has the same element twice");
+    sorter_free(sorter);
+    builder->tokens.sorter = NULL;
+    return is_ok;
+}

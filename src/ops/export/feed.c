@@ -1,0 +1,207 @@
+#include "ops/export/feed.h"
+
+#include <stdio.h>
+
+#include "base/util/endian.h"
+#include "base/util/hash.h"
+
+enum {
+    PART_SIZE = 64 * 1024,
+    CHECK_DIGITS = 12,
+    NUMBER_DIGITS = 14,
+};
+
+/* ---- replication ids ---- */
+
+static uint64_t low_digits(uint64_t number, int digits)
+{
+    return number & ((UINT64_C(1) << 4 * digits) - 1);
+}
+
+static uint64_t check_of(uint64_t history)
+{
+    uint8_t bytes[8];
+    put_le64(bytes, history);
+    return low_digits(hash_bytes(bytes_of(bytes, sizeof(bytes)), FEED_VERSION), CHECK_DIGITS);
+}
+
+void feed_format_id(uint64_t history, struct feed_point anchor, char out[static FEED_ID_SIZE + 1])
+{
+    (void)snprintf(out, FEED_ID_SIZE + 1, "%012llx%014llx%014llx",
+                   (unsigned long long)check_of(history),
+                   (unsigned long long)low_digits(anchor.time_us, NUMBER_DIGITS),
+                   (unsigned long long)low_digits(anchor.offset, NUMBER_DIGITS));
+}
+
+static bool parse_hex(const uint8_t *text, int digits, uint64_t *number)
+{
+    *number = 0;
+    for (int i = 0; i < digits; i++) {
+        bool is_digit = text[i] >= '0' && text[i] <= '9';
+        if (!is_digit && (text[i] < 'a' || text[i] > 'f'))
+            return false;
+        *number = *number << 4 | (uint64_t)(is_digit ? text[i] - '0' : text[i] - 'a' + 10);
+    }
+    return true;
+}
+
+bool feed_parse_id(uint64_t history, struct bytes text, struct feed_point *anchor)
+{
+    uint64_t check;
+    return text.size == FEED_ID_SIZE && parse_hex(text.data, CHECK_DIGITS, &check) &&
+           check == check_of(history) &&
+           parse_hex(text.data + CHECK_DIGITS, NUMBER_DIGITS, &anchor->time_us) &&
+           parse_hex(text.data + CHECK_DIGITS + NUMBER_DIGITS, NUMBER_DIGITS, &anchor->offset);
+}
+
+/* ---- the stream ---- */
+
+void feed_open(struct feed *feed, struct archive *archive, struct feed_point from)
+{
+    *feed = (struct feed){
+        .offset = from.offset, .point = from, .stream = archive_stream_new(archive, from.time_us)};
+}
+
+void feed_open_unverified(struct feed *feed, struct archive *archive, struct feed_point from)
+{
+    ASSERT(from.time_us > 0);
+    feed_open(feed, archive, (struct feed_point){from.time_us - 1, from.offset});
+    feed->point = from;
+    feed->is_unverified = true;
+}
+
+void feed_close(struct feed *feed)
+{
+    archive_stream_free(feed->stream);
+    *feed = (struct feed){0};
+}
+
+static struct bytes changes_of(const struct archive_item *item)
+{
+    struct bytes changes;
+    return changes_find(entry_rows(item->entry), &changes) ? changes : bytes_of(NULL, 0);
+}
+
+/* Returns 0, 1, or 2 for all higher numbers. */
+static int count_changes(const struct archive_step *step)
+{
+    int count = 0;
+    for (uint32_t i = 0; i < step->count && count < 2; i++) {
+        struct bytes rest = changes_of(&step->items[i]);
+        for (struct change change; count < 2 && changes_next(&rest, &change) == CHANGES_OK;)
+            count++;
+    }
+    return count;
+}
+
+static enum archive_status read_step(struct feed *feed, struct archive_step *step)
+{
+    enum archive_status status = archive_stream_next(feed->stream, step);
+    if (status != ARCHIVE_OK || !feed->is_unverified)
+        return status;
+    if (step->time_us != feed->point.time_us)
+        return ARCHIVE_GAP;
+    feed->is_unverified = false;
+    return archive_stream_next(feed->stream, step);
+}
+
+static enum archive_status begin_step(struct feed *feed, struct buf *out)
+{
+    struct archive_step step;
+    enum archive_status status = read_step(feed, &step);
+    if (status != ARCHIVE_OK)
+        return status;
+    int count = count_changes(&step);
+    feed->step = step;
+    feed->next_item = 0;
+    feed->is_transaction = count > 1;
+    if (count == 0)
+        buf_append(out, BYTES_LITERAL("*1\r\n$4\r\nPING\r\n"));
+    if (feed->is_transaction)
+        buf_append(out, BYTES_LITERAL("*1\r\n$5\r\nMULTI\r\n"));
+    return ARCHIVE_OK;
+}
+
+static void select_database(struct feed *feed, int database, struct buf *out)
+{
+    if (database != feed->database)
+        buf_printf(out, "*2\r\n$6\r\nSELECT\r\n$%d\r\n%d\r\n", database < 10 ? 1 : 2, database);
+    feed->database = database;
+}
+
+static void end_step(struct feed *feed, struct buf *out)
+{
+    select_database(feed, 0, out);
+    if (feed->is_transaction)
+        buf_append(out, BYTES_LITERAL("*1\r\n$4\r\nEXEC\r\n"));
+    feed->step.count = 0;
+}
+
+static void append_bulk_string(struct buf *out, struct bytes text)
+{
+    buf_printf(out, "$%zu\r\n", text.size);
+    buf_append(out, text);
+    buf_append(out, BYTES_LITERAL("\r\n"));
+}
+
+/* A replica discards a transaction that has an unknown command, and a step has the writes of many
+ * clients. In a script, only the unknown command fails. */
+static void append_as_script(const struct change *change, struct buf *out)
+{
+    ASSERT(change->kind == CHANGE_KEY);
+    buf_printf(out, "*%llu\r\n", change->argument_count + 3ULL);
+    append_bulk_string(out, BYTES_LITERAL("EVAL"));
+    append_bulk_string(out, BYTES_LITERAL("redis.pcall(ARGV[1], KEYS[1], unpack(ARGV, 2))"));
+    append_bulk_string(out, BYTES_LITERAL("1"));
+    append_bulk_string(out, change->keys[0]);
+    struct bytes rest = change->arguments, argument;
+    for (uint32_t i = 0; change_next_argument(&rest, &argument); i++) {
+        if (i != 1)
+            append_bulk_string(out, argument);
+    }
+}
+
+static void append_change(struct feed *feed, const struct change *change, struct buf *out)
+{
+    bool sets_ttl = bytes_equal(change->name, BYTES_LITERAL("HPEXPIREAT"));
+    bool removes_ttl = bytes_equal(change->name, BYTES_LITERAL("HPERSIST"));
+    select_database(feed, change->database, out);
+    if (feed->is_transaction && change->kind == CHANGE_KEY && (sets_ttl || removes_ttl))
+        append_as_script(change, out);
+    else
+        change_append_resp(change, out);
+    feed->has_field_ttl |= sets_ttl;
+}
+
+/* Appends the next change, moves to the next item, or ends the step. */
+static bool continue_step(struct feed *feed, struct buf *out)
+{
+    struct change change;
+    enum changes_err err = changes_next(&feed->changes, &change);
+    if (err == CHANGES_OK) {
+        append_change(feed, &change, out);
+    } else if (feed->next_item < feed->step.count) {
+        feed->changes = changes_of(&feed->step.items[feed->next_item++]);
+    } else {
+        end_step(feed, out);
+    }
+    return err != CHANGES_BAD;
+}
+
+enum archive_status feed_read(struct feed *feed, struct buf *out)
+{
+    size_t begin = out->size;
+    enum archive_status status = feed->step.count == 0 ? begin_step(feed, out) : ARCHIVE_OK;
+    if (status != ARCHIVE_OK)
+        return status;
+    while (feed->step.count > 0 && out->size - begin < PART_SIZE) {
+        if (!continue_step(feed, out)) {
+            out->size = begin;
+            return ARCHIVE_GAP;
+        }
+    }
+    feed->offset += out->size - begin;
+    if (feed->step.count == 0)
+        feed->point = (struct feed_point){feed->step.time_us, feed->offset};
+    return ARCHIVE_OK;
+}

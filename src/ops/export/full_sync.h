@@ -1,0 +1,46 @@
+/* The copy of all data that a replica receives first: a cut as an RDB file. Jobs on the export
+ * thread write one slice at a time, and the next job begins only when the slice was taken. So the
+ * file is never stored, and a slow replica delays only its own copy. All functions run on the
+ * loop. */
+#pragma once
+
+#include "ops/cut/cut.h"
+#include "ops/export/dump.h"
+
+enum full_sync_state {
+    FULL_SYNC_PREPARING, /* waits for the cut, surveys it, or measures the file */
+    FULL_SYNC_SENDING,
+    FULL_SYNC_COMPLETE, /* the last slice was taken */
+    FULL_SYNC_FAILED,
+};
+
+struct full_sync;
+
+/* options->position_us is replaced by the time of the cut. With needs_size, the file is written
+ * twice, first only to measure it. */
+struct full_sync *full_sync_new(struct cuts *cuts, const struct dump_options *options,
+                                bool needs_size);
+
+/* REQUIRES: no job is in progress, or the export thread has ended. NULL is legal. */
+void full_sync_free(struct full_sync *sync);
+bool full_sync_has_job(const struct full_sync *sync);
+
+/* Submits the next job if that is possible. Call this in each turn. */
+enum full_sync_state full_sync_update(struct full_sync *sync);
+
+/* Exchanges the next slice with the empty buffer *out. Returns false if no slice is ready. */
+bool full_sync_take_slice(struct full_sync *sync, struct buf *out);
+bool full_sync_has_slice(const struct full_sync *sync);
+
+/* Plain data. */
+struct full_sync_facts {
+    uint64_t time_us;        /* of the cut */
+    uint64_t size;           /* of the file; only with needs_size */
+    const char *requirement; /* see dump_requirement */
+};
+
+/* REQUIRES: full_sync_has_slice. */
+struct full_sync_facts full_sync_facts(const struct full_sync *sync);
+
+/* REQUIRES: FULL_SYNC_FAILED. The text is valid until full_sync_free. */
+const char *full_sync_error(const struct full_sync *sync);

@@ -1,0 +1,303 @@
+#include "ops/import/cross_shard.h"
+
+#include "base/util/mem.h"
+#include "base/util/number.h"
+#include "router/slots/router.h"
+#include "ops/import/shard_tag.h"
+#include "ops/import/words.h"
+
+struct crossing {
+    struct attempt *attempt;
+    struct lanes *lanes;
+    const struct cross_command *in;
+    const struct bytes *argv;
+    struct command_key_list keys;
+    struct bytes destination; /* a key */
+};
+
+static uint32_t shard_of(const struct crossing *crossing, struct bytes key)
+{
+    return router_shard_of_key(lanes_router(crossing->lanes), key);
+}
+
+static bool has_applied(const struct crossing *crossing, struct bytes key)
+{
+    return lanes_has_applied(crossing->lanes, shard_of(crossing, key), crossing->in->end.offset);
+}
+
+/* Adds an item for the shard of the key, unless this shard has passed the command. */
+static void add_item(struct crossing *crossing, enum upstream_item_kind kind, struct bytes key,
+                     const struct bytes *argv, int argc)
+{
+    struct upstream_item item = {kind, crossing->in->begin.database, argv, argc};
+    if (!has_applied(crossing, key))
+        lanes_add(crossing->lanes, shard_of(crossing, key), &item);
+}
+
+/* The first argument after the name is the key. */
+static void add_command(struct crossing *crossing, const struct bytes *argv, int argc)
+{
+    add_item(crossing, UPSTREAM_COMMAND, argv[1], argv, argc);
+}
+
+static bool skip_command(struct crossing *crossing)
+{
+    return attempt_skip(crossing->attempt, "%.*s %.*s has keys of several shards",
+                        ATTEMPT_SHOWN(crossing->argv[0]), ATTEMPT_SHOWN(crossing->argv[1]));
+}
+
+/* Returns false if no unit is open. */
+static bool add_to_unit(struct crossing *crossing)
+{
+    const struct cross_command *in = crossing->in;
+    struct upstream_item item = {UPSTREAM_COMMAND, in->begin.database, in->argv, in->argc};
+    if (lanes_has_open_unit(crossing->lanes))
+        lanes_add(crossing->lanes, LANES_SEVERAL, &item);
+    return lanes_has_open_unit(crossing->lanes);
+}
+
+/* ---- commands that need no value of another shard ---- */
+
+static bool divide_deletion(struct crossing *crossing)
+{
+    for (int i = 1; i < crossing->in->argc; i++)
+        add_command(crossing, ARGUMENTS(crossing->argv[0], crossing->argv[i]));
+    return true;
+}
+
+/* A master sends MSETNX only if it has set the keys. */
+static bool divide_mset(struct crossing *crossing)
+{
+    for (int i = 1; i + 1 < crossing->in->argc; i += 2)
+        add_command(crossing, ARGUMENTS(WORD("SET"), crossing->argv[i], crossing->argv[i + 1]));
+    return true;
+}
+
+/* The options follow the pairs, and are those of SET. The conditions were true for all keys. */
+static bool divide_msetex(struct crossing *crossing)
+{
+    enum { OPTIONS_MAX = 4 };
+    int options_at = 2 + 2 * crossing->keys.count, argc = 3;
+    struct bytes argv[3 + OPTIONS_MAX] = {WORD("SET")};
+    if (options_at > crossing->in->argc || crossing->in->argc - options_at > OPTIONS_MAX)
+        return skip_command(crossing);
+    for (int i = options_at; i < crossing->in->argc; i++) {
+        if (!bytes_is_word(crossing->argv[i], "nx") && !bytes_is_word(crossing->argv[i], "xx"))
+            argv[argc++] = crossing->argv[i];
+    }
+    for (int i = 2; i < options_at; i += 2) {
+        argv[1] = crossing->argv[i];
+        argv[2] = crossing->argv[i + 1];
+        add_command(crossing, argv, argc);
+    }
+    return true;
+}
+
+/* A master sends SMOVE only if the source had the member. */
+static bool divide_smove(struct crossing *crossing)
+{
+    add_command(crossing, ARGUMENTS(WORD("SREM"), crossing->argv[1], crossing->argv[3]));
+    add_command(crossing, ARGUMENTS(WORD("SADD"), crossing->argv[2], crossing->argv[3]));
+    return true;
+}
+
+/* ---- the three steps ---- */
+
+/* Prepares step 1. A source is ahead of the destination only if the shards were recovered from
+ * different times. Then the data belong to no history, so the next attempt copies everything. */
+static bool begin_reads(struct crossing *crossing)
+{
+    if (!lanes_advance(crossing->lanes, crossing->in->begin))
+        return false;
+    for (int i = 0; i < crossing->keys.count; i++) {
+        if (!has_applied(crossing, crossing->argv[crossing->keys.keys[i].position]))
+            continue;
+        if (lanes_drain(crossing->lanes))
+            lanes_set_mode(crossing->lanes, UPSTREAM_LOADING, "");
+        return attempt_fail(crossing->attempt, "the offsets of the shards do not fit together");
+    }
+    return true;
+}
+
+static void add_read(struct crossing *crossing, const struct bytes *argv, int argc)
+{
+    buf_clear(lanes_replies(crossing->lanes, shard_of(crossing, argv[1])));
+    add_item(crossing, UPSTREAM_READ, argv[1], argv, argc);
+}
+
+static bool finish_step(struct crossing *crossing, struct place place)
+{
+    lanes_mark(crossing->lanes, place);
+    return lanes_drain(crossing->lanes);
+}
+
+/* Moves the next reply from the shard of the key to `out`: a bulk string, or the digits of an
+ * integer. Returns false for nil and negative numbers. */
+static bool take_reply(struct crossing *crossing, struct bytes key, struct buf *out)
+{
+    struct buf *replies = lanes_replies(crossing->lanes, shard_of(crossing, key));
+    const uint8_t *end = replies->size < 4 ? NULL : memchr(replies->data, '\r', replies->size);
+    buf_clear(out);
+    if (end == NULL || end == replies->data)
+        return false;
+    struct bytes text = bytes_of(replies->data + 1, (size_t)(end - replies->data) - 1);
+    size_t size = text.size + 3;
+    uint64_t number;
+    bool exists = number_parse_u64(text, &number);
+    if (exists && replies->data[0] == '$') {
+        exists = number < replies->size && size + number + 2 <= replies->size;
+        text = bytes_of(replies->data + size, number);
+        size += number + 2;
+    }
+    if (exists)
+        buf_append(out, text);
+    buf_consume(replies, size < replies->size ? size : replies->size);
+    return exists;
+}
+
+/* LMOVE and RPOPLPUSH read only one element. */
+static bool move_element(struct crossing *crossing)
+{
+    const struct bytes *argv = crossing->argv;
+    bool from_left = crossing->in->argc > 4 && bytes_is_word(argv[3], "left");
+    bool to_left = crossing->in->argc <= 4 || bytes_is_word(argv[4], "left");
+    if (add_to_unit(crossing))
+        return true;
+    if (!has_applied(crossing, argv[2])) {
+        if (!begin_reads(crossing))
+            return false;
+        add_read(crossing, ARGUMENTS(WORD("LINDEX"), argv[1], from_left ? WORD("0") : WORD("-1")));
+        if (!finish_step(crossing, crossing->in->begin))
+            return false;
+        struct buf element = {0};
+        if (take_reply(crossing, argv[1], &element))
+            add_command(crossing, ARGUMENTS(to_left ? WORD("LPUSH") : WORD("RPUSH"), argv[2],
+                                            buf_bytes(&element)));
+        buf_free(&element);
+        if (!finish_step(crossing, crossing->in->end))
+            return false;
+    }
+    add_command(crossing, ARGUMENTS(from_left ? WORD("LPOP") : WORD("RPOP"), argv[1]));
+    return true;
+}
+
+static bool is_source(const struct crossing *crossing, struct bytes key)
+{
+    return shard_of(crossing, key) != shard_of(crossing, crossing->destination);
+}
+
+/* Creates a key of the destination's shard with the value that a source has returned. */
+static void add_copy(struct crossing *crossing, struct bytes source, struct bytes copy)
+{
+    struct buf payload = {0}, expiry = {0};
+    bool exists = take_reply(crossing, source, &payload);
+    bool expires = take_reply(crossing, source, &expiry);
+    if (exists)
+        add_command(crossing,
+                    ARGUMENTS(WORD("RESTORE"), copy, expires ? buf_bytes(&expiry) : WORD("0"),
+                              buf_bytes(&payload), WORD("ABSTTL")));
+    buf_free(&payload);
+    buf_free(&expiry);
+}
+
+/* Step 2: executes the command with copies of the sources, which exist only inside the batch. */
+static void add_command_with_copies(struct crossing *crossing)
+{
+    size_t count = (size_t)crossing->keys.count,
+           size = (size_t)crossing->in->argc * sizeof(struct bytes);
+    struct shard_tag tag =
+        shard_tag_find(lanes_count(crossing->lanes), shard_of(crossing, crossing->destination));
+    struct bytes *argv = memcpy(mem_alloc(size), crossing->argv, size);
+    struct buf *copies = mem_zero(count * sizeof(*copies));
+    for (size_t i = 0; i < count; i++) {
+        struct bytes *key = &argv[crossing->keys.keys[i].position];
+        if (!is_source(crossing, *key))
+            continue;
+        buf_printf(&copies[i], "%squoin:import:%llu:%zu", tag.text,
+                   (unsigned long long)crossing->in->end.offset, i);
+        add_copy(crossing, *key, buf_bytes(&copies[i]));
+        *key = buf_bytes(&copies[i]);
+    }
+    add_item(crossing, UPSTREAM_COMMAND, crossing->destination, argv, crossing->in->argc);
+    for (size_t i = 0; i < count; i++) {
+        if (copies[i].size > 0)
+            add_command(crossing, ARGUMENTS(WORD("DEL"), buf_bytes(&copies[i])));
+        buf_free(&copies[i]);
+    }
+    mem_free(copies);
+    mem_free(argv);
+}
+
+static bool apply_at_destination(struct crossing *crossing)
+{
+    if (has_applied(crossing, crossing->destination))
+        return true;
+    if (!begin_reads(crossing))
+        return false;
+    for (int i = 0; i < crossing->keys.count; i++) {
+        struct bytes key = crossing->argv[crossing->keys.keys[i].position];
+        if (!is_source(crossing, key))
+            continue;
+        add_read(crossing, ARGUMENTS(WORD("DUMP"), key));
+        add_read(crossing, ARGUMENTS(WORD("PEXPIRETIME"), key));
+    }
+    if (!finish_step(crossing, crossing->in->begin))
+        return false;
+    add_command_with_copies(crossing);
+    return finish_step(crossing, crossing->in->end);
+}
+
+/* A master sends RENAMENX only if it has renamed the key. */
+static bool rename_key(struct crossing *crossing)
+{
+    if (add_to_unit(crossing))
+        return true;
+    crossing->destination = crossing->argv[2];
+    if (!apply_at_destination(crossing))
+        return false;
+    add_command(crossing, ARGUMENTS(WORD("DEL"), crossing->argv[1]));
+    return true;
+}
+
+/* For commands that change one key, and only read the others, such as SUNIONSTORE. */
+static bool store_result(struct crossing *crossing)
+{
+    int changed = 0;
+    for (int i = 0; i < crossing->keys.count; i++) {
+        if ((crossing->keys.keys[i].flags & KEY_RO) != 0)
+            continue;
+        crossing->destination = crossing->argv[crossing->keys.keys[i].position];
+        changed++;
+    }
+    if ((crossing->in->command->flags & CMD_READONLY) != 0)
+        return true; /* PFCOUNT stores no count if it has several keys. */
+    return changed == 1 && (crossing->in->command->runs & RUN_SCRIPT) == 0
+               ? add_to_unit(crossing) || apply_at_destination(crossing)
+               : skip_command(crossing);
+}
+
+/* The key specs do not show how these commands relate their keys. */
+static const struct rule {
+    const char *name;
+    bool (*apply)(struct crossing *crossing);
+} rules[] = {
+    {"del", divide_deletion},     {"unlink", divide_deletion}, {"mset", divide_mset},
+    {"msetnx", divide_mset},      {"msetex", divide_msetex},   {"smove", divide_smove},
+    {"lmove", move_element},      {"rpoplpush", move_element}, {"blmove", move_element},
+    {"brpoplpush", move_element}, {"rename", rename_key},      {"renamenx", rename_key},
+    {NULL, store_result},
+};
+
+bool cross_shard_apply(struct attempt *attempt, struct lanes *lanes,
+                       const struct cross_command *command)
+{
+    struct crossing crossing = {
+        .attempt = attempt, .lanes = lanes, .in = command, .argv = command->argv};
+    const struct rule *rule = rules;
+    while (rule->name != NULL && !bytes_is_word(command->argv[0], rule->name))
+        rule++;
+    command_key_list_init(&crossing.keys, command->command, command->argv, command->argc);
+    bool is_applied = rule->apply(&crossing);
+    command_key_list_fini(&crossing.keys);
+    return is_applied;
+}

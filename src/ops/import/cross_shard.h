@@ -1,0 +1,26 @@
+/* Applies a command whose keys belong to several shards. Commands such as DEL and MSET are divided
+ * by their keys. In a unit (lanes.h), the transaction executes any other command as it is. Without
+ * a unit, such a command has one *destination*, and takes three steps:
+ *
+ *   1. The other shards, its *sources*, apply all earlier commands, and return their values.
+ *   2. The destination applies its part, and stores the offset after the command.
+ *   3. The sources apply their parts, such as the deletion of a renamed key.
+ *
+ * No source passes the command before step 2 is committed. So after any interruption, either the
+ * destination has the effect, or the sources still have the values for it. */
+#pragma once
+
+#include "ops/import/lanes.h"
+
+/* Plain data: a command of the upstream, and the places before and after it. */
+struct cross_command {
+    const struct command *command;
+    const struct bytes *argv;
+    int argc;
+    struct place begin, end;
+};
+
+/* Leaves the items of the last step unmarked. May block. Returns false like the functions of
+ * lanes.h. */
+MUST_USE bool cross_shard_apply(struct attempt *attempt, struct lanes *lanes,
+                                const struct cross_command *command);

@@ -1,0 +1,219 @@
+/* REPLICAOF only changes the target. It replies when all shards have the epoch of the target, so
+ * the next write of the client is refused or accepted accordingly. */
+#include "ops/import/replicaof.h"
+
+#include "ops/cluster/role.h"
+#include "commands/core/command_rows.h"
+#include "exec/catalog/changes.h"
+#include "exec/catalog/owner.h"
+#include "base/net/address.h"
+#include "base/net/dial.h"
+#include "server/request/finish.h"
+#include "server/request/record_wait.h"
+#include "server/session/session.h"
+
+/* ---- waiting ---- */
+
+static bool have_shards_changed(const struct exec *exec)
+{
+    struct upstream_target target;
+    struct upstream_position position;
+    exec_get_upstream_target(exec, &target);
+    for (uint32_t shard = 0; shard < exec_shard_count(exec); shard++) {
+        exec_get_upstream_position(exec, shard, &position);
+        if (position.epoch < target.epoch)
+            return false;
+    }
+    return true;
+}
+
+static bool is_over(struct session *session, void *state)
+{
+    const struct record_write *write = state;
+    return write->state == RECORD_WRITE_FAILED ||
+           (write->state == RECORD_WRITE_APPLIED && have_shards_changed(session->sessions->exec));
+}
+
+static bool release_write(struct session *session, void *state)
+{
+    (void)session;
+    record_write_release(state);
+    return true;
+}
+
+static void reply_result(struct session *session, void *state)
+{
+    const struct exec *exec = session->sessions->exec;
+    struct record_write *write = state;
+    struct upstream_target target;
+    struct reply reply = session_begin_reply(session);
+    exec_get_upstream_target(exec, &target);
+    if (write->state == RECORD_WRITE_QUEUED)
+        record_writer_cancel(record_owner_writer(exec_record_owner(exec)), write,
+                             "CLUSTERDOWN Shard 0 has no leader; nothing was changed");
+    if (write->state == RECORD_WRITE_FAILED)
+        reply_error(&reply, "%s", (const char *)write->error.data);
+    else if (!is_over(session, state))
+        reply_error(&reply, "INDETERMINATE Not all shards have confirmed REPLICAOF in time");
+    else if (target.kind == UPSTREAM_NONE && exec_is_loading(exec))
+        reply_error(&reply, "%s", exec_get_loading_error(exec));
+    else
+        reply_ok(&reply);
+    record_write_release(write);
+    session_finish_delayed_reply(session);
+}
+
+static void change_target(struct call *c, const struct upstream_target *target)
+{
+    static const struct wait_kind kind = {
+        .name = "replicaof", .is_over = is_over, .resume = reply_result, .cancel = release_write};
+    const struct cluster_state *cluster = call_context(c);
+    if (!record_wait_may_change_cluster(c, "REPLICAOF"))
+        return;
+    struct buf argument = {0};
+    struct record_author author = record_wait_get_author(c, c->command->name);
+    record_change_append_upstream(&argument, target, false);
+    struct record_write *write = record_writer_submit(
+        record_owner_writer(exec_record_owner(cluster->exec)), RECORD_CHANGE_UPSTREAM,
+        BYTES_LITERAL(""), buf_bytes(&argument), &author);
+    buf_free(&argument);
+    /* One timeout is for the record, and one for the shards. */
+    uint64_t timeout_us = 2 * (uint64_t)cluster->config->forward_timeout_ms * 1000;
+    if (write == NULL)
+        call_error(c, "ERR too many changes of the cluster are waiting");
+    else
+        session_wait(c->session, &kind, write, cluster->now->boot_us + timeout_us);
+}
+
+/* ---- the command ---- */
+
+/* Without a target, NO ONE is accepted on a master, because tools send it to servers whose role
+ * they do not know. The leader of shard 0 decides, because this node may lack the newest target. */
+static void end_following(struct call *c)
+{
+    const struct cluster_state *cluster = call_context(c);
+    struct upstream_target target;
+    exec_get_upstream_target(cluster->exec, &target);
+    bool has_target = target.kind == UPSTREAM_SERVER || exec_is_loading(cluster->exec) ||
+                      !have_shards_changed(cluster->exec);
+    if (!has_target && cluster->config->cluster_enabled)
+        call_error(c, "ERR REPLICAOF not allowed in cluster mode.");
+    else if (!has_target && role_is_replica(cluster))
+        call_error(c, "ERR this node follows the leader of its cluster: send FAILOVER or RAFT "
+                      "TRANSFER to the leader");
+    else if (!has_target && (c->in_transaction || exec_is_single_node(cluster->exec)))
+        reply_ok(&c->reply);
+    else
+        change_target(c, &(struct upstream_target){.kind = UPSTREAM_NONE});
+}
+
+static bool is_loopback(const char *host)
+{
+    struct sockaddr_storage address;
+    return strcmp(host, "localhost") == 0 ||
+           (dial_parse_address(host, 0, &address) && net_address_is_loopback(&address));
+}
+
+bool replicaof_names_member(const struct cluster_state *cluster, const char *host, uint16_t port)
+{
+    const struct config *config = cluster->config;
+    struct members members = cluster_current_members(cluster);
+    for (uint32_t i = 0; i < members.count; i++) {
+        const struct member *member = &members.at[i];
+        if (member->port == port &&
+            (strcmp(member->host, host) == 0 || (is_loopback(member->host) && is_loopback(host))))
+            return true;
+    }
+    return is_loopback(host) && (port == config->port || port == config->tls_port);
+}
+
+static bool is_valid_host(struct bytes host)
+{
+    for (size_t i = 0; i < host.size; i++) {
+        if (host.data[i] <= ' ')
+            return false;
+    }
+    return host.size > 0 && host.size <= UPSTREAM_HOST_MAX;
+}
+
+static void begin_following(struct call *c)
+{
+    const struct cluster_state *cluster = call_context(c);
+    struct upstream_target target = {.kind = UPSTREAM_SERVER, .text = c->argv[1]};
+    char host[UPSTREAM_HOST_MAX + 1] = {0};
+    int64_t port;
+    if (!call_parse_int_range(c, 2, 1, UINT16_MAX, &port, "ERR Invalid master port"))
+        return;
+    target.port = (uint16_t)port;
+    if (is_valid_host(target.text))
+        memcpy(host, target.text.data, target.text.size);
+    if (host[0] == 0)
+        call_error(c, "ERR Invalid master host");
+    else if (cluster->config->memory_only)
+        call_error(c, "ERR " REPLICAOF_NEEDS_ROWS);
+    else if (replicaof_names_member(cluster, host, target.port))
+        call_error(c, "ERR " REPLICAOF_NAMES_MEMBER);
+    else
+        change_target(c, &target);
+}
+
+static void replicaof(struct call *c)
+{
+    if (call_is_word(c, 1, "no") && call_is_word(c, 2, "one"))
+        end_following(c);
+    else
+        begin_following(c);
+}
+
+static const struct argument host_port[] = {
+    ARGUMENT("host", ARG_STRING),
+    ARGUMENT("port", ARG_INTEGER),
+    ARGUMENTS_END,
+};
+
+static const struct argument no_one[] = {
+    ARGUMENT_WORD("no", "NO", 0),
+    ARGUMENT_WORD("one", "ONE", 0),
+    ARGUMENTS_END,
+};
+
+static const struct argument replicaof_choices[] = {
+    {.name = "host-port", .type = ARG_BLOCK, .parts = host_port},
+    {.name = "no-one", .type = ARG_BLOCK, .parts = no_one},
+    ARGUMENTS_END,
+};
+
+static const struct argument replicaof_arguments[] = {
+    {.name = "args", .type = ARG_ONEOF, .parts = replicaof_choices},
+    ARGUMENTS_END,
+};
+
+const struct command replicaof_commands[] = {
+    {
+        .name = "replicaof",
+        .summary = "Makes the cluster follow a Redis server, or ends this.",
+        .complexity = "O(1)",
+        .since = "5.0.0",
+        .group = GROUP_SERVER,
+        .arity = 3,
+        .flags = CMD_ADMIN | CMD_NOSCRIPT | CMD_STALE | CMD_NO_ASYNC_LOADING,
+        .runs = RUN_LOCAL,
+        .function = replicaof,
+        .arguments = replicaof_arguments,
+    },
+    {
+        .name = "slaveof",
+        .summary = "Makes the cluster follow a Redis server, or ends this.",
+        .complexity = "O(1)",
+        .since = "1.0.0",
+        .group = GROUP_SERVER,
+        .arity = 3,
+        .flags = CMD_ADMIN | CMD_NOSCRIPT | CMD_STALE | CMD_NO_ASYNC_LOADING,
+        .runs = RUN_LOCAL,
+        .function = replicaof,
+        .arguments = replicaof_arguments,
+        .deprecated_since = "5.0.0",
+        .replaced_by = "`REPLICAOF`",
+    },
+    {0},
+};

@@ -1,0 +1,350 @@
+/* Decides on the loop when the import thread runs an attempt. One node is responsible: the node
+ * with the files, or else the leader of shard 0. The thread exists from the first attempt on. */
+#include "ops/import/upstream.h"
+
+#include "base/util/mem.h"
+#include "base/util/number.h"
+#include "exec/catalog/changes.h"
+#include "exec/catalog/following.h"
+#include "exec/catalog/owner.h"
+#include "base/os/worker.h"
+#include "server/resp/tls_settings.h"
+#include "server/server.h"
+#include "ops/import/follow.h"
+#include "ops/import/relay.h"
+#include "ops/import/replay.h"
+#include "ops/import/replicaof.h"
+
+enum { RETRY_US = 1000 * 1000, FIRST_RETRY_US = 50 * 1000 };
+
+struct upstream {
+    struct cluster_state cluster;
+    struct requests *requests;
+    int wake_fd;
+
+    uint64_t epoch;          /* of the applied target */
+    uint64_t finished_epoch; /* All shards are in the final state of the target with this epoch. */
+    bool awaits_directive;   /* The directive replicaof has not made the shards read-only yet. */
+    uint64_t directive_retry_us;
+
+    struct worker *worker;
+    struct mailbox mailbox;
+    struct relay *relay;
+    struct job job;
+    bool is_running;
+    struct attempt attempt; /* the running one, or the result of the last one */
+    bool has_new_skipping;  /* import-skip-unsupported has changed since this attempt began */
+    uint64_t retry_us, retry_delay_us;
+    struct last_load last_load;
+    char logged_problem[UPSTREAM_PROBLEM_MAX + 1];
+};
+
+/* ---- attempts ---- */
+
+static void run_attempt(struct job *job)
+{
+    struct attempt *attempt = &CONTAINER_OF(job, struct upstream, job)->attempt;
+    static void (*const functions[])(struct attempt *, struct lanes *) = {
+        [UPSTREAM_NONE] = follow_nobody,
+        [UPSTREAM_SERVER] = follow_master,
+        [UPSTREAM_FILES] = replay_files,
+    };
+    struct lanes *lanes = lanes_new(attempt);
+    if (lanes_read_positions(lanes)) {
+        functions[attempt->settings.target.kind](attempt, lanes);
+        lanes_finish(lanes);
+    }
+    lanes_free(lanes);
+}
+
+static void free_settings(struct attempt_settings *settings)
+{
+    buf_free(&settings->text);
+    buf_free(&settings->dir);
+    buf_free(&settings->user);
+    buf_free(&settings->password);
+    tls_free(settings->tls);
+    settings->tls = NULL;
+}
+
+static void end_attempt(struct job *job)
+{
+    struct upstream *upstream = CONTAINER_OF(job, struct upstream, job);
+    struct attempt *attempt = &upstream->attempt;
+    if (attempt->has_connected)
+        upstream->logged_problem[0] = 0;
+    if (attempt->problem[0] != 0 && strcmp(attempt->problem, upstream->logged_problem) != 0)
+        log_write(attempt->log, LOG_LEVEL_WARNING, "Import %s: %s",
+                  attempt->is_stopped ? "stopped" : "interrupted, and is tried again",
+                  attempt->problem);
+    memcpy(upstream->logged_problem, attempt->problem, sizeof(attempt->problem));
+    uint64_t delay_us = attempt->has_connected ? 0 : 2 * upstream->retry_delay_us;
+    upstream->retry_delay_us = delay_us == 0         ? FIRST_RETRY_US
+                               : delay_us < RETRY_US ? delay_us
+                                                     : RETRY_US;
+    upstream->retry_us = upstream->cluster.now->boot_us + upstream->retry_delay_us;
+    upstream->is_running = false;
+    free_settings(&attempt->settings);
+}
+
+static struct tls *create_tls(const struct config *config, struct buf *error)
+{
+    struct tls_options options = {.files = tls_settings_files(config),
+                                  .protocols = config->tls_protocols,
+                                  .ciphers = config->tls_ciphers,
+                                  .ciphersuites = config->tls_ciphersuites};
+    return tls_new_for_dialling(&options, error);
+}
+
+/* Copies what the thread needs of the configuration, which CONFIG SET may change meanwhile. */
+static void copy_settings(struct attempt *attempt, const struct config *config,
+                          const struct upstream_target *target)
+{
+    struct attempt_settings *settings = &attempt->settings;
+    *settings = (struct attempt_settings){.target = *target,
+                                          .timeout_us = (uint64_t)config->repl_timeout_s * 1000000,
+                                          .databases = (uint32_t)config->databases,
+                                          .entry_size_max = config->entry_max,
+                                          .types = type_env_default(target->epoch)};
+    buf_append(&settings->text, target->text);
+    buf_append_u8(&settings->text, 0);
+    settings->target.text.data = settings->text.data;
+    buf_append(&settings->dir, bytes_of(config->dir, strlen(config->dir) + 1));
+    buf_append_string(&settings->user, config->masteruser);
+    buf_append_string(&settings->password, config->masterauth);
+    if (target->kind != UPSTREAM_SERVER || !config->tls_replication)
+        return;
+    struct buf error = {0};
+    settings->tls = create_tls(config, &error);
+    if (settings->tls == NULL)
+        (void)attempt_fail(attempt, "%.*s", (int)error.size, (const char *)error.data);
+    buf_free(&error);
+}
+
+static bool create_thread(struct upstream *upstream)
+{
+    if (!mailbox_init(&upstream->mailbox, upstream->cluster.shard_count,
+                      &upstream->cluster.identity->slot_rules, upstream->wake_fd))
+        return false;
+    upstream->relay = relay_new(upstream->requests, &upstream->mailbox);
+    upstream->worker = worker_new("quoin-import", 1, 1, upstream->wake_fd);
+    return true;
+}
+
+static void update_skipping(struct upstream *upstream)
+{
+    bool skips = upstream->cluster.config->import_skip_unsupported;
+    if (upstream->mailbox.skips_unsupported == skips)
+        return;
+    upstream->mailbox.skips_unsupported = skips;
+    upstream->has_new_skipping = true;
+}
+
+static void begin_attempt(struct upstream *upstream, const struct upstream_target *target)
+{
+    if ((upstream->worker == NULL && !create_thread(upstream)) ||
+        !mailbox_reset(&upstream->mailbox))
+        return;
+    upstream->attempt =
+        (struct attempt){.mailbox = &upstream->mailbox,
+                         .table = command_table_before_renames(upstream->requests->sessions->table),
+                         .log = upstream->cluster.log,
+                         .last_load = &upstream->last_load};
+    update_skipping(upstream);
+    upstream->has_new_skipping = false;
+    upstream->mailbox.has_transactions = exec_has_transactions(upstream->cluster.exec);
+    upstream->job = (struct job){.run = run_attempt, .done = end_attempt};
+    copy_settings(&upstream->attempt, upstream->cluster.config, target);
+    upstream->attempt.settings.cluster_id = upstream->cluster.identity->cluster_id;
+    upstream->is_running = worker_submit(upstream->worker, &upstream->job);
+    ASSERT(upstream->is_running);
+}
+
+/* ---- deciding ---- */
+
+static bool is_responsible(const struct upstream *upstream, const struct upstream_target *target)
+{
+    const struct cluster_state *cluster = &upstream->cluster;
+    if (target->kind == UPSTREAM_FILES)
+        return target->node == cluster->identity->node_id || exec_is_single_node(cluster->exec);
+    return exec_leads_shard(cluster->exec, 0) && shard_may_execute(cluster->shards[0]);
+}
+
+static bool is_finished(const struct upstream *upstream, const struct upstream_target *target)
+{
+    struct upstream_position position;
+    for (uint32_t shard = 0; shard < upstream->cluster.shard_count; shard++) {
+        exec_get_upstream_position(upstream->cluster.exec, shard, &position);
+        if (position.epoch < target->epoch || position.mode == UPSTREAM_LOADING)
+            return false;
+    }
+    return true;
+}
+
+static bool has_other_settings(const struct upstream *upstream)
+{
+    return upstream->attempt.settings.target.epoch != upstream->epoch || upstream->has_new_skipping;
+}
+
+static void update_attempt(struct upstream *upstream, const struct upstream_target *target,
+                           bool is_stopping)
+{
+    bool may_run = !is_stopping && is_responsible(upstream, target);
+    if (upstream->is_running)
+        upstream->mailbox.has_transactions = exec_has_transactions(upstream->cluster.exec);
+    if (upstream->is_running && !may_run)
+        mailbox_give_order(&upstream->mailbox, MAILBOX_ABORT);
+    else if (upstream->is_running && upstream->attempt.settings.target.epoch != upstream->epoch)
+        mailbox_give_order(&upstream->mailbox, MAILBOX_FINISH);
+    if (upstream->is_running)
+        return;
+    if (!may_run)
+        upstream->attempt.is_stopped = false; /* Another node may get past the problem. */
+    if (target->kind != UPSTREAM_SERVER && is_finished(upstream, target))
+        upstream->finished_epoch = upstream->epoch;
+    else if (may_run && (has_other_settings(upstream) ||
+                         (!upstream->attempt.is_stopped &&
+                          upstream->cluster.now->boot_us >= upstream->retry_us)))
+        begin_attempt(upstream, target);
+}
+
+/* ---- the directive replicaof ---- */
+
+static struct upstream_target target_of_directive(const struct config *config)
+{
+    uint64_t port = 0;
+    bool is_number = number_parse_u64(bytes_of_string(config->replicaof.items[1]), &port);
+    ASSERT(is_number);
+    return (struct upstream_target){.kind = UPSTREAM_SERVER,
+                                    .port = (uint16_t)port,
+                                    .text = bytes_of_string(config->replicaof.items[0])};
+}
+
+/* The directive has an effect only if the cluster has never had a target. So a forgotten line does
+ * not delete the data at the first restart after REPLICAOF NO ONE. */
+static void apply_directive(struct upstream *upstream)
+{
+    const struct cluster_state *cluster = &upstream->cluster;
+    struct upstream_position position;
+    upstream->awaits_directive = false;
+    for (uint32_t shard = 0; shard < cluster->shard_count; shard++) {
+        exec_get_upstream_position(cluster->exec, shard, &position);
+        upstream->awaits_directive |= position.epoch == 0;
+    }
+    struct record_writer *writer = record_owner_writer(exec_record_owner(cluster->exec));
+    if (upstream->epoch != 0 || cluster->now->boot_us < upstream->directive_retry_us ||
+        record_writer_count(writer, RECORD_CHANGE_UPSTREAM) > 0)
+        return;
+    struct upstream_target target = target_of_directive(cluster->config);
+    struct buf argument = {0};
+    record_change_append_upstream(&argument, &target, true);
+    record_write_release(record_writer_submit(writer, RECORD_CHANGE_UPSTREAM, BYTES_LITERAL(""),
+                                              buf_bytes(&argument), NULL));
+    buf_free(&argument);
+    upstream->directive_retry_us = cluster->now->boot_us + RETRY_US;
+}
+
+static bool check_directive(struct upstream *upstream, struct buf *error)
+{
+    const struct config *config = upstream->cluster.config;
+    if (config->replicaof.count == 0 ||
+        bytes_is_word(bytes_of_string(config->replicaof.items[1]), "one"))
+        return true;
+    struct upstream_target target = target_of_directive(config), stored;
+    if (config->memory_only ||
+        replicaof_names_member(&upstream->cluster, config->replicaof.items[0], target.port)) {
+        buf_printf(error, "replicaof: %s",
+                   config->memory_only ? REPLICAOF_NEEDS_ROWS : REPLICAOF_NAMES_MEMBER);
+        return false;
+    }
+    exec_get_upstream_target(upstream->cluster.exec, &stored);
+    if (stored.epoch != 0 && (stored.port != target.port || !bytes_equal(stored.text, target.text)))
+        log_write(upstream->cluster.log, LOG_LEVEL_WARNING,
+                  "The directive replicaof is ignored after an earlier import or REPLICAOF. To "
+                  "follow this master, send the command REPLICAOF");
+    upstream->awaits_directive = true;
+    return true;
+}
+
+/* ---- the node ---- */
+
+/* The error can only begin in an active shard. */
+static void update_loading_error(struct upstream *upstream)
+{
+    if (!upstream->awaits_directive && upstream->requests->loading_error == NULL &&
+        !exec_active_shard_has_upstream(upstream->cluster.exec))
+        return;
+    requests_set_loading_error(upstream->requests,
+                               upstream->awaits_directive
+                                   ? EXEC_LOADING
+                                   : exec_get_early_loading_error(upstream->cluster.exec));
+}
+
+struct upstream *upstream_new(struct command_table *table)
+{
+    struct upstream *upstream = mem_zero(sizeof(*upstream));
+    command_table_add(table, replicaof_commands, &upstream->cluster);
+    return upstream;
+}
+
+bool upstream_open(struct upstream *upstream, const struct upstream_options *options,
+                   struct buf *error)
+{
+    upstream->cluster = options->cluster;
+    upstream->requests = server_requests(options->server);
+    upstream->wake_fd = options->wake_fd;
+    if (!check_directive(upstream, error))
+        return false;
+    update_loading_error(upstream);
+    return true;
+}
+
+void upstream_add_metrics(struct upstream *upstream, struct metrics *metrics)
+{
+    last_load_add_metrics(&upstream->last_load, metrics);
+}
+
+void upstream_record_file_load(struct upstream *upstream, uint64_t loaded_keys,
+                               uint64_t expired_keys)
+{
+    last_load_set(&upstream->last_load, loaded_keys, expired_keys);
+}
+
+void upstream_free(struct upstream *upstream)
+{
+    if (upstream == NULL)
+        return;
+    if (upstream->is_running)
+        mailbox_give_order(&upstream->mailbox, MAILBOX_ABORT);
+    worker_free(upstream->worker);
+    free_settings(&upstream->attempt.settings);
+    relay_free(upstream->relay);
+    mailbox_fini(&upstream->mailbox);
+    mem_free(upstream);
+}
+
+void upstream_execute(struct upstream *upstream, bool is_stopping)
+{
+    if (upstream->wake_fd < 0)
+        return;
+    struct upstream_target target;
+    exec_get_upstream_target(upstream->cluster.exec, &target);
+    upstream->epoch = target.epoch;
+    if (upstream->awaits_directive)
+        apply_directive(upstream);
+    if (upstream->is_running)
+        (void)worker_complete_jobs(upstream->worker);
+    if (upstream->is_running || upstream->epoch != upstream->finished_epoch)
+        update_attempt(upstream, &target, is_stopping);
+    if (upstream->is_running)
+        relay_send(upstream->relay);
+}
+
+void upstream_handle_applied_entries(struct upstream *upstream)
+{
+    if (upstream->relay != NULL) {
+        update_skipping(upstream);
+        relay_receive(upstream->relay);
+    }
+    update_loading_error(upstream);
+}

@@ -1,0 +1,452 @@
+#include "ops/observe/findings.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/util/mem.h"
+#include "raft/health/health.h"
+
+#define TEXT(bytes) (int)(bytes).size, (bytes).size == 0 ? "" : (const char *)(bytes).data
+
+/* ---- the kinds of findings ---- */
+
+struct kind {
+    const char *code;
+    enum severity severity;
+    const char *guide, *advice;
+};
+
+static const struct kind NO_MAJORITY = {
+    "no-majority", SEVERITY_CRITICAL, "recovery.md",
+    "Start the other nodes, or repair the network. Only if their disks are lost, use quoin-admin "
+    "recover."};
+static const struct kind NO_LEADER = {
+    "no-leader", SEVERITY_CRITICAL, "failures.md",
+    "An election takes about a second. If this lasts, check that a majority of the voters runs, "
+    "and that their disks respond."};
+static const struct kind WRITES_STALLED = {
+    "writes-stalled", SEVERITY_CRITICAL, "failures.md",
+    "Check the disks of this node and of its followers, and the network between them."};
+static const struct kind STALE_USERS = {"stale-users", SEVERITY_CRITICAL, "security.md",
+                                        "This ends when the node has caught up with the leader of "
+                                        "shard 0. If it lasts, check the links "
+                                        "of the node, and whether it runs a long script."};
+static const struct kind NO_SPACE = {
+    "disk-full", SEVERITY_WARNING, "durability.md",
+    "Free disk space, enlarge the disk, or delete keys. The node then accepts writes by itself."};
+static const struct kind DATA_FULL = {
+    "data-full", SEVERITY_CRITICAL, "memory.md",
+    "Delete keys, raise maxdata, or choose a maxmemory-policy that evicts keys."};
+static const struct kind LOADING = {
+    "loading", SEVERITY_CRITICAL, "migration.md",
+    "Wait for the import. If it was ended, start it again, or delete the data with FLUSHALL."};
+static const struct kind NOT_MEMBER = {
+    "not-member", SEVERITY_WARNING, "clusters.md",
+    "Wait until the node has joined. If it was removed, stop it."};
+static const struct kind NODE_DOWN = {"node-down", SEVERITY_WARNING, "recovery.md",
+                                      "Start the node, or repair its network. If its disk is lost, "
+                                      "start it with an empty directory."};
+static const struct kind NODE_SILENT = {
+    "node-silent", SEVERITY_WARNING, "monitoring.md",
+    "The node is busy or frozen. Check its load, its log and its SLOWLOG."};
+static const struct kind NOT_VOTER = {
+    "not-voter", SEVERITY_WARNING, "clusters.md",
+    "Wait until this change of the members is complete before you stop another node."};
+static const struct kind LAST_MAJORITY = {"no-fault-tolerance", SEVERITY_WARNING, "failures.md",
+                                          "Stop no other node until the missing voters are back."};
+static const struct kind FEW_VOTERS = {
+    "few-voters", SEVERITY_NOTE, "clusters.md",
+    "A cluster of three nodes continues when one of them fails."};
+static const struct kind SICK = {
+    "node-sick", SEVERITY_WARNING, "failures.md",
+    "Its shards move to healthy nodes, if there are any. Its events and its log have the details."};
+static const struct kind DISK_LOW = {
+    "disk-low", SEVERITY_WARNING, "durability.md",
+    "Free disk space or enlarge the disk. The node refuses writes below disk-reserve."};
+static const struct kind ROWS_LOST = {
+    "rows-lost", SEVERITY_WARNING, "durability.md",
+    "Check its disk. Another member replaces the rows; if there is none, restore a backup."};
+static const struct kind ENTRIES_LOST = {
+    "entries-lost", SEVERITY_WARNING, "failures.md",
+    "Stop no other node until it has caught up. Check whether its disk was restored from a copy."};
+static const struct kind NEEDS_SNAPSHOT = {
+    "needs-snapshot", SEVERITY_WARNING, "clusters.md",
+    "Stop no other node until it has caught up. If the snapshot begins again and again, raise "
+    "install-log-max."};
+static const struct kind FOLLOWER_BEHIND = {
+    "follower-behind", SEVERITY_WARNING, "monitoring.md",
+    "Check its disk, its load and its network. Writes stall if the other followers fail."};
+static const struct kind IMPORT_INTERRUPTED = {
+    "import-interrupted", SEVERITY_WARNING, "migration.md",
+    "Remove the cause, or end the import with REPLICAOF NO ONE."};
+static const struct kind SAVE_FAILED = {
+    "save-failed", SEVERITY_WARNING, "saving.md",
+    "Its RDB file is old. Its events have the reason; remove it, and run BGSAVE on this node."};
+static const struct kind ARCHIVE_FAILING = {
+    "archive-failing", SEVERITY_WARNING, "changes.md",
+    "Check its disk. Until then, take backups and read changes from another node."};
+static const struct kind ARCHIVE_GAP = {
+    "archive-gap", SEVERITY_NOTE, "changes.md",
+    "Readers that need these changes must use another node. If files were deleted early, raise "
+    "archive-max-size or free disk space."};
+static const struct kind WEAK_SYNC = {
+    "weak-appendfsync", SEVERITY_NOTE, "durability.md",
+    "Set appendfsync always on all nodes if no acknowledged write may be lost."};
+static const struct kind MEMORY_ONLY = {"memory-only", SEVERITY_NOTE, "durability.md",
+                                        "Use memory-only only for data that you can create again."};
+static const struct kind MIXED_VERSIONS = {"mixed-versions", SEVERITY_NOTE, "upgrading.md",
+                                           "Upgrade all nodes to the same version."};
+static const struct kind VERSION_HELD = {
+    "version-held", SEVERITY_NOTE, "upgrading.md",
+    "When no node needs to go back any more, send CONFIG SET cluster-version-max newest."};
+
+struct judge {
+    const struct survey *survey;
+    struct findings findings;
+};
+
+static uint64_t id_of(const struct survey_node *node)
+{
+    return node->view.member.node;
+}
+
+static struct finding *add(struct judge *judge, const struct kind *kind,
+                           const struct survey_node *node, const char *format, ...)
+    PRINTF_LIKE(4, 5);
+
+/* With a node, the problem begins with its name. The result is valid until the next call. */
+static struct finding *add(struct judge *judge, const struct kind *kind,
+                           const struct survey_node *node, const char *format, ...)
+{
+    struct findings *findings = &judge->findings;
+    findings->all = mem_realloc(findings->all, (findings->count + 1) * sizeof(struct finding));
+    struct finding *finding = &findings->all[findings->count++];
+    *finding =
+        (struct finding){.severity = kind->severity, .code = kind->code, .guide = kind->guide};
+    int size = 0;
+    if (node != NULL) {
+        finding->node = id_of(node);
+        size = snprintf(finding->problem, FINDING_TEXT_SIZE, "node %" PRIu64 " ", finding->node);
+    }
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(finding->problem + size, FINDING_TEXT_SIZE - (size_t)size, format, arguments);
+    va_end(arguments);
+    (void)snprintf(finding->advice, FINDING_TEXT_SIZE, "%s", kind->advice);
+    return finding;
+}
+
+/* ---- shards ---- */
+
+enum { SHARDS_NAMED_MAX = 4 };
+
+struct shard_list {
+    uint32_t count;
+    char text[96]; /* such as "shard 0", or "shards 0, 1, 4, 5 and 3 more" */
+};
+
+typedef bool shard_test_fn(const struct survey *survey, const struct survey_node *node,
+                           uint32_t shard);
+
+static struct shard_list list_shards(const struct survey *survey, const struct survey_node *node,
+                                     shard_test_fn *test)
+{
+    struct shard_list list = {0};
+    struct buf names = {0};
+    for (uint32_t shard = 0; shard < survey->self->info.shard_count; shard++) {
+        if (test(survey, node, shard) && ++list.count <= SHARDS_NAMED_MAX)
+            buf_printf(&names, "%s%u", list.count == 1 ? "" : ", ", shard);
+    }
+    if (list.count > SHARDS_NAMED_MAX)
+        buf_printf(&names, " and %u more", list.count - SHARDS_NAMED_MAX);
+    (void)snprintf(list.text, sizeof(list.text), "shard%s %.*s", list.count == 1 ? "" : "s",
+                   TEXT(names));
+    buf_free(&names);
+    return list;
+}
+
+static bool lacks_leader(const struct survey *survey, const struct survey_node *node,
+                         uint32_t shard)
+{
+    (void)survey;
+    return node->info.shards[shard].leader == 0;
+}
+
+static bool is_stalled(const struct survey *survey, const struct survey_node *node, uint32_t shard)
+{
+    return !lacks_leader(survey, node, shard) &&
+           bytes_is_word(node->info.shards[shard].writes, "stalled");
+}
+
+static bool lacks_rows(const struct survey *survey, const struct survey_node *node, uint32_t shard)
+{
+    (void)survey;
+    struct bytes rows = node->info.shards[shard].rows;
+    return bytes_is_word(rows, "lost") || bytes_is_word(rows, "damaged");
+}
+
+/* Returns what the leader of the shard knows about the node; all zero if nothing is known. */
+static struct follower_info find_follower(const struct survey *survey,
+                                          const struct survey_node *node, uint32_t shard)
+{
+    const struct survey_node *leader = survey_find_leader(survey, shard);
+    for (size_t i = 0; leader != NULL && i < leader->info.shards[shard].follower_count; i++) {
+        if (leader->info.shards[shard].followers[i].node == id_of(node))
+            return leader->info.shards[shard].followers[i];
+    }
+    return (struct follower_info){0};
+}
+
+static bool has_lost_entries(const struct survey *survey, const struct survey_node *node,
+                             uint32_t shard)
+{
+    return find_follower(survey, node, shard).lost_entries != 0;
+}
+
+static bool needs_snapshot(const struct survey *survey, const struct survey_node *node,
+                           uint32_t shard)
+{
+    return bytes_is_word(find_follower(survey, node, shard).state, "snapshot");
+}
+
+static bool is_behind(const struct survey *survey, const struct survey_node *node, uint32_t shard)
+{
+    return find_follower(survey, node, shard).behind_ms >= FINDINGS_BEHIND_MS &&
+           !needs_snapshot(survey, node, shard);
+}
+
+/* ---- what the others know about a member ---- */
+
+static void judge_unreachable(struct judge *judge, const struct survey_node *node)
+{
+    struct finding *finding = add(judge, &NODE_DOWN, node, "is not reachable");
+    if (node->view.link_error[0] != 0)
+        (void)snprintf(finding->advice, FINDING_TEXT_SIZE,
+                       "The link to node %" PRIu64 " has failed: %.400s. %s", id_of(node),
+                       node->view.link_error, NODE_DOWN.advice);
+}
+
+static void judge_follower(struct judge *judge, const struct survey_node *node)
+{
+    struct shard_list lost = list_shards(judge->survey, node, has_lost_entries);
+    struct shard_list snapshots = list_shards(judge->survey, node, needs_snapshot);
+    struct shard_list behind = list_shards(judge->survey, node, is_behind);
+    if (lost.count > 0)
+        add(judge, &ENTRIES_LOST, node, "has lost acknowledged log entries of %s", lost.text);
+    if (snapshots.count > 0)
+        add(judge, &NEEDS_SNAPSHOT, node, "needs a snapshot of %s", snapshots.text);
+    if (behind.count > 0)
+        add(judge, &FOLLOWER_BEHIND, node, "has lacked log entries of %s for more than %d seconds",
+            behind.text, FINDINGS_BEHIND_MS / 1000);
+}
+
+/* A node that is not a voter is not ready. Otherwise a tool that replaces the nodes one by one
+ * would continue with the next node, and the cluster would lose its majority. */
+static void judge_member(struct judge *judge, const struct survey_node *node)
+{
+    bool is_self = node == judge->survey->self;
+    if (node->state == SURVEY_DOWN) {
+        judge_unreachable(judge, node);
+        return;
+    }
+    if (node->state == SURVEY_SILENT)
+        add(judge, &NODE_SILENT, node, "has not answered within a second");
+    if (is_self && !judge->survey->is_member)
+        add(judge, &NOT_MEMBER, node, "is not in its member list: it is joining, or was removed")
+            ->prevents_ready = true;
+    else if (strcmp(node->view.role, "voter") != 0)
+        add(judge, &NOT_VOTER, node, "is not a voter: %s", node->view.role)->prevents_ready =
+            is_self;
+    judge_follower(judge, node);
+}
+
+/* ---- what a node knows about itself ---- */
+
+static bool is_voter(const struct survey_node *node)
+{
+    return node->view.member.is_voter && strcmp(node->view.role, "learner") != 0;
+}
+
+static bool has_majority_with_space(const struct survey *survey)
+{
+    size_t voters = 0, with_space = 0;
+    for (size_t i = 0; i < survey->count; i++) {
+        const struct survey_node *node = &survey->nodes[i];
+        voters += is_voter(node);
+        with_space += is_voter(node) && node->state != SURVEY_DOWN && !node->info.writes_refused;
+    }
+    return with_space > voters / 2;
+}
+
+static void judge_disk(struct judge *judge, const struct survey_node *node)
+{
+    const struct node_info *info = &node->info;
+    if (info->writes_refused != 0) {
+        struct finding *finding =
+            add(judge, &NO_SPACE, node, "refuses writes, because its disk is full");
+        finding->prevents_ready = node == judge->survey->self;
+        if (node->view.leads > 0 || !has_majority_with_space(judge->survey))
+            finding->severity = SEVERITY_CRITICAL;
+    } else if (info->disk_free > 0 && info->disk_free / 2 < info->disk_reserve) {
+        add(judge, &DISK_LOW, node, "has only %" PRIu64 " MB of disk space left",
+            info->disk_free >> 20);
+    }
+}
+
+/* A sickness that has a finding of its own is left out. */
+static void judge_sickness(struct judge *judge, const struct survey_node *node, bool has_lost_rows)
+{
+    struct bytes name = node->info.sick;
+    unsigned sickness = SICKNESS_NONE;
+    while (sickness <= RAFT_SICKNESS_MAX && !bytes_is_word(name, sickness_name(sickness)))
+        sickness++;
+    bool lacks_space = sickness == SICKNESS_RESERVE || sickness == SICKNESS_FULL;
+    if (sickness != SICKNESS_NONE && !(lacks_space && node->info.writes_refused != 0) &&
+        !(sickness == SICKNESS_DAMAGE && has_lost_rows))
+        add(judge, &SICK, node, "is sick: %s (%.*s)", sickness_text(sickness), TEXT(name));
+}
+
+static void judge_files(struct judge *judge, const struct survey_node *node)
+{
+    const struct node_info *info = &node->info;
+    if (bytes_is_word(info->rdb_last_bgsave_status, "err"))
+        add(judge, &SAVE_FAILED, node, "could not write its last RDB file");
+    if (bytes_is_word(info->archive_state, "failing"))
+        add(judge, &ARCHIVE_FAILING, node, "cannot write its archive, and loses old changes");
+    else if (info->archive_gaps > 0 || info->archive_files_dropped > 0)
+        add(judge, &ARCHIVE_GAP, node,
+            "lacks changes in its archive (since its start: %" PRIu64 " gaps, %" PRIu64
+            " files deleted early)",
+            info->archive_gaps, info->archive_files_dropped);
+    if (info->memory_only != 0)
+        add(judge, &MEMORY_ONLY, node, "keeps its data only in memory");
+}
+
+/* Each start begins in the state "waiting", in which clients get no errors yet. */
+static void judge_users(struct judge *judge, const struct survey_node *node)
+{
+    bool is_waiting = bytes_is_word(node->info.users_state, "waiting");
+    if (!is_waiting && !bytes_is_word(node->info.users_state, "stale"))
+        return;
+    struct finding *finding =
+        add(judge, &STALE_USERS, node, "cannot confirm that its users are up to date");
+    finding->prevents_ready = node == judge->survey->self;
+    if (is_waiting)
+        finding->severity = SEVERITY_NOTE;
+}
+
+static void judge_node(struct judge *judge, const struct survey_node *node)
+{
+    bool is_self = node == judge->survey->self;
+    struct shard_list stalled = list_shards(judge->survey, node, is_stalled);
+    struct shard_list rows = list_shards(judge->survey, node, lacks_rows);
+    if (node->info.has_majority == 0)
+        add(judge, &NO_MAJORITY, node, "has no majority")->prevents_ready = is_self;
+    if (stalled.count > 0)
+        add(judge, &WRITES_STALLED, node, "makes no progress with the writes of %s", stalled.text)
+            ->prevents_ready = is_self;
+    if (rows.count > 0)
+        add(judge, &ROWS_LOST, node, "has damaged or lost rows of %s", rows.text);
+    judge_users(judge, node);
+    judge_disk(judge, node);
+    judge_sickness(judge, node, rows.count > 0);
+    judge_files(judge, node);
+}
+
+/* ---- the cluster ---- */
+
+static void judge_fault_tolerance(struct judge *judge)
+{
+    size_t voters = 0, reachable = 0;
+    for (size_t i = 0; i < judge->survey->count; i++) {
+        const struct survey_node *node = &judge->survey->nodes[i];
+        voters += is_voter(node);
+        reachable += is_voter(node) && node->state != SURVEY_DOWN;
+    }
+    if (reachable != voters / 2 + 1)
+        return;
+    if (reachable < voters)
+        add(judge, &LAST_MAJORITY, NULL,
+            "only %zu of %zu voters are reachable, so another failure stops the cluster", reachable,
+            voters);
+    else
+        add(judge, &FEW_VOTERS, NULL, "the cluster has %s, so any failure stops it",
+            voters == 1 ? "one voter" : "two voters");
+}
+
+static void judge_versions(struct judge *judge)
+{
+    const struct node_info *info = &judge->survey->self->info;
+    struct bytes own = info->quoin_version;
+    if (bytes_is_word(info->upgrade_state, "held"))
+        add(judge, &VERSION_HELD, NULL, "cluster-version-max keeps the cluster at version %.*s",
+            TEXT(info->cluster_version));
+    for (size_t i = 0; i < judge->survey->count; i++) {
+        const struct survey_node *node = &judge->survey->nodes[i];
+        if (node->is_old)
+            add(judge, &MIXED_VERSIONS, node, "runs an older version, which cannot be queried");
+        else if (node->state == SURVEY_UP && !bytes_equal(node->info.quoin_version, own))
+            add(judge, &MIXED_VERSIONS, node, "runs version %.*s, and not %.*s",
+                TEXT(node->info.quoin_version), TEXT(own));
+    }
+}
+
+static void judge_cluster(struct judge *judge)
+{
+    const struct survey *survey = judge->survey;
+    const struct node_info *info = &survey->self->info;
+    struct shard_list leaderless = list_shards(survey, survey->self, lacks_leader);
+    if (leaderless.count > 0)
+        add(judge, &NO_LEADER, NULL, "%s %s no leader", leaderless.text,
+            leaderless.count == 1 ? "has" : "have")
+            ->prevents_ready = true;
+    if (info->loading != 0)
+        add(judge, &LOADING, NULL,
+            "clients get LOADING, because an import from Redis is incomplete")
+            ->prevents_ready = true;
+    if (survey->import.problem[0] != 0)
+        add(judge, &IMPORT_INTERRUPTED, NULL, "the import from Redis is interrupted: %s",
+            survey->import.problem);
+    if (info->maxdata > 0 && info->data_size >= info->maxdata &&
+        bytes_is_word(info->maxmemory_policy, "noeviction"))
+        add(judge, &DATA_FULL, NULL, "the data have reached maxdata, so writes get OOM");
+    if (info->memory_only == 0 && !bytes_is_word(info->weakest_appendfsync, "always"))
+        add(judge, &WEAK_SYNC, NULL,
+            "a voter has appendfsync %.*s, so a power failure can lose acknowledged writes",
+            TEXT(info->weakest_appendfsync));
+    judge_fault_tolerance(judge);
+    judge_versions(judge);
+}
+
+/* An insertion sort keeps the order within a severity, in which causes come before effects. */
+static void sort_by_severity(struct findings *findings)
+{
+    for (size_t i = 1; i < findings->count; i++) {
+        struct finding moved = findings->all[i];
+        size_t at = i;
+        for (; at > 0 && findings->all[at - 1].severity < moved.severity; at--)
+            findings->all[at] = findings->all[at - 1];
+        findings->all[at] = moved;
+    }
+}
+
+struct findings findings_of(const struct survey *survey)
+{
+    struct judge judge = {.survey = survey};
+    for (const struct survey_node *node = survey->nodes; node < survey->nodes + survey->count;
+         node++) {
+        if (node->state == SURVEY_UP)
+            judge_node(&judge, node);
+        judge_member(&judge, node);
+    }
+    judge_cluster(&judge);
+    sort_by_severity(&judge.findings);
+    return judge.findings;
+}
+
+void findings_free(struct findings *findings)
+{
+    mem_free(findings->all);
+    *findings = (struct findings){0};
+}

@@ -1,0 +1,18 @@
+/* The state of the component. It is the context of all subcommands of OBSERVE. */
+#pragma once
+
+#include "ops/cluster/cluster_state.h"
+#include "ops/observe/queries.h"
+
+/* The first byte of a question to another node. The numbers are part of the format. */
+enum question_kind { QUESTION_INFO = 0, QUESTION_COMMAND = 1 };
+
+struct observe {
+    struct cluster_state cluster;
+    const struct metrics *metrics;
+    struct requests *requests;
+    uint64_t started_ms; /* the Unix time at which the process has started */
+    struct events *events;
+    struct history *history;
+    struct queries queries;
+};

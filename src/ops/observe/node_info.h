@@ -1,0 +1,52 @@
+/* What OBSERVE HEALTH needs to know about a node. A node describes itself by sections of INFO, so
+ * that the table of metrics is the only source, and any two versions understand each other. */
+#pragma once
+
+#include "base/util/buf.h"
+#include "base/codec/members.h"
+
+enum { NODE_INFO_TEXT_MAX = 255 }; /* a longer value is cut */
+
+struct metrics;
+
+/* The fields of these structs have the meaning of the metrics with the same names. A missing or
+ * malformed field is 0 or empty. */
+struct follower_info {
+    uint64_t node, lag, behind_ms, lost_entries;
+    struct bytes state;
+};
+
+struct snapshot_info {
+    uint64_t to; /* 0: this node sends no snapshot of the shard */
+    uint64_t sent_bytes, elapsed_ms;
+};
+
+struct shard_info {
+    uint64_t leader, term, last, commit, applied, data_size;
+    struct bytes role, writes, rows;
+    struct snapshot_info snapshot;
+    size_t follower_count;
+    struct follower_info followers[MEMBERS_MAX];
+};
+
+struct node_info {
+    struct bytes quoin_version, sick, appendfsync, weakest_appendfsync, maxmemory_policy;
+    struct bytes rdb_last_bgsave_status, archive_state, cluster_version, upgrade_state, users_state;
+    uint64_t uptime_in_seconds, connected_clients, instantaneous_ops_per_sec;
+    uint64_t used_memory, maxmemory, data_size, maxdata, memory_only;
+    uint64_t disk_free, disk_reserve, writes_refused, has_majority, loading;
+    uint64_t archive_gaps, archive_files_dropped, backup_last_time, backups_in_progress;
+    uint64_t keys; /* of all databases */
+    uint32_t shard_count;
+    struct shard_info *shards;
+};
+
+/* Appends the text that describes this node. */
+void node_info_append(const struct metrics *metrics, struct buf *out);
+/* Appends only what decides whether the node is ready. This does not visit the clients. */
+void node_info_append_brief(const struct metrics *metrics, struct buf *out);
+
+/* Accepts any bytes (L11), and ignores shards from shard_count on. The texts of *info point into
+ * `text`. REQUIRES: shard_count > 0. */
+void node_info_parse(struct node_info *info, struct bytes text, uint32_t shard_count);
+void node_info_fini(struct node_info *info); /* an all-zero struct is legal */

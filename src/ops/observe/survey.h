@@ -1,0 +1,45 @@
+/* The cluster at one moment, as one node and the members that have answered it describe it. */
+#pragma once
+
+#include "ops/admin/raft_members.h"
+#include "base/codec/upstream.h"
+#include "ops/observe/node_info.h"
+
+enum survey_state {
+    SURVEY_UP,      /* The member has described itself. */
+    SURVEY_DOWN,    /* A channel has no link, or the member has sent nothing for two seconds. */
+    SURVEY_SILENT,  /* The member has not answered in time. */
+    SURVEY_UNKNOWN, /* The member was not queried, or had no capacity for the query. */
+};
+
+/* Plain data. */
+struct survey_node {
+    struct member_state view; /* as the surveying node sees the member */
+    enum survey_state state;
+    bool is_old;           /* Its version does not have OBSERVE. */
+    struct node_info info; /* all zero unless the state is SURVEY_UP */
+};
+
+/* Plain data. */
+struct survey {
+    size_t count;
+    struct survey_node nodes[MEMBER_STATES_MAX + 1];
+    /* One of `nodes`, which is up. It has the role "outside" if it is not a member. */
+    const struct survey_node *self;
+    bool is_member;
+    struct upstream_position import; /* of the first shard */
+};
+
+struct query;
+
+/* Borrows `own_info`, which describes this node, and the answers of the query, which may be
+ * NULL. */
+struct survey *survey_new(const struct cluster_state *cluster, const struct query *query,
+                          struct bytes own_info);
+void survey_free(struct survey *survey);
+
+bool survey_can_reach(const struct member_state *member); /* false: its state is SURVEY_DOWN */
+
+/* Returns the node that has described itself as the leader of the shard in the highest known term,
+ * or NULL. */
+const struct survey_node *survey_find_leader(const struct survey *survey, uint32_t shard);

@@ -1,0 +1,254 @@
+/* Executes the plan of a recovery. recover.h lists the steps. */
+#include "ops/repair/recover.h"
+
+#include "base/util/mem.h"
+#include "base/util/steps.h"
+#include "base/codec/row_key.h"
+#include "ops/dataset/settle.h"
+#include "base/os/path.h"
+#include "base/os/random.h"
+#include "ops/repair/files.h"
+#include "ops/repair/recover_internal.h"
+#include "ops/repair/stored_rows.h"
+#include "raft/wal/create.h"
+
+enum {
+    FLUSH_SIZE = 32 << 20,
+    SEGMENT_SIZE = 64 << 10, /* The server begins a segment of its own size. */
+};
+
+struct run {
+    const struct recover_options *options;
+    const struct recover_plan *plan;
+    struct buf members; /* the only member of the new cluster, encoded */
+    uint64_t done_size, total_size;
+    struct buf *error;
+};
+
+/* ---- the rows ---- */
+
+static bool flush_rows(struct run *run, struct store *store)
+{
+    struct store_flush flush = {0};
+    bool is_begun = store_flush_begin(store, &flush);
+    ASSERT(is_begun); /* The store is open, and no flush has failed. */
+    flush.job.run(&flush.job);
+    bool is_ok = store_flush_end(store, &flush) == STORE_OK;
+    if (!is_ok)
+        buf_append(run->error, buf_bytes(&flush.error));
+    store_flush_fini(&flush);
+    if (run->options->report_progress != NULL)
+        run->options->report_progress(run->options->context, run->done_size, run->total_size);
+    return is_ok;
+}
+
+static bool apply_entries(struct run *run, uint32_t id, struct store *store)
+{
+    const struct recover_shard *shard = &run->plan->shards[id];
+    if (store_applied(store).applied_index != shard->applied_index) {
+        buf_printf(run->error, "shard %u: the rows have changed since they were read", id);
+        return false;
+    }
+    for (uint64_t index = shard->applied_index + 1; index <= shard->last.index; index++) {
+        struct entry *entry = recover_entry(run->plan, id, index);
+        store_apply(store, entry);
+        run->done_size += entry->size;
+        bool is_due = index == shard->last.index || store_buffered_bytes(store) >= FLUSH_SIZE;
+        if (is_due && !flush_rows(run, store))
+            return false;
+    }
+    return true;
+}
+
+/* Flushes the entries of the plan. Opening the store also makes durable what a killed process has
+ * left in the page cache. */
+static bool complete_rows(struct run *run, uint32_t id)
+{
+    const struct recover_plan *plan = run->plan;
+    char *dir = recover_shard_dir(run->options->dir, id);
+    struct store *store = NULL;
+    struct store_options options = {
+        .dir = dir,
+        .disk = run->options->disk,
+        .env = run->options->kv,
+        .identity = plan->shards[id].is_converted ? plan->next.cluster_id : plan->old.cluster_id,
+        .shard = id,
+    };
+    bool is_ok = store_open(&store, &options, run->error) == STORE_OK;
+    if (is_ok) {
+        buf_clear(run->error);
+        is_ok = apply_entries(run, id, store);
+    }
+    store_free(store);
+    mem_free(dir);
+    return is_ok;
+}
+
+static const char *find_outcome(void *survey, struct txn_id id, bool *is_committed)
+{
+    *is_committed = txn_survey_is_committed(survey, id);
+    return NULL;
+}
+
+static bool end_prepared_parts(struct run *run, struct kv *kv, struct buf *rows)
+{
+    struct settle_outcomes outcomes = {find_outcome, run->plan->transactions};
+    struct stored_rows stored;
+    stored_rows_init(&stored, kv);
+    const char *error =
+        run->plan->old.shards == 1 ? NULL : settle_append_rows(&stored.source, outcomes, rows);
+    if (error != NULL)
+        buf_append_string(run->error, error);
+    stored_rows_fini(&stored);
+    return error == NULL;
+}
+
+static struct kv_batch *new_batch(struct kv *kv, struct bytes rows)
+{
+    struct kv_batch *batch = kv->ops->batch_new(kv);
+    for (struct row row; rows_next(&rows, &row) == ROWS_OK;) {
+        if (row.op == ROW_DELETE)
+            kv->ops->batch_delete(batch, row.key);
+        else
+            kv->ops->batch_put(batch, row.key, row.value);
+    }
+    return batch;
+}
+
+/* Writes the new cluster id, the new member list and the ends of the parts, in one batch. */
+static bool convert_rows(struct run *run, uint32_t id)
+{
+    struct meta meta = {0};
+    bool is_converted;
+    struct kv *kv =
+        recover_open_rows(run->options, run->plan, id, &meta, &is_converted, run->error);
+    struct buf rows = {0};
+    bool is_ok = kv != NULL && end_prepared_parts(run, kv, &rows);
+    if (is_ok) {
+        buf_clear(&meta.members);
+        buf_append(&meta.members, buf_bytes(&run->members));
+        struct kv_batch *batch = new_batch(kv, buf_bytes(&rows));
+        meta_put_identity(
+            kv, batch,
+            &(struct meta_identity){run->plan->next.cluster_id, id, run->plan->next.version.used});
+        meta_put_position(kv, batch, &meta);
+        is_ok = DURABLE_STEP(recover_converted, kv->ops->write(kv, batch, run->error)) == KV_OK;
+        kv->ops->batch_free(batch);
+    }
+    if (kv != NULL)
+        kv->ops->close(kv);
+    buf_free(&rows);
+    meta_free(&meta);
+    return is_ok;
+}
+
+/* REQUIRES: no shard has a P row. A repeated run would otherwise miss its outcome. */
+static bool delete_decisions(struct run *run, uint32_t id)
+{
+    struct meta meta = {0};
+    struct buf rows = {0};
+    bool is_converted;
+    struct kv *kv =
+        recover_open_rows(run->options, run->plan, id, &meta, &is_converted, run->error);
+    bool is_ok =
+        kv != NULL && recover_list_rows(kv, ROW_KIND_DECISION, ROW_DELETE, &rows, run->error);
+    if (is_ok && rows.size > 0) {
+        struct kv_batch *batch = new_batch(kv, buf_bytes(&rows));
+        is_ok = DURABLE_STEP(recover_converted, kv->ops->write(kv, batch, run->error)) == KV_OK;
+        kv->ops->batch_free(batch);
+    }
+    if (kv != NULL)
+        kv->ops->close(kv);
+    buf_free(&rows);
+    meta_free(&meta);
+    return is_ok;
+}
+
+static bool convert_shards(struct run *run)
+{
+    const struct recover_plan *plan = run->plan;
+    for (uint32_t id = 0; id < plan->old.shards; id++) {
+        for (uint64_t at = plan->shards[id].applied_index; at < plan->shards[id].last.index; at++)
+            run->total_size += recover_entry(plan, id, at + 1)->size;
+    }
+    for (uint32_t id = 0; id < plan->old.shards; id++) {
+        if (!complete_rows(run, id) || !convert_rows(run, id))
+            return false;
+    }
+    for (uint32_t id = 0; id < plan->old.shards && plan->old.shards > 1; id++) {
+        if (!delete_decisions(run, id))
+            return false;
+    }
+    return true;
+}
+
+/* ---- the log ---- */
+
+static bool delete_log(struct run *run, const char *dir)
+{
+    struct disk *disk = run->options->disk;
+    struct buf names = {0};
+    enum disk_err listed = disk->ops->list_dir(disk, dir, &names);
+    if (listed == DISK_ABSENT)
+        return true;
+    bool is_ok = repair_check(listed, dir, run->error);
+    for (const char *at = NULL; is_ok && (at = path_next_name(&names, at)) != NULL;) {
+        if (strcmp(at, "lost+found") == 0)
+            continue; /* The log may have a file system of its own. */
+        char *path = path_new(dir, at);
+        enum disk_err err = DURABLE_STEP(recover_log_deleted, disk->ops->remove(disk, path));
+        is_ok = repair_check(err, path, run->error);
+        mem_free(path);
+    }
+    buf_free(&names);
+    return is_ok && repair_sync_dir(disk, dir, run->error);
+}
+
+static bool write_log(struct run *run, const char *dir)
+{
+    const struct recover_plan *plan = run->plan;
+    struct wal_options options = {.dir = dir,
+                                  .group_count = (uint32_t)plan->old.shards,
+                                  .segment_size = SEGMENT_SIZE,
+                                  .store_id = plan->next.store_id};
+    struct wal_position *starts = mem_alloc(options.group_count * sizeof(*starts));
+    for (uint32_t id = 0; id < options.group_count; id++)
+        starts[id] = plan->shards[id].last;
+    random_fill(&options.new_secret, sizeof(options.new_secret));
+    bool is_ok =
+        wal_create(run->options->disk, &options, starts, buf_bytes(&run->members), run->error);
+    mem_free(starts);
+    return is_ok;
+}
+
+/* ---- the run ---- */
+
+bool recover_run(const struct recover_options *options, const struct recover_plan *plan,
+                 struct buf *error)
+{
+    struct run run = {.options = options, .plan = plan, .error = error};
+    struct disk *disk = options->disk;
+    const char *dir = options->dir;
+    char *log_dir = path_new(dir, "wal");
+    members_append(&run.members, &plan->next.members);
+    /* A second run writes the file again, because the first one may not have synced it. */
+    enum identity_err err = DURABLE_STEP(
+        recover_begun, identity_write_named(disk, dir, RECOVER_IDENTITY_FILE, &plan->next, error));
+    bool is_ok = err == IDENTITY_OK && convert_shards(&run) && delete_log(&run, log_dir) &&
+                 write_log(&run, log_dir) &&
+                 repair_rename(disk, dir, RECOVER_IDENTITY_FILE, dir, IDENTITY_FILE, error) &&
+                 repair_sync_dir(disk, dir, error);
+    buf_free(&run.members);
+    mem_free(log_dir);
+    return is_ok;
+}
+
+bool recover_check_is_finished(struct disk *disk, const char *dir, struct buf *error)
+{
+    bool is_begun;
+    if (!repair_find_name(disk, dir, RECOVER_IDENTITY_FILE, &is_begun, error))
+        return false;
+    if (is_begun)
+        buf_printf(error, "%s: quoin-admin recover was interrupted; run it again", dir);
+    return !is_begun;
+}

@@ -1,0 +1,244 @@
+/* The replies of SENTINEL and INFO. All values of an instance are strings, as in Redis. Fields of
+ * Sentinel that have no meaning here, such as the times of its pings, are left out. */
+#include <stdio.h>
+
+#include "base/codec/redis_version.h"
+#include "ops/sentinel/internal.h"
+
+struct host {
+    char text[MEMBERS_HOST_MAX + 1];
+};
+
+/* A single node may listen on all addresses, and has then no host of its own. Unless one is
+ * announced, the client receives the address to which it has connected. */
+static struct host find_host(const struct sentinel *sentinel, const struct session *session,
+                             const struct topology_node *node)
+{
+    const struct config *config = sentinel->cluster.config;
+    struct host host;
+    memcpy(host.text, node->address.host, sizeof(host.text));
+    if (node->node != sentinel->topology.own_node || config->cluster[0] != 0 ||
+        cluster_members(&sentinel->cluster)->count > 1 || config->cluster_announce_ip[0] != 0 ||
+        config->sentinel_announce_ip[0] != 0)
+        return host;
+    char local[NET_ADDRESS_TEXT_SIZE];
+    session_format_local_address(session, local);
+    int brackets = local[0] == '[';
+    int size = (int)(strrchr(local, ':') - local) - 2 * brackets;
+    (void)snprintf(host.text, sizeof(host.text), "%.*s", size, local + brackets);
+    return host;
+}
+
+static void reply_text_field(struct reply *reply, const char *name, const char *value)
+{
+    reply_bulk_string(reply, name);
+    reply_bulk_string(reply, value);
+}
+
+static void reply_number_field(struct reply *reply, const char *name, uint64_t value)
+{
+    reply_bulk_string(reply, name);
+    reply_bulk_int(reply, (int64_t)value);
+}
+
+struct instance {
+    const char *name, *host, *id, *flags;
+    uint16_t port;
+};
+
+/* Writes the fields that all kinds of instances have. The caller then writes more_count fields. */
+static void begin_instance(struct reply *reply, struct instance instance, size_t more_count)
+{
+    reply_map(reply, 5 + more_count);
+    reply_text_field(reply, "name", instance.name);
+    reply_text_field(reply, "ip", instance.host);
+    reply_number_field(reply, "port", instance.port);
+    reply_text_field(reply, "runid", instance.id);
+    reply_text_field(reply, "flags", instance.flags);
+}
+
+/* ---- the master ---- */
+
+static void describe_master(const struct sentinel *sentinel, const struct session *session,
+                            struct reply *reply)
+{
+    const struct topology *topology = &sentinel->topology;
+    const struct topology_node *master = &topology->master;
+    struct host host = find_host(sentinel, session, master);
+    struct instance instance = {
+        .name = sentinel->cluster.config->sentinel_master_name,
+        .host = host.text,
+        .port = master->address.data_port,
+        .id = master->id,
+        .flags = master->can_serve ? "master" : "s_down,o_down,master,disconnected",
+    };
+    begin_instance(reply, instance, 5);
+    reply_text_field(reply, "role-reported", "master");
+    reply_number_field(reply, "config-epoch", topology->epoch);
+    reply_number_field(reply, "num-slaves", topology_count_replicas(topology));
+    reply_number_field(reply, "num-other-sentinels", topology_count_other_sentinels(topology));
+    reply_number_field(reply, "quorum", topology->quorum);
+}
+
+/* Without a master, each of the three commands has the reply after which its libraries try the next
+ * sentinel. redis-py sends MASTERS, and does not catch an error. */
+void sentinel_reply_masters(const struct sentinel *sentinel, const struct session *session,
+                            struct reply *reply)
+{
+    reply_array(reply, 1);
+    describe_master(sentinel, session, reply);
+}
+
+/* node-redis sends MASTER. After the flag s_down, it would only ask the same sentinel again. */
+void sentinel_reply_master(const struct sentinel *sentinel, const struct session *session,
+                           struct reply *reply)
+{
+    if (sentinel->topology.master.can_serve)
+        describe_master(sentinel, session, reply);
+    else
+        reply_error(reply, "MASTERDOWN This node has no contact to a node that can serve");
+}
+
+void sentinel_reply_address(const struct sentinel *sentinel, const struct session *session,
+                            struct reply *reply)
+{
+    const struct topology_node *master = &sentinel->topology.master;
+    if (!master->can_serve) {
+        reply_null_array(reply);
+        return;
+    }
+    struct host host = find_host(sentinel, session, master);
+    reply_array(reply, 2);
+    reply_bulk_string(reply, host.text);
+    reply_bulk_int(reply, master->address.data_port);
+}
+
+/* ---- the other nodes ---- */
+
+static void describe_replica(struct reply *reply, const struct topology_node *node,
+                             const struct topology_node *master)
+{
+    char name[MEMBERS_HOST_MAX + sizeof(":65535")];
+    (void)snprintf(name, sizeof(name), "%s:%u", node->address.host, node->address.data_port);
+    struct instance instance = {
+        .name = name,
+        .host = node->address.host,
+        .port = node->address.data_port,
+        .id = node->id,
+        .flags = node->can_serve ? "slave" : "s_down,slave,disconnected",
+    };
+    begin_instance(reply, instance, 5);
+    reply_text_field(reply, "role-reported", "slave");
+    reply_text_field(reply, "master-link-status", node->can_serve ? "ok" : "err");
+    reply_text_field(reply, "master-host", master->address.host);
+    reply_number_field(reply, "master-port", master->address.data_port);
+    reply_number_field(reply, "slave-priority", 100);
+}
+
+void sentinel_reply_replicas(const struct sentinel *sentinel, const struct session *session,
+                             struct reply *reply)
+{
+    (void)session;
+    const struct topology *topology = &sentinel->topology;
+    reply_array(reply, topology_count_replicas(topology));
+    for (uint32_t i = 0; i < topology->count; i++) {
+        if (topology_is_replica(topology, &topology->nodes[i]))
+            describe_replica(reply, &topology->nodes[i], &topology->master);
+    }
+}
+
+void sentinel_reply_sentinels(const struct sentinel *sentinel, const struct session *session,
+                              struct reply *reply)
+{
+    (void)session;
+    const struct topology *topology = &sentinel->topology;
+    reply_array(reply, topology_count_other_sentinels(topology));
+    for (uint32_t i = 0; i < topology->count; i++) {
+        const struct topology_node *node = &topology->nodes[i];
+        struct instance instance = {
+            .name = node->id,
+            .host = node->address.host,
+            .port = node->address.sentinel_port,
+            .id = node->id,
+            .flags = node->is_up ? "sentinel" : "s_down,sentinel,disconnected",
+        };
+        if (node->node != topology->own_node)
+            begin_instance(reply, instance, 0);
+    }
+}
+
+/* ---- this node ---- */
+
+void sentinel_reply_quorum(const struct sentinel *sentinel, const struct session *session,
+                           struct reply *reply)
+{
+    (void)session;
+    unsigned usable = 0;
+    for (uint32_t i = 0; i < sentinel->topology.count; i++)
+        usable += sentinel->topology.nodes[i].is_up;
+    if (!sentinel->monitor.has_majority) {
+        reply_error(reply, "NOQUORUM %u usable Sentinels. This node has no contact to a majority",
+                    usable);
+        return;
+    }
+    char text[80];
+    (void)snprintf(text, sizeof(text), "OK %u usable Sentinels. The cluster has a majority",
+                   usable);
+    reply_simple(reply, text);
+}
+
+static void write_own_id(const struct sentinel *sentinel, char out[static CLUSTER_NAME_SIZE + 1])
+{
+    const struct member *self =
+        members_find(cluster_members(&sentinel->cluster), sentinel->topology.own_node);
+    cluster_write_member_name(
+        self != NULL ? self : membership_own_address(sentinel->cluster.membership), out);
+}
+
+void sentinel_reply_id(const struct sentinel *sentinel, const struct session *session,
+                       struct reply *reply)
+{
+    (void)session;
+    char id[CLUSTER_NAME_SIZE + 1];
+    write_own_id(sentinel, id);
+    reply_bulk_string(reply, id);
+}
+
+static bool wants_section(const struct session *session, const char *name)
+{
+    const struct request *request = session->request;
+    for (int i = 1; i < request->argc; i++) {
+        struct bytes word = request->argv[i];
+        if (bytes_is_word(word, name) || bytes_is_word(word, "all") ||
+            bytes_is_word(word, "default") || bytes_is_word(word, "everything"))
+            return true;
+    }
+    return request->argc == 1;
+}
+
+/* Anyone who can connect may read this, so it has none of the metrics of the node. */
+void sentinel_reply_info(const struct sentinel *sentinel, const struct session *session,
+                         struct reply *reply)
+{
+    const struct topology *topology = &sentinel->topology;
+    const struct config *config = sentinel->cluster.config;
+    struct host host = find_host(sentinel, session, &topology->master);
+    struct buf text = {0};
+    char id[CLUSTER_NAME_SIZE + 1];
+    write_own_id(sentinel, id);
+    if (wants_section(session, "server"))
+        buf_printf(&text,
+                   "# Server\r\nredis_version:" REDIS_VERSION "\r\nredis_mode:sentinel\r\n"
+                   "run_id:%s\r\ntcp_port:%u\r\n",
+                   id, (unsigned)config->sentinel_port);
+    if (wants_section(session, "sentinel"))
+        buf_printf(&text,
+                   "%s# Sentinel\r\nsentinel_masters:1\r\nsentinel_tilt:0\r\n"
+                   "master0:name=%s,status=%s,address=%s:%u,slaves=%u,sentinels=%u\r\n",
+                   text.size > 0 ? "\r\n" : "", config->sentinel_master_name,
+                   topology->master.can_serve ? "ok" : "odown", host.text,
+                   topology->master.address.data_port, topology_count_replicas(topology),
+                   topology_count_other_sentinels(topology) + 1);
+    reply_verbatim(reply, "txt", buf_bytes(&text));
+    buf_free(&text);
+}

@@ -1,0 +1,139 @@
+/* The ballast is a file that reserves disk space. It is deleted when the disk is full.
+ *
+ * LevelDB cannot be opened without writing. So on a full disk the ballast is deleted when the node
+ * starts, when LevelDB has to be opened again, and when clients delete keys and LevelDB needs space
+ * to merge the deletes. The server also works without the file, but then an operator must free disk
+ * space in these cases. */
+#include "raft/health/internal.h"
+#include "base/os/ballast.h"
+
+enum {
+    /* The ballast has the size of a twelfth of the disk, within the following limits. */
+    DISK_SHARE = 12,
+    TARGET_MIN = 2 << 20,
+    /* When LevelDB is opened, it may have to replay two memtables. Each may exceed its size limit
+     * by one flush. */
+    TARGET_MAX = 24 << 20,
+    USEFUL_MIN = 256 << 10, /* a smaller ballast would not help LevelDB */
+    /* After this many failures in a row the node works without a ballast, because some file systems
+     * cannot reserve space (EOPNOTSUPP). */
+    FAILURES_MAX = 10,
+};
+
+uint64_t ballast_target_size(uint64_t disk_size, uint64_t disk_reserve)
+{
+    uint64_t share = disk_size / DISK_SHARE;
+    if (disk_size == 0 || disk_reserve == 0)
+        return 0;
+    return share < TARGET_MIN ? TARGET_MIN : share > TARGET_MAX ? TARGET_MAX : share;
+}
+
+static uint64_t ballast_target_now(const struct health *health)
+{
+    return ballast_target_size(health->options.disk_size, health->limits.disk_reserve);
+}
+
+static bool read_free_bytes(const struct health *health, uint64_t *free_bytes)
+{
+    struct disk *disk = health->options.disk;
+    return disk->ops->free_space(disk, health->options.dir, free_bytes) == DISK_OK;
+}
+
+/* ---- starting ---- */
+
+void ballast_find_file(struct health *health)
+{
+    struct ballast *ballast = &health->ballast;
+    ASSERT(health->ballast.path == NULL);
+    struct buf path = {0};
+    buf_printf(&path, "%s/ballast", health->options.dir);
+    buf_append_u8(&path, 0);
+    ballast->path = (char *)path.data;
+    uint64_t free_bytes, target = ballast_target_now(health);
+    if (target == 0 || !read_free_bytes(health, &free_bytes))
+        return;
+    ballast->size = ballast_size(ballast->path);
+    health->started_full = free_bytes < target;
+    if (health->started_full)
+        ballast_release(health, "so that the server can start");
+}
+
+void ballast_reserve(struct health *health)
+{
+    struct ballast *ballast = &health->ballast;
+    ASSERT(!ballast->is_busy); /* The job would use the same file. */
+    uint64_t free_bytes, size = ballast_target_now(health);
+    if (ballast->size >= size || !read_free_bytes(health, &free_bytes))
+        return;
+    size = size < ballast->size + free_bytes ? size : ballast->size + free_bytes;
+    /* The file system needs a few of the free blocks itself. The steps are small, because each
+     * start on a full disk may take one, and the ballast must still suffice for a flush. */
+    for (ballast->size = 0; size >= USEFUL_MIN && ballast->size == 0; size -= size / 64)
+        ballast->size = ballast_create(ballast->path, size) ? size : 0;
+}
+
+/* ---- on a full disk ---- */
+
+static void log_ballast_release(const struct health *health, uint64_t size, const char *why)
+{
+    log_write(health->options.log, LOG_LEVEL_WARNING,
+              "Disk space: the disk of %s is full: released %llu kB of the ballast file %s. Free "
+              "some disk space",
+              health->options.dir, (unsigned long long)size >> 10, why);
+}
+
+void ballast_release(struct health *health, const char *why)
+{
+    struct ballast *ballast = &health->ballast;
+    if (ballast->is_busy || ballast->size == 0)
+        return;
+    ballast_delete(ballast->path);
+    log_ballast_release(health, ballast->size, why);
+    ballast->size = 0;
+    health->checked_us = 0;
+}
+
+/* Releases only half of the ballast. If a compaction uses up this space and fails, LevelDB needs
+ * the other half to be opened again. Opening deletes the files that the compaction has written. */
+void ballast_release_half(struct health *health)
+{
+    static const char *const WHY = "so that LevelDB can merge deletes";
+    struct ballast *ballast = &health->ballast;
+    uint64_t half = ballast->size / 2;
+    if (ballast->is_busy || half < USEFUL_MIN || !ballast_create(ballast->path, half)) {
+        ballast_release(health, WHY);
+        return;
+    }
+    log_ballast_release(health, half, WHY);
+    ballast->size = half;
+    health->checked_us = 0;
+}
+
+/* ---- reserving the ballast again ---- */
+
+/* Reserves the ballast file again. The store worker runs this job. */
+static void run_reserve_job(struct job *job)
+{
+    struct ballast *ballast = CONTAINER_OF(job, struct ballast, job);
+    ASSERT(ballast->wanted > ballast->size);
+    bool is_reserved = ballast_create(ballast->path, ballast->wanted);
+    ballast->size = is_reserved ? ballast->wanted : 0;
+    ballast->failures = is_reserved ? 0 : ballast->failures + 1;
+}
+
+static void end_reserve_job(struct job *job)
+{
+    CONTAINER_OF(job, struct ballast, job)->is_busy = false;
+}
+
+void ballast_reserve_again(struct health *health)
+{
+    struct ballast *ballast = &health->ballast;
+    uint64_t target = ballast_target_now(health), reserve = health->limits.disk_reserve;
+    if (ballast->is_busy || ballast->size >= target || ballast->failures >= FAILURES_MAX ||
+        health->free_bytes < reserve + reserve / 8 + target)
+        return;
+    ballast->wanted = target;
+    ballast->job = (struct job){.run = run_reserve_job, .done = end_reserve_job};
+    ballast->is_busy = worker_submit(health->subjects.store_worker, &ballast->job);
+}

@@ -1,0 +1,65 @@
+#include "raft/health/health.h"
+
+#include "base/util/mem.h"
+#include "raft/health/internal.h"
+
+enum {
+    STEP_US = 5000, /* minimum time between two steps */
+    /* The loop sleeps for at most 0.1 s. Of a longer time between two steps, only this counts. */
+    PAUSE_MAX_US = 250000,
+};
+
+struct health *health_new(const struct health_options *options)
+{
+    struct health *health = mem_zero(sizeof(*health));
+    health->options = *options;
+    health->limits = options->limits;
+    ballast_find_file(health);
+    return health;
+}
+
+void health_free(struct health *health)
+{
+    if (health == NULL)
+        return;
+    mem_free(health->ballast.path);
+    mem_free(health->shards);
+    mem_free(health);
+}
+
+bool health_found_full_disk(const struct health *health)
+{
+    return health->started_full;
+}
+
+void health_begin_watching(struct health *health, const struct health_subjects *subjects)
+{
+    ASSERT(health->subjects.shards == NULL && subjects->shard_count > 0);
+    health->subjects = *subjects;
+    health->shards = mem_zero(subjects->shard_count * sizeof(*health->shards));
+    ballast_reserve(health);
+}
+
+bool health_step(struct health *health, uint64_t boot_us)
+{
+    ASSERT(health->shards != NULL && boot_us >= health->boot_us);
+    uint64_t passed_us = boot_us - health->boot_us;
+    if (passed_us < STEP_US && !health->is_step_due)
+        return false;
+    health->is_step_due = false;
+    health->boot_us = boot_us;
+    health->now_us += passed_us < PAUSE_MAX_US ? passed_us : PAUSE_MAX_US;
+    stall_step(health);
+    damage_step(health);
+    contact_step(health);
+    sickness_step(health);
+    commits_step(health);
+    return true;
+}
+
+const char *health_write_error(const struct health *health)
+{
+    if (health->refusal[0] != 0)
+        return health->refusal;
+    return health->lacks_quorum_space ? health->quorum_error : NULL;
+}

@@ -1,0 +1,143 @@
+/* This component watches the disk, the data and the connections of this node:
+ *
+ *   space.c, ballast.c  little free space: writes are refused until there is space again
+ *   stall.c             a disk that does not respond, and flushes that fail
+ *   damage.c            damaged rows: a snapshot from another member replaces them
+ *   contact.c           dead connections, and the loss of the majority
+ *   commits.c           a log that no majority stores: clients stop waiting for it
+ *
+ * The first four only find problems. sickness.c combines their results into one sickness for each
+ * shard, reports it to the other members, and transfers the leadership to a healthier voter.
+ *
+ * This component does not refuse commands itself. The caller passes its errors to exec/, which
+ * refuses them. All functions run on the event loop thread and do not block, except health_new and
+ * health_begin_watching. */
+#pragma once
+
+#include "base/util/log.h"
+#include "raft/peers/peers.h"
+#include "base/os/disk.h"
+#include "base/os/worker.h"
+#include "raft/group/shard.h"
+#include "raft/wal/wal.h"
+
+/* Limits from the configuration. CONFIG SET can change them. */
+struct health_limits {
+    /* Writes are refused when fewer bytes are free; 0: there is no reserve. */
+    uint64_t disk_reserve;
+    uint64_t segment_size; /* bytes of a new segment of the write-ahead log */
+    uint64_t wait_max_us;  /* the directive forward-timeout; 0: writes wait without a limit */
+    uint64_t election_timeout_us; /* a shorter stall of the log is no sickness */
+};
+
+struct health_options {
+    struct disk *disk; /* disk, log and dir must exist until health_free */
+    struct log *log;
+    const char *dir;    /* the data directory */
+    uint64_t disk_size; /* bytes; 0: the size is unknown, so there is no ballast */
+    struct health_limits limits;
+};
+
+struct health;
+
+/* Creates the component. Blocks. Call this before the write-ahead log and LevelDB are opened. On a
+ * full disk, the function deletes the ballast file, so that they have enough space to open. */
+struct health *health_new(const struct health_options *options);
+void health_free(struct health *health); /* NULL is legal; REQUIRES: the store worker has ended */
+
+bool health_found_full_disk(const struct health *health); /* true if health_new found a full disk */
+
+/* The objects that this component watches. They must exist until health_free. */
+struct health_subjects {
+    struct shard *const *shards;
+    uint32_t shard_count;
+    struct wal *wal;
+    struct worker *store_worker;
+    struct peers *peers; /* NULL: this node has no links */
+};
+
+/* Begins to watch these objects and reserves the ballast file. Blocks. Call this once, after
+ * everything is open. */
+void health_begin_watching(struct health *health, const struct health_subjects *subjects);
+
+/* Looks for all problems except disk space, and reacts to them. Call this once per turn, before
+ * commands are executed. Returns true if the result of health_find_stall may have changed. */
+bool health_step(struct health *health, uint64_t boot_us);
+
+/* Call this when a job of the log or of the store has completed, which shows that the disk
+ * responds. */
+void health_record_log_progress(struct health *health);
+void health_record_store_progress(struct health *health);
+
+/* ---- sickness ---- */
+
+/* Why a node should not lead a shard. A higher number is worse, and a node with several problems
+ * has the highest number. The numbers are part of the protocol between nodes (base/net/PEER.md). */
+enum sickness {
+    SICKNESS_NONE,
+    SICKNESS_CONNECTION, /* a connection to another member is dead */
+    SICKNESS_OLD_USERS,  /* the node lags in the first shard, which has the ACL users */
+    SICKNESS_DAMAGE,     /* rows are damaged, or lost */
+    SICKNESS_RESERVE,    /* less than disk-reserve is free */
+    SICKNESS_FLUSH,      /* flushes fail or do not end */
+    SICKNESS_FULL,       /* the log or LevelDB has no space */
+    SICKNESS_CUT_OFF,    /* because of dead connections, log entries cannot reach a majority */
+    SICKNESS_STALL,      /* the disk of the log does not respond */
+};
+
+/* Return one word for INFO ("disk-full"), and a clause for logs and errors ("its disk is full").
+ * They accept any number, because it may come from another node. */
+const char *sickness_name(unsigned sickness);
+const char *sickness_text(unsigned sickness);
+
+/* Reports whether this node may have missed changes of ACL users. Call this once per turn. */
+void health_set_users_old(struct health *health, bool are_old);
+
+enum sickness health_shard_sickness(const struct health *health, uint32_t shard);
+enum sickness health_sickness(const struct health *health); /* the worst of all shards */
+
+/* False if this node has had no contact to a majority of the voters for some seconds. */
+bool health_has_majority(const struct health *health);
+/* Returns for how long this contact has been missing; 0 while health_has_majority is true. */
+uint64_t health_time_without_majority_us(const struct health *health);
+
+/* ---- what clients get ---- */
+
+/* Returns the error for commands that write, or NULL while writes are accepted. They are refused if
+ * this node lacks disk space, or if so many voters have none that no write could be committed. The
+ * pointer is valid until health_free, but the text may change. */
+const char *health_write_error(const struct health *health);
+
+/* Why the writes to a shard have made no progress for longer than wait_max_us. */
+struct health_stall {
+    /* A sentence for clients, valid until the next health_step; NULL: writes make progress. */
+    const char *reason;
+    bool is_commit;  /* true: no majority stores the log; false: this node does not flush */
+    bool is_cut_off; /* No majority answers, so reads make no progress either. Implies is_commit. */
+};
+struct health_stall health_find_stall(const struct health *health, uint32_t shard);
+
+/* ---- disk space ---- */
+
+/* Checks the free disk space a few times per second. Call this once per turn. took_deletes: since
+ * the last call, a delete was executed while other writes were refused. Returns true if the space
+ * was checked in this call. The caller then passes health_write_error and health_deletes_max to
+ * exec/. */
+bool health_check_disk_space(struct health *health, uint64_t boot_us,
+                             const struct health_limits *limits, bool took_deletes);
+
+/* Returns the error for writes while this node itself lacks disk space, or NULL. The pointer is
+ * valid until health_free, but health_check_disk_space may change the text. */
+const char *health_refusal_text(const struct health *health);
+
+/* Returns how many payload bytes of deletes the log can still store while other writes are
+ * refused. */
+size_t health_deletes_max(const struct health *health);
+
+/* True if the disk has no space for the next flush. Then nothing may be written to LevelDB. */
+bool health_lacks_flush_space(const struct health *health);
+/* Returns how many bytes must be freed so that `wanted` bytes are free, as of the last check. The
+ * result is at least 1 while the log or LevelDB has no space, and 0 if the free space is
+ * unknown. */
+uint64_t health_disk_shortage(const struct health *health, uint64_t wanted);
+uint64_t health_disk_free(const struct health *health); /* free bytes at the last check */

@@ -1,0 +1,21 @@
+/* Parses the directive `cluster`, which lists the nodes that form a cluster.
+ *
+ *   list  := entry ("," entry)*
+ *   entry := number "=" host ":" port ["@" peer_port]
+ *   host  := name | IPv4 | "[" IPv6 "]"
+ *
+ * The default of peer_port is port + 10000. The parser refuses blanks, control characters, empty
+ * entries, and IPv6 addresses without brackets. */
+#pragma once
+
+#include "base/codec/members.h"
+
+enum { CLUSTER_PEER_PORT_OFFSET = 10000 };
+
+/* Writes the listed nodes to `out`, ordered by number, as voters with store id 0. Returns false if
+ * the list is invalid; error has the reason. */
+MUST_USE bool cluster_list_parse(const char *text, struct members *out, struct buf *error);
+
+/* Parses host:port[@peer_port] into the three address fields of the member. Returns false if the
+ * text is malformed. */
+MUST_USE bool cluster_address_parse(struct bytes text, struct member *out);

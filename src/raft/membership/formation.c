@@ -1,0 +1,367 @@
+#include "raft/membership/formation.h"
+
+#include "base/util/prng.h"
+#include "base/util/steps.h"
+#include "base/codec/fields.h"
+#include "raft/membership/links.h"
+
+typedef unsigned long long ull;
+
+enum {
+    FORMAT_OF_0_1 = 1,
+    FORMAT_OF_0_2 = 2,
+    FORMATION_FORMAT = 3,
+    LOG_PERIOD_US = 5000000,
+};
+
+/* ---- the request ---- */
+
+static void append_rules(struct buf *out, const struct slot_rules *rules)
+{
+    struct buf text = {0};
+    slot_rules_append(&text, rules);
+    put_u16(out, (uint16_t)text.size);
+    buf_append(out, buf_bytes(&text));
+    buf_free(&text);
+}
+
+void formation_append(struct buf *out, const struct formation *formation)
+{
+    bool has_version = formation->version.required > VERSION_0_1;
+    bool has_rules = slot_rules_exist(&formation->slot_rules);
+    put_u8(out, has_rules ? FORMATION_FORMAT : has_version ? FORMAT_OF_0_2 : FORMAT_OF_0_1);
+    if (has_version) {
+        put_u16(out, formation->version.required);
+        put_u16(out, formation->version.used);
+    }
+    if (has_rules)
+        append_rules(out, &formation->slot_rules);
+    put_u64(out, formation->cluster_id);
+    put_u64(out, formation->seed);
+    put_u32(out, formation->shards);
+    put_u64(out, formation->store_id);
+    put_u8(out, formation->founds);
+    members_append(out, &formation->members);
+}
+
+static bool read_head(struct fields *fields, struct cluster_version *out, struct slot_rules *rules)
+{
+    uint8_t format = read_u8(fields);
+    *out = (struct cluster_version){VERSION_0_1, VERSION_0_1};
+    if (format != FORMAT_OF_0_2 && format != FORMATION_FORMAT)
+        return format == FORMAT_OF_0_1;
+    out->required = read_u16(fields);
+    out->used = read_u16(fields);
+    if (format == FORMATION_FORMAT &&
+        (out->required < VERSION_0_4 ||
+         !slot_rules_decode(read_bytes(fields, read_u16(fields)), rules)))
+        return false;
+    return VERSION_0_1 < out->required && out->required <= VERSION_NEWEST &&
+           VERSION_OLDEST <= out->used && out->used <= out->required;
+}
+
+bool formation_decode(struct bytes bytes, struct formation *out)
+{
+    struct fields fields = fields_of(bytes);
+    *out = (struct formation){0};
+    bool has_head = read_head(&fields, &out->version, &out->slot_rules);
+    out->cluster_id = read_u64(&fields);
+    out->seed = read_u64(&fields);
+    out->shards = read_u32(&fields);
+    out->store_id = read_u64(&fields);
+    uint8_t founds = read_u8(&fields);
+    out->founds = founds == 1;
+    return !fields.is_short && has_head && founds <= 1 && out->cluster_id != 0 && out->shards > 0 &&
+           fields.rest.size > 0 && members_decode(fields.rest, &out->members) &&
+           (!out->founds || members_have_voter(&out->members));
+}
+
+bool formation_is_repeated(struct bytes invitation, const struct identity *identity)
+{
+    struct formation formation;
+    return formation_decode(invitation, &formation) &&
+           formation.cluster_id == identity->cluster_id && formation.store_id == identity->store_id;
+}
+
+/* Returns the request that invites one node to join the cluster. A founder of the cluster gets the
+ * original list of voters, even if its first request was lost, because all founders must begin
+ * every shard with the same configuration. */
+static struct formation make_invitation(const struct identity *identity,
+                                        const struct members *members, uint64_t store_id)
+{
+    ASSERT(store_id != 0);
+    struct formation formation = {
+        .version = identity->version,
+        .cluster_id = identity->cluster_id,
+        .seed = identity->seed,
+        .shards = (uint32_t)identity->shards,
+        .slot_rules = identity->slot_rules,
+        .store_id = store_id,
+        .members = *members,
+    };
+    const struct members *founders = &identity->members;
+    for (uint32_t i = 0; i < founders->count; i++) {
+        if (founders->at[i].store_id != store_id)
+            continue;
+        formation.founds = true;
+        formation.members = *founders;
+    }
+    /* The invited node refuses founders without a voter. */
+    ASSERT(!formation.founds || members_have_voter(&formation.members));
+    return formation;
+}
+
+void formation_send_invitation(struct peers *peers, struct log *log,
+                               const struct identity *identity, const struct members *members,
+                               uint64_t node, uint64_t store_id)
+{
+    struct formation formation = make_invitation(identity, members, store_id);
+    struct buf payload = {0};
+    ASSERT(identity->cluster_id != 0 && identity->shards > 0);
+    ASSERT(node != identity->node_id);
+    formation_append(&payload, &formation);
+    if (rpc_send(peers_rpc(peers), node, RPC_FORM, buf_bytes(&payload)))
+        log_write(log, LOG_LEVEL_VERBOSE, "Formation: invited node %llu to join cluster %016llx",
+                  (ull)node, (ull)identity->cluster_id);
+    else
+        log_write(log, LOG_LEVEL_VERBOSE,
+                  "Formation: node %llu is not linked yet; it will be invited to cluster %016llx",
+                  (ull)node, (ull)identity->cluster_id);
+    buf_free(&payload);
+}
+
+/* ---- getting a cluster ---- */
+
+void formation_begin_waiting(struct formation_wait *wait, const struct formation_options *options,
+                             const struct members *listed)
+{
+    ASSERT(options->identity->cluster_id == 0 && options->peers != NULL);
+    *wait = (struct formation_wait){.options = *options, .listed = *listed};
+}
+
+/* Makes this node a member of the cluster. The identity is written durably before another node
+ * receives an answer, because the cluster then relies on this node. */
+static bool adopt_cluster(struct formation_wait *wait, const struct formation *formation,
+                          struct buf *error)
+{
+    ASSERT(wait->options.identity->cluster_id == 0 && formation->cluster_id != 0);
+    const struct formation_options *options = &wait->options;
+    ASSERT(formation->shards == options->shards); /* The node opens this number of shards. */
+    struct identity next = *options->identity;
+    next.version = formation->version;
+    next.cluster_id = formation->cluster_id;
+    next.seed = formation->seed;
+    next.shards = formation->shards;
+    next.slot_rules = formation->slot_rules;
+    next.members = formation->founds ? formation->members : (struct members){0};
+    enum identity_err err =
+        DURABLE_STEP(cluster_adopted, identity_write(options->disk, options->dir, &next, error));
+    if (err != IDENTITY_OK)
+        return false;
+    *options->identity = next;
+    for (uint32_t i = 0; i < formation->members.count; i++) {
+        if (formation->members.at[i].node != next.node_id)
+            links_connect(options->peers, options->log, &formation->members.at[i]);
+    }
+    peers_set_cluster(options->peers, next.cluster_id);
+    peers_require_version(options->peers, next.version.required);
+    return true;
+}
+
+/* Checks whether this node may join the cluster that it was invited to. If not, appends the reason
+ * to `refusal`. */
+static void check_invitation(const struct formation_wait *wait, const struct formation *formation,
+                             struct buf *refusal)
+{
+    const struct identity *identity = wait->options.identity;
+    if (formation->store_id != identity->store_id)
+        buf_append_string(refusal, "the request is for another data directory");
+    else if (formation->shards != wait->options.shards)
+        buf_printf(refusal, "this node is configured with shards %u, the cluster has %u",
+                   wait->options.shards, formation->shards);
+    else if (formation->founds && members_find(&formation->members, identity->node_id) == NULL)
+        buf_append_string(refusal, "this node is not among the founders of the cluster");
+    else if (!slot_setting_accepts(&wait->options.slot_setting, formation->shards,
+                                   &formation->slot_rules, refusal))
+        ASSERT(refusal->size > 0);
+}
+
+/* Handles a request to join a cluster and answers it. Returns false if the node accepted the
+ * cluster but could not write its identity to disk. */
+static bool handle_form_request(struct formation_wait *wait, const struct peers_input *input,
+                                struct buf *error)
+{
+    const struct formation_options *options = &wait->options;
+    struct formation formation;
+    struct buf refusal = {0};
+    if (!formation_decode(input->request.payload, &formation))
+        buf_append_string(&refusal, "the request is malformed");
+    else
+        check_invitation(wait, &formation, &refusal);
+    bool is_acceptable = refusal.size == 0;
+    bool is_adopted = is_acceptable && adopt_cluster(wait, &formation, &refusal);
+    if (is_adopted && formation.founds)
+        log_write(options->log, LOG_LEVEL_NOTICE,
+                  "Formation: joined cluster %016llx, which node %llu has founded",
+                  (ull)formation.cluster_id, (ull)input->node);
+    else if (is_adopted)
+        log_write(options->log, LOG_LEVEL_NOTICE,
+                  "Formation: joined the existing cluster %016llx, to which node %llu belongs",
+                  (ull)formation.cluster_id, (ull)input->node);
+    else
+        log_write(options->log, LOG_LEVEL_WARNING,
+                  "Formation: did not join the cluster of node %llu: %.*s", (ull)input->node,
+                  (int)refusal.size, (const char *)refusal.data);
+    rpc_answer(peers_rpc(options->peers), &input->request, buf_bytes(&refusal));
+    if (is_acceptable && !is_adopted)
+        buf_append(error, buf_bytes(&refusal));
+    buf_free(&refusal);
+    return is_adopted || !is_acceptable;
+}
+
+/* Records what the handshake reported about a listed node: its data directory, and whether it
+ * already belongs to a cluster. */
+static void record_listed_node(struct formation_wait *wait, const struct peers_input *input)
+{
+    for (uint32_t i = 0; i < wait->listed.count; i++) {
+        if (wait->listed.at[i].node == input->node)
+            wait->nodes[i] =
+                (struct formation_node){input->link.store_id, input->link.cluster_id != 0};
+    }
+}
+
+/* Without a link, the state of a listed node is unknown: it may have joined a cluster since. */
+static void forget_listed_node(struct formation_wait *wait, const struct peers_input *input)
+{
+    for (uint32_t i = 0; input->link.channel == PEERS_CONTROL && i < wait->listed.count; i++) {
+        if (wait->listed.at[i].node == input->node)
+            wait->nodes[i] = (struct formation_node){0};
+    }
+}
+
+/* Handles input from other nodes. Returns false if this node could not write its identity to disk.
+ * Requests that a node without a cluster cannot handle get an empty answer. All other input is
+ * ignored, because its sender repeats it. */
+static bool handle_inputs(struct formation_wait *wait, struct buf *error)
+{
+    struct peers_input input;
+    bool is_ok = true;
+    while (peers_next_input(wait->options.peers, &input)) {
+        if (input.kind == PEERS_IN_LINK_UP)
+            record_listed_node(wait, &input);
+        if (input.kind == PEERS_IN_LINK_DOWN)
+            forget_listed_node(wait, &input);
+        if (input.kind != PEERS_IN_REQUEST || input.request.kind != RPC_FORM)
+            peers_pass_to_rpc(wait->options.peers, &input);
+        else if (wait->options.identity->cluster_id == 0 && is_ok)
+            is_ok = handle_form_request(wait, &input, error);
+    }
+    return is_ok;
+}
+
+/* ---- founding ---- */
+
+bool formation_may_found_cluster(const struct formation_wait *wait)
+{
+    uint64_t self = wait->options.identity->node_id;
+    if (wait->options.identity->cluster_id != 0 || wait->listed.at[0].node != self)
+        return false;
+    for (uint32_t i = 0; i < wait->listed.count; i++) {
+        const struct formation_node *node = &wait->nodes[i];
+        if (wait->listed.at[i].node != self && (node->store_id == 0 || node->is_formed))
+            return false;
+    }
+    return true;
+}
+
+uint16_t formation_common_version(const struct formation_wait *wait)
+{
+    const struct formation_options *options = &wait->options;
+    uint16_t version = options->allowed_version;
+    for (uint32_t i = 0; i < wait->listed.count; i++) {
+        uint64_t node = wait->listed.at[i].node;
+        if (node != options->identity->node_id)
+            version = version_min(version, peers_versions(options->peers, node).newest);
+    }
+    return version_max(version, VERSION_OLDEST); /* A link may have been lost just now. */
+}
+
+/* Founds the cluster. Only one node does this, and it stores the cluster durably before it sends it
+ * to the others. If this node is lost before that, no cluster exists. If it is lost later, the
+ * other nodes already belong to the cluster and do not found a second one. */
+bool formation_found_cluster(struct formation_wait *wait, struct buf *error)
+{
+    const struct formation_options *options = &wait->options;
+    const struct identity *identity = options->identity;
+    /* The ids of the data directory were made from `seed`, so another seed is needed. */
+    struct prng prng = prng_init(~options->seed);
+    /* A new cluster has no data in older formats, so it begins with the newest common version. */
+    uint16_t version = formation_common_version(wait);
+    struct formation formation = {
+        .version = {version, version},
+        .cluster_id = prng_next(&prng) | 1,
+        .seed = prng_next(&prng),
+        .shards = options->shards,
+        .slot_rules = slot_setting_choose(&options->slot_setting, options->shards, version),
+        .founds = true,
+        .members = wait->listed,
+    };
+    for (uint32_t i = 0; i < wait->listed.count; i++) {
+        bool is_self = wait->listed.at[i].node == identity->node_id;
+        formation.members.at[i].store_id = is_self ? identity->store_id : wait->nodes[i].store_id;
+        ASSERT(formation.members.at[i].store_id != 0); /* The caller has checked it (L4). */
+    }
+    if (!slot_setting_accepts(&options->slot_setting, options->shards, &formation.slot_rules,
+                              error) ||
+        !adopt_cluster(wait, &formation, error))
+        return false;
+    log_write(options->log, LOG_LEVEL_NOTICE,
+              "Formation: founded cluster %016llx with %u nodes and %u shards",
+              (ull)formation.cluster_id, formation.members.count, formation.shards);
+    for (uint32_t i = 0; i < formation.members.count; i++) {
+        const struct member *member = &formation.members.at[i];
+        if (member->node != identity->node_id)
+            formation_send_invitation(options->peers, options->log, identity, &formation.members,
+                                      member->node, member->store_id);
+    }
+    return true;
+}
+
+/* ---- waiting ---- */
+
+/* Logs every few seconds what is known about each listed node, so that an operator sees which node
+ * is missing. */
+static void log_listed_nodes(struct formation_wait *wait, uint64_t boot_us)
+{
+    const struct formation_options *options = &wait->options;
+    if (wait->logged_us != 0 && boot_us - wait->logged_us < LOG_PERIOD_US)
+        return;
+    wait->logged_us = boot_us;
+    log_write(options->log, LOG_LEVEL_NOTICE,
+              "Waiting for a cluster. A former member rejoins as soon as a majority runs "
+              "without it; if that majority is lost, see conf/guide/recovery.md");
+    for (uint32_t i = 0; i < wait->listed.count; i++) {
+        const struct member *member = &wait->listed.at[i];
+        struct peers_status status;
+        if (!peers_status(options->peers, member->node, &status))
+            continue; /* no link exists to this node itself */
+        const char *state = status.error[0] != 0 ? status.error : "not connected yet";
+        if (wait->nodes[i].store_id != 0)
+            state =
+                wait->nodes[i].is_formed
+                    ? "already a member of a cluster; send RAFT ADD to that node to add this one"
+                    : "ready";
+        log_write(options->log, LOG_LEVEL_NOTICE,
+                  "Waiting for a cluster. State of node %llu at %s:%u: %s", (ull)member->node,
+                  member->host, member->peer_port, state);
+    }
+}
+
+bool formation_continue_waiting(struct formation_wait *wait, uint64_t boot_us, struct buf *error)
+{
+    ASSERT(wait->options.identity->cluster_id == 0);
+    if (!handle_inputs(wait, error))
+        return false;
+    log_listed_nodes(wait, boot_us);
+    return true;
+}

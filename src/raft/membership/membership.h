@@ -1,0 +1,104 @@
+/* Membership: this component adds nodes to the cluster, removes them, and decides which nodes vote
+ * in which shard.
+ *
+ * The configuration of shard 0 is authoritative. Its leader adds and removes nodes when an operator
+ * requests it. The leaders of the other shards then change their members to match shard 0. A
+ * learner becomes a voter as soon as it has caught up. The component also balances the leaders over
+ * the nodes, creates the links to the members, and records the appendfsync mode of each voter.
+ *
+ *   RAFT ADD    -> joining -> learner in shard 0 -> learner in the other shards -> voter
+ *   RAFT REMOVE -> leaving -> learner in all shards -> removed from shard 0 -> from the others
+ *   a new disk  -> the old one is a learner in all shards -> the new one replaces it -> voter
+ *
+ * Requests of operators are kept only in memory. They are dropped when another node becomes the
+ * leader of shard 0, because executing them later might undo newer changes.
+ *
+ * All functions run on the event loop thread and do not block. */
+#pragma once
+
+#include "base/util/log.h"
+#include "raft/peers/peers.h"
+#include "raft/membership/identity.h"
+#include "raft/group/shard.h"
+#include "raft/wal/wal.h"
+
+struct membership_options { /* all pointers must remain valid until membership_free */
+    struct shard *const *shards;
+    uint32_t shard_count;
+    struct peers *peers; /* NULL: this node has no links, and no other node can join */
+    const struct wal *wal;
+    struct log *log;
+    const struct identity *identity;
+    struct members listed; /* the directive `cluster`; a single node grows to this list */
+    /* The operator has configured the address of this node. Otherwise the address is a guess, which
+     * does not replace the one that other nodes use. */
+    bool has_stated_address;
+    /* Returns whether the shard has an open entry. The open entry already has the next log index,
+     * so no change of members can be proposed. */
+    bool (*has_open_entry)(void *context, uint32_t shard);
+    void *context;
+};
+
+struct membership;
+
+struct membership *membership_new(const struct membership_options *options);
+void membership_free(struct membership *membership); /* NULL is legal */
+
+/* Sets the address of this node, which is copied. Call this before the first membership_step, and
+ * again when the address changes. */
+void membership_set_own_address(struct membership *membership, const struct member *self);
+const struct member *membership_own_address(const struct membership *membership);
+
+/* Sets the port on which clients connect to this node with TLS; 0: none. The other nodes need it to
+ * redirect such clients. */
+void membership_set_own_tls_port(struct membership *membership, uint16_t port);
+
+/* Sets whether this node transfers shards to nodes that lead fewer of them. At first it does. */
+void membership_set_balancing(struct membership *membership, bool is_on);
+
+/* ---- in each turn ---- */
+
+/* Connects to new members and disconnects from removed ones. Does nothing if options.peers is
+ * NULL. */
+void membership_update_links(struct membership *membership);
+
+/* Proposes the changes of members that are due, a few times per second. REQUIRES: options.peers is
+ * not NULL. */
+void membership_step(struct membership *membership, uint64_t boot_us);
+
+/* Handles an input of the kind PEERS_IN_LINK_UP: invites a node that has no cluster yet. */
+void membership_handle_link_up(struct membership *membership, const struct peers_input *input);
+
+/* ---- requests of operators; REQUIRES: this node leads shard 0 ---- */
+
+/* These functions begin to add or to remove a node. They return false if this is not possible;
+ * error has the reason. */
+MUST_USE bool membership_add_node(struct membership *membership, uint64_t boot_us,
+                                  const struct member *member, struct buf *error);
+MUST_USE bool membership_remove_node(struct membership *membership, uint64_t boot_us, uint64_t node,
+                                     struct buf *error);
+
+/* Makes the next membership_step propose the changes that are due, without waiting for its usual
+ * interval. */
+void membership_propose_soon(struct membership *membership);
+
+/* ---- state ---- */
+
+/* Returns how many nodes are joining: RAFT ADD named them, and they are not members yet. */
+size_t membership_joining_count(const struct membership *membership);
+const struct member *membership_joining_at(const struct membership *membership, size_t position);
+bool membership_is_leaving(const struct membership *membership, uint64_t node);
+
+/* True if the node is linked and has sent a message within the last half second. Always true for
+ * this node. */
+bool membership_can_reach(const struct membership *membership, uint64_t boot_us, uint64_t node);
+
+/* Returns the number of shards that the node leads, as far as this node knows. */
+uint32_t membership_count_led_shards(const struct membership *membership, uint64_t node);
+
+/* Returns the weakest appendfsync mode of all voters of shard 0. An acknowledged write may be no
+ * more durable than this mode guarantees. */
+enum wal_sync membership_weakest_sync(const struct membership *membership);
+
+/* Returns the port on which clients connect to the node with TLS; 0: none, or unknown. */
+uint16_t membership_tls_port(const struct membership *membership, uint64_t node);

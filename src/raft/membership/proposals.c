@@ -1,0 +1,57 @@
+/* Proposes one change of members to a shard, and logs it. */
+#include "raft/membership/internal.h"
+
+typedef unsigned long long ull;
+
+static void log_change(struct log *log, uint32_t id, enum raft_change_kind kind,
+                       const struct member *member)
+{
+    ull node = member->node;
+    switch (kind) {
+    case RAFT_ADD_LEARNER:
+        log_write(log, LOG_LEVEL_NOTICE, "Shard %u: adding node %llu as a learner", id, node);
+        return;
+    case RAFT_PROMOTE:
+        log_write(log, LOG_LEVEL_NOTICE, "Shard %u: promoting node %llu to voter", id, node);
+        return;
+    case RAFT_DEMOTE:
+        log_write(log, LOG_LEVEL_NOTICE, "Shard %u: demoting node %llu to learner", id, node);
+        return;
+    case RAFT_REMOVE:
+        log_write(log, LOG_LEVEL_NOTICE, "Shard %u: removing node %llu", id, node);
+        return;
+    case RAFT_REPLACE:
+        log_write(log, LOG_LEVEL_NOTICE,
+                  "Shard %u: node %llu joins as a learner with the data directory %016llx", id,
+                  node, (ull)member->store_id);
+        return;
+    case RAFT_RESTATE:
+        log_write(log, LOG_LEVEL_NOTICE, "Shard %u: the address of node %llu is now %s:%u@%u", id,
+                  node, member->host, member->port, member->peer_port);
+        return;
+    }
+    UNREACHABLE();
+}
+
+/* If an open entry prevents the change, the next turn tries again. */
+bool membership_propose_change(struct membership *membership, uint32_t id,
+                               enum raft_change_kind kind, const struct member *member)
+{
+    const struct membership_options *options = &membership->options;
+    struct shard *shard = options->shards[id];
+    ASSERT(member->node != 0 && membership->self.node == options->identity->node_id);
+    ASSERT(shard_lead_term(shard) != 0); /* Only the leader can change the members. */
+    if (options->has_open_entry(options->context, id)) {
+        membership_propose_soon(membership);
+        return false;
+    }
+    bool loses_voter = kind == RAFT_DEMOTE || (kind == RAFT_REMOVE && member->is_voter);
+    if (loses_voter && !membership_has_quorum_without(membership, id, member->node))
+        return false;
+    struct raft_change change = {.kind = kind, .node = member->node};
+    struct member self = addresses_own_record(membership);
+    if (shard_change_members(shard, membership->now_us, change, member, &self) != RAFT_OK)
+        return false;
+    log_change(options->log, id, kind, member);
+    return true;
+}

@@ -1,0 +1,27 @@
+/* What the directives key-group and cluster-enabled demand of the slot rules. They decide the rules
+ * of a new cluster. An existing cluster keeps its rules, and a node that demands others is
+ * refused. */
+#pragma once
+
+#include "base/codec/slot_rules.h"
+
+/* Plain data. */
+struct slot_setting {
+    struct slot_rules rules; /* for a new cluster with several shards */
+    bool names_groups;       /* The operator has chosen the groups, or none. */
+    bool is_cluster_enabled; /* Clients compute slots themselves, so there must be no groups. */
+};
+
+/* Reads the words of key-group; without words, the groups are those of common libraries. On false,
+ * appends the reason to `error`. */
+MUST_USE bool slot_setting_parse(const char *const *words, size_t count, bool is_cluster_enabled,
+                                 struct slot_setting *out, struct buf *error);
+
+/* Returns the rules of a new cluster that begins with this cluster version. */
+struct slot_rules slot_setting_choose(const struct slot_setting *setting, uint64_t shards,
+                                      uint16_t version);
+
+/* Returns whether a node with this setting may belong to a cluster with these rules. If not,
+ * appends the reason to `error`. */
+MUST_USE bool slot_setting_accepts(const struct slot_setting *setting, uint64_t shards,
+                                   const struct slot_rules *rules, struct buf *error);

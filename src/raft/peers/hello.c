@@ -1,0 +1,174 @@
+/* Encoding, checks and proofs of the handshake. A greeting is checked in two steps. hello_check
+ * runs before the proof and uses only public facts. hello_check_member runs after the proof, so
+ * that only nodes with the secret learn which nodes are members. */
+#include "raft/peers/hello.h"
+
+#include "base/util/endian.h"
+#include "base/codec/fields.h"
+
+#define HELLO_MAGIC    "QUOINPER"
+#define VERSIONS_MAGIC "VERSIONS"
+
+enum { MAGIC_SIZE = 8 };
+
+void hello_append(struct buf *out, const struct hello *hello)
+{
+    size_t before = out->size;
+    buf_append(out, bytes_of(HELLO_MAGIC, MAGIC_SIZE));
+    put_u16(out, hello->protocol);
+    put_u8(out, hello->channel);
+    for (int i = 0; i < 5; i++)
+        put_u8(out, 0);
+    put_u64(out, hello->cluster_id);
+    put_u64(out, hello->from_node);
+    put_u64(out, hello->from_store);
+    put_u64(out, hello->to_node);
+    put_u64(out, hello->to_store);
+    put_u64(out, hello->incarnation);
+    put_u64(out, hello->dial);
+    buf_append(out, bytes_of(hello->nonce, HELLO_NONCE_SIZE));
+    ASSERT(out->size - before == HELLO_SIZE);
+}
+
+bool hello_decode(struct bytes in, struct hello *out)
+{
+    struct fields fields = fields_of(in);
+    struct bytes magic = read_bytes(&fields, MAGIC_SIZE);
+    *out = (struct hello){.protocol = read_u16(&fields), .channel = read_u8(&fields)};
+    uint8_t reserved = 0;
+    for (int i = 0; i < 5; i++)
+        reserved |= read_u8(&fields);
+    out->cluster_id = read_u64(&fields);
+    out->from_node = read_u64(&fields);
+    out->from_store = read_u64(&fields);
+    out->to_node = read_u64(&fields);
+    out->to_store = read_u64(&fields);
+    out->incarnation = read_u64(&fields);
+    out->dial = read_u64(&fields);
+    struct bytes nonce = read_bytes(&fields, HELLO_NONCE_SIZE);
+    if (!fields_are_complete(&fields) || !bytes_equal(magic, bytes_of(HELLO_MAGIC, MAGIC_SIZE)))
+        return false;
+    memcpy(out->nonce, nonce.data, HELLO_NONCE_SIZE);
+    return reserved == 0 && out->channel < PEERS_CHANNELS && out->from_node != 0 &&
+           out->from_store != 0 && out->incarnation != 0 && out->dial != 0;
+}
+
+void hello_set_versions(struct hello *hello, struct version_range versions)
+{
+    memcpy(hello->nonce, VERSIONS_MAGIC, MAGIC_SIZE);
+    put_le16(hello->nonce + MAGIC_SIZE, versions.required);
+    put_le16(hello->nonce + MAGIC_SIZE + sizeof(uint16_t), versions.newest);
+}
+
+struct version_range hello_versions(const struct hello *hello)
+{
+    if (memcmp(hello->nonce, VERSIONS_MAGIC, MAGIC_SIZE) != 0)
+        return (struct version_range){VERSION_0_1, VERSION_0_1};
+    return (struct version_range){get_le16(hello->nonce + MAGIC_SIZE),
+                                  get_le16(hello->nonce + MAGIC_SIZE + sizeof(uint16_t))};
+}
+
+const char *hello_verdict_text(enum hello_verdict verdict)
+{
+    static const char *const texts[HELLO_VERDICTS] = {
+        [HELLO_WELCOME] = "welcome",
+        [HELLO_INVALID] = "invalid handshake; is the other end a Quoin node?",
+        [HELLO_PROTOCOL_DIFFERS] =
+            "different versions of the protocol between nodes: upgrade the older program",
+        [HELLO_CLUSTER_DIFFERS] =
+            "different cluster ids: a node can join only with an empty directory",
+        [HELLO_WRONG_NODE] = "the dialled address belongs to another node id",
+        [HELLO_WRONG_STORE] = "the dialled node has another store id: its directory is new",
+        [HELLO_NOT_A_MEMBER] = "the dialling node is not a member of the cluster (RAFT ADD)",
+        [HELLO_STORE_DIFFERS] = "the dialling node has another store id than the member",
+        [HELLO_DIAL_REQUEST] = "dial request: the node with the smaller id dials",
+        [HELLO_STALE] = "a newer link exists",
+        [HELLO_SECRET_DIFFERS] = "different cluster-secret",
+        [HELLO_RETRY] = "new member: dial again",
+        [HELLO_RUNS_TWICE] = "another process runs with a copy of the same data directory",
+    };
+    return verdict < HELLO_VERDICTS ? texts[verdict] : "unknown reason";
+}
+
+enum hello_verdict hello_check(const struct hello *hello, const struct hello_self *self)
+{
+    if (hello->protocol != HELLO_PROTOCOL ||
+        version_agree(hello_versions(hello), self->versions) == 0)
+        return HELLO_PROTOCOL_DIFFERS;
+    bool is_formed = hello->cluster_id != 0 && self->cluster_id != 0;
+    if (is_formed && hello->cluster_id != self->cluster_id)
+        return HELLO_CLUSTER_DIFFERS;
+    if (hello->cluster_id == 0 && self->cluster_id == 0 && self->refuses_formation)
+        return HELLO_CLUSTER_DIFFERS;
+    return hello->to_node == self->node ? HELLO_WELCOME : HELLO_WRONG_NODE;
+}
+
+enum hello_verdict hello_check_member(const struct hello *hello, const struct hello_self *self,
+                                      const struct peers_member *member)
+{
+    /* The greeting is checked again, because this node may have joined a cluster since it was
+     * received. */
+    enum hello_verdict verdict = hello_check(hello, self);
+    if (verdict != HELLO_WELCOME)
+        return verdict;
+    if (hello->to_store != 0 && hello->to_store != self->store_id)
+        return HELLO_WRONG_STORE;
+    if (member == NULL || member->node != hello->from_node)
+        return HELLO_NOT_A_MEMBER;
+    if (member->store_id != 0 && member->store_id != hello->from_store)
+        return HELLO_STORE_DIFFERS;
+    return HELLO_WELCOME;
+}
+
+void hello_append_address(struct buf *out, const struct member *address)
+{
+    put_u16(out, address->port);
+    put_u16(out, address->peer_port);
+    put_u8(out, (uint8_t)strlen(address->host));
+    buf_append_string(out, address->host);
+}
+
+bool hello_take_address(struct bytes *in, struct member *out)
+{
+    struct fields fields = fields_of(*in);
+    *out = (struct member){.port = read_u16(&fields)};
+    out->peer_port = read_u16(&fields);
+    struct bytes host = read_bytes(&fields, read_u8(&fields));
+    if (fields.is_short)
+        return false;
+    if (host.size > 0)
+        memcpy(out->host, host.data, host.size);
+    *in = fields.rest;
+    return strlen(out->host) == host.size && (host.size == 0 || out->peer_port != 0);
+}
+
+void hello_append_view(struct buf *out, const struct peers_view *view)
+{
+    static const struct members nobody = {0};
+    put_u64(out, view->last_term);
+    put_u64(out, view->last_index);
+    members_append(out, view->members == NULL ? &nobody : view->members);
+}
+
+bool hello_decode_view(struct bytes in, struct peers_view *out, struct members *members)
+{
+    struct fields fields = fields_of(in);
+    *out = (struct peers_view){.last_term = read_u64(&fields), .members = members};
+    out->last_index = read_u64(&fields);
+    bool is_position = out->last_index == 0 ? out->last_term == 0 : out->last_term <= RAFT_TERM_MAX;
+    return is_position && fields.rest.size > 0 && members_decode(fields.rest, members);
+}
+
+void hello_make_proof(struct bytes secret, const struct hello_proof *proof, uint8_t out[HMAC_SIZE])
+{
+    ASSERT(proof->hello.size == HELLO_SIZE && proof->challenge.size == HELLO_SIZE);
+    struct buf message = {0};
+    buf_append(&message, proof->is_dialler ? BYTES_LITERAL("dialler ") : BYTES_LITERAL("acceptor"));
+    buf_append(&message, proof->hello);
+    buf_append(&message, proof->challenge);
+    put_u8(&message, (uint8_t)proof->session.size);
+    buf_append(&message, proof->session);
+    buf_append(&message, proof->content);
+    hmac_sha256(secret, buf_bytes(&message), out);
+    buf_free(&message);
+}

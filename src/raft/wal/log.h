@@ -1,0 +1,155 @@
+/* The internals of struct wal, which open.c (opening) and wal.c (running) share.
+ *
+ * Two batches alternate: one collects while the WAL thread writes the other. Three versions of a
+ * group's state exist at the same time: `collected` includes the collecting batch, `submitted` the
+ * batch that was handed over last, and `spans` the batch that was written last. */
+#pragma once
+
+#include "raft/wal/live.h"
+#include "raft/wal/terms.h"
+#include "raft/wal/writer.h"
+
+/* The state of one group that the first batch of each segment repeats. */
+struct wal_opening_state {
+    struct wal_hard_state hard;
+    struct wal_position base;
+    struct wal_position mark;
+    struct buf members;
+};
+
+struct wal_group {
+    struct wal_opening_state collected; /* the state after the collecting batch */
+    /* The state after the last submitted batch. The first batch of the next segment contains this
+     * state. */
+    struct wal_opening_state submitted;
+    struct wal_terms terms; /* the term of each index above the collected log start */
+    /* The last index, including the collecting batch; the log start if there are no entries. */
+    uint64_t last;
+    /* The segments that contain live entries, as of the last written batch. */
+    struct wal_spans spans;
+    bool changed; /* `collected` differs from `submitted` */
+};
+
+struct wal_segment {
+    uint64_t number;
+    uint64_t size;
+};
+
+enum wal_task_kind {
+    WAL_TASK_WRITE,   /* write a batch and sync it if necessary, or only sync */
+    WAL_TASK_PREPARE, /* prepare the next segment */
+    WAL_TASK_RETIRE,  /* delete the oldest segment, or keep it as a spare file */
+    WAL_TASK_FORGET,  /* delete a spare file */
+    WAL_TASK_SWITCH,  /* switch to the next segment, so that the current one can be deleted */
+};
+
+/* The job that the log gives to its worker. The log has only one job at a time. The worker owns it
+ * from wal_submit until the loop receives it back. */
+struct wal_task {
+    struct job job;
+    struct wal_writer *writer;
+    enum wal_task_kind kind;
+    struct wal_batch *batch; /* WRITE: the batch; NULL: only a sync */
+    bool sync;               /* WRITE: fdatasync afterwards */
+    bool is_inline;          /* WRITE: runs on the event loop thread, which must not wait */
+    /* WRITE: the segment for the batch; unchanged while the batch waits for disk space. */
+    uint64_t segment;
+    /* WRITE and SWITCH: if the task starts a new segment, this is the first batch of that
+     * segment. */
+    struct wal_batch opening;
+    struct wal_segment retired;
+    uint64_t retired_since; /* RETIRE: the last batch that must be synced before */
+    enum wal_result result;
+};
+
+enum wal_trouble {
+    WAL_TROUBLE_NONE,
+    WAL_TROUBLE_FULL,   /* the disk is full: the batch waits for wal_retry_batch */
+    WAL_TROUBLE_FAILED, /* an I/O error: the log writes nothing more */
+};
+
+struct wal {
+    char *dir;
+    uint64_t store_id;
+    uint32_t group_count;
+    enum wal_sync sync;
+    struct wal_group *groups;
+
+    struct wal_batch batches[2];
+    struct wal_batch *collecting;
+    struct wal_batch *in_flight; /* handed to the worker or waiting for a retry; NULL: none */
+    uint64_t batch_number;       /* number of the collecting batch */
+    /* The numbers of the groups that the collecting batch has changed, as uint32_t. */
+    struct buf changed;
+    struct buf written_groups; /* the groups that the batch in flight has changed */
+
+    struct wal_task task;
+    struct wal_writer writer; /* owned by the WAL thread while busy */
+    bool busy;
+    enum wal_trouble trouble;
+
+    uint64_t written;  /* number of the last batch that was written */
+    uint64_t synced;   /* number of the last batch that is durable */
+    uint64_t promised; /* number of the last batch for which promises may be sent */
+    bool sync_wanted;
+    uint64_t now_us;
+    uint64_t last_sync_us;
+
+    struct buf segments; /* array of struct wal_segment, from the oldest to the current one */
+    uint64_t needed;     /* the oldest segment with a live entry; UINT64_MAX: none */
+    /* The last batch when `needed` changed (writer.number). Once it is synced, the older segments
+     * can be deleted. */
+    uint64_t needed_since;
+    /* The oldest segment in which the log tail for slow followers may begin. */
+    uint64_t oldest_tail_segment;
+    uint32_t batches_before_maintenance; /* batches written since maintenance became due */
+    /* Preparing a segment failed because the disk was full. The next attempt follows after the next
+     * written batch. */
+    bool prepare_refused;
+
+    /* The highest number of segments, with the prepared one, in this period and in the one before
+     * (update_spare_max). */
+    size_t peak;
+    size_t peak_before;
+    uint64_t peak_since_us;
+    bool disk_is_low;
+
+    uint64_t size_bytes;          /* as of the last completed task */
+    uint64_t spares_size;         /* as of the last completed task */
+    uint64_t room;                /* bytes that can be written without more disk space */
+    struct wal_counters counters; /* as of the last completed task */
+};
+
+/* Fills `opening` with the first batch of a segment: the store's id and the submitted state of
+ * every group. */
+void wal_fill_opening_batch(const struct wal *wal, struct wal_batch *opening);
+
+/* Updates the list of segments, the sizes and the counters from the writer's state. Call after each
+ * task and while opening. */
+void wal_update_segments(struct wal *wal);
+
+static inline size_t wal_segment_count(const struct wal *wal)
+{
+    return wal->segments.size / sizeof(struct wal_segment);
+}
+
+static inline struct wal_segment *wal_segment_at(const struct wal *wal, size_t at)
+{
+    ASSERT(at < wal_segment_count(wal));
+    return (struct wal_segment *)(void *)wal->segments.data + at;
+}
+
+/* Submits wal->task to the worker. Returns false if the worker accepts no job now. */
+bool wal_submit_task(struct wal *wal, struct worker *worker);
+
+/* ---- maintenance.c ---- */
+
+/* Returns how many of the oldest segments can be deleted. The current segment is never included. */
+size_t wal_dead_segment_count(const struct wal *wal);
+
+/* Submits the deletion of a file that is not needed. Returns false if there is none. */
+bool wal_submit_removal(struct wal *wal, struct worker *worker);
+
+/* Submits maintenance if it is due. If a batch or a sync waits (has_batch), maintenance is delayed,
+ * but only for a limited number of batches. Returns false if nothing was submitted. */
+bool wal_submit_maintenance(struct wal *wal, struct worker *worker, bool has_batch);

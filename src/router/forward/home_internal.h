@@ -1,0 +1,177 @@
+/* The state of a home. home.c has the clients and their requests, epoch.c the leaders. */
+#pragma once
+
+#include "base/util/hash_index.h"
+#include "base/util/list.h"
+#include "router/forward/effect.h"
+#include "router/forward/home.h"
+
+struct home_shard {
+    uint32_t id;
+    uint64_t leader, term; /* the known leader; 0: unknown */
+    uint64_t epoch;        /* number of the last ENTER; 0: there is no leader, or no link to it */
+    bool is_entered;       /* the leader has answered with WELCOME in this epoch */
+    uint64_t last_index;   /* the index in that answer */
+    uint64_t applied;      /* this node has applied the log up to this index */
+    bool awaits_receipts;  /* The home has queried them in this epoch. */
+    bool has_caught_up;    /* The home knows which requests of earlier epochs have taken effect. */
+    bool must_confirm; /* The shard may have receipts that the last FORWARD_OPEN did not release. */
+    size_t log_readers;   /* open requests for which home_reads_log is true */
+    struct list requests; /* open requests, in the order of home_send */
+    /* The time without a leader so far, in microseconds. It grows while has_caught_up is false or
+     * the link is silent, and more slowly while this node receives the log that it lacks. */
+    uint64_t leaderless_us;
+    uint64_t outage_began_us; /* the value of leaderless_us when it last began to grow */
+    uint64_t oldest_us;       /* no open request has a lower leaderless_us */
+    uint64_t applied_us;      /* when `applied` last increased */
+    struct home_trouble trouble;
+    struct buf read_sample;
+    uint64_t answered_index; /* the newest entry that a result has named */
+    uint64_t barrier_index;  /* answered_index at the last home_set_barrier */
+    /* A result has waited in vain for this entry. Until it is applied, no other result waits. */
+    uint64_t late_index;
+    /* Answered requests, of any shard, that wait for an entry of this one; the oldest answer
+     * first. */
+    struct list unapplied;
+    struct {
+        uint64_t index, client;
+        bool runs_script;
+    } writer; /* for home_find_writer */
+};
+
+/* A PROBE is answered when all requests of its client up to `number` have results. */
+struct home_probe {
+    struct home_shard *shard;
+    uint64_t epoch, number;
+};
+
+struct home_client {
+    struct hash_node by_id;
+    uint64_t id;
+    /* Requests that have no result, or whose result waits for the one of an earlier request. The
+     * first one has no result. */
+    struct list requests;
+    size_t count, size;
+    struct list *next; /* the first request that was not handled by home_send_requests; or the
+                          head of the list */
+    size_t flying;     /* requests before `next` that have no result */
+    bool must_restart; /* All requests must be considered again: an epoch has begun. */
+    struct list pending_link; /* home->pending */
+    struct buf probes;        /* struct home_probe: the last unanswered one of each shard */
+};
+
+enum unblock { UNBLOCK_NONE, UNBLOCK_TIMEOUT, UNBLOCK_ERROR };
+
+/* Why a request may be harmful (notice.h). */
+struct suspicion {
+    uint64_t sent_to;   /* the node that received the request last; 0: none, or it was lost */
+    bool is_running;    /* that node has reported that it is executing the request */
+    uint8_t lost_nodes; /* nodes that were lost while the request was under way to them */
+    bool may_block;
+    bool is_culprit; /* The request is not sent again. */
+};
+
+struct home_request {
+    struct list by_client; /* client->requests, and then home->answers */
+    struct list by_shard;  /* shard->requests, until the request has a result */
+    struct hash_node by_number;
+    struct home_client *client;
+    struct home_shard *shard;
+    struct buf bytes;                      /* the encoded request */
+    struct buf reply, commands, positions; /* the memory of answer.reply and answer.report */
+    struct list by_apply;                  /* `unapplied` of a shard */
+    uint64_t awaited_index;                /* the entry of that shard */
+    uint64_t answered_us;                  /* when the result began to wait for entries */
+    uint64_t arrived_us;
+    uint64_t leaderless_us; /* shard->leaderless_us when the client sent the request */
+    uint64_t epoch;         /* the request was last sent in this epoch; 0: never */
+    /* An entry of the log may contain the effect of the request. */
+    bool may_be_logged;
+    /* If the answer of the current epoch is lost, nobody knows the result, for instance because the
+     * reply was too large for the entry. */
+    bool is_unknowable;
+    /* The result is committed and stored in `answer`. But the home still waits until it has applied
+     * the entries (REPORT_WISH_COMMIT), or for the leader's answer (log_search.c). */
+    bool is_committed;
+    bool runs_script;
+    bool is_parallel; /* as in struct forward_request */
+    bool is_flying;   /* counted in client->flying */
+    bool has_result;
+    uint8_t flags, protocol, wishes;
+    uint8_t unblock; /* enum unblock */
+    uint64_t watch;
+    struct suspicion suspicion;
+    struct home_answer answer; /* number, client and note are always valid */
+};
+
+struct home {
+    struct home_options options;
+    struct home_shard *shards;
+    struct hash_index clients;
+    struct hash_index requests; /* open requests by number */
+    struct list answers;
+    struct list pending;           /* clients that may have requests to send */
+    struct home_request *returned; /* home_next_answer has returned its answer */
+    size_t size;                   /* bytes of all open requests */
+    uint64_t last_number, last_epoch, now_us;
+    uint64_t sampled_us;   /* when the read samples were last sent */
+    uint64_t confirmed_us; /* when the open requests were last reported */
+    uint16_t cluster_version;
+};
+
+/* Returns whether the request was sent in the present epoch, and has to be answered in it. */
+static inline bool home_is_sent(const struct home_request *request)
+{
+    return request->epoch != 0 && request->epoch == request->shard->epoch;
+}
+
+/* Returns whether the shard keeps a receipt if the request takes effect. */
+static inline bool home_has_receipt(const struct home_request *request)
+{
+    return (request->wishes & REPORT_WISH_RECEIPT) != 0;
+}
+
+/* Returns whether the home needs the S row of the request when it applies the entry. */
+static inline bool home_reads_log(const struct home_request *request)
+{
+    return !home_has_receipt(request) || (request->wishes & REPORT_WISH_OWN_ENTRY) != 0;
+}
+
+/* home.c */
+struct home_client *home_find_client(const struct home *home, uint64_t id);
+struct home_request *home_find_request(const struct home *home, uint64_t number);
+/* Copies a result into the request, which stays open. */
+void home_store_result(struct home *home, struct home_request *request,
+                       const struct home_answer *answer);
+/* Ends a request with this result; NULL: with the stored one. Afterwards home_send_pending_requests
+ * must be called. */
+void home_end_request(struct home *home, struct home_request *request,
+                      const struct home_answer *answer);
+/* Converts the effect of the request, which the entry `term`, `index` contains, to its result. If
+ * the effect lacks the reply, marks the request as unknowable and returns false. */
+MUST_USE bool home_read_effect(struct home_request *request, const struct effect *effect,
+                               uint64_t term, uint64_t index, struct home_answer *answer);
+/* Adds the state of a blocked command to the request, which is then sent with it. */
+void home_set_block_state(struct home *home, struct home_request *request, struct bytes state);
+/* Ends a request without a reply. */
+void home_give_up_request(struct home *home, struct home_request *request, enum home_result result);
+
+/* Adds the client to home->pending. */
+void home_add_pending_client(struct home *home, struct home_client *client);
+
+/* epoch.c */
+/* Sends the requests of the client that may be sent now. */
+void home_send_requests(struct home *home, struct home_client *client);
+/* Does this for all clients on home->pending. */
+void home_send_pending_requests(struct home *home);
+/* Answers each PROBE for the client whose requests all have results. */
+void home_answer_probe(struct home *home, struct home_client *client);
+
+/* log_search.c; all functions ignore requests with receipts. */
+/* This node has applied the entry with the effect of the request. */
+void log_search_handle_effect(struct home *home, struct home_request *request,
+                              const struct effect *effect, uint64_t term, uint64_t index);
+void log_search_handle_snapshot(struct home_shard *shard);
+/* Returns whether the rest of the log can contain no effect of a request of an older epoch.
+ * REQUIRES: shard->is_entered. */
+bool log_search_is_complete(const struct home_shard *shard);

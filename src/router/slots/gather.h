@@ -1,0 +1,52 @@
+/* Merges the replies of several shards to a command for the whole database, such as KEYS. Each
+ * shard executes the same command for its own keys. */
+#pragma once
+
+#include "base/resp/resp_reply.h"
+
+/* The option COUNT of SCAN. A larger COUNT has the same effect as the maximum. */
+enum { GATHER_SCAN_COUNT_DEFAULT = 10, GATHER_SCAN_COUNT_MAX = 100000 };
+
+enum gather_rule {
+    /* Numbers are added up (DBSIZE), and arrays are appended to each other (KEYS). The first bulk
+     * string is the result (RANDOMKEY). */
+    GATHER_BY_TYPE,
+    /* A cursor and keys (SCAN). The next shard is needed only if the cursor has left this one. */
+    GATHER_CURSORS,
+    /* A digest or an array of digests (DEBUG DIGEST). Those at the same place are added up. */
+    GATHER_DIGESTS,
+    /* A number or an array of numbers (WAIT, WAITAOF). The lowest one of each place is kept. */
+    GATHER_MINIMA,
+};
+
+/* The command needs `count` shards, from `first` on. Shard 0 follows the last shard. */
+struct gather_plan {
+    enum gather_rule rule;
+    uint32_t first, count;
+    uint32_t shard_count; /* of the cluster */
+    size_t keys_wanted;   /* for GATHER_CURSORS: the result is complete with so many keys */
+};
+
+/* The caller sets `plan`, and all other fields to zero. */
+struct gather {
+    struct gather_plan plan;
+    uint8_t kind;         /* first byte of the last reply; 0: none was added yet */
+    int64_t sum;          /* of the numbers */
+    uint64_t cursor;      /* of the last reply */
+    struct buf elements;  /* of the arrays */
+    size_t element_count; /* number of elements in `elements` */
+    struct buf last;      /* the last reply of any other kind, or the sum of the digests */
+};
+
+/* Returns the shard at this position of the plan. */
+uint32_t gather_plan_shard(struct gather_plan plan, uint32_t position);
+
+/* Adds the reply of a shard. Returns true if the result is complete: after the last shard of the
+ * plan, after an error, and if the rule needs no further shard. */
+bool gather_add(struct gather *gather, uint32_t shard, struct bytes reply);
+
+/* Writes the merged reply, and calls gather_free. */
+void gather_finish(struct gather *gather, struct reply *reply);
+
+/* Frees the buffers, and sets the struct to zero. */
+void gather_free(struct gather *gather);

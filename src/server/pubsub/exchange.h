@@ -1,0 +1,82 @@
+/* Exchanges pub/sub messages and numbers of subscribers between the nodes of a cluster.
+ *
+ * Each node reports to all others the exact number of its subscribers for each channel and pattern.
+ * So a message is sent only to nodes that have subscribers, and PUBLISH can reply at once with the
+ * number of receivers on all nodes.
+ *
+ * All records for a node in one turn of the loop are sent as one batch, which the node answers.
+ * Batches arrive in the order in which they were sent, so the messages of a publisher stay in
+ * order. A SUBSCRIBE is confirmed to its client after every linked node has answered the batch with
+ * the new number of subscribers. From then on, the client receives all messages that any node
+ * publishes.
+ *
+ * Messages are delivered at most once. If a link fails, the messages on their way are lost, as in
+ * Redis. base/net/PEER.md describes the format of a batch. */
+#pragma once
+
+#include "server/pubsub/topics.h"
+#include "raft/rpc/batch_queue.h"
+
+enum {
+    /* Maximum number of unanswered batches per node. Further records wait. */
+    EXCHANGE_BATCHES_MAX = 64,
+    /* Maximum number of bytes that wait for a node. Above this limit messages are dropped and
+     * counted, but subscriber counts are still queued. */
+    EXCHANGE_QUEUE_MAX = 64 * 1024 * 1024,
+    /* Nothing waits for the messages to a node that has answered no batch for this time. */
+    EXCHANGE_SILENCE_MAX_US = 1000 * 1000,
+};
+
+/* Delivers a message from another node to the subscribers on this node. */
+typedef void exchange_deliver_fn(void *ctx, enum topic_kind kind, struct bytes channel,
+                                 struct bytes message);
+
+struct exchange_link {
+    uint64_t node;
+    struct batch_queue queue;
+    /* A ring, indexed by the number of a batch: the epoch of the oldest record in each unanswered
+     * batch and in the open one. */
+    uint64_t epochs[EXCHANGE_BATCHES_MAX + 1];
+    uint64_t message_epoch; /* the epoch of the newest message for the node; 0: none */
+    /* Since this time the link has had unanswered records, but no answer has arrived. */
+    uint64_t waiting_since_us;
+};
+
+struct exchange {
+    struct topics *topics;
+    struct rpc *rpc;
+    exchange_deliver_fn *deliver;
+    void *ctx; /* the first argument of `deliver` */
+    struct exchange_link *links[RPC_NODES_MAX];
+    size_t link_count;
+    uint64_t epoch;  /* incremented by each exchange_flush */
+    uint64_t now_us; /* set by the owner in each turn, in microseconds since boot */
+    uint64_t sent, received, dropped; /* numbers of messages, for all links together */
+};
+
+/* Registers RPC_PUBSUB. Borrows topics, rpc and ctx. */
+void exchange_init(struct exchange *exchange, struct topics *topics, struct rpc *rpc,
+                   exchange_deliver_fn *deliver, void *ctx);
+void exchange_fini(struct exchange *exchange);
+
+/* Queues a message for the node. Drops the message if there is no link to the node. */
+void exchange_queue_message(struct exchange *exchange, uint64_t node, enum topic_kind kind,
+                            struct bytes channel, struct bytes message);
+
+/* Sends all queued records, and the new subscriber counts of all topics that have changed. Must be
+ * called at least once per turn. */
+void exchange_flush(struct exchange *exchange);
+
+/* Returns whether every linked node has received all changes of subscriptions that were made in
+ * this epoch or earlier. A new epoch begins with each call of exchange_flush. O(links). */
+bool exchange_epoch_is_confirmed(const struct exchange *exchange, uint64_t epoch);
+
+/* Returns whether the linked nodes have received all messages that were queued in this epoch or
+ * earlier. Silent nodes do not count (EXCHANGE_SILENCE_MAX_US). O(links). */
+bool exchange_messages_have_arrived(const struct exchange *exchange, uint64_t epoch);
+
+/* Sets the time of the turn, in microseconds since boot. */
+static inline void exchange_set_time(struct exchange *exchange, uint64_t now_us)
+{
+    exchange->now_us = now_us;
+}

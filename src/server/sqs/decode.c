@@ -1,0 +1,364 @@
+/* Like AWS, the decoder ignores members that the action does not have. */
+#include "server/sqs/decode.h"
+
+#include <stdio.h>
+
+#include "commands/sqs/request.h"
+#include "base/util/number.h"
+#include "base/http/base64.h"
+#include "server/sqs/errors.h"
+#include "server/sqs/text.h"
+
+struct decoder {
+    struct sqs_call *call;
+    const struct sqs_document *document;
+    struct buf *error;
+};
+
+static void add_argument(const struct decoder *decoder, struct bytes argument)
+{
+    struct bytes stored = argument.size == 0 ? BYTES_LITERAL("") : argument;
+    memcpy(buf_extend(&decoder->call->arguments, sizeof(stored)), &stored, sizeof(stored));
+}
+
+static void add_pair(const struct decoder *decoder, const char *name, struct bytes value)
+{
+    add_argument(decoder, bytes_of_string(name));
+    add_argument(decoder, value);
+}
+
+/* ---- single values ---- */
+
+/* In a form, any value may be of any kind. */
+static bool expect(const struct decoder *decoder, const struct sqs_item *value, enum sqs_kind kind,
+                   const char *type)
+{
+    static const char *const kinds[] = {
+        [SQS_KIND_OBJECT] = "A structure",    [SQS_KIND_ARRAY] = "A list",
+        [SQS_KIND_STRING] = "STRING_VALUE",   [SQS_KIND_NUMBER] = "NUMBER_VALUE",
+        [SQS_KIND_BOOLEAN] = "BOOLEAN_VALUE", [SQS_KIND_NULL] = "NULL_VALUE"};
+    return !decoder->call->is_json || value->kind == kind ||
+           sqs_refuse(decoder->error, "MalformedInput", "%s cannot be converted to %s",
+                      kinds[value->kind], type);
+}
+
+/* A missing value and null are empty. */
+static bool read_string(const struct decoder *decoder, const struct sqs_item *value,
+                        struct bytes *string)
+{
+    bool is_missing = value == NULL || value->kind == SQS_KIND_NULL;
+    *string = is_missing ? (struct bytes){0} : value->text;
+    return is_missing || expect(decoder, value, SQS_KIND_STRING, "String");
+}
+
+static bool read_member(const struct decoder *decoder, const struct sqs_item *parent,
+                        const char *name, struct bytes *string)
+{
+    return read_string(decoder, sqs_find_child(decoder->document, parent, name), string);
+}
+
+static bool add_string(const struct decoder *decoder, const char *name,
+                       const struct sqs_item *value)
+{
+    struct bytes string;
+    if (!read_string(decoder, value, &string))
+        return false;
+    add_pair(decoder, name, string);
+    return true;
+}
+
+/* AWS accepts 5.0 in JSON. The command refuses all other numbers that are no integers. */
+static bool add_integer(const struct decoder *decoder, const char *name,
+                        const struct sqs_item *value)
+{
+    struct bytes fraction = value->text, whole = sqs_take_until(&fraction, '.');
+    while (fraction.size > 0 && fraction.data[fraction.size - 1] == '0')
+        fraction.size--;
+    add_pair(decoder, name, decoder->call->is_json && fraction.size == 0 ? whole : value->text);
+    return expect(decoder, value, SQS_KIND_NUMBER, "Integer");
+}
+
+/* ---- lists and maps ---- */
+
+/* In a form, a list or map of one element may lack the number, as in "AttributeName=All" or
+ * "Attribute.Name=a&Attribute.Value=b". */
+static const struct sqs_item *first_element(const struct decoder *decoder,
+                                            const struct sqs_item *list)
+{
+    const struct sqs_item *first = sqs_first_child(decoder->document, list);
+    uint64_t number;
+    return decoder->call->is_json || (first != NULL && number_parse_u64(first->name, &number))
+               ? first
+               : list;
+}
+
+static const struct sqs_item *next_element(const struct decoder *decoder,
+                                           const struct sqs_item *list,
+                                           const struct sqs_item *element)
+{
+    return element == list ? NULL : sqs_next_sibling(decoder->document, element);
+}
+
+static bool has_elements(const struct decoder *decoder, const struct sqs_item *parent,
+                         const char *name)
+{
+    const struct sqs_item *list = sqs_find_child(decoder->document, parent, name);
+    return list != NULL && list->first != 0;
+}
+
+static bool add_attribute_value(const struct decoder *decoder, const struct sqs_item *value)
+{
+    static const struct sqs_item empty = {.kind = SQS_KIND_OBJECT};
+    struct bytes type, string, binary;
+    if (value == NULL || value->kind == SQS_KIND_NULL)
+        value = &empty;
+    if (!expect(decoder, value, SQS_KIND_OBJECT, "Structure") ||
+        !read_member(decoder, value, "DataType", &type) ||
+        !read_member(decoder, value, "StringValue", &string) ||
+        !read_member(decoder, value, "BinaryValue", &binary))
+        return false;
+    bool is_json = decoder->call->is_json;
+    if (has_elements(decoder, value, is_json ? "StringListValues" : "StringListValue") ||
+        has_elements(decoder, value, is_json ? "BinaryListValues" : "BinaryListValue"))
+        return sqs_refuse(
+            decoder->error, "UnsupportedOperation",
+            "Message attribute list values in SendMessage operation are not supported.");
+    struct buf *text = &decoder->call->text;
+    size_t begin = text->size;
+    if (!base64_decode(binary, text))
+        return sqs_refuse(decoder->error, "MalformedInput", "A BinaryValue is not valid base64.");
+    add_argument(decoder, type);
+    add_argument(decoder, string);
+    add_argument(decoder, bytes_of(text->data + begin, text->size - begin));
+    return true;
+}
+
+static bool add_map_element(const struct decoder *decoder, const struct sqs_api_member *member,
+                            const struct sqs_item *element)
+{
+    bool is_json = decoder->call->is_json;
+    const struct sqs_item *value =
+        is_json ? element : sqs_find_child(decoder->document, element, "Value");
+    struct bytes key = element->name, string;
+    if (!is_json && element->first == 0)
+        return true; /* SDKs write an empty map as a name with an empty value. */
+    if (!is_json && !read_member(decoder, element, member->key, &key))
+        return false;
+    add_pair(decoder, member->name, key);
+    if (member->shape == SQS_SHAPE_ATTRIBUTES)
+        return add_attribute_value(decoder, value);
+    if (!read_string(decoder, value, &string))
+        return false;
+    add_argument(decoder, string);
+    return true;
+}
+
+static bool add_members(const struct decoder *decoder, const struct sqs_api_member *members,
+                        const struct sqs_item *parent);
+
+static bool add_element(const struct decoder *decoder, const struct sqs_api_member *member,
+                        const struct sqs_item *element)
+{
+    if (member->shape == SQS_SHAPE_STRINGS)
+        return add_string(decoder, member->name, element);
+    if (member->shape != SQS_SHAPE_ENTRIES)
+        return add_map_element(decoder, member, element);
+    add_argument(decoder, bytes_of_string(member->name));
+    return expect(decoder, element, SQS_KIND_OBJECT, "Structure") &&
+           add_members(decoder, member->members, element);
+}
+
+static bool add_elements(const struct decoder *decoder, const struct sqs_api_member *member,
+                         const struct sqs_item *list)
+{
+    bool is_map = member->key != NULL;
+    if (!expect(decoder, list, is_map ? SQS_KIND_OBJECT : SQS_KIND_ARRAY, is_map ? "Map" : "List"))
+        return false;
+    if (list->first == 0 && list->text.size == 0)
+        return true; /* In a form, SDKs write an empty list as its name with an empty value. */
+    const struct sqs_item *element = first_element(decoder, list);
+    for (; element != NULL; element = next_element(decoder, list, element)) {
+        if (!add_element(decoder, member, element))
+            return false;
+    }
+    return true;
+}
+
+/* ---- structures ---- */
+
+/* A form may also use the name that the member has in JSON. */
+static const struct sqs_item *find_member(const struct decoder *decoder,
+                                          const struct sqs_api_member *member,
+                                          const struct sqs_item *parent)
+{
+    const char *element = decoder->call->is_json ? NULL : member->element;
+    char entry[64];
+    if (!decoder->call->is_json && member->shape == SQS_SHAPE_ENTRIES) {
+        (void)snprintf(entry, sizeof(entry), "%sRequestEntry", decoder->call->action->name);
+        element = entry;
+    }
+    const struct sqs_item *found =
+        element == NULL ? NULL : sqs_find_child(decoder->document, parent, element);
+    return found != NULL ? found : sqs_find_child(decoder->document, parent, member->name);
+}
+
+static bool add_members(const struct decoder *decoder, const struct sqs_api_member *members,
+                        const struct sqs_item *parent)
+{
+    bool is_valid = true;
+    for (const struct sqs_api_member *member = members; member->name != NULL && is_valid;
+         member++) {
+        const struct sqs_item *value = find_member(decoder, member, parent);
+        if (value == NULL)
+            continue;
+        if (member->shape == SQS_SHAPE_STRING)
+            is_valid = add_string(decoder, member->name, value);
+        else if (member->shape == SQS_SHAPE_INTEGER)
+            is_valid = add_integer(decoder, member->name, value);
+        else
+            is_valid = add_elements(decoder, member, value);
+    }
+    return is_valid;
+}
+
+/* ---- the queue and the action ---- */
+
+/* The host of the URL does not matter, because each node has all queues. AWS also accepts the name
+ * of a queue instead of its URL. */
+static bool find_name_in_url(const struct decoder *decoder, struct bytes url, struct bytes *name)
+{
+    struct bytes rest = url, first = sqs_take_until(&rest, '/');
+    *name = url;
+    if (first.size == url.size)
+        return true;
+    if (first.size > 0 && bytes_start_with(rest, BYTES_LITERAL("/"))) {
+        (void)sqs_take_until(&rest, '/');
+        (void)sqs_take_until(&rest, '/');
+    }
+    if (rest.size == 0)
+        return sqs_refuse(decoder->error, "InvalidAddress",
+                          "The address %.*s is not valid for this endpoint.", SQS_SHOW(url));
+    struct bytes account = sqs_take_until(&rest, '/');
+    *name = sqs_take_until(&rest, '/');
+    return (bytes_equal(account, BYTES_LITERAL(SQS_ACCOUNT)) && rest.size == 0) ||
+           sqs_refuse(decoder->error, "QueueDoesNotExist", "The specified queue does not exist.");
+}
+
+static bool add_queue(const struct decoder *decoder, const struct http_request *request)
+{
+    uint32_t traits = decoder->call->action->traits;
+    const struct sqs_item *root = &decoder->document->values[0];
+    struct bytes name;
+    if ((traits & (SQS_BY_NAME | SQS_BY_URL)) == 0)
+        return true;
+    if (!read_member(decoder, root, (traits & SQS_BY_URL) != 0 ? "QueueUrl" : "QueueName", &name))
+        return false;
+    if ((traits & SQS_BY_NAME) != 0 && name.size == 0)
+        return sqs_refuse(decoder->error, SQS_INVALID_VALUE,
+                          "Value for parameter QueueName is invalid. Reason: Must specify a queue "
+                          "name.");
+    if ((traits & SQS_BY_URL) != 0 && name.size == 0 && request->path.size <= 1)
+        return sqs_refuse(decoder->error, "MissingParameter",
+                          "The request must contain the parameter QueueUrl.");
+    if ((traits & SQS_BY_URL) != 0 &&
+        !find_name_in_url(decoder, name.size > 0 ? name : request->path, &name))
+        return false;
+    add_argument(decoder, name);
+    return true;
+}
+
+static bool find_action(const struct decoder *decoder, struct bytes name)
+{
+    decoder->call->action = sqs_find_action(name);
+    return decoder->call->action != NULL ||
+           sqs_refuse(decoder->error, "InvalidAction",
+                      "The action %.*s is not valid for this endpoint.", SQS_SHOW(name));
+}
+
+static bool read_json_request(const struct decoder *decoder, const struct http_request *request,
+                              struct sqs_document *document)
+{
+    struct bytes target = http_request_header(request, "x-amz-target"), name = target;
+    bool is_own = bytes_equal(sqs_take_until(&name, '.'), BYTES_LITERAL("AmazonSQS"));
+    if (!is_own)
+        return sqs_refuse(decoder->error, "InvalidAction",
+                          "The target %.*s is not valid for this endpoint.", SQS_SHOW(target));
+    return find_action(decoder, name) &&
+           sqs_read_json(document, request->body, &decoder->call->text, decoder->error) &&
+           expect(decoder, &document->values[0], SQS_KIND_OBJECT, "Structure");
+}
+
+static bool read_query_request(const struct decoder *decoder, const struct http_request *request,
+                               struct sqs_document *document)
+{
+    if (!sqs_read_forms(document, request->query, request->body, &decoder->call->text,
+                        decoder->error))
+        return false;
+    const struct sqs_item *action = sqs_find_child(document, &document->values[0], "Action");
+    if (action != NULL)
+        return find_action(decoder, action->text);
+    return sqs_refuse(decoder->error,
+                      request->body.size == 0 ? "UnknownOperation" : "MissingAction",
+                      "The request must contain the parameter Action.");
+}
+
+static bool read_request(const struct decoder *decoder, const struct http_request *request,
+                         struct sqs_document *document)
+{
+    bool is_post = strcmp(request->method, "POST") == 0;
+    if (!is_post && (decoder->call->is_json || strcmp(request->method, "GET") != 0))
+        return sqs_refuse(decoder->error, "UnknownOperation", "The method is not valid.");
+    return decoder->call->is_json ? read_json_request(decoder, request, document)
+                                  : read_query_request(decoder, request, document);
+}
+
+static bool add_arguments(const struct decoder *decoder, const struct http_request *request,
+                          const struct sqs_additions *additions)
+{
+    const struct sqs_action *action = decoder->call->action;
+    if ((action->traits & SQS_ONCE) != 0 && additions->token.size > 0) {
+        add_argument(decoder, additions->once);
+        add_argument(decoder, additions->token);
+    }
+    add_argument(decoder, additions->sqs);
+    add_argument(decoder, bytes_of_string(action->name));
+    if (!add_queue(decoder, request))
+        return false;
+    if ((action->traits & SQS_SENDS) != 0 && additions->sender.size > 0)
+        add_pair(decoder, "SenderId", additions->sender);
+    if ((action->traits & SQS_RECEIVES) != 0 && additions->token.size > 0)
+        add_pair(decoder, "InvocationId", additions->token);
+    return add_members(decoder, action->members, &decoder->document->values[0]);
+}
+
+bool sqs_decode(struct sqs_call *call, const struct http_request *request,
+                const struct sqs_additions *additions, struct sqs_document *document,
+                struct buf *error)
+{
+    call->is_json = http_request_has_type(request, "application/x-amz-json-1.0") ||
+                    http_request_header(request, "x-amz-target").data != NULL;
+    call->action = NULL;
+    buf_clear(&call->arguments);
+    buf_clear(&call->text);
+    /* The text must not move. Each byte is decoded at most twice: its escape, and then base64. */
+    const uint8_t *text =
+        buf_reserve(&call->text, 2 * (request->query.size + request->body.size) + 1);
+    const struct decoder decoder = {.call = call, .document = document, .error = error};
+    bool is_valid =
+        read_request(&decoder, request, document) && add_arguments(&decoder, request, additions);
+    ASSERT(call->text.data == text);
+    return is_valid;
+}
+
+void sqs_call_shrink(struct sqs_call *call)
+{
+    enum { KEPT_MAX = 8 * 1024 };
+    if (call->arguments.capacity > KEPT_MAX || call->text.capacity > KEPT_MAX)
+        sqs_call_free(call);
+}
+
+void sqs_call_free(struct sqs_call *call)
+{
+    buf_free(&call->arguments);
+    buf_free(&call->text);
+}

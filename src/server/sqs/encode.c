@@ -1,0 +1,279 @@
+/* One walk over the reply writes both protocols. A list or map is one member in JSON. In XML, each
+ * of its elements is a member of the structure around it ("flattened"). */
+#include "server/sqs/encode.h"
+
+#include <stdio.h>
+
+#include "base/util/number.h"
+#include "commands/sqs/request.h"
+#include "base/http/base64.h"
+#include "server/sqs/errors.h"
+#include "server/sqs/text.h"
+
+#define XML_DECLARATION "<?xml version=\"1.0\"?>"
+#define XML_NAMESPACE   " xmlns=\"http://queue.amazonaws.com/doc/2012-11-05/\">"
+
+enum { DEPTH_MAX = 4 }; /* of structures; a valid reply has three */
+
+struct encoder {
+    const struct sqs_recipient *recipient;
+    bool is_json;
+    struct bytes rest; /* of the reply */
+    struct buf *out;
+};
+
+/* ---- reading the reply ---- */
+
+/* Reads the next line. Returns its first byte, or 0 if there is no valid line. */
+static uint8_t read_line(struct encoder *encoder, struct bytes *content)
+{
+    struct bytes line = sqs_take_until(&encoder->rest, '\n');
+    if (line.size < 2 || line.data[line.size - 1] != '\r')
+        return 0;
+    *content = bytes_of(line.data + 1, line.size - 2);
+    return line.data[0];
+}
+
+static bool read_count(struct encoder *encoder, char type, uint64_t *count)
+{
+    struct bytes content;
+    return read_line(encoder, &content) == (uint8_t)type && number_parse_u64(content, count);
+}
+
+static bool read_bulk(struct encoder *encoder, struct bytes *bulk)
+{
+    uint64_t size;
+    if (!read_count(encoder, '$', &size) || encoder->rest.size < 2 || size > encoder->rest.size - 2)
+        return false;
+    *bulk = bytes_of(encoder->rest.data, size);
+    encoder->rest = bytes_of(encoder->rest.data + size + 2, encoder->rest.size - size - 2);
+    return true;
+}
+
+/* ---- the two syntaxes ---- */
+
+static void put(const struct encoder *encoder, const char *json, const char *xml)
+{
+    const char *text = encoder->is_json ? json : xml;
+    if (text[0] != 0)
+        buf_append_string(encoder->out, text);
+}
+
+static void put_text(const struct encoder *encoder, struct bytes text)
+{
+    if (encoder->is_json)
+        sqs_append_json_text(encoder->out, text);
+    else
+        sqs_append_xml_text(encoder->out, text);
+}
+
+/* Writes the tag `name` + `suffix`, in XML only. bracket: "<" or "</". */
+static void put_tag(const struct encoder *encoder, const char *bracket, struct bytes name,
+                    const char *suffix)
+{
+    if (encoder->is_json)
+        return;
+    buf_append_string(encoder->out, bracket);
+    put_text(encoder, name);
+    buf_append_string(encoder->out, suffix);
+    buf_append_u8(encoder->out, '>');
+}
+
+static void put_json_name(const struct encoder *encoder, struct bytes name)
+{
+    if (!encoder->is_json)
+        return;
+    buf_append_u8(encoder->out, '"');
+    put_text(encoder, name);
+    buf_append_string(encoder->out, "\":");
+}
+
+/* ---- values ---- */
+
+static bool put_string(struct encoder *encoder, enum sqs_api_shape shape)
+{
+    struct bytes string;
+    if (!read_bulk(encoder, &string))
+        return false;
+    put(encoder, "\"", "");
+    if (shape == SQS_SHAPE_URL || shape == SQS_SHAPE_URLS) {
+        buf_append_string(encoder->out, encoder->recipient->has_tls ? "https://" : "http://");
+        put_text(encoder, encoder->recipient->host);
+        buf_append_string(encoder->out, "/" SQS_ACCOUNT "/");
+    }
+    if (shape == SQS_SHAPE_BINARY)
+        base64_encode(string, encoder->out);
+    else
+        put_text(encoder, string);
+    put(encoder, "\"", "");
+    return true;
+}
+
+static bool put_plain_value(struct encoder *encoder, enum sqs_api_shape shape)
+{
+    if (bytes_start_with(encoder->rest, BYTES_LITERAL("$")))
+        return put_string(encoder, shape);
+    struct bytes content;
+    int64_t number;
+    uint8_t type = read_line(encoder, &content);
+    if (type == '#')
+        buf_append_string(encoder->out,
+                          bytes_equal(content, BYTES_LITERAL("t")) ? "true" : "false");
+    else if (type == ':' && number_parse_i64(content, &number))
+        buf_append(encoder->out, content);
+    else
+        return false;
+    return true;
+}
+
+static bool put_structure(struct encoder *encoder, int depth);
+
+static bool put_pair(struct encoder *encoder, const struct sqs_api_member *member, int depth)
+{
+    put_tag(encoder, "<", bytes_of_string(member->key), "");
+    if (!put_string(encoder, SQS_SHAPE_STRING))
+        return false;
+    put_tag(encoder, "</", bytes_of_string(member->key), "");
+    put(encoder, ":", "<Value>");
+    bool is_valid = member->shape == SQS_SHAPE_MAP ? put_string(encoder, SQS_SHAPE_STRING)
+                                                   : put_structure(encoder, depth + 1);
+    put(encoder, "", "</Value>");
+    return is_valid;
+}
+
+static bool put_elements(struct encoder *encoder, const struct sqs_api_member *member, int depth)
+{
+    bool is_map = member->key != NULL;
+    struct bytes tag = bytes_of_string(member->element != NULL ? member->element
+                                                               : encoder->recipient->action->name);
+    const char *suffix = member->element != NULL ? "" : "ResultEntry";
+    uint64_t count = 0;
+    bool is_valid = read_count(encoder, is_map ? '%' : '*', &count);
+    put(encoder, is_map ? "{" : "[", "");
+    for (uint64_t i = 0; i < count && is_valid; i++) {
+        put(encoder, i == 0 ? "" : ",", "");
+        put_tag(encoder, "<", tag, suffix);
+        if (is_map)
+            is_valid = put_pair(encoder, member, depth);
+        else if (member->shape == SQS_SHAPE_ENTRIES)
+            is_valid = put_structure(encoder, depth + 1);
+        else
+            is_valid = put_string(encoder, member->shape);
+        put_tag(encoder, "</", tag, suffix);
+    }
+    put(encoder, is_map ? "}" : "]", "");
+    return is_valid;
+}
+
+static bool put_member(struct encoder *encoder, int depth)
+{
+    struct bytes name;
+    if (!read_bulk(encoder, &name))
+        return false;
+    const struct sqs_api_member *member = sqs_find_result_member(name);
+    enum sqs_api_shape shape = member == NULL ? SQS_SHAPE_STRING : member->shape;
+    put_json_name(encoder, name);
+    if (shape != SQS_SHAPE_STRING && shape != SQS_SHAPE_BINARY && shape != SQS_SHAPE_URL)
+        return put_elements(encoder, member, depth);
+    put_tag(encoder, "<", name, "");
+    bool is_valid = put_plain_value(encoder, shape);
+    put_tag(encoder, "</", name, "");
+    return is_valid;
+}
+
+static bool put_structure(struct encoder *encoder, int depth)
+{
+    uint64_t count = 0;
+    bool is_valid = depth < DEPTH_MAX && read_count(encoder, '%', &count);
+    put(encoder, "{", "");
+    for (uint64_t i = 0; i < count && is_valid; i++) {
+        put(encoder, i == 0 ? "" : ",", "");
+        is_valid = put_member(encoder, depth);
+    }
+    put(encoder, "}", "");
+    return is_valid;
+}
+
+/* ---- responses ---- */
+
+static bool put_xml_result(struct encoder *encoder)
+{
+    struct bytes action = bytes_of_string(encoder->recipient->action->name);
+    if (bytes_equal(encoder->rest, BYTES_LITERAL("%0\r\n"))) {
+        put_tag(encoder, "<", action, "Result/");
+        return true;
+    }
+    put_tag(encoder, "<", action, "Result");
+    bool is_valid = put_structure(encoder, 0);
+    put_tag(encoder, "</", action, "Result");
+    return is_valid;
+}
+
+/* In JSON, an action without a result has an empty body. */
+static bool put_success(struct encoder *encoder)
+{
+    const struct sqs_action *action = encoder->recipient->action;
+    if (action == NULL || !bytes_start_with(encoder->rest, BYTES_LITERAL("%")))
+        return false;
+    bool has_result = (action->traits & SQS_RETURNS) != 0;
+    if (encoder->is_json)
+        return !has_result || put_structure(encoder, 0);
+    buf_append_string(encoder->out, XML_DECLARATION "<");
+    buf_append_string(encoder->out, action->name);
+    buf_append_string(encoder->out, "Response" XML_NAMESPACE);
+    bool is_valid = !has_result || put_xml_result(encoder);
+    buf_append_string(encoder->out, "<ResponseMetadata><RequestId>");
+    buf_append_string(encoder->out, encoder->recipient->request_id);
+    buf_append_string(encoder->out, "</RequestId></ResponseMetadata>");
+    put_tag(encoder, "</", bytes_of_string(action->name), "Response");
+    return is_valid;
+}
+
+static void put_error(const struct encoder *encoder, struct bytes text,
+                      struct sqs_response *response)
+{
+    struct bytes message;
+    const struct sqs_error_kind *error = sqs_find_error(text, &message);
+    const char *fault = error->status < 500 ? "Sender" : "Receiver";
+    response->status = error->status;
+    if (error->json_type == NULL) {
+        response->type = "text/xml";
+        buf_append_string(encoder->out, "<UnknownOperationException/>\n");
+    } else if (encoder->is_json) {
+        size_t used = strlen(response->headers);
+        (void)snprintf(response->headers + used, sizeof(response->headers) - used,
+                       "x-amzn-query-error: %s;%s\r\n", error->query_code, fault);
+        buf_printf(encoder->out, "{\"__type\":\"%s\",\"message\":\"", error->json_type);
+        put_text(encoder, message);
+        buf_append_string(encoder->out, "\"}");
+    } else {
+        buf_printf(encoder->out,
+                   XML_DECLARATION "<ErrorResponse" XML_NAMESPACE
+                                   "<Error><Type>%s</Type><Code>%s</Code><Message>",
+                   fault, error->query_code);
+        put_text(encoder,
+                 error->query_message != NULL ? bytes_of_string(error->query_message) : message);
+        buf_printf(encoder->out,
+                   "</Message><Detail/></Error><RequestId>%s</RequestId></ErrorResponse>",
+                   encoder->recipient->request_id);
+    }
+}
+
+void sqs_encode(const struct sqs_recipient *recipient, struct bytes reply,
+                struct sqs_response *response)
+{
+    struct encoder encoder = {recipient, recipient->is_json, reply, &response->body};
+    response->status = 200;
+    response->type = recipient->is_json ? "application/x-amz-json-1.0" : "text/xml";
+    response->body = (struct buf){0};
+    (void)stpcpy(stpcpy(stpcpy(response->headers, "x-amzn-RequestId: "), recipient->request_id),
+                 "\r\n");
+    (void)buf_reserve(&response->body, reply.size + 400); /* mostly enough */
+    struct bytes text = BYTES_LITERAL("SQS InternalFailure The reply of the command is not valid.");
+    if (bytes_start_with(reply, BYTES_LITERAL("-")))
+        (void)read_line(&encoder, &text);
+    else if (put_success(&encoder))
+        return;
+    buf_clear(&response->body);
+    put_error(&encoder, text, response);
+}

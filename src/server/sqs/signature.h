@@ -1,0 +1,57 @@
+/* AWS Signature Version 4, in the header Authorization or in the query of a presigned URL. The
+ * client derives a signing key from its secret and a scope (date, region and service), and signs a
+ * canonical form of the request with it. Any region is accepted. */
+#pragma once
+
+#include "base/codec/hmac.h"
+#include "base/http/request.h"
+
+enum {
+    SQS_CLOCK_SKEW_S = 15 * 60,
+    SQS_EXPIRES_MAX_S = 7 * 24 * 3600,
+    SQS_TIME_SIZE = 16, /* "20240131T235959Z" */
+};
+
+/* What a request claims. All zero is valid. The texts point into the request or into `text`. */
+struct sqs_signature {
+    bool is_presigned;
+    struct bytes key_id, scope, signed_headers, digits;
+    char time[SQS_TIME_SIZE + 1];
+    int64_t time_s;    /* since 1970 */
+    int64_t expires_s; /* for how long after time_s the signature is valid */
+    struct buf text;
+};
+
+/* Returns false if the signature is missing or incomplete, and sets `error` (server/sqs/errors.h).
+ * key_id may be set even then. */
+MUST_USE bool sqs_signature_parse(struct sqs_signature *signature,
+                                  const struct http_request *request, struct buf *error);
+void sqs_signature_free(struct sqs_signature *signature);
+
+/* The signing key that a connection has used last. All zero is valid. */
+struct sqs_signing_key {
+    struct buf source; /* the scope and the secret */
+    uint8_t key[HMAC_SIZE];
+};
+void sqs_signing_key_free(struct sqs_signing_key *key);
+
+/* The contexts of OpenSSL, which cost more than a digest if they are made for each request. */
+struct sqs_verifier;
+struct sqs_verifier *sqs_verifier_new(void);
+void sqs_verifier_free(struct sqs_verifier *verifier); /* NULL is legal */
+
+void sqs_sha256(struct sqs_verifier *verifier, struct bytes bytes, uint8_t out[static HMAC_SIZE]);
+
+/* Plain data. */
+struct sqs_verification {
+    const struct http_request *request;
+    const struct sqs_signature *signature; /* for which sqs_signature_parse has returned true */
+    struct bytes secret;
+    int64_t now_s; /* since 1970 */
+    struct sqs_signing_key *cache;
+};
+
+/* Returns false if the signature is wrong or not valid now, and sets `error`. The duration does not
+ * depend on the correct signature. */
+MUST_USE bool sqs_verify(struct sqs_verifier *verifier, const struct sqs_verification *what,
+                         struct buf *error);

@@ -1,0 +1,32 @@
+/* The encodings of text in requests and responses. */
+#pragma once
+
+#include "base/util/assert.h"
+#include "base/util/buf.h"
+
+/* Returns the bytes before the first separator, or all bytes, and removes them and the separator
+ * from *text. */
+struct bytes sqs_take_until(struct bytes *text, char separator);
+
+/* Plain data: one "name=value" of a form. */
+struct sqs_parameter {
+    struct bytes name, value;
+};
+
+/* Removes the first parameter from a form (application/x-www-form-urlencoded), and decodes it. The
+ * result points into the form or into `text`, which must have room for the form. Returns false if
+ * an escape is invalid. */
+MUST_USE bool sqs_take_parameter(struct bytes *form, struct buf *text,
+                                 struct sqs_parameter *parameter);
+
+/* Escapes all bytes except letters, digits and "-._~" (RFC 3986). */
+void sqs_append_url_encoded(struct buf *out, struct bytes text);
+
+/* Append the content of a JSON string, and of an XML element. What the format cannot represent,
+ * such as invalid UTF-8, becomes U+FFFD. */
+void sqs_append_json_text(struct buf *out, struct bytes text);
+void sqs_append_xml_text(struct buf *out, struct bytes text);
+
+/* Returns a position from `at` on, before which no byte is special in JSON or XML, or outside of
+ * ASCII. Examines eight bytes at a time, so the last seven may be left to the caller. */
+size_t sqs_skip_plain_words(struct bytes text, size_t at);

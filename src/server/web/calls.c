@@ -1,0 +1,220 @@
+/* /resp and /metrics. A call is a request whose commands run as a batch (server/resp/batch.h). The
+ * batch of /metrics is an INFO without any section, so the rules for INFO decide who gets them. */
+#include "base/util/mem.h"
+#include "base/metrics/prometheus.h"
+#include "server/resp/batch.h"
+#include "server/server.h"
+#include "server/session/session.h"
+#include "server/web/access.h"
+#include "server/web/internal.h"
+
+#define RESP_TYPE "application/x-resp"
+
+struct web_call {
+    struct web *web;
+    struct http_connection *connection;
+    bool is_for_metrics, is_from_browser;
+    struct buf credentials, commands;
+    struct bytes user; /* who has logged in; may point into `credentials` */
+    struct batch *batch;
+};
+
+static void free_call(struct web_call *call)
+{
+    call->web->call_count--;
+    buf_free(&call->credentials);
+    buf_free(&call->commands);
+    mem_free(call);
+}
+
+static const struct sessions *sessions_of(const struct web *web)
+{
+    return server_sessions(web->node.server);
+}
+
+/* ---- responses ---- */
+
+/* A browser gets no challenge. It would store the password, and send it by itself to all paths,
+ * also to /resp after the user has logged out of the page. */
+static struct http_response refusal(const struct web_call *call, int status)
+{
+    bool has_challenge = status == 401 && call->is_for_metrics && !call->is_from_browser;
+    return (struct http_response){.status = status,
+                                  .headers = has_challenge ? WEB_NO_STORE
+                                                 "WWW-Authenticate: Basic realm=\"Quoin\"\r\n"
+                                                           : WEB_NO_STORE};
+}
+
+static int status_of_error(struct bytes reply)
+{
+    if (bytes_start_with(reply, BYTES_LITERAL("-WRONGPASS")) ||
+        bytes_start_with(reply, BYTES_LITERAL("-NOAUTH")))
+        return 401;
+    return bytes_start_with(reply, BYTES_LITERAL("-CLUSTERDOWN")) ? 503 : 403;
+}
+
+/* The error for a command that rename-command has removed repeats its arguments, which may be a
+ * password. */
+static void respond_with_error(const struct web_call *call, struct bytes reply)
+{
+    struct http_response response = refusal(call, status_of_error(reply));
+    const uint8_t *end = memchr(reply.data, '\r', reply.size);
+    if (end == NULL || bytes_start_with(reply, BYTES_LITERAL("-ERR unknown command")))
+        http_respond_text(call->connection, response,
+                          "This request needs AUTH or INFO, which rename-command has removed.");
+    else
+        http_respond_text(call->connection, response, "%.*s", (int)(end - reply.data - 1),
+                          (const char *)reply.data + 1);
+}
+
+static bool may_see(const void *context, struct bytes name)
+{
+    const struct user *user = context;
+    return user != NULL && acl_user_permits_reading(&user->permissions, name);
+}
+
+static void respond_with_answer(const struct web_call *call, struct buf *replies)
+{
+    struct http_response response = {.status = 200, .type = RESP_TYPE, .headers = WEB_NO_STORE};
+    if (!call->is_for_metrics) {
+        http_respond(call->connection, response, replies);
+    } else if (replies->size == 0 || call->web->node.server == NULL) {
+        http_respond_text(call->connection, refusal(call, 503), "This node is stopping.");
+    } else if (replies->data[0] == '-') {
+        respond_with_error(call, buf_bytes(replies));
+    } else {
+        buf_clear(replies);
+        const struct user *user = users_find(&sessions_of(call->web)->users, call->user);
+        prometheus_write(call->web->node.metrics, &(struct metric_audience){may_see, user},
+                         replies);
+        response.type = PROMETHEUS_CONTENT_TYPE;
+        http_respond(call->connection, response, replies);
+    }
+}
+
+static void finish_call(void *context, enum batch_result result, struct buf *replies)
+{
+    struct web_call *call = context;
+    switch (result) {
+    case BATCH_ANSWERED:
+        respond_with_answer(call, replies);
+        break;
+    case BATCH_LOGIN_FAILED:
+        respond_with_error(call, buf_bytes(replies));
+        break;
+    case BATCH_TOO_LARGE:
+        http_respond_text(call->connection, refusal(call, 507),
+                          "The replies are larger than %d MiB or client-output-buffer-limit. Some "
+                          "or all commands may have been executed.",
+                          WEB_REPLIES_MAX >> 20);
+        break;
+    case BATCH_CLOSED:
+        http_respond_text(call->connection, refusal(call, 503),
+                          "The session was closed, for example by CLIENT KILL or because this node "
+                          "stops. Some or all commands may have been executed.");
+        break;
+    }
+    free_call(call);
+}
+
+/* ---- requests ---- */
+
+/* The functions below respond if they return false. */
+static bool refuse(const struct web_call *call, int status, const char *text)
+{
+    http_respond_text(call->connection, refusal(call, status), "%s", text);
+    return false;
+}
+
+static bool admit(const struct web_call *call, const struct http_request *request)
+{
+    const struct web *web = call->web;
+    if (web->node.server == NULL) {
+        http_respond_text(call->connection, refusal(call, 503), "This node %s.", web->start_phase);
+        return false;
+    }
+    const char *prohibition = web_find_prohibition(
+        sessions_of(web), http_connection_socket(call->connection), request, call->is_for_metrics);
+    if (prohibition != NULL)
+        return refuse(call, 403, prohibition);
+    if (!call->is_for_metrics && !http_request_has_type(request, RESP_TYPE))
+        return refuse(call, 415, "The Content-Type of the request must be " RESP_TYPE ".");
+    if (web->node.is_stopping(web->node.context))
+        return refuse(call, 503, "This node is stopping.");
+    return web->call_count <= WEB_CALLS_MAX ||
+           refuse(call, 503, "Too many HTTP requests are waiting for their commands.");
+}
+
+static bool read_login(struct web_call *call, const struct http_request *request,
+                       struct batch_options *options)
+{
+    struct bytes header = http_request_header(request, "authorization");
+    call->is_from_browser =
+        bytes_start_with(http_request_header(request, "user-agent"), BYTES_LITERAL("Mozilla/"));
+    options->has_login = header.data != NULL;
+    if (!options->has_login)
+        return users_is_login_optional(&sessions_of(call->web)->users) ||
+               refuse(call, 401, "This server needs a login.");
+    if (!http_decode_basic(header, &call->credentials, &options->user, &options->password))
+        return refuse(call, 401, "The header Authorization is not valid for the scheme Basic.");
+    if (options->user.size == 0)
+        options->user = BYTES_LITERAL("default");
+    return true;
+}
+
+/* The last inline command needs no line end, which helps users of curl. */
+static bool read_commands(struct web_call *call, const struct http_request *request)
+{
+    struct bytes body = call->is_for_metrics ? BYTES_LITERAL("INFO none") : request->body;
+    buf_append(&call->commands, body);
+    if (body.size > 0 && body.data[0] != '*' && body.data[body.size - 1] != '\n')
+        buf_append_string(&call->commands, "\r\n");
+    struct buf error = {0};
+    bool is_valid = batch_check_commands(buf_bytes(&call->commands), &error);
+    if (!is_valid)
+        http_respond_text(call->connection, refusal(call, 400), "Nothing was executed: %.*s.",
+                          (int)error.size, (const char *)error.data);
+    buf_free(&error);
+    return is_valid;
+}
+
+static void hang_up(void *state)
+{
+    const struct web_call *call = state;
+    batch_hang_up(call->batch);
+}
+
+static void begin_call(struct web *web, struct http_connection *connection,
+                       const struct http_request *request, bool is_for_metrics)
+{
+    struct web_call *call = mem_alloc(sizeof(*call));
+    *call =
+        (struct web_call){.web = web, .connection = connection, .is_for_metrics = is_for_metrics};
+    web->call_count++;
+    struct batch_options options = {.socket = http_connection_socket(connection),
+                                    .is_unrecorded = is_for_metrics,
+                                    .replies_max = WEB_REPLIES_MAX,
+                                    .done = finish_call,
+                                    .context = call};
+    if (!admit(call, request) || !read_login(call, request, &options) ||
+        !read_commands(call, request)) {
+        free_call(call);
+        return;
+    }
+    call->user = options.has_login ? options.user : BYTES_LITERAL("default");
+    options.commands = buf_bytes(&call->commands);
+    call->batch = server_begin_batch(web->node.server, &options);
+    http_watch_hangup(connection, hang_up, call);
+}
+
+void web_handle_resp(void *context, struct http_connection *connection,
+                     const struct http_request *request)
+{
+    begin_call(context, connection, request, false);
+}
+
+void web_handle_metrics(void *context, struct http_connection *connection,
+                        const struct http_request *request)
+{
+    begin_call(context, connection, request, true);
+}

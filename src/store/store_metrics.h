@@ -1,6 +1,0 @@
-/* The counters of a store as metrics. INFO shows their sums over all shards. */
-#pragma once
-
-#include "metrics/metrics.h"
-
-extern const struct metric store_metric_rows[]; /* describes struct store_counters */
