@@ -17,9 +17,7 @@
 #include "exec/catalog/stored_scripts.h"
 #include "exec/catalog/writer.h"
 #include "exec/replica/freshness.h"
-#include "exec/request/move_driver.h"
 #include "exec/request/over_shards.h"
-#include "exec/request/queue_sampler.h"
 #include "exec/task/faults.h"
 #include "exec/task/lend.h"
 #include "exec/task/run.h"
@@ -37,7 +35,7 @@ static void record_keyspace_event(struct call *c, char event_class, const char *
 {
     ASSERT(event_class != 0);
     struct exec *exec = CONTAINER_OF(c->env, struct exec, env);
-    if (exec->limits.events[0] == 0 || command_uses_queues(c->command))
+    if (exec->limits.events[0] == 0 || command_is_service(c->command))
         return;
     if (run_of(c) != NULL && exec_txn_of_run(run_of(c)) != NULL) {
         txn_add_event(exec_txn_of_run(run_of(c)), event_class,
@@ -96,10 +94,10 @@ static void restore_meta_rows(struct hot *hot, const struct store_read *read)
 
 static void restore_key_counts(struct hot *hot, const struct store_read *read)
 {
-    ASSERT(hot->is_replica && read->key_count == HOT_KEYSPACES);
+    ASSERT(hot->is_replica && read->key_count == KEYSPACE_COUNT);
     struct bytes rest = buf_bytes(&read->rows);
     struct row row;
-    for (int i = 0; i < HOT_KEYSPACES && rows_next(&rest, &row) == ROWS_OK; i++) {
+    for (int i = 0; i < KEYSPACE_COUNT && rows_next(&rest, &row) == ROWS_OK; i++) {
         if (row.op != ROW_DELETE)
             hot_restore_key_counts(hot, hot->databases[i]->id, row.value);
     }
@@ -145,8 +143,8 @@ static bool restore_transactions(struct exec_shard *es, uint8_t kind, struct buf
 static bool restore_metadata(struct exec_shard *es, struct buf *error)
 {
     ASSERT(es->exec->now.boot_us == 0); /* Before the first turn, the loop may be blocked. */
-    struct buf keys[HOT_KEYSPACES] = {{0}};
-    struct bytes views[HOT_KEYSPACES];
+    struct buf keys[KEYSPACE_COUNT] = {{0}};
+    struct bytes views[KEYSPACE_COUNT];
     struct store_read read;
     row_key_append_meta(&keys[0], HOT_MAP_NAME);
     row_key_append_meta(&keys[1], HOT_UNFINISHED_INDEX_NAME);
@@ -156,18 +154,18 @@ static bool restore_metadata(struct exec_shard *es, struct buf *error)
     if (is_ok)
         restore_meta_rows(es->hot, &read);
     store_read_fini(&read);
-    for (int i = 0; i < HOT_KEYSPACES; i++) {
+    for (int i = 0; i < KEYSPACE_COUNT; i++) {
         buf_clear(&keys[i]);
         row_key_append_keyspace(&keys[i], es->hot->databases[i]->id);
         views[i] = buf_bytes(&keys[i]);
     }
     if (is_ok) {
-        is_ok = read_keys_blocking(es->shard, views, HOT_KEYSPACES, &read, error);
+        is_ok = read_keys_blocking(es->shard, views, KEYSPACE_COUNT, &read, error);
         if (is_ok)
             restore_key_counts(es->hot, &read);
         store_read_fini(&read);
     }
-    for (int i = 0; i < HOT_KEYSPACES; i++)
+    for (int i = 0; i < KEYSPACE_COUNT; i++)
         buf_free(&keys[i]);
     return is_ok && restore_records(es, error) &&
            restore_transactions(es, ROW_KIND_PREPARED, error) &&
@@ -182,8 +180,6 @@ static void create_parts(struct exec *exec, const struct exec_options *options)
         .loader = loader_new(exec->shard_count),
         .runs = runs_new(),
         .background = background_new(exec->shard_count),
-        .move_driver = move_driver_new(),
-        .queue_sampler = queue_sampler_new(),
         .warm = warm_new(exec, &options->warm),
         .paging = paging_new(exec),
         .scripts = script_engine_new(),
@@ -221,7 +217,7 @@ bool exec_new(struct exec **out, const struct exec_options *options, struct buf 
                            .begin_long_work = exec_move_command_to_helper,
                            .end_long_work = exec_return_command_to_loop,
                            .notify = record_keyspace_event,
-                           .may_use_queue_key = exec_may_use_queue_key,
+                           .may_use_further_key = exec_may_use_further_key,
                            .permits_key = permits_key};
     struct exec *exec = exec_state_new(options, env);
     create_parts(exec, options);
@@ -272,8 +268,6 @@ void exec_free(struct exec *exec)
     exec_free_runs(exec);
     warm_free(exec->parts.warm);
     exec_free_background(exec);
-    move_driver_free(exec->parts.move_driver);
-    queue_sampler_free(exec->parts.queue_sampler);
     exec_free_paging(exec);
     functions_free(exec->parts.functions);
     stored_scripts_free(exec->parts.stored_scripts);

@@ -64,7 +64,7 @@ struct exec_callbacks {
      * denial and writes the error to `reply`, unless `reply` is NULL. NULL: all are permitted. */
     bool (*refuse_queued)(void *context, struct session *session, const struct queued *queued,
                           struct reply *reply);
-    /* Returns whether the client's user may run the command with this key (call_permits_queue).
+    /* Returns whether the client's user may run the command with this key (call_permits_key).
      * NULL: all keys are permitted. */
     bool (*permits_key)(const struct session *session, const struct command *command,
                         struct bytes key, uint32_t key_flags);
@@ -277,7 +277,7 @@ struct gather_plan exec_plan_gather(struct exec *exec, const struct queued *comm
  * request without keys that uses a shard, such as ACL SETUSER, uses the first one. */
 bool exec_find_shard(const struct exec *exec, const struct request *request, uint32_t *shard);
 /* Returns whether the request may become a transaction that changes several shards. Any script or
- * action of SQS may. */
+ * action of a service may. */
 bool exec_may_write_several_shards(const struct exec *exec, const struct request *request);
 
 uint32_t exec_shard_count(const struct exec *exec);

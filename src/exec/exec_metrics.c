@@ -3,7 +3,6 @@
 #include "exec/coordinator/coordinators.h"
 #include "exec/executor.h"
 #include "exec/participant/parts.h"
-#include "exec/request/queue_sampler.h"
 #include "exec/state/counters.h"
 #include "exec/state/loan.h"
 #include "exec/warm/warm.h"
@@ -12,6 +11,8 @@
 /* ---- counters ---- */
 
 #define AT(member) METRIC_AT(struct exec_counters, member)
+#define COUNTER_ROW(constant, name, help)                                                          \
+    {name, METRIC_COUNTER, UNIT_COUNT, AT(of_commands[constant]), help},
 static const struct metric counter_rows[] = {
     {"expired_subkeys", METRIC_COUNTER, UNIT_COUNT, AT(expired_subkeys),
      "Fields of hashes deleted by their TTL."},
@@ -40,15 +41,7 @@ static const struct metric counter_rows[] = {
      "Large values converted so that they are loaded in pages."},
     {"page_index_removals", METRIC_COUNTER, UNIT_KEYS, AT(index_removals),
      "Paged values converted so that they are loaded completely again."},
-    {"sqs_messages_sent", METRIC_COUNTER, UNIT_COUNT, AT(messages_sent),
-     "Messages that this leader has added to queues, without duplicates and retries."},
-    {"sqs_messages_received", METRIC_COUNTER, UNIT_COUNT, AT(messages_received),
-     "Deliveries of messages by this leader, without retries."},
-    {"sqs_messages_deleted", METRIC_COUNTER, UNIT_COUNT, AT(messages_deleted),
-     "Messages that this leader has deleted for their receivers."},
-    {"sqs_messages_moved", METRIC_COUNTER, UNIT_COUNT, AT(messages_moved),
-     "Messages that this leader has moved to a dead-letter queue, or out of one."},
-    {0},
+    DATA_COUNTERS(COUNTER_ROW){0},
 };
 #undef AT
 
@@ -223,7 +216,7 @@ static const struct metric database_rows[] = {
 /* As in Redis, databases without keys are omitted. */
 static void collect_databases(void *exec, struct metric_output *out)
 {
-    for (int i = 0; i < HOT_DATABASES; i++) {
+    for (int i = 0; i < DATABASE_COUNT; i++) {
         struct exec_database_counts counts = exec_database_counts(exec, i);
         if (counts.keys > 0)
             metrics_put_object(out, metric_number((uint64_t)i).text, NULL, &counts);
@@ -281,6 +274,5 @@ void exec_add_metrics(struct exec *exec, struct metrics *metrics)
          .collect = collect_transactions},
     };
     metrics_add_all(metrics, tables, COUNT_OF(tables), exec);
-    queue_sampler_add_metrics(exec, metrics);
     warm_add_metrics(exec->parts.warm, metrics);
 }

@@ -38,9 +38,9 @@ struct exec_limits {
     uint64_t outcome_wait_us;
     /* When a script runs for longer, other requests for its shard get BUSY. 0: never. */
     uint64_t busy_threshold_us;
-    uint64_t token_ttl_ms;       /* how long the tokens of ONCE are stored */
-    uint64_t queue_token_ttl_ms; /* the same for the commands of SQS */
-    uint64_t tokens_max;         /* maximum number of tokens in a shard */
+    uint64_t token_ttl_ms;                         /* how long the tokens of ONCE are stored */
+    uint64_t service_token_ttl_ms[KEYSPACE_COUNT]; /* the same for each service, by keyspace */
+    uint64_t tokens_max;                           /* maximum number of tokens in a shard */
     bool is_cluster;        /* True with `cluster-enabled yes`: scripts with the flag no-cluster are
                                refused. */
     bool reads_need_quorum; /* True with `read-lease no`: each read waits for a heartbeat round. */
@@ -242,8 +242,8 @@ void exec_set_active_expiry(struct exec *exec, bool is_on);
 /* Plain data: each part of exec increments its counters. */
 struct exec_counters {
     uint64_t keyspace_hits, keyspace_misses, expired_keys;
-    uint64_t expired_subkeys; /* fields of hashes */
-    uint64_t messages_sent, messages_received, messages_deleted, messages_moved; /* of queues */
+    uint64_t expired_subkeys;               /* fields of hashes */
+    uint64_t of_commands[COMMAND_COUNTERS]; /* see call_count */
     uint64_t loads, load_errors; /* cold keys that were loaded into memory, and failed attempts */
     uint64_t suspensions;        /* how often a run was suspended in the middle of a command */
     uint64_t paged_out, evicted_keys;

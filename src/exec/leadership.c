@@ -78,7 +78,7 @@ static void change_leadership(struct exec_shard *es, uint64_t term)
         exec_restart_replica_reads(es);
     /* While another node led the shard, its changes were not compared with the watched keys. All
      * watched keys therefore count as changed. */
-    for (int database = 0; database < HOT_DATABASES; database++)
+    for (int database = 0; database < DATABASE_COUNT; database++)
         watch_notify_database(es->watches, database, NULL, NULL);
     exec_set_lead_term(es, term);
     if (term != 0)

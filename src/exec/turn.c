@@ -99,7 +99,7 @@ void exec_start_background_work(struct exec *exec)
         parts_continue(exec->parts.txn_parts);
     exec_expire_overdue_keys(exec);
     exec_execute_own_record_writes(exec);
-    exec_continue_queue_jobs(exec);
+    exec_continue_service_jobs(exec);
     propose_change_stream(exec);
     record_owner_send_status(exec->parts.record_owner);
     exec_continue_background_work(exec);
@@ -115,7 +115,7 @@ static void apply_entry_of_other_leader(struct exec_shard *es, const struct entr
                                         struct bytes rows)
 {
     ASSERT(!es->hot->is_open);
-    struct keyspace *before[HOT_KEYSPACES];
+    struct keyspace *before[KEYSPACE_COUNT];
     memcpy(before, es->hot->databases, sizeof(before));
     struct hot_mirror *mirror = exec_leads(es) && shard_has_executed(es->shard, entry)
                                     ? NULL
@@ -123,7 +123,7 @@ static void apply_entry_of_other_leader(struct exec_shard *es, const struct entr
     hot_mirror_entry(es->hot, entry->index, rows, mirror, entry->elements_to == 0);
     if (entry->key_count > 0)
         hot_mirror_key_rows(es->hot, exec_separate_key_rows(entry), entry->key_count, mirror);
-    for (int i = 0; i < HOT_KEYSPACES; i++) {
+    for (int i = 0; i < KEYSPACE_COUNT; i++) {
         if (es->hot->databases[before[i]->database] == before[i])
             continue;
         exec_abandon_loads(es, before[i]);
@@ -139,7 +139,7 @@ static void apply_whole_part(struct exec_shard *es, const struct entry *entry, s
     watch_hold_notifications(es->watches);
     apply_entry_of_other_leader(es, entry, rows);
     watch_drop_held_notifications(es->watches);
-    for (int i = 0; i < HOT_KEYSPACES; i++)
+    for (int i = 0; i < KEYSPACE_COUNT; i++)
         waiters_wake_database(es->waiters, i);
 }
 

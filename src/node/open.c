@@ -15,6 +15,7 @@
 #include "raft/group/openings.h"
 #include "raft/snapshot/transfer_metrics.h"
 #include "raft/wal/wal_metrics.h"
+#include "server/sqs/jobs.h"
 
 enum {
     EVENTS_MAX = 1024,
@@ -716,6 +717,8 @@ static bool open_components(struct node *node, struct buf *error)
         return false;
     open_stopping(node);
     add_metrics(node);
+    sqs_add_move_driver(node->exec);
+    sqs_add_queue_sampler(node->exec, node->metrics);
     return true;
 }
 

@@ -25,6 +25,7 @@
 #include "puppet.h"
 #include "server/request/redirect.h"
 #include "raft/group/internal.h"
+#include "server/sqs/jobs.h"
 #include "sim_disk.h"
 #include "fsm/blob/kv_values.h"
 
@@ -154,6 +155,7 @@ BOX_UNUSED static void box_open(struct exec_box *box)
         .limits = box->limits,
     };
     assert_true(exec_new(&box->exec, &exec_options, &error));
+    sqs_add_move_driver(box->exec);
     buf_free(&note);
     buf_free(&error);
 }
@@ -169,7 +171,7 @@ BOX_UNUSED static void box_init(struct exec_box *box, uint32_t shards)
         (struct exec_limits){.cluster_version = VERSION_NEWEST,
                              .entry_size_max = 1 << 24,
                              .commands = {.string_size_max = 1 << 24, .hll_sparse_max = 3000},
-                             .databases = HOT_DATABASES,
+                             .databases = DATABASE_COUNT,
                              .memory_max = 1 << 30,
                              .backlog_max = 1 << 28,
                              .types = type_env_default(0)};

@@ -160,7 +160,7 @@ struct hot *hot_box_restore(const struct row_map *rows, uint64_t seed, uint64_t 
     const struct buf *value = row_map_find(rows, buf_bytes(&key));
     if (value != NULL)
         hot_restore_keyspace_ids(hot, buf_bytes(value));
-    for (int i = 0; i < HOT_DATABASES; i++) {
+    for (int i = 0; i < DATABASE_COUNT; i++) {
         buf_clear(&key);
         row_key_append_keyspace(&key, hot->databases[i]->id);
         value = row_map_find(rows, buf_bytes(&key));
@@ -173,7 +173,7 @@ struct hot *hot_box_restore(const struct row_map *rows, uint64_t seed, uint64_t 
 
 static struct keyspace *needs_scan(const struct hot *hot)
 {
-    for (int i = 0; i < HOT_DATABASES; i++) {
+    for (int i = 0; i < DATABASE_COUNT; i++) {
         if (key_filter_needs_scan(&hot->databases[i]->filter))
             return hot->databases[i];
     }
@@ -209,7 +209,7 @@ void hot_box_slice_begin(struct hot_box_slice *slice, const struct hot *hot,
 
 void hot_box_slice_end(struct hot_box_slice *slice, struct hot *hot, bool is_read)
 {
-    for (int i = 0; i < HOT_DATABASES && slice->hot == hot; i++) {
+    for (int i = 0; i < DATABASE_COUNT && slice->hot == hot; i++) {
         struct keyspace *keyspace = hot->databases[i];
         if (keyspace->id != slice->ksid || !keyspace->filter.is_reading)
             continue;

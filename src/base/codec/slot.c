@@ -55,26 +55,9 @@ uint16_t slot_of_key(const struct slot_rules *rules, struct bytes key)
     return crc16(hashed) % SLOT_COUNT;
 }
 
-/* A key of the catalog is ":LIST", or ":KIND:NAME" if it is about the queue NAME. */
-struct bytes slot_subject_of_queue_key(struct bytes key)
+bool slot_spreads_services(const struct slot_rules *rules)
 {
-    bool is_of_catalog = key.size > 1 && key.data[0] == ':';
-    const uint8_t *colon = is_of_catalog ? memchr(key.data + 1, ':', key.size - 1) : NULL;
-    return colon == NULL ? key : bytes_of(colon + 1, key.size - (size_t)(colon + 1 - key.data));
-}
-
-uint16_t slot_of_queue_key(const struct slot_rules *rules, struct bytes key)
-{
-    if (!slot_spreads_queues(rules))
-        return SLOT_OF_CATALOG;
-    struct bytes subject = slot_subject_of_queue_key(key);
-    return subject.size > 0 && subject.data[0] == ':' ? SLOT_OF_CATALOG
-                                                      : crc16(subject) % SLOT_COUNT;
-}
-
-bool slot_spreads_queues(const struct slot_rules *rules)
-{
-    return rules != NULL && rules->spreads_queues;
+    return rules != NULL && rules->spreads_services;
 }
 
 /* A tag consists of six octal digits, so it has 18 bits that can be chosen. CRC16 is linear: a bit

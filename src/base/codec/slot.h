@@ -7,7 +7,6 @@
 enum {
     SLOT_COUNT = 16384,
     SLOT_TAG_SIZE = 6,
-    SLOT_OF_CATALOG = 0, /* of the keys that list the queues of SQS */
 };
 
 struct slot_rules; /* base/codec/slot_rules.h; NULL is legal everywhere, and means no rules */
@@ -18,14 +17,7 @@ struct slot_rules; /* base/codec/slot_rules.h; NULL is legal everywhere, and mea
  * first words count. */
 uint16_t slot_of_key(const struct slot_rules *rules, struct bytes key);
 
-/* Returns the slot of a key in the keyspace of the queues: of a queue, or of the catalog. */
-uint16_t slot_of_queue_key(const struct slot_rules *rules, struct bytes key);
-
-bool slot_spreads_queues(const struct slot_rules *rules);
-
-/* Returns the name of the queue that such a key is about, or the key itself if it is a list of all
- * queues. Keys with the same subject have the same slot, and the same lock. */
-struct bytes slot_subject_of_queue_key(struct bytes key);
+bool slot_spreads_services(const struct slot_rules *rules);
 
 /* Writes a hash tag of this slot, without braces and without a terminator. */
 void slot_write_tag(uint16_t slot, char tag[static SLOT_TAG_SIZE]);

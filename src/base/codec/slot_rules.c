@@ -83,14 +83,14 @@ void slot_rules_append_groups(struct buf *out, const struct slot_rules *rules)
 
 void slot_rules_append(struct buf *out, const struct slot_rules *rules)
 {
-    buf_printf(out, "%d%s", rules->spreads_queues, rules->group_count > 0 ? " " : "");
+    buf_printf(out, "%d%s", rules->spreads_services, rules->group_count > 0 ? " " : "");
     slot_rules_append_groups(out, rules);
 }
 
 bool slot_rules_decode(struct bytes text, struct slot_rules *out)
 {
     struct bytes flag = take_word(&text);
-    *out = (struct slot_rules){.spreads_queues = bytes_equal(flag, BYTES_LITERAL("1"))};
-    return (out->spreads_queues || bytes_equal(flag, BYTES_LITERAL("0"))) &&
+    *out = (struct slot_rules){.spreads_services = bytes_equal(flag, BYTES_LITERAL("1"))};
+    return (out->spreads_services || bytes_equal(flag, BYTES_LITERAL("0"))) &&
            slot_rules_add_groups(out, text) == NULL;
 }

@@ -2,7 +2,7 @@
  * K row contains its slot, so the rules are fixed when the cluster is created. Files and messages
  * have them as one line of text:
  *
- *   rules  := ("0" | "1") (" " group)*       1: the queues are spread
+ *   rules  := ("0" | "1") (" " group)*       1: the keys of services are spread
  *   group  := prefix " " word_count          example: 1 bull: 2 rq: 1 */
 #pragma once
 
@@ -20,14 +20,14 @@ struct key_group {
 
 /* Plain data. All zero: no rules. The same rules always have the same bytes. */
 struct slot_rules {
-    bool spreads_queues; /* Otherwise all queues of SQS have the slot of their catalog. */
+    bool spreads_services; /* Otherwise all keys of services, such as queues, have the slot 0. */
     uint8_t group_count;
     struct key_group groups[KEY_GROUPS_MAX]; /* the longest prefix first, then alphabetically */
 };
 
 static inline bool slot_rules_exist(const struct slot_rules *rules)
 {
-    return rules->spreads_queues || rules->group_count > 0;
+    return rules->spreads_services || rules->group_count > 0;
 }
 
 /* Returns NULL if there are no rules, which is faster for slot_of_key. */

@@ -470,7 +470,7 @@ static int find_denied_key(const struct acl_selector *selector, const struct acl
     command_key_list_init(&list, request->command, request->argv, request->argc);
     for (int i = 0; i < list.count && denied == 0; i++) {
         const struct command_key *key = &list.keys[i];
-        bool is_checked = (key->flags & KEY_NOT_KEY) == 0 || command_uses_queues(request->command);
+        bool is_checked = (key->flags & KEY_NOT_KEY) == 0 || command_is_service(request->command);
         if (is_checked && !permits_key(selector, request->argv[key->position],
                                        needed_key_permissions(key->flags)))
             denied = key->position;

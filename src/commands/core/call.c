@@ -30,7 +30,7 @@ void call_wait_for_all_changes(struct call *c)
 
 void call_use_database(struct call *c, int database)
 {
-    ASSERT(database >= 0 && database < HOT_DATABASES);
+    ASSERT(database >= 0 && database < DATABASE_COUNT);
     c->database = database;
     c->shard.keyspace = c->shard.hot == NULL ? NULL : call_choose_keyspace(c, c->shard.hot);
     call_clear_lookups(c); /* the same argument names another key in the new database */
@@ -246,7 +246,7 @@ static bool expires_elements_for_head(const struct call *c, const struct object 
 {
     enum { CHEAP_COUNT_MAX = 1024 };
     const struct value *value = object_tail_pointer(object);
-    if (command_uses_queues(c->command) || (c->changes > 0 && c->env->context == NULL))
+    if (command_is_service(c->command) || (c->changes > 0 && c->env->context == NULL))
         return false;
     return (c->command->flags & CMD_WRITE) == 0 || value->count <= CHEAP_COUNT_MAX;
 }
@@ -299,7 +299,7 @@ static struct object *find_object(struct call *c, struct bytes key, bool needs_v
 
 static void count_result(struct call *c, bool exists)
 {
-    if (c->is_aborted || command_uses_queues(c->command))
+    if (c->is_aborted || command_is_service(c->command))
         return;
     c->counts.hits += exists;
     c->counts.misses += !exists;
@@ -650,23 +650,23 @@ void call_delete_record(struct call *c, int kind, struct bytes name)
     call_note_record_changes(c, name.size);
 }
 
-bool call_permits_queue(const struct call *c, struct bytes name, uint32_t key_flags)
+bool call_permits_key(const struct call *c, struct bytes name, uint32_t key_flags)
 {
-    ASSERT(command_uses_queues(c->command) && !c->has_moved);
+    ASSERT(command_is_service(c->command) && !c->has_moved);
     return c->env->permits_key(c, name, key_flags);
 }
 
-bool call_check_queue_key(struct call *c, struct bytes key)
+bool call_check_further_key(struct call *c, struct bytes key)
 {
     ASSERT(!c->has_moved); /* The locks belong to the event loop. */
-    if (!c->is_aborted && !c->env->may_use_queue_key(c, key))
+    if (!c->is_aborted && !c->env->may_use_further_key(c, key))
         c->is_aborted = c->wrong_shard = true;
     return !c->is_aborted;
 }
 
-void call_count_message(struct call *c, enum message_event event)
+void call_count(struct call *c, enum command_counter counter)
 {
-    c->counts.messages[event] += !c->is_aborted;
+    c->counts.of_commands[counter] += !c->is_aborted;
 }
 
 /* Commands report their events without checking whether the change was made. */

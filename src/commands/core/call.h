@@ -24,7 +24,7 @@ struct keyspace;
 struct page_read;
 struct paged;
 struct session;
-struct sqs_remote;
+struct service_step;
 struct call_env;
 struct command_table;
 
@@ -51,7 +51,7 @@ struct call_lookups {
 /* The shard whose keys the command uses. */
 struct call_shard {
     struct hot *hot;           /* NULL for RUN_LOCAL and RUN_ALL_SHARDS */
-    struct keyspace *keyspace; /* the keyspace of call.database, or that of the queues */
+    struct keyspace *keyspace; /* the keyspace of call.database, or that of a service */
     /* Log index of the newest unapplied change that the reply depends on; see hot.h. */
     uint64_t gate;
     uint64_t entry_size_max; /* maximum size of the log entry, checked by call_check_entry_size */
@@ -126,8 +126,8 @@ struct call_env {
     void (*end_long_work)(struct call *c);
     void (*notify)(struct call *c, char event_class, const char *event, struct bytes key);
     bool (*permits_key)(const struct call *c, struct bytes key, uint32_t key_flags);
-    /* See call_check_queue_key. Before it returns false, it lets the request start again. */
-    bool (*may_use_queue_key)(const struct call *c, struct bytes key);
+    /* See call_check_further_key. Before it returns false, it lets the request start again. */
+    bool (*may_use_further_key)(const struct call *c, struct bytes key);
     void *context;          /* the run, if it can be suspended; otherwise NULL */
     uint64_t long_work_min; /* see call_expect_work; usually CALL_LONG_WORK */
     int databases;          /* number of databases that clients can use */
@@ -137,14 +137,11 @@ struct call_env {
     struct call_limits limits;
 };
 
-/* What happens to a message of a queue. */
-enum message_event { MESSAGE_SENT, MESSAGE_RECEIVED, MESSAGE_DELETED, MESSAGE_MOVED };
-
 /* What a call has counted for INFO since call_take_counts. exec_collect_counts adds it up. */
 struct call_counts {
     uint32_t hits, misses;
     uint32_t expired_keys, expired_subkeys;
-    uint32_t messages[MESSAGE_MOVED + 1]; /* by enum message_event */
+    uint32_t of_commands[COMMAND_COUNTERS]; /* see call_count */
 };
 
 /* Commands read these fields. Only the files of this folder write them. */
@@ -180,7 +177,7 @@ struct call {
     const struct type_env *types; /* NULL if the command runs without a shard */
     struct session *session;      /* only used by connection-local commands */
     struct call_env *env;         /* provided by exec/ */
-    struct sqs_remote *remote;    /* NULL unless an action of SQS is a step of a transaction */
+    struct service_step *step; /* NULL unless an action of a service is a step of a transaction */
     struct call_block block;
 
     /* Command functions do not use the fields below. */
@@ -426,9 +423,9 @@ void call_retry_after(struct call *c, int64_t retry_ms);
  * (`claims`) may find an entry when the others do not, so they have a queue of their own. */
 void call_set_awaited_group(struct call *c, struct bytes group, bool claims);
 
-/* Call this before call_block if the request waits for a message of the queue that it names. All
- * such requests wait for the same time, so call_retry_after counts only for the first of them. */
-void call_set_awaited_queue(struct call *c);
+/* Call this before call_block if the request waits for the key of a service that it names. All
+ * such requests wait for the same change, so call_retry_after counts only for the first of them. */
+void call_await_service_key(struct call *c);
 
 /* These functions write or delete a record of the cluster: an ACL user or a function library
  * (data/keyspace/records.h). Only RUN_CHANGES_RECORDS commands may call these functions; they
@@ -442,17 +439,19 @@ void call_delete_record(struct call *c, int kind, struct bytes name);
 /* For a command that has changed the records itself, and so added `size` bytes to the entry. */
 void call_note_record_changes(struct call *c, size_t size);
 
-/* For RUN_SQS commands: returns whether the client's user may run this command with a queue that
- * its key specs do not name. key_flags (enum key_flag) say what the command does with the queue; 0:
- * any pattern of the user that matches the name is enough. */
-bool call_permits_queue(const struct call *c, struct bytes name, uint32_t key_flags);
+/* For the commands of services: returns whether the client's user may run this command with a key
+ * that its key specs do not name. key_flags (enum key_flag) say what the command does with the key;
+ * 0: any pattern of the user that matches the name is enough. */
+bool call_permits_key(const struct call *c, struct bytes name, uint32_t key_flags);
 
-/* For a RUN_SQS command in a request of one shard: returns whether it may use the key. If the key
- * is in another shard or is locked, aborts the run, which then starts again as a transaction. */
-MUST_USE bool call_check_queue_key(struct call *c, struct bytes key);
+/* For the command of a service in a request of one shard: returns whether it may use the key. If
+ * the key is in another shard or is locked, aborts the run, which then starts again as a
+ * transaction. */
+MUST_USE bool call_check_further_key(struct call *c, struct bytes key);
 
-/* Counts one message for INFO. REQUIRES: its edit has begun, so the command does not restart. */
-void call_count_message(struct call *c, enum message_event event);
+/* Increases a counter of INFO (data/value/registry.h). REQUIRES: the command cannot start again,
+ * for instance because its edit has begun. */
+void call_count(struct call *c, enum command_counter counter);
 
 /* Reports a keyspace event. A command calls this once for each event that it causes. event_class is
  * one of the letters "g$lshzxetmdn" of the directive notify-keyspace-events. */

@@ -1,6 +1,7 @@
 /* The functions of blocking commands. They only describe the wait in struct call_block; exec/ puts
  * the request into the queues of its keys. See call.h. */
 #include "commands/core/call.h"
+#include "commands/core/service.h"
 
 bool call_should_examine_keys(struct call *c, int first, int count, enum object_type type)
 {
@@ -36,9 +37,9 @@ void call_set_awaited_group(struct call *c, struct bytes group, bool claims)
     c->block.awaited_group = group;
 }
 
-void call_set_awaited_queue(struct call *c)
+void call_await_service_key(struct call *c)
 {
-    c->block.awaited_type = TYPE_QUEUE;
+    c->block.awaited_type = c->command->service->awaited_type;
 }
 
 void call_leave_data(struct call *c)

@@ -186,18 +186,18 @@ bool call_run_inner(struct call *c, uint64_t random)
     return call_end_inner(c);
 }
 
-bool call_run_queue_action(struct call *c, struct sqs_remote *remote, const struct command *command,
-                           const struct bytes *argv, int argc, struct buf *out)
+bool call_run_action(struct call *c, struct service_step *step, const struct command *command,
+                     const struct bytes *argv, int argc, struct buf *out)
 {
-    const struct call_outer step = {c->command, c->argv, c->argc, c->reply, c->in_transaction};
+    const struct call_outer outer = {c->command, c->argv, c->argc, c->reply, c->in_transaction};
     call_set_command(c, command, argv, argc);
     c->reply = (struct reply){out, c->reply.protocol, c->reply.bound};
-    c->remote = remote;
+    c->step = step;
     run_function(c);
     bool has_failed = c->has_failed;
     c->has_failed = c->fails_run;
-    c->remote = NULL;
-    c->reply = step.reply;
-    call_set_command(c, step.command, step.argv, step.argc);
+    c->step = NULL;
+    c->reply = outer.reply;
+    call_set_command(c, outer.command, outer.argv, outer.argc);
     return has_failed;
 }

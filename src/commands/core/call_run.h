@@ -8,6 +8,7 @@
 #pragma once
 
 #include "commands/core/call.h"
+#include "commands/core/service.h"
 #include "data/keyspace/hot.h"
 
 /* The input of a call. Each field has the meaning of the same field in struct call or in one of its
@@ -69,7 +70,7 @@ static inline void call_init(struct call *c, const struct call_setup *setup)
 /* Returns the keyspace that the present command of the call uses in this hot memory. */
 static inline struct keyspace *call_choose_keyspace(const struct call *c, const struct hot *hot)
 {
-    return hot->databases[command_uses_queues(c->command) ? HOT_QUEUES : c->database];
+    return hot->databases[command_keyspace(c->command, c->database)];
 }
 
 /* Gives a new call the hot memory of the shard that owns its keys. */
@@ -206,7 +207,8 @@ MUST_USE bool call_end_inner(struct call *c);
  * or script must not continue without this command (fails_run). */
 MUST_USE bool call_run_inner(struct call *c, uint64_t random);
 
-/* Runs an action of SQS inside the command of its step (commands/sqs/step.h), and appends its reply
- * to `out`. Returns whether the reply is an error. The step itself fails only with fails_run. */
-bool call_run_queue_action(struct call *c, struct sqs_remote *remote, const struct command *command,
-                           const struct bytes *argv, int argc, struct buf *out);
+/* Runs an action of a service inside the command of its step (commands/service/step.h), and appends
+ * its reply to `out`. Returns whether the reply is an error. The step itself fails only with
+ * fails_run. */
+bool call_run_action(struct call *c, struct service_step *step, const struct command *command,
+                     const struct bytes *argv, int argc, struct buf *out);

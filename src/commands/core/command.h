@@ -11,6 +11,7 @@
 #include "data/value/registry.h"
 
 struct call;
+struct service;
 
 /* Executes the command: reads c->argv, changes keys and replies, with the functions of call.h. The
  * number of arguments and the subcommand were checked before. After an error reply, the function
@@ -62,9 +63,6 @@ enum command_run {
     RUN_CHANGES_RECORDS = 1 << 12, /* changes records of the cluster, like ACL SETUSER */
     RUN_WRAPS = 1 << 13,           /* ONCE: another command begins after ONCE_ARGUMENTS arguments */
     RUN_FUNCTION = 1 << 14,        /* with RUN_SCRIPT: argv[1] is the name of a function (FCALL) */
-    /* Uses the keyspace of the queues, in the first shard, instead of a database. Its key specs
-     * have KEY_NOT_KEY, and name queues, which ACL checks like keys. */
-    RUN_SQS = 1 << 15,
     /* With RUN_LOCAL: affects only its own connection, and need not wait for its earlier writes. */
     RUN_UNORDERED = 1 << 20,
     RUN_EXTERNAL = 1 << 21, /* changes other servers, like MIGRATE */
@@ -101,7 +99,7 @@ enum command_trait {
     TRAIT_USES_APPLIED = 1 << 18, /* RUN_LOCAL, and uses what this node has applied (INFO, SAVE) */
     /* RUN_LOCAL, only shows the state of this node, and never waits. OBSERVE NODE may run it. */
     TRAIT_REPORTS = 1 << 19,
-    TRAIT_LISTS_QUEUES = 1 << 20, /* its reply depends on call_permits_queue (SQS LISTQUEUES) */
+    TRAIT_LISTS_PERMITTED = 1 << 20,     /* its reply depends on call_permits_key */
     TRAIT_CHANGES_ACCESS_KEYS = 1 << 21, /* needs the same cluster version as SQS */
     TRAIT_RUNS_REPORT = 1 << 22,         /* runs the command that begins at COMMAND_REPORT_AT */
 };
@@ -231,6 +229,9 @@ struct command {
     uint32_t runs;        /* enum command_run */
     uint32_t traits;      /* enum command_trait */
     command_fn *function; /* NULL for a command that only has subcommands */
+    /* The service whose keyspace the command uses instead of a database (service.h), or NULL. The
+     * key specs then have KEY_NOT_KEY, because clients must not route by them. */
+    const struct service *service;
     struct key_spec key_specs[COMMAND_KEY_SPECS_MAX];
 
     /* Options with keys as values, from argument options_at on. Ends with an entry whose word is
@@ -270,9 +271,9 @@ static inline bool command_has_trait(const struct command *command, uint32_t tra
     return (command->traits & traits) != 0;
 }
 
-static inline bool command_uses_queues(const struct command *command)
+static inline bool command_is_service(const struct command *command)
 {
-    return (command->runs & RUN_SQS) != 0;
+    return command->service != NULL;
 }
 
 /* Returns whether this is PUBLISH or SPUBLISH. */
@@ -292,7 +293,8 @@ static inline bool command_flushes(const struct command *command)
 /* Returns whether the command is executed if an upstream sends it (base/codec/upstream.h). */
 static inline bool command_is_importable(const struct command *command)
 {
-    if (command->function == NULL || (command->runs & (RUN_LOCAL | RUN_EXTERNAL | RUN_SQS)) != 0)
+    if (command->function == NULL || (command->runs & (RUN_LOCAL | RUN_EXTERNAL)) != 0 ||
+        command_is_service(command))
         return command_publishes(command);
     return (command->flags & CMD_WRITE) != 0 || (command->runs & RUN_SCRIPT) != 0 ||
            ((command->flags & CMD_READONLY) != 0 && (command->runs & RUN_ALL_SHARDS) == 0);

@@ -1,5 +1,7 @@
 #include "commands/registry/register.h"
 
+#include "commands/core/service.h"
+
 #define ADD_COMMANDS(rows) command_table_add(table, rows, NULL);
 
 void command_table_add_all(struct command_table *table)
@@ -8,4 +10,18 @@ void command_table_add_all(struct command_table *table)
     command_table_add(table, generic_value_commands, NULL);
     command_table_add(table, introspection_commands, NULL);
     DATA_TYPES(DATA_SKIP, DATA_SKIP, ADD_COMMANDS)
+}
+
+#define SERVICE_ENTRY(keyspace, keys, row) &(row),
+
+const struct command *command_find_service_step(struct bytes name)
+{
+    static const struct service *const SERVICES[] = {DATA_SERVICES(SERVICE_ENTRY)};
+    for (size_t i = 0; i < COUNT_OF(SERVICES); i++) {
+        if (bytes_is_word(name, SERVICES[i]->read_step.name))
+            return &SERVICES[i]->read_step;
+        if (bytes_is_word(name, SERVICES[i]->write_step.name))
+            return &SERVICES[i]->write_step;
+    }
+    return NULL;
 }

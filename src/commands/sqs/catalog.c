@@ -81,7 +81,7 @@ static struct bytes key_of_note(struct key *key, enum catalog_note note, struct 
 
 static const struct object *find_key(struct call *c, struct bytes key, enum object_type type)
 {
-    const struct object *object = sqs_find_key(c, key);
+    const struct object *object = service_find_key(c, key);
     return object != NULL && object->type == type ? object : NULL;
 }
 
@@ -112,19 +112,19 @@ static void remove_name(struct call *c, struct bytes key, struct bytes name, str
         call_edit_end(c, key, &edit, zset_remove(&edit, name));
 }
 
-const struct sqs_operation catalog_add_order = {"add-name", add_name};
-const struct sqs_operation catalog_remove_order = {"remove-name", remove_name};
+const struct service_operation catalog_add_order = {"add-name", add_name};
+const struct service_operation catalog_remove_order = {"remove-name", remove_name};
 
 void catalog_add(struct call *c, enum catalog_list list, struct bytes owner, struct bytes name)
 {
     struct key memory;
-    sqs_order(c, &catalog_add_order, key_of_list(&memory, list, owner), name);
+    service_order(c, &catalog_add_order, key_of_list(&memory, list, owner), name);
 }
 
 void catalog_remove(struct call *c, enum catalog_list list, struct bytes owner, struct bytes name)
 {
     struct key memory;
-    sqs_order(c, &catalog_remove_order, key_of_list(&memory, list, owner), name);
+    service_order(c, &catalog_remove_order, key_of_list(&memory, list, owner), name);
 }
 
 static struct catalog_walk begin_walk(struct call *c, struct bytes key, struct bytes prefix,
@@ -165,17 +165,17 @@ static void list_names(struct call *c, struct bytes key, struct bytes after, str
     struct catalog_walk walk = begin_walk(c, key, (struct bytes){0}, after);
     struct sqs_name name;
     for (int count = 0; count < CATALOG_PAGE_NAMES && catalog_next_name(&walk, &name); count++)
-        sqs_put_text(answer, sqs_name_bytes(&name));
+        service_put_text(answer, sqs_name_bytes(&name));
 }
 
-const struct sqs_operation catalog_page_query = {"page", list_names};
+const struct service_operation catalog_page_query = {"page", list_names};
 
 void catalog_decode_page(struct bytes answer, struct catalog_page *page)
 {
     struct fields fields = fields_of(answer);
     for (page->count = 0;
          page->count < CATALOG_PAGE_NAMES && fields.rest.size > 0 && !fields.is_short;)
-        page->names[page->count++] = sqs_copy_name(sqs_read_text(&fields));
+        page->names[page->count++] = sqs_copy_name(service_read_text(&fields));
 }
 
 /* ---- notes ---- */

@@ -4,7 +4,7 @@
  * read them. Functions are O(log n). They may load a key, so no edit may be open. */
 #pragma once
 
-#include "commands/sqs/remote.h"
+#include "commands/service/operation.h"
 #include "commands/sqs/request.h"
 #include "data/zset/zset.h"
 
@@ -40,7 +40,7 @@ enum catalog_list {
 void catalog_add(struct call *c, enum catalog_list list, struct bytes owner, struct bytes name);
 void catalog_remove(struct call *c, enum catalog_list list, struct bytes owner, struct bytes name);
 
-extern const struct sqs_operation catalog_add_order, catalog_remove_order;
+extern const struct service_operation catalog_add_order, catalog_remove_order;
 
 #define CATALOG_QUEUES_KEY BYTES_LITERAL(":queues")
 /* The key of CATALOG_MOVING. It exists only while a task is running. */
@@ -67,7 +67,7 @@ struct catalog_page {
 };
 
 /* Answers with the first names of a list that are above its data, which may be empty. */
-extern const struct sqs_operation catalog_page_query;
+extern const struct service_operation catalog_page_query;
 void catalog_decode_page(struct bytes answer, struct catalog_page *page);
 
 /* ---- notes about one queue ---- */

@@ -1,7 +1,7 @@
 /* The checks of queue_commands.h, which reply their errors at once. */
 #include "commands/sqs/queue_commands.h"
 
-#include "commands/sqs/remote.h"
+#include "commands/service/operation.h"
 
 const struct value *sqs_begin_action(struct call *c, const struct sqs_member *table,
                                      struct sqs_members *members)
@@ -13,7 +13,7 @@ const struct value *sqs_begin_action(struct call *c, const struct sqs_member *ta
 
 bool sqs_check_permission(struct call *c, struct bytes name, uint32_t key_flags)
 {
-    if (sqs_permits_queue(c, name, key_flags))
+    if (service_permits_key(c, name, key_flags))
         return true;
     call_error(c, "NOPERM No permissions to access a queue");
     return false;

@@ -23,13 +23,13 @@ static void describe_target(struct call *c, struct bytes name, struct bytes sour
                        (has_room ? HAS_ROOM : 0) | (uses_source ? USES_SOURCE : 0));
 }
 
-const struct sqs_operation sqs_target_query = {"target", describe_target};
+const struct service_operation sqs_target_query = {"target", describe_target};
 
 bool sqs_query_target(struct call *c, struct bytes source, struct bytes name,
                       struct sqs_target *target)
 {
     struct buf answer = {0};
-    bool is_known = sqs_query(c, &sqs_target_query, name, source, &answer);
+    bool is_known = service_query(c, &sqs_target_query, name, source, &answer);
     uint8_t bits = answer.size == 0 ? 0 : answer.data[0];
     *target = (struct sqs_target){.exists = (bits & EXISTS) != 0,
                                   .is_fifo = (bits & IS_FIFO) != 0,
@@ -64,7 +64,7 @@ static void append_moved(struct buf *out, const struct queue_message *message,
     buf_append(out, bytes_of(content->id, QUEUE_ID_SIZE));
     buf_append(out, bytes_of(content->body_md5, QUEUE_MD5_SIZE));
     for (size_t i = 0; i < COUNT_OF(texts); i++)
-        sqs_put_text(out, texts[i]);
+        service_put_text(out, texts[i]);
 }
 
 static bool decode_moved(struct bytes data, struct moved *moved)
@@ -84,7 +84,7 @@ static bool decode_moved(struct bytes data, struct moved *moved)
     moved->receive_count = read_u32(&fields);
     struct bytes id = read_bytes(&fields, QUEUE_ID_SIZE), md5 = read_bytes(&fields, QUEUE_MD5_SIZE);
     for (size_t i = 0; i < COUNT_OF(texts); i++)
-        *texts[i] = sqs_read_text(&fields);
+        *texts[i] = service_read_text(&fields);
     if (!fields_are_complete(&fields))
         return false;
     memcpy(content->id, id.data, id.size);
@@ -133,7 +133,7 @@ static void add_message(struct call *c, struct bytes name, struct bytes data, st
     }
 }
 
-const struct sqs_operation sqs_add_message_order = {"add-message", add_message};
+const struct service_operation sqs_add_message_order = {"add-message", add_message};
 
 static bool remove_from_source(struct call *c, struct bytes from,
                                const struct queue_message *message)
@@ -146,7 +146,7 @@ static bool remove_from_source(struct call *c, struct bytes from,
         return false;
     queue_remove(&edit, message);
     call_edit_end(c, from, &edit, true);
-    call_count_message(c, MESSAGE_MOVED);
+    call_count(c, COUNTER_MESSAGES_MOVED);
     return true;
 }
 
@@ -160,11 +160,11 @@ bool sqs_move_message(struct call *c, struct bytes from, struct bytes to,
         return false;
     content.source = how == SQS_MOVE_DEAD_LETTER ? from : bytes_of(NULL, 0);
     size_t rows_size = queue_content_size(&content) + (size_t)2 * QUEUE_MESSAGE_OVERHEAD;
-    if (!call_may_store_result(c, sqs_pending_size(c) + rows_size))
+    if (!call_may_store_result(c, service_pending_size(c) + rows_size))
         return false;
     struct buf moved = {0};
     append_moved(&moved, message, &content, how);
-    sqs_order(c, &sqs_add_message_order, to, buf_bytes(&moved));
+    service_order(c, &sqs_add_message_order, to, buf_bytes(&moved));
     buf_free(&moved);
     bool is_moved = !c->has_failed && remove_from_source(c, from, message);
     *size += is_moved ? rows_size : 0;

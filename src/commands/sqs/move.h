@@ -2,7 +2,7 @@
  * transaction. */
 #pragma once
 
-#include "commands/sqs/remote.h"
+#include "commands/service/operation.h"
 #include "commands/sqs/request.h"
 
 /* What an action needs to know about a queue to which messages may be moved. Plain data. */
@@ -12,7 +12,8 @@ struct sqs_target {
     bool uses_source; /* Its dead-letter queue is the source. */
 };
 
-/* Returns false if the answer is not known yet (sqs_query). Pointers to values become invalid. */
+/* Returns false if the answer is not known yet (service_query). Pointers to values become
+ * invalid. */
 MUST_USE bool sqs_query_target(struct call *c, struct bytes source, struct bytes name,
                                struct sqs_target *target);
 
@@ -31,4 +32,4 @@ enum sqs_move {
 bool sqs_move_message(struct call *c, struct bytes from, struct bytes to,
                       const struct queue_message *message, enum sqs_move how, size_t *size);
 
-extern const struct sqs_operation sqs_target_query, sqs_add_message_order;
+extern const struct service_operation sqs_target_query, sqs_add_message_order;

@@ -13,7 +13,7 @@ static bool find_next_name(struct call *c, struct sqs_name *name)
     struct catalog_walk walk =
         catalog_begin_walk(c, CATALOG_QUEUES, none, none, sqs_name_bytes(&after));
     while (catalog_next_name(&walk, name)) {
-        if (sqs_permits_queue(c, sqs_name_bytes(name), 0))
+        if (service_permits_key(c, sqs_name_bytes(name), 0))
             return true;
     }
     return false;
@@ -33,7 +33,7 @@ static void measure_queue(struct call *c, struct bytes name, struct bytes data, 
     put_u64(answer, has_age ? (uint64_t)(c->now_ms - depth.oldest_sent_ms) : 0);
 }
 
-const struct sqs_operation sqs_depths_query = {"depths", measure_queue};
+const struct service_operation sqs_depths_query = {"depths", measure_queue};
 
 bool sqs_decode_depths(struct bytes answer, struct sqs_description *description)
 {
@@ -48,8 +48,8 @@ bool sqs_decode_depths(struct bytes answer, struct sqs_description *description)
 static bool query_depths(struct call *c, struct sqs_description *description)
 {
     struct buf answer = {0};
-    bool exists = sqs_query(c, &sqs_depths_query, sqs_name_bytes(&description->name),
-                            (struct bytes){0}, &answer) &&
+    bool exists = service_query(c, &sqs_depths_query, sqs_name_bytes(&description->name),
+                                (struct bytes){0}, &answer) &&
                   sqs_decode_depths(buf_bytes(&answer), description);
     buf_free(&answer);
     return exists;

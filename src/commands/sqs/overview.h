@@ -11,5 +11,5 @@ struct sqs_description {
 
 /* Answers with the depths of a queue. sqs_decode_depths fills in the numbers of the description,
  * and returns false if there is no such queue. */
-extern const struct sqs_operation sqs_depths_query;
+extern const struct service_operation sqs_depths_query;
 MUST_USE bool sqs_decode_depths(struct bytes answer, struct sqs_description *description);

@@ -1,6 +1,7 @@
-/* The definition of SQS, which has one subcommand for each action (queue/COMMANDS.md). */
+/* The definition of SQS, which has one subcommand for each action (COMMANDS.md). */
 #include "commands/core/command_rows.h"
 #include "commands/core/help.h"
+#include "commands/core/service.h"
 #include "commands/sqs/message_commands.h"
 #include "commands/sqs/queue_commands.h"
 
@@ -8,8 +9,8 @@
  * catalog, or a dead-letter queue. */
 #define ACTION(name_, arity_, flags_, runs_, function_, complexity_, summary_)                     \
     .name = (name_), .summary = (summary_), .complexity = (complexity_), .since = "7.2.0",         \
-    .group = GROUP_SQS, .arity = (arity_), .flags = (flags_),                                      \
-    .runs = RUN_SQS | RUN_SUSPENDS | (runs_), .function = (function_)
+    .group = GROUP_SQS, .arity = (arity_), .flags = (flags_), .service = &sqs_service,             \
+    .runs = RUN_SUSPENDS | (runs_), .function = (function_)
 
 static const struct argument member_parts[] = {
     ARGUMENT("member", ARG_STRING),
@@ -82,7 +83,7 @@ const struct command sqs_actions[] = {
     {ACTION("describequeues", -2, CMD_READONLY, 0, sqs_describe_queues,
             "O(N) for N examined queues",
             "Returns the depths of the queues that the user may use."),
-     NO_QUEUE, .traits = TRAIT_LISTS_QUEUES},
+     NO_QUEUE, .traits = TRAIT_LISTS_PERMITTED},
     {ACTION("getqueueattributes", -3, CMD_READONLY, 0, sqs_get_queue_attributes,
             "O(log N) for N messages", "Returns attributes of a queue."),
      QUEUE(KEY_RO)},
@@ -91,13 +92,13 @@ const struct command sqs_actions[] = {
      QUEUE(KEY_RO)},
     {ACTION("listdeadlettersourcequeues", -3, CMD_READONLY, 0, sqs_list_dead_letter_source_queues,
             "O(N) for N examined queues", "Lists the queues that use a dead-letter queue."),
-     QUEUE(KEY_RO), .traits = TRAIT_LISTS_QUEUES},
+     QUEUE(KEY_RO), .traits = TRAIT_LISTS_PERMITTED},
     {ACTION("listmessagemovetasks", -2, CMD_READONLY, 0, sqs_list_message_move_tasks, "O(1)",
             "Lists the last tasks that have moved messages from a queue."),
-     NO_QUEUE, .traits = TRAIT_LISTS_QUEUES},
+     NO_QUEUE, .traits = TRAIT_LISTS_PERMITTED},
     {ACTION("listqueues", -2, CMD_READONLY, 0, sqs_list_queues, "O(N) for N examined queues",
             "Lists the queues that the user may use."),
-     NO_QUEUE, .traits = TRAIT_LISTS_QUEUES},
+     NO_QUEUE, .traits = TRAIT_LISTS_PERMITTED},
     {ACTION("listqueuetags", -3, CMD_READONLY, 0, sqs_list_queue_tags, "O(1)",
             "Returns the tags of a queue."),
      QUEUE(KEY_RO)},
@@ -141,6 +142,7 @@ const struct command queue_commands[] = {
         .since = "7.2.0",
         .group = GROUP_SQS,
         .arity = -2,
+        .service = &sqs_service,
         .subcommands = sqs_actions,
     },
     {.name = NULL},

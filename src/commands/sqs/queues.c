@@ -295,7 +295,7 @@ static bool parse_page(struct call *c, const struct sqs_members *members,
 static bool next_permitted_name(struct call *c, struct catalog_walk *walk, struct sqs_name *name)
 {
     while (catalog_next_name(walk, name)) {
-        if (sqs_permits_queue(c, sqs_name_bytes(name), 0))
+        if (service_permits_key(c, sqs_name_bytes(name), 0))
             return true;
     }
     return false;

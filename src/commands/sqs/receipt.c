@@ -83,7 +83,7 @@ static bool check_delete(const struct call *c, const struct value *queue, struct
 static void delete_target(struct call *c, struct edit *edit, struct target *target)
 {
     queue_remove(edit, &target->message);
-    call_count_message(c, MESSAGE_DELETED);
+    call_count(c, COUNTER_MESSAGES_DELETED);
 }
 
 static const struct action DELETE = {"DeleteMessageBatch", DELETE_MEMBERS, DELETE_ENTRY_MEMBERS,

@@ -181,7 +181,7 @@ static void take_message(struct call *c, struct edit *edit, struct receiving *re
     queue_receive(edit, message, c->now_ms,
                   seconds == 0 ? c->now_ms + 1 : sqs_time_after(c, seconds));
     receiving->taken[receiving->count++] = *message;
-    call_count_message(c, MESSAGE_RECEIVED);
+    call_count(c, COUNTER_MESSAGES_RECEIVED);
 }
 
 /* Takes *next and the following messages in one edit. Returns true if *next is a dead letter. */
@@ -244,15 +244,15 @@ static bool wait_for_messages(struct call *c, const struct value *queue,
 {
     if (receiving->wait_seconds == 0)
         return false;
-    if (c->remote != NULL) {
-        sqs_note_wait(c, receiving->wait_seconds * 1000);
+    if (c->step != NULL) {
+        service_note_wait(c, receiving->wait_seconds * 1000);
         return false;
     }
     int64_t change_ms =
         is_at_work_limit(receiving) ? c->now_ms + 1 : queue_next_change_ms(queue, c->now_ms);
     if (change_ms > c->now_ms)
         call_retry_after(c, change_ms - c->now_ms);
-    call_set_awaited_queue(c);
+    call_await_service_key(c);
     return !c->is_aborted && call_block(c, receiving->wait_seconds * 1000, bytes_of(NULL, 0));
 }
 
@@ -295,7 +295,7 @@ void sqs_receive_message(struct call *c)
         sqs_reply_failure(c, &failure);
         return;
     }
-    if (c->remote != NULL && !prepare_step(c, &queue))
+    if (c->step != NULL && !prepare_step(c, &queue))
         return;
     receive_messages(c, queue, &receiving);
     queue = c->has_failed ? NULL : sqs_find_queue(c, c->argv[SQS_QUEUE_AT]);

@@ -160,15 +160,15 @@ static void find_objection(struct call *c, struct bytes name, struct bytes sourc
     buf_append_string(answer, reason);
 }
 
-const struct sqs_operation redrive_objection_query = {"objection", find_objection};
+const struct service_operation redrive_objection_query = {"objection", find_objection};
 
 bool redrive_check_target(struct call *c, struct bytes source, struct bytes text,
                           const struct redrive_policy *policy, struct sqs_failure *failure)
 {
     struct buf reason = {0};
-    bool is_accepted =
-        sqs_query(c, &redrive_objection_query, sqs_name_bytes(&policy->target), source, &reason) &&
-        reason.size == 0;
+    bool is_accepted = service_query(c, &redrive_objection_query, sqs_name_bytes(&policy->target),
+                                     source, &reason) &&
+                       reason.size == 0;
     put_u8(&reason, 0);
     if (!is_accepted)
         (void)sqs_fail_value(failure, "RedrivePolicy", text, (const char *)reason.data);

@@ -18,7 +18,7 @@ void redrive_append_policy(const struct redrive_policy *policy, struct buf *out)
 MUST_USE bool redrive_check_target(struct call *c, struct bytes source, struct bytes text,
                                    const struct redrive_policy *policy,
                                    struct sqs_failure *failure);
-extern const struct sqs_operation redrive_objection_query;
+extern const struct service_operation redrive_objection_query;
 
 /* The name of the attribute, and of the QUEUE_TEXT that stores it. */
 #define REDRIVE_ALLOW_POLICY "RedriveAllowPolicy"

@@ -1,6 +1,6 @@
 #include "commands/sqs/request.h"
 
-#include "commands/sqs/remote.h"
+#include "commands/service/operation.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -220,7 +220,7 @@ size_t sqs_xml_text_size(struct bytes text)
 /* The keyspace of the queues also has keys of other types, such as the catalog. */
 const struct value *sqs_look_up_queue(struct call *c, struct bytes name)
 {
-    const struct object *object = name.size > QUEUE_NAME_MAX ? NULL : sqs_find_key(c, name);
+    const struct object *object = name.size > QUEUE_NAME_MAX ? NULL : service_find_key(c, name);
     return object == NULL || object->type != TYPE_QUEUE ? NULL : object_tail_pointer(object);
 }
 

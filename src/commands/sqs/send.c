@@ -179,7 +179,7 @@ static bool add_messages(struct call *c, struct sending *sending)
             take_original(edit.value, &sending->messages[i], c->now_ms))
             continue;
         add_message(c, &edit, &sending->messages[i]);
-        call_count_message(c, MESSAGE_SENT);
+        call_count(c, COUNTER_MESSAGES_SENT);
         has_changed = true;
     }
     call_edit_end(c, c->argv[SQS_QUEUE_AT], &edit, has_changed);

@@ -246,7 +246,7 @@ static void reply_task(struct call *c, struct bytes source, const struct move_ta
     const char *failure = states[task->state].failure;
     struct bytes destination = sqs_name_bytes(&task->destination);
     bool is_running = task->state == MOVE_TASK_RUNNING;
-    bool shows_destination = destination.size > 0 && sqs_permits_queue(c, destination, 0);
+    bool shows_destination = destination.size > 0 && service_permits_key(c, destination, 0);
     reply_map(&c->reply,
               (size_t)(5 + is_running + shows_destination + (task->rate > 0) + (failure != NULL)));
     if (is_running)

@@ -78,7 +78,7 @@ bool move_tasks_have_room(struct call *c)
     struct buf answer = {0};
     struct catalog_page page;
     bool is_known =
-        sqs_query(c, &catalog_page_query, CATALOG_MOVING_KEY, (struct bytes){0}, &answer);
+        service_query(c, &catalog_page_query, CATALOG_MOVING_KEY, (struct bytes){0}, &answer);
     catalog_decode_page(buf_bytes(&answer), &page);
     buf_free(&answer);
     return is_known && page.count < MOVE_TASKS_RUNNING_MAX;
@@ -106,7 +106,7 @@ static bool remove_expired_message(struct call *c, struct bytes source,
 /* Each new destination repeats a step of a transaction. */
 static size_t count_repeats(const struct call *c)
 {
-    return c->remote == NULL ? 0 : c->remote->answer_count;
+    return c->step == NULL ? 0 : c->step->answer_count;
 }
 
 /* Moves the next message or ends the task. Returns false if the task must wait. */
@@ -167,4 +167,4 @@ static void continue_task(struct call *c, struct bytes source, struct bytes data
         move_tasks_store(c, source, &tasks);
 }
 
-const struct sqs_operation move_tasks_step_order = {"continue-task", continue_task};
+const struct service_operation move_tasks_step_order = {"continue-task", continue_task};

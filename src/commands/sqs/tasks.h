@@ -51,7 +51,7 @@ bool move_tasks_have_room(struct call *c);
 
 /* Continues the task of the queue that is its key by a limited number of messages. The data is one
  * byte, the number of running tasks. exec/request/move_driver.h runs it. */
-extern const struct sqs_operation move_tasks_step_order;
+extern const struct service_operation move_tasks_step_order;
 
 /* Finds the queue whose tasks an action without a queue argument concerns. The arguments may be
  * invalid. Returns false if they name none. */

@@ -4,16 +4,16 @@
 
 #define KEYS_MAX (INT64_C(1) << 48) /* No keyspace can have more keys. */
 
-bool database_decode_map(struct bytes value, uint32_t *next_id, uint32_t ids[static HOT_DATABASES])
+bool database_decode_map(struct bytes value, uint32_t *next_id, uint32_t ids[static DATABASE_COUNT])
 {
     if (value.size != DATABASE_MAP_SIZE)
         return false;
-    for (int i = 0; i < HOT_DATABASES; i++) {
-        if (hot_is_internal_id(get_le32(value.data + 4 + 4 * i)))
+    for (int i = 0; i < DATABASE_COUNT; i++) {
+        if (keyspace_id_is_internal(get_le32(value.data + 4 + 4 * i)))
             return false;
     }
     *next_id = get_le32(value.data);
-    for (int i = 0; i < HOT_DATABASES; i++)
+    for (int i = 0; i < DATABASE_COUNT; i++)
         ids[i] = get_le32(value.data + 4 + 4 * i);
     return true;
 }

@@ -7,22 +7,13 @@
 #include "data/keyspace/hot.h"
 
 enum {
-    DATABASE_MAP_SIZE = 4 + 4 * HOT_DATABASES,
+    DATABASE_MAP_SIZE = 4 + 4 * DATABASE_COUNT,
     DATABASE_COUNTS_SIZE = 24,
 };
 
-/* Returns the id that a database has while the shard has no M row, or that an internal keyspace
- * always has. */
-static inline uint32_t database_initial_keyspace_id(int database)
-{
-    if (database == HOT_QUEUES)
-        return HOT_QUEUES_ID;
-    return database == HOT_TOKENS ? HOT_TOKENS_ID : (uint32_t)database + 1;
-}
-
 /* Decodes the value of the M row. Returns false, without any change, if the row is damaged. */
 MUST_USE bool database_decode_map(struct bytes value, uint32_t *next_id,
-                                  uint32_t ids[static HOT_DATABASES]);
+                                  uint32_t ids[static DATABASE_COUNT]);
 
 /* Decodes the value of an N row. Returns false if no leader can have written the row. */
 MUST_USE bool database_decode_counts(struct bytes value, int64_t *keys, int64_t *expiring,

@@ -12,8 +12,8 @@
 /* Creates the keyspace of an empty database. It is complete in memory, because it has no keys. */
 struct keyspace *hot_keyspace_new(uint32_t id, int database)
 {
-    ASSERT(database >= 0 && database < HOT_KEYSPACES);
-    ASSERT((database >= HOT_DATABASES) == hot_is_internal_id(id));
+    ASSERT(database >= 0 && database < KEYSPACE_COUNT);
+    ASSERT((database >= DATABASE_COUNT) == keyspace_id_is_internal(id));
     struct keyspace *keyspace = mem_zero(sizeof(*keyspace));
     keyspace->id = id;
     keyspace->database = database;
@@ -36,12 +36,12 @@ struct hot *hot_new(uint64_t hash_seed)
     signals_init(&hot->signals, hash_seed);
     hot->records = records_new();
     hot->pages = hot_pages_new();
-    for (int i = 0; i < HOT_KEYSPACES; i++) {
-        hot->applied_ids[i] = database_initial_keyspace_id(i);
+    for (int i = 0; i < KEYSPACE_COUNT; i++) {
+        hot->applied_ids[i] = keyspace_initial_id(i);
         hot->databases[i] = hot_keyspace_new(hot->applied_ids[i], i);
     }
-    hot->next_id = hot->applied_next_id = HOT_DATABASES + 1;
-    ASSERT(hot->databases[HOT_DATABASES - 1]->id < hot->next_id);
+    hot->next_id = hot->applied_next_id = DATABASE_COUNT + 1;
+    ASSERT(hot->databases[DATABASE_COUNT - 1]->id < hot->next_id);
     return hot;
 }
 
@@ -60,7 +60,7 @@ void hot_free(struct hot *hot)
     if (hot == NULL)
         return;
     ASSERT(hot->head <= hot->tail);
-    for (int i = 0; i < HOT_KEYSPACES; i++)
+    for (int i = 0; i < KEYSPACE_COUNT; i++)
         garbage_add_keyspace(&hot->garbage, hot->databases[i]);
     garbage_free(&hot->garbage);
     signals_fini(&hot->signals);
@@ -99,7 +99,7 @@ void hot_set_encoding_limits(struct hot *hot, const struct type_env *env)
 
 struct keyspace *hot_find_keyspace(const struct hot *hot, uint32_t id)
 {
-    for (int i = 0; i < HOT_KEYSPACES; i++) {
+    for (int i = 0; i < KEYSPACE_COUNT; i++) {
         if (hot->databases[i]->id == id)
             return hot->databases[i];
     }

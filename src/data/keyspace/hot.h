@@ -34,29 +34,12 @@
 #include "data/keyspace/object_pool.h"
 #include "data/keyspace/table.h"
 #include "data/keyspace/use.h"
+#include "data/registry/services.h"
 #include "data/string/string.h"
 #include "data/value/value.h"
 
-enum {
-    HOT_DATABASES = 16, /* databases that clients can select */
-    /* An *internal* keyspace is stored like a database, but no client can select, flush, swap, scan
-     * or watch it. Its keys are never evicted, and cause no events and no C rows. These are the
-     * positions in hot->databases. */
-    HOT_TOKENS = HOT_DATABASES, /* the tokens of ONCE (exec/request/once.h) */
-    HOT_QUEUES,                 /* the queues of SQS (commands/sqs/README.md) */
-    HOT_KEYSPACES,
-    /* Buffers and values with at least this many bytes are freed by a helper thread. */
-    HOT_GARBAGE_SIZE = 1 << 20,
-};
-
-/* The ids of the internal keyspaces, which no database ever gets. */
-#define HOT_TOKENS_ID UINT32_C(0)
-#define HOT_QUEUES_ID UINT32_MAX
-
-static inline bool hot_is_internal_id(uint32_t id)
-{
-    return id == HOT_TOKENS_ID || id == HOT_QUEUES_ID;
-}
+/* Buffers and values with at least this many bytes are freed by a helper thread. */
+enum { HOT_GARBAGE_SIZE = 1 << 20 };
 
 /* Name of the M row that contains the keyspace id of each database. */
 #define HOT_MAP_NAME BYTES_LITERAL("databases")
@@ -97,7 +80,7 @@ struct keyspace {
 
 static inline bool keyspace_is_internal(const struct keyspace *keyspace)
 {
-    return keyspace->database >= HOT_DATABASES;
+    return keyspace->database >= DATABASE_COUNT;
 }
 
 /* A keyspace that FLUSHDB or FLUSHALL has replaced by an entry that is not applied yet. If
@@ -154,7 +137,7 @@ struct hot_savepoint {
     size_t rows_size; /* size of hot.open_rows */
     size_t open_size;
     size_t changes_size; /* size of the commands in hot.changes */
-    struct hot_counts counts[HOT_KEYSPACES];
+    struct hot_counts counts[KEYSPACE_COUNT];
     /* The objects with earlier changes that the run has changed again, the element rows and T rows
      * of these earlier changes, and their K rows. */
     struct buf objects, rows, key_rows;
@@ -166,11 +149,11 @@ struct hot_pages;
 struct records;
 
 struct hot {
-    struct keyspace *databases[HOT_KEYSPACES];
-    uint32_t applied_ids[HOT_KEYSPACES]; /* keyspace id of each database as of the applied index */
-    uint32_t next_id;                    /* next keyspace id to assign */
-    uint32_t applied_next_id;            /* value of next_id as of the applied index */
-    bool map_changed;                    /* the open entry changes `databases` or `next_id` */
+    struct keyspace *databases[KEYSPACE_COUNT];
+    uint32_t applied_ids[KEYSPACE_COUNT]; /* keyspace id of each database as of the applied index */
+    uint32_t next_id;                     /* next keyspace id to assign */
+    uint32_t applied_next_id;             /* value of next_id as of the applied index */
+    bool map_changed;                     /* the open entry changes `databases` or `next_id` */
     /* One bit for each position in `databases`; a bit is never cleared. Without its bit, a keyspace
      * has no memory, no size and no changed counts. Each turn reads these of each active shard, and
      * the unused keyspaces of many shards would fill the processor's cache. */
@@ -259,12 +242,14 @@ static inline uint64_t hot_order_of_key(const struct hot *hot, struct bytes key)
     return hot_key_order(hot, slot_of_key(hot->slot_rules, key), key);
 }
 
-/* Returns the slot of a key. Not for HOT_TOKENS, whose keys have the first slot of their shard. */
+/* Returns the slot of a key. Not for KEYSPACE_TOKENS, whose keys have the first slot of their
+ * shard. */
 static inline uint16_t keyspace_slot_of_key(const struct hot *hot, const struct keyspace *keyspace,
                                             struct bytes key)
 {
-    return keyspace->database == HOT_QUEUES ? slot_of_queue_key(hot->slot_rules, key)
-                                            : slot_of_key(hot->slot_rules, key);
+    return keyspace_is_of_service(keyspace->database)
+               ? service_slot_of_key(hot->slot_rules, keyspace->database, key)
+               : slot_of_key(hot->slot_rules, key);
 }
 
 /* ---- finding ---- */
@@ -629,8 +614,8 @@ uint64_t hot_token_memory(const struct hot *hot);
  * the value is in memory. Returns 0 for a tombstone. */
 uint64_t hot_recorded_size(const struct object *object);
 
-/* Returns the bytes of all keys and values of the shard, in memory or not. Queues are included,
- * and the tokens of ONCE are not. */
+/* Returns the bytes of all keys and values of the shard, in memory or not. Those of services are
+ * included, and the tokens of ONCE are not. */
 uint64_t hot_data_size(const struct hot *hot);
 
 /* Numbers of keys in all databases, without the internal keyspaces. */

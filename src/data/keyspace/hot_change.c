@@ -456,11 +456,11 @@ static void record_keyspace_reassignment(struct hot *hot)
  * counts as well, because memory returns to it if leadership is lost. */
 static bool is_keyspace_id_in_use(const struct hot *hot, uint32_t id)
 {
-    for (int i = 0; i < HOT_DATABASES; i++) {
+    for (int i = 0; i < DATABASE_COUNT; i++) {
         if (hot->databases[i]->id == id || hot->applied_ids[i] == id)
             return true;
     }
-    return hot_is_internal_id(id);
+    return keyspace_id_is_internal(id);
 }
 
 /* Returns a new keyspace id for a database whose old id is `old`. After four billion flushes the
@@ -501,7 +501,7 @@ static void record_flushed_keyspace(struct hot *hot, const struct keyspace *keys
  * million. */
 struct keyspace *hot_flush_database(struct hot *hot, int database)
 {
-    ASSERT(database >= 0 && database < HOT_DATABASES);
+    ASSERT(database >= 0 && database < DATABASE_COUNT);
     struct keyspace *old = hot->databases[database];
     ASSERT(old->database == database);
     record_keyspace_reassignment(hot);
@@ -524,7 +524,7 @@ struct keyspace *hot_flush_database(struct hot *hot, int database)
 
 void hot_swap_databases(struct hot *hot, int a, int b)
 {
-    ASSERT(a >= 0 && a < HOT_DATABASES && b >= 0 && b < HOT_DATABASES);
+    ASSERT(a >= 0 && a < DATABASE_COUNT && b >= 0 && b < DATABASE_COUNT);
     record_keyspace_reassignment(hot);
     if (hot_has_change_stream(hot))
         hot_describe_swap(hot, a, b);

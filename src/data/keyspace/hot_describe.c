@@ -10,7 +10,7 @@
 #include "data/registry/types.h"
 #include "data/string/hyperloglog.h"
 
-_Static_assert((int)CHANGE_DATABASE_COUNT == (int)HOT_DATABASES, "a change names its database");
+_Static_assert((int)CHANGE_DATABASE_COUNT == (int)DATABASE_COUNT, "a change names its database");
 
 struct hot_changes {
     struct change_writer writer;
@@ -214,7 +214,7 @@ void hot_describe_flush(struct hot *hot, int database)
     struct hot_changes *changes = hot->changes;
     if (database != changes->flush_count || changes->flushes_to != changes->writer.bytes.size)
         changes->flush_count = 0;
-    if (changes->flush_count == HOT_DATABASES - 1) {
+    if (changes->flush_count == DATABASE_COUNT - 1) {
         change_writer_truncate(&changes->writer, changes->flushes_from);
         changes->flush_count = 0;
         describe_flush(hot, 0, "FLUSHALL");

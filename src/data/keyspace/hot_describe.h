@@ -11,7 +11,7 @@
 struct hot_changes *hot_changes_new(void);
 void hot_changes_free(struct hot_changes *changes); /* NULL is legal */
 
-/* Queues and the tokens of ONCE are not part of the stream. */
+/* Internal keyspaces are not part of the stream. */
 static inline bool hot_describes(const struct hot *hot, const struct keyspace *keyspace)
 {
     return hot->changes != NULL && !keyspace_is_internal(keyspace);

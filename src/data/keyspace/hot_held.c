@@ -49,7 +49,7 @@ void hot_begin_holding(struct hot *hot, struct held_changes *held)
     }
     swap_rows(hot, held);
     held->changed_counts = 0;
-    for (int i = 0; i < HOT_KEYSPACES; i++) {
+    for (int i = 0; i < KEYSPACE_COUNT; i++) {
         struct keyspace *keyspace = hot->databases[i];
         const struct hot_counts added = held->counts[i];
         held->counts[i] = (struct hot_counts){keyspace->keys, keyspace->expiring};
@@ -67,7 +67,7 @@ struct held_changes *hot_end_holding(struct hot *hot)
     if (held->is_whole)
         return held;
     swap_rows(hot, held);
-    for (int i = 0; i < HOT_KEYSPACES; i++) {
+    for (int i = 0; i < KEYSPACE_COUNT; i++) {
         struct keyspace *keyspace = hot->databases[i];
         const struct hot_counts others = held->counts[i];
         held->counts[i] =
@@ -179,7 +179,7 @@ void hot_prepare_held(struct hot *hot, struct held_changes *held, struct buf *de
         hot_encode_and_undo_open_entry(hot, rows);
         return;
     }
-    int64_t sizes[HOT_KEYSPACES] = {0};
+    int64_t sizes[KEYSPACE_COUNT] = {0};
     for (size_t i = 0; i < count_objects(held); i++) {
         struct hot_slot *slot = &slot_at(hot, held, i)->slot;
         sizes[slot->keyspace->database] +=
@@ -189,7 +189,7 @@ void hot_prepare_held(struct hot *hot, struct held_changes *held, struct buf *de
     buf_append(rows, buf_bytes(&held->rows));
     for (size_t i = 0; i < count_objects(held); i++)
         hot_append_key_row(&slot_at(hot, held, i)->slot, rows);
-    for (int i = 0; i < HOT_KEYSPACES; i++) {
+    for (int i = 0; i < KEYSPACE_COUNT; i++) {
         const struct txn_delta delta = {hot->databases[i]->id, held->counts[i].keys,
                                         held->counts[i].expiring, sizes[i]};
         if (delta.keys != 0 || delta.expiring != 0 || delta.size != 0)
@@ -223,7 +223,7 @@ void hot_release_held(struct hot *hot, struct held_changes *held)
     ASSERT(hot->is_open && !hot_has_savepoint(hot) && !hot_is_holding(hot));
     buf_append(&hot->open_rows, buf_bytes(&held->rows));
     hot->open_size += held->size;
-    for (int i = 0; i < HOT_KEYSPACES; i++)
+    for (int i = 0; i < KEYSPACE_COUNT; i++)
         add_delta(
             hot, hot->databases[i],
             (struct txn_delta){.keys = held->counts[i].keys, .expiring = held->counts[i].expiring});

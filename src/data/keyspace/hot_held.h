@@ -27,8 +27,8 @@ struct held_changes {
     struct buf rows;
     size_t size;
     struct hot_changes *descriptions;
-    struct hot_counts counts[HOT_KEYSPACES]; /* what the changes add */
-    uint32_t changed_counts;                 /* one bit for each keyspace.counts_changed */
+    struct hot_counts counts[KEYSPACE_COUNT]; /* what the changes add */
+    uint32_t changed_counts;                  /* one bit for each keyspace.counts_changed */
 };
 
 void held_init(struct held_changes *held, bool is_whole);

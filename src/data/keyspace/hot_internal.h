@@ -14,7 +14,7 @@ enum {
     HOT_RING_KEPT = 32768, /* a ring with more slots (1.5 MB) is freed once it is empty */
 };
 
-_Static_assert(HOT_KEYSPACES <= 32, "hot.used_keyspaces has a bit for each keyspace");
+_Static_assert(KEYSPACE_COUNT <= 32, "hot.used_keyspaces has a bit for each keyspace");
 
 /* To be called when the keyspace at this position gets an object or counts, or is replaced by one
  * that may have them. */

@@ -33,7 +33,7 @@ static void append_keyspace_ids(struct hot *hot, struct buf *rows)
     row_key_append_meta(&key, HOT_MAP_NAME);
     uint8_t *at = rows_append_space(rows, ROW_PUT, buf_bytes(&key), DATABASE_MAP_SIZE);
     put_le32(at, hot->next_id);
-    for (int i = 0; i < HOT_DATABASES; i++)
+    for (int i = 0; i < DATABASE_COUNT; i++)
         put_le32(at + 4 + 4 * i, hot->databases[i]->id);
     buf_free(&key);
 }
@@ -115,7 +115,7 @@ void hot_append_expiry_rows(const struct hot_slot *slot, struct buf *rows)
         head_row_append_expiry(rows, ROW_PUT, slot->keyspace->id, object, due_ms);
 }
 
-_Static_assert((int)HOT_DATABASES == (int)ROW_NAMING_DATABASES, "one id for each database");
+_Static_assert((int)DATABASE_COUNT == (int)ROW_NAMING_DATABASES, "one id for each database");
 
 /* Names a changed key that gets no K row. No client watches or caches an internal key. */
 static void append_naming_row(const struct hot_slot *slot, struct buf *rows)
@@ -407,7 +407,7 @@ static void mark_keyspace_incomplete(struct keyspace *keyspace)
  * exist, but its objects were dropped. */
 static struct keyspace *restore_keyspace(const struct hot *hot, int database)
 {
-    ASSERT(database >= 0 && database < HOT_DATABASES); /* Only databases are flushed. */
+    ASSERT(database >= 0 && database < DATABASE_COUNT); /* Only databases are flushed. */
     struct keyspace *keyspace = hot_keyspace_new(hot->applied_ids[database], database);
     const struct hot_flushed *flushed = find_flushed_keyspace(hot, keyspace->id);
     /* The filter may lack keys that were added to the filter of the earlier struct. */
@@ -425,7 +425,7 @@ static struct keyspace *restore_keyspace(const struct hot *hot, int database)
 /* Notifies the watches of databases that were flushed or swapped. */
 static void notify_changed_databases(struct hot *hot, struct keyspace *const *before)
 {
-    for (int i = 0; i < HOT_DATABASES; i++) {
+    for (int i = 0; i < DATABASE_COUNT; i++) {
         if (hot->databases[i] != before[i])
             watch_notify_database(hot->signals.watches, i, NULL, NULL);
     }
@@ -437,12 +437,12 @@ static void assign_applied_keyspaces(struct hot *hot)
 {
     ASSERT(!hot->is_open && hot->head == hot->tail);
     hot->next_id = hot->applied_next_id;
-    struct keyspace *old[HOT_KEYSPACES], *before[HOT_KEYSPACES];
+    struct keyspace *old[KEYSPACE_COUNT], *before[KEYSPACE_COUNT];
     memcpy(old, hot->databases, sizeof(old));
     memcpy(before, hot->databases, sizeof(before));
-    for (int i = 0; i < HOT_KEYSPACES; i++) {
+    for (int i = 0; i < KEYSPACE_COUNT; i++) {
         struct keyspace *keyspace = NULL;
-        for (int j = 0; j < HOT_KEYSPACES; j++) {
+        for (int j = 0; j < KEYSPACE_COUNT; j++) {
             if (old[j] == NULL || old[j]->id != hot->applied_ids[i])
                 continue;
             keyspace = old[j];
@@ -454,7 +454,7 @@ static void assign_applied_keyspaces(struct hot *hot)
             hot_use_keyspace(hot, i);
     }
     notify_changed_databases(hot, before);
-    for (int j = 0; j < HOT_KEYSPACES; j++) {
+    for (int j = 0; j < KEYSPACE_COUNT; j++) {
         if (old[j] == NULL)
             continue;
         hot_clear_ring_slots(hot, old[j]);
@@ -477,7 +477,7 @@ static void reset_counts(struct hot *hot, struct keyspace *keyspace)
 static void reset_to_applied_counts(struct hot *hot)
 {
     ASSERT(!hot->is_open && hot->head == hot->tail);
-    for (int i = 0; i < HOT_KEYSPACES; i++) {
+    for (int i = 0; i < KEYSPACE_COUNT; i++) {
         struct keyspace *keyspace = hot->databases[i];
         reset_counts(hot, keyspace);
         keyspace->counts_changed = false;
@@ -488,7 +488,7 @@ static void reset_to_applied_counts(struct hot *hot)
  * expired are not notified. */
 static void notify_watches(struct hot *hot, const struct row *row, int database, struct bytes key)
 {
-    ASSERT(database >= 0 && database < HOT_KEYSPACES);
+    ASSERT(database >= 0 && database < KEYSPACE_COUNT);
     if (watch_is_empty(hot->signals.watches))
         return;
     if (row->op == ROW_DELETE)
@@ -530,7 +530,7 @@ static void apply_key_row(struct hot *hot, struct mirrored_entry *entry, const s
     notify_watches(hot, row, keyspace->database, key->name);
     uint64_t order = row_key_order(key);
     struct object *object = table_find(&keyspace->table, order, key->name);
-    if (entry->mirror == NULL || keyspace->database >= HOT_DATABASES || is_being_loaded(object) ||
+    if (entry->mirror == NULL || keyspace->database >= DATABASE_COUNT || is_being_loaded(object) ||
         !hot_mirror_key_row(hot, entry, keyspace, object, row, key))
         hot_make_key_cold(hot, keyspace, object);
 }
@@ -605,7 +605,7 @@ void hot_mirror_key_rows(struct hot *hot, struct bytes rows, size_t count,
     struct mirrored_entry entry = {.mirror = mirror};
     struct row row;
     struct row_key key;
-    for (int i = 0; i < HOT_KEYSPACES && count > DROPPED_AT_ONCE; i++) {
+    for (int i = 0; i < KEYSPACE_COUNT && count > DROPPED_AT_ONCE; i++) {
         drop_all_objects(hot, i);
         watch_notify_database(hot->signals.watches, i, NULL, NULL);
     }
@@ -620,7 +620,7 @@ void hot_mirror_key_rows(struct hot *hot, struct bytes rows, size_t count,
 static void drop_objects_in_ring(struct hot *hot)
 {
     if (hot->tail - hot->head > DROPPED_AT_ONCE && hot->held.count == 0) {
-        for (int i = 0; i < HOT_KEYSPACES; i++)
+        for (int i = 0; i < KEYSPACE_COUNT; i++)
             drop_all_objects(hot, i);
         hot->head = hot->tail;
     }
@@ -721,7 +721,7 @@ void hot_restore_key_counts(struct hot *hot, uint32_t ksid, struct bytes value)
 static void replace_by_empty_databases(struct hot *hot)
 {
     ASSERT(hot->head == hot->tail);
-    for (int i = 0; i < HOT_KEYSPACES; i++) {
+    for (int i = 0; i < KEYSPACE_COUNT; i++) {
         struct keyspace *old = hot->databases[i];
         hot_clear_ring_slots(hot, old);
         garbage_add_keyspace(&hot->garbage, old);
@@ -737,22 +737,22 @@ void hot_replace_by_snapshot(struct hot *hot, uint64_t index, struct bytes rows)
     hot->released = index;
     if (NODE_MUTANT(installs_keep_objects))
         return;
-    hot->applied_next_id = HOT_DATABASES + 1; /* the initial value, which an M row may replace */
+    hot->applied_next_id = DATABASE_COUNT + 1; /* the initial value, which an M row may replace */
     records_clear(hot->records);
     hot_restore_unfinished_index(hot, bytes_of(NULL, 0));
-    for (int i = 0; i < HOT_KEYSPACES; i++)
-        hot->applied_ids[i] = database_initial_keyspace_id(i);
+    for (int i = 0; i < KEYSPACE_COUNT; i++)
+        hot->applied_ids[i] = keyspace_initial_id(i);
     for (struct bytes rest = rows; rows_next(&rest, &row) == ROWS_OK;)
         (void)apply_meta_row(hot, &row);
     /* The counts can only be read after the databases have their new ids, so the rows are read
      * twice. */
     replace_by_empty_databases(hot);
-    for (int i = 0; i < HOT_DATABASES; i++)
+    for (int i = 0; i < DATABASE_COUNT; i++)
         watch_notify_database(hot->signals.watches, i, NULL, NULL); /* Any key may have changed. */
     hot->next_id = hot->applied_next_id;
     for (struct bytes rest = rows; rows_next(&rest, &row) == ROWS_OK;)
         (void)apply_meta_row(hot, &row);
     reset_to_applied_counts(hot);
-    for (int i = 0; i < HOT_KEYSPACES; i++)
+    for (int i = 0; i < KEYSPACE_COUNT; i++)
         mark_keyspace_incomplete(hot->databases[i]);
 }

@@ -36,14 +36,14 @@ uint64_t hot_memory(const struct hot *hot)
 uint64_t hot_unused_pool_memory(const struct hot *hot)
 {
     uint64_t unused = 0;
-    for (int i = 0; i < HOT_KEYSPACES; i++)
+    for (int i = 0; i < KEYSPACE_COUNT; i++)
         unused += hot->databases[i]->pool.unused;
     return unused;
 }
 
 uint64_t hot_token_memory(const struct hot *hot)
 {
-    return hot->databases[HOT_TOKENS]->memory + hot->databases[HOT_TOKENS]->table.memory;
+    return hot->databases[KEYSPACE_TOKENS]->memory + hot->databases[KEYSPACE_TOKENS]->table.memory;
 }
 
 /* Uses the bytes of a string and not its encoding, because the encoding may change when the string
@@ -74,7 +74,7 @@ static uint64_t data_size_of(const struct keyspace *keyspace)
 uint64_t hot_data_size(const struct hot *hot)
 {
     uint64_t size = 0;
-    for (uint32_t rest = hot->used_keyspaces & ~(UINT32_C(1) << HOT_TOKENS); rest != 0;)
+    for (uint32_t rest = hot->used_keyspaces & ~(UINT32_C(1) << KEYSPACE_TOKENS); rest != 0;)
         size += data_size_of(hot_next_used_keyspace(hot, &rest));
     return size;
 }
@@ -82,7 +82,7 @@ uint64_t hot_data_size(const struct hot *hot)
 struct hot_key_counts hot_count_keys(const struct hot *hot)
 {
     struct hot_key_counts counts = {0};
-    for (int i = 0; i < HOT_DATABASES; i++) {
+    for (int i = 0; i < DATABASE_COUNT; i++) {
         const struct keyspace *keyspace = hot->databases[i];
         counts.all += keyspace->keys;
         counts.in_memory += (int64_t)keyspace->table.count;
@@ -106,7 +106,7 @@ void hot_set_policy(struct hot *hot, const struct hot_policy *policy)
 struct hot_filters hot_filter_statistics(const struct hot *hot)
 {
     struct hot_filters sum = {0};
-    for (int i = 0; i < HOT_KEYSPACES; i++) {
+    for (int i = 0; i < KEYSPACE_COUNT; i++) {
         const struct key_filter *filter = &hot->databases[i]->filter;
         sum.memory += key_filter_memory(filter);
         sum.incomplete += filter->complete == NULL || filter->gaps.size > 0;
@@ -136,7 +136,7 @@ static bool may_page_out_object(const struct hot *hot, const struct object *obje
 }
 
 /* Chooses one of the first `count` keyspaces at random, weighted by its number of objects in
- * memory. Returns NULL if there are none. With HOT_DATABASES, no internal keyspace is chosen. */
+ * memory. Returns NULL if there are none. With DATABASE_COUNT, no internal keyspace is chosen. */
 static struct keyspace *choose_random_keyspace(const struct hot *hot, int count, struct prng *prng)
 {
     uint64_t total = 0;
@@ -259,7 +259,7 @@ uint32_t hot_choose_victims(const struct hot *hot, uint64_t random, uint32_t wan
     if (hot->is_only_copy)
         tries *= VICTIM_TRIES_WITHOUT_ROWS; /* The keys cannot be found by their T rows. */
     for (uint32_t i = 0; i < tries && list.compared < size; i += VICTIM_BATCH) {
-        struct keyspace *keyspace = choose_random_keyspace(hot, HOT_DATABASES, &prng);
+        struct keyspace *keyspace = choose_random_keyspace(hot, DATABASE_COUNT, &prng);
         if (keyspace == NULL)
             break;
         offer_random_objects(hot, &prng, keyspace, &list);
@@ -277,7 +277,7 @@ struct dropped {
 static uint32_t count_objects_with_size(const struct hot *hot, uint64_t bytes)
 {
     uint64_t count = 1;
-    for (int i = 0; i < HOT_KEYSPACES; i++)
+    for (int i = 0; i < KEYSPACE_COUNT; i++)
         count += hot->databases[i]->table.count;
     uint64_t wanted = bytes / (hot_memory(hot) / count + 1) + 1;
     return wanted < HOT_VICTIMS_MAX ? (uint32_t)wanted : HOT_VICTIMS_MAX;
@@ -292,7 +292,7 @@ static void page_out_sample(struct hot *hot, struct keyspace *only, struct prng 
     struct victim_list list = {.victims = victims, .max = wanted};
     for (uint32_t i = 0; i < wanted * PAGE_OUT_SAMPLE; i += VICTIM_BATCH) {
         struct keyspace *keyspace =
-            only != NULL ? only : choose_random_keyspace(hot, HOT_KEYSPACES, prng);
+            only != NULL ? only : choose_random_keyspace(hot, KEYSPACE_COUNT, prng);
         if (keyspace != NULL && keyspace->table.count > 0)
             offer_random_objects(hot, prng, keyspace, &list);
     }
@@ -330,7 +330,7 @@ uint64_t hot_page_out_objects(struct hot *hot, uint64_t bytes, uint32_t tries, u
 
 uint64_t hot_page_out_tokens(struct hot *hot, uint64_t bytes, uint32_t tries, uint64_t random)
 {
-    return page_out_samples(hot, hot->databases[HOT_TOKENS], bytes, tries, random);
+    return page_out_samples(hot, hot->databases[KEYSPACE_TOKENS], bytes, tries, random);
 }
 
 bool hot_drop_key(struct hot *hot, struct keyspace *keyspace, uint64_t order, struct bytes key)
@@ -346,7 +346,7 @@ bool hot_drop_key(struct hot *hot, struct keyspace *keyspace, uint64_t order, st
 uint64_t hot_page_out_all(struct hot *hot)
 {
     uint64_t count = 0;
-    for (int i = 0; i < HOT_KEYSPACES; i++) {
+    for (int i = 0; i < KEYSPACE_COUNT; i++) {
         struct keyspace *keyspace = hot->databases[i];
         struct buf clean = {0};
         uint64_t cursor = 0;
@@ -407,7 +407,7 @@ static uint64_t check_objects(const struct hot *hot, const struct keyspace *keys
 void hot_check_invariants(const struct hot *hot)
 {
     ASSERT(hot->head <= hot->open_from && hot->open_from <= hot->tail);
-    for (int i = 0; i < HOT_KEYSPACES; i++) {
+    for (int i = 0; i < KEYSPACE_COUNT; i++) {
         const struct keyspace *keyspace = hot->databases[i];
         table_check(&keyspace->table);
         ASSERT(keyspace->database == i && keyspace->expiring <= keyspace->keys);

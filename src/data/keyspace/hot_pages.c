@@ -82,7 +82,7 @@ void hot_measure_paged_value(struct keyspace *keyspace, const struct value *valu
 
 struct keyspace *hot_find_keyspace_of_paged(const struct hot *hot, const struct paged *paged)
 {
-    for (int i = 0; i < HOT_KEYSPACES; i++) {
+    for (int i = 0; i < KEYSPACE_COUNT; i++) {
         if (paged_values_has(hot->databases[i]->paged, paged))
             return hot->databases[i];
     }
@@ -92,7 +92,7 @@ struct keyspace *hot_find_keyspace_of_paged(const struct hot *hot, const struct 
 struct paged_totals hot_paged_totals(const struct hot *hot)
 {
     struct paged_totals sum = {0};
-    for (int i = 0; i < HOT_KEYSPACES; i++) {
+    for (int i = 0; i < KEYSPACE_COUNT; i++) {
         struct paged_totals totals = paged_values_totals(hot->databases[i]->paged);
         sum.values += totals.values;
         sum.memory += totals.memory;
@@ -201,7 +201,7 @@ uint64_t hot_drop_pages(struct hot *hot, uint64_t bytes)
     uint64_t memory = hot_paged_totals(hot).memory, dropped = 0;
     if (hot->is_only_copy || memory == 0 || bytes == 0)
         return 0;
-    for (int i = 0; i < HOT_KEYSPACES; i++) {
+    for (int i = 0; i < KEYSPACE_COUNT; i++) {
         struct keyspace *keyspace = hot->databases[i];
         double share = (double)paged_values_totals(keyspace->paged).memory / (double)memory;
         if (share > 0)

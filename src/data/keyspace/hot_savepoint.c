@@ -35,7 +35,7 @@ void hot_set_savepoint(struct hot *hot)
     savepoint->rows_size = hot->open_rows.size;
     savepoint->open_size = hot->open_size;
     savepoint->changes_size = hot_descriptions_size(hot);
-    for (int i = 0; i < HOT_KEYSPACES; i++)
+    for (int i = 0; i < KEYSPACE_COUNT; i++)
         savepoint->counts[i] =
             (struct hot_counts){hot->databases[i]->keys, hot->databases[i]->expiring};
 }
@@ -124,7 +124,7 @@ static void count_saved_objects_as_logged(struct hot *hot)
 
 static void swap_counts(struct hot *hot)
 {
-    for (int i = 0; i < HOT_KEYSPACES; i++) {
+    for (int i = 0; i < KEYSPACE_COUNT; i++) {
         struct keyspace *keyspace = hot->databases[i];
         const struct hot_counts other = hot->savepoint.counts[i];
         hot->savepoint.counts[i] = (struct hot_counts){keyspace->keys, keyspace->expiring};
@@ -159,8 +159,8 @@ static void close_entry_at_savepoint(struct hot *hot, struct buf *rows)
 void hot_close_earlier_changes(struct hot *hot, struct buf *rows)
 {
     ASSERT(hot->is_open && hot->savepoint.from >= hot->open_from && hot_may_set_savepoint(hot));
-    bool counts_changed[HOT_KEYSPACES];
-    for (int i = 0; i < HOT_KEYSPACES; i++)
+    bool counts_changed[KEYSPACE_COUNT];
+    for (int i = 0; i < KEYSPACE_COUNT; i++)
         counts_changed[i] = hot->databases[i]->counts_changed;
     count_saved_objects_as_logged(hot);
     close_entry_at_savepoint(hot, rows);
@@ -169,7 +169,7 @@ void hot_close_earlier_changes(struct hot *hot, struct buf *rows)
     hot->open_size -= hot->savepoint.open_size;
     for (uint64_t at = hot->open_from; at < hot->tail; at++)
         hot->ring[at & hot->ring_mask].index = hot->open_index;
-    for (int i = 0; i < HOT_KEYSPACES; i++)
+    for (int i = 0; i < KEYSPACE_COUNT; i++)
         hot->databases[i]->counts_changed = counts_changed[i] && hot->tail > hot->open_from;
     hot_clear_savepoint(hot);
 }

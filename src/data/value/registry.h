@@ -1,4 +1,5 @@
-/* The list of all data types. A type is registered here, and nowhere else (README.md).
+/* The lists of all data types, services and counters of commands. Each of them is registered here,
+ * and nowhere else (data/README.md).
  *
  * The layers of a type cannot be one struct, because data/keyspace/ would then depend on commands/.
  * So this file only names the parts, and each layer makes a constant table of the parts that it
@@ -54,7 +55,31 @@
     VALUE(TYPE_QUEUE, 7, queue_type, queue_codec)                                                  \
     GROUP(GROUP_SQS, "sqs", ACL_SQS, "sqs")                                                        \
     COMMANDS(queue_commands)
+
+/* SERVICE(constant, keys, service)
+ *     A feature with a keyspace of its own (commands/service/README.md). `constant` becomes the
+ *     number of the keyspace, which is stored, so a new service is the last one. `keys` is its
+ *     struct service_keys (keyspaces.h), and `service` its struct service. */
+#define DATA_SERVICES(SERVICE)                                                                     \
+    SERVICE(KEYSPACE_QUEUES, queue_keys, sqs_service)
+
+/* COUNTER(constant, name, help)
+ *     A counter of INFO stats, which commands increase with call_count. */
+#define DATA_COUNTERS(COUNTER)                                                                     \
+    COUNTER(COUNTER_MESSAGES_SENT, "sqs_messages_sent",                                            \
+            "Messages that this leader has added to queues, without duplicates and retries.")      \
+    COUNTER(COUNTER_MESSAGES_RECEIVED, "sqs_messages_received",                                    \
+            "Deliveries of messages by this leader, without retries.")                             \
+    COUNTER(COUNTER_MESSAGES_DELETED, "sqs_messages_deleted",                                      \
+            "Messages that this leader has deleted for their receivers.")                          \
+    COUNTER(COUNTER_MESSAGES_MOVED, "sqs_messages_moved",                                          \
+            "Messages that this leader has moved to a dead-letter queue, or out of one.")
 /* clang-format on */
+
+/* An argument of DATA_SERVICES and DATA_COUNTERS, for the constants of an enum. */
+#define DATA_CONSTANT(constant, ...) constant,
+
+enum command_counter { DATA_COUNTERS(DATA_CONSTANT) COMMAND_COUNTERS };
 
 /* An argument of DATA_TYPES for a kind of line that a table does not need. */
 #define DATA_SKIP(...)

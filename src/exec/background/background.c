@@ -6,6 +6,7 @@
 #include "exec/background/evict.h"
 #include "exec/background/expiry.h"
 #include "exec/background/filter_scan.h"
+#include "exec/background/service_job.h"
 #include "exec/paging/paging.h"
 #include "exec/task/run.h"
 #include "exec/state/state.h"
@@ -29,6 +30,7 @@ void exec_free_background(struct exec *exec)
     }
     buf_free(&exec->parts.background->kept.key);
     exec_free_big_key_search(exec);
+    exec_free_service_jobs(exec);
     mem_free(exec->parts.background->shards);
     mem_free(exec->parts.background);
 }

@@ -52,9 +52,10 @@ struct background {
     struct big_key_search *big_keys; /* NULL: nobody requests them */
     uint64_t reserved_memory;        /* see exec_reserve_memory */
     bool expires_actively;
-    struct hot_mirror mirror; /* see exec_get_mirror */
-    uint64_t mirror_us;       /* the turn for which mirror.room was measured */
-    struct list own_requests; /* the active ones (own_request.h) */
+    struct hot_mirror mirror;         /* see exec_get_mirror */
+    uint64_t mirror_us;               /* the turn for which mirror.room was measured */
+    struct list own_requests;         /* the active ones (own_request.h) */
+    struct service_job *service_jobs; /* the first one, or NULL */
 };
 
 static inline struct shard_background *background_of(const struct exec_shard *es)

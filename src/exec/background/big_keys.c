@@ -89,7 +89,7 @@ static void advance_database(struct big_key_search *search, const struct exec *e
 {
     buf_clear(&search->rows.from);
     search->cursor = 0;
-    if (++search->database < HOT_DATABASES)
+    if (++search->database < DATABASE_COUNT)
         return;
     search->database = 0;
     if (++search->shard == exec->shard_count)

@@ -42,7 +42,7 @@ static void end_database(struct exec *exec)
 {
     struct defragmentation *pass = &exec->parts.background->defragmentation;
     pass->cursor = 0;
-    pass->database = (pass->database + 1) % HOT_KEYSPACES;
+    pass->database = (pass->database + 1) % KEYSPACE_COUNT;
     pass->shard += pass->database == 0;
     pass->is_active = pass->shard < exec->shard_count;
 }

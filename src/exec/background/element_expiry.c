@@ -190,11 +190,11 @@ static bool request_expiry(struct exec_shard *es, const struct keyspace *keyspac
 }
 
 /* A write that uses only the head of such a value deletes no elements (commands/core/call.c). A
- * queue limits the work of each command itself. */
+ * service limits the work of each command itself. */
 static bool request_expiry_for_command(struct exec_shard *es, const struct keyspace *keyspace,
                                        const struct queued *queued, int64_t due_ms)
 {
-    if (command_uses_queues(queued->command) ||
+    if (command_is_service(queued->command) ||
         ((queued->command->flags & CMD_WRITE) != 0 &&
          !call_needs_values(queued->command, queued->argv, queued->argc)))
         return false;

@@ -372,7 +372,7 @@ static bool evict_from_other_shards(const struct exec_shard *es, const struct us
 static bool has_evictable_keys(const struct exec_shard *es)
 {
     const struct hot_policy *policy = &es->exec->limits.policy;
-    for (int database = 0; database < HOT_DATABASES && policy->is_evicting; database++) {
+    for (int database = 0; database < DATABASE_COUNT && policy->is_evicting; database++) {
         struct exec_database_counts counts = exec_database_counts_of_shard(es, database);
         if ((policy->only_expiring ? counts.expiring : counts.keys) > 0)
             return true;

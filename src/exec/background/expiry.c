@@ -185,7 +185,7 @@ static void expire_objects(struct expiry_scan *scan)
     if (max == 0)
         return;
     scan->due_us = exec->now.boot_us;
-    for (int i = 0; i < HOT_KEYSPACES; i++) {
+    for (int i = 0; i < KEYSPACE_COUNT; i++) {
         struct keyspace *keyspace = es->hot->databases[i];
         while (examined < max && keyspace_may_have_expired(keyspace, now_ms))
             expired += examine_slice(es, keyspace, &examined);

@@ -38,7 +38,7 @@ struct filter_scan {
 /* Returns the next keyspace whose keys must be read, or NULL if there is none. */
 static struct keyspace *find_keyspace_to_scan(const struct hot *hot)
 {
-    for (int i = 0; i < HOT_KEYSPACES; i++) {
+    for (int i = 0; i < KEYSPACE_COUNT; i++) {
         if (key_filter_needs_scan(&hot->databases[i]->filter))
             return hot->databases[i];
     }

@@ -92,7 +92,7 @@ static uint64_t object_memory_max(const struct exec *exec)
 static void page_out_tokens(struct exec_shard *es)
 {
     if (exec_has_objects_in_use(es) || es->hot->is_only_copy ||
-        es->hot->databases[HOT_TOKENS]->table.count == 0)
+        es->hot->databases[KEYSPACE_TOKENS]->table.count == 0)
         return;
     uint64_t memory = hot_token_memory(es->hot), memory_max = exec_token_memory_max(es);
     if (memory > memory_max)

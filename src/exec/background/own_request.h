@@ -24,7 +24,7 @@ struct own_request {
 struct request *exec_begin_own_request(struct exec *exec, struct own_request *own,
                                        const struct command *command, own_request_end_fn *end);
 
-/* Costs O(active own requests): two for each shard, and two for queues. */
+/* Costs O(active own requests): two for each shard, and one for each job of a service. */
 bool exec_is_own_request(const struct exec *exec, const struct request *request);
 
 /* If the complete request is an own request, makes it inactive, calls `end` and returns true. */

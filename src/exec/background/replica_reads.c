@@ -59,7 +59,7 @@ bool exec_use_sampled_keys(struct exec *exec, uint32_t shard, struct bytes sampl
         return !exec_leads(es);
     exec_note_uses(es);
     while (read_sample_next(&sample, &database, &key)) {
-        if (database < HOT_DATABASES)
+        if (database < DATABASE_COUNT)
             use_key(es, es->hot->databases[database], key);
     }
     return true;

@@ -111,7 +111,7 @@ static struct victim_search *get_search(struct exec_shard *es)
 static void advance_database(struct victim_search *search)
 {
     buf_clear(&search->rows.from);
-    bool is_last = search->reads_expiries || search->database + 1 == HOT_DATABASES;
+    bool is_last = search->reads_expiries || search->database + 1 == DATABASE_COUNT;
     search->database = is_last ? 0 : search->database + 1;
     search->is_pass_over |= is_last;
 }
@@ -151,7 +151,7 @@ static bool begin_pass_if_due(struct victim_search *search)
 static void set_range_of_keys(struct victim_search *search)
 {
     const struct hot *hot = search->rows.es->hot;
-    while (hot->databases[search->database]->keys == 0 && search->database + 1 < HOT_DATABASES)
+    while (hot->databases[search->database]->keys == 0 && search->database + 1 < DATABASE_COUNT)
         advance_database(search);
     uint32_t ksid = hot->databases[search->database]->id;
     if (search->rows.from.size == 0 || search->ksid != ksid) {

@@ -195,8 +195,8 @@ void debug_reload(struct call *c)
         /* Objects with changes that are not applied would stay in memory. */
         ASSERT(exec->shards[id].hot->head == exec->shards[id].hot->tail);
         counters_of(exec)->paged_out += hot_page_out_all(exec->shards[id].hot);
-        for (int database = 0; database < HOT_KEYSPACES && is_ok && !run->is_aborted; database++)
-            is_ok = database == HOT_TOKENS ||
+        for (int database = 0; database < KEYSPACE_COUNT && is_ok && !run->is_aborted; database++)
+            is_ok = database == KEYSPACE_TOKENS ||
                     exec->shards[id].hot->databases[database]->keys == 0 ||
                     load_database(run, &exec->shards[id], database);
     }
@@ -274,8 +274,8 @@ void debug_digest(struct call *c)
     struct digest sum = {0};
     for (uint32_t id = 0; id < run->exec->shard_count; id++) {
         struct exec_shard *es = &run->exec->shards[id];
-        for (int database = 0; database < HOT_KEYSPACES && es->holder == run; database++) {
-            if (database == HOT_TOKENS || es->hot->databases[database]->keys == 0 ||
+        for (int database = 0; database < KEYSPACE_COUNT && es->holder == run; database++) {
+            if (database == KEYSPACE_TOKENS || es->hot->databases[database]->keys == 0 ||
                 add_database_to_digest(run, es, database, &sum))
                 continue;
             call_error(c, "IOERR keys could not be read from disk; see the log");

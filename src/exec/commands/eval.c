@@ -132,7 +132,7 @@ static const char *get_forbidden_command_error(const struct evaluation *evaluati
                                                     .in_script = true});
     if (denial != NULL)
         return denial;
-    if (command_uses_queues(command) && !exec_has_queues(exec))
+    if (command_is_service(command) && !exec_has_queues(exec))
         return EXEC_NO_QUEUES;
     if (call_has_long_key(command, argv, argc))
         return "ERR a key is too long";

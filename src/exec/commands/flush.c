@@ -37,7 +37,7 @@ enum watched_state { WATCHED_MISSING, WATCHED_EXPIRED, WATCHED_PRESENT };
  * may exist. */
 static enum watched_state find_watched_state(const struct watched *watched, struct bytes key)
 {
-    ASSERT(watched->database >= 0 && watched->database < HOT_DATABASES);
+    ASSERT(watched->database >= 0 && watched->database < DATABASE_COUNT);
     struct keyspace *keyspace = watched->hot->databases[watched->database];
     struct object *object;
     uint64_t order = hot_order_of_key(watched->hot, key);
@@ -92,7 +92,7 @@ static void flush_shard(struct call *c, struct exec_shard *es, int database)
 
 static void flush_databases(struct call *c, int first, int last)
 {
-    ASSERT(first >= 0 && first <= last && last < HOT_DATABASES);
+    ASSERT(first >= 0 && first <= last && last < DATABASE_COUNT);
     struct run *run = run_of(c);
     for (uint32_t id = 0; id < run->exec->shard_count; id++) {
         for (int database = first; database <= last && shard_set_has(&run->shards, id); database++)
@@ -114,7 +114,7 @@ static void flushdb_command(struct call *c)
 static void flushall_command(struct call *c)
 {
     if (check_flush_arguments(c))
-        flush_databases(c, 0, HOT_DATABASES - 1);
+        flush_databases(c, 0, DATABASE_COUNT - 1);
 }
 
 /* Parses the two database numbers of SWAPDB. As in Redis, both arguments must be numbers before the

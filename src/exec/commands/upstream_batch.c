@@ -173,7 +173,7 @@ static void apply_item(struct application *application, const struct upstream_it
 static void begin_loads(struct application *application, const struct upstream_item *item)
 {
     struct call *c = application->c;
-    if (item->database >= HOT_DATABASES || c->shard.hot->databases[item->database]->is_complete)
+    if (item->database >= DATABASE_COUNT || c->shard.hot->databases[item->database]->is_complete)
         return;
     const struct command *command = find_command(application, item);
     struct command_key keys[PRELOADED_KEYS_MAX];
@@ -408,7 +408,7 @@ static struct txn_call make_position_call(struct application *application, uint3
     argv[0] = name;
     argv[1] = bytes_of(memcpy(argv + 2, data.data, data.size), data.size);
     buf_free(&data);
-    txn_declare_lock(txn, shard, (struct txn_lock){HOT_TOKENS, true, name});
+    txn_declare_lock(txn, shard, (struct txn_lock){KEYSPACE_TOKENS, true, name});
     return (struct txn_call){
         .shard = shard, .flags = TXN_COMMAND_INTERNAL, .argv = argv, .argc = 2};
 }

@@ -46,7 +46,7 @@ static void handle_conflict(struct txn *txn, const struct txn_message *message)
     if (txn_lock_next(&rest, &lock)) {
         put_u32(&txn->contended, message->shard);
         txn_lock_append(&txn->contended, lock);
-        if (callbacks->conflict != NULL && lock.keyspace < HOT_DATABASES)
+        if (callbacks->conflict != NULL && lock.keyspace < DATABASE_COUNT)
             callbacks->conflict(callbacks->context, lock.key);
     }
     txn_end_attempt(txn, TXN_END_CONFLICT, message->shard);

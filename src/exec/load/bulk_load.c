@@ -1,3 +1,4 @@
+#include "commands/core/service.h"
 #include "exec/load/bulk_load.h"
 
 #include "base/util/mem.h"
@@ -60,8 +61,7 @@ void exec_begin_bulk_load(struct exec_shard *es, struct request *request)
 
 void exec_add_to_bulk_load(struct request *request, const struct queued *command, int database)
 {
-    struct bulk_command added = {*command,
-                                 command_uses_queues(command->command) ? HOT_QUEUES : database};
+    struct bulk_command added = {*command, command_keyspace(command->command, database)};
     buf_append(&request->wait.bulk_load->commands, bytes_of(&added, sizeof(added)));
 }
 
@@ -96,7 +96,7 @@ static void examine_next_key(struct bulk_load *bulk, struct request *request)
     struct bytes key = bulk->command.queued.argv[found->position];
     uint64_t order;
     struct object *object;
-    if (((found->flags & KEY_NOT_KEY) != 0 && bulk->command.database != HOT_QUEUES) ||
+    if (((found->flags & KEY_NOT_KEY) != 0 && !keyspace_is_of_service(bulk->command.database)) ||
         !exec_should_preload_key(es, keyspace, key, bulk->needs_value, &order, &object))
         return;
     struct load *load = object == NULL

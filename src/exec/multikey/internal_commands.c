@@ -5,7 +5,7 @@
 #include "commands/generic/generic_commands.h"
 #include "commands/geo/geo_commands.h"
 #include "commands/stream/stream_commands.h"
-#include "commands/sqs/step.h"
+#include "commands/registry/register.h"
 #include "commands/zset/zset_commands.h"
 #include "exec/multikey/excerpt.h"
 #include "exec/multikey/spread.h"
@@ -128,5 +128,5 @@ const struct command *spread_find_internal_command(struct bytes name)
         if (bytes_is_word(name, COMMANDS[i].name))
             return &COMMANDS[i];
     }
-    return sqs_find_step_command(name);
+    return command_find_service_step(name);
 }

@@ -41,7 +41,7 @@ static bool pop_from_key(const struct spread *spread, struct bytes key)
 }
 
 /* Returns the number of keys for the first round. The leading keys of the first shard need no
- * message, and if one of them exists, no other shard is used. Workers with the same queues also
+ * message, and if one of them exists, no other shard is used. Workers with the same lists also
  * wait for each other there, instead of dying at each other's locks. A request that may already
  * have locks or reservations in other shards gains nothing. */
 static int count_leading_keys(const struct spread *spread)

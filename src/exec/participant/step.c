@@ -166,7 +166,7 @@ static bool read_input(const struct part *part, const struct txn_message *messag
     input->flags = message->flags;
     buf_append(&input->payload, message->payload);
     for (struct bytes rest = message->locks; txn_lock_next(&rest, &lock);) {
-        if (lock.keyspace >= HOT_KEYSPACES || lock.key.size > OBJECT_KEY_MAX)
+        if (lock.keyspace >= KEYSPACE_COUNT || lock.key.size > OBJECT_KEY_MAX)
             return false;
         txn_lock_append(&input->locks,
                         exec_lock_of_key(lock.keyspace, lock.key, lock.is_exclusive));
@@ -180,7 +180,7 @@ static bool read_input(const struct part *part, const struct txn_message *messag
         txn_command_read_arguments(encoded, argv);
         *queued = (struct queued){find_command(part->parts, encoded->flags, argv, encoded->argc),
                                   argv, encoded->argc};
-        if (encoded->database >= HOT_DATABASES || !may_execute(part, queued))
+        if (encoded->database >= DATABASE_COUNT || !may_execute(part, queued))
             return false;
         exec_append_locks(&input->locks, queued, may_write(input, queued));
         argv += encoded->argc;
@@ -440,8 +440,8 @@ static void prepare_call(struct run *run, const struct queued *queued, struct tx
         .table = command_table_before_renames(exec->table),
         .reply = {&step->reply, protocol_of(encoded.flags), &step->bound},
         .database = encoded.database,
-        /* The time of a queue must never decrease, and it may have been locked just now. */
-        .now_us = command_uses_queues(queued->command) ? run->shard->now_us : step->part->time_us,
+        /* The time of a service must never decrease, and its key may have been locked just now. */
+        .now_us = command_is_service(queued->command) ? run->shard->now_us : step->part->time_us,
         .random = prng_next(&exec->prng),
         .session = find_session(step->part, queued),
         .in_transaction = !may_block,
@@ -479,7 +479,7 @@ static void run_command(struct run *run, int at)
 {
     struct step *step = step_of(run->request);
     const struct queued *queued = &step->input.commands[at];
-    bool only_reads = !may_write(&step->input, queued) && !command_uses_queues(queued->command);
+    bool only_reads = !may_write(&step->input, queued) && !command_is_service(queued->command);
     prepare_call(run, queued, step->input.encoded[at]);
     if ((queued->command->runs & RUN_CHANGES_RECORDS) != 0 && run->call.session == NULL) {
         refuse_step(step, "ERR only the leader of the first shard can change records");
@@ -695,13 +695,13 @@ static void execute_steps_of_whole_part(struct run *run)
 static uint64_t find_change_index(const struct hot *hot, struct txn_lock lock)
 {
     uint64_t newest = 0;
-    int first = lock.keyspace, last = lock.keyspace == 0 ? HOT_DATABASES - 1 : lock.keyspace;
+    int first = lock.keyspace, last = lock.keyspace == 0 ? DATABASE_COUNT - 1 : lock.keyspace;
     for (int i = first; i <= last; i++) {
         const struct keyspace *keyspace = hot->databases[i];
         if (keyspace->table.count == 0)
             continue;
         uint16_t slot =
-            i == HOT_TOKENS ? hot->first_slot : keyspace_slot_of_key(hot, keyspace, lock.key);
+            i == KEYSPACE_TOKENS ? hot->first_slot : keyspace_slot_of_key(hot, keyspace, lock.key);
         const struct object *object =
             table_find(&keyspace->table, hot_key_order(hot, slot, lock.key), lock.key);
         uint64_t index = hot_object_change_index(hot, keyspace, object);
@@ -711,7 +711,7 @@ static uint64_t find_change_index(const struct hot *hot, struct txn_lock lock)
 }
 
 /* The part must not show or keep a change that another leader may replace: its transaction commits
- * in another log. The lock of a queue covers several keys, so it waits for all earlier changes. */
+ * in another log. A lock of a service covers several keys, so it waits for all earlier changes. */
 static bool has_unapplied_keys(struct step *step, const struct hot *hot)
 {
     struct txn_lock lock;
@@ -720,8 +720,8 @@ static bool has_unapplied_keys(struct step *step, const struct hot *hot)
     if (hot_last_change_index(hot) == 0)
         return false;
     for (struct bytes rest = buf_bytes(&step->input.locks); txn_lock_next(&rest, &lock);) {
-        uint64_t index = lock.keyspace == HOT_QUEUES ? step->input.last_change_index - 1
-                                                     : find_change_index(hot, lock);
+        uint64_t index = keyspace_is_of_service(lock.keyspace) ? step->input.last_change_index - 1
+                                                               : find_change_index(hot, lock);
         bool is_ignored = NODE_MUTANT(txn_part_reads_uncommitted) && !lock.is_exclusive;
         if (index > hot->released && !is_ignored)
             return true;
@@ -742,8 +742,7 @@ static bool awaits_background_work(struct step *step)
 static void load_keys(struct exec_shard *es, struct step *step, int at)
 {
     const struct queued *queued = &step->input.commands[at];
-    int database =
-        command_uses_queues(queued->command) ? HOT_QUEUES : step->input.encoded[at].database;
+    int database = command_keyspace(queued->command, step->input.encoded[at].database);
     struct keyspace *keyspace = es->hot->databases[database];
     if (keyspace->is_complete)
         return;
@@ -773,7 +772,7 @@ static bool begin_bulk_load(struct exec_shard *es, struct step *step)
     for (int at = 0; at < step->input.count; at++) {
         int database = step->input.encoded[at].database;
         if (es->hot->databases[database]->is_complete &&
-            !command_uses_queues(step->input.commands[at].command))
+            !command_is_service(step->input.commands[at].command))
             continue;
         if (request->wait.bulk_load == NULL)
             exec_begin_bulk_load(es, request);

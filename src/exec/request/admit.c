@@ -167,7 +167,8 @@ static bool is_write_of_step_refused(struct exec *exec, const struct request *re
 
 /* Returns whether the request gets the error for refused writes, for instance on a full disk.
  * Commands that only delete are still admitted, up to a limit of log bytes. So is the end of an
- * import, because no client can delete keys before it. The SDKs of SQS cannot omit their tokens. */
+ * import, because no client can delete keys before it. The port of a service adds a token to each
+ * request. */
 static bool is_write_refused(struct exec *exec, const struct request *request)
 {
     if (!exec_has_write_command(request))
@@ -177,7 +178,7 @@ static bool is_write_refused(struct exec *exec, const struct request *request)
     if (exec_is_end_of_import(exec, request))
         return !exec_take_room_for_deletes(exec, request->argv[2].size);
     bool makes_room = request->queue == NULL &&
-                      (request->token == NULL || command_uses_queues(request->command)) &&
+                      (request->token == NULL || command_is_service(request->command)) &&
                       (request->command->runs & RUN_MAKES_ROOM) != 0;
     return !makes_room ||
            !exec_take_room_for_deletes(exec, log_size_of_deletes(request->argv, request->argc));
@@ -258,12 +259,12 @@ static struct admission admit_if_there_is_room(struct exec_shard *es, const stru
 /* ---- requests for one shard ---- */
 
 /* Returns whether this node may answer the request from its replica of the shard. Checks last
- * whether scripts only read, because this may have to compile a script. Queues are only read at the
- * leader: clients of SQS expect to see a queue that they have just created. */
+ * whether scripts only read, because this may have to compile a script. Services are only read at
+ * the leader, because their clients expect to see what they have just written. */
 static bool may_read_replica(struct exec_shard *es, const struct request *request)
 {
     return request->accepts_stale && !request->wait.needs_leader && !exec_leads(es) &&
-           !command_uses_queues(request->command) && shard_is_readable(es->shard) &&
+           !command_is_service(request->command) && shard_is_readable(es->shard) &&
            exec_request_only_reads(es->exec, request);
 }
 

@@ -1,3 +1,4 @@
+#include "exec/background/service_job.h"
 #include "exec/request/dispatch.h"
 
 #include "base/util/mutants.h"
@@ -16,11 +17,9 @@
 #include "exec/participant/step.h"
 #include "exec/replica/freshness.h"
 #include "exec/request/admit.h"
-#include "exec/request/move_driver.h"
 #include "exec/request/once.h"
 #include "exec/request/over_shards.h"
 #include "exec/request/prepare.h"
-#include "exec/request/queue_sampler.h"
 #include "exec/request/route.h"
 #include "exec/request/transaction.h"
 #include "exec/task/culprits.h"
@@ -462,12 +461,12 @@ void exec_expire_overdue_keys(struct exec *exec)
     }
 }
 
-void exec_continue_queue_jobs(struct exec *exec)
+void exec_continue_service_jobs(struct exec *exec)
 {
-    while (run_own_request(exec, move_driver_begin_step(exec->parts.move_driver, exec)))
-        continue;
-    while (run_own_request(exec, queue_sampler_begin_step(exec->parts.queue_sampler, exec)))
-        continue;
+    for (struct service_job *job = exec_first_service_job(exec); job != NULL; job = job->next) {
+        while (run_own_request(exec, job->kind->begin_step(job, exec)))
+            continue;
+    }
 }
 
 bool exec_cancel_request(struct exec *exec, struct request *request)

@@ -11,8 +11,9 @@ enum exec_result exec_start_or_resume(struct exec *exec, struct request *request
  * the objects may be freed. */
 void exec_end_aborted_run(struct exec_shard *es);
 
-/* Starts the next steps of move_driver.h and queue_sampler.h, if they are due. */
-void exec_continue_queue_jobs(struct exec *exec);
+/* Starts the next steps of the jobs of services (exec/background/service_job.h), if they are
+ * due. */
+void exec_continue_service_jobs(struct exec *exec);
 
 /* Starts the requests of exec_begin_expiry_of_overdue_key. To be called in each turn. */
 void exec_expire_overdue_keys(struct exec *exec);

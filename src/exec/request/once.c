@@ -5,7 +5,8 @@
  *
  * The caller checks whether the user may run the command of a repeated request. But the arguments
  * of a script do not show which commands and keys it has used. So the digest of a script also
- * depends on the permissions with which the script ran. The same holds for lists of queues. */
+ * depends on the permissions with which the script ran. The same holds for
+ * TRAIT_LISTS_PERMITTED. */
 #include "exec/request/once.h"
 
 #include "base/util/endian.h"
@@ -46,9 +47,9 @@ static void digest_command(uint64_t *halves, const struct command *command,
 
 static bool has_revealing_command(const struct request *request)
 {
-    bool has_one = command_has_trait(request->command, TRAIT_LISTS_QUEUES);
+    bool has_one = command_has_trait(request->command, TRAIT_LISTS_PERMITTED);
     for (int i = 0; request->queue != NULL && i < request->queue_count; i++)
-        has_one |= command_has_trait(request->queue[i].command, TRAIT_LISTS_QUEUES);
+        has_one |= command_has_trait(request->queue[i].command, TRAIT_LISTS_PERMITTED);
     return has_one || exec_request_runs_scripts(request);
 }
 
@@ -115,13 +116,13 @@ static void reply_stored(const struct exec *exec, struct request *request, struc
 
 static bool has_too_many_tokens(const struct exec_shard *es)
 {
-    return es->hot->databases[HOT_TOKENS]->keys >= (int64_t)es->exec->limits.tokens_max;
+    return es->hot->databases[KEYSPACE_TOKENS]->keys >= (int64_t)es->exec->limits.tokens_max;
 }
 
 /* In the memory-only mode, tokens cannot be paged out. */
 static bool lacks_token_memory(const struct exec_shard *es)
 {
-    return es->hot->is_only_copy && es->hot->databases[HOT_TOKENS]->keys > 0 &&
+    return es->hot->is_only_copy && es->hot->databases[KEYSPACE_TOKENS]->keys > 0 &&
            hot_token_memory(es->hot) >= exec_token_memory_max(es);
 }
 
@@ -129,7 +130,7 @@ enum once_state exec_check_token(struct exec_shard *es, struct request *request,
 {
     ASSERT(has_token(request) && exec_leads(es) &&
            (es->holder == NULL || request->wait.txn != NULL));
-    struct keyspace *tokens = es->hot->databases[HOT_TOKENS];
+    struct keyspace *tokens = es->hot->databases[KEYSPACE_TOKENS];
     uint64_t order = order_of_token(es, *request->token);
     struct object *object;
     enum hot_found found = hot_find(es->hot, tokens, order, *request->token, HOT_VALUE, &object);
@@ -200,7 +201,7 @@ static bool must_store_reply(const struct request *request, const struct call *c
         return c->in_transaction && !NODE_MUTANT(tokens_of_transactions_are_not_stored);
     if (request->wait.run != NULL && NODE_MUTANT(tokens_of_scripts_are_not_stored))
         return false;
-    if (NODE_MUTANT(retried_batches_are_doubled) && command_uses_queues(request->command))
+    if (NODE_MUTANT(retried_batches_are_doubled) && command_is_service(request->command))
         return false;
     /* The error of a script does not set c->has_failed. */
     return c->changes > 0 || !(c->has_failed || bytes_start_with(reply, BYTES_LITERAL("-")));
@@ -209,8 +210,9 @@ static bool must_store_reply(const struct request *request, const struct call *c
 static int64_t end_of_token_ms(const struct exec_shard *es, const struct request *request)
 {
     const struct exec_limits *limits = &es->exec->limits;
+    const struct service *service = request->command->service;
     uint64_t ttl_ms =
-        command_uses_queues(request->command) ? limits->queue_token_ttl_ms : limits->token_ttl_ms;
+        service != NULL ? limits->service_token_ttl_ms[service->keyspace] : limits->token_ttl_ms;
     return (int64_t)(es->now_us / 1000 + (NODE_MUTANT(tokens_expire_early) ? 1000 : ttl_ms));
 }
 
@@ -229,7 +231,7 @@ static void store_reply(struct exec_shard *es, const struct request *request, st
     buf_append_u8(&value, is_kept ? ONCE_STORED : ONCE_TOO_LARGE);
     if (is_kept)
         buf_append(&value, buf_bytes(&once->stored));
-    struct keyspace *tokens = hot->databases[HOT_TOKENS];
+    struct keyspace *tokens = hot->databases[KEYSPACE_TOKENS];
     uint64_t order = order_of_token(es, *request->token);
     struct object *object;
     enum hot_found found = hot_find(hot, tokens, order, *request->token, HOT_HEAD, &object);

@@ -2,8 +2,8 @@
  *
  * The reply is stored under the token in the log entry that contains the effect, so both are
  * committed, or neither (L8). A repeated request returns the stored reply. Tokens are the keys of a
- * keyspace that clients cannot select (HOT_TOKENS). So they are replicated, leave memory, survive a
- * restart, are part of snapshots and expire like keys of clients.
+ * keyspace that clients cannot select (KEYSPACE_TOKENS). So they are replicated, leave memory,
+ * survive a restart, are part of snapshots and expire like keys of clients.
  *
  * An error is not stored if the command has changed nothing, so a repeat can succeed. The same
  * applies to an EXEC that fails because of WATCH. Every other reply is stored, also if the command

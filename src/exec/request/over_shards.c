@@ -13,7 +13,7 @@
 #include "exec/task/reports.h"
 #include "exec/task/suspend.h"
 #include "exec/task/undo.h"
-#include "exec/multikey/queues.h"
+#include "exec/multikey/services.h"
 #include "exec/multikey/spread.h"
 #include "exec/state/events.h"
 #include "exec/state/queue.h"
@@ -166,8 +166,8 @@ void exec_run_command_over_shards(struct run *run)
         call_run(c);
     } else if ((c->command->runs & RUN_ALL_SHARDS) != 0) {
         run_on_database(run, &command);
-    } else if (command_uses_queues(c->command)) {
-        (void)!spread_run_queue_action(txn, c);
+    } else if (command_is_service(c->command)) {
+        (void)!spread_run_service_action(txn, c);
     } else if (!find_only_shard(run->exec, &command, &shard)) {
         bool continues = spread_run(txn, c);
         ASSERT(continues || run->is_aborted || exec_run_has_failed(run));
@@ -193,7 +193,8 @@ int exec_run_queued_steps(struct run *run, const struct queued *queue, int count
     int taken = 0;
     uint32_t shard;
     for (size_t size = 0; taken < count && size < ROUND_SIZE_MAX; taken++) {
-        if ((queue[taken].command->runs & (RUN_LOCAL | RUN_SCRIPT | RUN_SQS)) != 0 ||
+        if ((queue[taken].command->runs & (RUN_LOCAL | RUN_SCRIPT)) != 0 ||
+            command_is_service(queue[taken].command) ||
             !find_only_shard(run->exec, &queue[taken], &shard))
             break;
         struct txn_call call = make_call(run, shard, &queue[taken]);
@@ -240,7 +241,8 @@ static void declare_locks(struct run *run)
     const struct request *request = run->request;
     const struct queued own = {request->command, request->argv, request->argc};
     if (request->token != NULL)
-        txn_declare_lock(txn, run->shard->id, (struct txn_lock){HOT_TOKENS, true, *request->token});
+        txn_declare_lock(txn, run->shard->id,
+                         (struct txn_lock){KEYSPACE_TOKENS, true, *request->token});
     if (request->queue != NULL)
         declare_queued_keys(run);
     else if (run->has_scripts || request->token != NULL || txn_follows_conflict(txn))
@@ -403,8 +405,8 @@ static void free_txn(struct request *request)
 void exec_continue_over_shards(struct request *request, enum exec_result result)
 {
     struct txn *txn = request->wait.txn;
-    /* A receive waits in the shard of its queue, as a request of one shard. */
-    if (result == EXEC_DONE || (exec_is_blocked(request) && command_uses_queues(request->command)))
+    /* The action of a service waits in the shard of its key, as a request of one shard. */
+    if (result == EXEC_DONE || (exec_is_blocked(request) && command_is_service(request->command)))
         free_txn(request);
     else if (exec_is_blocked(request) && txn_is_woken(txn))
         exec_make_request_ready(txn_exec(txn), request);
@@ -440,11 +442,11 @@ bool exec_check_shard_of_command(struct run *run)
     return false;
 }
 
-bool exec_may_use_queue_key(const struct call *c, struct bytes key)
+bool exec_may_use_further_key(const struct call *c, struct bytes key)
 {
     struct run *run = run_of(c);
     const struct exec_shard *es = run->shard;
-    uint16_t slot = slot_of_queue_key(run->exec->slot_rules, key);
+    uint16_t slot = keyspace_slot_of_key(c->shard.hot, c->shard.keyspace, key);
     if (router_shard_of_slot(run->exec->shard_count, slot) == es->id &&
         !exec_is_key_locked(es, c->shard.keyspace, key))
         return true;

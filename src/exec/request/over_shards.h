@@ -21,8 +21,9 @@ bool exec_expects_several_shards(const struct exec *exec, const struct request *
  * shard. If not, the run fails, and starts again as a transaction. */
 MUST_USE bool exec_check_shard_of_command(struct run *run);
 
-/* The same for a key that an action of SQS is about to use (call_env.may_use_queue_key). */
-bool exec_may_use_queue_key(const struct call *c, struct bytes key);
+/* The same for a key that the action of a service is about to use (call_env.may_use_further_key).
+ */
+bool exec_may_use_further_key(const struct call *c, struct bytes key);
 
 /* Executes the present command of a coordinator's run, like call_run. */
 void exec_run_command_over_shards(struct run *run);

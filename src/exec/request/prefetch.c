@@ -22,7 +22,7 @@ uint32_t exec_shard_of_hashed_key(const struct exec *exec, const struct exec_has
 /* Returns NULL while a helper thread uses the keyspace. */
 static struct keyspace *find_keyspace(const struct exec_shard *es, int database)
 {
-    ASSERT(database >= 0 && database < HOT_DATABASES);
+    ASSERT(database >= 0 && database < DATABASE_COUNT);
     return es->hot == NULL ? NULL : es->hot->databases[database];
 }
 

@@ -20,14 +20,14 @@ void exec_prepare_call(struct exec_shard *es, struct call *c, struct request *re
     /* The command may have caused events before it blocked. Its timeout must not overtake them. */
     if (request->wait.block.is_timed_out)
         call_set_gate(c, exec_gate_of_queued_events(es));
-    ASSERT(c->shard.keyspace->database == request->database || command_uses_queues(c->command));
+    ASSERT(c->shard.keyspace->database == request->database || command_is_service(c->command));
 }
 
 void exec_prepare_call_without_shard(struct exec *exec, struct call *c, struct request *request,
                                      uint64_t now_us)
 {
     const struct request_block *block = &request->wait.block;
-    ASSERT(request->database >= 0 && request->database < HOT_DATABASES);
+    ASSERT(request->database >= 0 && request->database < DATABASE_COUNT);
     const struct call_setup setup = {
         .argv = request->argv,
         .argc = request->argc,
@@ -157,7 +157,7 @@ static void preload_key(struct preload *preload, struct bytes key, bool needs_va
  * because an expired key makes EXEC fail. */
 static void preload_watched_key(void *context, int database, struct bytes key)
 {
-    ASSERT(database >= 0 && database < HOT_DATABASES);
+    ASSERT(database >= 0 && database < DATABASE_COUNT);
     struct preload *preload = context;
     call_use_database(&preload->call, database);
     preload_key(preload, key, false);
@@ -173,7 +173,7 @@ static void preload_queued_command(struct preload *preload, const struct queued 
     call_set_command(&preload->call, queued->command, queued->argv, queued->argc);
     call_use_database(&preload->call, preload->request->database);
     for (int i = 0; i < count && i < KEYS_PRELOADED_MAX; i++) {
-        if ((keys[i].flags & KEY_NOT_KEY) == 0 || command_uses_queues(queued->command))
+        if ((keys[i].flags & KEY_NOT_KEY) == 0 || command_is_service(queued->command))
             preload_key(preload, queued->argv[keys[i].position], needs_value);
     }
 }

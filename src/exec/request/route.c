@@ -62,8 +62,8 @@ bool exec_request_only_reads(struct exec *exec, const struct request *request)
 int exec_slot_of_command(const struct exec *exec, const struct command *command,
                          const struct bytes *argv, int argc)
 {
-    if (command_uses_queues(command))
-        return router_slot_of_queue_action(exec_router(exec), command, argv, argc);
+    if (command_is_service(command))
+        return router_slot_of_service_command(exec_router(exec), command, argv, argc);
     struct command_key key;
     int count = command_find_keys(command, argv, argc, &key, 1);
     return count < 1 ? -1 : slot_of_key(exec->slot_rules, argv[key.position]);
@@ -194,7 +194,7 @@ static bool is_only_key_hashed(const struct request *request)
     return request->queue == NULL && request->hashed.key.data != NULL &&
            spec->begin == KEY_BEGIN_INDEX && spec->find == KEY_FIND_RANGE && spec->last == 0 &&
            !spec->skips_empty && spec[1].begin == KEY_BEGIN_NONE && command->key_options == NULL &&
-           !command_uses_queues(command) && spec->begin_index < request->argc &&
+           !command_is_service(command) && spec->begin_index < request->argc &&
            request->argv[spec->begin_index].data == request->hashed.key.data;
 }
 
@@ -235,6 +235,6 @@ bool exec_may_write_several_shards(const struct exec *exec, const struct request
     uint32_t shard;
     if (!exec_has_transactions(exec) || !exec_request_may_write(request))
         return false;
-    return exec_request_runs_scripts(request) || exec_request_uses_queues(request) ||
+    return exec_request_runs_scripts(request) || exec_request_uses_services(request) ||
            (exec_request_uses_shards(request) && !exec_find_shard(exec, request, &shard));
 }

@@ -20,10 +20,10 @@ struct route {
 struct route exec_route(const struct exec *exec, const struct request *request);
 
 /* A blocked command whose timeout has passed examines no keys, writes nothing, and waits for no
- * lock. But a receive of SQS still takes a message that is available at this moment. */
+ * lock. But the action of a service still takes what is available at this moment. */
 static inline bool exec_only_reports_timeout(const struct request *request)
 {
-    return request->wait.block.is_timed_out && !command_uses_queues(request->command);
+    return request->wait.block.is_timed_out && !command_is_service(request->command);
 }
 
 /* Returns the slot of the command's first key, or -1 if it has no keys. */

@@ -78,8 +78,8 @@ void exec_run_inner_command(struct run *run, const struct command *container)
     /* This offset remains valid while the command is suspended; see server/session/output.h. */
     size_t reply_begin = c->reply.out->size;
     ASSERT(!run->is_aborted && !c->is_aborted);
-    if (run->is_replica && command_uses_queues(c->command)) {
-        exec_redirect_run(run); /* Queues are only read at the leader. */
+    if (run->is_replica && command_is_service(c->command)) {
+        exec_redirect_run(run); /* Services are only read at the leader. */
         return;
     }
     if (c->in_script && run->is_exclusive && run->undo.may_start_again &&

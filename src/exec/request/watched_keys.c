@@ -30,7 +30,7 @@ uint64_t exec_name_watches(struct exec *exec, struct watch_set *set)
 
 void exec_watch_key(struct exec *exec, struct watch_set *set, int database, struct bytes key)
 {
-    ASSERT(database >= 0 && database < HOT_DATABASES);
+    ASSERT(database >= 0 && database < DATABASE_COUNT);
     struct exec_shard *es = &exec->shards[exec_shard_of_key(exec, key)];
     exec_activate(es);
     int64_t now_ms = (int64_t)(exec_read_time_us(es) / 1000);
@@ -115,7 +115,7 @@ static bool has_listed_key_changed(struct txn *txn, struct bytes list)
     struct bytes rest = bytes_of(list.data + NAME_SIZE, list.size - NAME_SIZE);
     struct buf memory = {0};
     struct txn_lock lock;
-    while (txn_lock_next(&rest, &lock) && lock.keyspace < HOT_DATABASES) {
+    while (txn_lock_next(&rest, &lock) && lock.keyspace < DATABASE_COUNT) {
         struct bytes *argv = txn_allocate(txn, 3 * sizeof(*argv));
         argv[0] = BYTES_LITERAL(WATCH_COMMAND);
         argv[1] = bytes_of(list.data, NAME_SIZE);

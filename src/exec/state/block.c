@@ -1,3 +1,4 @@
+#include "commands/core/service.h"
 #include "exec/state/block.h"
 
 #include "base/util/hash.h"
@@ -185,7 +186,7 @@ void exec_join_key_queues(struct exec_shard *es, struct waiter *waiter, const st
     command_key_list_init(&list, c->command, c->argv, c->argc);
     for (int i = 0; i < list.count; i++) {
         struct awaited awaited = {
-            .database = command_uses_queues(c->command) ? HOT_QUEUES : c->shard.keyspace->database,
+            .database = command_keyspace(c->command, c->shard.keyspace->database),
             .key = c->argv[list.keys[i].position],
             .type = c->block.awaited_type,
             .is_shared = c->block.awaited_type != TYPE_STREAM || c->block.awaits_group,
@@ -238,8 +239,8 @@ enum exec_result exec_block_request(struct exec_shard *es, struct request *reque
         request->result.has_ungated_events = true;
         block->timeout_us = block->deadline_us = UINT64_MAX;
         waiter_init(&block->waiter);
-        /* The parts of a transaction leave waiters themselves, except in queues. */
-        if (request->wait.txn == NULL || command_uses_queues(c->command))
+        /* The parts of a transaction leave waiters themselves, except for services. */
+        if (request->wait.txn == NULL || command_is_service(c->command))
             exec_join_key_queues(es, &block->waiter, c);
         uint64_t wait_ms = (uint64_t)c->block.timeout_ms, now_us = es->exec->now.boot_us;
         uint64_t waited_us = NODE_MUTANT(timeouts_begin_again) ? 0 : request->waited_us;
@@ -257,7 +258,7 @@ enum exec_result exec_block_request(struct exec_shard *es, struct request *reque
         note_block_state(es, request, c);
     ASSERT(block->shard == es->id && list_is_empty(&request->wait.link));
     /* A request that becomes the first one is woken, and then sets its own time. */
-    bool retries = c->block.awaited_type != TYPE_QUEUE || waiter_is_first(&block->waiter);
+    bool retries = !command_is_service(c->command) || waiter_is_first(&block->waiter);
     set_deadline(es->exec, request, retries ? c->block.retry_ms : 0);
     ASSERT(block->deadline_us <= block->timeout_us);
     request->wait.load_rounds = 0;
@@ -288,14 +289,14 @@ void exec_leave_key_queues(struct exec *exec, struct request *request)
 /* ---- waking requests whose key has changed ---- */
 
 /* Also returns true for a cold key, whose type is not known before it is loaded, for a locked key,
- * whose change may be undone, and for XREADGROUP and queues, whose requests get a reply even if the
- * group or the queue was deleted. */
+ * whose change may be undone, and for XREADGROUP and services, whose requests get a reply even if
+ * the group or the key was deleted. */
 bool exec_may_have_data(struct exec_shard *es, const struct awaited *awaited)
 {
-    ASSERT(awaited->database >= 0 && awaited->database < HOT_KEYSPACES);
+    ASSERT(awaited->database >= 0 && awaited->database < KEYSPACE_COUNT);
     struct object *object;
     bool is_group = awaited->type == TYPE_STREAM && awaited->is_shared;
-    if (is_group || awaited->database == HOT_QUEUES)
+    if (is_group || keyspace_is_of_service(awaited->database))
         return true;
     if (exec_is_key_locked_for_change(es, awaited->database, awaited->key))
         return true;

@@ -107,7 +107,7 @@ static void add_sampled_ttls(const struct exec_shard *es, const struct keyspace 
 
 struct exec_database_counts exec_database_counts(const struct exec *exec, int database)
 {
-    ASSERT(database >= 0 && database < HOT_DATABASES);
+    ASSERT(database >= 0 && database < DATABASE_COUNT);
     struct exec_database_counts counts = {0};
     int64_t sampled = 0;
     double sum_ms = 0;

@@ -32,10 +32,8 @@ static inline void exec_count_expired(struct exec *exec, struct call_counts coun
 static inline void exec_count_changes(struct exec *exec, struct call_counts counts)
 {
     exec_count_expired(exec, counts);
-    exec->counters.messages_sent += counts.messages[MESSAGE_SENT];
-    exec->counters.messages_received += counts.messages[MESSAGE_RECEIVED];
-    exec->counters.messages_deleted += counts.messages[MESSAGE_DELETED];
-    exec->counters.messages_moved += counts.messages[MESSAGE_MOVED];
+    for (int i = 0; i < COMMAND_COUNTERS; i++)
+        exec->counters.of_commands[i] += counts.of_commands[i];
 }
 
 /* Takes the counts of the call. To be called on the loop when the request has run or is suspended.

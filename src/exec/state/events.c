@@ -89,9 +89,9 @@ uint64_t exec_record_event(struct exec_shard *es, int database, char event_class
 {
     ASSERT(event != NULL && key.size <= OBJECT_KEY_MAX);
     /* Internal keyspaces have no keys of clients. */
-    if (database >= HOT_DATABASES || !exec_is_event_class_enabled(es->exec, event_class))
+    if (database >= DATABASE_COUNT || !exec_is_event_class_enabled(es->exec, event_class))
         return 0;
-    ASSERT(database >= 0 && database < HOT_DATABASES && (event_class == 'm' || es->hot->is_open));
+    ASSERT(database >= 0 && database < DATABASE_COUNT && (event_class == 'm' || es->hot->is_open));
     struct waiting_event waiting = {.event = event, .name_size = key.size, .database = database};
     if (es->events.held != NULL && !NODE_MUTANT(events_overtake_messages)) {
         buf_append(es->events.held, bytes_of(&waiting, sizeof(waiting)));
@@ -271,7 +271,8 @@ static void report_row(const struct exec_shard *es, uint64_t index, struct bytes
 {
     const struct exec_callbacks *callbacks = &es->exec->callbacks;
     struct row_key key;
-    if (row_key_decode(row_key, &key) && key.kind == ROW_KIND_KEY && !hot_is_internal_id(key.ksid))
+    if (row_key_decode(row_key, &key) && key.kind == ROW_KIND_KEY &&
+        !keyspace_id_is_internal(key.ksid))
         callbacks->changed(callbacks->context, es->id, index, &key.name);
 }
 

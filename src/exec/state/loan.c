@@ -22,7 +22,7 @@ struct loan {
     uint64_t data_size, garbage_count, last_change_index;
     struct hot_filters filters;
     struct paged_totals paged;
-    struct exec_database_counts databases[HOT_DATABASES];
+    struct exec_database_counts databases[DATABASE_COUNT];
 };
 
 void exec_lend_shard(struct exec_shard *es, struct job *job, struct request *request)
@@ -40,7 +40,7 @@ void exec_lend_shard(struct exec_shard *es, struct job *job, struct request *req
         .filters = exec_filters_of_shard(es),
         .paged = exec_paged_totals_of_shard(es),
     };
-    for (int i = 0; i < HOT_DATABASES; i++)
+    for (int i = 0; i < DATABASE_COUNT; i++)
         loan->databases[i] = exec_database_counts_of_shard(es, i);
     signals_hold(&es->hot->signals);
     es->loan = loan;
@@ -132,7 +132,7 @@ struct paged_totals exec_paged_totals_of_shard(const struct exec_shard *es)
 
 struct exec_database_counts exec_database_counts_of_shard(const struct exec_shard *es, int database)
 {
-    ASSERT(database >= 0 && database < HOT_DATABASES);
+    ASSERT(database >= 0 && database < DATABASE_COUNT);
     if (exec_is_lent(es))
         return es->loan->databases[database];
     const struct keyspace *keyspace = es->hot->databases[database];

@@ -1,3 +1,4 @@
+#include "commands/core/service.h"
 #include "exec/state/locking.h"
 
 #include "base/util/mem.h"
@@ -28,22 +29,22 @@ void exec_free_locks(struct exec_shard *es)
 
 struct txn_lock exec_lock_of_key(int keyspace, struct bytes key, bool is_exclusive)
 {
-    return (struct txn_lock){.keyspace = keyspace < HOT_DATABASES ? 0 : (uint8_t)keyspace,
-                             .is_exclusive = is_exclusive,
-                             .key = keyspace == HOT_QUEUES ? slot_subject_of_queue_key(key) : key};
+    return (struct txn_lock){
+        .keyspace = keyspace < DATABASE_COUNT ? 0 : (uint8_t)keyspace,
+        .is_exclusive = is_exclusive,
+        .key = keyspace_is_of_service(keyspace) ? service_subject_of_key(keyspace, key) : key};
 }
 
 void exec_append_locks(struct buf *out, const struct queued *command, bool is_exclusive)
 {
-    if (command_uses_queues(command->command)) {
+    if (command_is_service(command->command)) {
         struct command_key key;
-        bool has_queue =
+        bool has_key =
             command_find_keys(command->command, command->argv, command->argc, &key, 1) > 0;
-        /* Even a read may remove expired messages. The empty name is that of no queue. */
+        /* Even a read may remove expired elements. */
         txn_lock_append(
-            out,
-            exec_lock_of_key(HOT_QUEUES,
-                             has_queue ? command->argv[key.position] : BYTES_LITERAL(""), true));
+            out, exec_lock_of_key(command->command->service->keyspace,
+                                  has_key ? command->argv[key.position] : BYTES_LITERAL(""), true));
         return;
     }
     struct command_key_list list;
@@ -76,7 +77,7 @@ static struct bytes list_locks(struct exec *exec, const struct request *request,
     if (request->watches != NULL)
         watch_visit_keys(&request->watches->watches, append_watched_key, out);
     if (request->token != NULL)
-        txn_lock_append(out, exec_lock_of_key(HOT_TOKENS, *request->token, true));
+        txn_lock_append(out, exec_lock_of_key(KEYSPACE_TOKENS, *request->token, true));
     return buf_bytes(out);
 }
 

@@ -5,8 +5,8 @@
  * those of the applied P rows.
  *
  * A key is locked in all databases together, because SELECT, MOVE and COPY name further databases
- * while they run. The lock of a queue also covers the keys of the catalog about it. An action of
- * SQS checks the locks of its further keys while it runs. */
+ * while they run. In a service, one lock covers all keys of a subject, and an action
+ * checks the locks of its further keys while it runs. */
 #pragma once
 
 #include "exec/exec.h"

@@ -102,9 +102,9 @@ bool exec_request_runs_scripts(const struct request *request)
                                  : has_matching_command(request, runs_lua);
 }
 
-bool exec_request_uses_queues(const struct request *request)
+bool exec_request_uses_services(const struct request *request)
 {
-    return has_matching_command(request, command_uses_queues);
+    return has_matching_command(request, command_is_service);
 }
 
 bool exec_request_uses_shards(const struct request *request)

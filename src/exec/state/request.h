@@ -325,7 +325,7 @@ bool exec_request_lists_keys(const struct request *request);
 
 /* Returns whether a command of the request runs a script. Its fiber then needs a larger stack. */
 bool exec_request_runs_scripts(const struct request *request);
-bool exec_request_uses_queues(const struct request *request);
+bool exec_request_uses_services(const struct request *request);
 
 /* ---- for exec/: the result and the wait state ---- */
 

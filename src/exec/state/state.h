@@ -62,13 +62,11 @@ struct write_refusal {
 
 /* The components of the higher layers. exec.c creates and frees them. */
 struct exec_parts {
-    struct loader *loader;               /* load/load.h */
-    struct runs *runs;                   /* run/run.h */
-    struct background *background;       /* background/background.h */
-    struct move_driver *move_driver;     /* request/move_driver.h */
-    struct queue_sampler *queue_sampler; /* request/queue_sampler.h */
-    struct warm *warm;                   /* warm/warm.h */
-    struct paging *paging;               /* paging/paging.h */
+    struct loader *loader;         /* load/load.h */
+    struct runs *runs;             /* run/run.h */
+    struct background *background; /* background/background.h */
+    struct warm *warm;             /* warm/warm.h */
+    struct paging *paging;         /* paging/paging.h */
     struct script_engine *scripts;
     struct functions *functions;           /* records/functions.h */
     struct stored_scripts *stored_scripts; /* records/stored_scripts.h */

@@ -266,7 +266,7 @@ bool key_slice_read(struct run *run, struct exec_shard *es, int database, uint64
 {
     ASSERT(run->exec->env.context == run);
     ASSERT(!run->is_aborted);
-    ASSERT(keys_max > 0 && database >= 0 && database < HOT_KEYSPACES);
+    ASSERT(keys_max > 0 && database >= 0 && database < KEYSPACE_COUNT);
     *slice = (struct key_slice){0};
     if (!wait_for_other_runs(run, es))
         return false;

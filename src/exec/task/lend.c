@@ -204,11 +204,11 @@ static void use_lent_call(struct lend *lend, struct call *c)
 /* A command without a fiber cannot be suspended. It returns at once and is started again on a fiber
  * (run_without_fiber). Three kinds of commands stay on the event loop: those that may wait for a
  * key, because their work is seldom long, commands inside a run that uses all shards, and actions
- * on queues. These read permissions and locks while they run, which belong to the loop. */
+ * of services. These read permissions and locks while they run, which belong to the loop. */
 enum call_thread exec_move_command_to_helper(struct call *c)
 {
     struct run *run = run_of(c);
-    if (command_uses_queues(c->command))
+    if (command_is_service(c->command))
         return CALL_SAME_THREAD;
     if (run == NULL)
         return (c->command->flags & CMD_BLOCKING) == 0 ? CALL_NEEDS_FIBER : CALL_SAME_THREAD;

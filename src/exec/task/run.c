@@ -247,7 +247,7 @@ static void separate_changes_of_run(struct run *run)
         exec_close_entry(es);
 }
 
-/* Scripts and actions of SQS find further keys while they run. Queues that are spread need
+/* Scripts and actions of services find further keys while they run. Services that are spread need
  * transactions even with cluster-enabled yes. */
 static bool may_need_coordinator(const struct run *run)
 {
@@ -256,9 +256,9 @@ static bool may_need_coordinator(const struct run *run)
     if (exec->shard_count == 1 || request->step != NULL ||
         (request->command->runs & RUN_INTERNAL) != 0)
         return false;
-    if (exec_request_uses_queues(request) && slot_spreads_queues(exec->slot_rules))
+    if (exec_request_uses_services(request) && slot_spreads_services(exec->slot_rules))
         return true;
-    return exec_has_transactions(exec) && (run->has_scripts || exec_request_uses_queues(request));
+    return exec_has_transactions(exec) && (run->has_scripts || exec_request_uses_services(request));
 }
 
 struct run *exec_create_run(struct exec *exec, struct request *request, struct exec_shard *shard,

@@ -102,7 +102,7 @@ static enum hot_found find_key(struct hot *hot, const struct wanted_key *key,
 static bool apply_use(struct hot *hot, const struct key_use *use, struct wanted_key *key)
 {
     uint16_t slot = slot_of_key(hot->slot_rules, use->key);
-    if (use->database >= HOT_DATABASES || slot < hot->first_slot || slot > hot->last_slot)
+    if (use->database >= DATABASE_COUNT || slot < hot->first_slot || slot > hot->last_slot)
         return false;
     struct object *object;
     *key = (struct wanted_key){

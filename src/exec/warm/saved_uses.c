@@ -47,7 +47,7 @@ struct saved_uses {
 static uint64_t count_objects(const struct exec_shard *es)
 {
     uint64_t count = 0;
-    for (int database = 0; database < HOT_DATABASES && !exec_is_lent(es); database++)
+    for (int database = 0; database < DATABASE_COUNT && !exec_is_lent(es); database++)
         count += es->hot->databases[database]->table.count;
     return count;
 }

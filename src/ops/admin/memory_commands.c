@@ -55,7 +55,7 @@ static uint64_t add_databases(struct fields *fields, const struct exec *exec, ui
 {
     uint64_t in_memory = 0;
     *keys = 0;
-    for (int i = 0; i < HOT_DATABASES; i++) {
+    for (int i = 0; i < DATABASE_COUNT; i++) {
         struct exec_database_counts counts = exec_database_counts(exec, i);
         char name[16];
         if (counts.keys == 0)

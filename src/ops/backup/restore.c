@@ -48,13 +48,13 @@ static bool add_key(const struct backup_restore *restore, int database,
 {
     struct builder *builder = restore->builder;
     /* With other slots, the request of a token may belong to any shard. */
-    if (database == DATASET_TOKENS && restore->changes_slots)
+    if (database == KEYSPACE_TOKENS && restore->changes_slots)
         return builder_add_token(builder, 0, 1, key->name, key->row_value);
-    if (database == DATASET_TOKENS)
+    if (database == KEYSPACE_TOKENS)
         return builder_add_token(builder, key->shard, restore->shard_count, key->name,
                                  key->row_value);
-    if (database == DATASET_QUEUES)
-        return builder_add_queue_key(builder, key->name, key->row_value);
+    if (keyspace_is_of_service(database))
+        return builder_add_service_key(builder, database, key->name, key->row_value);
     return builder_add_key(builder, database, key->name, key->row_value);
 }
 
@@ -78,7 +78,7 @@ static bool copy_key(const struct backup_restore *restore, struct dataset *walk,
 static bool copy_keys(const struct backup_restore *restore, struct dataset *walk)
 {
     uint64_t size = 0;
-    for (int database = 0; database < DATASET_KEYSPACES; database++) {
+    for (int database = 0; database < KEYSPACE_COUNT; database++) {
         struct dataset_key key;
         enum row_step step;
         dataset_begin_database(walk, database);

@@ -62,8 +62,9 @@ const char *builder_error(const struct builder *builder);
 bool builder_add_key(struct builder *builder, int database, struct bytes key, struct bytes head);
 bool builder_add_element(struct builder *builder, struct bytes element, struct bytes value);
 
-/* The same for a key of the keyspace of the queues. Raises the version of the directory to 0.3. */
-bool builder_add_queue_key(struct builder *builder, struct bytes key, struct bytes head);
+/* The same for a key of the keyspace of a service. Raises the version of the directory to 0.3. */
+bool builder_add_service_key(struct builder *builder, int keyspace, struct bytes key,
+                             struct bytes head);
 
 /* Adds a token of ONCE that shard `shard` of `shard_count` shards had; `head` and the E rows are as
  * in builder_add_key. The slot of its request is unknown, so each new shard that has slots of the
@@ -99,7 +100,7 @@ MUST_USE bool builder_finish(struct builder *builder);
 
 /* The content of the new quoin.id. Valid until builder_free. */
 const struct identity *builder_identity(const struct builder *builder);
-uint64_t builder_key_count(const struct builder *builder); /* without tokens and queues */
+uint64_t builder_key_count(const struct builder *builder); /* without the internal keyspaces */
 
 /* If `dir` has the file BUILDING, deletes quoin.id, the log, the shards and then this file, and
  * sets *was_incomplete. Returns false and appends a line to `error` if a deletion fails. */

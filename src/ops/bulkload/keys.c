@@ -44,9 +44,9 @@ static bool put_key_rows(struct builder *builder, uint32_t ksid, struct bytes ke
 bool builder_put_head(struct builder *builder, int database, struct bytes key, struct bytes head,
                       int64_t due_ms)
 {
-    ASSERT(database >= 0 && database < HOT_DATABASES);
+    ASSERT(database >= 0 && database < DATABASE_COUNT);
     builder->key_count++;
-    return put_key_rows(builder, builder_ksid(database), key, head, due_ms);
+    return put_key_rows(builder, keyspace_initial_id(database), key, head, due_ms);
 }
 
 static bool decode_head(struct builder *builder, struct bytes value, struct head *head)
@@ -77,16 +77,18 @@ bool builder_add_key(struct builder *builder, int database, struct bytes key, st
                             head_row_earliest_expiry_ms(value));
 }
 
-bool builder_add_queue_key(struct builder *builder, struct bytes key, struct bytes value)
+bool builder_add_service_key(struct builder *builder, int keyspace, struct bytes key,
+                             struct bytes value)
 {
     struct head head;
     uint16_t version = version_max(builder->identity.version.used, VERSION_0_3);
     builder->identity.version = (struct cluster_version){version, version};
-    uint16_t slot = slot_of_queue_key(&builder->options.slot_rules, key);
+    uint16_t slot = service_slot_of_key(&builder->options.slot_rules, keyspace, key);
     uint32_t shard = router_shard_of_slot(builder->options.shards, slot);
     return decode_head(builder, value, &head) &&
            begin_in_shard(builder, key, shard, slot, head.object_id != 0) &&
-           put_key_rows(builder, HOT_QUEUES_ID, key, replace_object_id(builder, value, &head),
+           put_key_rows(builder, keyspace_initial_id(keyspace), key,
+                        replace_object_id(builder, value, &head),
                         head_row_earliest_expiry_ms(value));
 }
 
@@ -111,8 +113,8 @@ bool builder_put_token(struct builder *builder, uint32_t shard, struct bytes tok
     uint16_t slot = router_first_slot(builder->options.shards, shard);
     return decode_head(builder, value, &head) &&
            begin_in_shard(builder, token, shard, slot, head.object_id != 0) &&
-           put_key_rows(builder, HOT_TOKENS_ID, token, replace_object_id(builder, value, &head),
-                        head.expire_ms);
+           put_key_rows(builder, KEYSPACE_TOKENS_ID, token,
+                        replace_object_id(builder, value, &head), head.expire_ms);
 }
 
 static bool add_record(struct builder *builder, uint32_t shard_count, uint8_t kind,

@@ -37,7 +37,8 @@ struct writing {
     struct store *store;
     struct store_import import;
     struct buf filled, written; /* chunks; the job of the import reads the second one */
-    struct key_counts counts[HOT_KEYSPACES]; /* by ksid; the last ones are those of the queues */
+    struct key_counts
+        counts[KEYSPACE_COUNT]; /* by id, modulo 2^32: those of services are the last */
 };
 
 /* ---- the jobs of the import ---- */
@@ -101,8 +102,9 @@ static void count_key(struct writing *writing, struct bytes row_key, struct byte
     bool is_valid = head_row_decode(value, &head);
     uint32_t ksid = get_be32(row_key.data + 1);
     /* The sorter has verified its checksum. */
-    ASSERT(is_valid && (ksid < HOT_QUEUES || ksid == HOT_QUEUES_ID));
-    struct key_counts *counts = &writing->counts[ksid == HOT_QUEUES_ID ? HOT_QUEUES : ksid];
+    ASSERT(is_valid && (ksid <= DATABASE_COUNT || keyspace_id_is_internal(ksid)));
+    struct key_counts *counts =
+        &writing->counts[ksid <= DATABASE_COUNT ? ksid : ksid + KEYSPACE_COUNT];
     counts->keys++;
     counts->expiring += head.expire_ms != 0;
     counts->size += head_row_recorded_size(row_key.size - ROW_KEY_K_SIZE, &head);
@@ -131,25 +133,25 @@ static void append_keyspace_ids(struct buf *rows)
 {
     struct buf key = {0};
     row_key_append_meta(&key, HOT_MAP_NAME);
-    uint8_t *value = rows_append_space(rows, ROW_PUT, buf_bytes(&key), 4 + 4 * HOT_DATABASES);
-    put_le32(value, builder_ksid(HOT_DATABASES));
-    for (int database = 0; database < HOT_DATABASES; database++)
-        put_le32(value + 4 + 4 * database, builder_ksid(database));
+    uint8_t *value = rows_append_space(rows, ROW_PUT, buf_bytes(&key), 4 + 4 * DATABASE_COUNT);
+    put_le32(value, DATABASE_COUNT + 1);
+    for (int database = 0; database < DATABASE_COUNT; database++)
+        put_le32(value + 4 + 4 * database, keyspace_initial_id(database));
     buf_free(&key);
 }
 
 static void append_key_counts(const struct key_counts *counts, struct buf *rows)
 {
     struct buf key = {0};
-    for (uint32_t ksid = 0; ksid < HOT_KEYSPACES; ksid++) {
-        if (counts[ksid].keys == 0)
+    for (uint32_t at = 0; at < KEYSPACE_COUNT; at++) {
+        if (counts[at].keys == 0)
             continue;
         buf_clear(&key);
-        row_key_append_keyspace(&key, ksid == HOT_QUEUES ? HOT_QUEUES_ID : ksid);
+        row_key_append_keyspace(&key, at <= DATABASE_COUNT ? at : at - KEYSPACE_COUNT);
         uint8_t *value = rows_append_space(rows, ROW_PUT, buf_bytes(&key), 24);
-        put_le64(value, counts[ksid].keys);
-        put_le64(value + 8, counts[ksid].expiring);
-        put_le64(value + 16, counts[ksid].size);
+        put_le64(value, counts[at].keys);
+        put_le64(value + 8, counts[at].expiring);
+        put_le64(value + 16, counts[at].size);
     }
     buf_free(&key);
 }

@@ -56,12 +56,6 @@ bool builder_fail(struct builder *builder, const char *format, ...)
 struct buf *builder_begin_row(struct builder *builder, uint32_t shard);
 bool builder_put_row(struct builder *builder, enum row_op op, struct bytes value);
 
-/* The keyspace of a database. */
-static inline uint32_t builder_ksid(int database)
-{
-    return (uint32_t)database + 1;
-}
-
 /* Makes the key the current one, and gives it an object id if it has E rows. */
 bool builder_begin_key(struct builder *builder, struct bytes key, bool has_elements);
 /* Adds the K row and the T row of the current key. `head` has its new object id. */

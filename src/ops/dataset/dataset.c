@@ -10,14 +10,10 @@
 #include "ops/dataset/settle.h"
 #include "data/keyspace/database_rows.h"
 
-_Static_assert((int)DATASET_DATABASES == (int)HOT_DATABASES &&
-                   (int)DATASET_TOKENS == (int)HOT_TOKENS && (int)DATASET_QUEUES == (int)HOT_QUEUES,
-               "the numbers of the databases are positions in the row M databases");
-
 struct walked_shard {
     struct row_source *source;
     bool has_ids;
-    uint32_t ids[HOT_KEYSPACES]; /* the keyspace of each database */
+    uint32_t ids[KEYSPACE_COUNT]; /* the keyspace of each database */
 };
 
 struct dataset {
@@ -139,8 +135,8 @@ static bool read_keyspace_ids(struct dataset *walk, uint32_t shard)
     struct walked_shard *own = &walk->shards[shard];
     if (own->has_ids)
         return true;
-    for (int database = 0; database < HOT_KEYSPACES; database++)
-        own->ids[database] = database_initial_keyspace_id(database);
+    for (int database = 0; database < KEYSPACE_COUNT; database++)
+        own->ids[database] = keyspace_initial_id(database);
     clear_range(walk);
     row_key_append_meta(&walk->from, HOT_MAP_NAME);
     struct buf value = {0};
@@ -173,7 +169,7 @@ static void add_counts(struct dataset *walk, uint32_t shard, int database,
 
 bool dataset_read_counts(struct dataset *walk, int database, struct dataset_counts *out)
 {
-    ASSERT(database >= 0 && database < DATASET_KEYSPACES);
+    ASSERT(database >= 0 && database < KEYSPACE_COUNT);
     *out = (struct dataset_counts){0};
     for (uint32_t id = 0; id < walk->shard_count && dataset_error(walk) == NULL; id++)
         add_counts(walk, id, database, out);
@@ -184,7 +180,7 @@ bool dataset_read_counts(struct dataset *walk, int database, struct dataset_coun
 
 void dataset_begin_database(struct dataset *walk, int database)
 {
-    ASSERT(database >= 0 && database < DATASET_KEYSPACES);
+    ASSERT(database >= 0 && database < KEYSPACE_COUNT);
     leave_shard(walk);
     walk->database = database;
     walk->shard = 0;

@@ -19,16 +19,11 @@
 #include "base/codec/row_source.h"
 #include "data/keyspace/head_row.h"
 #include "data/keyspace/records.h"
+#include "data/value/keyspaces.h"
 
-enum {
-    DATASET_DATABASES = 16,
-    /* The tokens of ONCE are walked like a database with this number. They are strings with an
-     * expiry, and belong to their shard, not to the slot of their name (fsm/store/FORMAT.md). */
-    DATASET_TOKENS = DATASET_DATABASES,
-    DATASET_QUEUES, /* the queues of SQS and their catalog */
-    DATASET_KEYSPACES,
-};
-
+/* The internal keyspaces are walked like databases with their numbers. The tokens of ONCE are
+ * strings with an expiry, and belong to their shard, not to the slot of their name
+ * (fsm/store/FORMAT.md). */
 struct dataset;
 
 /* Begins a walk. Copies the array, and borrows the sources, which are in the order of the shards.
@@ -63,12 +58,12 @@ struct dataset_counts {
     uint64_t size; /* approximate bytes of all keys and values */
 };
 
-/* Reads the counts of a database, 0 to DATASET_QUEUES. Does not move the walk. Returns false if the
+/* Reads the counts of a database below KEYSPACE_COUNT. Does not move the walk. Returns false if the
  * walk has failed. */
 MUST_USE bool dataset_read_counts(struct dataset *walk, int database, struct dataset_counts *out);
 
-/* Lets dataset_next_key return the keys of this database, 0 to DATASET_QUEUES, from the first one.
- * The databases may be walked in any order, and repeatedly. */
+/* Lets dataset_next_key return the keys of this database (below KEYSPACE_COUNT), from the first
+ * one. The databases may be walked in any order, and repeatedly. */
 void dataset_begin_database(struct dataset *walk, int database);
 
 /* The bytes are valid until the next dataset_next_key, also in later jobs. */

@@ -53,7 +53,7 @@ static const char *end_part(struct row row, struct settle_outcomes outcomes, str
     if (error != NULL || !is_committed)
         return error;
     if (!txn_prepared_decode(row.value, &part) || !has_valid_keys(part.rows) ||
-        part.deltas.size / TXN_DELTA_SIZE > HOT_KEYSPACES)
+        part.deltas.size / TXN_DELTA_SIZE > KEYSPACE_COUNT)
         return DAMAGED_PART;
     buf_append(rows, part.rows);
     for (struct txn_delta delta; txn_delta_next(&part.deltas, &delta);)

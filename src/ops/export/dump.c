@@ -120,16 +120,16 @@ static enum row_step next_library(struct dump *dump, struct dataset *walk,
 
 static void begin_database(struct dump *dump, struct dataset *walk, int database)
 {
-    dump->database = dump->options.omits_keys ? DATASET_DATABASES : database;
+    dump->database = dump->options.omits_keys ? DATABASE_COUNT : database;
     dump->has_database_head = false;
-    if (dump->database < DATASET_DATABASES)
+    if (dump->database < DATABASE_COUNT)
         dataset_begin_database(walk, database);
 }
 
 /* Reads the next key of any database into dump->key. */
 static enum row_step next_key(struct dump *dump, struct dataset *walk)
 {
-    while (dump->database < DATASET_DATABASES) {
+    while (dump->database < DATABASE_COUNT) {
         enum row_step step = dataset_next_key(walk, &dump->key);
         if (step == ROW_STEP_ROW)
             dump->read_size += dump->key.name.size + dump->key.row_value.size;

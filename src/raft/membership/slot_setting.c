@@ -11,7 +11,7 @@
 bool slot_setting_parse(const char *const *words, size_t count, bool is_cluster_enabled,
                         struct slot_setting *out, struct buf *error)
 {
-    *out = (struct slot_setting){.rules = {.spreads_queues = !is_cluster_enabled},
+    *out = (struct slot_setting){.rules = {.spreads_services = !is_cluster_enabled},
                                  .names_groups = count > 0,
                                  .is_cluster_enabled = is_cluster_enabled};
     if (count == 0 ? is_cluster_enabled : count == 1 && strcmp(words[0], "none") == 0)

@@ -1,4 +1,6 @@
 /* See router.h. */
+#include "commands/core/service.h"
+#include "data/registry/services.h"
 #include "router/slots/router.h"
 
 #include "base/util/assert.h"
@@ -34,21 +36,21 @@ bool router_find_common_shard(struct router router, struct bytes key, uint32_t *
     return add_slot(router.shard_count, slot_of_key(router.slot_rules, key), shard);
 }
 
-uint16_t router_slot_of_queue_action(struct router router, const struct command *command,
-                                     const struct bytes *argv, int argc)
+uint16_t router_slot_of_service_command(struct router router, const struct command *command,
+                                        const struct bytes *argv, int argc)
 {
     struct command_key key;
-    return command_find_keys(command, argv, argc, &key, 1) < 1
-               ? SLOT_OF_CATALOG
-               : slot_of_queue_key(router.slot_rules, argv[key.position]);
+    bool has_key = command_find_keys(command, argv, argc, &key, 1) > 0;
+    return service_slot_of_key(router.slot_rules, command->service->keyspace,
+                               has_key ? argv[key.position] : BYTES_LITERAL(""));
 }
 
 bool router_find_shard_of_command(struct router router, const struct command *command,
                                   const struct bytes *argv, int argc, uint32_t *shard)
 {
-    if (command_uses_queues(command))
+    if (command_is_service(command))
         return add_slot(router.shard_count,
-                        router_slot_of_queue_action(router, command, argv, argc), shard);
+                        router_slot_of_service_command(router, command, argv, argc), shard);
     struct command_key_list list;
     command_key_list_init(&list, command, argv, argc);
     bool is_one = true;

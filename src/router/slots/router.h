@@ -29,6 +29,6 @@ MUST_USE bool router_find_common_shard(struct router router, struct bytes key, u
 MUST_USE bool router_find_shard_of_command(struct router router, const struct command *command,
                                            const struct bytes *argv, int argc, uint32_t *shard);
 
-/* Returns the slot of the queue that a RUN_SQS command names, or else that of the catalog. */
-uint16_t router_slot_of_queue_action(struct router router, const struct command *command,
-                                     const struct bytes *argv, int argc);
+/* Returns the slot of the key that the command of a service names, or else of the empty key. */
+uint16_t router_slot_of_service_command(struct router router, const struct command *command,
+                                        const struct bytes *argv, int argc);

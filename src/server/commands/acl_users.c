@@ -309,7 +309,7 @@ void acl_dryrun(struct call *c)
         return;
     }
     const struct command_table *table = c->session->sessions->table;
-    bool is_free = once_is_for_queues(table, request.argv, request.argc);
+    bool is_free = once_is_for_service(table, request.argv, request.argc);
     if (!is_free && !check_dry_run(c, user, &request))
         return;
     if (is_free || (request.command->runs & RUN_WRAPS) != 0) {

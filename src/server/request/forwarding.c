@@ -73,12 +73,12 @@ bool forwarding_unblock_repeated(struct session *session, bool with_error)
            home_unblock(forwarded_of(session)->home, session->id, with_error);
 }
 
-/* Clients of Redis Cluster cannot know that all queues are in the first shard. So a command for
- * queues is forwarded even if other requests are redirected, unless it is in a transaction. */
-static bool is_forwarded_for_queues(const struct session *session)
+/* Clients of Redis Cluster cannot know the slots of the keys of a service. So its commands
+ * are forwarded even if other requests are redirected, except in a transaction. */
+static bool is_forwarded_for_service(const struct session *session)
 {
     return forwarded_of(session)->home != NULL && session->transaction == NULL &&
-           command_uses_queues(session->request->command);
+           command_is_service(session->request->command);
 }
 
 bool forwarding_applies(const struct session *session, const struct exec_redirect *redirect)
@@ -86,7 +86,7 @@ bool forwarding_applies(const struct session *session, const struct exec_redirec
     if (redirect->reason != EXEC_REDIRECT_LEADER)
         return false;
     if (!session_is_forwarded(session))
-        return is_forwarded_for_queues(session);
+        return is_forwarded_for_service(session);
     return !session_has_option(session, SESSION_FOLLOWS_REDIRECTS) || redirect->leader[0] == 0 ||
            redirect->shard == SHARD_ALL;
 }

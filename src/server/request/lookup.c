@@ -53,7 +53,7 @@ static const struct bytes *find_first_key(const struct parsed_request *parsed,
                                           const struct bytes *argv, int argc)
 {
     const struct command *command = parsed->command;
-    if (command == NULL || (command->runs & (RUN_LOCAL | RUN_SQS)) != 0 ||
+    if (command == NULL || (command->runs & RUN_LOCAL) != 0 || command_is_service(command) ||
         command->key_specs[0].begin != KEY_BEGIN_INDEX)
         return NULL;
     const struct key_spec *spec = &command->key_specs[0];

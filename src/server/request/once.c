@@ -28,13 +28,13 @@ bool once_accepts_command(const struct command *command)
     return (command->runs & RUN_QUEUE) != 0 || (command->runs & REFUSED) == 0;
 }
 
-bool once_is_for_queues(const struct command_table *table, const struct bytes *argv, int argc)
+bool once_is_for_service(const struct command_table *table, const struct bytes *argv, int argc)
 {
     const struct command *outer = argc > ONCE_ARGUMENTS ? command_table_find(table, argv[0]) : NULL;
     if (outer == NULL || (outer->runs & RUN_WRAPS) == 0)
         return false;
     const struct command *inner = command_table_find(table, argv[ONCE_ARGUMENTS]);
-    return inner != NULL && inner->group == GROUP_SQS;
+    return inner != NULL && command_is_service(inner);
 }
 
 static bool may_run_in_transaction(const struct command *command)

@@ -18,9 +18,10 @@ void once_unwrap_request(struct session *session);
  * shard, because the reply is stored there. */
 bool once_accepts_command(const struct command *command);
 
-/* Returns whether the arguments are ONCE token SQS …. This needs no permission for ONCE, because
- * sqs-port adds the token without the client's knowledge. */
-bool once_is_for_queues(const struct command_table *table, const struct bytes *argv, int argc);
+/* Returns whether the arguments are ONCE, a token, and the command of a service. This needs no
+ * permission for ONCE, because the port of the service adds the token without the client's
+ * knowledge. */
+bool once_is_for_service(const struct command_table *table, const struct bytes *argv, int argc);
 
 /* Returns a queued command that a transaction with a token may not contain, or NULL. The whole
  * transaction runs on one node, and a repeat does not run it again. So its commands must not use

@@ -80,9 +80,9 @@ static bool is_denied_by_acl(struct refusal *refusal, const struct session *sess
     const struct request *request = session->request;
     struct acl_request own = {refusal->command, refusal->container, request->argv, request->argc};
     if (request->token == NULL && (own.command->runs & RUN_WRAPS) != 0 &&
-        once_is_for_queues(session->sessions->table, own.argv, own.argc))
+        once_is_for_service(session->sessions->table, own.argv, own.argc))
         return false;
-    if (request->token == NULL || command_uses_queues(own.command))
+    if (request->token == NULL || command_is_service(own.command))
         return is_denied(refusal, session, own);
     const struct bytes *argv = request->argv - ONCE_ARGUMENTS;
     struct acl_request once = {command_table_find(session->sessions->table, argv[0]), NULL, argv,
@@ -174,7 +174,7 @@ static enum refusal_reason find_sentinel_refusal(const struct session *session,
 /* Returns whether the command writes queues or access keys, which older nodes do not know. */
 static bool needs_queues(const struct command *command)
 {
-    return command_uses_queues(command) || command_has_trait(command, TRAIT_CHANGES_ACCESS_KEYS);
+    return command_is_service(command) || command_has_trait(command, TRAIT_CHANGES_ACCESS_KEYS);
 }
 
 static enum refusal_reason find_refusal_reason(struct refusal *refusal,

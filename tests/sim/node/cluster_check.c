@@ -81,7 +81,7 @@ static bool has_row_of_thing(struct bytes rows, int number)
     int size = snprintf(name, sizeof(name), "{%d}a", number);
     while (rows_next(&rows, &row) == ROWS_OK) {
         if (row_key_decode(row.key, &key) && key.kind == ROW_KIND_KEY &&
-            key.ksid != HOT_TOKENS_ID && bytes_equal(key.name, bytes_of(name, (size_t)size)))
+            key.ksid != KEYSPACE_TOKENS_ID && bytes_equal(key.name, bytes_of(name, (size_t)size)))
             return true;
     }
     return false;
@@ -111,7 +111,7 @@ static void check_tokens(struct cluster *cluster, uint32_t id, const struct entr
     uint64_t token;
     while (rows_next(&rows, &row) == ROWS_OK) {
         bool is_token = row.op != ROW_DELETE && row_key_decode(row.key, &key) &&
-                        key.kind == ROW_KIND_KEY && key.ksid == HOT_TOKENS_ID;
+                        key.kind == ROW_KIND_KEY && key.ksid == KEYSPACE_TOKENS_ID;
         if (is_token && number_parse_u64(key.name, &token))
             check_token(cluster, id, entry, token);
     }

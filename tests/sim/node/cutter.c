@@ -29,7 +29,7 @@ struct cutter_result {
 /* A hash of everything in a dataset, computed one row at a time. */
 struct digest {
     struct dataset *walk;
-    int database; /* -1: the records; above DATASET_TOKENS: the digest is complete */
+    int database; /* -1: the records; above KEYSPACE_TOKENS: the digest is complete */
     bool is_in_key;
     uint64_t value;
 };
@@ -53,7 +53,7 @@ static void mix(struct digest *digest, struct bytes name, struct bytes value)
 static void begin_next_database(struct digest *digest)
 {
     struct dataset_counts counts;
-    if (++digest->database > DATASET_TOKENS)
+    if (++digest->database > KEYSPACE_TOKENS)
         return;
     dataset_begin_database(digest->walk, digest->database);
     if (dataset_read_counts(digest->walk, digest->database, &counts))
@@ -81,7 +81,7 @@ static void add_next_row(struct digest *digest)
 
 static void continue_digest(struct digest *digest, uint64_t steps)
 {
-    for (; steps > 0 && digest->database <= DATASET_TOKENS; steps--)
+    for (; steps > 0 && digest->database <= KEYSPACE_TOKENS; steps--)
         add_next_row(digest);
 }
 
@@ -167,7 +167,7 @@ static void continue_cut(struct cluster *cluster, struct cutter *cutter)
                       cut_error(cutter->cut));
         cutters->failed_count++;
         end_cut(cutter);
-    } else if (cutter->digest.database > DATASET_TOKENS) {
+    } else if (cutter->digest.database > KEYSPACE_TOKENS) {
         record_result(cluster, cutter);
         end_cut(cutter);
     } else if (cut_state(cutter->cut) == CUT_READY &&

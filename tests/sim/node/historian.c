@@ -116,7 +116,7 @@ static void check_part(const struct moment *moment, uint32_t shard, struct txn_i
         const char *fault = NULL;
         if (!have_same_row(settled_source(settled, shard), expected, row.key))
             fault = "a cut has a part of it";
-        if (decision != NULL && row.op == ROW_PUT_NEW && !hot_is_internal_id(key.ksid) &&
+        if (decision != NULL && row.op == ROW_PUT_NEW && !keyspace_id_is_internal(key.ksid) &&
             lacks_change(decision, key.name))
             fault = "its C row lacks a key";
         if (fault != NULL)

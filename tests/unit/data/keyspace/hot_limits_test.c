@@ -66,15 +66,15 @@ static void a_map_or_counts_of_a_wrong_size_change_nothing(void **state)
     uint8_t counts[24] = {5};
     hot_restore_key_counts(hot, 999,
                            bytes_of(counts, sizeof(counts))); /* no database has this id */
-    for (int i = 0; i < HOT_DATABASES; i++)
+    for (int i = 0; i < DATABASE_COUNT; i++)
         assert_int_equal(hot->databases[i]->keys, 0);
 }
 
 static void no_database_gets_the_keyspace_of_the_tokens(void **state)
 {
     struct hot *hot = *state;
-    uint8_t map[4 + 4 * HOT_DATABASES] = {100};
-    for (int i = 1; i < HOT_DATABASES; i++)
+    uint8_t map[4 + 4 * DATABASE_COUNT] = {100};
+    for (int i = 1; i < DATABASE_COUNT; i++)
         map[4 + 4 * i] = (uint8_t)(20 + i);
     hot_restore_keyspace_ids(hot, bytes_of(map, sizeof(map)));
     assert_int_equal(hot->databases[0]->id, 1);
@@ -82,7 +82,7 @@ static void no_database_gets_the_keyspace_of_the_tokens(void **state)
     map[4] = 20;
     hot_restore_keyspace_ids(hot, bytes_of(map, sizeof(map)));
     assert_int_equal(hot->databases[0]->id, 20);
-    assert_int_equal(hot->databases[HOT_TOKENS]->id, HOT_TOKENS_ID);
+    assert_int_equal(hot->databases[KEYSPACE_TOKENS]->id, KEYSPACE_TOKENS_ID);
 }
 
 static void restore_counts(struct hot *hot, int64_t keys, int64_t expiring)
@@ -153,7 +153,7 @@ static void rows_of_unknown_keyspaces_and_names_are_ignored(void **state)
     append_key_row(hot, &rows, ROW_PUT_NEW, 999, KEY);
     hot_mirror_entry(hot, 1, buf_bytes(&rows), NULL, false);
     struct object *object;
-    for (int i = 0; i < HOT_DATABASES; i++)
+    for (int i = 0; i < DATABASE_COUNT; i++)
         assert_int_equal(
             hot_find(hot, hot->databases[i], order_of(hot, KEY), KEY, HOT_HEAD, &object),
             HOT_MISSING);

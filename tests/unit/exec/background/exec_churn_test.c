@@ -16,7 +16,7 @@ enum {
     COMMANDS = 600,
     DATABASES = 3,
     /* M rows: identity, applied index, databases and members. N rows: one for each database. */
-    ROWS_OF_AN_EMPTY_SHARD = 4 + HOT_DATABASES,
+    ROWS_OF_AN_EMPTY_SHARD = 4 + DATABASE_COUNT,
 };
 
 struct churn {
@@ -128,7 +128,7 @@ static void delete_keys(struct churn *churn)
     for (int database = 0; database < DATABASES; database++)
         run_words(churn, argv, COUNT_OF(argv), database);
     flush_and_sweep(churn->f);
-    for (int database = 0; database < HOT_DATABASES; database++)
+    for (int database = 0; database < DATABASE_COUNT; database++)
         assert_int_equal(hot_of(churn)->databases[database]->memory, 0);
     assert_int_equal(rows_of(churn), ROWS_OF_AN_EMPTY_SHARD);
 }

@@ -416,7 +416,7 @@ static void a_repeated_request_uses_its_token(void **state)
         assert_string_equal(call(f, &f->a, "INCR n"), ":1\r\n");
     }
     const struct hot *hot = f->box.exec->shards[0].hot;
-    const struct object *object = table_find(&hot->databases[HOT_TOKENS]->table,
+    const struct object *object = table_find(&hot->databases[KEYSPACE_TOKENS]->table,
                                              hot_key_order(hot, hot->first_slot, token), token);
     assert_non_null(object);
     assert_int_equal(use_idle(&hot->policy, hot->clock, hot_access(hot, object)), 0);

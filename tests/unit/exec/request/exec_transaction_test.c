@@ -128,7 +128,7 @@ static void a_token_is_stored_although_it_has_left_memory(void **state)
         box_exec(&f->box, &f->a, "INCR n\nSELECT 1\nGET cold\nSELECT 0");
         box_end(&f->box);
         struct hot *hot = f->box.exec->shards[0].hot;
-        struct keyspace *tokens = hot->databases[HOT_TOKENS];
+        struct keyspace *tokens = hot->databases[KEYSPACE_TOKENS];
         if (i == 0) {
             assert_false(f->a.is_done);
             hot_drop_key(hot, tokens, hot_key_order(hot, hot->first_slot, token), token);

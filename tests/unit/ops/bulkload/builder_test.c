@@ -157,7 +157,7 @@ static void tokens_reach_each_shard_with_their_slots_and_records_the_first(void 
     finish_and_read(&site);
     for (int shard = 0; shard < SHARDS; shard++) {
         struct hot *hot = open_hot(&site.rows[shard]);
-        assert_int_equal(hot->databases[HOT_TOKENS]->keys, shard < 2 ? 2 : 1);
+        assert_int_equal(hot->databases[KEYSPACE_TOKENS]->keys, shard < 2 ? 2 : 1);
         /* Shard 1 has received "t" twice, and keeps the rows of only one. */
         assert_int_equal(count_rows(&site.rows[shard], 'E'), 1);
         assert_int_equal(count_rows(&site.rows[shard], 'T'), shard < 2 ? 2 : 1);

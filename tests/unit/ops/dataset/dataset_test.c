@@ -98,7 +98,7 @@ static void put_counts(struct fixture *f, int shard, uint32_t ksid, uint8_t keys
 static void flush_first_database(struct fixture *f, int shard)
 {
     uint8_t value[68] = {18};
-    for (int i = 0; i < DATASET_DATABASES; i++)
+    for (int i = 0; i < DATABASE_COUNT; i++)
         value[4 + 4 * i] = (uint8_t)(i == 0 ? 17 : i + 1);
     row_key_append_meta(&f->key, BYTES_LITERAL("databases"));
     put(f, shard, bytes_of(value, sizeof(value)));
@@ -142,7 +142,7 @@ static void each_database_has_its_keys_of_all_shards_and_no_garbage(void **state
     put_string(f, 1, 16, "last", 0);
     put_string(f, 1, 0, "token", 5);
     open_walk(f, 0);
-    assert_string_equal(describe(f, DATASET_TOKENS), " 1:token");
+    assert_string_equal(describe(f, KEYSPACE_TOKENS), " 1:token");
     assert_string_equal(describe(f, 15), " 1:last");
     assert_string_equal(describe(f, 1), "");
     for (int i = 0; i < 2; i++)

@@ -1,15 +1,18 @@
-/* A round lists a page of names, and then reads these queues one by one. So no step locks a queue
+/* Reading the depth of a queue may need loads from disk and a confirmed leadership, for which INFO
+ * and /metrics must not wait. So the sampler reads the depths in the background, and the metrics
+ * show its last complete round. Other nodes show no queues.
+ *
+ * A round lists a page of names, and then reads these queues one by one. So no step locks a queue
  * while it waits for another shard. */
-#include "exec/request/queue_sampler.h"
-
 #include <stdio.h>
 
 #include "base/util/mem.h"
 #include "commands/sqs/overview.h"
-#include "exec/request/queue_job.h"
+#include "exec/background/service_job.h"
 #include "exec/state/leader.h"
 #include "exec/state/state.h"
 #include "base/metrics/metrics.h"
+#include "server/sqs/jobs.h"
 
 enum {
     SAMPLED_QUEUES_MAX = 1000, /* limits the number of series */
@@ -24,7 +27,8 @@ struct round {
 };
 
 struct queue_sampler {
-    struct queue_job job;
+    struct service_job job;
+    const struct exec *exec;
     uint64_t due_us; /* of the next step, in microseconds since boot */
     struct round shown, growing;
     struct catalog_page page; /* no names: the job lists those above `last` */
@@ -32,22 +36,17 @@ struct queue_sampler {
     struct sqs_name last;
 };
 
-struct queue_sampler *queue_sampler_new(void)
-{
-    return mem_zero(sizeof(struct queue_sampler));
-}
-
 static void clear_round(struct round *round)
 {
     mem_free(round->queues);
     *round = (struct round){0};
 }
 
-void queue_sampler_free(struct queue_sampler *sampler)
+static void free_sampler(struct service_job *job)
 {
+    struct queue_sampler *sampler = CONTAINER_OF(job, struct queue_sampler, job);
     clear_round(&sampler->shown);
     clear_round(&sampler->growing);
-    queue_job_fini(&sampler->job);
     mem_free(sampler);
 }
 
@@ -94,32 +93,33 @@ static void use_depths(struct queue_sampler *sampler, const struct bytes *answer
         end_round(sampler, now_us + ROUND_PAUSE_US);
 }
 
-struct request *queue_sampler_begin_step(struct queue_sampler *sampler, struct exec *exec)
+static struct request *begin_step(struct service_job *job, struct exec *exec)
 {
+    struct queue_sampler *sampler = CONTAINER_OF(job, struct queue_sampler, job);
     const struct exec_shard *es = &exec->shards[0];
     const struct bytes none = {0};
     uint64_t now_us = exec->now.boot_us;
     struct bytes answer;
-    enum queue_job_result result = queue_job_poll(&sampler->job, exec, true, &answer);
-    if (result == QUEUE_JOB_PENDING)
+    enum service_job_result result = service_job_poll(job, exec, true, &answer);
+    if (result == SERVICE_JOB_PENDING)
         return NULL;
-    if (result != QUEUE_JOB_NONE && sampler->page.count == 0)
-        use_names(sampler, result == QUEUE_JOB_ANSWERED ? &answer : NULL, now_us);
-    else if (result != QUEUE_JOB_NONE)
-        use_depths(sampler, result == QUEUE_JOB_ANSWERED ? &answer : NULL, now_us);
+    if (result != SERVICE_JOB_NONE && sampler->page.count == 0)
+        use_names(sampler, result == SERVICE_JOB_ANSWERED ? &answer : NULL, now_us);
+    else if (result != SERVICE_JOB_NONE)
+        use_depths(sampler, result == SERVICE_JOB_ANSWERED ? &answer : NULL, now_us);
     if (now_us < sampler->due_us || (exec_leads(es) && !exec_may_change_shard(es)))
         return NULL;
     if (!exec_leads(es) ||
-        (es->hot->databases[HOT_QUEUES]->keys == 0 && sampler->shown.count == 0)) {
+        (es->hot->databases[KEYSPACE_QUEUES]->keys == 0 && sampler->shown.count == 0)) {
         clear_round(&sampler->growing);
         end_round(sampler, now_us + BURST_PAUSE_US);
         return NULL;
     }
     if (sampler->page.count == 0)
-        return queue_job_begin(&sampler->job, exec, &sqs_query_command, &catalog_page_query,
-                               CATALOG_QUEUES_KEY, sqs_name_bytes(&sampler->last));
-    return queue_job_begin(&sampler->job, exec, &sqs_query_command, &sqs_depths_query,
-                           sqs_name_bytes(&sampler->page.names[sampler->next]), none);
+        return service_job_query(job, exec, &catalog_page_query, CATALOG_QUEUES_KEY,
+                                 sqs_name_bytes(&sampler->last));
+    return service_job_query(job, exec, &sqs_depths_query,
+                             sqs_name_bytes(&sampler->page.names[sampler->next]), none);
 }
 
 /* ---- metrics ---- */
@@ -138,9 +138,9 @@ static const struct metric rows[] = {
 
 static void collect(void *context, struct metric_output *out)
 {
-    const struct exec *exec = context;
-    const struct round *shown = &exec->parts.queue_sampler->shown;
-    for (size_t i = 0; i < shown->count && exec_leads(&exec->shards[0]); i++) {
+    const struct queue_sampler *sampler = context;
+    const struct round *shown = &sampler->shown;
+    for (size_t i = 0; i < shown->count && exec_leads(&sampler->exec->shards[0]); i++) {
         const struct sqs_name *name = &shown->queues[i].name;
         char label[QUEUE_NAME_MAX + 1];
         (void)snprintf(label, sizeof(label), "%.*s", name->size, (const char *)name->data);
@@ -148,13 +148,17 @@ static void collect(void *context, struct metric_output *out)
     }
 }
 
-void queue_sampler_add_metrics(struct exec *exec, struct metrics *metrics)
+void sqs_add_queue_sampler(struct exec *exec, struct metrics *metrics)
 {
+    static const struct service_job_kind kind = {&sqs_service, begin_step, free_sampler};
     static const struct metric_table table = {
         .section = SECTION_QUEUES,
         .rows = rows,
         .collect = collect,
         .object = "queue",
         .labels = {{.name = "queue", .prefix = "queue_", .is_protected = true}}};
-    metrics_add(metrics, &table, exec);
+    struct queue_sampler *sampler = mem_zero(sizeof(*sampler));
+    sampler->exec = exec;
+    exec_add_service_job(exec, &sampler->job, &kind);
+    metrics_add(metrics, &table, sampler);
 }

@@ -1,9 +1,9 @@
-#include "exec/multikey/queues.h"
+#include "exec/multikey/services.h"
 
-#include "commands/sqs/step.h"
+#include "commands/service/step.h"
 #include "exec/state/state.h"
 
-#define INVALID_RESULT BYTES_LITERAL("ERR a shard has sent an invalid result for a queue")
+#define INVALID_RESULT BYTES_LITERAL("ERR a shard has sent an invalid result of an action")
 
 struct action_run {
     struct txn *txn;
@@ -11,14 +11,15 @@ struct action_run {
     struct buf answers;
 };
 
-static struct txn_call make_call(const struct action_run *run, const struct sqs_action *action,
+static struct txn_call make_call(const struct action_run *run, const struct service_action *action,
                                  uint8_t flags)
 {
     const struct exec *exec = txn_exec(run->txn);
-    int argc = SQS_STEP_ACTION_AT + action->argc;
+    int argc = SERVICE_STEP_ACTION_AT + action->argc;
     struct bytes *argv = txn_allocate(run->txn, (size_t)argc * sizeof(*argv));
-    sqs_make_step(action, argv);
-    uint16_t slot = slot_of_queue_key(exec->slot_rules, argv[SQS_STEP_SUBJECT_AT]);
+    service_make_step(action, argv);
+    uint16_t slot = service_slot_of_key(exec->slot_rules, action->command->service->keyspace,
+                                        argv[SERVICE_STEP_SUBJECT_AT]);
     return (struct txn_call){.shard = router_shard_of_slot(exec->shard_count, slot),
                              .flags = flags | TXN_COMMAND_INTERNAL,
                              .argv = argv,
@@ -36,30 +37,30 @@ static bool fail(const struct action_run *run, struct bytes reply)
 
 struct operation {
     struct bytes encoded;
-    struct bytes argv[SQS_OPERATION_ARGC];
+    struct bytes argv[SERVICE_OPERATION_ARGC];
 };
 
 static bool read_operation(struct fields *fields, struct operation *operation)
 {
     *operation = (struct operation){.encoded = fields->rest};
-    for (int i = 1; i < SQS_OPERATION_ARGC; i++)
-        operation->argv[i] = sqs_read_text(fields);
+    for (int i = 1; i < SERVICE_OPERATION_ARGC; i++)
+        operation->argv[i] = service_read_text(fields);
     operation->encoded.size -= fields->rest.size;
     return !fields->is_short;
 }
 
 static void add_answer(struct action_run *run, const struct operation *query, struct bytes answer)
 {
-    sqs_put_text(&run->answers, query->encoded);
-    sqs_put_text(&run->answers, answer);
+    service_put_text(&run->answers, query->encoded);
+    service_put_text(&run->answers, answer);
 }
 
 static bool answer_if_permission(struct action_run *run, const struct operation *query)
 {
-    if (!bytes_equal(query->argv[1], bytes_of_string(sqs_permission_query.name)))
+    if (!bytes_equal(query->argv[1], bytes_of_string(service_permission_query.name)))
         return false;
     struct buf answer = {0};
-    sqs_permission_query.function(run->c, query->argv[2], query->argv[3], &answer);
+    service_permission_query.function(run->c, query->argv[2], query->argv[3], &answer);
     add_answer(run, query, buf_bytes(&answer));
     buf_free(&answer);
     return true;
@@ -79,21 +80,21 @@ static bool execute_operations(struct action_run *run, const struct command *com
     struct txn_call *calls = txn_allocate(run->txn, (count + 1) * sizeof(*calls));
     count = 0;
     for (struct fields fields = fields_of(encoded); read_operation(&fields, &operations[count]);) {
-        struct sqs_action action = {
-            .command = command, .argv = operations[count].argv, .argc = SQS_OPERATION_ARGC};
+        struct service_action action = {
+            .command = command, .argv = operations[count].argv, .argc = SERVICE_OPERATION_ARGC};
         if (!answer_if_permission(run, &operations[count]))
             calls[count++] = make_call(run, &action, 0);
     }
     if (count > 0 && !txn_execute(run->txn, calls, count))
         return false;
     for (size_t i = 0; i < count; i++) {
-        struct sqs_result result;
+        struct service_result result;
         struct bytes answer;
-        if (!sqs_decode_result(calls[i].result.reply, &result))
+        if (!service_decode_result(calls[i].result.reply, &result))
             return fail(run, calls[i].result.reply);
-        if (!sqs_unwrap_reply(result.reply, &answer))
+        if (!service_unwrap_reply(result.reply, &answer))
             return fail(run, result.reply);
-        if (command == &sqs_query_command)
+        if (command == &command->service->query)
             add_answer(run, &operations[i], answer);
     }
     return true;
@@ -101,51 +102,51 @@ static bool execute_operations(struct action_run *run, const struct command *com
 
 /* ---- the action ---- */
 
-static bool may_use_all_queues(const struct action_run *run)
+static bool may_use_all_keys(const struct action_run *run)
 {
     const struct exec_callbacks *callbacks = &txn_exec(run->txn)->callbacks;
     return run->c->session == NULL || callbacks->permissions_digest == NULL ||
            callbacks->permissions_digest(callbacks->context, run->c->session) == 0;
 }
 
-static bool repeat_until_answered(struct action_run *run, struct sqs_result *result)
+static bool repeat_until_answered(struct action_run *run, struct service_result *result)
 {
     const struct call *c = run->c;
-    struct sqs_action action = {.command = c->command,
-                                .argv = c->argv,
-                                .argc = c->argc,
-                                .permits_all = may_use_all_queues(run)};
+    struct service_action action = {.command = c->command,
+                                    .argv = c->argv,
+                                    .argc = c->argc,
+                                    .permits_all = may_use_all_keys(run)};
     do {
         action.answers = buf_bytes(&run->answers);
         struct txn_call call = make_call(run, &action, txn_reply_flags(c));
         if (!txn_execute(run->txn, &call, 1))
             return false;
-        if (!sqs_decode_result(call.result.reply, result))
+        if (!service_decode_result(call.result.reply, result))
             return fail(run, call.result.reply);
-        if (!execute_operations(run, &sqs_order_command, result->orders) ||
-            !execute_operations(run, &sqs_query_command, result->queries))
+        if (!execute_operations(run, &c->command->service->order, result->orders) ||
+            !execute_operations(run, &c->command->service->query, result->queries))
             return false;
     } while (result->queries.size > 0);
     return true;
 }
 
-/* A receive that has only moved dead letters continues at once as a request of one shard, which
- * then waits in the usual way. */
-static bool block_receive(struct call *c, int64_t wait_ms)
+/* An action that would wait continues at once as a request of one shard, which then waits in the
+ * usual way. */
+static bool block_action(struct call *c, int64_t wait_ms)
 {
     call_retry_after(c, 1);
-    call_set_awaited_queue(c);
+    call_await_service_key(c);
     return call_block(c, wait_ms, bytes_of(NULL, 0));
 }
 
-bool spread_run_queue_action(struct txn *txn, struct call *c)
+bool spread_run_service_action(struct txn *txn, struct call *c)
 {
     struct action_run run = {.txn = txn, .c = c};
-    struct sqs_result result;
+    struct service_result result;
     bool is_running = repeat_until_answered(&run, &result);
     buf_free(&run.answers);
     if (is_running &&
-        (result.has_failed || result.wait_ms <= 0 || !block_receive(c, result.wait_ms)))
+        (result.has_failed || result.wait_ms <= 0 || !block_action(c, result.wait_ms)))
         txn_pass_reply(c, &(struct txn_result){.flags = result.has_failed ? TXN_RESULT_FAILED : 0,
                                                .reply = result.reply});
     return is_running;

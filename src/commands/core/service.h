@@ -1,0 +1,32 @@
+/* A *service* is a feature with a keyspace of its own, such as the queues of SQS. Its commands
+ * point to its row. commands/service/README.md explains how they run, and how to add a service. */
+#pragma once
+
+#include "commands/core/command.h"
+#include "data/value/keyspaces.h"
+
+struct service_operation;
+
+struct service {
+    int keyspace;         /* its number (data/value/keyspaces.h) */
+    uint8_t awaited_type; /* of the keys for which its blocking commands wait */
+    /* The commands that clients send; ends with name NULL. Each has at most one key. */
+    const struct command *actions;
+    /* What an action may do with other keys (commands/service/operation.h); each ends with NULL. */
+    const struct service_operation *const *queries, *const *orders;
+    /* Returns the key that an action without a key spec locks when it is a step of a
+     * transaction. */
+    struct bytes (*find_subject)(const struct command *action, const struct bytes *argv, int argc);
+    /* The commands that no client can send. SERVICE_COMMANDS (commands/service/step.h) sets
+     * them. */
+    struct command query, order, read_step, write_step;
+};
+
+#define SERVICE_DECLARATION(keyspace, keys, row) extern const struct service row;
+DATA_SERVICES(SERVICE_DECLARATION)
+
+/* Returns the number of the keyspace that the command uses while this database is selected. */
+static inline int command_keyspace(const struct command *command, int database)
+{
+    return command_is_service(command) ? command->service->keyspace : database;
+}

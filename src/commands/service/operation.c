@@ -1,0 +1,132 @@
+#include "commands/service/operation.h"
+
+#include <stdlib.h>
+
+#include "base/util/mem.h"
+
+enum { QUERIES_MAX = 1000 }; /* of one run; the next run has the further ones */
+
+static int compare_answers(const void *a, const void *b)
+{
+    return bytes_compare(((const struct service_answer *)a)->query,
+                         ((const struct service_answer *)b)->query);
+}
+
+void service_step_init(struct service_step *step, struct bytes subject, bool permits_all,
+                       struct bytes answers)
+{
+    *step = (struct service_step){.subject = subject, .permits_all = permits_all};
+    if (answers.size == 0)
+        return;
+    /* An answer has at least the sizes of its two texts. */
+    step->answers = mem_zero((answers.size / 8 + 1) * sizeof(*step->answers));
+    for (struct fields fields = fields_of(answers); fields.rest.size > 0 && !fields.is_short;) {
+        struct service_answer *answer = &step->answers[step->answer_count];
+        answer->query = service_read_text(&fields);
+        answer->answer = service_read_text(&fields);
+        step->answer_count += !fields.is_short;
+    }
+    qsort(step->answers, step->answer_count, sizeof(*step->answers), compare_answers);
+}
+
+void service_step_fini(struct service_step *step)
+{
+    mem_free(step->answers);
+    buf_free(&step->queries);
+    buf_free(&step->orders);
+}
+
+static void append_operation(struct buf *out, const struct service_operation *operation,
+                             struct bytes key, struct bytes data)
+{
+    service_put_text(out, bytes_of_string(operation->name));
+    service_put_text(out, key);
+    service_put_text(out, data);
+}
+
+/* Returns NULL if the query has no answer yet, and then collects it. */
+static const struct service_answer *find_answer(struct service_step *step,
+                                                const struct service_operation *operation,
+                                                struct bytes key, struct bytes data)
+{
+    struct buf *queries = &step->queries;
+    size_t begin = queries->size;
+    append_operation(queries, operation, key, data);
+    struct service_answer wanted = {.query =
+                                        bytes_of(queries->data + begin, queries->size - begin)};
+    const struct service_answer *found =
+        step->answer_count == 0
+            ? NULL
+            : bsearch(&wanted, step->answers, step->answer_count, sizeof(wanted), compare_answers);
+    if (found == NULL && step->query_count < QUERIES_MAX)
+        step->query_count++;
+    else
+        queries->size = begin;
+    return found;
+}
+
+static bool is_plain_call(const struct call *c, struct bytes key)
+{
+    return c->step == NULL || bytes_equal(key, c->step->subject);
+}
+
+bool service_query(struct call *c, const struct service_operation *operation, struct bytes key,
+                   struct bytes data, struct buf *answer)
+{
+    if (is_plain_call(c, key)) {
+        operation->function(c, key, data, answer);
+        return !c->is_aborted;
+    }
+    const struct service_answer *found = find_answer(c->step, operation, key, data);
+    if (found != NULL)
+        buf_append(answer, found->answer);
+    return found != NULL;
+}
+
+void service_order(struct call *c, const struct service_operation *operation, struct bytes key,
+                   struct bytes data)
+{
+    struct buf ignored = {0};
+    if (c->has_failed)
+        return;
+    if (is_plain_call(c, key))
+        operation->function(c, key, data, &ignored);
+    else
+        append_operation(&c->step->orders, operation, key, data);
+    buf_free(&ignored);
+}
+
+static void check_permission(struct call *c, struct bytes name, struct bytes data,
+                             struct buf *answer)
+{
+    struct fields fields = fields_of(data);
+    if (call_permits_key(c, name, read_u32(&fields)))
+        put_u8(answer, 1);
+}
+
+const struct service_operation service_permission_query = {"permits", check_permission};
+
+bool service_permits_key(struct call *c, struct bytes name, uint32_t key_flags)
+{
+    if (c->step == NULL)
+        return call_permits_key(c, name, key_flags);
+    if (c->step->permits_all)
+        return true;
+    uint8_t data[sizeof(key_flags)];
+    put_le32(data, key_flags);
+    const struct service_answer *found =
+        find_answer(c->step, &service_permission_query, name, bytes_of(data, sizeof(data)));
+    return found != NULL && found->answer.size > 0;
+}
+
+const struct object *service_find_key(struct call *c, struct bytes key)
+{
+    if (c->step == NULL && c->env->has_many_shards && !call_check_further_key(c, key))
+        return NULL;
+    return call_find_again(c, key);
+}
+
+void service_note_wait(struct call *c, int64_t wait_ms)
+{
+    c->step->wait_ms = wait_ms;
+}

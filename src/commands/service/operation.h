@@ -1,0 +1,82 @@
+/* How an action of a service uses keys other than those of its own subject, which may be in other
+ * shards. It does so only by *operations*: a query reads such a key, and an order changes it.
+ *
+ * In a request of one shard, an operation is a plain call. If its key belongs to another shard or
+ * is locked, the run is aborted, and the request starts again as a transaction. There the action is
+ * a step in the shard of its subject (commands/service/step.h), and its operations are collected.
+ * The coordinator executes them, and repeats the action until all its queries have an answer.
+ *
+ *   text       := size:le32 bytes
+ *   operations := (text text text)*       name, key and data
+ *   answers    := (text text)*            one operation, and its answer */
+#pragma once
+
+#include "base/codec/fields.h"
+#include "commands/core/call.h"
+
+/* The function must accept any key and data (L11). It replies only errors. */
+struct service_operation {
+    const char *name;
+    void (*function)(struct call *c, struct bytes key, struct bytes data, struct buf *answer);
+};
+
+/* Appends the answer. Returns false if it is not known yet. The reply is then discarded, and the
+ * action runs again. So it must not have changed anything that it would change again. */
+MUST_USE bool service_query(struct call *c, const struct service_operation *operation,
+                            struct bytes key, struct bytes data, struct buf *answer);
+
+/* The order may be executed after the action. If it fails then, the whole request fails. */
+void service_order(struct call *c, const struct service_operation *operation, struct bytes key,
+                   struct bytes data);
+
+/* Like call_permits_key. In a step, this is a query, and false may mean that it has no answer. */
+bool service_permits_key(struct call *c, struct bytes name, uint32_t key_flags);
+
+/* Like call_find_again, but aborts a request of one shard if it may not use the key. */
+const struct object *service_find_key(struct call *c, struct bytes key);
+
+/* ---- in a step ---- */
+
+/* The coordinator answers this query itself, because only it has the session. */
+extern const struct service_operation service_permission_query;
+
+struct service_answer {
+    struct bytes query, answer;
+};
+
+/* The state of an action that runs as a step; call.step points to it. */
+struct service_step {
+    struct bytes subject;           /* the key that the step has locked */
+    bool permits_all;               /* No permission needs a query. */
+    struct service_answer *answers; /* sorted */
+    size_t answer_count;
+
+    struct buf queries, orders; /* operations */
+    size_t query_count;
+    int64_t wait_ms; /* The action has found nothing, and would have waited so long. */
+};
+
+/* Borrows the bytes. */
+void service_step_init(struct service_step *step, struct bytes subject, bool permits_all,
+                       struct bytes answers);
+void service_step_fini(struct service_step *step);
+
+/* Returns the bytes of the orders that the action has collected. */
+static inline size_t service_pending_size(const struct call *c)
+{
+    return c->step == NULL ? 0 : c->step->orders.size;
+}
+
+/* Notes that the action would block, which only its coordinator can do. REQUIRES: c->step. */
+void service_note_wait(struct call *c, int64_t wait_ms);
+
+static inline void service_put_text(struct buf *out, struct bytes text)
+{
+    put_u32(out, (uint32_t)text.size);
+    buf_append(out, text);
+}
+
+static inline struct bytes service_read_text(struct fields *fields)
+{
+    return read_bytes(fields, read_u32(fields));
+}

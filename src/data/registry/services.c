@@ -1,0 +1,26 @@
+#include "data/registry/services.h"
+
+#include "base/util/assert.h"
+
+#define DECLARATION(keyspace, keys, service) extern const struct service_keys keys;
+#define ENTRY(keyspace, keys, service)       [keyspace] = &(keys),
+
+DATA_SERVICES(DECLARATION)
+
+static const struct service_keys *keys_of(int keyspace)
+{
+    static const struct service_keys *const KEYS[KEYSPACE_COUNT] = {DATA_SERVICES(ENTRY)};
+    ASSERT(keyspace_is_of_service(keyspace) && keyspace < KEYSPACE_COUNT);
+    return KEYS[keyspace];
+}
+
+struct bytes service_subject_of_key(int keyspace, struct bytes key)
+{
+    return keys_of(keyspace)->subject_of_key(key);
+}
+
+uint16_t service_slot_of_key(const struct slot_rules *rules, int keyspace, struct bytes key)
+{
+    const struct service_keys *keys = keys_of(keyspace);
+    return slot_spreads_services(rules) ? keys->slot_of_subject(keys->subject_of_key(key)) : 0;
+}

@@ -1,0 +1,12 @@
+/* The slots and locks of the keys of all services (data/value/registry.h). `keyspace` is the number
+ * of the keyspace of a service. */
+#pragma once
+
+#include "base/codec/slot.h"
+#include "data/value/keyspaces.h"
+
+/* Returns the part of the key that names its lock (struct service_keys). */
+struct bytes service_subject_of_key(int keyspace, struct bytes key);
+
+/* Returns 0 for all keys unless the rules spread the services. */
+uint16_t service_slot_of_key(const struct slot_rules *rules, int keyspace, struct bytes key);

@@ -1,0 +1,91 @@
+#include "exec/background/service_job.h"
+
+#include "exec/background/background.h"
+#include "exec/exec.h"
+
+void exec_add_service_job(struct exec *exec, struct service_job *job,
+                          const struct service_job_kind *kind)
+{
+    struct service_job **end = &exec->parts.background->service_jobs;
+    while (*end != NULL)
+        end = &(*end)->next;
+    *job = (struct service_job){.kind = kind};
+    *end = job;
+}
+
+struct service_job *exec_first_service_job(const struct exec *exec)
+{
+    return exec->parts.background->service_jobs;
+}
+
+static void end_request(struct exec *exec, struct own_request *own)
+{
+    (void)exec;
+    struct service_job *job = CONTAINER_OF(own, struct service_job, own);
+    const struct request_result *result = &own->request.result;
+    ASSERT(job->state == SERVICE_JOB_RUNNING && result->gate_count <= 1);
+    job->state = SERVICE_JOB_GATED;
+    job->gate = result->gate_count == 0 ? (struct exec_gate){0} : result->gates[0];
+}
+
+static struct request *begin_operation(struct service_job *job, struct exec *exec,
+                                       const struct command *command,
+                                       const struct service_operation *operation, struct bytes key,
+                                       struct bytes data)
+{
+    ASSERT(job->state == SERVICE_JOB_IDLE);
+    job->state = SERVICE_JOB_RUNNING;
+    buf_clear(&job->key);
+    buf_append(&job->key, key);
+    buf_clear(&job->data);
+    buf_append(&job->data, data);
+    job->argv[0] = bytes_of_string(command->name);
+    job->argv[1] = bytes_of_string(operation->name);
+    job->argv[2] = buf_bytes(&job->key);
+    job->argv[3] = buf_bytes(&job->data);
+    struct request *request = exec_begin_own_request(exec, &job->own, command, end_request);
+    request->argv = job->argv;
+    request->argc = SERVICE_OPERATION_ARGC;
+    return request;
+}
+
+struct request *service_job_query(struct service_job *job, struct exec *exec,
+                                  const struct service_operation *query, struct bytes key,
+                                  struct bytes data)
+{
+    return begin_operation(job, exec, &job->kind->service->query, query, key, data);
+}
+
+struct request *service_job_order(struct service_job *job, struct exec *exec,
+                                  const struct service_operation *order, struct bytes key,
+                                  struct bytes data)
+{
+    return begin_operation(job, exec, &job->kind->service->order, order, key, data);
+}
+
+enum service_job_result service_job_poll(struct service_job *job, const struct exec *exec,
+                                         bool awaits_gate, struct bytes *answer)
+{
+    if (job->state != SERVICE_JOB_GATED)
+        return job->state == SERVICE_JOB_IDLE ? SERVICE_JOB_NONE : SERVICE_JOB_PENDING;
+    enum exec_gate_state gate =
+        !awaits_gate || job->gate.index == 0 ? EXEC_GATE_OPEN : exec_gate_state(exec, job->gate);
+    if (gate == EXEC_GATE_CLOSED)
+        return SERVICE_JOB_PENDING;
+    job->state = SERVICE_JOB_IDLE;
+    return gate == EXEC_GATE_OPEN && service_unwrap_reply(buf_bytes(&job->own.reply), answer)
+               ? SERVICE_JOB_ANSWERED
+               : SERVICE_JOB_FAILED;
+}
+
+void exec_free_service_jobs(struct exec *exec)
+{
+    struct service_job *job;
+    while ((job = exec->parts.background->service_jobs) != NULL) {
+        exec->parts.background->service_jobs = job->next;
+        own_request_clear(&job->own);
+        buf_free(&job->key);
+        buf_free(&job->data);
+        job->kind->free(job);
+    }
+}

@@ -1,0 +1,63 @@
+/* The background work of a service. A job is a series of operations (commands/service/operation.h),
+ * each of which is a request without a client. The leader of the first shard runs it, as a
+ * transaction if its key is in another shard.
+ *
+ *   IDLE --> RUNNING --> GATED --> IDLE
+ *                        the answer is used when the changes that it has seen are committed (L1) */
+#pragma once
+
+#include "commands/service/step.h"
+#include "exec/background/own_request.h"
+
+struct service_job;
+
+struct service_job_kind {
+    const struct service *service;
+    /* Is called in each turn, and again after an operation that was complete at once. Returns the
+     * result of service_job_query or service_job_order, or NULL if no operation is due. */
+    struct request *(*begin_step)(struct service_job *job, struct exec *exec);
+    /* Frees the struct that contains the job. */
+    void (*free)(struct service_job *job);
+};
+
+/* The service embeds this struct in the state of its job. Only exec uses the fields. */
+struct service_job {
+    const struct service_job_kind *kind;
+    struct service_job *next;
+    enum { SERVICE_JOB_IDLE, SERVICE_JOB_RUNNING, SERVICE_JOB_GATED } state;
+    struct own_request own;
+    struct bytes argv[SERVICE_OPERATION_ARGC];
+    struct buf key, data;
+    struct exec_gate gate; /* index 0: none */
+};
+
+/* Takes the job, which runs until exec_free. */
+void exec_add_service_job(struct exec *exec, struct service_job *job,
+                          const struct service_job_kind *kind);
+
+/* These functions begin an operation, and return its request. They copy the key and the data.
+ * REQUIRES: no operation is pending. */
+struct request *service_job_query(struct service_job *job, struct exec *exec,
+                                  const struct service_operation *query, struct bytes key,
+                                  struct bytes data);
+struct request *service_job_order(struct service_job *job, struct exec *exec,
+                                  const struct service_operation *order, struct bytes key,
+                                  struct bytes data);
+
+enum service_job_result {
+    SERVICE_JOB_NONE,
+    SERVICE_JOB_PENDING,
+    SERVICE_JOB_FAILED,
+    SERVICE_JOB_ANSWERED,
+};
+
+/* An answer that no client will see need not wait for its gate. The job is idle afterwards, unless
+ * it is pending. The answer is valid until the next operation begins. */
+enum service_job_result service_job_poll(struct service_job *job, const struct exec *exec,
+                                         bool awaits_gate, struct bytes *answer);
+
+/* ---- for exec ---- */
+
+/* Returns the job that was added first, or NULL. */
+struct service_job *exec_first_service_job(const struct exec *exec);
+void exec_free_service_jobs(struct exec *exec); /* after the runs of exec */

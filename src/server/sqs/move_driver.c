@@ -1,0 +1,67 @@
+/* While a move task is running, the driver begins a round ten times per second: it lists the
+ * running tasks, and executes one step of each. The driver knows nothing else about the tasks: if a
+ * step is refused or lost, the next one does its work. */
+#include "base/util/mem.h"
+#include "commands/sqs/tasks.h"
+#include "exec/background/service_job.h"
+#include "exec/state/leader.h"
+#include "exec/state/state.h"
+#include "server/sqs/jobs.h"
+
+enum { ROUND_PERIOD_US = 100 * 1000 };
+
+struct move_driver {
+    struct service_job job;
+    uint64_t due_us;             /* of the next round, in microseconds since boot */
+    struct catalog_page sources; /* of the round; none while they are being listed */
+    int next;
+};
+
+static bool may_have_running_tasks(struct hot *hot)
+{
+    struct object *object;
+    struct keyspace *queues = hot->databases[KEYSPACE_QUEUES];
+    if (queues->keys == 0)
+        return false;
+    uint16_t slot = keyspace_slot_of_key(hot, queues, CATALOG_MOVING_KEY);
+    return hot_find(hot, queues, hot_key_order(hot, slot, CATALOG_MOVING_KEY), CATALOG_MOVING_KEY,
+                    HOT_HEAD, &object) != HOT_MISSING;
+}
+
+static struct request *begin_step(struct service_job *job, struct exec *exec)
+{
+    struct move_driver *driver = CONTAINER_OF(job, struct move_driver, job);
+    const struct exec_shard *es = &exec->shards[0];
+    bool is_paused = exec->env.keeps_expired; /* CLIENT PAUSE */
+    struct bytes answer;
+    enum service_job_result result = service_job_poll(job, exec, false, &answer);
+    if (result == SERVICE_JOB_ANSWERED && driver->sources.count == 0)
+        catalog_decode_page(answer, &driver->sources);
+    bool has_next = driver->next < driver->sources.count;
+    if (result == SERVICE_JOB_PENDING || (!has_next && exec->now.boot_us < driver->due_us) ||
+        is_paused || !exec_may_change_shard(es))
+        return NULL;
+    if (has_next) {
+        const uint8_t count = (uint8_t)driver->sources.count;
+        return service_job_order(job, exec, &move_tasks_step_order,
+                                 sqs_name_bytes(&driver->sources.names[driver->next++]),
+                                 bytes_of(&count, 1));
+    }
+    driver->due_us = exec->now.boot_us + ROUND_PERIOD_US;
+    driver->next = driver->sources.count = 0;
+    if (!may_have_running_tasks(es->hot))
+        return NULL;
+    return service_job_query(job, exec, &catalog_page_query, CATALOG_MOVING_KEY, (struct bytes){0});
+}
+
+static void free_driver(struct service_job *job)
+{
+    mem_free(CONTAINER_OF(job, struct move_driver, job));
+}
+
+void sqs_add_move_driver(struct exec *exec)
+{
+    static const struct service_job_kind kind = {&sqs_service, begin_step, free_driver};
+    struct move_driver *driver = mem_zero(sizeof(*driver));
+    exec_add_service_job(exec, &driver->job, &kind);
+}
