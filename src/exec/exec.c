@@ -47,7 +47,7 @@ static void record_keyspace_event(struct call *c, char event_class, const char *
     /* The reply waits for the event, even if the command leaves no change, as SET with a past time.
      * Otherwise the next requests of the client could overtake the event. */
     if (c->shard.hot == es->hot && index > c->shard.gate)
-        call_set_gate(c, index);
+        c->shard.gate = index;
 }
 
 static bool permits_key(const struct call *c, struct bytes key, uint32_t key_flags)
@@ -133,7 +133,7 @@ static bool restore_transactions(struct exec_shard *es, uint8_t kind, struct buf
                               .bytes_max = SIZE_MAX};
     bool is_ok = es->exec->shard_count == 1 || read_rows_blocking(es->shard, &read, error);
     if (is_ok)
-        parts_apply_rows(es->exec->parts.txn_parts, es, buf_bytes(&read.rows));
+        parts_apply_rows(es->exec->txn_parts, es, buf_bytes(&read.rows));
     store_read_fini(&read);
     return is_ok;
 }
@@ -174,28 +174,25 @@ static bool restore_metadata(struct exec_shard *es, struct buf *error)
 
 /* ---- creating and freeing an exec ---- */
 
-static void create_parts(struct exec *exec, const struct exec_options *options)
+static void create_components(struct exec *exec, const struct exec_options *options)
 {
-    struct exec_parts parts = {
-        .loader = loader_new(exec->shard_count),
-        .runs = runs_new(),
-        .background = background_new(exec->shard_count),
-        .warm = warm_new(exec, &options->warm),
-        .paging = paging_new(exec),
-        .scripts = script_engine_new(),
-        .record_owner = record_owner_new(exec_records(exec)),
-        .txn_wire = txn_wire_new(&exec->causal_us),
-        .remote_waiters = remote_waiters_new(exec->shard_count),
-        .freshness = freshness_new(exec->shard_count),
-    };
-    parts.stored_scripts =
-        stored_scripts_new(parts.record_owner, exec_records(exec), parts.scripts);
-    parts.functions = functions_new(parts.record_owner, exec_records(exec), parts.scripts);
-    parts.coordinators = coordinators_new(exec, parts.txn_wire);
-    struct parts_coordinators coordinators = coordinators_for_parts(parts.coordinators);
+    struct records *records = exec_records(exec);
+    exec->loader = loader_new(exec->shard_count);
+    exec->freshness = freshness_new(exec->shard_count);
+    exec->scripts = script_engine_new();
+    exec->record_owner = record_owner_new(records);
+    exec->stored_scripts = stored_scripts_new(exec->record_owner, records, exec->scripts);
+    exec->functions = functions_new(exec->record_owner, records, exec->scripts);
+    exec->paging = paging_new(exec);
+    exec->runs = runs_new();
+    exec->background = background_new(exec->shard_count);
+    exec->warm = warm_new(exec, &options->warm);
+    exec->txn_wire = txn_wire_new(&exec->causal_us);
+    exec->remote_waiters = remote_waiters_new(exec->shard_count);
+    exec->coordinators = coordinators_new(exec, exec->txn_wire);
+    struct parts_coordinators coordinators = coordinators_for_parts(exec->coordinators);
     coordinators.find_internal_command = exec_find_step_command;
-    parts.txn_parts = parts_new(exec, parts.txn_wire, coordinators);
-    exec_set_parts(exec, parts);
+    exec->txn_parts = parts_new(exec, exec->txn_wire, coordinators);
 }
 
 static bool restore_shard(struct exec_shard *es, struct buf *error)
@@ -220,7 +217,7 @@ bool exec_new(struct exec **out, const struct exec_options *options, struct buf 
                            .may_use_further_key = exec_may_use_further_key,
                            .permits_key = permits_key};
     struct exec *exec = exec_state_new(options, env);
-    create_parts(exec, options);
+    create_components(exec, options);
     *out = exec;
     for (uint32_t id = 0; id < options->shard_count; id++) {
         if (!restore_shard(&exec->shards[id], error))
@@ -232,22 +229,22 @@ bool exec_new(struct exec **out, const struct exec_options *options, struct buf 
 void exec_set_home(struct exec *exec, struct home *home)
 {
     exec_pass_entries_to(exec, home);
-    record_writer_set_home(record_owner_writer(exec->parts.record_owner), home);
+    record_writer_set_home(record_owner_writer(exec->record_owner), home);
 }
 
 void exec_connect_transactions(struct exec *exec, struct rpc *rpc)
 {
-    txn_wire_connect(exec->parts.txn_wire, rpc);
+    txn_wire_connect(exec->txn_wire, rpc);
 }
 
 void exec_send_transaction_messages(struct exec *exec)
 {
-    txn_wire_flush(exec->parts.txn_wire);
+    txn_wire_flush(exec->txn_wire);
 }
 
 void exec_save_warm_keys(struct exec *exec)
 {
-    warm_save(exec->parts.warm);
+    warm_save(exec->warm);
 }
 
 static void cancel_own_requests(struct exec *exec)
@@ -264,19 +261,19 @@ void exec_free(struct exec *exec)
     if (exec == NULL)
         return;
     cancel_own_requests(exec);
-    parts_free(exec->parts.txn_parts);
+    parts_free(exec->txn_parts);
     exec_free_runs(exec);
-    warm_free(exec->parts.warm);
+    warm_free(exec->warm);
     exec_free_background(exec);
     exec_free_paging(exec);
-    functions_free(exec->parts.functions);
-    stored_scripts_free(exec->parts.stored_scripts);
-    record_owner_free(exec->parts.record_owner);
-    script_engine_free(exec->parts.scripts);
-    coordinators_free(exec->parts.coordinators);
-    txn_wire_free(exec->parts.txn_wire);
-    remote_waiters_free(exec->parts.remote_waiters);
-    freshness_free(exec->parts.freshness);
+    functions_free(exec->functions);
+    stored_scripts_free(exec->stored_scripts);
+    record_owner_free(exec->record_owner);
+    script_engine_free(exec->scripts);
+    coordinators_free(exec->coordinators);
+    txn_wire_free(exec->txn_wire);
+    remote_waiters_free(exec->remote_waiters);
+    freshness_free(exec->freshness);
     exec_free_loader(exec);
     exec_state_free(exec);
 }
@@ -284,16 +281,16 @@ void exec_free(struct exec *exec)
 void exec_apply_records(struct exec *exec)
 {
     /* Otherwise the followers would apply the change only after the next heartbeat. */
-    if (record_owner_apply(exec->parts.record_owner, shard_applied_index(exec->shards[0].shard)))
+    if (record_owner_apply(exec->record_owner, shard_applied_index(exec->shards[0].shard)))
         exec_announce_commit(exec, 0);
 }
 
 struct record_owner *exec_record_owner(const struct exec *exec)
 {
-    return exec->parts.record_owner;
+    return exec->record_owner;
 }
 
 struct stored_scripts *exec_stored_scripts(const struct exec *exec)
 {
-    return exec->parts.stored_scripts;
+    return exec->stored_scripts;
 }

@@ -122,13 +122,13 @@ static const struct metric txn_histogram_rows[] = {
 static void collect_transactions(void *context, struct metric_output *out)
 {
     const struct exec *exec = context;
-    metrics_put(out, coordinators_counters(exec->parts.coordinators));
+    metrics_put(out, coordinators_counters(exec->coordinators));
 }
 
 static void reset_transactions(void *context)
 {
     const struct exec *exec = context;
-    coordinators_reset_counters(exec->parts.coordinators);
+    coordinators_reset_counters(exec->coordinators);
 }
 
 #define AT(member) METRIC_AT(struct parts_counts, member)
@@ -147,7 +147,7 @@ static const struct metric part_rows[] = {
 static void collect_parts(void *context, struct metric_output *out)
 {
     const struct exec *exec = context;
-    struct parts_counts counts = parts_count(exec->parts.txn_parts);
+    struct parts_counts counts = parts_count(exec->txn_parts);
     metrics_put(out, &counts);
 }
 
@@ -165,7 +165,7 @@ static const struct metric histogram_rows[] = {
 
 static void collect_histograms(void *exec, struct metric_output *out)
 {
-    metrics_put(out, histograms_of(exec));
+    metrics_put(out, &exec->histograms);
 }
 
 /* ---- memory ---- */
@@ -274,5 +274,5 @@ void exec_add_metrics(struct exec *exec, struct metrics *metrics)
          .collect = collect_transactions},
     };
     metrics_add_all(metrics, tables, COUNT_OF(tables), exec);
-    warm_add_metrics(exec->parts.warm, metrics);
+    warm_add_metrics(exec->warm, metrics);
 }

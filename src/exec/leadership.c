@@ -31,7 +31,7 @@ static void abort_runs(struct exec_shard *es)
 {
     ASSERT(es->leadership.term != 0);
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &es->exec->parts.runs->all)
+    LIST_FOR_EACH(at, after, &es->exec->runs->all)
     {
         struct run *run = CONTAINER_OF(at, struct run, link);
         if (shard_set_has(&run->shards, es->id) && !run->is_aborted && !run->is_replica)
@@ -53,18 +53,18 @@ static void handle_lost_leadership(struct exec_shard *es)
 {
     exec_note_lost_leadership(es);
     abort_runs(es);
-    coordinators_end_aborted_attempts(es->exec->parts.coordinators);
+    coordinators_end_aborted_attempts(es->exec->coordinators);
     exec_abandon_loads(es, NULL);
     exec_end_aborted_run(es);
     ASSERT(!exec_has_objects_in_use(es));
-    parts_handle_lost_leadership(es->exec->parts.txn_parts, es);
+    parts_handle_lost_leadership(es->exec->txn_parts, es);
     if (!NODE_MUTANT(step_down_keeps_ahead))
         hot_drop_unapplied_changes(es->hot);
     exec_drop_effects(es);
     watch_drop_held_notifications(es->watches);
     ASSERT(!es->hot->is_open || NODE_MUTANT(step_down_keeps_ahead));
     if (es->id == 0)
-        stored_scripts_reload(es->exec->parts.stored_scripts);
+        stored_scripts_reload(es->exec->stored_scripts);
     readmit_waiting_requests(es);
 }
 
@@ -127,7 +127,7 @@ void exec_handle_installed_snapshot(struct exec *exec, uint32_t shard, uint64_t 
     exec_forget_applied_terms(es);
     exec_note_snapshot_for_replicas(exec);
     hot_replace_by_snapshot(es->hot, index, rows);
-    parts_replace_rows(exec->parts.txn_parts, es, rows);
+    parts_replace_rows(exec->txn_parts, es, rows);
     exec_note_dropped_objects(es);
     if (!NODE_MUTANT(snapshots_invalidate_nothing))
         exec_report_all_keys_changed(es);

@@ -78,7 +78,7 @@ void exec_begin_turn(struct exec *exec, struct turn_time now)
     exec_wake_late_lock_users(exec);
     exec_wake_requests_of_next_turn(exec);
     if (exec->shard_count > 1)
-        coordinators_begin_turn(exec->parts.coordinators);
+        coordinators_begin_turn(exec->coordinators);
     EXEC_FOR_EACH_ACTIVE(exec, es)
     {
         if (!list_is_empty(&es->queue) && exec_should_wake_queue(es))
@@ -96,14 +96,14 @@ void exec_start_background_work(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
     if (exec->shard_count > 1)
-        parts_continue(exec->parts.txn_parts);
+        parts_continue(exec->txn_parts);
     exec_expire_overdue_keys(exec);
     exec_execute_own_record_writes(exec);
     exec_continue_service_jobs(exec);
     propose_change_stream(exec);
-    record_owner_send_status(exec->parts.record_owner);
+    record_owner_send_status(exec->record_owner);
     exec_continue_background_work(exec);
-    warm_continue(exec->parts.warm);
+    warm_continue(exec->warm);
     worker_start_short_jobs(exec->readers);
 }
 
@@ -152,7 +152,7 @@ static void record_commit_duration(struct exec *exec, const struct entry *entry)
     if (measured_us > exec->now.boot_us)
         wall_us += measured_us - exec->now.boot_us;
     if (wall_us >= entry_stamp_us(entry))
-        histogram_add(&histograms_of(exec)->commits, wall_us - entry_stamp_us(entry));
+        histogram_add(&exec->histograms.commits, wall_us - entry_stamp_us(entry));
 }
 
 static void report_entry(const struct exec_shard *es, uint64_t index, struct bytes rows,
@@ -186,7 +186,7 @@ static void apply_entry(struct exec_shard *es, const struct entry *entry)
     else
         apply_entry_of_other_leader(es, entry, rows);
     bool has_transactions =
-        es->exec->shard_count > 1 && parts_apply_rows(es->exec->parts.txn_parts, es, rows);
+        es->exec->shard_count > 1 && parts_apply_rows(es->exec->txn_parts, es, rows);
     if (es->exec->home != NULL)
         home_apply_entry(es->exec->home, es->id, entry->term, entry->index, rows);
     bool is_flush_reported = has_transactions && exec_note_txn_positions(es, entry->index, rows);
@@ -241,7 +241,7 @@ void exec_apply_entries(struct exec *exec)
         if (freshness_of(es)->has_deferred ||
             (has_applied && (!exec_leads(es) || es->locks.is_used)))
             exec_wake_queued_requests(es);
-        freshness_set_deferred(freshness_of(es), false);
+        freshness_of(es)->has_deferred = false;
     }
 }
 
@@ -300,19 +300,18 @@ bool exec_has_work(const struct exec *exec)
             return true;
     }
     return !list_is_empty(&exec->queues.ready) || !list_is_empty(&exec->queues.finished) ||
-           exec->queues.wake_now || record_owner_has_work(exec->parts.record_owner) ||
-           txn_wire_has_input(exec->parts.txn_wire);
+           exec->queues.wake_now || record_owner_has_work(exec->record_owner) ||
+           txn_wire_has_input(exec->txn_wire);
 }
 
 bool exec_resumes_run_next_turn(const struct exec *exec)
 {
-    return !list_is_empty(&exec->queues.next_turn) ||
-           coordinators_have_delays(exec->parts.coordinators);
+    return !list_is_empty(&exec->queues.next_turn) || coordinators_have_delays(exec->coordinators);
 }
 
 bool exec_wants_flush(const struct exec *exec)
 {
-    return exec->parts.runs->wants_flush;
+    return exec->runs->wants_flush;
 }
 
 /* Called before the process ends. If it returns true, all accepted changes are in the row
@@ -330,5 +329,5 @@ bool exec_is_idle(const struct exec *exec)
             return false;
     }
     return list_is_empty(&exec->queues.ready) && list_is_empty(&exec->queues.finished) &&
-           !coordinators_are_voting(exec->parts.coordinators);
+           !coordinators_are_voting(exec->coordinators);
 }

@@ -12,27 +12,27 @@ void node_open_forwarding(struct node *node)
     ASSERT(node->exec != NULL && node->home == NULL);
     if (node->peers == NULL)
         return;
-    node->forwarding.transport = transport_new();
+    node->transport = transport_new();
     struct home_options options = {
-        .transport = node->forwarding.transport,
+        .transport = node->transport,
         .node = node_id(node),
         .incarnation = node->options.seed | 1, /* 0 is not a valid number of a process */
         .shard_count = node->shard_count,
         .timeout_us = (uint64_t)node->config->forward_timeout_ms * 1000,
     };
     node->home = home_new(&options);
-    node->forwarding.serving = serving_new(node->forwarding.transport, node->shard_count);
+    node->serving = serving_new(node->transport, node->shard_count);
     exec_set_home(node->exec, node->home);
-    server_set_serving(node->server, node->forwarding.serving);
+    server_set_serving(node->server, node->serving);
     server_set_home(node->server, node->home);
     struct forward_links_options links = {
         .rpc = peers_rpc(node->peers),
-        .transport = node->forwarding.transport,
+        .transport = node->transport,
         .home = node->home,
-        .serving = node->forwarding.serving,
+        .serving = node->serving,
         .node = node_id(node),
     };
-    node->forwarding.links = forward_links_new(&links);
+    node->forward_links = forward_links_new(&links);
     if (node->shard_count > 1)
         exec_connect_transactions(node->exec, links.rpc);
 }
@@ -40,14 +40,14 @@ void node_open_forwarding(struct node *node)
 /* To be called after the server and exec were freed, because both use the home. */
 void node_close_forwarding(struct node *node)
 {
-    forward_links_free(node->forwarding.links);
-    serving_free(node->forwarding.serving);
+    forward_links_free(node->forward_links);
+    serving_free(node->serving);
     home_free(node->home);
-    transport_free(node->forwarding.transport);
-    node->forwarding.links = NULL;
-    node->forwarding.serving = NULL;
+    transport_free(node->transport);
+    node->forward_links = NULL;
+    node->serving = NULL;
     node->home = NULL;
-    node->forwarding.transport = NULL;
+    node->transport = NULL;
 }
 
 /* ---- the phases of a turn ---- */
@@ -57,16 +57,15 @@ static void exchange_causal_time(struct node *node)
 {
     if (node->shard_count > 1)
         exec_advance_causal_time(
-            node->exec,
-            transport_exchange_time(node->forwarding.transport, exec_causal_time_us(node->exec)));
+            node->exec, transport_exchange_time(node->transport, exec_causal_time_us(node->exec)));
 }
 
 void node_send_forwarded(struct node *node)
 {
-    if (node->forwarding.links == NULL)
+    if (node->forward_links == NULL)
         return;
     exchange_causal_time(node);
-    forward_links_send(node->forwarding.links);
+    forward_links_send(node->forward_links);
     if (node->shard_count > 1)
         exec_send_transaction_messages(node->exec);
 }
@@ -94,11 +93,11 @@ void node_update_forwarding(struct node *node)
     {
         struct shard *shard = node->shards[id];
         uint64_t term = shard_may_execute(shard) ? shard_lead_term(shard) : 0;
-        serving_set_leadership(node->forwarding.serving, id, term);
+        serving_set_leadership(node->serving, id, term);
         home_set_leader(node->home, id, shard_leader(shard), shard_term(shard));
-        struct bytes sample = serving_get_reads(node->forwarding.serving, id);
+        struct bytes sample = serving_get_reads(node->serving, id);
         if (sample.size > 0 && exec_use_sampled_keys(node->exec, id, sample))
-            serving_forget_reads(node->forwarding.serving, id);
+            serving_forget_reads(node->serving, id);
         bool has_requests = home_open_count(node->home) > 0;
         home_set_trouble(node->home, id,
                          has_requests ? find_trouble(node, shard) : (struct home_trouble){0});
@@ -120,7 +119,7 @@ void node_delete_receipts(struct node *node)
         log.next_index = shard_next_index(shard);
         log.nodes = shard_members(shard);
         struct buf rows = {0};
-        serving_delete_receipts(node->forwarding.serving, id, &log, node->now.boot_us, &rows);
+        serving_delete_receipts(node->serving, id, &log, node->now.boot_us, &rows);
         if (rows.size > 0)
             exec_delete_receipts(node->exec, id, buf_bytes(&rows));
         buf_free(&rows);
@@ -144,7 +143,7 @@ void node_welcome_homes(struct node *node)
 {
     if (node->home == NULL)
         return;
-    if (serving_take_news(node->forwarding.serving))
+    if (serving_take_news(node->serving))
         agenda_request_turn_of_all(node->agenda);
     uint64_t index;
     AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
@@ -153,9 +152,9 @@ void node_welcome_homes(struct node *node)
             continue;
         if (NODE_MUTANT(homes_learn_the_commit_index))
             index = shard_commit_index(node->shards[id]);
-        if (serving_welcome_homes(node->forwarding.serving, id, index))
+        if (serving_welcome_homes(node->serving, id, index))
             node->published[id].awaited_index = index;
-        serving_send_receipts(node->forwarding.serving, id, shard_receipts(node->shards[id]),
+        serving_send_receipts(node->serving, id, shard_receipts(node->shards[id]),
                               shard_applied_index(node->shards[id]));
         announce_awaited_index(node, id);
     }
@@ -163,6 +162,5 @@ void node_welcome_homes(struct node *node)
 
 bool node_has_forwarded_work(const struct node *node)
 {
-    return node->home != NULL &&
-           (home_has_answers(node->home) || serving_has_tasks(node->forwarding.serving));
+    return node->home != NULL && (home_has_answers(node->home) || serving_has_tasks(node->serving));
 }

@@ -65,13 +65,6 @@ struct node_timings {
     uint64_t log_sync_us; /* time of all syncs of the log, as of the last report */
 };
 
-/* The components of router/forward/ that only forward.c uses; all NULL if there are no links. */
-struct forwarding_parts {
-    struct transport *transport;
-    struct serving *serving; /* the requests that this node executes for other nodes */
-    struct forward_links *links;
-};
-
 struct node {
     struct node_options options;
     struct config *config;
@@ -98,7 +91,9 @@ struct node {
 
     struct peers *peers; /* NULL: no links to other nodes */
     struct home *home;   /* the forwarded requests of this node's clients; NULL: no links */
-    struct forwarding_parts forwarding;
+    struct transport *transport;
+    struct serving *serving; /* the requests that this node executes for other nodes */
+    struct forward_links *forward_links;
     struct watchdog watchdog;
     struct read_index *read_index; /* NULL if there are no links */
     struct watermarks *watermarks;

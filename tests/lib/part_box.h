@@ -72,7 +72,7 @@ BOX_UNUSED static uint64_t find_leader_in_box(void *ctx, uint32_t shard)
 
 BOX_UNUSED static struct parts *parts_of(struct part_box *p)
 {
-    return p->f->box.exec->parts.txn_parts;
+    return p->f->box.exec->txn_parts;
 }
 
 BOX_UNUSED static struct hot *hot_of(struct part_box *p, uint32_t shard)

@@ -21,7 +21,6 @@ from promises import promises_name_their_tests
 from structure import STRUCTURE_CHECKS
 from words import words_are_plain
 
-FILE_LINES_MAX = 1200
 LINE_COLUMNS_MAX = 100
 TEST_NAME_WORDS_MIN = 3
 
@@ -111,16 +110,6 @@ def functions_are_called(tree):
 def public_functions(plain):
     heads = re.finditer(r"^(?!static\b)\w[\w \t*]*?\b(\w+)\([^;{}]*\)\s*\{", plain, re.MULTILINE)
     return [(plain.count("\n", 0, head.start()) + 1, head.group(1)) for head in heads]
-
-
-def files_are_short(tree):
-    return [(path, FILE_LINES_MAX, f"{count} lines, at most {FILE_LINES_MAX}")
-            for path, count in line_counts(tree) if count > FILE_LINES_MAX]
-
-
-def line_counts(tree):
-    return [(path, tree.read(path).count("\n")) for path in tree.paths
-            if path.endswith((".c", ".h", ".py"))]
 
 
 def lines_fit_the_page(tree):
@@ -328,7 +317,6 @@ CHECKS = [
     leveldb_is_seen_by_its_folder_only,
     quoted_includes_are_used,
     functions_are_called,
-    files_are_short,
     lines_fit_the_page,
     banned_functions_are_not_called,
     words_are_plain,

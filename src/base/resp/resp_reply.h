@@ -15,7 +15,7 @@
 struct reply_bound {
     /* Limit of the size of `out`, and of any buffer that temporarily replaces it. */
     size_t size_max;
-    bool is_exceeded;
+    bool is_exceeded; /* The buffer has an incomplete reply. */
 };
 
 /* A value of reply.protocol. The reply is written in a form that resp_convert can translate to
@@ -32,12 +32,6 @@ struct reply {
 static inline bool reply_is_truncated(const struct reply *reply)
 {
     return reply->bound != NULL && reply->bound->is_exceeded;
-}
-
-/* Notes that the reply is incomplete, or that the incomplete reply was removed from the buffer. */
-static inline void reply_bound_set_exceeded(struct reply_bound *bound, bool is_exceeded)
-{
-    bound->is_exceeded = is_exceeded;
 }
 
 void reply_ok(struct reply *reply);                       /* +OK */

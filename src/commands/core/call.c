@@ -608,7 +608,7 @@ void call_rename(struct call *c, struct bytes from, struct bytes to)
 
 void call_note_record_changes(struct call *c, size_t size)
 {
-    hot_add_open_size(c->shard.hot, size);
+    c->shard.hot->open_size += size;
     finish_change(c);
 }
 

@@ -144,7 +144,7 @@ struct call_counts {
     uint32_t of_commands[COMMAND_COUNTERS]; /* see call_count */
 };
 
-/* Commands read these fields. Only the files of this folder write them. */
+/* Commands only read these fields. */
 struct call {
     const struct bytes *argv;
     int argc;
@@ -229,12 +229,6 @@ static inline struct reply call_swap_reply(struct call *c, struct reply reply)
     c->reply = reply;
     return previous;
 }
-
-/* Sets the version of RESP for the reply of this command (HELLO, RESET). */
-void call_set_protocol(struct call *c, uint8_t protocol);
-
-/* Sets keeps_access for the commands that follow in the same transaction (CLIENT NO-TOUCH). */
-void call_set_keeps_access(struct call *c, bool keeps_access);
 
 /* These functions parse an argument. If it is invalid, they reply one of the errors above and
  * return false. call_parse_int_range replies `error`, or "value is not an integer …" if error is

@@ -3,11 +3,6 @@
 #include "commands/core/call.h"
 #include "data/keyspace/hot.h"
 
-void call_set_keeps_access(struct call *c, bool keeps_access)
-{
-    c->keeps_access = keeps_access;
-}
-
 /* hot->clock and object.access are times in units of 2^16 µs (about 0.07 s). */
 int64_t call_idle_seconds(const struct call *c, const struct object *object)
 {

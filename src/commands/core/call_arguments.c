@@ -51,11 +51,6 @@ void call_note_error(struct call *c)
     c->has_failed = true;
 }
 
-void call_set_protocol(struct call *c, uint8_t protocol)
-{
-    c->reply.protocol = protocol;
-}
-
 /* ---- arguments ---- */
 
 bool call_parse_int(struct call *c, int position, int64_t *value)

@@ -77,16 +77,6 @@ void call_run(struct call *c)
 
 /* ---- while a command runs ---- */
 
-void call_set_gate(struct call *c, uint64_t index)
-{
-    c->shard.gate = index;
-}
-
-void call_count_changes(struct call *c, uint64_t count)
-{
-    c->changes += count;
-}
-
 void call_add_lookups(struct call *c, uint32_t hits, uint32_t misses)
 {
     c->counts.hits += hits;
@@ -98,19 +88,9 @@ void call_ignore_expiry(struct call *c)
     c->expired_ms = 0;
 }
 
-void call_set_env(struct call *c, struct call_env *env)
-{
-    c->env = env;
-}
-
 void call_abort(struct call *c)
 {
     c->is_aborted = true;
-}
-
-void call_set_error_counted(struct call *c, bool is_counted)
-{
-    c->is_error_counted = is_counted;
 }
 
 void call_discard_result(struct call *c, int database)

@@ -145,12 +145,6 @@ static inline struct call_counts call_take_counts(struct call *c)
     return counts;
 }
 
-/* Sets the log index that the reply waits for; 0: none. */
-void call_set_gate(struct call *c, uint64_t index);
-
-/* Counts keys that were changed without the functions of call.h, for example by FLUSHDB. */
-void call_count_changes(struct call *c, uint64_t count);
-
 /* Counts lookups that other calls have made. */
 void call_add_lookups(struct call *c, uint32_t hits, uint32_t misses);
 
@@ -160,14 +154,8 @@ void call_reserve_entry_size(struct call *c, uint64_t size);
 /* From now on, the call treats keys and fields as alive whatever their expiry is. */
 void call_ignore_expiry(struct call *c);
 
-/* Replaces the environment, while the command is on a helper thread. */
-void call_set_env(struct call *c, struct call_env *env);
-
 /* Sets is_aborted: the command finds no more keys and changes nothing more. */
 void call_abort(struct call *c);
-
-/* Sets whether INFO has already counted the error in the reply. */
-void call_set_error_counted(struct call *c, bool is_counted);
 
 /* Resets the result after the changes of the run were undone and its reply was replaced by an
  * error. `database` is the database with which the call began. */

@@ -193,7 +193,7 @@ struct hot {
      * rows, and no object may be dropped. */
     bool is_only_copy;
     /* With is_only_copy: entries also name the changed keys, because clients track them. */
-    bool names_changed_keys;
+    bool names_changed_keys; /* with is_only_copy: entries name them, because clients track them */
     uint64_t hash_seed;
     uint64_t last_object_id; /* term << 40 | the number of object ids assigned in this term */
     uint32_t clock;          /* current time in units of 2^16 µs, for object.access (use.h) */
@@ -331,23 +331,11 @@ void hot_describe_deleted_library(struct hot *hot, struct bytes name);
 
 bool hot_has_changes(const struct hot *hot); /* true if the open entry has changes */
 
-/* Counts bytes that the caller adds to the entry by other means, for instance as a record. */
-static inline void hot_add_open_size(struct hot *hot, size_t size)
-{
-    hot->open_size += size;
-}
-
 /* Adds the deletion of a row that belongs to no object, such as an outdated T row. */
 void hot_delete_row(struct hot *hot, struct bytes row_key);
 
 /* Adds rows that belong to no object. REQUIRES: the entry has no savepoint. */
 void hot_add_rows(struct hot *hot, struct bytes rows);
-
-/* With is_only_copy: sets whether entries name the changed keys, because clients track them. */
-static inline void hot_name_changed_keys(struct hot *hot, bool is_on)
-{
-    hot->names_changed_keys = is_on;
-}
 
 /* Prepares a change of an existing key and returns the object. Call this before the change, because
  * it records the time in the old T row, which is needed to delete that row. */

@@ -28,16 +28,16 @@ void exec_free_background(struct exec *exec)
         exec_free_filter_scan(&exec->shards[id]);
         exec_free_eviction(&exec->shards[id]);
     }
-    buf_free(&exec->parts.background->kept.key);
+    buf_free(&exec->background->kept.key);
     exec_free_big_key_search(exec);
     exec_free_service_jobs(exec);
-    mem_free(exec->parts.background->shards);
-    mem_free(exec->parts.background);
+    mem_free(exec->background->shards);
+    mem_free(exec->background);
 }
 
 void exec_set_active_expiry(struct exec *exec, bool is_on)
 {
-    exec->parts.background->expires_actively = is_on;
+    exec->background->expires_actively = is_on;
 }
 
 void exec_continue_background_work(struct exec *exec)
@@ -52,7 +52,7 @@ void exec_continue_background_work(struct exec *exec)
     }
     exec_evict_in_background(exec);
     exec_continue_big_key_search(exec);
-    exec_continue_paging(exec, exec->parts.runs->culprits.is_stopping);
+    exec_continue_paging(exec, exec->runs->culprits.is_stopping);
     /* This step is the last one, because its run may hold the shard. */
     EXEC_FOR_EACH_ACTIVE(exec, es)
     exec_continue_element_expiry(es);

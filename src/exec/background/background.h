@@ -60,7 +60,7 @@ struct background {
 
 static inline struct shard_background *background_of(const struct exec_shard *es)
 {
-    return &es->exec->parts.background->shards[es->id];
+    return &es->exec->background->shards[es->id];
 }
 
 /* Returns a number that begins at 0, and grows whenever keys of the shard may have been used. */

@@ -250,7 +250,7 @@ static void continue_pass(struct big_key_search *search, struct exec *exec)
 
 void exec_continue_big_key_search(struct exec *exec)
 {
-    struct big_key_search *search = exec->parts.background->big_keys;
+    struct big_key_search *search = exec->background->big_keys;
     if (search == NULL || search->rows.is_running)
         return;
     if (exec->now.boot_us >= search->lease_end_us) {
@@ -266,7 +266,7 @@ void exec_continue_big_key_search(struct exec *exec)
 
 const struct big_key_list *exec_request_big_keys(struct exec *exec)
 {
-    struct background *background = exec->parts.background;
+    struct background *background = exec->background;
     if (background->big_keys == NULL) {
         background->big_keys = mem_zero(sizeof(*background->big_keys));
         background->big_keys->due_us = exec->now.boot_us;
@@ -279,12 +279,12 @@ const struct big_key_list *exec_request_big_keys(struct exec *exec)
 
 void exec_free_big_key_search(struct exec *exec)
 {
-    struct big_key_search *search = exec->parts.background->big_keys;
+    struct big_key_search *search = exec->background->big_keys;
     if (search == NULL)
         return;
     row_scan_fini(&search->rows);
     clear_list(&search->current);
     clear_list(&search->last);
     mem_free(search);
-    exec->parts.background->big_keys = NULL;
+    exec->background->big_keys = NULL;
 }

@@ -14,9 +14,9 @@ enum {
 
 void exec_begin_defragmentation(struct exec *exec, bool is_urgent)
 {
-    if (exec->parts.background->defragmentation.is_active)
+    if (exec->background->defragmentation.is_active)
         return;
-    exec->parts.background->defragmentation =
+    exec->background->defragmentation =
         (struct defragmentation){.is_active = true,
                                  .continued_us = exec->now.boot_us,
                                  .objects_per_ms = is_urgent ? URGENT_PER_MS : OBJECTS_PER_MS};
@@ -24,7 +24,7 @@ void exec_begin_defragmentation(struct exec *exec, bool is_urgent)
 
 bool exec_is_defragmenting(const struct exec *exec)
 {
-    return exec->parts.background->defragmentation.is_active;
+    return exec->background->defragmentation.is_active;
 }
 
 static uint64_t unused_pool_memory_of_shard(const struct exec_shard *es)
@@ -40,7 +40,7 @@ uint64_t exec_unused_pool_memory(const struct exec *exec)
 /* Moves on to the next database, and after the last one to the next shard. */
 static void end_database(struct exec *exec)
 {
-    struct defragmentation *pass = &exec->parts.background->defragmentation;
+    struct defragmentation *pass = &exec->background->defragmentation;
     pass->cursor = 0;
     pass->database = (pass->database + 1) % KEYSPACE_COUNT;
     pass->shard += pass->database == 0;
@@ -49,7 +49,7 @@ static void end_database(struct exec *exec)
 
 void exec_continue_defragmentation(struct exec *exec)
 {
-    struct defragmentation *pass = &exec->parts.background->defragmentation;
+    struct defragmentation *pass = &exec->background->defragmentation;
     uint64_t left = (exec->now.boot_us - pass->continued_us) / 1000 * pass->objects_per_ms;
     if (!pass->is_active || left == 0)
         return;

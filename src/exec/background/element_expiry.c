@@ -41,7 +41,7 @@ static void delete_elements(struct exec_shard *es, struct keyspace *keyspace, st
     uint32_t count = hot_expire_elements(es->hot, keyspace, object, (int64_t)(es->now_us / 1000));
     if (hot_has_page_failure(es->hot))
         return;
-    counters_of(es->exec)->expired_subkeys += keyspace_is_internal(keyspace) ? 0 : count;
+    es->exec->counters.expired_subkeys += keyspace_is_internal(keyspace) ? 0 : count;
     if (hot_find(es->hot, keyspace, order, name, HOT_HEAD, &object) == HOT_MISSING)
         (void)exec_record_event(es, keyspace->database, 'g', "del", name);
 }
@@ -148,7 +148,7 @@ static bool may_delete_elements(const struct exec_shard *es)
 {
     const struct exec *exec = es->exec;
     return !exec->env.keeps_expired && exec->refusal.error == NULL && !exec_follows_upstream(es) &&
-           !exec->parts.runs->culprits.is_stopping;
+           !exec->runs->culprits.is_stopping;
 }
 
 static bool may_start_run(const struct exec_shard *es, const struct element_expiry *expiry)
@@ -220,7 +220,7 @@ bool exec_awaits_element_expiry(struct exec_shard *es, struct request *request)
     int count = request->queue == NULL ? 1 : request->queue_count;
     for (int i = 0; i < count; i++) {
         if (request_expiry_for_command(es, keyspace, &commands[i], due_ms)) {
-            request_note_wait_for_expiry(request, due_ms);
+            request->wait.expiry_since_ms = due_ms;
             return true;
         }
     }

@@ -213,7 +213,7 @@ void exec_evict_object(struct exec_shard *es, struct keyspace *keyspace, struct 
 {
     ASSERT(exec_leads(es) && object_is_present(object));
     ASSERT(!keyspace_is_internal(keyspace) || NODE_MUTANT(tokens_are_evicted)); /* L8 */
-    counters_of(es->exec)->evicted_keys++;
+    es->exec->counters.evicted_keys++;
     exec_open_entry(es);
     struct eviction *eviction = get_eviction(es);
     if (eviction->open.index != es->hot->open_index)
@@ -385,7 +385,7 @@ static bool has_evictable_keys(const struct exec_shard *es)
 static bool expects_room_from_others(const struct exec_shard *es, const struct usage *usage)
 {
     const struct exec *exec = es->exec;
-    uint64_t last_us = exec->parts.background->eviction_progress.last_us;
+    uint64_t last_us = exec->background->eviction_progress.last_us;
     if (last_us != 0 && exec->now.boot_us - last_us >= OTHER_SHARDS_WAIT_US)
         return false;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
@@ -421,7 +421,7 @@ static const struct exec_shard *find_shard_without_victims(const struct exec *ex
  * Returns whether keys may have been evicted. */
 static bool evict_for_waiting_shards(const struct exec *exec, const struct usage *usage)
 {
-    struct eviction_progress *progress = &exec->parts.background->eviction_progress;
+    struct eviction_progress *progress = &exec->background->eviction_progress;
     uint64_t early = part_of_limit(exec, EARLY_RESERVE_SHARE, EARLY_RESERVE_MAX);
     if (exec->shard_count == 1 ||
         usage->data <= exec->limits.data_max - (progress->keeps_reserve ? early : 0))
@@ -434,7 +434,7 @@ static bool evict_for_waiting_shards(const struct exec *exec, const struct usage
 
 static void record_progress(struct exec *exec, const struct usage *usage)
 {
-    struct eviction_progress *progress = &exec->parts.background->eviction_progress;
+    struct eviction_progress *progress = &exec->background->eviction_progress;
     if (progress->last_us == 0 || usage->data < progress->data || !exceeds_limits(exec, usage, 0))
         progress->last_us = exec->now.boot_us;
     progress->data = usage->data;
@@ -496,7 +496,7 @@ void exec_evict_in_background(struct exec *exec)
             exec_evict_found_victims(es);
     }
     if (!has_limit) {
-        exec->parts.background->eviction_progress = (struct eviction_progress){0};
+        exec->background->eviction_progress = (struct eviction_progress){0};
         return;
     }
     struct usage usage = measure_usage(exec);

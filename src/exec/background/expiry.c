@@ -131,7 +131,7 @@ static void delete_expired_object(struct exec_shard *es, struct keyspace *keyspa
     ASSERT(object_is_present(object) && hot_earliest_expiry_ms(object) <= now_ms);
     exec_open_entry(es);
     if (object_expire_ms(object) == hot_earliest_expiry_ms(object)) {
-        counters_of(es->exec)->expired_keys += !keyspace_is_internal(keyspace);
+        es->exec->counters.expired_keys += !keyspace_is_internal(keyspace);
         (void)exec_record_event(es, keyspace->database, 'x', "expired", name);
         hot_delete_expired_key(es->hot, keyspace, object);
         return;
@@ -204,8 +204,8 @@ void exec_start_reading_expired_keys(struct exec_shard *es)
     ASSERT(es->holder == NULL);
     struct exec *exec = es->exec;
     struct expiry_scan *scan = get_expiry_scan(es);
-    if (scan->rows.is_running || !exec->parts.background->expires_actively ||
-        exec->env.keeps_expired || exec->refusal.error != NULL || exec_follows_upstream(es))
+    if (scan->rows.is_running || !exec->background->expires_actively || exec->env.keeps_expired ||
+        exec->refusal.error != NULL || exec_follows_upstream(es))
         return;
     if (scan->due_rows.size > 0)
         delete_due_rows(scan);
@@ -352,8 +352,8 @@ static void delete_due_rows(struct expiry_scan *scan)
     delete_due_keys(es, buf_bytes(&scan->due_rows));
     buf_free(&scan->due_rows);
     uint64_t took_us = exec_measure_us(exec) - begin_us;
-    counters_of(exec)->expiry_us += took_us;
-    delays_of(exec)->expiry_us += took_us;
+    exec->counters.expiry_us += took_us;
+    exec->delays.expiry_us += took_us;
 }
 
 /* Returns the time of the row that follows a complete read. That of a damaged T row is unknown. */
@@ -376,7 +376,7 @@ static void take_due_rows(struct expiry_scan *scan)
     if (scan->due_rows.size > 0)
         expect_row_at(scan, 0); /* The rows of cold and locked keys remain for the next pass. */
     if (!scan->rows.read.complete) {
-        counters_of(es->exec)->expiry_cuts++;
+        es->exec->counters.expiry_cuts++;
         row_scan_advance(&scan->rows);
         scan->due_us = es->exec->now.boot_us;
         return;

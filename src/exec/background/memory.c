@@ -48,7 +48,7 @@ void exec_keep_largest_changed_value(struct exec_shard *es)
     }
     if (largest == NULL)
         return;
-    struct kept_value *kept = &es->exec->parts.background->kept;
+    struct kept_value *kept = &es->exec->background->kept;
     kept->shard = es->id;
     kept->keyspace_id = largest->keyspace->id;
     kept->order = largest->object->order;
@@ -78,15 +78,14 @@ bool exec_expects_cold_keys(const struct exec *exec)
 
 void exec_reserve_memory(struct exec *exec, uint64_t size)
 {
-    exec->parts.background->reserved_memory = size;
+    exec->background->reserved_memory = size;
 }
 
 static uint64_t object_memory_max(const struct exec *exec)
 {
     uint64_t max = exec->limits.memory_max;
-    return exec->parts.background->reserved_memory < max / 2
-               ? max - exec->parts.background->reserved_memory
-               : max - max / 2;
+    return exec->background->reserved_memory < max / 2 ? max - exec->background->reserved_memory
+                                                       : max - max / 2;
 }
 
 static void page_out_tokens(struct exec_shard *es)
@@ -96,16 +95,16 @@ static void page_out_tokens(struct exec_shard *es)
         return;
     uint64_t memory = hot_token_memory(es->hot), memory_max = exec_token_memory_max(es);
     if (memory > memory_max)
-        counters_of(es->exec)->paged_out += hot_page_out_tokens(
+        es->exec->counters.paged_out += hot_page_out_tokens(
             es->hot, memory - memory_max, PAGE_OUT_TRIES_MAX, prng_next(&es->exec->prng));
 }
 
 static void page_out_whole_objects(struct exec_shard *es, uint64_t bytes)
 {
     struct exec *exec = es->exec;
-    const struct kept_value *kept = &exec->parts.background->kept;
+    const struct kept_value *kept = &exec->background->kept;
     struct keyspace *pinned_in = pin_kept_value(es, kept);
-    counters_of(exec)->paged_out +=
+    exec->counters.paged_out +=
         hot_page_out_objects(es->hot, bytes, PAGE_OUT_TRIES_MAX, prng_next(&exec->prng));
     if (pinned_in != NULL)
         hot_unpin_object(pinned_in, kept->order, buf_bytes(&kept->key));
@@ -160,7 +159,7 @@ static void page_out_share(struct exec *exec, double share, bool only_followed)
             page_out_of_shard(es, bytes);
     }
     if (exec->measure_us != NULL)
-        delays_of(exec)->page_out_us += exec->measure_us() - begin_us;
+        exec->delays.page_out_us += exec->measure_us() - begin_us;
 }
 
 /* No key is evicted to make room for the objects of shards that other nodes lead. These objects are
@@ -185,7 +184,7 @@ static void page_out_objects(struct exec *exec)
         memory = page_out_followed_objects(exec, memory, memory_max);
         memory_max += memory_max / PAGE_OUT_SLACK_SHARE;
     }
-    loader_set_memory_full(exec->parts.loader, memory > memory_max - memory_max / FULL_SHARE);
+    exec->loader->is_memory_full = memory > memory_max - memory_max / FULL_SHARE;
     if (memory > memory_max)
         page_out_share(exec, (double)(memory - memory_max) / (double)memory, false);
 }
@@ -236,7 +235,7 @@ struct hot_mirror *exec_get_mirror(struct exec_shard *es, const struct entry *en
                                    struct bytes rows)
 {
     struct exec *exec = es->exec;
-    struct background *background = exec->parts.background;
+    struct background *background = exec->background;
     if (!exec->limits.keeps_warm || background_of(es)->mirrored_rows >= MIRRORED_ROWS_MAX ||
         entry->key_count > exec->env.long_work_min)
         return NULL;
@@ -267,8 +266,8 @@ static void count_freed_garbage(struct job *job)
     struct free_job *work = CONTAINER_OF(job, struct free_job, job);
     struct exec *exec = job->owner;
     ASSERT(exec->counters.freeing >= work->count);
-    counters_of(exec)->freeing -= work->count;
-    counters_of(exec)->freed += work->count;
+    exec->counters.freeing -= work->count;
+    exec->counters.freed += work->count;
     mem_free(work);
 }
 
@@ -290,7 +289,7 @@ static void start_garbage_job(struct exec_shard *es)
     work->garbage = garbage_take(&hot->garbage);
     bool is_submitted = worker_submit(exec->freer, &work->job);
     ASSERT(is_submitted);
-    counters_of(exec)->freeing += work->count;
+    exec->counters.freeing += work->count;
 }
 
 void exec_reduce_memory(struct exec *exec)

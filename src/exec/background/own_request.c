@@ -15,13 +15,13 @@ struct request *exec_begin_own_request(struct exec *exec, struct own_request *ow
     own->end = end;
     own->is_active = true;
     list_init(&own->link);
-    list_push_back(&exec->parts.background->own_requests, &own->link);
+    list_push_back(&exec->background->own_requests, &own->link);
     return &own->request;
 }
 
 bool exec_is_own_request(const struct exec *exec, const struct request *request)
 {
-    const struct list *all = &exec->parts.background->own_requests;
+    const struct list *all = &exec->background->own_requests;
     for (struct list *at = all->next; at != all; at = at->next) {
         if (request == &CONTAINER_OF(at, struct own_request, link)->request)
             return true;
@@ -49,7 +49,7 @@ bool exec_end_own_request(struct exec *exec, struct request *request)
 
 struct request *exec_take_own_request(struct exec *exec)
 {
-    struct list *all = &exec->parts.background->own_requests;
+    struct list *all = &exec->background->own_requests;
     if (list_is_empty(all))
         return NULL;
     struct own_request *own = CONTAINER_OF(all->next, struct own_request, link);

@@ -6,7 +6,7 @@
 void exec_add_service_job(struct exec *exec, struct service_job *job,
                           const struct service_job_kind *kind)
 {
-    struct service_job **end = &exec->parts.background->service_jobs;
+    struct service_job **end = &exec->background->service_jobs;
     while (*end != NULL)
         end = &(*end)->next;
     *job = (struct service_job){.kind = kind};
@@ -15,7 +15,7 @@ void exec_add_service_job(struct exec *exec, struct service_job *job,
 
 struct service_job *exec_first_service_job(const struct exec *exec)
 {
-    return exec->parts.background->service_jobs;
+    return exec->background->service_jobs;
 }
 
 static void end_request(struct exec *exec, struct own_request *own)
@@ -81,8 +81,8 @@ enum service_job_result service_job_poll(struct service_job *job, const struct e
 void exec_free_service_jobs(struct exec *exec)
 {
     struct service_job *job;
-    while ((job = exec->parts.background->service_jobs) != NULL) {
-        exec->parts.background->service_jobs = job->next;
+    while ((job = exec->background->service_jobs) != NULL) {
+        exec->background->service_jobs = job->next;
         own_request_clear(&job->own);
         buf_free(&job->key);
         buf_free(&job->data);

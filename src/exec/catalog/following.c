@@ -106,7 +106,7 @@ void exec_put_encoded_position(struct exec_shard *es, struct bytes data)
 {
     ASSERT(es->hot->is_open && !hot_has_savepoint(es->hot));
     records_put(es->records, es->hot->open_index, RECORD_UPSTREAM_POSITION, NO_NAME, data);
-    hot_add_open_size(es->hot, data.size);
+    es->hot->open_size += data.size;
 }
 
 void exec_put_position(struct exec_shard *es, struct upstream_position *position)

@@ -61,7 +61,7 @@ bool exec_check_library(struct exec *exec, struct bytes code, struct buf *data, 
     ASSERT(run != NULL && run->is_exclusive);
     exec_add_busy_time(exec, run->request);
     struct check check = {.run = run, .began_us = run->request->result.busy_us};
-    if (!script_check_library(exec->parts.scripts, code, &host, &check, data, error))
+    if (!script_check_library(exec->scripts, code, &host, &check, data, error))
         return false;
     /* FUNCTION RESTORE may check many libraries, each of which ends before its first tick. */
     const char *end_error = pause_loading(run);
@@ -72,7 +72,7 @@ bool exec_check_library(struct exec *exec, struct bytes code, struct buf *data, 
 
 bool exec_find_library_of_function(struct exec *exec, struct bytes name, struct bytes *library)
 {
-    const struct function *function = functions_find(exec->parts.functions, name);
+    const struct function *function = functions_find(exec->functions, name);
     if (function != NULL)
         *library = function_library_name(function);
     return function != NULL;

@@ -39,7 +39,7 @@ static void debug_long_work(struct call *c)
     int64_t work;
     if (!call_parse_int_range(c, 2, 1, INT_MAX, &work, NULL))
         return;
-    exec_set_long_work(run_of(c)->exec, (uint64_t)work);
+    run_of(c)->exec->env.long_work_min = (uint64_t)work;
     reply_ok(&c->reply);
 }
 

@@ -194,7 +194,7 @@ void debug_reload(struct call *c)
             continue;
         /* Objects with changes that are not applied would stay in memory. */
         ASSERT(exec->shards[id].hot->head == exec->shards[id].hot->tail);
-        counters_of(exec)->paged_out += hot_page_out_all(exec->shards[id].hot);
+        exec->counters.paged_out += hot_page_out_all(exec->shards[id].hot);
         for (int database = 0; database < KEYSPACE_COUNT && is_ok && !run->is_aborted; database++)
             is_ok = database == KEYSPACE_TOKENS ||
                     exec->shards[id].hot->databases[database]->keys == 0 ||
@@ -360,7 +360,7 @@ static void create_key(struct run *run, struct bytes key, struct bytes value)
     exec_open_entry(es);
     ASSERT(es->hot->is_open);
     call_set_string(&inner, key, value, CALL_NO_EXPIRE);
-    call_count_changes(&run->call, inner.changes);
+    run->call.changes += inner.changes;
     exec_count_expired(run->exec, inner.counts);
     exec_add_gate(run, es, es->hot->open_index);
 }

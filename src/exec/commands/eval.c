@@ -331,16 +331,16 @@ static void execute_callable(struct call *c, const struct callable *callable, in
     };
     int database = c->database;
     size_t reply_begin = c->reply.out->size;
-    exec_set_evaluation(run, &evaluation);
+    run->evaluation = &evaluation;
     if (callable->script != NULL)
         script_run(callable->script, &evaluation.script);
     else
         script_run_function(callable->library, callable->function, &evaluation.script);
     ASSERT(run_of(c) == run && !c->in_script && c->argv == evaluation.argv);
-    exec_set_evaluation(run, NULL);
+    run->evaluation = NULL;
     if (evaluation.is_killed)
         exec_fail_run_with_reply(run, reply_begin);
-    call_set_error_counted(c, evaluation.script.is_error_counted);
+    c->is_error_counted = evaluation.script.is_error_counted;
     call_use_database(c, database); /* A SELECT in the script has no effect after the script. */
 }
 
@@ -365,7 +365,7 @@ static void run_script(struct call *c, const struct script *script, int key_coun
 {
     ASSERT(!run_of(c)->is_aborted);
     if (run_of(c)->exec->refusal.error == NULL)
-        stored_scripts_submit_evaluated(run_of(c)->exec->parts.stored_scripts, script);
+        stored_scripts_submit_evaluated(run_of(c)->exec->stored_scripts, script);
     struct callable callable = {
         .script = script, .flags = script_flags(script), .has_flags = script_has_shebang(script)};
     execute_if_allowed(c, &callable, key_count);
@@ -396,7 +396,7 @@ static void eval_command(struct call *c)
         return;
     struct buf error = {0};
     const struct script *script =
-        script_find_or_compile(run_of(c)->exec->parts.scripts, c->argv[1], &error);
+        script_find_or_compile(run_of(c)->exec->scripts, c->argv[1], &error);
     if (script == NULL)
         call_error(c, "ERR %.*s", (int)error.size, (const char *)error.data);
     else
@@ -407,8 +407,7 @@ static void eval_command(struct call *c)
 static void evalsha_command(struct call *c)
 {
     int key_count;
-    const struct script *script =
-        stored_scripts_find(run_of(c)->exec->parts.stored_scripts, c->argv[1]);
+    const struct script *script = stored_scripts_find(run_of(c)->exec->stored_scripts, c->argv[1]);
     if (script == NULL)
         call_error(c, "NOSCRIPT No matching script. Please use EVAL.");
     else if (parse_key_count(c, &key_count))
@@ -441,7 +440,7 @@ static void fcall_command(struct call *c)
 {
     int64_t key_count;
     wait_for_libraries(run_of(c));
-    const struct function *function = functions_find(run_of(c)->exec->parts.functions, c->argv[1]);
+    const struct function *function = functions_find(run_of(c)->exec->functions, c->argv[1]);
     if (function == NULL)
         call_error(c, "ERR Function not found");
     else if (!number_parse_i64(c->argv[2], &key_count))
@@ -454,13 +453,12 @@ static void fcall_command(struct call *c)
 
 struct script_engine *exec_script_engine(struct exec *exec)
 {
-    return exec->parts.scripts;
+    return exec->scripts;
 }
 
 static struct evaluation *find_oldest_evaluation(const struct exec *exec, bool is_function)
 {
-    for (struct list *at = exec->parts.runs->all.next; at != &exec->parts.runs->all;
-         at = at->next) {
+    for (struct list *at = exec->runs->all.next; at != &exec->runs->all; at = at->next) {
         struct evaluation *evaluation = CONTAINER_OF(at, struct run, link)->evaluation;
         if (evaluation != NULL && evaluation->is_function == is_function)
             return evaluation;
@@ -488,8 +486,7 @@ static enum exec_kill kill_evaluation(struct evaluation *evaluation, bool is_fun
 enum exec_kill exec_kill_script(struct exec *exec, bool is_function)
 {
     enum exec_kill result = EXEC_KILL_NONE;
-    for (struct list *at = exec->parts.runs->all.next; at != &exec->parts.runs->all;
-         at = at->next) {
+    for (struct list *at = exec->runs->all.next; at != &exec->runs->all; at = at->next) {
         struct evaluation *evaluation = CONTAINER_OF(at, struct run, link)->evaluation;
         enum exec_kill one =
             evaluation == NULL ? EXEC_KILL_NONE : kill_evaluation(evaluation, is_function);

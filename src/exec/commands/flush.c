@@ -84,7 +84,7 @@ static void flush_shard(struct call *c, struct exec_shard *es, int database)
     struct watched watched = {es->hot, database, c->now_ms};
     open_entry_for_databases(run_of(c), es);
     watch_notify_database(es->watches, database, is_changed_by_removal, &watched);
-    call_count_changes(c, (uint64_t)es->hot->databases[database]->keys);
+    c->changes += (uint64_t)es->hot->databases[database]->keys;
     struct keyspace *old = hot_flush_database(es->hot, database);
     exec_abandon_loads(es, old);
     exec_add_gate(run_of(c), es, es->hot->open_index);
@@ -166,7 +166,7 @@ static void swapdb_command(struct call *c)
     }
     if (a != b)
         swap_databases(c, run_of(c)->shard, a, b);
-    call_count_changes(c, 1);
+    c->changes += 1;
     call_use_database(c, c->database); /* The database may have another keyspace. */
     reply_ok(&c->reply);
 }

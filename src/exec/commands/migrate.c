@@ -359,10 +359,9 @@ static bool migrate_keys(struct call *c, struct migration *migration)
     }
     struct run *run = run_of(c);
     /* A redirect would mean that the command had no effect. */
-    exec_set_abort_error(
-        run,
+    run->lost_text =
         "IOERR this node lost the leadership during MIGRATE. It deleted no key, but the target "
-        "server may have stored some");
+        "server may have stored some";
     ASSERT(run->call.changes == 0); /* The error says that this node deleted no key. */
     if (!exec_offload_work(run, run->exec->migrate_workers, &migration->work))
         return false;

@@ -21,8 +21,7 @@ static const char *execute_change(struct exec_shard *es, enum record_change chan
                                  .index = es->hot->open_index,
                                  .now_us = exec_read_time_us(es),
                                  .size_max = es->exec->limits.entry_size_max};
-    const char *error =
-        record_change_execute(&entry, es->exec->parts.stored_scripts, change, argument);
+    const char *error = record_change_execute(&entry, es->exec->stored_scripts, change, argument);
     *size = entry.size;
     return error;
 }
@@ -93,7 +92,7 @@ static void execute_own_write(struct exec_shard *es, struct record_writer *write
     exec_open_entry(es);
     if (error == NULL)
         error = execute_change(es, write->change, buf_bytes(&write->argument), &size);
-    hot_add_open_size(es->hot, size);
+    es->hot->open_size += size;
     record_writer_set_result(writer, write, size == 0 ? 0 : es->hot->open_index,
                              bytes_of_string(error == NULL ? "" : error));
     exec_close_full_entry(es);
@@ -102,7 +101,7 @@ static void execute_own_write(struct exec_shard *es, struct record_writer *write
 /* Such a node is the only voter, so no other entry can get the index of the write. */
 void exec_execute_own_record_writes(struct exec *exec)
 {
-    struct record_writer *writer = record_owner_writer(exec->parts.record_owner);
+    struct record_writer *writer = record_owner_writer(exec->record_owner);
     struct exec_shard *es = &exec->shards[0];
     struct record_write *write;
     while (

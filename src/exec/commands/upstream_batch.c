@@ -71,9 +71,9 @@ static void store_script(struct application *application, struct bytes text)
 {
     struct exec *exec = application->run->exec;
     struct buf error = {0};
-    const struct script *script = script_find_or_compile(exec->parts.scripts, text, &error);
+    const struct script *script = script_find_or_compile(exec->scripts, text, &error);
     if (script != NULL)
-        stored_scripts_submit_evaluated(exec->parts.stored_scripts, script);
+        stored_scripts_submit_evaluated(exec->stored_scripts, script);
     buf_free(&error);
 }
 
@@ -128,7 +128,7 @@ static bool run_command(struct application *application, const struct command *c
     call_set_command(c, command, item->argv, item->argc);
     bool is_complete = exec_execute_inner_command(application->run);
     if (command_publishes(command))
-        exec_note_message_of_run(application->run);
+        application->run->has_published = true;
     return is_complete;
 }
 
@@ -302,7 +302,7 @@ static void batch_command(struct call *c)
     struct application application = begin_application(c);
     if (c->argv[2].size == 0) {
         struct upstream_position stored = exec_newest_position(run->shard);
-        call_set_gate(c, exec_last_change_index(run->shard));
+        c->shard.gate = exec_last_change_index(run->shard);
         reply_position(c, &stored, BYTES_LITERAL(""));
     } else if (run->exec->is_memory_only || !upstream_batch_parse(c->argv[2], &application.batch)) {
         call_error(c, "ERR the batch is malformed");

@@ -173,7 +173,7 @@ static enum parts_commit_verdict commit_first_part(struct txn *txn)
     }
     struct parts_decision decision = {
         .id = txn->id, .positions = list_prepared_parts(txn), .changes = buf_bytes(&txn->changes)};
-    return parts_commit(es->exec->parts.txn_parts, &decision);
+    return parts_commit(es->exec->txn_parts, &decision);
 }
 
 bool txn_decide(struct txn *txn)

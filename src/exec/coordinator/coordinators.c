@@ -189,7 +189,7 @@ void coordinators_begin_turn(struct coordinators *coordinators)
 {
     if (list_is_empty(&coordinators->all))
         return;
-    if (coordinators->exec->parts.runs->culprits.is_stopping)
+    if (coordinators->exec->runs->culprits.is_stopping)
         end_culprits(coordinators);
     for (uint32_t shard = 0; shard < coordinators->exec->shard_count; shard++)
         (void)coordinators_find_leader(coordinators, shard);
@@ -220,7 +220,7 @@ bool coordinators_are_voting(const struct coordinators *coordinators)
 struct txn *txn_new(struct exec_shard *first, struct request *request, enum txn_scope scope)
 {
     struct exec *exec = first->exec;
-    struct coordinators *coordinators = exec->parts.coordinators;
+    struct coordinators *coordinators = exec->coordinators;
     struct txn *txn;
     if (coordinators->unused_count > 0) {
         coordinators->unused_count--;

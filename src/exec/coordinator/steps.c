@@ -162,7 +162,7 @@ static void read_result(struct txn *txn, struct txn_call *call)
     }
     if (call->shard == txn->id.shard || !NODE_MUTANT(txn_decisions_lack_changes_of_parts))
         buf_append(&txn->changes, result->changes);
-    call_count_changes(&txn_run(txn)->call, result->changed_keys);
+    txn_run(txn)->call.changes += result->changed_keys;
     txn_count_lookups(txn, result->hits, result->misses);
     if ((result->flags & TXN_RESULT_FAILS_RUN) == 0)
         return;
@@ -231,7 +231,7 @@ void txn_count_lookups(struct txn *txn, uint32_t hits, uint32_t misses)
 
 void txn_set_abort_error(struct txn *txn, const char *error)
 {
-    exec_set_abort_error(txn_run(txn), error);
+    txn_run(txn)->lost_text = error;
 }
 
 struct buf *txn_changes(struct txn *txn)

@@ -56,7 +56,7 @@ void exec_begin_bulk_load(struct exec_shard *es, struct request *request)
     ASSERT(request->wait.bulk_load == NULL);
     struct bulk_load *bulk = mem_zero(sizeof(*bulk));
     bulk->es = es;
-    request_set_bulk_load(request, bulk);
+    request->wait.bulk_load = bulk;
 }
 
 void exec_add_to_bulk_load(struct request *request, const struct queued *command, int database)
@@ -73,7 +73,7 @@ void exec_free_bulk_load(struct request *request)
     command_key_list_fini(&bulk->list);
     buf_free(&bulk->commands);
     mem_free(bulk);
-    request_set_bulk_load(request, NULL);
+    request->wait.bulk_load = NULL;
 }
 
 static void begin_next_command(struct bulk_load *bulk)

@@ -54,7 +54,7 @@ struct loader *loader_new(uint32_t shard_count)
 
 void exec_free_loader(struct exec *exec)
 {
-    struct loader *loader = exec->parts.loader;
+    struct loader *loader = exec->loader;
     while (exec_free_left_loads(exec))
         continue;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
@@ -79,7 +79,7 @@ void exec_join_load(struct load *load, struct request *request)
     waiter->load = load;
     list_push_back(&load->waiters, &waiter->in_load);
     list_push_back(&request->wait.loads, &waiter->in_request);
-    request_begin_wait_for_load(request);
+    request->wait.loads_left++;
 }
 
 /* Ends the connection between the load and its object or page. Called when it is loaded or has left
@@ -160,7 +160,7 @@ static void free_waiters_later(struct list *waiters)
 {
     struct list *first = waiters->next, *last = waiters->prev;
     struct exec *exec = CONTAINER_OF(first, struct load_waiter, in_request)->load->es->exec;
-    struct list *left = &exec->parts.loader->left;
+    struct list *left = &exec->loader->left;
     first->prev = left->prev;
     left->prev->next = first;
     last->next = left;
@@ -189,7 +189,7 @@ void exec_leave_loads(struct request *request)
 
 bool exec_free_left_loads(struct exec *exec)
 {
-    struct list *left = &exec->parts.loader->left;
+    struct list *left = &exec->loader->left;
     for (size_t count = 0; !list_is_empty(left); count++) {
         struct load_waiter *waiter = CONTAINER_OF(left->next, struct load_waiter, in_request);
         ASSERT(waiter->load->is_finished);
@@ -211,9 +211,9 @@ static void record_load_delay(const struct load *load)
     if (list_is_empty(&load->waiters))
         return;
     uint64_t took_us = exec_measure_us(exec) - load->begin_us;
-    histogram_add(&histograms_of(exec)->loads, took_us);
+    histogram_add(&exec->histograms.loads, took_us);
     if (took_us > exec->delays.load_us)
-        delays_of(exec)->load_us = took_us;
+        exec->delays.load_us = took_us;
 }
 
 void load_end(struct load *load, bool has_failed)
@@ -230,7 +230,7 @@ void load_end(struct load *load, bool has_failed)
         struct request *request = waiter->request;
         ASSERT(waiter->load == load);
         if (has_failed)
-            request_note_load_failure(request);
+            request->wait.has_load_failed = true;
         if (request_end_wait_for_load(request))
             exec_make_request_ready(load->es->exec, request);
     }
@@ -244,7 +244,7 @@ void load_fail(struct load *load)
     ASSERT(!load->is_finished && !load->is_running);
     if (load->keyspace != NULL && load->object != NULL)
         hot_cancel_load(load->es->hot, load->keyspace, load->object);
-    counters_of(load->es->exec)->load_errors++;
+    load->es->exec->counters.load_errors++;
     load_end(load, true);
 }
 
@@ -271,7 +271,7 @@ static void store_loaded_value(struct load *load)
     struct hot_body body = load->body;
     struct object *object = load->object;
     load->body = (struct hot_body){0};
-    counters_of(es->exec)->loads++;
+    es->exec->counters.loads++;
     if (object->state == OBJECT_LOADING_BODY)
         hot_end_body_load(es->hot, load->keyspace, object, body);
     else
@@ -340,15 +340,14 @@ static void defer_load(struct load *load)
 {
     ASSERT(!load->is_running && !load->is_finished);
     list_remove(&load->deferred);
-    list_push_back(&load->es->exec->parts.loader->deferred, &load->deferred);
+    list_push_back(&load->es->exec->loader->deferred, &load->deferred);
 }
 
 static bool has_room_for_read(const struct exec *exec)
 {
-    return exec->parts.loader->reads_in_progress < READS_MAX &&
-           exec->parts.loader->disk_reads < DISK_READS_MAX &&
-           exec->parts.loader->collected_rows < COLLECTED_ROWS_MAX &&
-           !worker_is_full(exec->readers);
+    return exec->loader->reads_in_progress < READS_MAX &&
+           exec->loader->disk_reads < DISK_READS_MAX &&
+           exec->loader->collected_rows < COLLECTED_ROWS_MAX && !worker_is_full(exec->readers);
 }
 
 static void end_load_job(struct job *job);
@@ -381,9 +380,9 @@ void load_start_read(struct load *load)
     load->is_running = load->reads_body ? worker_submit(exec->readers, &load->read.job)
                                         : worker_submit_short(exec->readers, &load->read.job);
     ASSERT(load->is_running);
-    exec->parts.loader->reads_in_progress++;
-    exec->parts.loader->collected_rows += load->read.collected_count;
-    if (exec->parts.loader->collected_rows >= COLLECTED_ROWS_MAX)
+    exec->loader->reads_in_progress++;
+    exec->loader->collected_rows += load->read.collected_count;
+    if (exec->loader->collected_rows >= COLLECTED_ROWS_MAX)
         exec_wake_now(exec); /* Deferred loads need not wait for the end of this read. */
 }
 
@@ -495,7 +494,7 @@ static void handle_key_read(struct load *load)
  * the request need not wait for a helper thread. */
 static enum kv_now read_row_now(struct load *load)
 {
-    struct loader *loader = load->es->exec->parts.loader;
+    struct loader *loader = load->es->exec->loader;
     if (loader->read_now_left == 0 || !has_room_for_read(load->es->exec))
         return KV_NOW_UNKNOWN;
     enum kv_now result = shard_read_now(load->es->shard, buf_bytes(&load->key_row), &load->value);
@@ -522,7 +521,7 @@ static bool fetch_key_row(struct load *load)
         return process_key_row(load, true);
     load_start_read(load);
     load->is_disk_read = result == KV_NOW_ON_DISK && load->is_running;
-    load->es->exec->parts.loader->disk_reads += load->is_disk_read;
+    load->es->exec->loader->disk_reads += load->is_disk_read;
     return false;
 }
 
@@ -577,10 +576,10 @@ static void end_load_job(struct job *job)
 {
     struct load *load = CONTAINER_OF(job, struct load, read.job);
     struct exec_shard *es = load->es;
-    ASSERT(es->exec->parts.loader->reads_in_progress > 0);
+    ASSERT(es->exec->loader->reads_in_progress > 0);
     /* A held read does not count, because it would delay the reads of other shards. */
-    es->exec->parts.loader->reads_in_progress--;
-    es->exec->parts.loader->disk_reads -= load->is_disk_read;
+    es->exec->loader->reads_in_progress--;
+    es->exec->loader->disk_reads -= load->is_disk_read;
     load->is_disk_read = false;
     if (!exec_hold_job_if_lent(es, job, continue_load))
         continue_load(job);
@@ -602,8 +601,8 @@ static void start_deferred_read(struct load *load)
 
 void exec_allow_reads_now(struct exec *exec)
 {
-    exec->parts.loader->read_now_left = READ_NOW_MAX;
-    exec->parts.loader->collected_rows = 0;
+    exec->loader->read_now_left = READ_NOW_MAX;
+    exec->loader->collected_rows = 0;
 }
 
 /* Starts each deferred load, but stops when too many reads are in progress. */
@@ -612,10 +611,10 @@ void exec_start_deferred_loads(struct exec *exec)
     ASSERT(exec->env.context == NULL);
     /* Loads that are deferred again are put after this load. So this call starts each load at most
      * once. */
-    const struct list *last = exec->parts.loader->deferred.prev;
-    bool is_last = list_is_empty(&exec->parts.loader->deferred);
+    const struct list *last = exec->loader->deferred.prev;
+    bool is_last = list_is_empty(&exec->loader->deferred);
     while (!is_last && has_room_for_read(exec)) {
-        struct list *at = exec->parts.loader->deferred.next;
+        struct list *at = exec->loader->deferred.next;
         is_last = at == last;
         list_remove(at);
         start_deferred_read(CONTAINER_OF(at, struct load, deferred));
@@ -672,10 +671,10 @@ static struct load *load_new_for_key(struct exec_shard *es, struct keyspace *key
 void exec_drop_key_read_now(struct exec_shard *es, const struct call *c)
 {
     struct exec *exec = es->exec;
-    ASSERT(exec->parts.loader->has_read_now);
-    if (exec->parts.loader->is_memory_full && c->lookups.count == 1 && es->holder == NULL &&
+    ASSERT(exec->loader->has_read_now);
+    if (exec->loader->is_memory_full && c->lookups.count == 1 && es->holder == NULL &&
         prng_below(&exec->prng, KEPT_SHARE) != 0)
-        counters_of(exec)->paged_out += hot_drop_key(
+        exec->counters.paged_out += hot_drop_key(
             es->hot, c->shard.keyspace, c->lookups.found[0].order, c->lookups.found[0].key);
 }
 
@@ -686,7 +685,7 @@ static struct load *load_elements(struct exec_shard *es, struct keyspace *keyspa
     if (exec_request_index(es, keyspace, object) && es->holder == NULL)
         return exec_await_conversion(es);
     if (type_is_always_paged(object->type)) {
-        counters_of(es->exec)->load_errors++;
+        es->exec->counters.load_errors++;
         return NULL;
     }
     struct load *load =
@@ -728,15 +727,13 @@ struct load *exec_load_key_later(struct exec_shard *es, struct keyspace *keyspac
 void exec_prefetch_row(struct exec_shard *es, const struct keyspace *keyspace, uint64_t order,
                        struct bytes key)
 {
-    shard_prefetch_row(es->shard,
-                       make_key_row(&es->exec->parts.loader->key_row, keyspace, order, key));
+    shard_prefetch_row(es->shard, make_key_row(&es->exec->loader->key_row, keyspace, order, key));
 }
 
 void exec_load_key_ahead(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
                          struct bytes key, bool is_replaced)
 {
-    struct bytes key_row = make_key_row(&es->exec->parts.loader->key_row, keyspace, order, key),
-                 head;
+    struct bytes key_row = make_key_row(&es->exec->loader->key_row, keyspace, order, key), head;
     uint64_t size;
     if (has_room_for_read(es->exec) &&
         !(is_replaced && shard_find_head(es->shard, key_row, &head, &size)))
@@ -748,7 +745,7 @@ void exec_load_key_ahead(struct exec_shard *es, struct keyspace *keyspace, uint6
 bool exec_load_replaced_key(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
                             struct bytes key)
 {
-    struct loader *loader = es->exec->parts.loader;
+    struct loader *loader = es->exec->loader;
     ASSERT(loader->replaced_key.data == NULL && key.data != NULL);
     struct bytes key_row = make_key_row(&loader->key_row, keyspace, order, key), head;
     uint64_t size;
@@ -763,7 +760,7 @@ bool exec_load_replaced_key(struct exec_shard *es, struct keyspace *keyspace, ui
 /* An object that the command has changed is in the ahead ring, so it stays. */
 void exec_drop_replaced_key(struct exec_shard *es, struct keyspace *keyspace)
 {
-    struct loader *loader = es->exec->parts.loader;
+    struct loader *loader = es->exec->loader;
     (void)hot_drop_key(es->hot, keyspace, loader->replaced_order, loader->replaced_key);
     loader->replaced_key = (struct bytes){0};
 }

@@ -55,12 +55,12 @@ struct loader {
 
 struct loader *loader_new(uint32_t shard_count);
 
-/* Abandons all loads, and frees exec->parts.loader. REQUIRES: no request has joined a load. */
+/* Abandons all loads, and frees exec->loader. REQUIRES: no request has joined a load. */
 void exec_free_loader(struct exec *exec);
 
 static inline struct shard_loads *loads_of(const struct exec_shard *es)
 {
-    return &es->exec->parts.loader->shards[es->id];
+    return &es->exec->loader->shards[es->id];
 }
 
 static inline bool exec_has_loads(const struct exec_shard *es)
@@ -72,11 +72,6 @@ static inline void loader_begin_command(struct loader *loader, struct request *r
 {
     loader->request = request;
     loader->has_read_now = false;
-}
-
-static inline void loader_set_memory_full(struct loader *loader, bool is_full)
-{
-    loader->is_memory_full = is_full;
 }
 
 /* Starts to load a key, or returns the load that is already active. `object` is the key's object in

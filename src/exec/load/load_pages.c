@@ -46,7 +46,7 @@ void load_handle_page_read(struct load *load)
         load_start_read(load);
     } else if (hot_install_page(es->hot, load->keyspace, page->paged, page->read,
                                 buf_bytes(&page->rows))) {
-        counters_of(es->exec)->page_loads++;
+        es->exec->counters.page_loads++;
         load_end(load, false);
     } else {
         exec_log_damaged_pages(es);

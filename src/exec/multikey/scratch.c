@@ -262,7 +262,7 @@ bool scratch_run(struct scratch *scratch)
             return false;
     }
     if (bound != NULL && scratch->bound.is_exceeded)
-        reply_bound_set_exceeded(bound, true);
+        bound->is_exceeded = true;
     return !scratch->has_bad_excerpt || spread_fail_bad_reply(scratch->spread);
 }
 

@@ -189,7 +189,7 @@ static bool convert_frozen_value(struct conversion *conversion, struct found_val
     exec_open_entry(es);
     if (object_is_paged(at.object)) {
         hot_remove_index(es->hot, at.keyspace, at.object);
-        counters_of(es->exec)->index_removals++;
+        es->exec->counters.index_removals++;
         become_idle(conversion);
         return true;
     }
@@ -244,7 +244,7 @@ static bool finish_index(struct conversion *conversion, struct found_value at)
     exec_open_entry(es);
     hot_finish_index(es->hot, at.keyspace, at.object, paged_builder_finish(conversion->builder));
     conversion->builder = NULL;
-    counters_of(es->exec)->index_builds++;
+    es->exec->counters.index_builds++;
     propose_changes(conversion);
     become_idle(conversion);
     return false;

@@ -44,7 +44,7 @@ struct paging *paging_new(struct exec *exec)
 
 void exec_free_paging(struct exec *exec)
 {
-    struct paging *paging = exec->parts.paging;
+    struct paging *paging = exec->paging;
     for (uint32_t id = 0; id < paging->shard_count; id++) {
         conversion_fini(&paging->shards[id].conversion);
         paging_search_fini(&paging->shards[id].search);
@@ -54,7 +54,7 @@ void exec_free_paging(struct exec *exec)
 
 static struct shard_paging *paging_of(const struct exec_shard *es)
 {
-    return &es->exec->parts.paging->shards[es->id];
+    return &es->exec->paging->shards[es->id];
 }
 
 /* ---- the policy ---- */

@@ -29,7 +29,7 @@ struct parts_coordinators {
 };
 
 /* Calls txn_wire_set_parts, and borrows the wire. The caller stores the result in
- * exec->parts.txn_parts. From there, the phases of the turn call the parts themselves. */
+ * exec->txn_parts. From there, the phases of the turn call the parts themselves. */
 struct parts *parts_new(struct exec *exec, struct txn_wire *wire,
                         struct parts_coordinators coordinators);
 /* NULL is legal. To be called before the runs and the state of exec are freed. */

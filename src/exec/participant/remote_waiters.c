@@ -52,7 +52,7 @@ void remote_waiters_free(struct remote_waiters *all)
 
 static struct shard_waiters *waiters_of(const struct exec_shard *es)
 {
-    return &es->exec->parts.remote_waiters->shards[es->id];
+    return &es->exec->remote_waiters->shards[es->id];
 }
 
 /* The coordinators choose the ages, not the clients, so the hash needs no seed. */
@@ -90,7 +90,7 @@ static void reserve_key(struct remote_waiter *remote, const struct awaited *awai
     buf_free(&keys);
     remote->stage = REMOTE_WOKEN;
     remote->woken_us = es->exec->now.boot_us;
-    list_push_back(&es->exec->parts.remote_waiters->woken, &remote->woken_link);
+    list_push_back(&es->exec->remote_waiters->woken, &remote->woken_link);
 }
 
 static void end_reservation(struct remote_waiter *remote)
@@ -149,7 +149,7 @@ void remote_waiter_wake(struct waiter *waiter, const struct awaited *awaited)
     if (!exec_may_have_data(es, awaited))
         return;
     struct txn_message message = {.kind = TXN_WAKE, .id = remote->origin.id, .shard = es->id};
-    if (!txn_wire_send(es->exec->parts.txn_wire, remote->origin.node, &message)) {
+    if (!txn_wire_send(es->exec->txn_wire, remote->origin.node, &message)) {
         remove_waiter(remote);
         return;
     }
@@ -211,7 +211,7 @@ void remote_waiters_drop(struct exec_shard *es, uint64_t node)
 
 void remote_waiters_drop_late(struct exec *exec)
 {
-    struct list *woken = &exec->parts.remote_waiters->woken;
+    struct list *woken = &exec->remote_waiters->woken;
     while (!list_is_empty(woken)) {
         struct remote_waiter *remote = CONTAINER_OF(woken->next, struct remote_waiter, woken_link);
         if (exec->now.boot_us < remote->woken_us + RESERVATION_US)

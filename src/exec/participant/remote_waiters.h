@@ -28,7 +28,7 @@ struct remote_origin {
     struct txn_age age;
 };
 
-/* Create and free exec_parts.remote_waiters. REQUIRES for the second: all waiters are dropped. */
+/* Create and free exec.remote_waiters. REQUIRES for the second: all waiters are dropped. */
 struct remote_waiters *remote_waiters_new(uint32_t shard_count);
 void remote_waiters_free(struct remote_waiters *all);
 

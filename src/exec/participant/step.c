@@ -100,7 +100,7 @@ void step_set_busy_error(struct step *step, const char *busy_error)
     if (step_has_run(step) && busy_error != NULL)
         exec_refuse_waiting_requests(step->request.wait.run, busy_error);
     else if (step_has_run(step))
-        exec_let_requests_wait(step->request.wait.run);
+        step->request.wait.run->busy_error = NULL;
 }
 
 /* ---- reading the message ---- */
@@ -302,10 +302,10 @@ void step_end_run(struct step *step)
     ASSERT(step->is_idle);
     step->is_idle = false;
     leave_part(step);
-    exec_set_current_run(exec, NULL);
+    exec->env.context = NULL;
     enum exec_result result = exec_resume_run(run);
     ASSERT(result == EXEC_DONE);
-    exec_set_current_run(exec, outer);
+    exec->env.context = outer;
     step_free(step);
 }
 
@@ -540,7 +540,7 @@ static void append_result(struct run *run, uint8_t flags)
     if (step->bound.is_exceeded && (flags & TXN_COMMAND_IN_SCRIPT) != 0) {
         buf_free(&step->reply);
         buf_append(&step->reply, BYTES_LITERAL("-" SCRIPT_REPLY_TOO_BIG "\r\n"));
-        reply_bound_set_exceeded(&step->bound, false);
+        step->bound.is_exceeded = false;
     }
     if (step->bound.is_exceeded ||
         step->results.size + step->reply.size + step->events.size + step->changes.size >

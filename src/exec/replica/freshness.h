@@ -44,18 +44,13 @@ struct freshness {
     bool has_deferred;
 };
 
-/* Creates the array for exec_parts.freshness. */
+/* Creates the array for exec.freshness. */
 struct freshness *freshness_new(uint32_t shard_count);
 void freshness_free(struct freshness *all);
 
 static inline struct freshness *freshness_of(const struct exec_shard *es)
 {
-    return &es->exec->parts.freshness[es->id];
-}
-
-static inline void freshness_set_deferred(struct freshness *freshness, bool has_deferred)
-{
-    freshness->has_deferred = has_deferred;
+    return &es->exec->freshness[es->id];
 }
 
 enum freshness_verdict {

@@ -299,7 +299,7 @@ static struct exec_shard *find_old_replica(struct exec *exec, struct request *re
 static struct admission admit_replica_read(struct exec_shard *es, struct request *request)
 {
     ASSERT(!exec_leads(es) && request->accepts_stale && !request->wait.needs_leader);
-    request_set_replica_read(request, true);
+    request->wait.reads_replica = true;
     if (exec_reads_locked_key(es, request))
         return redirect_to_leader(es, request);
     if (is_locked_by_slow_script(es))
@@ -335,7 +335,7 @@ static struct admission admit_for_one_shard(struct exec_shard *es, struct reques
     if (!exec_leads(es))
         return may_read_replica(es, request) ? admit_replica_read(es, request)
                                              : redirect_to_leader(es, request);
-    request_set_replica_read(request, false);
+    request->wait.reads_replica = false;
     /* A client that waits for a key (BLPOP) receives the key or nil, never the error BUSY. */
     if (is_locked_by_slow_script(es) && !request->wait.block.is_waiting)
         return refuse_request(request, es->holder->busy_error);
@@ -363,7 +363,7 @@ static struct admission admit_for_one_shard(struct exec_shard *es, struct reques
 static struct admission admit_for_coordinator(struct exec_shard *es, struct request *request)
 {
     struct exec *exec = es->exec;
-    request_set_replica_read(request, false);
+    request->wait.reads_replica = false;
     /* The home looks for the effect in the shard to which it has sent the request. While the
      * cluster version changes, it may have chosen another one. */
     if (request->origin != NULL && request->origin->shard != es->id)
@@ -416,7 +416,7 @@ static struct admission admit_replica_reads(struct exec *exec, struct request *r
     struct exec_shard *old = find_old_replica(exec, request, &is_late);
     if (old != NULL)
         return is_late ? redirect_replica_reads(old, request) : admit_to_queue(old);
-    request_set_replica_read(request, true);
+    request->wait.reads_replica = true;
     return admit_to_run(exec->shard_count == 1 ? &exec->shards[0] : NULL);
 }
 
@@ -448,7 +448,7 @@ static struct admission admit_for_all_shards(struct exec *exec, struct request *
         return redirect_to_all_leaders(&exec->shards[0], request);
     if (exec_leads_no_shard(exec))
         return admit_replica_reads(exec, request);
-    request_set_replica_read(request, false);
+    request->wait.reads_replica = false;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         struct exec_shard *es = &exec->shards[id];
         if (es->stall.is_commit && exec_leads(es) && request_includes_shard(request, id) &&
@@ -475,7 +475,7 @@ static struct admission admit_for_all_shards(struct exec *exec, struct request *
 static bool must_retry_at_leader(struct request *request)
 {
     if (request->wait.reads_replica)
-        request_require_leader(request);
+        request->wait.needs_leader = true;
     return request->wait.reads_replica;
 }
 
@@ -553,7 +553,7 @@ struct admission exec_admit(struct exec *exec, struct request *request, struct r
     case ROUTE_ALL:
         return check_upstream_of_all(exec, request, admit_for_all_shards(exec, request));
     case ROUTE_NONE:
-        request_set_replica_read(request, false);
+        request->wait.reads_replica = false;
         return admit_to_run(NULL);
     case ROUTE_CROSS_SLOT:
         return redirect_request(request,

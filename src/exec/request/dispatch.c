@@ -104,7 +104,7 @@ static enum exec_result wait_for_key_change(struct exec_shard *es, struct reques
      * leader may have newer entries, which a new state does not consider. */
     if (c->block.has_new_state)
         buf_free(&request->block_state);
-    request_require_leader(request);
+    request->wait.needs_leader = true;
     exec_make_request_ready(es->exec, request);
     return EXEC_WAITING;
 }
@@ -126,14 +126,14 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
     struct exec *exec = es->exec;
     struct call c;
     exec_prepare_call(es, &c, request);
-    loader_begin_command(exec->parts.loader, request);
+    loader_begin_command(exec->loader, request);
     if (!c.shard.keyspace->is_complete && !exec_load_call_keys(es, &c, request))
         return wait_for_keys(exec, request);
     exec_open_entry(es);
     struct once_reply once;
     exec_begin_once(&once, request, &c);
     call_run(&c);
-    if (exec->parts.loader->replaced_key.data != NULL)
+    if (exec->loader->replaced_key.data != NULL)
         exec_drop_replaced_key(es, c.shard.keyspace);
     exec_end_once(&once, es, request, &c);
     if (c.needs_fiber) {
@@ -141,12 +141,12 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
         return run_on_fiber(es, request);
     }
     exec_collect_counts(exec, request, &c);
-    counters_of(exec)->changes += c.changes;
+    exec->counters.changes += c.changes;
     if (c.block.is_blocked)
         return wait_for_key_change(es, request, &c);
     if (call_awaits_pages(&c))
         return exec_wait_for_pages(request, c.random);
-    if (exec->parts.loader->has_read_now)
+    if (exec->loader->has_read_now)
         exec_drop_key_read_now(es, &c);
     request_note_call(request, &c);
     exec_record_effect(es, request, c.shard.gate, (struct effect_facts){0});
@@ -184,7 +184,7 @@ static enum exec_result complete_with_error(struct exec *exec, struct request *r
                                             const struct admission *refusal)
 {
     reply_error(&request->reply, "%s%s", refusal->error_prefix, refusal->error);
-    request_set_failed(request, true);
+    request->result.has_failed = true;
     return exec_complete_request(exec, request, 0);
 }
 
@@ -333,7 +333,7 @@ static enum exec_result resume_run(struct run *run)
     if (is_cancelled && result == EXEC_WAITING && request->wait.run == NULL)
         result = end_cancelled_request(exec, request);
     if (es != NULL && es->holder == NULL && exec_leads(es)) {
-        parts_use_free_shards(exec->parts.txn_parts);
+        parts_use_free_shards(exec->txn_parts);
         exec_page_out_postponed(es);
         exec_continue_conversion(es);
     }
@@ -345,9 +345,9 @@ enum exec_result exec_start_or_resume(struct exec *exec, struct request *request
     ASSERT(list_is_empty(&request->wait.link));
     struct run *run = request->wait.run;
     const void *subject = crash_swap_subject(request);
-    struct request *outer = exec_begin_step(&exec->parts.runs->culprits, request);
+    struct request *outer = exec_begin_step(&exec->runs->culprits, request);
     enum exec_result result = run != NULL ? resume_run(run) : start_request(exec, request);
-    exec_end_step(&exec->parts.runs->culprits, outer);
+    exec_end_step(&exec->runs->culprits, outer);
     (void)crash_swap_subject(subject);
     ASSERT((result == EXEC_DONE) == (request->wait.stage == STAGE_NEW));
     if (result == EXEC_DONE)
@@ -405,7 +405,7 @@ static struct request *next_finished_request(struct exec *exec)
 static bool has_ready_request(struct exec *exec)
 {
     if (exec->shard_count > 1 && list_is_empty(&exec->queues.ready))
-        (void)txn_wire_deliver(exec->parts.txn_wire);
+        (void)txn_wire_deliver(exec->txn_wire);
     return !list_is_empty(&exec->queues.ready);
 }
 

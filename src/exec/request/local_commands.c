@@ -60,7 +60,7 @@ void exec_defer_command(struct run *run, struct deferred_commands *deferred,
     buf_append(&deferred->commands, bytes_of(&command, sizeof(command)));
     uint8_t protocol = hello_selected_protocol(queued->command, queued->argv, queued->argc);
     if (protocol != 0)
-        call_set_protocol(c, protocol);
+        c->reply.protocol = protocol;
 }
 
 /* `report_at` is the cursor of exec_complete_report. */
@@ -94,7 +94,7 @@ static void run_commands(struct run *run, const struct deferred_command *command
     ASSERT(commands[count - 1].reply_at <= out->size);
     buf_append(&rest, bytes_of(out->data + begin, out->size - begin));
     out->size = begin;
-    call_set_protocol(&run->call, commands[0].protocol);
+    run->call.reply.protocol = commands[0].protocol;
     for (size_t i = 0; i < count; i++) {
         const struct queued *queued = commands[i].queued;
         if (has_new_user && callbacks->refuse_queued(callbacks->context, run->request->session,

@@ -91,7 +91,7 @@ static void reply_stored(const struct exec *exec, struct request *request, struc
     uint8_t digest[DIGEST_SIZE];
     struct bytes token = *request->token;
     digest_request(exec, request, digest);
-    request_set_failed(request, true);
+    request->result.has_failed = true;
     if (value.size < HEAD_SIZE || memcmp(value.data, digest, DIGEST_SIZE / 2) != 0) {
         reply_error(&request->reply, "ONCEUSED The token '%.*s' was used with another command",
                     (int)token.size, (const char *)token.data);
@@ -108,7 +108,7 @@ static void reply_stored(const struct exec *exec, struct request *request, struc
                     (int)token.size, (const char *)token.data);
     } else {
         struct bytes stored = bytes_of(value.data + HEAD_SIZE, value.size - HEAD_SIZE);
-        request_set_failed(request, stored.size > 0 && stored.data[0] == '-');
+        request->result.has_failed = stored.size > 0 && stored.data[0] == '-';
         if (!resp_convert(&request->reply, stored))
             reply_error(&request->reply, "IOERR the stored reply is damaged");
     }
@@ -162,7 +162,7 @@ enum once_state exec_check_token(struct exec_shard *es, struct request *request,
     } else {
         return ONCE_NEW;
     }
-    request_set_failed(request, true);
+    request->result.has_failed = true;
     return ONCE_REPEATED;
 }
 
@@ -240,7 +240,7 @@ static void store_reply(struct exec_shard *es, const struct request *request, st
     ASSERT(found == HOT_MISSING || (found == HOT_COLD && object == NULL));
     (void)hot_set_string(hot, tokens, order, *request->token, object, buf_bytes(&value),
                          end_of_token_ms(es, request));
-    call_set_gate(c, hot->open_index);
+    c->shard.gate = hot->open_index;
     buf_free(&value);
 }
 
@@ -273,7 +273,7 @@ void exec_end_once(struct once_reply *once, struct exec_shard *es, const struct 
         store_reply(es, request, c, once);
     if (has_reply(request, c) && once->bound.is_exceeded) {
         /* The client is closed, because its reply is cut. */
-        reply_bound_set_exceeded(c->reply.bound, true);
+        c->reply.bound->is_exceeded = true;
     } else if (has_reply(request, c) && !resp_convert(&c->reply, buf_bytes(&once->stored))) {
         ASSERT(request->wait.txn != NULL); /* The reply is that of another node (L11). */
         call_error(c, "ERR The command was executed, but a shard has sent an invalid reply");

@@ -341,7 +341,7 @@ static bool run_attempt(struct run *run)
         if (!txn_lock_declared(txn))
             return false;
         if (exec_request_may_write(request))
-            exec_set_abort_error(run, "INDETERMINATE A shard lost its leader during EXEC");
+            run->lost_text = "INDETERMINATE A shard lost its leader during EXEC";
     }
     exec_begin_once(&once, request, &run->call);
     struct deferred_commands deferred = {0};
@@ -374,7 +374,7 @@ static void run_attempts(struct run *run)
         exec_drop_held_reports(run);
     }
     if (is_committed && (request->command->runs & RUN_SCRIPT) != 0)
-        coordinators_note_script(run->exec->parts.coordinators, request->argv[1],
+        coordinators_note_script(run->exec->coordinators, request->argv[1],
                                  txn_count_parts(txn) > 1);
     txn_end_run(txn, run->call.block.is_blocked);
     exec_keep_or_undo_changes(run, request->wait.reply_from);
@@ -423,7 +423,7 @@ void exec_cancel_over_shards(struct request *request)
 bool exec_expects_several_shards(const struct exec *exec, const struct request *request)
 {
     return (request->command->runs & RUN_SCRIPT) != 0 && exec_has_transactions(exec) &&
-           coordinators_know_script(exec->parts.coordinators, request->argv[1]);
+           coordinators_know_script(exec->coordinators, request->argv[1]);
 }
 
 bool exec_check_shard_of_command(struct run *run)

@@ -19,7 +19,7 @@ void exec_prepare_call(struct exec_shard *es, struct call *c, struct request *re
     call_use_shard(c, es->hot);
     /* The command may have caused events before it blocked. Its timeout must not overtake them. */
     if (request->wait.block.is_timed_out)
-        call_set_gate(c, exec_gate_of_queued_events(es));
+        c->shard.gate = exec_gate_of_queued_events(es);
     ASSERT(c->shard.keyspace->database == request->database || command_is_service(c->command));
 }
 
@@ -106,7 +106,7 @@ bool exec_load_call_keys(struct exec_shard *es, struct call *c, struct request *
     ASSERT(is_loaded == (request->wait.loads_left == 0));
     /* A row in memory may be damaged, too. The command would stop after some of its keys. */
     if (es->exec->counters.load_errors != errors)
-        request_note_load_failure(request);
+        request->wait.has_load_failed = true;
     return is_loaded && !request->wait.has_load_failed;
 }
 
@@ -188,7 +188,7 @@ bool exec_load_request_keys(struct exec_shard *es, struct request *request)
     struct preload preload = {.es = es, .request = request, .is_loaded = true};
     exec_prepare_call(es, &preload.call, request);
     /* Loading a key does not count as an access to the key. */
-    call_set_keeps_access(&preload.call, true);
+    preload.call.keeps_access = true;
     exec_open_entry(es);
     if (request->watches != NULL)
         watch_visit_keys(&request->watches->watches, preload_watched_key, &preload);

@@ -32,7 +32,7 @@ bool exec_must_defer_entries(struct exec_shard *es)
     uint64_t waiting = shard_log_bytes_above(es->shard, shard_applied_index(es->shard));
     if (waiting < DEFERRED_SIZE_MAX || exec_is_lent(es)) {
         if (waiting > 0)
-            freshness_set_deferred(freshness_of(es), true);
+            freshness_of(es)->has_deferred = true;
         return true;
     }
     exec_redirect_run(es->holder);
@@ -44,7 +44,7 @@ void exec_restart_replica_reads(struct exec_shard *es)
 {
     ASSERT(es->leadership.term == 0);
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &es->exec->parts.runs->all)
+    LIST_FOR_EACH(at, after, &es->exec->runs->all)
     {
         struct run *run = CONTAINER_OF(at, struct run, link);
         if (run->is_replica && !run->is_aborted && shard_set_has(&run->shards, es->id))

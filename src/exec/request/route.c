@@ -21,15 +21,15 @@ bool exec_script_is_readonly(struct exec *exec, const struct command *command,
     if ((command->flags & CMD_READONLY) != 0)
         return true;
     if ((command->runs & RUN_FUNCTION) != 0) {
-        const struct function *function = functions_find(exec->parts.functions, argv[1]);
+        const struct function *function = functions_find(exec->functions, argv[1]);
         return function != NULL && (function->flags & SCRIPT_NO_WRITES) != 0;
     }
     /* argv[1] is a SHA-1 for EVALSHA, and a text for EVAL. The text of a valid script is never the
      * SHA-1 of another one. */
-    const struct script *script = stored_scripts_find(exec->parts.stored_scripts, argv[1]);
+    const struct script *script = stored_scripts_find(exec->stored_scripts, argv[1]);
     struct buf error = {0};
     if (script == NULL && argv[1].size > 2 && memcmp(argv[1].data, "#!", 2) == 0)
-        script = script_find_or_compile(exec->parts.scripts, argv[1], &error);
+        script = script_find_or_compile(exec->scripts, argv[1], &error);
     buf_free(&error);
     return script != NULL && (script_flags(script) & SCRIPT_NO_WRITES) != 0;
 }

@@ -94,7 +94,7 @@ void exec_run_inner_command(struct run *run, const struct command *container)
     if (!may_continue && (exec_request_may_write(run->request) || c->changes > 0))
         exec_fail_run_with_reply(run, reply_begin);
     if (command_publishes(c->command))
-        exec_note_message_of_run(run);
+        run->has_published = true;
     exec_add_busy_time(run->exec, run->request);
     if (!run->is_aborted) /* Otherwise the command is counted where it runs again. */
         report_inner_command(run, INNER_COMMAND, container, reply_begin,

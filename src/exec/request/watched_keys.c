@@ -24,7 +24,7 @@ static bool is_key_expired(const struct exec_shard *es, int database, struct byt
 uint64_t exec_name_watches(struct exec *exec, struct watch_set *set)
 {
     if (set->name == 0)
-        watch_set_rename(set, prng_next(&exec->prng) | 1);
+        set->name = prng_next(&exec->prng) | 1;
     return set->name;
 }
 

@@ -1,25 +1,10 @@
 /* Counting for INFO. A new counter needs a field in struct exec_counters (exec/executor.h), and a
- * statement that increments it through counters_of. */
+ * statement that increments it. */
 #pragma once
 
 #include "commands/core/call_run.h"
 #include "exec/state/state.h"
 #include "router/forward/report.h"
-
-static inline struct exec_counters *counters_of(struct exec *exec)
-{
-    return &exec->counters;
-}
-
-static inline struct exec_histograms *histograms_of(struct exec *exec)
-{
-    return &exec->histograms;
-}
-
-static inline struct exec_delays *delays_of(struct exec *exec)
-{
-    return &exec->delays;
-}
 
 /* Counts the keys and fields that the lookups of a call have deleted because they had expired. */
 static inline void exec_count_expired(struct exec *exec, struct call_counts counts)

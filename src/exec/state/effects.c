@@ -121,7 +121,7 @@ void exec_add_effect(struct exec_shard *es, struct request *request, uint64_t in
     size_t before = es->effects.rows.size;
     buf_append(&es->effects.rows, origin->earlier);
     effect_append_row(&es->effects.rows, &effect);
-    hot_add_open_size(es->hot, es->effects.rows.size - before);
+    es->hot->open_size += es->effects.rows.size - before;
     request->result.is_recorded = true;
     if (is_wished(request, REPORT_WISH_COMMIT))
         es->effects.announced_index = index;
@@ -136,11 +136,6 @@ void exec_record_effect(struct exec_shard *es, struct request *request, uint64_t
     exec_add_effect(es, request, index, facts);
     if (request->result.is_recorded && !was_recorded && is_wished(request, REPORT_WISH_OWN_ENTRY))
         exec_close_entry(es);
-}
-
-void exec_forget_effect(struct request *request)
-{
-    request->result.is_recorded = false;
 }
 
 void exec_drop_effects(struct exec_shard *es)
@@ -162,5 +157,5 @@ void exec_delete_receipts(struct exec *exec, uint32_t shard, struct bytes rows)
     struct exec_shard *es = &exec->shards[shard];
     exec_open_entry(es);
     buf_append(&es->effects.rows, rows);
-    hot_add_open_size(es->hot, rows.size);
+    es->hot->open_size += rows.size;
 }

@@ -48,9 +48,6 @@ void exec_record_effect(struct exec_shard *es, struct request *request, uint64_t
 void exec_add_effect(struct exec_shard *es, struct request *request, uint64_t index,
                      struct effect_facts facts);
 
-/* To be called if the entry with the effect of the request is not proposed. */
-void exec_forget_effect(struct request *request);
-
 /* To be called when the open entry is dropped. */
 void exec_drop_effects(struct exec_shard *es);
 

@@ -80,7 +80,7 @@ void exec_encode_entry(struct exec_shard *es, struct hot *hot, struct buf *paylo
     bool has_content = exec_entry_has_content(es, hot);
     bool has_rows = has_changes_or_effects(es, hot) && !hot->is_only_copy;
     begin_payload(es, has_rows ? hot->open_size : 0, payload);
-    hot_name_changed_keys(hot, es->exec->tracks_changes);
+    hot->names_changed_keys = es->exec->tracks_changes;
     hot_clear_savepoint(hot);
     hot_close_entry(hot, payload);
     /* Only an entry without content may be discarded, because replies wait for all others. In the

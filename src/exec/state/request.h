@@ -43,17 +43,6 @@ struct watch_set {
     uint64_t name; /* under which the parts of a transaction find the watches; 0: none */
 };
 
-static inline void watch_set_rename(struct watch_set *set, uint64_t name)
-{
-    set->name = name;
-}
-
-/* Makes EXEC fail, as if a watched key had changed. */
-static inline void watch_set_mark_dirty(struct watch_set *set)
-{
-    set->is_dirty = true;
-}
-
 /* State of a request that waits until a key changes (exec/state/block.h). */
 struct request_block {
     struct waiter waiter;
@@ -259,17 +248,6 @@ static inline void request_clear_result(struct request *request)
     result->busy_us = 0;
 }
 
-static inline void request_add_busy_time(struct request *request, uint64_t busy_us)
-{
-    request->result.busy_us += busy_us;
-}
-
-/* For a request that another node has executed. */
-static inline void request_set_error_counted(struct request *request)
-{
-    request->result.is_error_counted = true;
-}
-
 /* Keeps the time of the first call in wait.replica_since_us. */
 static inline void request_note_replica_check(struct request *request, uint64_t now_us)
 {
@@ -344,11 +322,6 @@ static inline void request_begin(struct request *request)
     result->changes = result->busy_us = 0;
 }
 
-static inline void request_note_wait_for_expiry(struct request *request, int64_t since_ms)
-{
-    request->wait.expiry_since_ms = since_ms;
-}
-
 /* Copies the result of the command. */
 static inline void request_note_call(struct request *request, const struct call *c)
 {
@@ -358,27 +331,10 @@ static inline void request_note_call(struct request *request, const struct call 
     request->result.changes = c->changes;
 }
 
-static inline void request_note_end_of_run(struct request *request, bool has_published,
-                                           bool is_undone)
-{
-    request->result.has_published = has_published;
-    request->result.is_undone = is_undone;
-}
-
-static inline void request_set_failed(struct request *request, bool has_failed)
-{
-    request->result.has_failed = has_failed;
-}
-
 static inline void request_redirect(struct request *request, struct exec_redirect to)
 {
     request->result.redirect = to;
     request->result.has_failed = true;
-}
-
-static inline void request_set_culprit(struct request *request)
-{
-    request->result.is_culprit = true;
 }
 
 /* Returns whether the state differs from the one that the home has last received. */
@@ -389,33 +345,11 @@ static inline bool request_update_reported_state(struct request *request, bool i
     return has_changed;
 }
 
-/* NULL: the run has ended. */
-static inline void request_set_run(struct request *request, struct run *run)
-{
-    request->wait.run = run;
-}
-
-/* NULL: the bulk load was freed. */
-static inline void request_set_bulk_load(struct request *request, struct bulk_load *bulk_load)
-{
-    request->wait.bulk_load = bulk_load;
-}
-
-static inline void request_begin_wait_for_load(struct request *request)
-{
-    request->wait.loads_left++;
-}
-
 /* Returns whether the request waits for no other load. */
 static inline bool request_end_wait_for_load(struct request *request)
 {
     ASSERT(request->wait.loads_left > 0);
     return --request->wait.loads_left == 0;
-}
-
-static inline void request_note_load_failure(struct request *request)
-{
-    request->wait.has_load_failed = true;
 }
 
 /* Returns whether a load of the request has failed since the last call. */
@@ -424,22 +358,6 @@ static inline bool request_take_load_failure(struct request *request)
     bool has_failed = request->wait.has_load_failed;
     request->wait.has_load_failed = false;
     return has_failed;
-}
-
-static inline void request_set_replica_read(struct request *request, bool reads_replica)
-{
-    request->wait.reads_replica = reads_replica;
-}
-
-/* From now on, no replica answers the request. */
-static inline void request_require_leader(struct request *request)
-{
-    request->wait.needs_leader = true;
-}
-
-static inline void request_require_coordinator(struct request *request)
-{
-    request->wait.needs_coordinator = true;
 }
 
 static inline void request_set_txn(struct request *request, struct txn *txn)

@@ -60,11 +60,6 @@ struct exec *exec_state_new(const struct exec_options *options, struct call_env 
     return exec;
 }
 
-void exec_set_parts(struct exec *exec, struct exec_parts parts)
-{
-    exec->parts = parts;
-}
-
 static void free_shard(struct exec_shard *es)
 {
     ASSERT(es->holder == NULL);
@@ -194,11 +189,6 @@ struct exec *exec_of_call(const struct call *c)
 struct records *exec_records(const struct exec *exec)
 {
     return exec->shards[0].records;
-}
-
-void exec_set_long_work(struct exec *exec, uint64_t work_min)
-{
-    exec->env.long_work_min = work_min;
 }
 
 bool exec_take_room_for_deletes(struct exec *exec, size_t size)

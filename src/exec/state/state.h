@@ -1,5 +1,5 @@
 /* An exec and its shards, which every part of exec/ uses. Each embedded struct belongs to the file
- * with its header. The higher layers keep their state behind the pointers in struct exec_parts. */
+ * with its header. */
 #pragma once
 
 #include "base/util/histogram.h"
@@ -60,24 +60,6 @@ struct write_refusal {
     bool took_deletes;   /* A deleting command was admitted nevertheless. */
 };
 
-/* The components of the higher layers. exec.c creates and frees them. */
-struct exec_parts {
-    struct loader *loader;         /* load/load.h */
-    struct runs *runs;             /* run/run.h */
-    struct background *background; /* background/background.h */
-    struct warm *warm;             /* warm/warm.h */
-    struct paging *paging;         /* paging/paging.h */
-    struct script_engine *scripts;
-    struct functions *functions;           /* records/functions.h */
-    struct stored_scripts *stored_scripts; /* records/stored_scripts.h */
-    struct record_owner *record_owner;     /* records/owner.h */
-    struct txn_wire *txn_wire;             /* exec/txn/wire.h */
-    struct coordinators *coordinators;     /* coordinator/coordinators.h */
-    struct parts *txn_parts;               /* part/parts.h */
-    struct remote_waiters *remote_waiters; /* part/remote_waiters.h */
-    struct freshness *freshness;           /* replica/freshness.h; one for each shard */
-};
-
 struct exec_histograms {
     struct histogram commits; /* of the entries that this node has executed */
     struct histogram loads;   /* of cold keys for which requests have waited */
@@ -98,7 +80,22 @@ struct exec {
     uint64_t (*measure_us)(void);
     struct exec_callbacks callbacks; /* functions of server/; all zero: nothing is reported */
     struct home *home; /* receives the applied entries; NULL: there are no other nodes */
-    struct exec_parts parts;
+
+    /* The components of the higher layers, each with its header. exec.c creates and frees them. */
+    struct loader *loader;                 /* load/load.h */
+    struct freshness *freshness;           /* replica/freshness.h; one for each shard */
+    struct record_owner *record_owner;     /* catalog/owner.h */
+    struct stored_scripts *stored_scripts; /* catalog/stored_scripts.h */
+    struct functions *functions;           /* catalog/functions.h */
+    struct paging *paging;                 /* paging/paging.h */
+    struct runs *runs;                     /* task/run.h */
+    struct background *background;         /* background/background.h */
+    struct warm *warm;                     /* warm/warm.h */
+    struct txn_wire *txn_wire;             /* txn/wire.h */
+    struct parts *txn_parts;               /* participant/parts.h */
+    struct remote_waiters *remote_waiters; /* participant/remote_waiters.h */
+    struct coordinators *coordinators;     /* coordinator/coordinators.h */
+    struct script_engine *scripts;
 
     /* Settings. */
     struct exec_limits limits;
@@ -130,21 +127,15 @@ struct exec {
 };
 
 /* Creates an exec with empty hot memory. Of `env`, only the functions are used. exec_state_free
- * does not free the parts. */
+ * does not free the components. */
 struct exec *exec_state_new(const struct exec_options *options, struct call_env env);
 void exec_state_free(struct exec *exec);
-
-/* To be called once, before the first turn. */
-void exec_set_parts(struct exec *exec, struct exec_parts parts);
 
 /* The part of exec_set_home that passes the applied entries to the home. */
 void exec_pass_entries_to(struct exec *exec, struct home *home);
 
 /* Sets the time of the turn, which never decreases. */
 void exec_set_time(struct exec *exec, struct turn_time now);
-
-/* Sets from how much work on a command runs on a helper thread (DEBUG LONG-WORK). */
-void exec_set_long_work(struct exec *exec, uint64_t work_min);
 
 /* While writes are refused: returns whether a command may use this many bytes of log for deletes,
  * and counts them. */
@@ -198,18 +189,6 @@ static inline bool exec_has_unprocessed_loss(const struct exec_shard *es)
 static inline bool exec_is_lent(const struct exec_shard *es)
 {
     return es->loan != NULL;
-}
-
-/* Locks the shard for the run; NULL: unlocks it. */
-static inline void exec_set_holder(struct exec_shard *es, struct run *run)
-{
-    es->holder = run;
-}
-
-/* Sets the run whose fiber the loop executes; NULL: none. */
-static inline void exec_set_current_run(struct exec *exec, struct run *run)
-{
-    exec->env.context = run;
 }
 
 /* Returns whether any class of keyspace events is configured. */

@@ -12,8 +12,8 @@ void exec_set_notice_sender(struct exec *exec,
                                            enum forward_notice notice),
                             void *ctx)
 {
-    exec->parts.runs->culprits.notify = notify;
-    exec->parts.runs->culprits.notify_ctx = ctx;
+    exec->runs->culprits.notify = notify;
+    exec->runs->culprits.notify_ctx = ctx;
 }
 
 static void send_notice(const struct culprits *culprits, const struct request *request,
@@ -25,7 +25,7 @@ static void send_notice(const struct culprits *culprits, const struct request *r
 
 static void blame_request(const struct culprits *culprits, struct request *request)
 {
-    request_set_culprit(request);
+    request->result.is_culprit = true;
     send_notice(culprits, request, FORWARD_NOTICE_CULPRIT);
 }
 
@@ -89,7 +89,7 @@ void exec_end_step(struct culprits *culprits, struct request *outer)
 
 struct exec_step exec_inspect_step(const struct exec *exec)
 {
-    const struct culprits *culprits = &exec->parts.runs->culprits;
+    const struct culprits *culprits = &exec->runs->culprits;
     struct exec_step step = {.id = atomic_load(&culprits->step)};
     step.home = atomic_load(&culprits->home);
     step.incarnation = atomic_load(&culprits->incarnation);
@@ -101,7 +101,7 @@ struct exec_step exec_inspect_step(const struct exec *exec)
 void exec_blame_step(struct exec *exec, uint64_t id)
 {
     ASSERT(id != 0);
-    atomic_store(&exec->parts.runs->culprits.overdue_step, id);
+    atomic_store(&exec->runs->culprits.overdue_step, id);
 }
 
 /* ---- scripts and lent shards ---- */
@@ -111,18 +111,18 @@ static uint64_t time_limit_us(const struct run *run)
     const struct exec *exec = run->exec;
     uint64_t threshold_us = exec->limits.busy_threshold_us;
     if (!run->has_scripts || threshold_us == 0 ||
-        (exec->parts.runs->culprits.is_stopping && threshold_us > EXEC_CULPRIT_US))
+        (exec->runs->culprits.is_stopping && threshold_us > EXEC_CULPRIT_US))
         return EXEC_CULPRIT_US;
     return threshold_us;
 }
 
 void exec_count_time_of_runs(struct exec *exec)
 {
-    struct culprits *culprits = &exec->parts.runs->culprits;
+    struct culprits *culprits = &exec->runs->culprits;
     uint64_t passed_us = exec->now.boot_us - culprits->counted_us;
     culprits->counted_us = exec->now.boot_us;
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &exec->parts.runs->all)
+    LIST_FOR_EACH(at, after, &exec->runs->all)
     {
         struct run *run = CONTAINER_OF(at, struct run, link);
         if (run->request->result.is_culprit || !is_computing(run))
@@ -141,14 +141,14 @@ void exec_blame_run(struct run *run, uint64_t took_us)
               "A request (%s) has been running for %llu ms. If this node fails or loses the "
               "leadership, no other node will repeat the request",
               run->request->command->name, (unsigned long long)took_us / 1000);
-    blame_request(&run->exec->parts.runs->culprits, run->request);
+    blame_request(&run->exec->runs->culprits, run->request);
 }
 
 void exec_begin_stopping(struct exec *exec)
 {
-    exec->parts.runs->culprits.is_stopping = true;
+    exec->runs->culprits.is_stopping = true;
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &exec->parts.runs->all)
+    LIST_FOR_EACH(at, after, &exec->runs->all)
     {
         CONTAINER_OF(at, struct run, link)->suspicion.delays_stop = true;
     }
@@ -159,7 +159,7 @@ bool exec_delays_stop(const struct exec *exec, uint32_t shard)
     ASSERT(shard < exec->shard_count);
     const struct exec_shard *es = &exec->shards[shard];
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &exec->parts.runs->all)
+    LIST_FOR_EACH(at, after, &exec->runs->all)
     {
         const struct run *run = CONTAINER_OF(at, struct run, link);
         bool uses_shard = run == es->holder || (run->shard == es && exec_txn_of_run(run) != NULL);

@@ -32,7 +32,7 @@ void exec_report_damaged_pages(struct call *c)
 {
     struct exec_shard *es = shard_of_pages(c);
     struct run *run = run_of(c);
-    counters_of(es->exec)->load_errors++;
+    es->exec->counters.load_errors++;
     exec_log_damaged_pages(es);
     if (run != NULL && run->is_replica && !run->is_aborted)
         exec_redirect_run(run);
@@ -89,8 +89,8 @@ static enum call_page_result choose_reaction(struct exec_shard *es, const struct
     if (run == NULL) {
         /* A command that writes has a run. */
         ASSERT(es->hot->pages->edit == NULL && c->changes == 0);
-        return has_restarts_left(es->exec->parts.loader->request) ? CALL_PAGES_AWAITED
-                                                                  : CALL_PAGES_NEED_FIBER;
+        return has_restarts_left(es->exec->loader->request) ? CALL_PAGES_AWAITED
+                                                            : CALL_PAGES_NEED_FIBER;
     }
     ASSERT(es->holder == run || NODE_MUTANT(holder_is_ignored));
     if (exec_may_restart_run(run) && has_restarts_left(run->request))
@@ -121,10 +121,10 @@ enum call_page_result exec_load_pages(struct call *c, struct paged *paged, struc
             mem_free(reads[i]);
         return reaction;
     }
-    counters_of(es->exec)->page_faults++;
+    es->exec->counters.page_faults++;
     struct keyspace *keyspace = hot_find_keyspace_of_paged(es->hot, paged);
     for (size_t i = 0; i < count; i++)
         exec_join_load(exec_load_page(es, keyspace, paged, reads[i]),
-                       run != NULL ? run->request : es->exec->parts.loader->request);
+                       run != NULL ? run->request : es->exec->loader->request);
     return reaction == CALL_PAGES_AWAITED ? reaction : wait_for_pages(run);
 }

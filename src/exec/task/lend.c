@@ -83,7 +83,7 @@ void exec_continue_on_helper(struct run *run)
     ASSERT(run->wants_helper && run->shard->holder == run);
     run->wants_helper = false;
     run->keeps_objects = true; /* until the fiber runs on the loop again */
-    counters_of(run->exec)->suspensions++;
+    run->exec->counters.suspensions++;
     exec_lend_shard(run->shard, &run->lend->job, run->request);
 }
 
@@ -129,12 +129,12 @@ static bool load_cold_key_from_helper(struct call *c, uint64_t order, struct byt
     struct run *run = run_of(c);
     struct lend *lend = run->lend;
     return_to_loop(run);
-    call_set_env(c, lend->loop_env);
+    c->env = lend->loop_env;
     /* If the key cannot be loaded, the command changes nothing more and ends soon. */
     if (run->is_aborted || !exec_load_cold_key(c, order, key, needs_value))
         return false;
     if (move_to_helper(run))
-        call_set_env(c, &lend->env);
+        c->env = &lend->env;
     return true;
 }
 
@@ -144,10 +144,10 @@ static enum call_page_result load_pages_from_helper(struct call *c, struct paged
 {
     struct run *run = run_of(c);
     return_to_loop(run);
-    call_set_env(c, run->lend->loop_env);
+    c->env = run->lend->loop_env;
     enum call_page_result result = exec_load_pages(c, paged, reads, count);
     if (result == CALL_PAGES_LOADED && move_to_helper(run))
-        call_set_env(c, &run->lend->env);
+        c->env = &run->lend->env;
     return result;
 }
 
@@ -194,7 +194,7 @@ static void prepare_lent_call(struct lend *lend, struct call *c)
 
 static void use_lent_call(struct lend *lend, struct call *c)
 {
-    call_set_env(c, &lend->env);
+    c->env = &lend->env;
     struct reply reply = c->reply;
     reply.out = &lend->reply;
     reply.bound = lend->loop_reply.bound == NULL ? NULL : &lend->bound;
@@ -232,10 +232,10 @@ void exec_return_command_to_loop(struct call *c)
     struct lend *lend = run->lend;
     if (c->env == &lend->env)
         return_to_loop(run);
-    call_set_env(c, lend->loop_env);
+    c->env = lend->loop_env;
     (void)call_swap_reply(c, lend->loop_reply);
     if (lend->bound.is_exceeded)
-        reply_bound_set_exceeded(c->reply.bound, true);
+        c->reply.bound->is_exceeded = true;
     reply_move_from(&c->reply, &lend->reply);
     if (!run->is_aborted)
         record_held_events(lend);
@@ -277,7 +277,7 @@ void exec_close_entry_of_run(struct run *run)
         return;
     }
     buf_free(&payload); /* hot_drop_unapplied_changes drops the changes. */
-    exec_forget_effect(run->request);
+    run->request->result.is_recorded = false;
 }
 
 bool exec_has_open_entry(const struct exec *exec, uint32_t shard)

@@ -11,7 +11,7 @@
 
 struct offload {
     struct job job;
-    struct list link; /* list exec->parts.runs->offloads */
+    struct list link; /* list exec->runs->offloads */
     struct offload_work *work;
     struct exec_shard *es;
     struct run *run; /* NULL: the run was aborted, and the result will be discarded */
@@ -65,7 +65,7 @@ static enum run_wake submit_offload(struct run *run, struct worker *worker, stru
         if (exec_wait_for_next_turn(run, RUN_KEEPS_OBJECTS) == RUN_ABORTED)
             return RUN_ABORTED;
     }
-    list_push_back(&run->exec->parts.runs->offloads, &offload->link);
+    list_push_back(&run->exec->runs->offloads, &offload->link);
     return RUN_WOKEN;
 }
 
@@ -80,7 +80,7 @@ static void remove_keys_from_memory(const struct call *c)
     for (int i = 0; i < list.count; i++) {
         struct bytes key = c->argv[list.keys[i].position];
         uint16_t slot = keyspace_slot_of_key(c->shard.hot, c->shard.keyspace, key);
-        counters_of(run_of(c)->exec)->paged_out += hot_drop_key(
+        run_of(c)->exec->counters.paged_out += hot_drop_key(
             c->shard.hot, c->shard.keyspace, hot_key_order(c->shard.hot, slot, key), key);
     }
     command_key_list_fini(&list);
@@ -136,7 +136,7 @@ static void end_offload_job(struct job *job)
 void exec_cancel_offloads(struct exec *exec)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &exec->parts.runs->offloads)
+    LIST_FOR_EACH(at, after, &exec->runs->offloads)
     {
         struct offload *offload = CONTAINER_OF(at, struct offload, link);
         atomic_store(&offload->work->is_given_up, true);
@@ -145,14 +145,14 @@ void exec_cancel_offloads(struct exec *exec)
 
 void exec_free_offloads(struct exec *exec)
 {
-    ASSERT(list_is_empty(&exec->parts.runs->all));
-    while (!list_is_empty(&exec->parts.runs->offloads))
-        offload_discard(CONTAINER_OF(exec->parts.runs->offloads.next, struct offload, link));
+    ASSERT(list_is_empty(&exec->runs->all));
+    while (!list_is_empty(&exec->runs->offloads))
+        offload_discard(CONTAINER_OF(exec->runs->offloads.next, struct offload, link));
 }
 
 size_t exec_count_offloads(const struct exec_shard *es)
 {
-    const struct list *offloads = &es->exec->parts.runs->offloads;
+    const struct list *offloads = &es->exec->runs->offloads;
     size_t count = 0;
     for (const struct list *at = offloads->next; at != offloads; at = at->next) {
         const struct offload *offload = CONTAINER_OF(at, struct offload, link);

@@ -57,7 +57,7 @@ static void add_entry_for_messages(struct run *run)
     if (!sends_messages(run) || run->request->result.is_recorded)
         return;
     exec_open_entry(run->shard);
-    call_set_gate(&run->call, run->shard->hot->open_index);
+    run->call.shard.gate = run->shard->hot->open_index;
 }
 
 /* Moves the events and messages of the run to the queue of its shard, and makes its reply wait for
@@ -78,7 +78,7 @@ static void queue_events_of_run(struct run *run)
         run->request->result.has_ungated_events = true;
         return;
     }
-    call_set_gate(&run->call, index);
+    run->call.shard.gate = index;
     exec_queue_held_events(es, run->request, index);
 }
 

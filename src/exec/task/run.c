@@ -36,7 +36,7 @@ struct runs *runs_new(void)
 
 void exec_free_runs(struct exec *exec)
 {
-    struct runs *runs = exec->parts.runs;
+    struct runs *runs = exec->runs;
     ASSERT(list_is_empty(&runs->all));
     exec_free_offloads(exec);
     fiber_pool_free(runs->fibers);
@@ -53,7 +53,7 @@ static void run_free(struct run *run)
     ASSERT(run->request->wait.run == run);
     if (run->is_aborted || !run->has_ended)
         exec_drop_held_events(run->request);
-    request_set_run(run->request, NULL);
+    run->request->wait.run = NULL;
     list_remove(&run->link);
     buf_free(&run->undo.error);
     exec_drop_held_reports(run);
@@ -109,7 +109,7 @@ static enum exec_result wait_for_pages(struct run *run)
 static enum exec_result wait_for_key_change(struct run *run)
 {
     (void)exec_collect_outcome(run);
-    counters_of(run->exec)->changes += run->call.changes;
+    run->exec->counters.changes += run->call.changes;
     enum exec_result result = exec_block_request(run->shard, run->request, &run->call);
     exec_unlock_shards_and_wake_queues(run);
     run_free(run);
@@ -136,11 +136,11 @@ static enum exec_result end_run(struct run *run)
     if (run->is_aborted)
         discard_reply(run);
     request_note_call(request, &run->call);
-    request_note_end_of_run(request, run->has_published && !run->is_aborted,
-                            run->is_aborted ? run->undo.is_killed : exec_run_has_failed(run));
+    request->result.has_published = run->has_published && !run->is_aborted;
+    request->result.is_undone = run->is_aborted ? run->undo.is_killed : exec_run_has_failed(run);
     /* The caller keeps each request with a gate, to execute it again if the entry is lost. */
     ASSERT(gate_count == 0 || !request->result.is_undone);
-    counters_of(exec)->changes += run->call.changes;
+    exec->counters.changes += run->call.changes;
     if (!run->is_aborted && !request->result.is_undone)
         exec_record_effect_of_ended_run(run);
     exec_unlock_shards_and_wake_queues(run);
@@ -155,8 +155,8 @@ void exec_abandon_runs(struct exec *exec)
     ASSERT(exec->env.context == NULL);
     for (uint32_t id = 0; id < exec->shard_count; id++)
         exec_abandon_lend(&exec->shards[id]);
-    while (!list_is_empty(&exec->parts.runs->all)) {
-        struct run *run = CONTAINER_OF(exec->parts.runs->all.next, struct run, link);
+    while (!list_is_empty(&exec->runs->all)) {
+        struct run *run = CONTAINER_OF(exec->runs->all.next, struct run, link);
         exec_leave_loads(run->request);
         exec_free_bulk_load(run->request);
         exec_leave_key_queues(exec, run->request); /* The run may belong to a woken request. */
@@ -184,9 +184,9 @@ enum exec_result exec_resume_run(struct run *run)
 {
     struct exec *exec = run->exec;
     ASSERT(exec->env.context == NULL && !run->has_ended);
-    exec_set_current_run(exec, run);
+    exec->env.context = run;
     bool is_suspended = fiber_resume(run->fiber);
-    exec_set_current_run(exec, NULL);
+    exec->env.context = NULL;
     ASSERT(is_suspended != run->has_ended);
     if (is_suspended ? !run->undo.may_start_again : !run->undo.starts_again)
         exec_collect_counts(exec, run->request, &run->call);
@@ -283,13 +283,12 @@ struct run *exec_create_run(struct exec *exec, struct request *request, struct e
     if (!coordinates)
         separate_changes_of_run(run);
     list_init(&run->link);
-    list_push_back(&exec->parts.runs->all, &run->link);
+    list_push_back(&exec->runs->all, &run->link);
     run->has_scripts = exec_request_runs_scripts(request);
     run->undo.may_start_again = coordinates || may_need_coordinator(run);
-    run->fiber =
-        fiber_new(run->has_scripts ? exec->parts.runs->script_fibers : exec->parts.runs->fibers,
-                  run_fiber, run);
-    request_set_run(request, run);
+    run->fiber = fiber_new(run->has_scripts ? exec->runs->script_fibers : exec->runs->fibers,
+                           run_fiber, run);
+    request->wait.run = run;
     return run;
 }
 
@@ -297,7 +296,7 @@ void exec_note_decision(struct run *run)
 {
     ASSERT(exec_txn_of_run(run) != NULL && run->shard->hot->is_open);
     run->has_decision = true;
-    call_set_gate(&run->call, run->shard->hot->open_index);
+    run->call.shard.gate = run->shard->hot->open_index;
 }
 
 /* ---- scripts ---- */
@@ -329,6 +328,6 @@ void exec_note_killed_script(struct run *run, const char *error)
 {
     run->undo.is_killed = true;
     run->busy_error = NULL; /* New requests wait for the end of the run. */
-    exec_set_abort_error(run, error);
+    run->lost_text = error;
     exec_forbid_restart(run);
 }

@@ -127,19 +127,7 @@ static inline bool exec_run_has_failed(const struct run *run)
     return run->undo.error.size > 0;
 }
 
-/* Records that the command of the run has published a message. */
-static inline void exec_note_message_of_run(struct run *run)
-{
-    run->has_published = true;
-}
-
 /* ---- scripts ---- */
-
-/* Sets the script that the run executes; NULL: the script has ended. */
-static inline void exec_set_evaluation(struct run *run, struct evaluation *evaluation)
-{
-    run->evaluation = evaluation;
-}
 
 /* Returns the error for a write command of a script, or NULL if the script may write. The first
  * write of the run decides for all later ones. */
@@ -147,12 +135,6 @@ const char *exec_get_script_write_error(struct run *run);
 
 /* From now on, other requests for the shard of the run get this error instead of waiting. */
 void exec_refuse_waiting_requests(struct run *run, const char *busy_error);
-
-/* Ends the effect of exec_refuse_waiting_requests. */
-static inline void exec_let_requests_wait(struct run *run)
-{
-    run->busy_error = NULL;
-}
 
 /* Records that a script of the run is killed. If the run is aborted before it ends, its request
  * gets this error, and is not executed again. */

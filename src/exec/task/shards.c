@@ -58,7 +58,7 @@ void exec_lock_shards(struct run *run, bool uses_all_shards)
         if (!run->is_exclusive)
             continue;
         ASSERT(es->holder == NULL || NODE_MUTANT(holder_is_ignored));
-        exec_set_holder(es, run);
+        es->holder = run;
         exec_hold_events(es, run->shard == es ? run->request : NULL);
     }
 }
@@ -70,7 +70,7 @@ void exec_unlock_shards(struct run *run)
         ASSERT(es->holder == run || !run->is_exclusive || NODE_MUTANT(holder_is_ignored));
         if (es->holder != run)
             continue;
-        exec_set_holder(es, NULL);
+        es->holder = NULL;
         exec_hold_events(es, NULL);
     }
 }

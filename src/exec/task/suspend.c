@@ -34,7 +34,7 @@ static void divide_entry(struct run *run)
         return;
     exec_propose_earlier_changes(run->shard);
     if (hot_has_changes(hot))
-        call_set_gate(&run->call, hot->open_index);
+        run->call.shard.gate = hot->open_index;
 }
 
 void exec_separate_earlier_changes(struct run *run)
@@ -68,10 +68,10 @@ enum run_wake exec_suspend(struct run *run, enum run_keeps keeps)
     /* The objects that the command has found may be freed when the entry is applied. */
     call_clear_lookups(&run->call);
     run->keeps_objects = keeps == RUN_KEEPS_OBJECTS;
-    counters_of(exec)->suspensions++;
-    exec_set_current_run(exec, NULL);
+    exec->counters.suspensions++;
+    exec->env.context = NULL;
     fiber_yield(run->fiber);
-    exec_set_current_run(exec, run);
+    exec->env.context = run;
     run->keeps_objects = false;
     ASSERT(held == NULL || held->holder == run || NODE_MUTANT(holder_is_ignored));
     exec_leave_loads(run->request);
@@ -181,10 +181,10 @@ static bool is_everything_flushed(const struct run *run)
 enum run_wake exec_wait_until_flushed(struct run *run)
 {
     enum run_wake wake = RUN_WOKEN;
-    run->exec->parts.runs->wants_flush = true;
+    run->exec->runs->wants_flush = true;
     while (wake == RUN_WOKEN && !is_everything_flushed(run))
         wake = exec_wait_for_log(run);
-    run->exec->parts.runs->wants_flush = false;
+    run->exec->runs->wants_flush = false;
     return wake;
 }
 
@@ -228,11 +228,6 @@ void exec_redirect_run(struct run *run)
     ASSERT(run->is_replica);
     run->is_redirected = true;
     exec_abort_run(run, run->shard != NULL ? run->shard : &run->exec->shards[0]);
-}
-
-void exec_set_abort_error(struct run *run, const char *error)
-{
-    run->lost_text = error;
 }
 
 void exec_note_cancelled_run(struct run *run)

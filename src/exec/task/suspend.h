@@ -78,10 +78,6 @@ void exec_abort_run(struct run *run, struct exec_shard *lost);
  * restart the request on this node instead. */
 void exec_redirect_run(struct run *run);
 
-/* If the run is aborted from now on, its client gets this error instead of a redirect. Borrows the
- * text. */
-void exec_set_abort_error(struct run *run, const char *error);
-
 /* If this replica read is aborted, its request does not start again on this node. */
 void exec_forbid_restart(struct run *run);
 

@@ -43,7 +43,7 @@ void exec_start_run_again(struct run *run)
     exec_fail_run(run, BYTES_LITERAL("ERR the request starts again"));
     ASSERT(exec_run_has_failed(run));
     run->undo.starts_again = true;
-    request_require_coordinator(run->request);
+    run->request->wait.needs_coordinator = true;
 }
 
 void exec_clear_run_error(struct run *run)
@@ -118,10 +118,9 @@ static void replace_reply_by_error(struct run *run, size_t reply_begin)
     reply_error(&c->reply, "%s%.*s", is_transaction && !is_down ? EXEC_DISCARDED : "",
                 (int)run->undo.error.size, (const char *)run->undo.error.data);
     call_discard_result(c, run->request->database);
-    call_set_gate(c, 0);
+    c->shard.gate = 0;
     memset(run->gates, 0, run->exec->shard_count * sizeof(*run->gates));
-    call_set_error_counted(c,
-                           run->has_scripts && !is_transaction && !is_down && !run->undo.is_killed);
+    c->is_error_counted = run->has_scripts && !is_transaction && !is_down && !run->undo.is_killed;
 }
 
 void exec_keep_or_undo_changes(struct run *run, size_t reply_begin)

@@ -215,7 +215,7 @@ static bool continue_key(struct preloader *preloader, struct wanted_key *key, ui
 static void start_next_keys(struct preloader *preloader)
 {
     while (preloader->next < preloader->wanted_count && preloader->active_count < LOADS_MAX &&
-           preloader->exec->parts.loader->reads_in_progress < LOADS_MAX) {
+           preloader->exec->loader->reads_in_progress < LOADS_MAX) {
         struct wanted_key *key = &preloader->wanted[preloader->next];
         struct object *object;
         /* The active loads have reserved more than they need, so the key may fit after them. */
@@ -255,7 +255,7 @@ uint32_t preloader_continue(struct preloader *preloader)
     preloader->room = measure_room(preloader);
     start_next_keys(preloader);
     /* No reader wakes the loop for loads that have ended at once. */
-    if (preloader->active_count > kept && preloader->exec->parts.loader->reads_in_progress == 0)
+    if (preloader->active_count > kept && preloader->exec->loader->reads_in_progress == 0)
         exec_wake_now(preloader->exec);
     if (preloader->active_count == 0 && preloader->next == preloader->wanted_count)
         forget_list(preloader);

@@ -49,7 +49,7 @@ void warm_free(struct warm *warm)
 
 void warm_continue(struct warm *warm)
 {
-    if (!warm->exec->limits.keeps_warm || warm->exec->parts.runs->culprits.is_stopping)
+    if (!warm->exec->limits.keeps_warm || warm->exec->runs->culprits.is_stopping)
         return;
     if (warm->leader_uses != NULL)
         warm->counts.passes += leader_uses_continue(warm->leader_uses);
@@ -85,7 +85,7 @@ static void collect(void *ctx, struct metric_output *out)
 {
     const struct warm *warm = ctx;
     struct warm_counts counts = warm->counts;
-    counts.updates = warm->exec->parts.background->mirror.updated - warm->updates_before_reset;
+    counts.updates = warm->exec->background->mirror.updated - warm->updates_before_reset;
     counts.is_loading = warm->exec->limits.keeps_warm && saved_uses_is_loading(warm->saved_uses);
     metrics_put(out, &counts);
 }
@@ -94,7 +94,7 @@ static void reset(void *ctx)
 {
     struct warm *warm = ctx;
     warm->counts = (struct warm_counts){0};
-    warm->updates_before_reset = warm->exec->parts.background->mirror.updated;
+    warm->updates_before_reset = warm->exec->background->mirror.updated;
 }
 
 void warm_add_metrics(struct warm *warm, struct metrics *metrics)

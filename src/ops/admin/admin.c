@@ -99,7 +99,7 @@ void admin_update(struct admin *admin)
 {
     saves_update(admin->cluster.saves);
     shutdown_update(&admin->shutdown);
-    copy_waits_forget_sync(&admin->copy_waits);
+    admin->copy_waits.has_requested_sync = false;
     redis_replicas_update(admin->redis_replicas,
                           wal_sync_mode(admin->cluster.wal) == WAL_SYNC_ALWAYS);
     backups_update(&admin->backups);

@@ -274,10 +274,9 @@ static void update_loading_error(struct upstream *upstream)
     if (!upstream->awaits_directive && upstream->requests->loading_error == NULL &&
         !exec_active_shard_has_upstream(upstream->cluster.exec))
         return;
-    requests_set_loading_error(upstream->requests,
-                               upstream->awaits_directive
-                                   ? EXEC_LOADING
-                                   : exec_get_early_loading_error(upstream->cluster.exec));
+    upstream->requests->loading_error = upstream->awaits_directive
+                                            ? EXEC_LOADING
+                                            : exec_get_early_loading_error(upstream->cluster.exec);
 }
 
 struct upstream *upstream_new(struct command_table *table)

@@ -234,7 +234,7 @@ static void run_as_user(struct requests *requests, const struct question *questi
     front_end_init(&front_end, &no_functions, true);
     struct session *session = session_open(requests, &front_end, NULL, (struct session_peer){0});
     session_set_protocol(session, question->protocol);
-    session_set_database(session, (int)question->database);
+    session->database = (int)question->database;
     session_set_login(session, (struct login){user, question->is_authenticated != 0, false});
     struct acl_request inner = {.argv = (const void *)question->args.data,
                                 .argc = (int)(question->args.size / sizeof(struct bytes))};

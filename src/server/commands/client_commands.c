@@ -114,7 +114,7 @@ static void client_no_touch(struct call *c)
     if (!parse_switch(c, &is_on))
         return;
     session_set_no_touch(c->session, is_on);
-    call_set_keeps_access(c, is_on); /* for the next commands of the same transaction */
+    c->keeps_access = is_on; /* for the next commands of the same transaction */
 }
 
 static void client_help(struct call *c)

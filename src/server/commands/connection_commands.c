@@ -58,7 +58,7 @@ void connection_reset(struct call *c)
 {
     session_reset(c->session);
     call_use_database(c, 0);
-    call_set_protocol(c, 2);
+    c->reply.protocol = 2;
     reply_simple(&c->reply, "RESET");
 }
 
@@ -198,7 +198,7 @@ static void connection_hello(struct call *c)
         return;
     if (options.protocol > 0)
         session_set_protocol(session, (uint8_t)options.protocol);
-    call_set_protocol(c, session->protocol);
+    c->reply.protocol = session->protocol;
     reply_hello(c);
 }
 

@@ -62,7 +62,7 @@ static void subscribe(struct call *c, enum topic_kind kind)
     for (int i = 1; i < c->argc; i++) {
         struct subscription *own =
             topics_subscribe(topics, session_find_or_add_subscriber(session), kind, c->argv[i]);
-        subscription_set_creator(own, session->login.user);
+        own->creator = session->login.user;
         is_new |= !own->is_active;
         if (c->in_transaction)
             subscription_activate(own);

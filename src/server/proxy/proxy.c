@@ -203,7 +203,7 @@ static bool set_session(struct proxy *proxy, const struct forward_received *requ
 {
     struct session *session = proxy->session;
     session_set_protocol(session, request->protocol);
-    session_set_database(session, (int)request->database);
+    session->database = (int)request->database;
     session_set_origin(session, &proxy->origin, request);
     size_t address_size = request->address.size < sizeof(proxy->address)
                               ? request->address.size

@@ -74,9 +74,3 @@ bool exchange_epoch_is_confirmed(const struct exchange *exchange, uint64_t epoch
 /* Returns whether the linked nodes have received all messages that were queued in this epoch or
  * earlier. Silent nodes do not count (EXCHANGE_SILENCE_MAX_US). O(links). */
 bool exchange_messages_have_arrived(const struct exchange *exchange, uint64_t epoch);
-
-/* Sets the time of the turn, in microseconds since boot. */
-static inline void exchange_set_time(struct exchange *exchange, uint64_t now_us)
-{
-    exchange->now_us = now_us;
-}

@@ -50,11 +50,6 @@ struct subscription {
     bool is_active;
 };
 
-static inline void subscription_set_creator(struct subscription *subscription, const void *creator)
-{
-    subscription->creator = creator;
-}
-
 struct subscriber {
     void *owner; /* a pointer for the caller */
     struct hash_index by_name;

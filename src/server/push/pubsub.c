@@ -192,7 +192,7 @@ bool pubsub_wait_for_nodes(struct pubsub *pubsub, struct session *session,
 
 void pubsub_begin_turn(struct pubsub *pubsub)
 {
-    exchange_set_time(&pubsub->exchange, pubsub->sessions->now.boot_us);
+    pubsub->exchange.now_us = pubsub->sessions->now.boot_us;
 }
 
 void pubsub_send_to_nodes(struct pubsub *pubsub)

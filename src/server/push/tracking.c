@@ -612,7 +612,7 @@ void tracking_stop(struct session *session)
     tracking->noloop_clients -= session->tracking->is_noloop;
     buf_free(&session->tracking->held);
     mem_free(session->tracking);
-    session_set_tracking(session, NULL);
+    session->tracking = NULL;
     if (tracking->clients > 0)
         return;
     tracking->epoch++; /* No client needs the recorded keys any more. */
@@ -635,7 +635,7 @@ void tracking_start(struct tracking *tracking, struct session *session,
     if (session->tracking == NULL) {
         struct client_tracking *state = mem_zero(sizeof(*state));
         state->table = tracking;
-        session_set_tracking(session, state);
+        session->tracking = state;
         if (tracking->clients++ == 0)
             begin_with_first_client(tracking);
     }

@@ -414,7 +414,7 @@ void command_stats_record_refusal(struct session *session)
     if (report != NULL)
         report_set_outcome(report, 0, REPORT_IS_REFUSED);
     else if (pipeline->stats != NULL)
-        stats_count_rejections(pipeline->stats, 1);
+        pipeline->stats->rejected += 1;
     pipeline->stats = NULL;
 }
 
@@ -426,7 +426,7 @@ void command_stats_count_failure(struct session *session, struct command_stats *
     if (!is_error_counted)
         stats_count_error(session->sessions->stats, bytes_of(reply.data + 1, reply.size - 1));
     if (entry != NULL)
-        stats_count_failures(entry, 1);
+        entry->failed += 1;
 }
 
 /* ---- commands inside transactions and scripts ---- */
@@ -450,10 +450,10 @@ static struct command_stats *count_outcomes(const struct exec_inner *inner, uint
     struct command_stats *entry =
         stats_find_or_add_command(stats, inner->command, inner->container);
     if (inner->is_refused) {
-        stats_count_rejections(entry, count);
+        entry->rejected += count;
         return NULL;
     }
-    stats_count_failures(entry, inner->has_failed ? count : 0);
+    entry->failed += inner->has_failed ? count : 0;
     return entry;
 }
 

@@ -697,7 +697,7 @@ static void complete_request(struct session *session, const struct home_answer *
     if (!is_merged && !forwarded->has_withheld_reply)
         buf_append(reply.out, reply_of_answer(answer));
     if (answer->result == HOME_ANSWERED && (request->command->runs & RUN_LOCAL) == 0)
-        session_set_database(session, (int)answer->database);
+        session->database = (int)answer->database;
     if (request->queue != NULL) {
         command_stats_add_queue_sizes(session);
         pipeline_end_transaction(session);

@@ -47,12 +47,6 @@ bool lookup_awaits_load(const struct session *session);
 void lookup_load_ahead(const struct session *session, const struct bytes *argv, int argc,
                        const struct parsed_request *parsed);
 
-/* After lookup_request: statistics, SLOWLOG and MONITOR leave the request out. */
-static inline void lookup_omit_statistics(struct parsed_request *parsed)
-{
-    parsed->stats = NULL;
-}
-
 /* Finds only the command. */
 void lookup_command(struct session *session, const struct bytes *argv, int argc,
                     struct parsed_request *parsed);

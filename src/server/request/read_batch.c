@@ -133,7 +133,7 @@ static void take_reply(struct session *session)
     buf_append(session_begin_reply(session).out, rest);
     batch->at += rest.size;
     request_clear_result(session->request);
-    request_add_busy_time(session->request, batch->busy_us);
+    session->request->result.busy_us += batch->busy_us;
     if (--batch->count == 0)
         read_batch_drop(session);
     command_stats_record_request(session);

@@ -59,8 +59,9 @@ struct requests {
     struct forwarding forwarding;
     struct script_kills script_kills;
     struct sentinel_port sentinel_port; /* all NULL without sentinel-port */
-    const char *loading_error;          /* see requests_set_loading_error */
-    struct buf denial_text;             /* the last error that permissions.h has passed to exec */
+    const char
+        *loading_error; /* static, for commands that need complete data; NULL: they are complete */
+    struct buf denial_text; /* the last error that permissions.h has passed to exec */
     /* The last time when waiting for the disk would have delayed other work: a request whose reply
      * waits for no gate, or a turn with many requests. In microseconds since boot. */
     uint64_t other_work_us;
@@ -156,12 +157,6 @@ static inline void pipeline_end_transaction(struct session *session)
 /* Registers the callbacks of exec. */
 void requests_init(struct requests *requests, const struct requests_options *options);
 void requests_fini(struct requests *requests);
-
-/* Sets the static error for the commands that need complete data; NULL: the data are complete. */
-static inline void requests_set_loading_error(struct requests *requests, const char *error)
-{
-    requests->loading_error = error;
-}
 
 /* To be called before the first client of sentinel-port is accepted. Borrows both arguments. */
 static inline void requests_set_sentinel_port(struct requests *requests,

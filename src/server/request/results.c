@@ -254,7 +254,7 @@ void results_record_pipelined(struct session *session, const struct home_answer 
     if (report->commands.size > 0)
         record_pipelined_commands(&replay, &arguments, &record);
     if (is_refused)
-        stats_count_rejections(record.stats, 1);
+        record.stats->rejected += 1;
     else
         command_stats_record(session, &record);
     if (reply.size > 0 && reply.data[0] == '-')
@@ -302,9 +302,9 @@ static void record_outcome(const struct replay *replay)
 {
     struct session *session = replay->session;
     const struct forward_report *report = &replay->answer->report;
-    request_add_busy_time(session->request, report->busy_us);
+    session->request->result.busy_us += report->busy_us;
     if ((report->flags & REPORT_IS_ERROR_COUNTED) != 0)
-        request_set_error_counted(session->request);
+        session->request->result.is_error_counted = true;
     if ((report->flags & REPORT_IS_REFUSED) != 0)
         command_stats_record_refusal(session);
     if (session->tracking != NULL && may_miss_invalidations(replay))
@@ -369,7 +369,7 @@ static void run_queued_command(struct session *session, const struct queued *que
                                .has_failed = out->size > begin && out->data[begin] == '-'};
     if (inner.has_failed)
         inner.error = bytes_of(out->data + begin + 1, out->size - begin - 1);
-    request_add_busy_time(session->request, inner.busy_us);
+    session->request->result.busy_us += inner.busy_us;
     command_stats_record_inner(&inner);
 }
 
@@ -380,7 +380,7 @@ static void follow_select(struct session *session, const struct queued *queued, 
     if (command_has_trait(queued->command, TRAIT_SELECTS) && reply.size > 0 &&
         reply.data[0] == '+' && number_parse_i64(queued->argv[1], &database) && database >= 0 &&
         database < session->sessions->config->databases)
-        session_set_database(session, (int)database);
+        session->database = (int)database;
 }
 
 /* The commands of this node run only now, when the leader has committed the others. Their replies

@@ -38,7 +38,7 @@ static void execute_without_shard(struct session *session, const struct command 
     struct call call;
     call_init(&call, &setup);
     command->function(&call);
-    session_set_database(session, call.database);
+    session->database = call.database;
 }
 
 /* A broadcast may have overtaken the value that it invalidates. And a culprit over several shards
@@ -79,7 +79,7 @@ static void finish_exec_request(struct session *session)
     if (session->tracking != NULL && local_reply_may_miss_invalidations(session))
         tracking_invalidate_cache(session);
     int database = session->database;
-    session_set_database(session, request->result.database);
+    session->database = request->result.database;
     command_stats_record_request(session);
     bool is_kept = session_is_forwarded(session) && !request->result.is_undone &&
                    !(NODE_MUTANT(muted_writes_are_not_kept) && session_mutes_reply(session));
@@ -167,7 +167,7 @@ static void pass_to_exec(struct session *session, const struct command *command)
     request->reply = session_begin_reply(session);
     session_wait_for(session, &exec_wait);
     enum exec_result result = exec_run(session->sessions->exec, request);
-    request_add_busy_time(request, stopwatch_lap_us(&requests_of(session)->stopwatch));
+    request->result.busy_us += stopwatch_lap_us(&requests_of(session)->stopwatch);
     if (result != EXEC_DONE)
         return;
     session_end_wait(session);
@@ -217,7 +217,7 @@ static void execute_local_command(struct session *session, const struct command 
     if (command_has_trait(command, TRAIT_USES_APPLIED) && order_delay_until_applied(session))
         return;
     execute_without_shard(session, command);
-    request_add_busy_time(session->request, stopwatch_lap_us(&requests_of(session)->stopwatch));
+    session->request->result.busy_us += stopwatch_lap_us(&requests_of(session)->stopwatch);
     stats_count(session->sessions->stats, STAT_REQUEST_US, session->request->result.busy_us);
     if (session->wait.kind == NULL) {
         command_stats_record_request(session);

@@ -79,7 +79,7 @@ void watches_add_for_home(struct session *proxy, const struct bytes *keys, int c
     const struct exec_origin *origin = proxy->request->origin;
     if (proxy->watches.name != origin->watch_name) {
         exec_unwatch_all(exec, &proxy->watches);
-        watch_set_rename(&proxy->watches, origin->watch_name);
+        proxy->watches.name = origin->watch_name;
     }
     for (int i = 0; i < count; i++) {
         if (exec_find_shard_of_key(exec, keys[i]) == origin->only_shard)

@@ -42,7 +42,7 @@ static uint32_t look_up_requests(struct connection *connection)
             lookup_request(connection->session, input->args + request->first_arg,
                            (int)request->argc, &request->parsed);
         if (connection->is_unrecorded)
-            lookup_omit_statistics(&request->parsed);
+            request->parsed.stats = NULL;
     }
     return input->count - input->next;
 }

@@ -207,7 +207,7 @@ void output_clear_unfinished_reply(struct output *output)
     ASSERT(output->is_reply_open);
     /* `start` may be above `finished` (shift_stream_positions), but the difference is right. */
     output->buf.size = (size_t)(output->finished - output->start);
-    reply_bound_set_exceeded(&output->bound, false);
+    output->bound.is_exceeded = false;
     ASSERT(output->head <= output->buf.size);
 }
 

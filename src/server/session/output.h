@@ -126,7 +126,7 @@ struct reply output_begin_reply(struct output *output, uint8_t protocol, uint64_
 /* To be called before a reply is appended that another node has truncated at the same limit. */
 static inline void output_mark_truncated(struct output *output)
 {
-    reply_bound_set_exceeded(&output->bound, true);
+    output->bound.is_exceeded = true;
 }
 
 static inline bool output_is_truncated(const struct output *output)

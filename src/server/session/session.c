@@ -337,11 +337,6 @@ void session_set_login(struct session *session, struct login login)
         login.user->clients++;
 }
 
-void session_set_tracking(struct session *session, struct client_tracking *tracking)
-{
-    session->tracking = tracking;
-}
-
 void session_set_label(struct session *session, enum session_label label, struct bytes text)
 {
     char *copy = text.size == 0 ? NULL : mem_zero(text.size + 1);
@@ -364,7 +359,7 @@ void session_reset_settings(struct session *session)
 
 void session_spoil_watches(struct session *session)
 {
-    watch_set_mark_dirty(&session->watches);
+    session->watches.is_dirty = true;
 }
 
 /* ---- texts ---- */

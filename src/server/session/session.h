@@ -200,11 +200,6 @@ void session_set_forwarded(struct session *session, bool is_forwarded);
 
 /* ---- settings ---- */
 
-static inline void session_set_database(struct session *session, int database)
-{
-    session->database = database;
-}
-
 static inline bool session_has_option(const struct session *session, enum session_option option)
 {
     return (session->options & option) != 0;
@@ -213,7 +208,6 @@ static inline bool session_has_option(const struct session *session, enum sessio
 void session_set_option(struct session *session, enum session_option option, bool is_on);
 void session_set_protocol(struct session *session, uint8_t protocol);
 void session_set_login(struct session *session, struct login login);
-void session_set_tracking(struct session *session, struct client_tracking *tracking);
 
 /* Returns "" if the label is not set. */
 static inline const char *session_label(const struct session *session, enum session_label label)

@@ -97,16 +97,6 @@ static inline void stats_count_calls(struct stats *stats, struct command_stats *
     entry->usec += busy_us;
 }
 
-static inline void stats_count_rejections(struct command_stats *entry, uint64_t count)
-{
-    entry->rejected += count;
-}
-
-static inline void stats_count_failures(struct command_stats *entry, uint64_t count)
-{
-    entry->failed += count;
-}
-
 /* Records the duration of a turn without its sleep, and its processor time. */
 void stats_record_turn(struct stats *stats, uint64_t duration_us, uint64_t cpu_us);
 

@@ -109,7 +109,7 @@ static bool is_running(const struct cluster *cluster, struct txn_id id)
     for (int i = 0; i < cluster->node_count; i++) {
         if (!cluster->nodes[i].is_running)
             continue;
-        const struct parts *parts = cluster->nodes[i].world.node->exec->parts.txn_parts;
+        const struct parts *parts = cluster->nodes[i].world.node->exec->txn_parts;
         if (parts->coordinators.is_running(parts->coordinators.ctx, id))
             return true;
     }
@@ -130,7 +130,7 @@ static void append_waits_of(const struct part *waiter, struct buf *waits)
 
 static void append_waits(const struct cluster *cluster, const struct node *node, struct buf *waits)
 {
-    const struct list *all = &node->exec->parts.txn_parts->all;
+    const struct list *all = &node->exec->txn_parts->all;
     for (const struct list *at = all->next; at != all; at = at->next) {
         const struct part *part = CONTAINER_OF(at, struct part, link);
         if (part->locks.waiting != NULL && is_running(cluster, part->id))
@@ -172,7 +172,7 @@ void auditor_check_waits(struct cluster *cluster)
 
 bool auditor_finds_idle_part(const struct node *node, uint32_t shard, uint64_t us)
 {
-    const struct list *all = &node->exec->parts.txn_parts->all;
+    const struct list *all = &node->exec->txn_parts->all;
     for (const struct list *at = all->next; at != all; at = at->next) {
         const struct part *part = CONTAINER_OF(at, struct part, link);
         if (shard_of_part(part)->id == shard && part->id.shard != shard &&
@@ -188,7 +188,7 @@ bool auditor_finds_whole_part(const struct cluster *cluster, uint32_t shard)
     int leader = cluster_leader(cluster, shard);
     if (leader < 0)
         return false;
-    const struct list *all = &cluster->nodes[leader].world.node->exec->parts.txn_parts->all;
+    const struct list *all = &cluster->nodes[leader].world.node->exec->txn_parts->all;
     for (const struct list *at = all->next; at != all; at = at->next) {
         const struct part *part = CONTAINER_OF(at, struct part, link);
         if (shard_of_part(part)->id == shard && part->held.is_whole &&
@@ -213,7 +213,7 @@ bool auditor_finds_no_transaction(const struct cluster *cluster)
             is_member &= cluster_is_member(cluster, id, i);
         for (uint32_t id = 0; is_member && id < cluster->shards; id++) {
             const struct exec *exec = node->world.node->exec;
-            struct parts_counts counts = parts_count(exec->parts.txn_parts);
+            struct parts_counts counts = parts_count(exec->txn_parts);
             if (counts.parts + counts.decisions + counts.locks > 0 ||
                 !locks_are_idle(exec->shards[id].locks.table))
                 return false;

@@ -82,7 +82,7 @@ static int setup(void **state)
     call(w->f, &w->f->a, "SADD {b}set 1 2");
     w->wire = txn_wire_new(&w->causal_us);
     txn_wire_set_parts(w->wire, (struct txn_receiver){answer_as_part, NULL, w});
-    connect_wire(w, SHARD_NODE_ID, w->f->box.exec->parts.txn_wire);
+    connect_wire(w, SHARD_NODE_ID, w->f->box.exec->txn_wire);
     connect_wire(w, PUPPET_RIVAL, w->wire);
     lose(w->f, 1);
     return 0;
@@ -113,7 +113,7 @@ static const char *coordinate(struct world *w, const char *line)
     for (int turns = 0; !w->f->a.is_done; turns++) {
         if (turns == TURNS_MAX)
             fail_msg("%s has no reply", line);
-        txn_wire_flush(w->f->box.exec->parts.txn_wire);
+        txn_wire_flush(w->f->box.exec->txn_wire);
         (void)txn_wire_deliver(w->wire);
         txn_wire_flush(w->wire);
         keep_leading(w);

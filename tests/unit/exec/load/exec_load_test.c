@@ -540,7 +540,7 @@ static void loads_of_many_buffered_rows_start_in_several_turns(void **state)
         add_cold_set(f, keys[i], 3000);
     box_turns(&f->box, 10);
     f->box.holds_readers = true;
-    const struct loader *loader = f->box.exec->parts.loader;
+    const struct loader *loader = f->box.exec->loader;
     send(f, &f->a, "SINTERCARD 7 a b c d e f g");
     for (size_t reads = 3; reads < COUNT_OF(keys); reads += 3) {
         assert_int_equal(loader->reads_in_progress, reads);
@@ -665,7 +665,7 @@ static void the_loads_of_a_cancelled_bulk_load_are_freed_in_later_turns(void **s
     assert_true(exec_cancel_request(f->box.exec, &f->a.request));
     f->a.is_done = true;
     mem_free(many);
-    assert_false(list_is_empty(&f->box.exec->parts.loader->left));
+    assert_false(list_is_empty(&f->box.exec->loader->left));
     assert_true(exec_has_work(f->box.exec));
     box_turns(&f->box, 50);
     assert_false(exec_has_loads(&f->box.exec->shards[0]));

@@ -582,7 +582,7 @@ static void an_entry_that_is_too_large_for_its_c_row_is_a_gap(void **state)
     for (size_t excess = 0; excess <= 1; excess++) {
         buf_clear(&rows);
         hot_open_entry(hot, 1 + excess);
-        hot_add_open_size(hot, CHANGES_SIZE_MAX + excess);
+        hot->open_size += CHANGES_SIZE_MAX + excess;
         hot_close_entry(hot, &rows);
         assert_int_equal(changes_find(buf_bytes(&rows), &changes), excess == 0);
     }

@@ -145,17 +145,17 @@ static void waiting_results_do_not_delay_the_reads_of_other_shards(void **state)
     box_turns(&f->box, 10);
     f->box.holds_readers = true;
     send(f, &f->b, "GET {1}cold");
-    assert_int_equal(f->box.exec->parts.loader->reads_in_progress, 1);
+    assert_int_equal(f->box.exec->loader->reads_in_progress, 1);
     start(f, "COPY {1}big {1}copy");
     assert_true(worker_run_oldest_job(f->box.readers));
     box_turn(&f->box);
     assert_true(exec_is_lent(f->es));
     assert_false(f->b.is_done);
-    assert_int_equal(f->box.exec->parts.loader->reads_in_progress, 0);
+    assert_int_equal(f->box.exec->loader->reads_in_progress, 0);
     finish(f);
     box_wait(&f->box, &f->b);
     assert_string_equal(box_reply(&f->b), "$1\r\nv\r\n");
-    assert_int_equal(f->box.exec->parts.loader->reads_in_progress, 0);
+    assert_int_equal(f->box.exec->loader->reads_in_progress, 0);
     fixture_free(f);
 }
 

@@ -283,7 +283,7 @@ static void walks_of_a_lost_shard_are_sent_away(void **state)
         box_turns(&f->box, 10);
         assert_string_equal(box_reply(&f->a), MOVED_0);
         assert_int_equal(shard_last_index(shard_of(f, 0)), last + 1);
-        assert_true(list_is_empty(&f->box.exec->parts.runs->all));
+        assert_true(list_is_empty(&f->box.exec->runs->all));
         fixture_free(f);
     }
 }

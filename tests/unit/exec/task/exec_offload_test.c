@@ -195,8 +195,8 @@ static void finished_offloads_are_freed_when_the_process_ends(void **state)
     start_offload(f);
     worker_free(f->box.readers);
     exec_abandon_runs(f->box.exec);
-    assert_true(list_is_empty(&f->box.exec->parts.runs->all));
-    assert_false(list_is_empty(&f->box.exec->parts.runs->offloads)); /* exec_free frees it */
+    assert_true(list_is_empty(&f->box.exec->runs->all));
+    assert_false(list_is_empty(&f->box.exec->runs->offloads)); /* exec_free frees it */
     f->box.exec->readers = f->box.readers = worker_new_manual(64);
     fixture_free(f);
 }

@@ -77,7 +77,7 @@ static void an_offload_that_waits_for_a_place_ends_with_the_leadership(void **st
     lose(f, 0);
     assert_non_null(strstr(box_reply(&f->a), "MOVED"));
     assert_non_null(strstr(box_reply(&f->b), "MOVED"));
-    assert_true(list_is_empty(&f->box.exec->parts.runs->offloads));
+    assert_true(list_is_empty(&f->box.exec->runs->offloads));
     exec_set_leader(f->box.exec, 0, "");
     win(f);
     f->box.holds_readers = false;
