@@ -72,9 +72,9 @@ struct exec_options {
     uint32_t shard_count;
     /* The commands that scripts can call and that COMMAND shows. */
     const struct command_table *table;
-    const struct slot_rules *slot_rules; /* of the cluster; NULL: none */
-    uint64_t hash_seed;                  /* hash seed of the cluster, the same on all nodes */
-    uint64_t seed;                       /* seed of random choices */
+    const struct slot_map *slot_map;
+    uint64_t hash_seed; /* hash seed of the cluster, the same on all nodes */
+    uint64_t seed;      /* seed of random choices */
     struct worker *readers;
     struct worker *freer;
     struct worker *migrate_workers; /* threads that connect to other servers (MIGRATE) */

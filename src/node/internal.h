@@ -23,6 +23,7 @@
 #include "ops/import/upstream.h"
 #include "ops/cut/cut.h"
 #include "ops/export/saves.h"
+#include "router/slots/slot_map.h"
 
 enum {
     NODE_SOURCE_WAKE = SERVER_SOURCE_KINDS, /* the eventfd with which workers wake the event loop */
@@ -79,6 +80,7 @@ struct node {
     struct wal *wal;
     struct shard **shards;
     uint32_t shard_count;
+    struct slot_map slot_map;
     struct agenda *agenda; /* NULL with one shard */
     struct exec *exec;
     struct command_table *table;

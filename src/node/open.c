@@ -482,7 +482,7 @@ static bool open_exec(struct node *node, struct buf *error)
         .shards = node->shards,
         .shard_count = node->shard_count,
         .table = node->table,
-        .slot_rules = slot_rules_if_any(&node->directory.identity.slot_rules),
+        .slot_map = &node->slot_map,
         .hash_seed = node->directory.identity.seed,
         .seed = node->options.seed,
         .readers = node->workers.readers,
@@ -506,7 +506,7 @@ static bool open_server(struct node *node, struct buf *error)
         .config = node->config,
         .table = node->table,
         .exec = node->exec,
-        .slot_rules = slot_rules_if_any(&node->directory.identity.slot_rules),
+        .slot_rules = node->slot_map.rules,
         .log = node->log,
         .rpc = peers_rpc(node->peers),
         .loop = node->options.has_sockets ? node->loop : NULL,
@@ -629,6 +629,7 @@ static bool open_admin(struct node *node, uint64_t start_us, struct buf *error)
         .start_us = start_us,
         .shards = node->shards,
         .shard_count = node->shard_count,
+        .slot_map = &node->slot_map,
         .wal = node->wal,
         .exec = node->exec,
         .watermarks = node->watermarks,
@@ -691,6 +692,8 @@ static bool open_components(struct node *node, struct buf *error)
     /* An import or an invitation may have replaced the identity, also by one of an older
      * version. */
     limits_update(&node->limits, node->directory.identity.version.used);
+    slot_map_init(&node->slot_map, node->shard_count,
+                  slot_rules_if_any(&node->directory.identity.slot_rules));
     ports_set_start_phase(node->ports, "is reading its log and opening its shards");
     open_health(node);
     if (!recover(node, start_us, error) || !directory_record_log(&node->directory, error))

@@ -23,6 +23,7 @@
 #include "data/keyspace/head_row.h"
 #include "kv_memory.h"
 #include "puppet.h"
+#include "router/slots/slot_map.h"
 #include "server/request/redirect.h"
 #include "raft/group/internal.h"
 #include "server/sqs/jobs.h"
@@ -39,6 +40,7 @@ struct exec_box {
     struct kv_env *values; /* adds value files to `kv`; NULL: there are none */
     struct wal *wal;
     uint32_t shard_count;
+    struct slot_map slot_map;
     struct shard *shards[BOX_SHARDS_MAX];
     struct worker *wal_worker, *store_worker, *readers, *freer;
     struct command_table *table;
@@ -142,7 +144,9 @@ BOX_UNUSED static void box_open(struct exec_box *box)
     box->store_worker = worker_new_manual(64);
     box->readers = worker_new_manual(64);
     box->freer = worker_new_manual(64);
+    slot_map_init(&box->slot_map, box->shard_count, NULL);
     struct exec_options exec_options = {
+        .slot_map = &box->slot_map,
         .shards = box->shards,
         .shard_count = box->shard_count,
         .table = box->table,

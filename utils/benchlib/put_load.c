@@ -32,7 +32,7 @@
 #include "base/util/mem.h"
 #include "base/util/prng.h"
 #include "number_options.h"
-#include "router/slots/router.h"
+#include "router/slots/slot_map.h"
 
 enum {
     PORTS_MAX = 16,
@@ -78,6 +78,7 @@ struct client {
 };
 
 struct load {
+    struct slot_map slot_map;
     bool is_grpc;
     bool only_reads;
     uint16_t ports[PORTS_MAX];
@@ -205,7 +206,7 @@ static void open_connection(struct load *load, struct connection *connection)
 static uint8_t *port_number_of_key(struct load *load, const char *key)
 {
     uint16_t slot = crc16(bytes_of(key, KEY_SIZE)) % SLOTS;
-    return &load->port_of_shard[router_shard_of_slot((uint32_t)load->shards, slot)];
+    return &load->port_of_shard[slot_map_shard_of_slot(&load->slot_map, slot)];
 }
 
 static size_t choose_port(struct load *load, const struct client *client)
@@ -534,6 +535,7 @@ int main(int argc, char **argv)
     ASSERT(load->is_grpc || load->shared == 1);
     ASSERT(load->wait == 0 || load->port_count == 1); /* A SET and its WAIT are not redirected. */
     ASSERT(load->shards > 0 && load->shards <= SHARDS_MAX);
+    slot_map_init(&load->slot_map, (uint32_t)load->shards, NULL);
     memset(load->value, 'v', sizeof(load->value));
     load->prng = prng_init(clock_us(CLOCK_MONOTONIC));
     load->latency = mem_zero(LATENCIES * sizeof(*load->latency));

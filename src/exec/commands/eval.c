@@ -79,9 +79,8 @@ static const char *get_other_shard_error(const struct run *run, const struct com
         return NULL;
     if ((command->runs & RUN_ALL_SHARDS) != 0)
         return "ERR This command uses all shards, which is not possible in a script";
-    bool may_run =
-        run->undo.has_savepoint ||
-        router_find_shard_of_command(exec_router(run->exec), command, argv, argc, &shard);
+    bool may_run = run->undo.has_savepoint ||
+                   router_find_shard_of_command(run->exec->slot_map, command, argv, argc, &shard);
     return may_run ? NULL : CALL_CROSS_SLOT;
 }
 

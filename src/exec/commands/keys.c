@@ -30,8 +30,7 @@ enum {
  * its hash. */
 static uint64_t first_order_number(const struct exec *exec, uint32_t shard)
 {
-    ASSERT(shard < exec->shard_count);
-    return (uint64_t)router_first_slot(exec->shard_count, shard) << 48;
+    return (uint64_t)slot_map_range(exec->slot_map, shard).first << 48;
 }
 
 /* ---- KEYS ---- */
@@ -214,7 +213,7 @@ static uint32_t shard_of_cursor(const struct exec *exec, uint64_t cursor)
 {
     return cursor >> 48 >= SLOT_COUNT
                ? exec->shard_count
-               : router_shard_of_slot(exec->shard_count, (uint16_t)(cursor >> 48));
+               : slot_map_shard_of_slot(exec->slot_map, (uint16_t)(cursor >> 48));
 }
 
 /* Examines about scan->count keys of the shards of the run, and advances the cursor. Returns false
@@ -336,8 +335,7 @@ static void scan_one_shard(struct call *c, const struct scan *scan, uint64_t fro
 {
     ASSERT(from < scan->end && scan->end <= (uint64_t)SLOT_COUNT << 48);
     struct exec *exec = run_of(c)->exec;
-    struct exec_shard *es =
-        &exec->shards[router_shard_of_slot(exec->shard_count, (uint16_t)(from >> 48))];
+    struct exec_shard *es = exec_shard_of_slot(exec, (uint16_t)(from >> 48));
     char text[CLUSTER_CURSOR_SIZE_MAX];
     struct key_slice slice;
     if (es != run_of(c)->shard) { /* The cursor of a script may belong to any shard. */
@@ -429,8 +427,7 @@ static uint64_t random_order_number(const struct exec *exec, uint32_t shard, str
 {
     ASSERT(shard < exec->shard_count);
     uint64_t low = first_order_number(exec, shard);
-    uint64_t high = shard + 1 < exec->shard_count ? first_order_number(exec, shard + 1)
-                                                  : (uint64_t)SLOT_COUNT << 48;
+    uint64_t high = (uint64_t)(slot_map_range(exec->slot_map, shard).last + 1) << 48;
     ASSERT(low < high);
     return low + prng_below(prng, high - low);
 }

@@ -130,9 +130,8 @@ static bool count_keys(struct call *c, struct slot_stats *stats)
     ASSERT(stats->first >= 0 && stats->last < SLOT_COUNT && stats->slots != NULL);
     struct exec *exec = run_of(c)->exec;
     for (int64_t first = stats->first, last; first <= stats->last; first = last + 1) {
-        uint32_t id = router_shard_of_slot(exec->shard_count, (uint16_t)first);
-        last = id + 1 < exec->shard_count ? router_first_slot(exec->shard_count, id + 1) - 1
-                                          : SLOT_COUNT - 1;
+        uint32_t id = slot_map_shard_of_slot(exec->slot_map, (uint16_t)first);
+        last = slot_map_range(exec->slot_map, id).last;
         last = last < stats->last ? last : stats->last;
         ASSERT(last >= first); /* Otherwise the loop would not end. */
         if (!exec_run_includes_shard(run_of(c), &exec->shards[id]))

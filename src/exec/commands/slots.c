@@ -60,7 +60,7 @@ static bool count_key(void *context, struct bytes key)
 static struct exec_shard *shard_of_slot(const struct exec *exec, int64_t slot)
 {
     ASSERT(slot >= 0 && slot < SLOT_COUNT);
-    return &exec->shards[router_shard_of_slot(exec->shard_count, (uint16_t)slot)];
+    return exec_shard_of_slot(exec, (uint16_t)slot);
 }
 
 struct exec_redirect exec_count_keys_in_slot(struct call *c)

@@ -18,9 +18,9 @@ static struct txn_call make_call(const struct action_run *run, const struct serv
     int argc = SERVICE_STEP_ACTION_AT + action->argc;
     struct bytes *argv = txn_allocate(run->txn, (size_t)argc * sizeof(*argv));
     service_make_step(action, argv);
-    uint16_t slot = service_slot_of_key(exec->slot_rules, action->command->service->keyspace,
+    uint16_t slot = service_slot_of_key(exec->slot_map->rules, action->command->service->keyspace,
                                         argv[SERVICE_STEP_SUBJECT_AT]);
-    return (struct txn_call){.shard = router_shard_of_slot(exec->shard_count, slot),
+    return (struct txn_call){.shard = slot_map_shard_of_slot(exec->slot_map, slot),
                              .flags = flags | TXN_COMMAND_INTERNAL,
                              .argv = argv,
                              .argc = argc};

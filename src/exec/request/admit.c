@@ -573,12 +573,12 @@ struct exec_redirect exec_find_redirect(struct exec *exec, const struct command 
     if ((command->runs & RUN_ALL_SHARDS) != 0 || exec_has_transactions(exec))
         return none;
     if (exec->shard_count > 1 &&
-        !router_find_shard_of_command(exec_router(exec), command, argv, argc, &shard))
+        !router_find_shard_of_command(exec->slot_map, command, argv, argc, &shard))
         return (struct exec_redirect){.reason = EXEC_REDIRECT_CROSS_SLOT};
     int slot = exec_slot_of_command(exec, command, argv, argc);
     if (slot < 0)
         return none;
-    struct exec_shard *es = &exec->shards[router_shard_of_slot(exec->shard_count, (uint16_t)slot)];
+    struct exec_shard *es = exec_shard_of_slot(exec, (uint16_t)slot);
     const struct exec_redirect here = {.reason = EXEC_REDIRECT_NONE, .shard = es->id};
     if (exec_leads(es) || (es->leadership.leader[0] == 0 && !exec->has_forwarding))
         return here;

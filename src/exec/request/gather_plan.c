@@ -15,7 +15,7 @@ static void plan_one_shard(struct gather_plan *plan, uint32_t shard)
 
 static uint32_t shard_of_slot(const struct exec *exec, uint64_t slot)
 {
-    return slot < SLOT_COUNT ? router_shard_of_slot(exec->shard_count, (uint16_t)slot) : 0;
+    return slot < SLOT_COUNT ? slot_map_shard_of_slot(exec->slot_map, (uint16_t)slot) : 0;
 }
 
 /* SCAN begins in the shard of its cursor, and may continue up to the last shard. */
@@ -31,6 +31,7 @@ static void plan_scan(const struct exec *exec, const struct queued *command,
             count = 1;
     }
     plan->rule = GATHER_CURSORS;
+    plan->slot_map = exec->slot_map;
     plan->first = shard_of_slot(exec, cursor >> 48);
     plan->count = exec->shard_count - plan->first;
     plan->keys_wanted = count < GATHER_SCAN_COUNT_MAX ? count : GATHER_SCAN_COUNT_MAX;

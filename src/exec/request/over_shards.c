@@ -30,7 +30,7 @@ static bool find_only_shard(const struct exec *exec, const struct queued *comman
 {
     *shard = ROUTER_NONE;
     return (command->command->runs & RUN_ALL_SHARDS) == 0 &&
-           router_find_shard_of_command(exec_router(exec), command->command, command->argv,
+           router_find_shard_of_command(exec->slot_map, command->command, command->argv,
                                         command->argc, shard) &&
            !spread_has_undeclared_keys(command->command, command->argv, command->argc);
 }
@@ -447,7 +447,7 @@ bool exec_may_use_further_key(const struct call *c, struct bytes key)
     struct run *run = run_of(c);
     const struct exec_shard *es = run->shard;
     uint16_t slot = keyspace_slot_of_key(c->shard.hot, c->shard.keyspace, key);
-    if (router_shard_of_slot(run->exec->shard_count, slot) == es->id &&
+    if (slot_map_shard_of_slot(run->exec->slot_map, slot) == es->id &&
         !exec_is_key_locked(es, c->shard.keyspace, key))
         return true;
     if (run->undo.may_start_again)

@@ -11,7 +11,7 @@ enum { CACHE_LINE_SIZE = 64 };
 
 static struct exec_shard *shard_of(const struct exec *exec, uint64_t order)
 {
-    return &exec->shards[router_shard_of_slot(exec->shard_count, (uint16_t)(order >> 48))];
+    return exec_shard_of_slot(exec, (uint16_t)(order >> 48));
 }
 
 uint32_t exec_shard_of_hashed_key(const struct exec *exec, const struct exec_hashed_key *hashed)
@@ -29,7 +29,7 @@ static struct keyspace *find_keyspace(const struct exec_shard *es, int database)
 void exec_prefetch_table(const struct exec *exec, int database, struct bytes key,
                          struct exec_hashed_key *hashed)
 {
-    hashed->order = key_order(exec->hash_seed, slot_of_key(exec->slot_rules, key), key);
+    hashed->order = key_order(exec->hash_seed, slot_of_key(exec->slot_map->rules, key), key);
     hashed->key = key;
     const struct keyspace *keyspace = find_keyspace(shard_of(exec, hashed->order), database);
     if (keyspace != NULL && exec->shard_count == 1)

@@ -63,10 +63,10 @@ int exec_slot_of_command(const struct exec *exec, const struct command *command,
                          const struct bytes *argv, int argc)
 {
     if (command_is_service(command))
-        return router_slot_of_service_command(exec_router(exec), command, argv, argc);
+        return router_slot_of_service_command(exec->slot_map, command, argv, argc);
     struct command_key key;
     int count = command_find_keys(command, argv, argc, &key, 1);
-    return count < 1 ? -1 : slot_of_key(exec->slot_rules, argv[key.position]);
+    return count < 1 ? -1 : slot_of_key(exec->slot_map->rules, argv[key.position]);
 }
 
 /* For a transaction, returns the slot of the first key in any of its commands. */
@@ -94,14 +94,14 @@ static void check_shard_of_watched_key(void *context, int database, struct bytes
     (void)database;
     struct watch_route *route = context;
     route->is_one =
-        route->is_one && router_find_common_shard(exec_router(route->exec), key, &route->shard);
+        route->is_one && router_find_common_shard(route->exec->slot_map, key, &route->shard);
 }
 
 /* Like router_find_shard_of_command. If the result is false, *shard is that of the first key. */
 static bool route_command(const struct exec *exec, const struct queued *command, uint32_t *shard)
 {
     return !exec_is_joint_batch(command->command) &&
-           router_find_shard_of_command(exec_router(exec), command->command, command->argv,
+           router_find_shard_of_command(exec->slot_map, command->command, command->argv,
                                         command->argc, shard) &&
            !(command_has_trait(command->command, TRAIT_KEY_PATTERNS) &&
              exec_has_transactions(exec) &&

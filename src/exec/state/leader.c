@@ -132,7 +132,7 @@ bool exec_shard_waits_for_leader(const struct exec *exec, uint32_t shard)
 struct exec_redirect exec_get_leader_redirect(const struct exec_shard *es, int slot)
 {
     ASSERT(slot < SLOT_COUNT);
-    uint16_t first = router_first_slot(es->exec->shard_count, es->id);
+    uint16_t first = slot_map_range(es->exec->slot_map, es->id).first;
     return (struct exec_redirect){.reason = EXEC_REDIRECT_LEADER,
                                   .shard = es->id,
                                   .slot = slot < 0 ? first : (uint16_t)slot,

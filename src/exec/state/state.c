@@ -19,14 +19,12 @@ static void init_shard(struct exec *exec, const struct exec_options *options, ui
     es->records = es->hot->records;
     es->watches = es->hot->signals.watches;
     es->waiters = es->hot->signals.waiters;
-    int end_slot =
-        id + 1 < exec->shard_count ? router_first_slot(exec->shard_count, id + 1) : SLOT_COUNT;
-    hot_set_shard(es->hot,
-                  (struct hot_shard){.slot_rules = options->slot_rules,
-                                     .first_slot = router_first_slot(exec->shard_count, id),
-                                     .last_slot = (uint16_t)(end_slot - 1),
-                                     .applied_index = shard_applied_index(es->shard),
-                                     .is_memory_only = options->is_memory_only});
+    struct slot_range slots = slot_map_range(exec->slot_map, id);
+    hot_set_shard(es->hot, (struct hot_shard){.slot_rules = exec->slot_map->rules,
+                                              .first_slot = slots.first,
+                                              .last_slot = slots.last,
+                                              .applied_index = shard_applied_index(es->shard),
+                                              .is_memory_only = options->is_memory_only});
     exec_init_locks(es);
     list_init(&es->queue);
 }
@@ -44,7 +42,7 @@ struct exec *exec_state_new(const struct exec_options *options, struct call_env 
     exec->freer = options->freer;
     exec->migrate_workers = options->migrate_workers;
     exec->log = options->log;
-    exec->slot_rules = options->slot_rules;
+    exec->slot_map = options->slot_map;
     exec->hash_seed = options->hash_seed;
     exec->is_memory_only = options->is_memory_only;
     exec->measure_us = options->measure_us;

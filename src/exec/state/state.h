@@ -72,8 +72,8 @@ struct exec {
     const struct command_table *table;
     struct worker *readers, *freer, *migrate_workers;
     struct log *log;
-    uint64_t hash_seed;                  /* hash seed of the cluster */
-    const struct slot_rules *slot_rules; /* of the cluster; may be NULL */
+    uint64_t hash_seed; /* hash seed of the cluster */
+    const struct slot_map *slot_map;
     bool is_memory_only;
     bool has_forwarding; /* The server forwards requests for shards of other nodes. */
     /* A clock for the run time of scripts; NULL: scripts are never suspended. */
@@ -141,15 +141,15 @@ void exec_set_time(struct exec *exec, struct turn_time now);
  * and counts them. */
 MUST_USE bool exec_take_room_for_deletes(struct exec *exec, size_t size);
 
-static inline struct router exec_router(const struct exec *exec)
-{
-    return (struct router){exec->shard_count, exec->slot_rules};
-}
-
 /* Returns the shard of a key of a database that clients can select. */
 static inline uint32_t exec_shard_of_key(const struct exec *exec, struct bytes key)
 {
-    return router_shard_of_key(exec_router(exec), key);
+    return slot_map_shard_of_key(exec->slot_map, key);
+}
+
+static inline struct exec_shard *exec_shard_of_slot(const struct exec *exec, uint16_t slot)
+{
+    return &exec->shards[slot_map_shard_of_slot(exec->slot_map, slot)];
 }
 
 /* Makes the rest of this turn visit the shard, and gives it the time of the turn (activity.h). */

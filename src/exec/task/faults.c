@@ -25,7 +25,7 @@ enum {
 static struct exec_shard *shard_of_pages(const struct call *c)
 {
     struct exec *exec = CONTAINER_OF(c->env, struct exec, env);
-    return &exec->shards[router_shard_of_slot(exec->shard_count, c->pages.hot->first_slot)];
+    return exec_shard_of_slot(exec, c->pages.hot->first_slot);
 }
 
 void exec_report_damaged_pages(struct call *c)

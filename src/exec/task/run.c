@@ -256,7 +256,7 @@ static bool may_need_coordinator(const struct run *run)
     if (exec->shard_count == 1 || request->step != NULL ||
         (request->command->runs & RUN_INTERNAL) != 0)
         return false;
-    if (exec_request_uses_services(request) && slot_spreads_services(exec->slot_rules))
+    if (exec_request_uses_services(request) && slot_spreads_services(exec->slot_map->rules))
         return true;
     return exec_has_transactions(exec) && (run->has_scripts || exec_request_uses_services(request));
 }

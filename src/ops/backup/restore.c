@@ -49,10 +49,11 @@ static bool add_key(const struct backup_restore *restore, int database,
     struct builder *builder = restore->builder;
     /* With other slots, the request of a token may belong to any shard. */
     if (database == KEYSPACE_TOKENS && restore->changes_slots)
-        return builder_add_token(builder, 0, 1, key->name, key->row_value);
-    if (database == KEYSPACE_TOKENS)
-        return builder_add_token(builder, key->shard, restore->shard_count, key->name,
+        return builder_add_token(builder, (struct slot_range){0, SLOT_COUNT - 1}, key->name,
                                  key->row_value);
+    if (database == KEYSPACE_TOKENS)
+        return builder_add_token(builder, slot_map_initial_range(restore->shard_count, key->shard),
+                                 key->name, key->row_value);
     if (keyspace_is_of_service(database))
         return builder_add_service_key(builder, database, key->name, key->row_value);
     return builder_add_key(builder, database, key->name, key->row_value);

@@ -42,6 +42,7 @@ struct builder *builder_new(const struct builder_options *options)
     struct builder *builder = mem_zero(sizeof(*builder));
     builder->options = *options;
     builder->identity = draw_identity(options);
+    slot_map_init(&builder->slot_map, options->shards, &builder->options.slot_rules);
     if (builder_mark_incomplete(builder))
         builder->sorter = sorter_new(&(struct sorter_options){
             .disk = options->disk, .dir = options->dir, .memory_max = options->memory_max});

@@ -18,6 +18,7 @@
 #include "raft/membership/identity.h"
 #include "fsm/leveldb/kv.h"
 #include "data/value/value.h"
+#include "router/slots/slot_map.h"
 
 struct builder;
 
@@ -66,11 +67,11 @@ bool builder_add_element(struct builder *builder, struct bytes element, struct b
 bool builder_add_service_key(struct builder *builder, int keyspace, struct bytes key,
                              struct bytes head);
 
-/* Adds a token of ONCE that shard `shard` of `shard_count` shards had; `head` and the E rows are as
+/* Adds a token of ONCE of a shard that had these slots; `head` and the E rows are as
  * in builder_add_key. The slot of its request is unknown, so each new shard that has slots of the
  * old shard gets the token. If several old shards had the same token, one of them is kept. */
-bool builder_add_token(struct builder *builder, uint32_t shard, uint32_t shard_count,
-                       struct bytes token, struct bytes head);
+bool builder_add_token(struct builder *builder, struct slot_range slots, struct bytes token,
+                       struct bytes head);
 
 /* Adds a record of the cluster; `kind` is an enum record_kind (data/keyspace/records.h). */
 bool builder_add_record(struct builder *builder, uint8_t kind, struct bytes name,

@@ -7,7 +7,6 @@
 #include "data/keyspace/head_row.h"
 #include "data/keyspace/hot.h"
 #include "data/keyspace/records.h"
-#include "router/slots/router.h"
 
 static bool begin_in_shard(struct builder *builder, struct bytes key, uint32_t shard, uint16_t slot,
                            bool has_elements)
@@ -22,7 +21,7 @@ static bool begin_in_shard(struct builder *builder, struct bytes key, uint32_t s
 bool builder_begin_key(struct builder *builder, struct bytes key, bool has_elements)
 {
     uint16_t slot = slot_of_key(&builder->options.slot_rules, key);
-    uint32_t shard = router_shard_of_slot(builder->options.shards, slot);
+    uint32_t shard = slot_map_shard_of_slot(&builder->slot_map, slot);
     return begin_in_shard(builder, key, shard, slot, has_elements);
 }
 
@@ -84,7 +83,7 @@ bool builder_add_service_key(struct builder *builder, int keyspace, struct bytes
     uint16_t version = version_max(builder->identity.version.used, VERSION_0_3);
     builder->identity.version = (struct cluster_version){version, version};
     uint16_t slot = service_slot_of_key(&builder->options.slot_rules, keyspace, key);
-    uint32_t shard = router_shard_of_slot(builder->options.shards, slot);
+    uint32_t shard = slot_map_shard_of_slot(&builder->slot_map, slot);
     return decode_head(builder, value, &head) &&
            begin_in_shard(builder, key, shard, slot, head.object_id != 0) &&
            put_key_rows(builder, keyspace_initial_id(keyspace), key,
@@ -110,7 +109,7 @@ bool builder_put_token(struct builder *builder, uint32_t shard, struct bytes tok
                        struct bytes value)
 {
     struct head head;
-    uint16_t slot = router_first_slot(builder->options.shards, shard);
+    uint16_t slot = slot_map_range(&builder->slot_map, shard).first;
     return decode_head(builder, value, &head) &&
            begin_in_shard(builder, token, shard, slot, head.object_id != 0) &&
            put_key_rows(builder, KEYSPACE_TOKENS_ID, token,

@@ -36,6 +36,7 @@ struct builder_tokens {
 struct builder {
     struct builder_options options;
     struct identity identity;
+    struct slot_map slot_map;
     struct sorter *sorter;
     bool has_begun, is_complete; /* BUILDING was written; it was deleted again */
     struct builder_key current;

@@ -7,7 +7,6 @@
 #include "ops/bulkload/state.h"
 #include "base/codec/slot.h"
 #include "data/keyspace/head_row.h"
-#include "router/slots/router.h"
 
 enum {
     HEAD,
@@ -49,8 +48,8 @@ static struct sorter *new_sorter(const struct builder_options *options)
         .disk = options->disk, .dir = options->dir, .memory_max = memory_max});
 }
 
-bool builder_add_token(struct builder *builder, uint32_t shard, uint32_t shard_count,
-                       struct bytes token, struct bytes value)
+bool builder_add_token(struct builder *builder, struct slot_range slots, struct bytes token,
+                       struct bytes value)
 {
     struct builder_tokens *tokens = &builder->tokens;
     struct head head;
@@ -60,11 +59,8 @@ bool builder_add_token(struct builder *builder, uint32_t shard, uint32_t shard_c
         return builder_fail(builder, "the row of a token is damaged");
     if (tokens->sorter == NULL)
         tokens->sorter = new_sorter(&builder->options);
-    uint32_t shards = builder->options.shards;
-    uint32_t end_slot =
-        shard + 1 == shard_count ? SLOT_COUNT : router_first_slot(shard_count, shard + 1);
-    tokens->first_shard = router_shard_of_slot(shards, router_first_slot(shard_count, shard));
-    tokens->last_shard = router_shard_of_slot(shards, (uint16_t)(end_slot - 1));
+    tokens->first_shard = slot_map_shard_of_slot(&builder->slot_map, slots.first);
+    tokens->last_shard = slot_map_shard_of_slot(&builder->slot_map, slots.last);
     tokens->takes_elements = head.object_id != 0;
     tokens->count++;
     builder->current = (struct builder_key){0};

@@ -11,7 +11,7 @@
 #include "ops/cluster/cluster_state.h"
 #include "base/codec/slot.h"
 #include "exec/exec.h"
-#include "router/slots/router.h"
+#include "router/slots/slot_map.h"
 #include "server/session/session.h"
 
 typedef unsigned long long ull;
@@ -77,17 +77,6 @@ static uint32_t count_mastered_shards(const struct cluster_state *cluster, uint6
     for (uint32_t shard = 0; shard < cluster->shard_count; shard++)
         count += master_of_shard(cluster, shard) == id;
     return count;
-}
-
-static int first_slot(const struct cluster_state *cluster, uint32_t shard)
-{
-    return router_first_slot(cluster->shard_count, shard);
-}
-
-/* The shards have consecutive ranges of slots, so a range ends where the next one begins. */
-static int last_slot(const struct cluster_state *cluster, uint32_t shard)
-{
-    return shard + 1 < cluster->shard_count ? first_slot(cluster, shard + 1) - 1 : SLOT_COUNT - 1;
 }
 
 /* True if the node has been unreachable for cluster-node-timeout. Clients should then stop using
@@ -173,8 +162,8 @@ static void reply_slots_range(const struct cluster_state *cluster, struct call *
             voters.at[count++] = voters.at[i];
     }
     reply_array(&c->reply, 2 + count);
-    reply_int(&c->reply, first_slot(cluster, shard));
-    reply_int(&c->reply, last_slot(cluster, shard));
+    reply_int(&c->reply, slot_map_range(cluster->slot_map, shard).first);
+    reply_int(&c->reply, slot_map_range(cluster->slot_map, shard).last);
     for (uint32_t i = 0; i < count; i++)
         reply_slots_node(cluster, c, &voters.at[i]);
 }
@@ -254,8 +243,8 @@ void cluster_reply_shards(struct call *c)
         reply_map(&c->reply, 2);
         reply_bulk_string(&c->reply, "slots");
         reply_array(&c->reply, 2);
-        reply_int(&c->reply, first_slot(cluster, shard));
-        reply_int(&c->reply, last_slot(cluster, shard));
+        reply_int(&c->reply, slot_map_range(cluster->slot_map, shard).first);
+        reply_int(&c->reply, slot_map_range(cluster->slot_map, shard).last);
         reply_bulk_string(&c->reply, "nodes");
         reply_array(&c->reply, count);
         for (uint32_t i = 0; i < count; i++)
@@ -282,7 +271,8 @@ static void append_slot_ranges(const struct cluster_state *cluster, uint64_t id,
     for (uint32_t shard = 0; shard < cluster->shard_count; shard++) {
         if (master_of_shard(cluster, shard) != id)
             continue;
-        int first = first_slot(cluster, shard), last = last_slot(cluster, shard);
+        int first = slot_map_range(cluster->slot_map, shard).first,
+            last = slot_map_range(cluster->slot_map, shard).last;
         ASSERT(first <= last); /* there are more slots than shards */
         if (first == last)
             buf_printf(out, " %d", first);
@@ -389,7 +379,8 @@ static struct sums count_slots_and_leaders(const struct cluster_state *cluster)
     for (uint32_t shard = 0; shard < cluster->shard_count; shard++) {
         uint64_t term = shard_term(cluster->shards[shard]);
         if (has_known_leader(cluster, shard))
-            sums.led_slots += last_slot(cluster, shard) - first_slot(cluster, shard) + 1;
+            sums.led_slots += slot_map_range(cluster->slot_map, shard).last -
+                              slot_map_range(cluster->slot_map, shard).first + 1;
         if (term > sums.epoch)
             sums.epoch = term;
     }

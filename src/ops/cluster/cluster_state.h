@@ -28,6 +28,7 @@ struct cluster_state {
     uint64_t start_us; /* when the process started, in microseconds since the machine started */
     struct shard *const *shards;
     uint32_t shard_count;
+    const struct slot_map *slot_map;
     struct wal *wal;
     struct exec *exec;
     struct watermarks *watermarks;

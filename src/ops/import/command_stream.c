@@ -86,7 +86,7 @@ static bool add_command(struct command_stream *stream, const struct cross_comman
                             ATTEMPT_SHOWN(in->argv[0]), item.database);
     if ((in->command->runs & RUN_ALL_SHARDS) != 0)
         return add_for_all_shards(stream, &item, in);
-    if (count > 1 && !router_find_shard_of_command(lanes_router(stream->lanes), in->command,
+    if (count > 1 && !router_find_shard_of_command(lanes_slot_map(stream->lanes), in->command,
                                                    in->argv, in->argc, &shard)) {
         (void)use_unit(stream);
         return cross_shard_apply(stream->attempt, stream->lanes, in);

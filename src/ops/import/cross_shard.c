@@ -17,7 +17,7 @@ struct crossing {
 
 static uint32_t shard_of(const struct crossing *crossing, struct bytes key)
 {
-    return router_shard_of_key(lanes_router(crossing->lanes), key);
+    return slot_map_shard_of_key(lanes_slot_map(crossing->lanes), key);
 }
 
 static bool has_applied(const struct crossing *crossing, struct bytes key)
@@ -206,7 +206,7 @@ static void add_command_with_copies(struct crossing *crossing)
     size_t count = (size_t)crossing->keys.count,
            size = (size_t)crossing->in->argc * sizeof(struct bytes);
     struct shard_tag tag =
-        shard_tag_find(lanes_count(crossing->lanes), shard_of(crossing, crossing->destination));
+        shard_tag_find(lanes_slot_map(crossing->lanes), shard_of(crossing, crossing->destination));
     struct bytes *argv = memcpy(mem_alloc(size), crossing->argv, size);
     struct buf *copies = mem_zero(count * sizeof(*copies));
     for (size_t i = 0; i < count; i++) {

@@ -94,9 +94,9 @@ void lanes_free(struct lanes *lanes)
     mem_free(lanes);
 }
 
-struct router lanes_router(const struct lanes *lanes)
+const struct slot_map *lanes_slot_map(const struct lanes *lanes)
 {
-    return (struct router){lanes->mailbox->count, lanes->mailbox->slot_rules};
+    return lanes->mailbox->slot_map;
 }
 
 uint32_t lanes_count(const struct lanes *lanes)

@@ -32,7 +32,7 @@ MUST_USE bool lanes_read_positions(struct lanes *lanes);
 /* Returns the last position that the shard has confirmed. */
 const struct upstream_position *lanes_position(const struct lanes *lanes, uint32_t shard);
 uint32_t lanes_count(const struct lanes *lanes);
-struct router lanes_router(const struct lanes *lanes); /* finds the lane of a key */
+const struct slot_map *lanes_slot_map(const struct lanes *lanes); /* finds the lane of a key */
 
 /* Sets a function that is called whenever the thread has waited. It must not use the lanes, except
  * for lanes_confirmed_offset. NULL: none. */

@@ -6,15 +6,14 @@
 
 #include "base/util/mem.h"
 
-bool mailbox_init(struct mailbox *mailbox, uint32_t count, const struct slot_rules *slot_rules,
-                  int loop_fd)
+bool mailbox_init(struct mailbox *mailbox, const struct slot_map *slot_map, int loop_fd)
 {
     int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (fd < 0)
         return false;
-    *mailbox = (struct mailbox){.slots = mem_zero(count * sizeof(*mailbox->slots)),
-                                .slot_rules = slot_rules,
-                                .count = count,
+    *mailbox = (struct mailbox){.slots = mem_zero(slot_map->shard_count * sizeof(*mailbox->slots)),
+                                .slot_map = slot_map,
+                                .count = slot_map->shard_count,
                                 .loop_fd = loop_fd,
                                 .thread_fd = fd};
     return true;

@@ -9,6 +9,7 @@
 
 #include "base/util/assert.h"
 #include "base/util/buf.h"
+#include "router/slots/slot_map.h"
 
 enum slot_state { SLOT_IDLE, SLOT_REQUESTED, SLOT_SENT, SLOT_ANSWERED };
 
@@ -32,8 +33,8 @@ enum mailbox_order {
 struct mailbox {
     struct mailbox_slot *slots;
     uint32_t count;
-    const struct slot_rules *slot_rules; /* of the cluster; they never change */
-    _Atomic int order;                   /* enum mailbox_order */
+    const struct slot_map *slot_map;
+    _Atomic int order; /* enum mailbox_order */
     /* The directive import-skip-unsupported. An attempt may run for weeks, so it uses no copy. */
     atomic_bool skips_unsupported;
     atomic_bool has_transactions; /* exec_has_transactions */
@@ -43,9 +44,8 @@ struct mailbox {
     int loop_fd, thread_fd; /* the eventfds that wake the two threads */
 };
 
-/* Borrows the rules and loop_fd. Returns false if the process has no descriptor left. */
-MUST_USE bool mailbox_init(struct mailbox *mailbox, uint32_t count,
-                           const struct slot_rules *slot_rules, int loop_fd);
+/* Borrows the map and loop_fd. Returns false if the process has no descriptor left. */
+MUST_USE bool mailbox_init(struct mailbox *mailbox, const struct slot_map *slot_map, int loop_fd);
 void mailbox_fini(struct mailbox *mailbox); /* A zeroed struct is legal. */
 
 /* ---- for the loop ---- */

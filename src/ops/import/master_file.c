@@ -51,7 +51,7 @@ static bool delete_old_data(struct load *load)
 
 static void add_piece(struct load *load, const struct rdb_item *item)
 {
-    uint32_t shard = router_shard_of_key(lanes_router(load->lanes), item->key);
+    uint32_t shard = slot_map_shard_of_key(lanes_slot_map(load->lanes), item->key);
     char digits[NUMBER_INTEGER_SIZE_MAX];
     struct bytes expiry = bytes_of(digits, number_format_i64(digits, item->expire_ms));
     buf_clear(&load->payload);

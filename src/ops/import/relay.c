@@ -178,7 +178,7 @@ struct relay *relay_new(struct requests *requests, struct mailbox *mailbox)
     relay->mailbox = mailbox;
     front_end_init(&relay->front_end, &functions, true);
     for (uint32_t shard = 0; shard < mailbox->count; shard++)
-        relay->routes[shard].tag = shard_tag_find(mailbox->count, shard);
+        relay->routes[shard].tag = shard_tag_find(mailbox->slot_map, shard);
     forwarding_set_upstream(requests, handle_answer, relay);
     return relay;
 }

@@ -123,8 +123,7 @@ static void copy_settings(struct attempt *attempt, const struct config *config,
 
 static bool create_thread(struct upstream *upstream)
 {
-    if (!mailbox_init(&upstream->mailbox, upstream->cluster.shard_count,
-                      &upstream->cluster.identity->slot_rules, upstream->wake_fd))
+    if (!mailbox_init(&upstream->mailbox, upstream->cluster.slot_map, upstream->wake_fd))
         return false;
     upstream->relay = relay_new(upstream->requests, &upstream->mailbox);
     upstream->worker = worker_new("quoin-import", 1, 1, upstream->wake_fd);

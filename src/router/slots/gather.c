@@ -3,7 +3,7 @@
 #include "base/util/number.h"
 #include "base/resp/resp_size.h"
 #include "base/codec/slot.h"
-#include "router/slots/router.h"
+#include "router/slots/slot_map.h"
 
 /* The text of a digest has hexadecimal numbers of this many digits; the last one is shorter. Each
  * number is a sum over the keys, which wraps around (exec/commands/debug_digest.h). */
@@ -75,7 +75,7 @@ static bool add_cursor_and_keys(struct gather *gather, uint32_t shard, struct by
     gather->cursor = cursor;
     add_elements(gather, reply);
     return gather->element_count >= gather->plan.keys_wanted ||
-           router_shard_of_slot(gather->plan.shard_count, (uint16_t)(cursor >> 48)) <= shard;
+           slot_map_shard_of_slot(gather->plan.slot_map, (uint16_t)(cursor >> 48)) <= shard;
 }
 
 static unsigned value_of_digit(uint8_t digit)

@@ -24,7 +24,9 @@ struct gather_plan {
     enum gather_rule rule;
     uint32_t first, count;
     uint32_t shard_count; /* of the cluster */
-    size_t keys_wanted;   /* for GATHER_CURSORS: the result is complete with so many keys */
+    /* For GATHER_CURSORS: the result is complete with so many keys; the shards of the cursors. */
+    size_t keys_wanted;
+    const struct slot_map *slot_map;
 };
 
 /* The caller sets `plan`, and all other fields to zero. */

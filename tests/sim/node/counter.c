@@ -4,7 +4,7 @@
 
 #include "cluster.h"
 #include "base/codec/slot.h"
-#include "router/slots/router.h"
+#include "router/slots/slot_map.h"
 
 /* The value was committed at this time or before, by this log entry or an earlier one. */
 struct sighting {
@@ -14,10 +14,11 @@ struct sighting {
 void counter_init(struct counter *counter, const struct cluster *cluster, uint32_t shard)
 {
     *counter = (struct counter){.shard = shard};
+    struct slot_map map;
+    slot_map_init(&map, cluster->shards, NULL);
     for (uint16_t number = 0;; number++) {
         (void)snprintf(counter->key, sizeof(counter->key), "counter%u", number);
-        uint16_t slot = slot_of_key(NULL, bytes_of_string(counter->key));
-        if (router_shard_of_slot(cluster->shards, slot) == shard)
+        if (slot_map_shard_of_key(&map, bytes_of_string(counter->key)) == shard)
             return;
     }
 }

@@ -3,7 +3,7 @@
 #include "base/util/number.h"
 #include "base/codec/slot.h"
 #include "op.h"
-#include "router/slots/router.h"
+#include "router/slots/slot_map.h"
 
 enum { MILLION = 1000000, VALUE_DIGITS = 3 };
 
@@ -205,7 +205,10 @@ uint32_t thing_shard(const struct thing *thing, uint32_t shard_count)
     append_key(thing, 0, &name);
     uint16_t slot = slot_of_key(NULL, buf_bytes(&name));
     buf_free(&name);
-    return router_shard_of_slot(shard_count, slot);
+    uint32_t shard = 0;
+    while (slot > slot_map_initial_range(shard_count, shard).last)
+        shard++;
+    return shard;
 }
 
 static void key_word(struct buf *out, const struct thing *thing, int key)

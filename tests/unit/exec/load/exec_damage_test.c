@@ -182,6 +182,7 @@ static bool start_another(struct fixture *f, struct exec **exec, struct buf *err
     struct exec_options options = {
         .shards = f->box.shards,
         .shard_count = f->box.shard_count,
+        .slot_map = &f->box.slot_map,
         .table = f->box.table,
         .readers = f->box.readers,
         .freer = f->box.freer,

@@ -240,7 +240,7 @@ static void print_key(struct exec_box *box, int database, struct bytes key, stru
 {
     char scratch[STRING_INT_TEXT_MAX];
     uint16_t slot = slot_of_key(NULL, key);
-    struct hot *hot = box->exec->shards[router_shard_of_slot(box->shard_count, slot)].hot;
+    struct hot *hot = exec_shard_of_slot(box->exec, slot)->hot;
     struct object *object;
     enum hot_found found = hot_find(hot, hot->databases[database], hot_key_order(hot, slot, key),
                                     key, HOT_VALUE, &object);

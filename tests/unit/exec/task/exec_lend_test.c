@@ -38,7 +38,7 @@ static struct fixture *fixture_new(void)
     box_client_init(&f->b);
     box_serve(&f->box);
     add_members(f, "{1}big", MEMBERS);
-    f->es = &f->box.exec->shards[router_shard_of_slot(2, slot_of_key(NULL, BYTES_LITERAL("{1}")))];
+    f->es = exec_shard_of_slot(f->box.exec, slot_of_key(NULL, BYTES_LITERAL("{1}")));
     f->hot = f->es->hot;
     return f;
 }

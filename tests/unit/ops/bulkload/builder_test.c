@@ -15,7 +15,6 @@
 #include "data/keyspace/hot.h"
 #include "data/keyspace/records.h"
 #include "kv_memory.h"
-#include "router/slots/router.h"
 #include "row_map.h"
 #include "sim_disk.h"
 
@@ -103,7 +102,9 @@ static struct hot *open_hot(const struct row_map *rows)
 static void expect_long_key(const struct site *site, struct bytes key)
 {
     uint16_t slot = slot_of_key(NULL, key);
-    const struct row_map *rows = &site->rows[router_shard_of_slot(SHARDS, slot)];
+    struct slot_map map;
+    slot_map_init(&map, SHARDS, NULL);
+    const struct row_map *rows = &site->rows[slot_map_shard_of_slot(&map, slot)];
     uint64_t order = key_order(builder_identity(site->builder)->seed, slot, key);
     struct buf name = {0};
     struct head head;
@@ -148,10 +149,12 @@ static void tokens_reach_each_shard_with_their_slots_and_records_the_first(void 
     struct bytes data;
     begin(&site);
     for (uint32_t old = 0; old < 2; old++) {
-        assert_true(builder_add_token(site.builder, old, 2, BYTES_LITERAL("t"), LONG_HEAD));
+        assert_true(builder_add_token(site.builder, slot_map_initial_range(2, old),
+                                      BYTES_LITERAL("t"), LONG_HEAD));
         assert_true(builder_add_element(site.builder, BYTES_LITERAL("e"), BYTES_LITERAL("v")));
     }
-    assert_true(builder_add_token(site.builder, 0, 2, BYTES_LITERAL("u"), LONG_HEAD));
+    assert_true(builder_add_token(site.builder, slot_map_initial_range(2, 0), BYTES_LITERAL("u"),
+                                  LONG_HEAD));
     assert_true(
         builder_add_record(site.builder, RECORD_USER, BYTES_LITERAL("a"), BYTES_LITERAL("on")));
     finish_and_read(&site);

@@ -1,0 +1,26 @@
+#include "router/slots/slot_map.h"
+
+static uint32_t initial_first_slot(uint32_t shard_count, uint32_t shard)
+{
+    return (shard * SLOT_COUNT + shard_count - 1) / shard_count;
+}
+
+struct slot_range slot_map_initial_range(uint32_t shard_count, uint32_t shard)
+{
+    ASSERT(shard < shard_count && shard_count <= SHARD_SET_MAX);
+    return (struct slot_range){(uint16_t)initial_first_slot(shard_count, shard),
+                               (uint16_t)(initial_first_slot(shard_count, shard + 1) - 1)};
+}
+
+void slot_map_init(struct slot_map *map, uint32_t shard_count, const struct slot_rules *rules)
+{
+    ASSERT(shard_count > 0);
+    map->shard_count = shard_count;
+    map->rules = rules;
+    for (uint32_t shard = 0; shard < shard_count; shard++) {
+        struct slot_range range = slot_map_initial_range(shard_count, shard);
+        map->ranges[shard] = range;
+        for (uint32_t slot = range.first; slot <= range.last; slot++)
+            map->owners[slot] = (uint16_t)shard;
+    }
+}
