@@ -199,6 +199,15 @@ static bool lacks_replicas(const struct exec *exec, const struct request *reques
     return false;
 }
 
+/* Returns why the request must not write to the shards from `first` to `last`, or NULL. */
+static inline const char *find_write_error(struct exec *exec, const struct request *request,
+                                           uint32_t first, uint32_t last)
+{
+    if (exec->refusal.error != NULL && is_write_refused(exec, request))
+        return exec->refusal.error;
+    return lacks_replicas(exec, request, first, last) ? EXEC_NO_REPLICAS : NULL;
+}
+
 /* Returns whether the request must wait because the shard has too many unflushed rows. Without this
  * limit, clients that write faster than the shard flushes would fill the memory and the WAL. Reads
  * do not wait. */
@@ -325,36 +334,54 @@ static bool must_pass_locks(const struct exec_shard *es, const struct request *r
                                      (request->token != NULL && exec_is_whole_shard_locked(es)));
 }
 
-/* Decides what happens to a request for one shard. The order of the checks matters. BUSY is checked
- * before every reason to wait, so that a client gets an answer even if a script never ends. Refused
- * writes are checked before the backlog, because the backlog does not shrink on a full disk. */
+/* Returns whether the leader cannot run any request now, or not this one, and then sets *out. BUSY
+ * is checked before every reason to wait, so that a client gets an answer even if a script never
+ * ends. */
+static inline bool is_leader_unready(struct exec_shard *es, struct request *request,
+                                     struct admission *out)
+{
+    /* A client that waits for a key (BLPOP) receives the key or nil, never the error BUSY. */
+    if (is_locked_by_slow_script(es) && !request->wait.block.is_waiting)
+        *out = refuse_request(request, es->holder->busy_error);
+    else if (es->stall.reason != NULL && is_stopped_by_stall(es, request))
+        *out = refuse_during_stall(es, request);
+    else if (!exec_may_change_shard(es) || !exec_confirm_read(es, request))
+        *out = admit_to_queue(es);
+    else
+        return false;
+    return true;
+}
+
+/* Makes the checks for writes. Refused writes are checked before the backlog, because the backlog
+ * does not shrink on a full disk. */
+static inline struct admission admit_if_writable(struct exec_shard *es,
+                                                 const struct request *request)
+{
+    const char *error = find_write_error(es->exec, request, es->id, es->id);
+    if (error != NULL)
+        return refuse_write(es, request, error);
+    return is_backlog_full(es, request) ? admit_to_queue(es) : admit_to_run(es);
+}
+
 static struct admission admit_for_one_shard(struct exec_shard *es, struct request *request)
 {
-    struct exec *exec = es->exec;
+    struct admission admission;
     ASSERT(request->queue != NULL || (request->command->runs & RUN_ALL_SHARDS) == 0);
     if (!exec_leads(es))
         return may_read_replica(es, request) ? admit_replica_read(es, request)
                                              : redirect_to_leader(es, request);
     request->wait.reads_replica = false;
-    /* A client that waits for a key (BLPOP) receives the key or nil, never the error BUSY. */
-    if (is_locked_by_slow_script(es) && !request->wait.block.is_waiting)
-        return refuse_request(request, es->holder->busy_error);
-    if (es->stall.reason != NULL && is_stopped_by_stall(es, request))
-        return refuse_during_stall(es, request);
-    if (!exec_may_change_shard(es) || !exec_confirm_read(es, request))
-        return admit_to_queue(es);
+    if (is_leader_unready(es, request, &admission))
+        return admission;
     if (es->locks.is_used && must_pass_locks(es, request)) {
         enum lock_passage passage = exec_pass_locks(es, request);
         if (passage != LOCKS_PASSED)
             return wait_for_locks(request, passage);
     }
-    if (exec->refusal.error != NULL && is_write_refused(exec, request))
-        return refuse_write(es, request, exec->refusal.error);
-    if (lacks_replicas(exec, request, es->id, es->id))
-        return refuse_write(es, request, EXEC_NO_REPLICAS);
-    if (is_backlog_full(es, request))
-        return admit_to_queue(es);
-    return exec->limits.data_max == 0 ? admit_to_run(es) : admit_if_there_is_room(es, request);
+    admission = admit_if_writable(es, request);
+    return es->exec->limits.data_max == 0 || admission.verdict != ADMIT_RUN
+               ? admission
+               : admit_if_there_is_room(es, request);
 }
 
 /* ---- transactions over several shards ---- */
@@ -362,7 +389,7 @@ static struct admission admit_for_one_shard(struct exec_shard *es, struct reques
 /* Makes the checks of the first shard. The parts make those of the other shards. */
 static struct admission admit_for_coordinator(struct exec_shard *es, struct request *request)
 {
-    struct exec *exec = es->exec;
+    struct admission admission;
     request->wait.reads_replica = false;
     /* The home looks for the effect in the shard to which it has sent the request. While the
      * cluster version changes, it may have chosen another one. */
@@ -370,17 +397,7 @@ static struct admission admit_for_coordinator(struct exec_shard *es, struct requ
         return refuse_request(request, "TRYAGAIN The cluster version has just changed");
     if (!exec_leads(es))
         return redirect_to_leader(es, request);
-    if (is_locked_by_slow_script(es) && !request->wait.block.is_waiting)
-        return refuse_request(request, es->holder->busy_error);
-    if (es->stall.reason != NULL && is_stopped_by_stall(es, request))
-        return refuse_during_stall(es, request);
-    if (!exec_may_change_shard(es) || !exec_confirm_read(es, request))
-        return admit_to_queue(es);
-    if (exec->refusal.error != NULL && is_write_refused(exec, request))
-        return refuse_write(es, request, exec->refusal.error);
-    if (lacks_replicas(exec, request, es->id, es->id))
-        return refuse_write(es, request, EXEC_NO_REPLICAS);
-    return is_backlog_full(es, request) ? admit_to_queue(es) : admit_to_run(es);
+    return is_leader_unready(es, request, &admission) ? admission : admit_if_writable(es, request);
 }
 
 /* ---- requests for all shards ---- */
@@ -461,10 +478,9 @@ static struct admission admit_for_all_shards(struct exec *exec, struct request *
     enum lock_passage passage = exec_pass_locks_of_all(exec, request);
     if (passage != LOCKS_PASSED)
         return wait_for_locks(request, passage);
-    if (exec->refusal.error != NULL && is_write_refused(exec, request))
-        return refuse_request(request, exec->refusal.error);
-    if (lacks_replicas(exec, request, 0, exec->shard_count - 1))
-        return refuse_request(request, EXEC_NO_REPLICAS);
+    const char *error = find_write_error(exec, request, 0, exec->shard_count - 1);
+    if (error != NULL)
+        return refuse_request(request, error);
     return admit_to_run(exec->shard_count == 1 ? &exec->shards[0] : NULL);
 }
 
