@@ -52,11 +52,10 @@ static void record_keyspace_event(struct call *c, char event_class, const char *
 
 static bool permits_key(const struct call *c, struct bytes key, uint32_t key_flags)
 {
-    const struct exec_callbacks *callbacks = &CONTAINER_OF(c->env, struct exec, env)->callbacks;
     if (c->session == NULL && run_of(c) != NULL && run_of(c)->request->step != NULL)
         return false; /* A part does not know the user. */
-    return callbacks->permits_key == NULL ||
-           callbacks->permits_key(c->session, c->command, key, key_flags);
+    return exec_of_call(c)->sessions.permissions->permits_key(c->session, c->command, key,
+                                                              key_flags);
 }
 
 /* ---- reading databases, key counts and records from LevelDB ---- */

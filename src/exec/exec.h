@@ -7,9 +7,10 @@
  * loop thread calls these functions. */
 #pragma once
 
-#include "base/util/stopwatch.h"
 #include "commands/core/command.h"
+#include "exec/state/outbox.h"
 #include "exec/state/request.h"
+#include "exec/state/sessions.h"
 
 struct call;
 struct exec;
@@ -22,91 +23,17 @@ struct records;
 struct upstream_position;
 struct upstream_target;
 
-/* The result of one command inside a transaction or a script, for statistics. Commands that a
- * script was not allowed to run are reported, too. */
-struct exec_inner {
-    struct session *session;
-    struct exec_gate gate; /* the log entry with the command's changes; index 0: none */
-    struct exec_gate seen; /* the newest entry that the command may have read; index 0: none */
-    const struct command *command; /* NULL: the script called an unknown command. */
-    /* The container command, such as CLIENT for CLIENT ID; else NULL. */
-    const struct command *container;
-    const struct bytes *argv;
-    int argc;
-    int database; /* the selected database after the command */
-    uint64_t busy_us;
-    bool in_script; /* a script has called the command */
-    bool is_refused;
-    bool has_failed; /* the reply is an error */
-    /* The error text without '-'; empty: no error, or one that was counted before. */
-    struct bytes error;
-};
-
 /* The message of a PUBLISH or SPUBLISH. */
 struct exec_message {
     int kind; /* enum topic_kind, which exec only passes on */
     struct bytes channel, text;
 };
 
-/* Functions of server/ that exec calls for permissions, statistics and time measurement. */
-struct exec_callbacks {
-    /* Checks whether the client's user may run the command in a script. Returns the error, or NULL
-     * if the command is permitted. The text is valid until the next call. With is_question the
-     * script only queries the permission, and a denial is not logged. If the function pointer is
-     * NULL, every command is permitted. */
-    const char *(*denial)(void *context, struct session *session, const struct command *command,
-                          const struct command *container, const struct bytes *argv, int argc,
-                          bool is_question);
-    /* Checks the permissions for the client's request again, after the request has waited. Returns
-     * the error or NULL, like `denial`. NULL: every request is permitted. */
-    const char *(*check_again)(void *context, struct session *session);
-    /* Returns whether the client's user may not run this command of a transaction. It then logs the
-     * denial and writes the error to `reply`, unless `reply` is NULL. NULL: all are permitted. */
-    bool (*refuse_queued)(void *context, struct session *session, const struct queued *queued,
-                          struct reply *reply);
-    /* Returns whether the client's user may run the command with this key (call_permits_key).
-     * NULL: all keys are permitted. */
-    bool (*permits_key)(const struct session *session, const struct command *command,
-                        struct bytes key, uint32_t key_flags);
-    /* Returns a hash of the permissions of the client's user, which is the same on all nodes; 0:
-     * the user may do everything. NULL: always 0. */
-    uint64_t (*permissions_digest)(void *context, const struct session *session);
-    struct stopwatch *stopwatch;
-    /* Publishes a keyspace event whose change is committed; NULL: events are not published. */
-    void (*event)(void *context, int database, const char *event, struct bytes key);
-    /* Publishes a message of exec_store_message or exec_queue_message. */
-    void (*message)(void *context, const struct exec_message *message);
-    void (*inner)(void *context, const struct exec_inner *inner);
-    /* Called before a script begins, which then calls other commands. Only the client,
-     * the command, its arguments and the database are set. */
-    void (*script)(void *context, const struct exec_inner *inner);
-    /* Called when a forwarded request (request.origin) is blocked for the first time and has stored
-     * a state in request.block_state. The state depends on the log entry `gate`; index 0: on
-     * none. */
-    void (*blocked)(void *context, struct session *session, const struct exec_gate *gate);
-    /* Called after exec_track_changes when an applied entry has changed the key. `key` is NULL if
-     * any key may have changed, by this entry or by an earlier one. */
-    void (*changed)(void *context, uint32_t shard, uint64_t index, const struct bytes *key);
-    /* Called before a transaction over several shards sends a command that only reads. Its keys may
-     * change again before the request is complete. May be NULL. */
-    void (*read)(void *context, struct session *session, const struct queued *command);
-    /* Returns whether the client receives invalidations (CLIENT TRACKING). NULL: no client does. */
-    bool (*has_cache)(const struct session *session);
-    /* Called when a transaction over several shards that this node coordinates must start again,
-     * because an older one has locked this key. May be NULL. */
-    void (*conflict)(void *context, struct bytes key);
-    void *context;
-};
-
-/* Registers the functions that exec calls. To be called once, before the first request. `context`
- * is borrowed. Without this call, exec reports nothing. */
-void exec_set_callbacks(struct exec *exec, const struct exec_callbacks *callbacks);
-
-/* Sets whether exec calls exec_callbacks.changed for each key that an applied entry changes. This
+/* Sets whether the outbox gets each key that an applied entry changes. This
  * works on leaders and followers. */
 void exec_track_changes(struct exec *exec, bool is_on);
 
-/* Returns the log index up to which exec_callbacks.changed has been called for the shard. */
+/* Returns the log index of the shard up to which the outbox has got the changed keys. */
 uint64_t exec_reported_index(const struct exec *exec, uint32_t shard);
 
 enum exec_result {

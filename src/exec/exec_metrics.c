@@ -163,8 +163,9 @@ static const struct metric histogram_rows[] = {
 };
 #undef AT
 
-static void collect_histograms(void *exec, struct metric_output *out)
+static void collect_histograms(void *context, struct metric_output *out)
 {
+    const struct exec *exec = context;
     metrics_put(out, &exec->histograms);
 }
 

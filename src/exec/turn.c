@@ -158,9 +158,8 @@ static void record_commit_duration(struct exec *exec, const struct entry *entry)
 static void report_entry(const struct exec_shard *es, uint64_t index, struct bytes rows,
                          bool is_flush_reported)
 {
-    const struct exec_callbacks *callbacks = &es->exec->callbacks;
     if (!is_flush_reported && exec_rows_change_databases(rows))
-        callbacks->changed(callbacks->context, es->id, index, NULL);
+        exec_report_any_change(es->exec, es->id, index);
     exec_report_changes(es, index, rows);
 }
 

@@ -409,6 +409,7 @@ static void handle_installed_snapshot(void *context, uint32_t shard, uint64_t in
     const struct node *node = context;
     ASSERT(shard < node->shard_count && index > 0);
     exec_handle_installed_snapshot(node->exec, shard, index, rows);
+    server_empty_outbox(node->server);
 }
 
 /* Creates raft/snapshot/, which sends and receives snapshots. */

@@ -288,6 +288,12 @@ static void record_turn_duration(struct node *node, uint64_t begin_us)
     node->timings.cpu_us = cpu_us;
 }
 
+static void apply_entries(struct node *node)
+{
+    exec_apply_entries(node->exec);
+    server_empty_outbox(node->server);
+}
+
 /* Runs one turn. The order of the phases matters. The clock is read after the input (L9). No reply
  * is sent before its entry is applied (L1). */
 enum node_state node_turn(struct node *node, struct net_events events)
@@ -306,12 +312,13 @@ enum node_state node_turn(struct node *node, struct net_events events)
     acknowledge_durable_batches(node);
     /* A node that has lost a leadership must know it before it executes the next command (L9). */
     exec_update_leadership(node->exec, node->now);
+    server_empty_outbox(node->server);
     node_update_cluster(node);
     /* The requests that have just arrived may rely on the version of their sender. */
     node_continue_upgrade(node);
     node_update_forwarding(node);
     exec_begin_turn(node->exec, node->now);
-    exec_apply_entries(node->exec);
+    apply_entries(node);
     node_confirm_users(node);
     ports_update(node->ports, stopping_phase(node->stopping) != STOPPING_NOT_YET);
     server_execute(node->server, node->now);
@@ -331,7 +338,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     node_flush_links(node);
     /* On a single node, the new entries may be committed already. Their replies are then sent in
      * this turn. */
-    exec_apply_entries(node->exec);
+    apply_entries(node);
     check_disk_space(node);
     continue_archive(node);
     if (stopping_phase(node->stopping) != STOPPING_NOT_YET)

@@ -9,6 +9,7 @@
 #include "server/commands/settings.h"
 #include "server/metrics.h"
 #include "server/proxy/proxy.h"
+#include "server/request/outbox.h"
 #include "server/request/requests.h"
 #include "server/resp/accept.h"
 #include "server/resp/batch.h"
@@ -236,6 +237,11 @@ void server_handle_applied_entries(struct server *server)
     requests_check_gates(&server->requests);
     proxies_send_results(&server->proxies);
     forwarding_handle_answers(&server->requests);
+}
+
+void server_empty_outbox(struct server *server)
+{
+    requests_empty_outbox(&server->requests);
 }
 
 void server_write(struct server *server)

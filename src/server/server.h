@@ -104,6 +104,9 @@ void server_execute(struct server *server, struct turn_time now);
 void server_handle_applied_entries(struct server *server);
 void server_write(struct server *server);
 
+/* To be called after each call of exec that may fill its outbox (exec/state/outbox.h). */
+void server_empty_outbox(struct server *server);
+
 /* Records the duration of a turn without its sleep, and its processor time, for INFO. */
 void server_record_turn(struct server *server, uint64_t duration_us, uint64_t cpu_us);
 

@@ -21,6 +21,7 @@
 #include "exec/state/state.h"
 #include "collect.h"
 #include "data/keyspace/head_row.h"
+#include "free_sessions.h"
 #include "kv_memory.h"
 #include "puppet.h"
 #include "router/slots/slot_map.h"
@@ -159,6 +160,7 @@ BOX_UNUSED static void box_open(struct exec_box *box)
         .limits = box->limits,
     };
     assert_true(exec_new(&box->exec, &exec_options, &error));
+    connect_free_sessions(box->exec);
     sqs_add_move_driver(box->exec);
     buf_free(&note);
     buf_free(&error);

@@ -62,7 +62,8 @@ struct exec {
     struct records *records;
     struct record_owner *record_owner;
     struct stored_scripts *stored_scripts;
-    struct exec_callbacks callbacks;
+    struct exec_sessions sessions;
+    struct outbox outbox;
     bool keeps_expired;
 };
 
@@ -79,6 +80,7 @@ static inline struct exec *fake_exec_new(void)
 
 static inline void fake_exec_free(struct exec *exec)
 {
+    buf_free(&exec->outbox.items);
     for (size_t i = 0; i < exec->key_count; i++) {
         buf_free(&exec->keys[i].name);
         buf_free(&exec->keys[i].value);
@@ -233,8 +235,8 @@ static inline void fake_account(const struct exec *exec, const struct request *r
                                .command = queued->command,
                                .argv = queued->argv,
                                .argc = queued->argc,
-                               .busy_us = stopwatch_lap_us(exec->callbacks.stopwatch)};
-    exec->callbacks.inner(exec->callbacks.context, &inner);
+                               .busy_us = stopwatch_lap_us(exec->sessions.stopwatch)};
+    exec->sessions.report(EXEC_AFTER_COMMAND, &inner);
 }
 
 static inline void fake_run_request(struct exec *exec, struct request *request)
@@ -254,9 +256,14 @@ static inline void fake_run_request(struct exec *exec, struct request *request)
     }
 }
 
-void exec_set_callbacks(struct exec *exec, const struct exec_callbacks *callbacks)
+void exec_connect_sessions(struct exec *exec, struct exec_sessions sessions)
 {
-    exec->callbacks = *callbacks;
+    exec->sessions = sessions;
+}
+
+struct outbox *exec_outbox(struct exec *exec)
+{
+    return &exec->outbox;
 }
 
 enum exec_result exec_run(struct exec *exec, struct request *request)
@@ -626,7 +633,10 @@ void exec_publish_messages(struct exec *exec, struct request *request)
         return;
     memcpy(&message, request->result.unpublished.data, sizeof(message));
     buf_free(&request->result.unpublished);
-    exec->callbacks.message(exec->callbacks.context, &message);
+    outbox_add(&exec->outbox, (struct outbox_item){.kind = OUTBOX_MESSAGE,
+                                                   .number = message.kind,
+                                                   .name = message.channel,
+                                                   .text = message.text});
 }
 
 bool exec_can_queue_message(const struct exec *exec, struct exec_gate gate)

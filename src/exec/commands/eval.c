@@ -96,17 +96,15 @@ static const char *get_unpublished_error(const struct run *run)
 static const char *get_denial(const struct evaluation *evaluation, const struct exec_inner *inner)
 {
     struct run *run = evaluation->run;
-    const struct exec_callbacks *callbacks = &run->exec->callbacks;
-    if (callbacks->denial == NULL)
-        return NULL;
+    const struct exec_permissions *permissions = run->exec->sessions.permissions;
     const char *denial =
-        callbacks->denial(callbacks->context, inner->session, inner->command, inner->container,
-                          inner->argv, inner->argc, run->undo.may_start_again);
+        permissions->check_script_command(inner->session, inner->command, inner->container,
+                                          inner->argv, inner->argc, run->undo.may_start_again);
     if (denial == NULL || !run->undo.may_start_again)
         return denial;
     exec_report_inner(run, INNER_DENIAL, inner); /* This may replace the text. */
-    return callbacks->denial(callbacks->context, inner->session, inner->command, inner->container,
-                             inner->argv, inner->argc, true);
+    return permissions->check_script_command(inner->session, inner->command, inner->container,
+                                             inner->argv, inner->argc, true);
 }
 
 /* Returns the error if the script may not run the command, or NULL if it may. */
@@ -276,12 +274,10 @@ static int check_permission_for_script(struct script_run *script, const struct b
     const struct command *container;
     const struct command *command =
         command_table_resolve(evaluation->call->table, argv, argc, &container);
-    const struct exec_callbacks *callbacks = &evaluation->run->exec->callbacks;
     if (command == NULL || !command_arity_fits(command, argc))
         return -1;
-    return callbacks->denial == NULL ||
-           callbacks->denial(callbacks->context, evaluation->call->session, command, container,
-                             argv, argc, true) == NULL;
+    return evaluation->run->exec->sessions.permissions->check_script_command(
+               evaluation->call->session, command, container, argv, argc, true) == NULL;
 }
 
 static const struct script_host host = {call_command_for_script, suspend_long_script,

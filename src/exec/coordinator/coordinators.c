@@ -39,15 +39,15 @@ static struct txn *find_blocked(const struct coordinators *coordinators, struct 
 
 static void handle_conflict(struct txn *txn, const struct txn_message *message)
 {
-    const struct exec_callbacks *callbacks = &txn->coordinators->exec->callbacks;
     struct bytes rest = message->payload;
     struct txn_lock lock;
     txn->coordinators->counters.conflicts++;
     if (txn_lock_next(&rest, &lock)) {
         put_u32(&txn->contended, message->shard);
         txn_lock_append(&txn->contended, lock);
-        if (callbacks->conflict != NULL && lock.keyspace < DATABASE_COUNT)
-            callbacks->conflict(callbacks->context, lock.key);
+        if (lock.keyspace < DATABASE_COUNT)
+            outbox_add(&txn->coordinators->exec->outbox,
+                       (struct outbox_item){.kind = OUTBOX_CONFLICT, .name = lock.key});
     }
     txn_end_attempt(txn, TXN_END_CONFLICT, message->shard);
 }

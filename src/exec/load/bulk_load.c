@@ -1,8 +1,8 @@
-#include "commands/core/service.h"
 #include "exec/load/bulk_load.h"
 
 #include "base/util/mem.h"
 #include "commands/core/call_run.h"
+#include "commands/core/service.h"
 #include "exec/state/leader.h"
 #include "exec/state/locking.h"
 #include "exec/state/queue.h"

@@ -104,9 +104,8 @@ static bool execute_operations(struct action_run *run, const struct command *com
 
 static bool may_use_all_keys(const struct action_run *run)
 {
-    const struct exec_callbacks *callbacks = &txn_exec(run->txn)->callbacks;
-    return run->c->session == NULL || callbacks->permissions_digest == NULL ||
-           callbacks->permissions_digest(callbacks->context, run->c->session) == 0;
+    return run->c->session == NULL ||
+           txn_exec(run->txn)->sessions.permissions->digest(run->c->session) == 0;
 }
 
 static bool repeat_until_answered(struct action_run *run, struct service_result *result)

@@ -115,8 +115,7 @@ static bool lacks_invalidations(const struct exec_shard *es, const struct reques
 {
     const struct exec *exec = es->exec;
     return exec->tracks_changes && request->can_be_forwarded &&
-           exec_reported_index(exec, es->id) < shard_applied_index(es->shard) &&
-           exec->callbacks.has_cache != NULL && exec->callbacks.has_cache(request->session);
+           exec_reported_index(exec, es->id) < shard_applied_index(es->shard) && request->has_cache;
 }
 
 enum freshness_verdict exec_check_freshness(struct exec_shard *es, struct request *request)

@@ -27,12 +27,11 @@ static bool has_transaction(const struct entry *entry, struct txn_id id)
 
 static void report_early(const struct exec_shard *es, uint64_t index, struct txn_id id)
 {
-    const struct exec_callbacks *callbacks = &es->exec->callbacks;
     const struct entry *entry = shard_find_entry(es->shard, index);
     if (has_transaction(entry, id))
         exec_report_changes(es, index, entry_rows(entry));
     else
-        callbacks->changed(callbacks->context, es->id, index, NULL);
+        exec_report_any_change(es->exec, es->id, index);
 }
 
 static void note_positions(struct exec *exec, const struct txn_change *change, bool reports_keys)
@@ -97,7 +96,7 @@ static void report_flush_once(struct exec_shard *es, uint64_t index,
             decision = at;
     }
     if (exec->tracks_changes)
-        exec->callbacks.changed(exec->callbacks.context, decision.shard, decision.index, NULL);
+        exec_report_any_change(exec, decision.shard, decision.index);
 }
 
 uint64_t exec_reported_flush_index(const struct exec *exec, uint32_t shard)

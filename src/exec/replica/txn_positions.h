@@ -32,5 +32,5 @@ struct txn_positions {
 MUST_USE bool exec_note_txn_positions(struct exec_shard *es, uint64_t index, struct bytes rows);
 
 /* A read that has seen less than this log index of the shard is older than a flush or SWAPDB that
- * exec_callbacks.changed has already reported, possibly for another shard. */
+ * the outbox has already reported, possibly for another shard. */
 uint64_t exec_reported_flush_index(const struct exec *exec, uint32_t shard);

@@ -499,12 +499,10 @@ static bool must_retry_at_leader(struct request *request)
  * NULL. */
 static const char *find_lost_permission(const struct exec *exec, const struct request *request)
 {
-    const struct exec_callbacks *callbacks = &exec->callbacks;
     if (request->wait.stage == STAGE_NEW || exec_only_reports_timeout(request) ||
-        callbacks->check_again == NULL || request->step != NULL ||
-        exec_is_own_request(exec, request))
+        request->step != NULL || exec_is_own_request(exec, request))
         return NULL;
-    return callbacks->check_again(callbacks->context, request->session);
+    return exec->sessions.permissions->check_waiting_request(request->session);
 }
 
 /* Refuses an admitted request if its shard follows an upstream. */
@@ -538,8 +536,7 @@ static bool needs_home(const struct exec *exec, const struct request *request, s
     bool may_show_other_shards =
         route.kind == ROUTE_SEVERAL ||
         (request->token != NULL && route.kind == ROUTE_ONE && exec_request_runs_scripts(request));
-    return may_show_other_shards && request->can_be_forwarded &&
-           exec->callbacks.has_cache != NULL && exec->callbacks.has_cache(request->session) &&
+    return may_show_other_shards && request->can_be_forwarded && request->has_cache &&
            exec_leads(&exec->shards[route.shard]) && exec_has_transactions(exec) &&
            !exec_is_single_node(exec) && !request->result.is_culprit &&
            !NODE_MUTANT(txn_coordinators_reply_to_caches_at_once);

@@ -1,4 +1,3 @@
-#include "exec/background/service_job.h"
 #include "exec/request/dispatch.h"
 
 #include "base/util/mutants.h"
@@ -9,6 +8,7 @@
 #include "exec/background/memory.h"
 #include "exec/background/own_request.h"
 #include "exec/background/replica_reads.h"
+#include "exec/background/service_job.h"
 #include "exec/load/bulk_load.h"
 #include "exec/load/load.h"
 #include "exec/paging/paging.h"

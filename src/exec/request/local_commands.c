@@ -87,7 +87,6 @@ static void run_command(struct run *run, const struct deferred_command *command,
  * HELLO. */
 static void run_commands(struct run *run, const struct deferred_command *commands, size_t count)
 {
-    const struct exec_callbacks *callbacks = &run->exec->callbacks;
     struct buf *out = run->call.reply.out, rest = {0};
     size_t begin = commands[0].reply_at, report_at = 0;
     bool has_new_user = false;
@@ -97,13 +96,12 @@ static void run_commands(struct run *run, const struct deferred_command *command
     run->call.reply.protocol = commands[0].protocol;
     for (size_t i = 0; i < count; i++) {
         const struct queued *queued = commands[i].queued;
-        if (has_new_user && callbacks->refuse_queued(callbacks->context, run->request->session,
-                                                     queued, &run->call.reply))
+        if (has_new_user && run->exec->sessions.permissions->refuse_queued(
+                                run->request->session, queued, &run->call.reply))
             exec_complete_report(run, &report_at, queued->argv, NULL);
         else
             run_command(run, &commands[i], &report_at);
-        has_new_user |=
-            (queued->command->flags & CMD_NO_AUTH) != 0 && callbacks->refuse_queued != NULL;
+        has_new_user |= (queued->command->flags & CMD_NO_AUTH) != 0;
         size_t from = commands[i].reply_at - begin;
         size_t to = i + 1 < count ? commands[i + 1].reply_at - begin : rest.size;
         if (to > from)

@@ -57,10 +57,8 @@ static bool has_revealing_command(const struct request *request)
  * checked. */
 static uint64_t digest_permissions(const struct exec *exec, const struct request *request)
 {
-    const struct exec_callbacks *callbacks = &exec->callbacks;
-    if (callbacks->permissions_digest == NULL || !has_revealing_command(request))
-        return 0;
-    return callbacks->permissions_digest(callbacks->context, request->session);
+    return has_revealing_command(request) ? exec->sessions.permissions->digest(request->session)
+                                          : 0;
 }
 
 static void digest_request(const struct exec *exec, const struct request *request, uint8_t *digest)

@@ -37,11 +37,14 @@ static bool find_only_shard(const struct exec *exec, const struct queued *comman
 
 static void announce_read(const struct run *run, const struct queued *command)
 {
-    const struct exec_callbacks *callbacks = &run->exec->callbacks;
     bool may_block = (command->command->flags & CMD_BLOCKING) != 0 && !run->call.in_transaction;
-    if ((command->command->flags & CMD_READONLY) != 0 && !may_block && callbacks->read != NULL &&
+    if ((command->command->flags & CMD_READONLY) != 0 && !may_block &&
         run->request->session != NULL)
-        callbacks->read(callbacks->context, run->request->session, command);
+        run->exec->sessions.report(EXEC_BEFORE_REMOTE_READ,
+                                   &(struct exec_inner){.session = run->request->session,
+                                                        .command = command->command,
+                                                        .argv = command->argv,
+                                                        .argc = command->argc});
 }
 
 /* The other node may have other names for its commands (rename-command). An upstream uses the

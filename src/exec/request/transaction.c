@@ -161,11 +161,10 @@ static bool may_run_next_command(struct run *run, int done)
  * permitted: the user may not run it, or it follows a command that may change the user. */
 static int find_end_of_permitted_commands(const struct run *run, int from)
 {
-    const struct exec_callbacks *callbacks = &run->exec->callbacks;
     const struct request *request = run->request;
-    for (int i = from; i < request->queue_count && callbacks->refuse_queued != NULL; i++) {
-        if (callbacks->refuse_queued(callbacks->context, request->session, &request->queue[i],
-                                     NULL))
+    for (int i = from; i < request->queue_count; i++) {
+        if (run->exec->sessions.permissions->refuse_queued(request->session, &request->queue[i],
+                                                           NULL))
             return i;
         if ((request->queue[i].command->flags & CMD_NO_AUTH) != 0)
             return i + 1;
@@ -177,7 +176,6 @@ static int find_end_of_permitted_commands(const struct run *run, int from)
  * Otherwise a change of the user while the run is suspended would cut the transaction in half. */
 static void run_queued_commands(struct run *run, struct deferred_commands *deferred)
 {
-    const struct exec_callbacks *callbacks = &run->exec->callbacks;
     const struct request *request = run->request;
     int permitted_end = 0;
     for (int i = 0; i < request->queue_count && may_run_next_command(run, i);) {
@@ -186,8 +184,8 @@ static void run_queued_commands(struct run *run, struct deferred_commands *defer
         if (i < permitted_end)
             i += run_next_commands(run, deferred, i, permitted_end - i);
         else
-            (void)callbacks->refuse_queued(callbacks->context, request->session,
-                                           &request->queue[i++], &run->call.reply);
+            (void)run->exec->sessions.permissions->refuse_queued(
+                request->session, &request->queue[i++], &run->call.reply);
     }
 }
 

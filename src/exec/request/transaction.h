@@ -14,5 +14,5 @@ void exec_run_inner_command(struct run *run, const struct command *container);
 /* The same without statistics. Returns false if the run must not continue without the command. */
 MUST_USE bool exec_execute_inner_command(struct run *run);
 
-/* Calls exec_callbacks.script if the command of the run is a script, which is about to begin. */
+/* Reports EXEC_BEFORE_SCRIPT if the command of the run is a script, which is about to begin. */
 void exec_report_script(struct run *run);

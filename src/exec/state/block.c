@@ -1,10 +1,10 @@
-#include "commands/core/service.h"
 #include "exec/state/block.h"
 
 #include "base/util/hash.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
 #include "base/codec/slot.h"
+#include "commands/core/service.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
 
@@ -201,12 +201,13 @@ void exec_join_key_queues(struct exec_shard *es, struct waiter *waiter, const st
 /* Records which log entry the new state of the request depends on. */
 static void note_block_state(struct exec_shard *es, struct request *request, const struct call *c)
 {
-    const struct exec_callbacks *callbacks = &es->exec->callbacks;
     struct exec_gate *gate = &request->wait.block.state_gate;
     *gate =
         (struct exec_gate){.shard = es->id, .term = es->leadership.term, .index = c->shard.gate};
-    if (request->origin != NULL && callbacks->blocked != NULL)
-        callbacks->blocked(callbacks->context, request->session, gate);
+    if (request->origin != NULL)
+        outbox_add(&es->exec->outbox, (struct outbox_item){.kind = OUTBOX_BLOCKED,
+                                                           .gate = *gate,
+                                                           .session = request->session});
 }
 
 /* Deletes the state if it depends on changes that are not committed. If they are lost with the

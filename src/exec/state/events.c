@@ -38,20 +38,16 @@ static size_t size_of_event(const struct waiting_event *waiting)
 }
 
 /* `name` points to the key or channel, which the text of a message follows. */
-static void publish_event(const struct exec *exec, const struct waiting_event *waiting,
+static void publish_event(struct exec *exec, const struct waiting_event *waiting,
                           const uint8_t *name)
 {
-    const struct exec_callbacks *callbacks = &exec->callbacks;
-    struct bytes key = bytes_of(name, waiting->name_size);
-    if (waiting->event == NULL) {
-        struct exec_message message = {waiting->database, key,
-                                       bytes_of(name + key.size, waiting->text_size)};
-        callbacks->message(callbacks->context, &message);
-    } else if (callbacks->event != NULL) {
-        const char *event =
-            waiting->event == NAME_IN_TEXT ? (const char *)name + key.size : waiting->event;
-        callbacks->event(callbacks->context, waiting->database, event, key);
-    }
+    struct outbox_item item = {.kind = waiting->event == NULL ? OUTBOX_MESSAGE : OUTBOX_EVENT,
+                               .number = waiting->database,
+                               .name = bytes_of(name, waiting->name_size)};
+    item.text = waiting->event == NULL || waiting->event == NAME_IN_TEXT
+                    ? bytes_of(name + waiting->name_size, waiting->text_size)
+                    : bytes_of(waiting->event, strlen(waiting->event) + 1);
+    outbox_add(&exec->outbox, item);
 }
 
 static bool has_queued_events(const struct exec_shard *es)
@@ -236,7 +232,6 @@ void exec_publish_events(struct exec_shard *es, const struct entry *entry)
 
 void exec_track_changes(struct exec *exec, bool is_on)
 {
-    ASSERT(!is_on || exec->callbacks.changed != NULL);
     exec->tracks_changes = is_on;
 }
 
@@ -248,12 +243,17 @@ uint64_t exec_reported_index(const struct exec *exec, uint32_t shard)
     return large != NULL && large->index == applied ? applied - 1 : applied;
 }
 
+void exec_report_any_change(struct exec *exec, uint32_t shard, uint64_t index)
+{
+    outbox_add(&exec->outbox, (struct outbox_item){.kind = OUTBOX_ALL_CHANGED,
+                                                   .gate = {.shard = shard, .index = index}});
+}
+
 void exec_report_all_keys_changed(const struct exec_shard *es)
 {
     ASSERT(!exec_leads(es)); /* A leader knows its changes. */
     if (es->exec->tracks_changes)
-        es->exec->callbacks.changed(es->exec->callbacks.context, es->id,
-                                    shard_applied_index(es->shard), NULL);
+        exec_report_any_change(es->exec, es->id, shard_applied_index(es->shard));
 }
 
 bool exec_rows_change_databases(struct bytes rows)
@@ -269,18 +269,20 @@ bool exec_rows_change_databases(struct bytes rows)
 
 static void report_row(const struct exec_shard *es, uint64_t index, struct bytes row_key)
 {
-    const struct exec_callbacks *callbacks = &es->exec->callbacks;
     struct row_key key;
     if (row_key_decode(row_key, &key) && key.kind == ROW_KIND_KEY &&
         !keyspace_id_is_internal(key.ksid))
-        callbacks->changed(callbacks->context, es->id, index, &key.name);
+        outbox_add(&es->exec->outbox,
+                   (struct outbox_item){.kind = OUTBOX_KEY_CHANGED,
+                                        .name = key.name,
+                                        .gate = {.shard = es->id, .index = index}});
 }
 
 /* The keys of a P row are reported, because a client may read another part of the transaction
  * before this shard has applied the finish (L15). */
 void exec_report_changes(const struct exec_shard *es, uint64_t index, struct bytes rows)
 {
-    ASSERT(es->exec->tracks_changes && es->exec->callbacks.changed != NULL);
+    ASSERT(es->exec->tracks_changes);
     struct txn_prepared part;
     for (struct row row; rows_next(&rows, &row) == ROWS_OK;) {
         if (row.key.data[0] != ROW_KIND_PREPARED || !txn_prepared_decode(row.value, &part)) {

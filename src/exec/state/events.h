@@ -59,10 +59,13 @@ void exec_publish_events(struct exec_shard *es, const struct entry *entry);
 /* Returns whether the rows flush or swap databases. A P row that will do so does not count. */
 bool exec_rows_change_databases(struct bytes rows);
 
-/* Calls exec_callbacks.changed for each key that the rows of an applied entry name. */
+/* Adds each key that the rows of an applied entry name to the outbox. */
 void exec_report_changes(const struct exec_shard *es, uint64_t index, struct bytes rows);
 
-/* Calls exec_callbacks.changed for all keys of the shard. Needed when the rows of the shard were
+/* Adds OUTBOX_ALL_CHANGED for this entry. */
+void exec_report_any_change(struct exec *exec, uint32_t shard, uint64_t index);
+
+/* The same for the applied index, if changes are tracked. Needed when the rows of the shard were
  * replaced or its uncommitted changes were dropped. */
 void exec_report_all_keys_changed(const struct exec_shard *es);
 

@@ -1,9 +1,9 @@
-#include "commands/core/service.h"
 #include "exec/state/locking.h"
 
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
 #include "base/util/version.h"
+#include "commands/core/service.h"
 #include "exec/state/block.h"
 #include "exec/state/state.h"
 #include "data/keyspace/watch.h"

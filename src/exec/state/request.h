@@ -214,6 +214,7 @@ struct request {
     /* The caller forwards this request even without exec_enable_forwarding. So a command for all
      * shards is not limited to those that this node leads. */
     bool can_be_forwarded;
+    bool has_cache;                   /* The client receives invalidations (CLIENT TRACKING). */
     const struct exec_origin *origin; /* NULL: the client is connected to this node */
     const struct request_step *step;  /* NULL: the request is not a step */
     /* How long the client has waited for this request at other leaders, in microseconds. The

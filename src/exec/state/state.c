@@ -75,6 +75,7 @@ void exec_state_free(struct exec *exec)
     for (uint32_t id = 0; id < exec->shard_count; id++)
         free_shard(&exec->shards[id]);
     buf_free(&exec->locking.scratch);
+    buf_free(&exec->outbox.items);
     mem_free(exec->blocked.deadlines);
     mem_free(exec->shards);
     mem_free(exec->gates);
@@ -161,11 +162,15 @@ bool exec_has_admitted_deletes(struct exec *exec)
     return took;
 }
 
-void exec_set_callbacks(struct exec *exec, const struct exec_callbacks *callbacks)
+void exec_connect_sessions(struct exec *exec, struct exec_sessions sessions)
 {
-    ASSERT(exec->callbacks.stopwatch == NULL);
-    ASSERT(callbacks->stopwatch != NULL && callbacks->inner != NULL);
-    exec->callbacks = *callbacks;
+    ASSERT(sessions.permissions != NULL && sessions.report != NULL);
+    exec->sessions = sessions;
+}
+
+struct outbox *exec_outbox(struct exec *exec)
+{
+    return &exec->outbox;
 }
 
 void exec_set_clock_confirmed(struct exec *exec, bool is_known)

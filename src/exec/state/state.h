@@ -78,7 +78,7 @@ struct exec {
     bool has_forwarding; /* The server forwards requests for shards of other nodes. */
     /* A clock for the run time of scripts; NULL: scripts are never suspended. */
     uint64_t (*measure_us)(void);
-    struct exec_callbacks callbacks; /* functions of server/; all zero: nothing is reported */
+    struct exec_sessions sessions;
     struct home *home; /* receives the applied entries; NULL: there are no other nodes */
 
     /* The components of the higher layers, each with its header. exec.c creates and frees them. */
@@ -101,7 +101,7 @@ struct exec {
     struct exec_limits limits;
     struct write_refusal refusal;
     struct change_stream_setting change_stream; /* the newest one of exec_set_change_stream */
-    /* exec_callbacks.changed is called for each changed key. A helper thread that encodes an entry
+    /* The outbox gets each changed key. A helper thread that encodes an entry
      * reads this field. If it changes meanwhile, both values are right: no client can have read a
      * key of the lent shard since then. */
     _Atomic bool tracks_changes;
@@ -115,6 +115,7 @@ struct exec {
     /* env.context is the current run; NULL while a command runs without a fiber */
     struct call_env env;
 
+    struct outbox outbox;
     struct request_queues queues;
     struct blocked_requests blocked;
     struct locking locking;
@@ -224,6 +225,6 @@ static inline uint64_t exec_sum_of_shards(const struct exec *exec,
  * working on the request. */
 static inline void exec_add_busy_time(struct exec *exec, struct request *request)
 {
-    if (exec->callbacks.stopwatch != NULL)
-        request->result.busy_us += stopwatch_lap_us(exec->callbacks.stopwatch);
+    if (exec->sessions.stopwatch != NULL)
+        request->result.busy_us += stopwatch_lap_us(exec->sessions.stopwatch);
 }

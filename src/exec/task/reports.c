@@ -14,22 +14,20 @@ struct held_report {
 
 enum { ERROR_KEPT_MAX = 256 }; /* Only the code of an error is counted. */
 
-static void send_report(const struct exec_callbacks *callbacks, enum inner_report kind,
+static void send_report(const struct exec_sessions *sessions, enum inner_report kind,
                         const struct exec_inner *inner)
 {
-    if ((kind == INNER_COMMAND || kind == INNER_DEFERRED) && callbacks->inner != NULL)
-        callbacks->inner(callbacks->context, inner);
-    else if (kind == INNER_SCRIPT && callbacks->script != NULL)
-        callbacks->script(callbacks->context, inner);
-    else if (kind == INNER_DENIAL)
-        (void)callbacks->denial(callbacks->context, inner->session, inner->command,
-                                inner->container, inner->argv, inner->argc, false);
+    if (kind == INNER_DENIAL)
+        (void)sessions->permissions->check_script_command(
+            inner->session, inner->command, inner->container, inner->argv, inner->argc, false);
+    else
+        sessions->report(kind == INNER_SCRIPT ? EXEC_BEFORE_SCRIPT : EXEC_AFTER_COMMAND, inner);
 }
 
 void exec_report_inner(struct run *run, enum inner_report kind, const struct exec_inner *inner)
 {
     if (!run->undo.may_start_again) {
-        send_report(&run->exec->callbacks, kind, inner);
+        send_report(&run->exec->sessions, kind, inner);
         return;
     }
     struct held_report held = {.kind = kind, .inner = *inner};
@@ -111,7 +109,7 @@ void exec_send_held_reports(struct run *run)
         if (run->has_decision)
             held.inner.gate = held.inner.seen = (struct exec_gate){
                 run->shard->id, run->shard->leadership.term, run->call.shard.gate, false};
-        send_report(&run->exec->callbacks, held.kind, &held.inner);
+        send_report(&run->exec->sessions, held.kind, &held.inner);
     }
     buf_free(&arguments);
     exec_drop_held_reports(run);

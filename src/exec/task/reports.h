@@ -10,9 +10,9 @@ struct run;
 enum { HELD_REPORTS_MAX = 4 << 20 };
 
 enum inner_report {
-    INNER_COMMAND, /* exec_callbacks.inner */
-    INNER_SCRIPT,  /* exec_callbacks.script */
-    INNER_DENIAL,  /* exec_callbacks.denial, which logs that a script may not run the command */
+    INNER_COMMAND, /* EXEC_AFTER_COMMAND */
+    INNER_SCRIPT,  /* EXEC_BEFORE_SCRIPT */
+    INNER_DENIAL,  /* logs that a script may not run the command */
     /* Like INNER_COMMAND, for a queued command that runs later. The reports keep the order of the
      * queue, by which the home of a forwarded transaction finds their arguments. */
     INNER_DEFERRED,

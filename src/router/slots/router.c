@@ -1,7 +1,8 @@
 /* See router.h. */
+#include "router/slots/router.h"
+
 #include "commands/core/service.h"
 #include "data/registry/services.h"
-#include "router/slots/router.h"
 
 static bool add_slot(const struct slot_map *map, uint16_t slot, uint32_t *shard)
 {

@@ -104,8 +104,7 @@ void tracking_invalidate_cache(struct session *session);
 void tracking_end_request(struct session *session);
 
 /* Sends a message to the clients that have read the key, because an applied log entry has changed
- * it. exec calls this function (exec_callbacks.changed). key NULL:
- * any key may have changed. */
+ * it. key NULL: any key may have changed. */
 void tracking_handle_changed_key(struct tracking *tracking, uint32_t shard, uint64_t index,
                                  const struct bytes *key);
 

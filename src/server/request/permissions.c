@@ -5,9 +5,9 @@
 #include "server/request/refusal.h"
 #include "server/request/requests.h"
 
-const char *permissions_check_waiting_request(void *context, struct session *session)
+static const char *check_waiting_request(struct session *session)
 {
-    struct buf *text = &((struct requests *)context)->denial_text;
+    struct buf *text = &requests_of(session)->denial_text;
     buf_clear(text);
     if (!refusal_append_lost_permission(session, text))
         return NULL;
@@ -48,10 +48,9 @@ void permissions_record_denial(const struct exec_inner *inner)
         denials_log(session, &request, denial, position, inner->in_script ? "lua" : "multi");
 }
 
-bool permissions_refuse_queued_command(void *context, struct session *session,
-                                       const struct queued *queued, struct reply *reply)
+bool permissions_refuse_queued_command(struct session *session, const struct queued *queued,
+                                       struct reply *reply)
 {
-    (void)context;
     struct acl_request request;
     int position;
     enum acl_denial denial = users_check_queued_command(session, queued, &request, &position);
@@ -70,17 +69,16 @@ bool permissions_refuse_queued_command(void *context, struct session *session,
     return true;
 }
 
-const char *permissions_check_script_command(void *context, struct session *session,
-                                             const struct command *command,
-                                             const struct command *container,
-                                             const struct bytes *argv, int argc, bool is_question)
+static const char *check_script_command(struct session *session, const struct command *command,
+                                        const struct command *container, const struct bytes *argv,
+                                        int argc, bool is_question)
 {
     struct acl_request request = {command, container, argv, argc};
     int position;
     enum acl_denial denial = users_check_permission(session, &request, &position);
     if (denial == ACL_PERMITTED || command_is_upstream_batch(session->request->command))
         return NULL;
-    struct buf *text = &((struct requests *)context)->denial_text;
+    struct buf *text = &requests_of(session)->denial_text;
     buf_clear(text);
     buf_append_string(text, "ERR ACL failure in script: ");
     users_append_denial_text(buf_bytes(&session->login.user->name), &request, denial, position,
@@ -96,8 +94,15 @@ const char *permissions_check_script_command(void *context, struct session *sess
     return (const char *)text->data;
 }
 
-uint64_t permissions_digest(void *context, const struct session *session)
+static uint64_t get_digest(const struct session *session)
 {
-    (void)context;
     return session->login.user->digest;
 }
+
+const struct exec_permissions permissions_for_exec = {
+    .check_script_command = check_script_command,
+    .check_waiting_request = check_waiting_request,
+    .refuse_queued = permissions_refuse_queued_command,
+    .permits_key = users_may_use_key,
+    .digest = get_digest,
+};

@@ -1,76 +1,42 @@
 #include "server/request/requests.h"
 
 #include "data/keyspace/watch.h"
-#include "server/push/events.h"
 #include "server/request/command_stats.h"
+#include "server/request/outbox.h"
 #include "server/request/permissions.h"
 #include "server/request/run.h"
 
 /* If there was no other work for this time, the clients are expected to only write. */
 enum { ONLY_WRITES_US = 100 * 1000 };
 
-/* ---- the callbacks of exec ---- */
-
-static void handle_event(void *context, int database, const char *event, struct bytes key)
-{
-    const struct requests *requests = context;
-    events_publish(requests->pubsub, database, event, key);
-}
-
-static void handle_message(void *context, const struct exec_message *message)
-{
-    const struct requests *requests = context;
-    (void)pubsub_publish(requests->pubsub, (enum topic_kind)message->kind, message->channel,
-                         message->text);
-}
-
-static void handle_change(void *context, uint32_t shard, uint64_t index, const struct bytes *key)
-{
-    const struct requests *requests = context;
-    tracking_handle_changed_key(requests->tracking, shard, index, key);
-}
-
-static void handle_inner_command(void *context, const struct exec_inner *inner)
-{
-    const struct requests *requests = context;
-    if (requests->tracking->clients > 0 && !inner->is_refused)
-        tracking_record_inner_command(requests->tracking, inner);
-    command_stats_record_inner(inner);
-}
+/* ---- what exec reports ---- */
 
 /* No message may overtake the value that it invalidates. */
-static void handle_read(void *context, struct session *session, const struct queued *command)
+static void track_remote_read(struct tracking *tracking, const struct exec_inner *read)
 {
-    const struct requests *requests = context;
-    if (session->tracking == NULL)
-        return;
-    tracking_record_command(requests->tracking, session, command->command, command->argv,
-                            command->argc, NULL);
+    struct session *session = read->session;
+    tracking_record_command(tracking, session, read->command, read->argv, read->argc, NULL);
     if (session->tracking->is_broadcast)
         output_delay_pushes(&session->output);
 }
 
-static bool has_cache(const struct session *session)
+static void record_inner_command(enum exec_moment moment, const struct exec_inner *inner)
 {
-    return session->tracking != NULL;
-}
-
-static void handle_script(void *context, const struct exec_inner *inner)
-{
-    (void)context;
-    command_stats_show_script(inner);
-}
-
-static void handle_conflict(void *context, struct bytes key)
-{
-    struct requests *requests = context;
-    conflicts_record(&requests->conflicts, key, requests->sessions->now.boot_us);
-}
-
-static void handle_block(void *context, struct session *session, const struct exec_gate *gate)
-{
-    (void)context;
-    session->front_end->functions->handle_block(session, gate);
+    struct tracking *tracking = requests_of(inner->session)->tracking;
+    switch (moment) {
+    case EXEC_AFTER_COMMAND:
+        if (tracking->clients > 0 && !inner->is_refused)
+            tracking_record_inner_command(tracking, inner);
+        command_stats_record_inner(inner);
+        break;
+    case EXEC_BEFORE_SCRIPT:
+        command_stats_show_script(inner);
+        break;
+    case EXEC_BEFORE_REMOTE_READ:
+        if (inner->session->tracking != NULL)
+            track_remote_read(tracking, inner);
+        break;
+    }
 }
 
 void requests_init(struct requests *requests, const struct requests_options *options)
@@ -90,23 +56,11 @@ void requests_init(struct requests *requests, const struct requests_options *opt
     requests->forwarding.watched_keys = watch_table_new(options->seed);
     pause_init(&requests->pause, options->sessions->exec, &options->sessions->waits);
     script_kills_init(&requests->script_kills, options->sessions->exec, options->rpc);
-    struct exec_callbacks callbacks = {.denial = permissions_check_script_command,
-                                       .check_again = permissions_check_waiting_request,
-                                       .refuse_queued = permissions_refuse_queued_command,
-                                       .permits_key = users_may_use_key,
-                                       .permissions_digest = permissions_digest,
-                                       .event = handle_event,
-                                       .message = handle_message,
-                                       .changed = handle_change,
-                                       .stopwatch = &requests->stopwatch,
-                                       .inner = handle_inner_command,
-                                       .script = handle_script,
-                                       .read = handle_read,
-                                       .has_cache = has_cache,
-                                       .blocked = handle_block,
-                                       .conflict = handle_conflict,
-                                       .context = requests};
-    exec_set_callbacks(requests->sessions->exec, &callbacks);
+    requests->outbox = exec_outbox(requests->sessions->exec);
+    exec_connect_sessions(requests->sessions->exec,
+                          (struct exec_sessions){.permissions = &permissions_for_exec,
+                                                 .report = record_inner_command,
+                                                 .stopwatch = &requests->stopwatch});
 }
 
 void requests_fini(struct requests *requests)
@@ -132,8 +86,11 @@ void requests_begin_turn(struct requests *requests)
 void requests_complete_finished(struct requests *requests)
 {
     struct request *request;
-    while ((request = exec_next_finished_request(requests->sessions->exec)) != NULL)
+    while ((request = exec_next_finished_request(requests->sessions->exec)) != NULL) {
+        requests_empty_outbox(requests);
         session_complete_request(request->session);
+    }
+    requests_empty_outbox(requests);
 }
 
 static void check_gates(struct session *session)

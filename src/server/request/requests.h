@@ -52,6 +52,7 @@ struct requests {
     struct command_logs *logs;
     tls_port_fn *find_tls_port;
     void *context;
+    struct outbox *outbox;      /* of exec */
     struct stopwatch stopwatch; /* measures the duration of commands */
     struct conflicts conflicts;
     struct hot_keys hot_keys;
@@ -59,8 +60,8 @@ struct requests {
     struct forwarding forwarding;
     struct script_kills script_kills;
     struct sentinel_port sentinel_port; /* all NULL without sentinel-port */
-    const char
-        *loading_error; /* static, for commands that need complete data; NULL: they are complete */
+    /* The static error for the commands that need complete data; NULL: the data are complete. */
+    const char *loading_error;
     struct buf denial_text; /* the last error that permissions.h has passed to exec */
     /* The last time when waiting for the disk would have delayed other work: a request whose reply
      * waits for no gate, or a turn with many requests. In microseconds since boot. */

@@ -338,7 +338,7 @@ static void run_queued_command(struct session *session, const struct queued *que
                                bool is_recorded, struct reply *reply)
 {
     struct requests *requests = requests_of(session);
-    if (permissions_refuse_queued_command(requests, session, queued, reply))
+    if (permissions_refuse_queued_command(session, queued, reply))
         return;
     const struct call_setup setup = {
         .argv = queued->argv,

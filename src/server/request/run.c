@@ -15,6 +15,7 @@
 #include "server/request/command_stats.h"
 #include "server/request/finish.h"
 #include "server/request/once.h"
+#include "server/request/outbox.h"
 #include "server/request/pause.h"
 #include "server/request/record_wait.h"
 #include "server/request/redirect.h"
@@ -50,6 +51,12 @@ static bool local_reply_may_miss_invalidations(struct session *session)
         return true;
     return session->request->result.is_culprit && exec_has_transactions(exec) &&
            !exec_is_single_node(exec);
+}
+
+static void publish_messages(struct session *session)
+{
+    exec_publish_messages(session->sessions->exec, session->request);
+    requests_empty_outbox(requests_of(session));
 }
 
 static void finish_exec_request(struct session *session)
@@ -97,7 +104,7 @@ static void finish_exec_request(struct session *session)
     else
         session_finish_request(session, request->result.gates, request->result.gate_count);
     if (request->result.unpublished.size > 0)
-        exec_publish_messages(session->sessions->exec, request);
+        publish_messages(session);
 }
 
 /* Returns whether a replica may answer the current request of a READONLY client.
@@ -164,9 +171,11 @@ static void pass_to_exec(struct session *session, const struct command *command)
     request->accepts_stale =
         session_has_option(session, SESSION_READONLY) && may_read_replicas(session);
     request->can_be_forwarded = session_is_forwarded(session);
+    request->has_cache = session->tracking != NULL;
     request->reply = session_begin_reply(session);
     session_wait_for(session, &exec_wait);
     enum exec_result result = exec_run(session->sessions->exec, request);
+    requests_empty_outbox(requests_of(session));
     request->result.busy_us += stopwatch_lap_us(&requests_of(session)->stopwatch);
     if (result != EXEC_DONE)
         return;
@@ -356,7 +365,7 @@ void session_complete_request(struct session *session)
          * in the slow log, too. */
         command_stats_record_request(session);
         if (session->request->result.redirect.reason == EXEC_REDIRECT_NONE)
-            exec_publish_messages(session->sessions->exec, session->request);
+            publish_messages(session);
         session_complete_orphan(session);
         return;
     }

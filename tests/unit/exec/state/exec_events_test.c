@@ -4,31 +4,20 @@
 
 struct listener {
     struct fixture *f;
-    struct stopwatch stopwatch;
     struct buf seen; /* what exec has reported, as text */
 };
 
-static void add_event(void *context, int database, const char *event, struct bytes key)
+static void read_outbox(struct listener *listener)
 {
-    struct listener *listener = context;
-    buf_printf(&listener->seen, "%d:%s:%.*s ", database, event, (int)key.size,
-               (const char *)key.data);
-}
-
-static void add_changed_key(void *context, uint32_t shard, uint64_t index, const struct bytes *key)
-{
-    struct listener *listener = context;
-    (void)index;
-    if (key == NULL)
-        buf_printf(&listener->seen, "%u:all ", shard);
-    else
-        buf_printf(&listener->seen, "%u:%.*s ", shard, (int)key->size, (const char *)key->data);
-}
-
-static void ignore_inner(void *context, const struct exec_inner *inner)
-{
-    (void)context;
-    (void)inner;
+    for (struct outbox_item item; outbox_take(exec_outbox(listener->f->box.exec), &item);) {
+        if (item.kind == OUTBOX_EVENT)
+            buf_printf(&listener->seen, "%d:%s:", item.number, (const char *)item.text.data);
+        else
+            buf_printf(&listener->seen, "%u:", item.gate.shard);
+        buf_append(&listener->seen,
+                   item.kind == OUTBOX_ALL_CHANGED ? BYTES_LITERAL("all") : item.name);
+        buf_append_u8(&listener->seen, ' ');
+    }
 }
 
 static struct listener *listener_new(const char *events)
@@ -37,11 +26,6 @@ static struct listener *listener_new(const char *events)
     struct fixture *f = listener->f = fixture_new(1);
     (void)snprintf(f->box.limits.events, sizeof(f->box.limits.events), "%s", events);
     exec_set_limits(f->box.exec, f->box.limits);
-    exec_set_callbacks(f->box.exec, &(struct exec_callbacks){.stopwatch = &listener->stopwatch,
-                                                             .event = add_event,
-                                                             .inner = ignore_inner,
-                                                             .changed = add_changed_key,
-                                                             .context = listener});
     return listener;
 }
 
@@ -55,6 +39,7 @@ static void listener_free(struct listener *listener)
 /* Checks what was reported since the last check. */
 static void check_seen(struct listener *listener, const char *expected)
 {
+    read_outbox(listener);
     buf_append_u8(&listener->seen, 0);
     assert_string_equal((const char *)listener->seen.data, expected);
     buf_clear(&listener->seen);

@@ -74,32 +74,30 @@ static void commands_that_a_script_may_not_run_are_errors_inside_the_script(void
 }
 
 /* What exec reports to server/ about the commands of scripts. */
-struct ledger {
-    struct exec_callbacks account;
-    struct stopwatch stopwatch;
+static struct {
     int run, refused, questions;
-};
+} ledger;
 
 /* The user of this test may run everything but GET. */
-static const char *deny_get(void *context, struct session *client, const struct command *command,
+static const char *deny_get(struct session *client, const struct command *command,
                             const struct command *container, const struct bytes *argv, int argc,
                             bool is_question)
 {
-    struct ledger *ledger = context;
     (void)client;
     assert_null(container);
     assert_true(argv != NULL && argc > 0);
-    ledger->questions += is_question;
+    ledger.questions += is_question;
     return strcmp(command->name, "get") == 0 ? "NOPERM no GET" : NULL;
 }
 
-static void note_inner(void *context, const struct exec_inner *inner)
+static void note_inner(enum exec_moment moment, const struct exec_inner *inner)
 {
-    struct ledger *ledger = context;
+    if (moment != EXEC_AFTER_COMMAND)
+        return;
     if (inner->is_refused)
-        ledger->refused++;
+        ledger.refused++;
     else
-        ledger->run++;
+        ledger.run++;
 }
 
 static void the_permissions_of_the_user_hold_inside_a_script(void **state)
@@ -111,15 +109,13 @@ static void the_permissions_of_the_user_hold_inside_a_script(void **state)
         {"EVAL return{redis.acl_check_cmd('get','k')} 0", "*1\r\n$-1\r\n"}, /* false */
         {"EVAL return{redis.acl_check_cmd('set','k','v')} 0", "*1\r\n:1\r\n"},
     };
-    struct ledger ledger = {0};
     struct fixture *f = fixture_new(1);
     assert_string_equal(call(f, &f->a, "EVAL return{redis.acl_check_cmd('get','k')} 0"),
                         "*1\r\n:1\r\n");
-    ledger.account = (struct exec_callbacks){.denial = deny_get,
-                                             .stopwatch = &ledger.stopwatch,
-                                             .inner = note_inner,
-                                             .context = &ledger};
-    exec_set_callbacks(f->box.exec, &ledger.account);
+    struct exec_permissions permissions = ALL_PERMISSIONS;
+    permissions.check_script_command = deny_get;
+    exec_connect_sessions(
+        f->box.exec, (struct exec_sessions){.permissions = &permissions, .report = note_inner});
     CHECK_REPLIES(f, CASES);
     assert_non_null(strstr(call(f, &f->a, "EVAL return(redis.acl_check_cmd('nosuch')) 0"),
                            "Invalid command passed to redis.acl_check_cmd()"));

@@ -297,17 +297,16 @@ static void a_killed_script_is_not_redirected_when_the_leadership_is_lost(void *
 
 /* ---- other effects ---- */
 
-static void count_event(void *context, int database, const char *event, struct bytes key)
+static int take_events(struct fixture *f)
 {
-    (void)database;
-    (void)event;
-    (void)key;
-    ++*(int *)context;
+    int count = 0;
+    for (struct outbox_item item; outbox_take(exec_outbox(f->box.exec), &item);)
+        count += item.kind == OUTBOX_EVENT;
+    return count;
 }
 
-static void report_events(struct fixture *f, int *count)
+static void report_events(struct fixture *f)
 {
-    f->box.exec->callbacks = (struct exec_callbacks){.event = count_event, .context = count};
     (void)snprintf(f->box.limits.events, sizeof(f->box.limits.events), "g$lm");
     exec_set_limits(f->box.exec, f->box.limits);
 }
@@ -320,16 +319,15 @@ static void an_undone_transaction_has_no_events_and_leaves_watches_intact(void *
     for (size_t i = 0; i < COUNT_OF(CHANGES); i++) {
         struct fixture *f = new_fixture();
         char lines[128];
-        int events = 0;
         call(f, &f->a, "SET k 1");
-        report_events(f, &events);
+        report_events(f);
         box_watch(&f->box, &f->b, "k");
         (void)snprintf(lines, sizeof(lines), "%s\n" TOO_LARGE, CHANGES[i]);
         assert_memory_equal(box_transact(&f->box, &f->a, lines), DISCARDED, strlen(DISCARDED));
         box_turns(&f->box, 10);
-        assert_true(events == 0 && !f->b.watches.is_dirty);
+        assert_true(take_events(f) == 0 && !f->b.watches.is_dirty);
         box_transact(&f->box, &f->a, "SET k 3");
-        assert_true(events == 1 && f->b.watches.is_dirty);
+        assert_true(take_events(f) == 1 && f->b.watches.is_dirty);
         fixture_free(f);
     }
 }
@@ -351,17 +349,16 @@ static void a_command_that_is_aborted_while_it_loads_its_key_has_no_event(void *
 {
     (void)state;
     struct fixture *f = new_fixture();
-    int events = 0;
     box_set_big(&f->box, &f->a, "big", 100000);
     box_restart(&f->box);
-    report_events(f, &events);
+    report_events(f);
     f->box.holds_readers = true;
     send(f, &f->a, "EVAL return(redis.call('append','big','y')) 0");
     assert_false(f->a.is_done);
     lose(f, 0);
     box_wait(&f->box, &f->a);
     assert_int_equal(f->a.request.result.redirect.reason, EXEC_REDIRECT_LEADER);
-    assert_true(events == 0 && exec_counters(f->box.exec).keyspace_misses == 0);
+    assert_true(take_events(f) == 0 && exec_counters(f->box.exec).keyspace_misses == 0);
     fixture_free(f);
 }
 
