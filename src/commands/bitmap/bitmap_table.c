@@ -2,133 +2,9 @@
 #include "commands/core/command_rows.h"
 #include "commands/bitmap/bitmap_commands.h"
 
-static const struct argument bitcount_arguments_index_index_unit[] = {
-    ARGUMENT_WORD("byte", "BYTE", 0),
-    ARGUMENT_WORD("bit", "BIT", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument bitcount_arguments_index_end_index[] = {
-    ARGUMENT("end", ARG_INTEGER),
-    {.name = "index_unit",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .since = "7.0.0",
-     .parts = bitcount_arguments_index_index_unit},
-    ARGUMENTS_END,
-};
-
-static const struct argument bitcount_arguments_index[] = {
-    ARGUMENT("start", ARG_INTEGER),
-    {.name = "end_index",
-     .type = ARG_BLOCK,
-     .flags = ARG_OPTIONAL,
-     .parts = bitcount_arguments_index_end_index},
-    ARGUMENTS_END,
-};
-
-static const struct argument bitcount_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "index", .type = ARG_BLOCK, .flags = ARG_OPTIONAL, .parts = bitcount_arguments_index},
-    ARGUMENTS_END,
-};
-
 static const struct command_history bitcount_history[] = {
     {"7.0.0", "Option index_unit."},
     {NULL, NULL},
-};
-
-static const struct argument bitfield_arguments_operation_encoding_offset[] = {
-    ARGUMENT("encoding", ARG_STRING),
-    ARGUMENT("offset", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
-static const struct argument bitfield_arguments_operation_write_wrap_sat_fail[] = {
-    ARGUMENT_WORD("wrap", "WRAP", 0),
-    ARGUMENT_WORD("sat", "SAT", 0),
-    ARGUMENT_WORD("fail", "FAIL", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument
-    bitfield_arguments_operation_write_write_operation_encoding_offset_value[] = {
-        ARGUMENT("encoding", ARG_STRING),
-        ARGUMENT("offset", ARG_INTEGER),
-        ARGUMENT("value", ARG_INTEGER),
-        ARGUMENTS_END,
-};
-
-static const struct argument
-    bitfield_arguments_operation_write_write_operation_encoding_offset_increment[] = {
-        ARGUMENT("encoding", ARG_STRING),
-        ARGUMENT("offset", ARG_INTEGER),
-        ARGUMENT("increment", ARG_INTEGER),
-        ARGUMENTS_END,
-};
-
-static const struct argument bitfield_arguments_operation_write_write_operation[] = {
-    {.name = "encoding_offset_value",
-     .type = ARG_BLOCK,
-     .token = "SET",
-     .parts = bitfield_arguments_operation_write_write_operation_encoding_offset_value},
-    {.name = "encoding_offset_increment",
-     .type = ARG_BLOCK,
-     .token = "INCRBY",
-     .parts = bitfield_arguments_operation_write_write_operation_encoding_offset_increment},
-    ARGUMENTS_END,
-};
-
-static const struct argument bitfield_arguments_operation_write[] = {
-    {.name = "wrap_sat_fail",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .token = "OVERFLOW",
-     .parts = bitfield_arguments_operation_write_wrap_sat_fail},
-    {.name = "write_operation",
-     .type = ARG_ONEOF,
-     .parts = bitfield_arguments_operation_write_write_operation},
-    ARGUMENTS_END,
-};
-
-static const struct argument bitfield_arguments_operation[] = {
-    {.name = "encoding_offset",
-     .type = ARG_BLOCK,
-     .token = "GET",
-     .parts = bitfield_arguments_operation_encoding_offset},
-    {.name = "write", .type = ARG_BLOCK, .parts = bitfield_arguments_operation_write},
-    ARGUMENTS_END,
-};
-
-static const struct argument bitfield_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "operation",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL | ARG_MULTIPLE,
-     .parts = bitfield_arguments_operation},
-    ARGUMENTS_END,
-};
-
-static const struct argument bitfield_ro_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "encoding_offset",
-     .type = ARG_BLOCK,
-     .flags = ARG_OPTIONAL | ARG_MULTIPLE | ARG_MULTIPLE_TOKEN,
-     .token = "GET",
-     .parts = bitfield_arguments_operation_encoding_offset},
-    ARGUMENTS_END,
-};
-
-static const struct argument bitop_operations[] = {
-    ARGUMENT_WORD("and", "AND", 0),
-    ARGUMENT_WORD("or", "OR", 0),
-    ARGUMENT_WORD("xor", "XOR", 0),
-    ARGUMENT_WORD("not", "NOT", 0),
-    {.name = "diff", .type = ARG_PURE_TOKEN, .token = "DIFF", .since = "8.2.0"},
-    {.name = "diff1", .type = ARG_PURE_TOKEN, .token = "DIFF1", .since = "8.2.0"},
-    {.name = "andor", .type = ARG_PURE_TOKEN, .token = "ANDOR", .since = "8.2.0"},
-    {.name = "one", .type = ARG_PURE_TOKEN, .token = "ONE", .since = "8.2.0"},
-    ARGUMENTS_END,
 };
 
 static const struct command_history bitop_history[] = {
@@ -136,36 +12,9 @@ static const struct command_history bitop_history[] = {
     {NULL, NULL},
 };
 
-static const struct argument bitop_arguments[] = {
-    {.name = "operation", .type = ARG_ONEOF, .parts = bitop_operations},
-    ARGUMENT("destkey", ARG_KEY),
-    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE, .key_spec = 1},
-    ARGUMENTS_END,
-};
-
-static const struct argument bitpos_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("bit", ARG_INTEGER),
-    {.name = "index", .type = ARG_BLOCK, .flags = ARG_OPTIONAL, .parts = bitcount_arguments_index},
-    ARGUMENTS_END,
-};
-
 static const struct command_history bitpos_history[] = {
     {"7.0.0", "Option index_unit."},
     {NULL, NULL},
-};
-
-static const struct argument getbit_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("offset", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
-static const struct argument setbit_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("offset", ARG_INTEGER),
-    ARGUMENT("value", ARG_INTEGER),
-    ARGUMENTS_END,
 };
 
 const struct command bitmap_commands[] = {
@@ -180,7 +29,7 @@ const struct command bitmap_commands[] = {
         .runs = RUN_PARTS,
         .function = bitmap_bitcount,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = bitcount_arguments,
+        .syntax = "key [start:integer [end:integer [BYTE | BIT]@7.0.0]]",
         .history = bitcount_history,
     },
     {
@@ -194,7 +43,9 @@ const struct command bitmap_commands[] = {
         .runs = RUN_PARTS,
         .function = bitmap_bitfield,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_UPDATE | KEY_VARIABLE_FLAGS)},
-        .arguments = bitfield_arguments,
+        .syntax = "key [<GET encoding offset | "
+                  "[OVERFLOW <WRAP | SAT | FAIL>] <SET encoding offset value:integer | "
+                  "INCRBY encoding offset increment:integer>> [...]]",
         .key_flags = bitmap_bitfield_key_flags,
     },
     {
@@ -208,7 +59,7 @@ const struct command bitmap_commands[] = {
         .runs = RUN_PARTS,
         .function = bitmap_bitfield_ro,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = bitfield_ro_arguments,
+        .syntax = "key [GET encoding offset [GET encoding offset ...]]",
     },
     {
         .name = "bitop",
@@ -220,7 +71,8 @@ const struct command bitmap_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM,
         .function = bitmap_bitop,
         .key_specs = {KEY_AT(2, KEY_OW | KEY_UPDATE), KEY_RANGE(3, -1, 1, KEY_RO | KEY_ACCESS)},
-        .arguments = bitop_arguments,
+        .syntax = "<AND | OR | XOR | NOT | DIFF@8.2.0 | DIFF1@8.2.0 | ANDOR@8.2.0 | ONE@8.2.0> "
+                  "destkey:key key [key ...]",
         .history = bitop_history,
     },
     {
@@ -234,7 +86,7 @@ const struct command bitmap_commands[] = {
         .runs = RUN_PARTS,
         .function = bitmap_bitpos,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = bitpos_arguments,
+        .syntax = "key bit:integer [start:integer [end:integer [BYTE | BIT]@7.0.0]]",
         .history = bitpos_history,
     },
     {
@@ -248,7 +100,7 @@ const struct command bitmap_commands[] = {
         .runs = RUN_PARTS,
         .function = bitmap_getbit,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = getbit_arguments,
+        .syntax = "key offset",
     },
     {
         .name = "setbit",
@@ -261,7 +113,7 @@ const struct command bitmap_commands[] = {
         .runs = RUN_PARTS,
         .function = bitmap_setbit,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_UPDATE)},
-        .arguments = setbit_arguments,
+        .syntax = "key offset value:integer",
     },
     {.name = NULL},
 };

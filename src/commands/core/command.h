@@ -182,33 +182,6 @@ struct key_option {
     uint32_t flags; /* enum key_flag: the flags of the keys that follow the word */
 };
 
-/* The type of an argument in the reply of COMMAND DOCS. */
-enum argument_type {
-    ARG_STRING,
-    ARG_INTEGER,
-    ARG_DOUBLE,
-    ARG_KEY,
-    ARG_PATTERN,
-    ARG_UNIX_TIME,
-    ARG_PURE_TOKEN,
-    ARG_ONEOF,
-    ARG_BLOCK,
-};
-
-enum argument_flag { ARG_OPTIONAL = 1, ARG_MULTIPLE = 2, ARG_MULTIPLE_TOKEN = 4 };
-
-/* An argument in the reply of COMMAND DOCS. Arrays end with an entry whose name is NULL. */
-struct argument {
-    const char *name;
-    enum argument_type type;
-    uint32_t flags;               /* enum argument_flag */
-    const char *token;            /* NULL if there is none */
-    const char *since;            /* NULL if as old as the command */
-    const char *deprecated_since; /* NULL if not deprecated */
-    int key_spec;                 /* for ARG_KEY: index into key_specs */
-    const struct argument *parts; /* for ARG_ONEOF and ARG_BLOCK */
-};
-
 /* A change of a command, and the version of Redis that introduced it. Arrays end with an entry
  * whose `since` is NULL. */
 struct command_history {
@@ -243,7 +216,7 @@ struct command {
     enum command_secrets secrets;
     int secrets_at; /* the first argument that is searched for secrets */
 
-    const struct argument *arguments;      /* NULL if there is none */
+    const char *syntax;                    /* see syntax.h; NULL if there are no arguments */
     const struct command *subcommands;     /* NULL if there are none; ends with name NULL */
     const struct command_history *history; /* NULL if there is none */
     const char *const *tips;               /* NULL if there are none; ends with NULL */

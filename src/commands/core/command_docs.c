@@ -1,5 +1,9 @@
 /* Writes the reply of COMMAND DOCS: the documentation from the command tables. */
+#include <ctype.h>
+
+#include "base/util/buf.h"
 #include "commands/core/command_reply.h"
+#include "commands/core/syntax.h"
 
 /* A map in the reply. Its pairs are counted while they are written, and the count is inserted at
  * the end. */
@@ -26,13 +30,28 @@ static void write_field_name(struct fields *fields, const char *name)
     fields->count++;
 }
 
-/* Writes a field with a text as its value, or nothing if text is NULL. */
-static void write_text_field(struct fields *fields, const char *name, const char *text)
+/* Writes a field with these bytes as its value, or nothing if value.data is NULL. */
+static void write_field(struct fields *fields, const char *name, struct bytes value)
 {
-    if (text == NULL)
+    if (value.data == NULL)
         return;
     write_field_name(fields, name);
-    reply_bulk_string(fields->reply, text);
+    reply_bulk(fields->reply, value);
+}
+
+static void write_text_field(struct fields *fields, const char *name, const char *text)
+{
+    if (text != NULL)
+        write_field(fields, name, bytes_of_string(text));
+}
+
+static void write_lower_case_field(struct fields *fields, const char *name, struct bytes value)
+{
+    struct buf lower = {0};
+    for (size_t i = 0; i < value.size; i++)
+        buf_append_u8(&lower, (uint8_t)tolower(value.data[i]));
+    write_field(fields, name, buf_bytes(&lower));
+    buf_free(&lower);
 }
 
 #define GROUP_NAME(group, name, category, category_name) [group] = (name),
@@ -54,19 +73,6 @@ static const char *group_name(enum command_group group)
     return names[group];
 }
 
-static const char *type_name(enum argument_type type)
-{
-    static const char *const names[] = {
-        [ARG_STRING] = "string",         [ARG_INTEGER] = "integer",
-        [ARG_DOUBLE] = "double",         [ARG_KEY] = "key",
-        [ARG_PATTERN] = "pattern",       [ARG_UNIX_TIME] = "unix-time",
-        [ARG_PURE_TOKEN] = "pure-token", [ARG_ONEOF] = "oneof",
-        [ARG_BLOCK] = "block",
-    };
-    ASSERT((size_t)type < COUNT_OF(names));
-    return names[type];
-}
-
 static void write_argument_flags(struct fields *fields, uint32_t flags)
 {
     static const char *const names[] = {"optional", "multiple", "multiple_token"};
@@ -83,41 +89,45 @@ static void write_argument_flags(struct fields *fields, uint32_t flags)
     reply_defer_set(fields->reply, mark, count);
 }
 
-static void write_arguments(struct fields *fields, const struct argument *list);
+static void write_parts(struct fields *fields, const struct argument *group);
 
-/* Writes the documentation of an argument. The function calls itself for nested arguments; there
- * are at most four levels. */
 static void write_argument(struct reply *reply, const struct argument *argument)
 {
-    bool has_parts = argument->type == ARG_ONEOF || argument->type == ARG_BLOCK;
     struct fields fields = fields_begin(reply);
-    write_text_field(&fields, "name", argument->name);
-    write_text_field(&fields, "type", type_name(argument->type));
-    write_text_field(&fields, "display_text", has_parts ? NULL : argument->name);
+    write_lower_case_field(&fields, "name", argument->name);
+    write_text_field(&fields, "type", syntax_type_name(argument->type));
+    if (argument->parts == NULL)
+        write_lower_case_field(&fields, "display_text", argument->name);
     if (argument->type == ARG_KEY) {
         write_field_name(&fields, "key_spec_index");
         reply_int(reply, argument->key_spec);
     }
-    write_text_field(&fields, "token", argument->token);
-    write_text_field(&fields, "since", argument->since);
-    write_text_field(&fields, "deprecated_since", argument->deprecated_since);
+    write_field(&fields, "token", argument->token);
+    write_field(&fields, "since", argument->since);
     write_argument_flags(&fields, argument->flags);
-    if (has_parts)
-        write_arguments(&fields, argument->parts);
+    if (argument->parts != NULL)
+        write_parts(&fields, argument);
     fields_end(&fields);
 }
 
-static void write_arguments(struct fields *fields, const struct argument *list)
+static void write_parts(struct fields *fields, const struct argument *group)
 {
-    size_t count = 0;
-    if (list == NULL)
-        return;
-    while (list[count].name != NULL)
-        count++;
     write_field_name(fields, "arguments");
-    reply_array(fields->reply, count);
-    for (size_t i = 0; i < count; i++)
-        write_argument(fields->reply, &list[i]);
+    reply_array(fields->reply, group->part_count);
+    for (size_t i = 0; i < group->part_count; i++)
+        write_argument(fields->reply, &group->parts[i]);
+}
+
+static void write_arguments(struct fields *fields, const char *command_name, const char *line)
+{
+    struct syntax syntax;
+    if (line == NULL)
+        return;
+    /* command_golden_test.c parses the syntax of every row. */
+    if (!syntax_parse(&syntax, line))
+        abort_with_reason("The syntax of %s is invalid at column %zu: %s", command_name,
+                          syntax.error_column, syntax.error);
+    write_parts(fields, syntax.root);
 }
 
 static void write_history(struct fields *fields, const struct command_history *list)
@@ -177,7 +187,7 @@ void command_reply_docs(struct reply *reply, const struct command *container,
     write_text_field(&fields, "complexity", command->complexity);
     write_doc_flags(&fields, command);
     write_history(&fields, command->history);
-    write_arguments(&fields, command->arguments);
+    write_arguments(&fields, name, command->syntax);
     write_subcommands(&fields, command);
     fields_end(&fields);
 }

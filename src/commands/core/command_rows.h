@@ -1,4 +1,4 @@
-/* Macros for the command tables: common key specs and arguments. */
+/* Macros for the command tables: common key specs. */
 #pragma once
 
 #include "commands/core/command.h"
@@ -18,26 +18,4 @@
     {                                                                                              \
         .begin = KEY_BEGIN_INDEX, .begin_index = (index_), .find = KEY_FIND_KEYNUM,                \
         .keynum_index = 0, .first_key = 1, .keynum_step = 1, .flags = (flags_)                     \
-    }
-
-#define ARGUMENT(name_, type_)                                                                     \
-    {                                                                                              \
-        .name = (name_), .type = (type_)                                                           \
-    }
-
-/* An argument that is a keyword without a value. */
-#define ARGUMENT_WORD(name_, token_, flags_)                                                       \
-    {                                                                                              \
-        .name = (name_), .type = ARG_PURE_TOKEN, .token = (token_), .flags = (flags_)              \
-    }
-
-/* An argument that consists of a keyword and a value. */
-#define ARGUMENT_AFTER(token_, name_, type_, flags_)                                               \
-    {                                                                                              \
-        .name = (name_), .type = (type_), .token = (token_), .flags = (flags_)                     \
-    }
-
-#define ARGUMENTS_END                                                                              \
-    {                                                                                              \
-        .name = NULL                                                                               \
     }

@@ -4,7 +4,6 @@
 #include "commands/core/acl_category.h"
 #include "commands/core/call.h"
 #include "commands/core/command_reply.h"
-#include "commands/core/command_rows.h"
 #include "commands/core/help.h"
 
 typedef void command_reply_fn(struct reply *reply, const struct command *container,
@@ -250,33 +249,6 @@ static void command_help(struct call *c)
     help_reply(c, "COMMAND", lines);
 }
 
-static const struct argument command_names[] = {
-    {.name = "command-name", .type = ARG_STRING, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument list_filters[] = {
-    ARGUMENT_AFTER("MODULE", "module-name", ARG_STRING, 0),
-    ARGUMENT_AFTER("ACLCAT", "category", ARG_STRING, 0),
-    ARGUMENT_AFTER("PATTERN", "pattern", ARG_PATTERN, 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument list_arguments[] = {
-    {.name = "filterby",
-     .type = ARG_ONEOF,
-     .token = "FILTERBY",
-     .flags = ARG_OPTIONAL,
-     .parts = list_filters},
-    ARGUMENTS_END,
-};
-
-static const struct argument full_command[] = {
-    ARGUMENT("command", ARG_STRING),
-    {.name = "arg", .type = ARG_STRING, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
 static const struct command_history info_history[] = {
     {"7.0.0", "Without names, details of all commands are returned."},
     {NULL, NULL},
@@ -309,7 +281,7 @@ static const struct command command_subcommands[] = {
         .flags = COMMAND_FLAGS,
         .runs = RUN_LOCAL,
         .function = command_docs,
-        .arguments = command_names,
+        .syntax = "[command-name [command-name ...]]",
         .tips = any_order_tips,
         .acl_extra = "@connection",
     },
@@ -323,7 +295,7 @@ static const struct command command_subcommands[] = {
         .flags = COMMAND_FLAGS,
         .runs = RUN_LOCAL,
         .function = command_getkeys,
-        .arguments = full_command,
+        .syntax = "command [arg [arg ...]]",
         .acl_extra = "@connection",
     },
     {
@@ -336,7 +308,7 @@ static const struct command command_subcommands[] = {
         .flags = COMMAND_FLAGS,
         .runs = RUN_LOCAL,
         .function = command_getkeysandflags,
-        .arguments = full_command,
+        .syntax = "command [arg [arg ...]]",
         .acl_extra = "@connection",
     },
     {
@@ -361,7 +333,7 @@ static const struct command command_subcommands[] = {
         .flags = COMMAND_FLAGS,
         .runs = RUN_LOCAL,
         .function = command_info,
-        .arguments = command_names,
+        .syntax = "[command-name [command-name ...]]",
         .history = info_history,
         .tips = any_order_tips,
         .acl_extra = "@connection",
@@ -376,7 +348,7 @@ static const struct command command_subcommands[] = {
         .flags = COMMAND_FLAGS,
         .runs = RUN_LOCAL,
         .function = command_list,
-        .arguments = list_arguments,
+        .syntax = "[FILTERBY <MODULE module-name | ACLCAT category | PATTERN pattern>]",
         .tips = any_order_tips,
         .acl_extra = "@connection",
     },

@@ -3,75 +3,6 @@
 #include "commands/core/command_rows.h"
 #include "commands/generic/generic_commands.h"
 
-static const struct argument only_key[] = {ARGUMENT("key", ARG_KEY), ARGUMENTS_END};
-
-static const struct argument many_keys[] = {
-    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument rename_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "newkey", .type = ARG_KEY, .key_spec = 1},
-    ARGUMENTS_END,
-};
-
-static const struct argument copy_arguments[] = {
-    ARGUMENT("source", ARG_KEY),
-    {.name = "destination", .type = ARG_KEY, .key_spec = 1},
-    ARGUMENT_AFTER("DB", "destination-db", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENT_WORD("replace", "REPLACE", ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument move_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("db", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
-static const struct argument expire_conditions[] = {
-    ARGUMENT_WORD("nx", "NX", 0),
-    ARGUMENT_WORD("xx", "XX", 0),
-    ARGUMENT_WORD("gt", "GT", 0),
-    ARGUMENT_WORD("lt", "LT", 0),
-    ARGUMENTS_END,
-};
-
-#define EXPIRE_CONDITION                                                                           \
-    {                                                                                              \
-        .name = "condition", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .since = "7.0.0",           \
-        .parts = expire_conditions                                                                 \
-    }
-
-static const struct argument expire_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("seconds", ARG_INTEGER),
-    EXPIRE_CONDITION,
-    ARGUMENTS_END,
-};
-
-static const struct argument pexpire_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("milliseconds", ARG_INTEGER),
-    EXPIRE_CONDITION,
-    ARGUMENTS_END,
-};
-
-static const struct argument expireat_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("unix-time-seconds", ARG_UNIX_TIME),
-    EXPIRE_CONDITION,
-    ARGUMENTS_END,
-};
-
-static const struct argument pexpireat_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("unix-time-milliseconds", ARG_UNIX_TIME),
-    EXPIRE_CONDITION,
-    ARGUMENTS_END,
-};
-
 static const struct command_history expire_history[] = {
     {"7.0.0", "Options NX, XX, GT and LT."},
     {NULL, NULL},
@@ -116,7 +47,7 @@ static const struct command object_subcommands[] = {
         .runs = RUN_NO_TOUCH,
         .function = object_encoding,
         .key_specs = {KEY_AT(2, KEY_RO)},
-        .arguments = only_key,
+        .syntax = "key",
         .tips = nondeterministic_tips,
     },
     {
@@ -130,7 +61,7 @@ static const struct command object_subcommands[] = {
         .runs = RUN_HEAD_ONLY | RUN_NO_TOUCH,
         .function = object_freq,
         .key_specs = {KEY_AT(2, KEY_RO)},
-        .arguments = only_key,
+        .syntax = "key",
         .tips = nondeterministic_tips,
     },
     {
@@ -155,7 +86,7 @@ static const struct command object_subcommands[] = {
         .runs = RUN_HEAD_ONLY | RUN_NO_TOUCH,
         .function = object_idletime,
         .key_specs = {KEY_AT(2, KEY_RO)},
-        .arguments = only_key,
+        .syntax = "key",
         .tips = nondeterministic_tips,
     },
     {
@@ -169,7 +100,7 @@ static const struct command object_subcommands[] = {
         .runs = RUN_HEAD_ONLY | RUN_NO_TOUCH,
         .function = object_refcount,
         .key_specs = {KEY_AT(2, KEY_RO)},
-        .arguments = only_key,
+        .syntax = "key",
         .tips = nondeterministic_tips,
     },
     {.name = NULL},
@@ -187,7 +118,7 @@ const struct command generic_commands[] = {
         .runs = RUN_SUSPENDS,
         .function = copy_copy,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS), KEY_AT(2, KEY_OW | KEY_UPDATE)},
-        .arguments = copy_arguments,
+        .syntax = "source destination [DB destination-db:integer] [REPLACE]",
     },
     {
         .name = "del",
@@ -200,7 +131,7 @@ const struct command generic_commands[] = {
         .runs = RUN_HEAD_ONLY | RUN_MAKES_ROOM,
         .function = generic_del,
         .key_specs = {KEY_RANGE(1, -1, 1, KEY_RM | KEY_DELETE)},
-        .arguments = many_keys,
+        .syntax = "key [key ...]",
         .tips = sum_tips,
     },
     {
@@ -214,7 +145,7 @@ const struct command generic_commands[] = {
         .runs = RUN_HEAD_ONLY | RUN_NO_TOUCH,
         .function = generic_exists,
         .key_specs = {KEY_RANGE(1, -1, 1, KEY_RO)},
-        .arguments = many_keys,
+        .syntax = "key [key ...]",
         .history = many_keys_history,
         .tips = sum_tips,
     },
@@ -229,7 +160,7 @@ const struct command generic_commands[] = {
         .runs = RUN_HEAD_ONLY,
         .function = expire_expire,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = expire_arguments,
+        .syntax = "key seconds [NX | XX | GT | LT]@7.0.0",
         .history = expire_history,
     },
     {
@@ -243,7 +174,7 @@ const struct command generic_commands[] = {
         .runs = RUN_HEAD_ONLY,
         .function = expire_expireat,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = expireat_arguments,
+        .syntax = "key unix-time-seconds [NX | XX | GT | LT]@7.0.0",
         .history = expire_history,
     },
     {
@@ -257,7 +188,7 @@ const struct command generic_commands[] = {
         .runs = RUN_HEAD_ONLY | RUN_NO_TOUCH,
         .function = expire_expiretime,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = only_key,
+        .syntax = "key",
     },
     {
         .name = "move",
@@ -270,7 +201,7 @@ const struct command generic_commands[] = {
         .runs = RUN_SUSPENDS,
         .function = copy_move,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_UPDATE)},
-        .arguments = move_arguments,
+        .syntax = "key db:integer",
     },
     {
         .name = "object",
@@ -292,7 +223,7 @@ const struct command generic_commands[] = {
         .runs = RUN_HEAD_ONLY,
         .function = expire_persist,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = only_key,
+        .syntax = "key",
     },
     {
         .name = "pexpire",
@@ -305,7 +236,7 @@ const struct command generic_commands[] = {
         .runs = RUN_HEAD_ONLY,
         .function = expire_pexpire,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = pexpire_arguments,
+        .syntax = "key milliseconds [NX | XX | GT | LT]@7.0.0",
         .history = expire_history,
     },
     {
@@ -319,7 +250,7 @@ const struct command generic_commands[] = {
         .runs = RUN_HEAD_ONLY,
         .function = expire_pexpireat,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = pexpireat_arguments,
+        .syntax = "key unix-time-milliseconds [NX | XX | GT | LT]@7.0.0",
         .history = expire_history,
     },
     {
@@ -333,7 +264,7 @@ const struct command generic_commands[] = {
         .runs = RUN_HEAD_ONLY | RUN_NO_TOUCH,
         .function = expire_pexpiretime,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = only_key,
+        .syntax = "key",
     },
     {
         .name = "pttl",
@@ -346,7 +277,7 @@ const struct command generic_commands[] = {
         .runs = RUN_HEAD_ONLY | RUN_NO_TOUCH,
         .function = expire_pttl,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = only_key,
+        .syntax = "key",
         .history = ttl_history,
         .tips = nondeterministic_tips,
     },
@@ -361,7 +292,7 @@ const struct command generic_commands[] = {
         .runs = RUN_HEAD_ONLY,
         .function = generic_rename,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_DELETE), KEY_AT(2, KEY_OW | KEY_UPDATE)},
-        .arguments = rename_arguments,
+        .syntax = "key newkey:key",
     },
     {
         .name = "renamenx",
@@ -374,7 +305,7 @@ const struct command generic_commands[] = {
         .runs = RUN_HEAD_ONLY,
         .function = generic_renamenx,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_DELETE), KEY_AT(2, KEY_OW | KEY_INSERT)},
-        .arguments = rename_arguments,
+        .syntax = "key newkey:key",
         .history = renamenx_history,
     },
     {
@@ -388,7 +319,7 @@ const struct command generic_commands[] = {
         .runs = RUN_HEAD_ONLY,
         .function = generic_touch,
         .key_specs = {KEY_RANGE(1, -1, 1, KEY_RO)},
-        .arguments = many_keys,
+        .syntax = "key [key ...]",
         .tips = sum_tips,
     },
     {
@@ -402,7 +333,7 @@ const struct command generic_commands[] = {
         .runs = RUN_HEAD_ONLY | RUN_NO_TOUCH,
         .function = expire_ttl,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = only_key,
+        .syntax = "key",
         .history = ttl_history,
         .tips = nondeterministic_tips,
     },
@@ -417,7 +348,7 @@ const struct command generic_commands[] = {
         .runs = RUN_HEAD_ONLY | RUN_NO_TOUCH,
         .function = generic_type,
         .key_specs = {KEY_AT(1, KEY_RO)},
-        .arguments = only_key,
+        .syntax = "key",
     },
     {
         .name = "unlink",
@@ -430,7 +361,7 @@ const struct command generic_commands[] = {
         .runs = RUN_HEAD_ONLY | RUN_MAKES_ROOM,
         .function = generic_del,
         .key_specs = {KEY_RANGE(1, -1, 1, KEY_RM | KEY_DELETE)},
-        .arguments = many_keys,
+        .syntax = "key [key ...]",
         .tips = sum_tips,
     },
     {.name = NULL},

@@ -2,95 +2,12 @@
 #include "commands/core/command_rows.h"
 #include "commands/generic/generic_commands.h"
 
-static const struct argument dump_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENTS_END,
-};
-
 static const char *const nondeterministic_output_tips[] = {"nondeterministic_output", NULL};
-
-static const struct argument restore_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("ttl", ARG_INTEGER),
-    ARGUMENT("serialized-value", ARG_STRING),
-    {.name = "replace",
-     .type = ARG_PURE_TOKEN,
-     .flags = ARG_OPTIONAL,
-     .token = "REPLACE",
-     .since = "3.0.0"},
-    {.name = "absttl",
-     .type = ARG_PURE_TOKEN,
-     .flags = ARG_OPTIONAL,
-     .token = "ABSTTL",
-     .since = "5.0.0"},
-    {.name = "seconds",
-     .type = ARG_INTEGER,
-     .flags = ARG_OPTIONAL,
-     .token = "IDLETIME",
-     .since = "5.0.0"},
-    {.name = "frequency",
-     .type = ARG_INTEGER,
-     .flags = ARG_OPTIONAL,
-     .token = "FREQ",
-     .since = "5.0.0"},
-    ARGUMENTS_END,
-};
 
 static const struct command_history restore_history[] = {
     {"3.0.0", "Option REPLACE."},
     {"5.0.0", "Options ABSTTL, IDLETIME and FREQ."},
     {NULL, NULL},
-};
-
-static const struct argument sort_arguments_offset_count[] = {
-    ARGUMENT("offset", ARG_INTEGER),
-    ARGUMENT("count", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
-static const struct argument sort_arguments_order[] = {
-    ARGUMENT_WORD("asc", "ASC", 0),
-    ARGUMENT_WORD("desc", "DESC", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument sort_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "pattern", .type = ARG_PATTERN, .flags = ARG_OPTIONAL, .token = "BY"},
-    {.name = "offset_count",
-     .type = ARG_BLOCK,
-     .flags = ARG_OPTIONAL,
-     .token = "LIMIT",
-     .parts = sort_arguments_offset_count},
-    {.name = "pattern",
-     .type = ARG_PATTERN,
-     .flags = ARG_OPTIONAL | ARG_MULTIPLE | ARG_MULTIPLE_TOKEN,
-     .token = "GET"},
-    {.name = "order", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = sort_arguments_order},
-    ARGUMENT_WORD("sorting", "ALPHA", ARG_OPTIONAL),
-    {.name = "destination",
-     .type = ARG_KEY,
-     .flags = ARG_OPTIONAL,
-     .token = "STORE",
-     .key_spec = 2},
-    ARGUMENTS_END,
-};
-
-static const struct argument sort_ro_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "pattern", .type = ARG_PATTERN, .flags = ARG_OPTIONAL, .token = "BY"},
-    {.name = "offset_count",
-     .type = ARG_BLOCK,
-     .flags = ARG_OPTIONAL,
-     .token = "LIMIT",
-     .parts = sort_arguments_offset_count},
-    {.name = "pattern",
-     .type = ARG_PATTERN,
-     .flags = ARG_OPTIONAL | ARG_MULTIPLE | ARG_MULTIPLE_TOKEN,
-     .token = "GET"},
-    {.name = "order", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = sort_arguments_order},
-    ARGUMENT_WORD("sorting", "ALPHA", ARG_OPTIONAL),
-    ARGUMENTS_END,
 };
 
 static const struct key_option sort_options[] = {
@@ -119,7 +36,7 @@ const struct command generic_value_commands[] = {
         .flags = CMD_READONLY,
         .function = generic_dump,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = dump_arguments,
+        .syntax = "key",
         .tips = nondeterministic_output_tips,
     },
     {
@@ -132,7 +49,8 @@ const struct command generic_value_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM,
         .function = generic_restore,
         .key_specs = {KEY_AT(1, KEY_OW | KEY_UPDATE)},
-        .arguments = restore_arguments,
+        .syntax = "key ttl:integer serialized-value [REPLACE]@3.0.0 [ABSTTL]@5.0.0 "
+                  "[IDLETIME seconds]@5.0.0 [FREQ frequency:integer]@5.0.0",
         .history = restore_history,
         .acl_extra = "@dangerous",
     },
@@ -158,7 +76,8 @@ const struct command generic_value_commands[] = {
                        .notes = "the key of STORE may follow any other option"}},
         .key_options = sort_options,
         .options_at = 2,
-        .arguments = sort_arguments,
+        .syntax = "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] "
+                  "[ASC | DESC] [ALPHA] [STORE destination#2]",
         .acl_extra = "-@keyspace @dangerous @list @set @sortedset",
     },
     {
@@ -179,7 +98,8 @@ const struct command generic_value_commands[] = {
                        .notes = "keys named by BY and GET are not included"}},
         .key_options = sort_ro_options,
         .options_at = 2,
-        .arguments = sort_ro_arguments,
+        .syntax = "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] "
+                  "[ASC | DESC] [ALPHA]",
         .acl_extra = "-@keyspace @dangerous @list @set @sortedset",
     },
     {.name = NULL},

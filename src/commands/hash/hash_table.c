@@ -2,221 +2,14 @@
 #include "commands/core/command_rows.h"
 #include "commands/hash/hash_commands.h"
 
-static const struct argument hdel_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "field", .type = ARG_STRING, .flags = ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument hexists_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("field", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument hexpire_arguments_condition[] = {
-    ARGUMENT_WORD("nx", "NX", 0),
-    ARGUMENT_WORD("xx", "XX", 0),
-    ARGUMENT_WORD("gt", "GT", 0),
-    ARGUMENT_WORD("lt", "LT", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument hexpire_arguments_fields[] = {
-    ARGUMENT("numfields", ARG_INTEGER),
-    {.name = "field", .type = ARG_STRING, .flags = ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument hexpire_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("seconds", ARG_INTEGER),
-    {.name = "condition",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .parts = hexpire_arguments_condition},
-    {.name = "fields", .type = ARG_BLOCK, .token = "FIELDS", .parts = hexpire_arguments_fields},
-    ARGUMENTS_END,
-};
-
-static const struct argument hexpireat_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("unix-time-seconds", ARG_UNIX_TIME),
-    {.name = "condition",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .parts = hexpire_arguments_condition},
-    {.name = "fields", .type = ARG_BLOCK, .token = "FIELDS", .parts = hexpire_arguments_fields},
-    ARGUMENTS_END,
-};
-
-static const struct argument hexpiretime_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "fields", .type = ARG_BLOCK, .token = "FIELDS", .parts = hexpire_arguments_fields},
-    ARGUMENTS_END,
-};
-
-static const struct argument hgetall_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENTS_END,
-};
-
 static const char *const nondeterministic_output_order_tips[] = {"nondeterministic_output_order",
                                                                  NULL};
 
-static const struct argument hgetex_arguments_expiration[] = {
-    ARGUMENT_AFTER("EX", "seconds", ARG_INTEGER, 0),
-    ARGUMENT_AFTER("PX", "milliseconds", ARG_INTEGER, 0),
-    ARGUMENT_AFTER("EXAT", "unix-time-seconds", ARG_UNIX_TIME, 0),
-    ARGUMENT_AFTER("PXAT", "unix-time-milliseconds", ARG_UNIX_TIME, 0),
-    ARGUMENT_WORD("persist", "PERSIST", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument hgetex_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "expiration",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .parts = hgetex_arguments_expiration},
-    {.name = "fields", .type = ARG_BLOCK, .token = "FIELDS", .parts = hexpire_arguments_fields},
-    ARGUMENTS_END,
-};
-
-static const struct argument hincrby_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("field", ARG_STRING),
-    ARGUMENT("increment", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
-static const struct argument hincrbyfloat_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("field", ARG_STRING),
-    ARGUMENT("increment", ARG_DOUBLE),
-    ARGUMENTS_END,
-};
-
-static const struct argument hmset_arguments_field_value[] = {
-    ARGUMENT("field", ARG_STRING),
-    ARGUMENT("value", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument hmset_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "field_value",
-     .type = ARG_BLOCK,
-     .flags = ARG_MULTIPLE,
-     .parts = hmset_arguments_field_value},
-    ARGUMENTS_END,
-};
-
-static const struct argument hpexpire_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("milliseconds", ARG_INTEGER),
-    {.name = "condition",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .parts = hexpire_arguments_condition},
-    {.name = "fields", .type = ARG_BLOCK, .token = "FIELDS", .parts = hexpire_arguments_fields},
-    ARGUMENTS_END,
-};
-
-static const struct argument hpexpireat_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("unix-time-milliseconds", ARG_UNIX_TIME),
-    {.name = "condition",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .parts = hexpire_arguments_condition},
-    {.name = "fields", .type = ARG_BLOCK, .token = "FIELDS", .parts = hexpire_arguments_fields},
-    ARGUMENTS_END,
-};
-
-static const struct argument hrandfield_arguments_options[] = {
-    ARGUMENT("count", ARG_INTEGER),
-    ARGUMENT_WORD("withvalues", "WITHVALUES", ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument hrandfield_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "options",
-     .type = ARG_BLOCK,
-     .flags = ARG_OPTIONAL,
-     .parts = hrandfield_arguments_options},
-    ARGUMENTS_END,
-};
-
 static const char *const nondeterministic_output_tips[] = {"nondeterministic_output", NULL};
-
-static const struct argument hscan_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("cursor", ARG_INTEGER),
-    ARGUMENT_AFTER("MATCH", "pattern", ARG_PATTERN, ARG_OPTIONAL),
-    ARGUMENT_AFTER("COUNT", "count", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
 
 static const struct command_history hset_history[] = {
     {"4.0.0", "Several fields at once."},
     {NULL, NULL},
-};
-
-static const struct argument hsetex_arguments_key_condition[] = {
-    ARGUMENT_WORD("nx", "NX", 0),
-    ARGUMENT_WORD("xx", "XX", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument hsetex_arguments_condition[] = {
-    ARGUMENT_WORD("fnx", "FNX", 0),
-    ARGUMENT_WORD("fxx", "FXX", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument hsetex_arguments_expiration[] = {
-    ARGUMENT_AFTER("EX", "seconds", ARG_INTEGER, 0),
-    ARGUMENT_AFTER("PX", "milliseconds", ARG_INTEGER, 0),
-    ARGUMENT_AFTER("EXAT", "unix-time-seconds", ARG_UNIX_TIME, 0),
-    ARGUMENT_AFTER("PXAT", "unix-time-milliseconds", ARG_UNIX_TIME, 0),
-    ARGUMENT_WORD("keepttl", "KEEPTTL", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument hsetex_arguments_fields[] = {
-    ARGUMENT("numfields", ARG_INTEGER),
-    {.name = "data",
-     .type = ARG_BLOCK,
-     .flags = ARG_MULTIPLE,
-     .parts = hmset_arguments_field_value},
-    ARGUMENTS_END,
-};
-
-static const struct argument hsetex_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "key_condition",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .parts = hsetex_arguments_key_condition},
-    {.name = "condition",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .parts = hsetex_arguments_condition},
-    {.name = "expiration",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .parts = hsetex_arguments_expiration},
-    {.name = "fields", .type = ARG_BLOCK, .token = "FIELDS", .parts = hsetex_arguments_fields},
-    ARGUMENTS_END,
-};
-
-static const struct argument hsetnx_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("field", ARG_STRING),
-    ARGUMENT("value", ARG_STRING),
-    ARGUMENTS_END,
 };
 
 const struct command hash_commands[] = {
@@ -230,7 +23,7 @@ const struct command hash_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = hash_hdel,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_DELETE)},
-        .arguments = hdel_arguments,
+        .syntax = "key field [field ...]",
     },
     {
         .name = "hexists",
@@ -242,7 +35,7 @@ const struct command hash_commands[] = {
         .flags = CMD_READONLY | CMD_FAST,
         .function = hash_hexists,
         .key_specs = {KEY_AT(1, KEY_RO)},
-        .arguments = hexists_arguments,
+        .syntax = "key field",
     },
     {
         .name = "hexpire",
@@ -254,7 +47,7 @@ const struct command hash_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = hash_hexpire,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = hexpire_arguments,
+        .syntax = "key seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
     },
     {
         .name = "hexpireat",
@@ -266,7 +59,7 @@ const struct command hash_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = hash_hexpireat,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = hexpireat_arguments,
+        .syntax = "key unix-time-seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
     },
     {
         .name = "hexpiretime",
@@ -278,7 +71,7 @@ const struct command hash_commands[] = {
         .flags = CMD_READONLY | CMD_FAST,
         .function = hash_hexpiretime,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = hexpiretime_arguments,
+        .syntax = "key FIELDS numfields field [field ...]",
     },
     {
         .name = "hget",
@@ -290,7 +83,7 @@ const struct command hash_commands[] = {
         .flags = CMD_READONLY | CMD_FAST,
         .function = hash_hget,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = hexists_arguments,
+        .syntax = "key field",
     },
     {
         .name = "hgetall",
@@ -302,7 +95,7 @@ const struct command hash_commands[] = {
         .flags = CMD_READONLY,
         .function = hash_hgetall,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = hgetall_arguments,
+        .syntax = "key",
         .tips = nondeterministic_output_order_tips,
     },
     {
@@ -315,7 +108,7 @@ const struct command hash_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = hash_hgetdel,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_DELETE)},
-        .arguments = hexpiretime_arguments,
+        .syntax = "key FIELDS numfields field [field ...]",
     },
     {
         .name = "hgetex",
@@ -327,7 +120,8 @@ const struct command hash_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = hash_hgetex,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_UPDATE)},
-        .arguments = hgetex_arguments,
+        .syntax = "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | "
+                  "PXAT unix-time-milliseconds | PERSIST] FIELDS numfields field [field ...]",
     },
     {
         .name = "hincrby",
@@ -339,7 +133,7 @@ const struct command hash_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM | CMD_FAST,
         .function = hash_hincrby,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_UPDATE)},
-        .arguments = hincrby_arguments,
+        .syntax = "key field increment:integer",
     },
     {
         .name = "hincrbyfloat",
@@ -351,7 +145,7 @@ const struct command hash_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM | CMD_FAST,
         .function = hash_hincrbyfloat,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_UPDATE)},
-        .arguments = hincrbyfloat_arguments,
+        .syntax = "key field increment:double",
     },
     {
         .name = "hkeys",
@@ -363,7 +157,7 @@ const struct command hash_commands[] = {
         .flags = CMD_READONLY,
         .function = hash_hkeys,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = hgetall_arguments,
+        .syntax = "key",
         .tips = nondeterministic_output_order_tips,
     },
     {
@@ -377,7 +171,7 @@ const struct command hash_commands[] = {
         .runs = RUN_HEAD_ONLY,
         .function = hash_hlen,
         .key_specs = {KEY_AT(1, KEY_RO)},
-        .arguments = hgetall_arguments,
+        .syntax = "key",
     },
     {
         .name = "hmget",
@@ -389,7 +183,7 @@ const struct command hash_commands[] = {
         .flags = CMD_READONLY | CMD_FAST,
         .function = hash_hmget,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = hdel_arguments,
+        .syntax = "key field [field ...]",
     },
     {
         .name = "hmset",
@@ -401,7 +195,7 @@ const struct command hash_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM | CMD_FAST,
         .function = hash_hmset,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = hmset_arguments,
+        .syntax = "key field value [field value ...]",
         .deprecated_since = "4.0.0",
         .replaced_by = "`HSET` with multiple field-value pairs",
     },
@@ -415,7 +209,7 @@ const struct command hash_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = hash_hpersist,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = hexpiretime_arguments,
+        .syntax = "key FIELDS numfields field [field ...]",
     },
     {
         .name = "hpexpire",
@@ -427,7 +221,7 @@ const struct command hash_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = hash_hpexpire,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = hpexpire_arguments,
+        .syntax = "key milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
     },
     {
         .name = "hpexpireat",
@@ -439,7 +233,8 @@ const struct command hash_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = hash_hpexpireat,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = hpexpireat_arguments,
+        .syntax = "key unix-time-milliseconds [NX | XX | GT | LT] "
+                  "FIELDS numfields field [field ...]",
     },
     {
         .name = "hpexpiretime",
@@ -451,7 +246,7 @@ const struct command hash_commands[] = {
         .flags = CMD_READONLY | CMD_FAST,
         .function = hash_hpexpiretime,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = hexpiretime_arguments,
+        .syntax = "key FIELDS numfields field [field ...]",
     },
     {
         .name = "hpttl",
@@ -463,7 +258,7 @@ const struct command hash_commands[] = {
         .flags = CMD_READONLY | CMD_FAST,
         .function = hash_hpttl,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = hexpiretime_arguments,
+        .syntax = "key FIELDS numfields field [field ...]",
     },
     {
         .name = "hrandfield",
@@ -475,7 +270,7 @@ const struct command hash_commands[] = {
         .flags = CMD_READONLY,
         .function = hash_hrandfield,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = hrandfield_arguments,
+        .syntax = "key [count [WITHVALUES]]",
         .tips = nondeterministic_output_tips,
     },
     {
@@ -488,7 +283,7 @@ const struct command hash_commands[] = {
         .flags = CMD_READONLY,
         .function = hash_hscan,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = hscan_arguments,
+        .syntax = "key cursor:integer [MATCH pattern] [COUNT count]",
         .tips = nondeterministic_output_tips,
     },
     {
@@ -501,7 +296,7 @@ const struct command hash_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM | CMD_FAST,
         .function = hash_hset,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = hmset_arguments,
+        .syntax = "key field value [field value ...]",
         .history = hset_history,
     },
     {
@@ -514,7 +309,9 @@ const struct command hash_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM | CMD_FAST,
         .function = hash_hsetex,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = hsetex_arguments,
+        .syntax = "key [NX | XX] [FNX | FXX] [EX seconds | PX milliseconds | "
+                  "EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL] "
+                  "FIELDS numfields field value [field value ...]",
     },
     {
         .name = "hsetnx",
@@ -526,7 +323,7 @@ const struct command hash_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM | CMD_FAST,
         .function = hash_hsetnx,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_INSERT)},
-        .arguments = hsetnx_arguments,
+        .syntax = "key field value",
     },
     {
         .name = "hstrlen",
@@ -538,7 +335,7 @@ const struct command hash_commands[] = {
         .flags = CMD_READONLY | CMD_FAST,
         .function = hash_hstrlen,
         .key_specs = {KEY_AT(1, KEY_RO)},
-        .arguments = hexists_arguments,
+        .syntax = "key field",
     },
     {
         .name = "httl",
@@ -550,7 +347,7 @@ const struct command hash_commands[] = {
         .flags = CMD_READONLY | CMD_FAST,
         .function = hash_httl,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = hexpiretime_arguments,
+        .syntax = "key FIELDS numfields field [field ...]",
     },
     {
         .name = "hvals",
@@ -562,7 +359,7 @@ const struct command hash_commands[] = {
         .flags = CMD_READONLY,
         .function = hash_hvals,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = hgetall_arguments,
+        .syntax = "key",
         .tips = nondeterministic_output_order_tips,
     },
     {.name = NULL},

@@ -2,29 +2,6 @@
 #include "commands/core/command_rows.h"
 #include "commands/hll/hyperloglog_commands.h"
 
-static const struct argument pfadd_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "element", .type = ARG_STRING, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument pfcount_arguments[] = {
-    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument pfmerge_arguments[] = {
-    ARGUMENT("destkey", ARG_KEY),
-    {.name = "sourcekey", .type = ARG_KEY, .flags = ARG_OPTIONAL | ARG_MULTIPLE, .key_spec = 1},
-    ARGUMENTS_END,
-};
-
-static const struct argument pfdebug_arguments[] = {
-    ARGUMENT("subcommand", ARG_STRING),
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENTS_END,
-};
-
 const struct command hyperloglog_commands[] = {
     {
         .name = "pfadd",
@@ -36,7 +13,7 @@ const struct command hyperloglog_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM | CMD_FAST,
         .function = hyperloglog_pfadd,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_INSERT)},
-        .arguments = pfadd_arguments,
+        .syntax = "key [element [element ...]]",
     },
     {
         .name = "pfcount",
@@ -54,7 +31,7 @@ const struct command hyperloglog_commands[] = {
                        .step = 1,
                        .flags = KEY_RW | KEY_ACCESS,
                        .notes = "RW: the count of a single key is cached in its value"}},
-        .arguments = pfcount_arguments,
+        .syntax = "key [key ...]",
     },
     {
         .name = "pfdebug",
@@ -66,7 +43,7 @@ const struct command hyperloglog_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM | CMD_ADMIN,
         .function = hyperloglog_pfdebug,
         .key_specs = {KEY_AT(2, KEY_RW | KEY_ACCESS)},
-        .arguments = pfdebug_arguments,
+        .syntax = "subcommand key",
         .is_internal = true,
     },
     {
@@ -80,7 +57,7 @@ const struct command hyperloglog_commands[] = {
         .function = hyperloglog_pfmerge,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_INSERT),
                       KEY_RANGE(2, -1, 1, KEY_RO | KEY_ACCESS)},
-        .arguments = pfmerge_arguments,
+        .syntax = "destkey:key [sourcekey:key [sourcekey ...]]",
     },
     {
         .name = "pfselftest",

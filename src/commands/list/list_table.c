@@ -2,145 +2,9 @@
 #include "commands/core/command_rows.h"
 #include "commands/list/list_commands.h"
 
-static const struct argument blmove_arguments_wherefrom[] = {
-    ARGUMENT_WORD("left", "LEFT", 0),
-    ARGUMENT_WORD("right", "RIGHT", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument blmove_arguments[] = {
-    ARGUMENT("source", ARG_KEY),
-    {.name = "destination", .type = ARG_KEY, .key_spec = 1},
-    {.name = "wherefrom", .type = ARG_ONEOF, .parts = blmove_arguments_wherefrom},
-    {.name = "whereto", .type = ARG_ONEOF, .parts = blmove_arguments_wherefrom},
-    ARGUMENT("timeout", ARG_DOUBLE),
-    ARGUMENTS_END,
-};
-
-static const struct argument blmpop_arguments[] = {
-    ARGUMENT("timeout", ARG_DOUBLE),
-    ARGUMENT("numkeys", ARG_INTEGER),
-    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE},
-    {.name = "where", .type = ARG_ONEOF, .parts = blmove_arguments_wherefrom},
-    ARGUMENT_AFTER("COUNT", "count", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument blpop_arguments[] = {
-    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE},
-    ARGUMENT("timeout", ARG_DOUBLE),
-    ARGUMENTS_END,
-};
-
-static const struct argument brpoplpush_arguments[] = {
-    ARGUMENT("source", ARG_KEY),
-    {.name = "destination", .type = ARG_KEY, .key_spec = 1},
-    ARGUMENT("timeout", ARG_DOUBLE),
-    ARGUMENTS_END,
-};
-
-static const struct argument lindex_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("index", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
-static const struct argument linsert_arguments_where[] = {
-    ARGUMENT_WORD("before", "BEFORE", 0),
-    ARGUMENT_WORD("after", "AFTER", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument linsert_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "where", .type = ARG_ONEOF, .parts = linsert_arguments_where},
-    ARGUMENT("pivot", ARG_STRING),
-    ARGUMENT("element", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument llen_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENTS_END,
-};
-
-static const struct argument lmove_arguments[] = {
-    ARGUMENT("source", ARG_KEY),
-    {.name = "destination", .type = ARG_KEY, .key_spec = 1},
-    {.name = "wherefrom", .type = ARG_ONEOF, .parts = blmove_arguments_wherefrom},
-    {.name = "whereto", .type = ARG_ONEOF, .parts = blmove_arguments_wherefrom},
-    ARGUMENTS_END,
-};
-
-static const struct argument movem_selectors[] = {
-    ARGUMENT_AFTER("COUNT", "count", ARG_INTEGER, 0),
-    ARGUMENT_AFTER("EXACTLY", "exactly", ARG_INTEGER, 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument movem_orderings[] = {
-    ARGUMENT_WORD("obo", "OBO", 0),
-    ARGUMENT_WORD("bulk", "BULK", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument movem_amount[] = {
-    {.name = "selector", .type = ARG_ONEOF, .parts = movem_selectors},
-    {.name = "ordering", .type = ARG_ONEOF, .parts = movem_orderings},
-    ARGUMENTS_END,
-};
-
-static const struct argument lmovem_arguments[] = {
-    ARGUMENT("source", ARG_KEY),
-    {.name = "destination", .type = ARG_KEY, .key_spec = 1},
-    {.name = "wherefrom", .type = ARG_ONEOF, .parts = blmove_arguments_wherefrom},
-    {.name = "whereto", .type = ARG_ONEOF, .parts = blmove_arguments_wherefrom},
-    {.name = "how-many", .type = ARG_BLOCK, .flags = ARG_OPTIONAL, .parts = movem_amount},
-    ARGUMENTS_END,
-};
-
-static const struct argument blmovem_arguments[] = {
-    ARGUMENT("source", ARG_KEY),
-    {.name = "destination", .type = ARG_KEY, .key_spec = 1},
-    {.name = "wherefrom", .type = ARG_ONEOF, .parts = blmove_arguments_wherefrom},
-    {.name = "whereto", .type = ARG_ONEOF, .parts = blmove_arguments_wherefrom},
-    ARGUMENT("timeout", ARG_DOUBLE),
-    {.name = "how-many", .type = ARG_BLOCK, .flags = ARG_OPTIONAL, .parts = movem_amount},
-    ARGUMENTS_END,
-};
-
-static const struct argument lmpop_arguments[] = {
-    ARGUMENT("numkeys", ARG_INTEGER),
-    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE},
-    {.name = "where", .type = ARG_ONEOF, .parts = blmove_arguments_wherefrom},
-    ARGUMENT_AFTER("COUNT", "count", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument lpop_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "count", .type = ARG_INTEGER, .flags = ARG_OPTIONAL, .since = "6.2.0"},
-    ARGUMENTS_END,
-};
-
 static const struct command_history lpop_history[] = {
     {"6.2.0", "Option count."},
     {NULL, NULL},
-};
-
-static const struct argument lpos_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("element", ARG_STRING),
-    ARGUMENT_AFTER("RANK", "rank", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENT_AFTER("COUNT", "num-matches", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENT_AFTER("MAXLEN", "len", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument lpush_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "element", .type = ARG_STRING, .flags = ARG_MULTIPLE},
-    ARGUMENTS_END,
 };
 
 static const struct command_history lpush_history[] = {
@@ -153,36 +17,9 @@ static const struct command_history lpushx_history[] = {
     {NULL, NULL},
 };
 
-static const struct argument lrange_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("start", ARG_INTEGER),
-    ARGUMENT("stop", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
-static const struct argument lrem_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("count", ARG_INTEGER),
-    ARGUMENT("element", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument lset_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("index", ARG_INTEGER),
-    ARGUMENT("element", ARG_STRING),
-    ARGUMENTS_END,
-};
-
 static const struct command_history rpop_history[] = {
     {"6.2.0", "Option count."},
     {NULL, NULL},
-};
-
-static const struct argument rpoplpush_arguments[] = {
-    ARGUMENT("source", ARG_KEY),
-    {.name = "destination", .type = ARG_KEY, .key_spec = 1},
-    ARGUMENTS_END,
 };
 
 static const struct command_history rpush_history[] = {
@@ -206,7 +43,7 @@ const struct command list_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM | CMD_BLOCKING,
         .function = list_blmove,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_DELETE), KEY_AT(2, KEY_RW | KEY_INSERT)},
-        .arguments = blmove_arguments,
+        .syntax = "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout:double",
     },
     {
         .name = "blmovem",
@@ -218,7 +55,8 @@ const struct command list_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM | CMD_BLOCKING,
         .function = list_blmovem,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_DELETE), KEY_AT(2, KEY_RW | KEY_INSERT)},
-        .arguments = blmovem_arguments,
+        .syntax = "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout:double "
+                  "[<COUNT count | EXACTLY exactly:integer> <OBO | BULK>]",
     },
     {
         .name = "blmpop",
@@ -230,7 +68,7 @@ const struct command list_commands[] = {
         .flags = CMD_WRITE | CMD_BLOCKING,
         .function = list_blmpop,
         .key_specs = {KEYS_COUNTED_AT(2, KEY_RW | KEY_ACCESS | KEY_DELETE)},
-        .arguments = blmpop_arguments,
+        .syntax = "timeout:double numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
     },
     {
         .name = "blpop",
@@ -243,7 +81,7 @@ const struct command list_commands[] = {
         .flags = CMD_WRITE | CMD_BLOCKING,
         .function = list_blpop,
         .key_specs = {KEY_RANGE(1, -2, 1, KEY_RW | KEY_ACCESS | KEY_DELETE)},
-        .arguments = blpop_arguments,
+        .syntax = "key [key ...] timeout:double",
     },
     {
         .name = "brpop",
@@ -256,7 +94,7 @@ const struct command list_commands[] = {
         .flags = CMD_WRITE | CMD_BLOCKING,
         .function = list_brpop,
         .key_specs = {KEY_RANGE(1, -2, 1, KEY_RW | KEY_ACCESS | KEY_DELETE)},
-        .arguments = blpop_arguments,
+        .syntax = "key [key ...] timeout:double",
     },
     {
         .name = "brpoplpush",
@@ -269,7 +107,7 @@ const struct command list_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM | CMD_BLOCKING,
         .function = list_brpoplpush,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_DELETE), KEY_AT(2, KEY_RW | KEY_INSERT)},
-        .arguments = brpoplpush_arguments,
+        .syntax = "source destination timeout:double",
         .deprecated_since = "6.2.0",
         .replaced_by = "`BLMOVE` with the `RIGHT` and `LEFT` arguments",
     },
@@ -283,7 +121,7 @@ const struct command list_commands[] = {
         .flags = CMD_READONLY,
         .function = list_lindex,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = lindex_arguments,
+        .syntax = "key index:integer",
     },
     {
         .name = "linsert",
@@ -295,7 +133,7 @@ const struct command list_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM,
         .function = list_linsert,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_INSERT)},
-        .arguments = linsert_arguments,
+        .syntax = "key <BEFORE | AFTER> pivot element",
     },
     {
         .name = "llen",
@@ -308,7 +146,7 @@ const struct command list_commands[] = {
         .runs = RUN_HEAD_ONLY,
         .function = list_llen,
         .key_specs = {KEY_AT(1, KEY_RO)},
-        .arguments = llen_arguments,
+        .syntax = "key",
     },
     {
         .name = "lmove",
@@ -320,7 +158,7 @@ const struct command list_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM,
         .function = list_lmove,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_DELETE), KEY_AT(2, KEY_RW | KEY_INSERT)},
-        .arguments = lmove_arguments,
+        .syntax = "source destination <LEFT | RIGHT> <LEFT | RIGHT>",
     },
     {
         .name = "lmovem",
@@ -332,7 +170,8 @@ const struct command list_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM,
         .function = list_lmovem,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_DELETE), KEY_AT(2, KEY_RW | KEY_INSERT)},
-        .arguments = lmovem_arguments,
+        .syntax = "source destination <LEFT | RIGHT> <LEFT | RIGHT> "
+                  "[<COUNT count | EXACTLY exactly:integer> <OBO | BULK>]",
     },
     {
         .name = "lmpop",
@@ -344,7 +183,7 @@ const struct command list_commands[] = {
         .flags = CMD_WRITE,
         .function = list_lmpop,
         .key_specs = {KEYS_COUNTED_AT(1, KEY_RW | KEY_ACCESS | KEY_DELETE)},
-        .arguments = lmpop_arguments,
+        .syntax = "numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
     },
     {
         .name = "lpop",
@@ -356,7 +195,7 @@ const struct command list_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = list_lpop,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_DELETE)},
-        .arguments = lpop_arguments,
+        .syntax = "key [count]@6.2.0",
         .history = lpop_history,
     },
     {
@@ -369,7 +208,8 @@ const struct command list_commands[] = {
         .flags = CMD_READONLY,
         .function = list_lpos,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = lpos_arguments,
+        .syntax = "key element [RANK rank:integer] [COUNT num-matches:integer] "
+                  "[MAXLEN len:integer]",
     },
     {
         .name = "lpush",
@@ -381,7 +221,7 @@ const struct command list_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM | CMD_FAST,
         .function = list_lpush,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_INSERT)},
-        .arguments = lpush_arguments,
+        .syntax = "key element [element ...]",
         .history = lpush_history,
     },
     {
@@ -394,7 +234,7 @@ const struct command list_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM | CMD_FAST,
         .function = list_lpushx,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_INSERT)},
-        .arguments = lpush_arguments,
+        .syntax = "key element [element ...]",
         .history = lpushx_history,
     },
     {
@@ -407,7 +247,7 @@ const struct command list_commands[] = {
         .flags = CMD_READONLY,
         .function = list_lrange,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = lrange_arguments,
+        .syntax = "key start:integer stop:integer",
     },
     {
         .name = "lrem",
@@ -419,7 +259,7 @@ const struct command list_commands[] = {
         .flags = CMD_WRITE,
         .function = list_lrem,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_DELETE)},
-        .arguments = lrem_arguments,
+        .syntax = "key count element",
     },
     {
         .name = "lset",
@@ -431,7 +271,7 @@ const struct command list_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM,
         .function = list_lset,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = lset_arguments,
+        .syntax = "key index:integer element",
     },
     {
         .name = "ltrim",
@@ -443,7 +283,7 @@ const struct command list_commands[] = {
         .flags = CMD_WRITE,
         .function = list_ltrim,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_DELETE)},
-        .arguments = lrange_arguments,
+        .syntax = "key start:integer stop:integer",
     },
     {
         .name = "rpop",
@@ -455,7 +295,7 @@ const struct command list_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = list_rpop,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_DELETE)},
-        .arguments = lpop_arguments,
+        .syntax = "key [count]@6.2.0",
         .history = rpop_history,
     },
     {
@@ -468,7 +308,7 @@ const struct command list_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM,
         .function = list_rpoplpush,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_DELETE), KEY_AT(2, KEY_RW | KEY_INSERT)},
-        .arguments = rpoplpush_arguments,
+        .syntax = "source destination",
         .deprecated_since = "6.2.0",
         .replaced_by = "`LMOVE` with the `RIGHT` and `LEFT` arguments",
     },
@@ -482,7 +322,7 @@ const struct command list_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM | CMD_FAST,
         .function = list_rpush,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_INSERT)},
-        .arguments = lpush_arguments,
+        .syntax = "key element [element ...]",
         .history = rpush_history,
     },
     {
@@ -495,7 +335,7 @@ const struct command list_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM | CMD_FAST,
         .function = list_rpushx,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_INSERT)},
-        .arguments = lpush_arguments,
+        .syntax = "key element [element ...]",
         .history = rpushx_history,
     },
     {.name = NULL},

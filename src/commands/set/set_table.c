@@ -2,69 +2,13 @@
 #include "commands/core/command_rows.h"
 #include "commands/set/set_commands.h"
 
-static const struct argument sadd_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "member", .type = ARG_STRING, .flags = ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
 static const struct command_history sadd_history[] = {
     {"2.4.0", "Several members at once."},
     {NULL, NULL},
 };
 
-static const struct argument scard_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENTS_END,
-};
-
-static const struct argument sdiff_arguments[] = {
-    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
 static const char *const nondeterministic_output_order_tips[] = {"nondeterministic_output_order",
                                                                  NULL};
-
-static const struct argument sdiffstore_arguments[] = {
-    ARGUMENT("destination", ARG_KEY),
-    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE, .key_spec = 1},
-    ARGUMENTS_END,
-};
-
-static const struct argument sintercard_arguments[] = {
-    ARGUMENT("numkeys", ARG_INTEGER),
-    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE},
-    ARGUMENT_AFTER("LIMIT", "limit", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument sunioncard_arguments[] = {
-    ARGUMENT("numkeys", ARG_INTEGER),
-    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE},
-    ARGUMENT_WORD("approx", "APPROX", ARG_OPTIONAL),
-    ARGUMENT_AFTER("LIMIT", "limit", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument sismember_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("member", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument smove_arguments[] = {
-    ARGUMENT("source", ARG_KEY),
-    {.name = "destination", .type = ARG_KEY, .key_spec = 1},
-    ARGUMENT("member", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument spop_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "count", .type = ARG_INTEGER, .flags = ARG_OPTIONAL, .since = "3.2.0"},
-    ARGUMENTS_END,
-};
 
 static const struct command_history spop_history[] = {
     {"3.2.0", "Option count."},
@@ -72,12 +16,6 @@ static const struct command_history spop_history[] = {
 };
 
 static const char *const nondeterministic_output_tips[] = {"nondeterministic_output", NULL};
-
-static const struct argument srandmember_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "count", .type = ARG_INTEGER, .flags = ARG_OPTIONAL, .since = "2.6.0"},
-    ARGUMENTS_END,
-};
 
 static const struct command_history srandmember_history[] = {
     {"2.6.0", "Option count."},
@@ -87,14 +25,6 @@ static const struct command_history srandmember_history[] = {
 static const struct command_history srem_history[] = {
     {"2.4.0", "Several members at once."},
     {NULL, NULL},
-};
-
-static const struct argument sscan_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("cursor", ARG_INTEGER),
-    ARGUMENT_AFTER("MATCH", "pattern", ARG_PATTERN, ARG_OPTIONAL),
-    ARGUMENT_AFTER("COUNT", "count", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENTS_END,
 };
 
 const struct command set_commands[] = {
@@ -108,7 +38,7 @@ const struct command set_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM | CMD_FAST,
         .function = set_sadd,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_INSERT)},
-        .arguments = sadd_arguments,
+        .syntax = "key member [member ...]",
         .history = sadd_history,
     },
     {
@@ -122,7 +52,7 @@ const struct command set_commands[] = {
         .runs = RUN_HEAD_ONLY,
         .function = set_scard,
         .key_specs = {KEY_AT(1, KEY_RO)},
-        .arguments = scard_arguments,
+        .syntax = "key",
     },
     {
         .name = "sdiff",
@@ -134,7 +64,7 @@ const struct command set_commands[] = {
         .flags = CMD_READONLY,
         .function = set_sdiff,
         .key_specs = {KEY_RANGE(1, -1, 1, KEY_RO | KEY_ACCESS)},
-        .arguments = sdiff_arguments,
+        .syntax = "key [key ...]",
         .tips = nondeterministic_output_order_tips,
     },
     {
@@ -147,7 +77,7 @@ const struct command set_commands[] = {
         .flags = CMD_READONLY,
         .function = set_sdiffcard,
         .key_specs = {KEYS_COUNTED_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = sintercard_arguments,
+        .syntax = "numkeys key [key ...] [LIMIT limit]",
     },
     {
         .name = "sdiffstore",
@@ -159,7 +89,7 @@ const struct command set_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM,
         .function = set_sdiffstore,
         .key_specs = {KEY_AT(1, KEY_OW | KEY_UPDATE), KEY_RANGE(2, -1, 1, KEY_RO | KEY_ACCESS)},
-        .arguments = sdiffstore_arguments,
+        .syntax = "destination key [key ...]",
     },
     {
         .name = "sinter",
@@ -171,7 +101,7 @@ const struct command set_commands[] = {
         .flags = CMD_READONLY,
         .function = set_sinter,
         .key_specs = {KEY_RANGE(1, -1, 1, KEY_RO | KEY_ACCESS)},
-        .arguments = sdiff_arguments,
+        .syntax = "key [key ...]",
         .tips = nondeterministic_output_order_tips,
     },
     {
@@ -184,7 +114,7 @@ const struct command set_commands[] = {
         .flags = CMD_READONLY,
         .function = set_sintercard,
         .key_specs = {KEYS_COUNTED_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = sintercard_arguments,
+        .syntax = "numkeys key [key ...] [LIMIT limit]",
     },
     {
         .name = "sinterstore",
@@ -196,7 +126,7 @@ const struct command set_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM,
         .function = set_sinterstore,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE), KEY_RANGE(2, -1, 1, KEY_RO | KEY_ACCESS)},
-        .arguments = sdiffstore_arguments,
+        .syntax = "destination key [key ...]",
     },
     {
         .name = "sismember",
@@ -208,7 +138,7 @@ const struct command set_commands[] = {
         .flags = CMD_READONLY | CMD_FAST,
         .function = set_sismember,
         .key_specs = {KEY_AT(1, KEY_RO)},
-        .arguments = sismember_arguments,
+        .syntax = "key member",
     },
     {
         .name = "smembers",
@@ -220,7 +150,7 @@ const struct command set_commands[] = {
         .flags = CMD_READONLY,
         .function = set_smembers,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = scard_arguments,
+        .syntax = "key",
         .tips = nondeterministic_output_order_tips,
     },
     {
@@ -233,7 +163,7 @@ const struct command set_commands[] = {
         .flags = CMD_READONLY | CMD_FAST,
         .function = set_smismember,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = sadd_arguments,
+        .syntax = "key member [member ...]",
     },
     {
         .name = "smove",
@@ -245,7 +175,7 @@ const struct command set_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = set_smove,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_DELETE), KEY_AT(2, KEY_RW | KEY_INSERT)},
-        .arguments = smove_arguments,
+        .syntax = "source destination member",
     },
     {
         .name = "spop",
@@ -257,7 +187,7 @@ const struct command set_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = set_spop,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_DELETE)},
-        .arguments = spop_arguments,
+        .syntax = "key [count]@3.2.0",
         .history = spop_history,
         .tips = nondeterministic_output_tips,
     },
@@ -271,7 +201,7 @@ const struct command set_commands[] = {
         .flags = CMD_READONLY,
         .function = set_srandmember,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = srandmember_arguments,
+        .syntax = "key [count]@2.6.0",
         .history = srandmember_history,
         .tips = nondeterministic_output_tips,
     },
@@ -285,7 +215,7 @@ const struct command set_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = set_srem,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_DELETE)},
-        .arguments = sadd_arguments,
+        .syntax = "key member [member ...]",
         .history = srem_history,
     },
     {
@@ -298,7 +228,7 @@ const struct command set_commands[] = {
         .flags = CMD_READONLY,
         .function = set_sscan,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = sscan_arguments,
+        .syntax = "key cursor:integer [MATCH pattern] [COUNT count]",
         .tips = nondeterministic_output_tips,
     },
     {
@@ -311,7 +241,7 @@ const struct command set_commands[] = {
         .flags = CMD_READONLY,
         .function = set_sunion,
         .key_specs = {KEY_RANGE(1, -1, 1, KEY_RO | KEY_ACCESS)},
-        .arguments = sdiff_arguments,
+        .syntax = "key [key ...]",
         .tips = nondeterministic_output_order_tips,
     },
     {
@@ -324,7 +254,7 @@ const struct command set_commands[] = {
         .flags = CMD_READONLY,
         .function = set_sunioncard,
         .key_specs = {KEYS_COUNTED_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = sunioncard_arguments,
+        .syntax = "numkeys key [key ...] [APPROX] [LIMIT limit]",
     },
     {
         .name = "sunionstore",
@@ -336,7 +266,7 @@ const struct command set_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM,
         .function = set_sunionstore,
         .key_specs = {KEY_AT(1, KEY_OW | KEY_UPDATE), KEY_RANGE(2, -1, 1, KEY_RO | KEY_ACCESS)},
-        .arguments = sdiffstore_arguments,
+        .syntax = "destination key [key ...]",
     },
     {.name = NULL},
 };

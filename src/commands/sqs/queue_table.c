@@ -12,24 +12,12 @@
     .group = GROUP_SQS, .arity = (arity_), .flags = (flags_), .service = &sqs_service,             \
     .runs = RUN_SUSPENDS | (runs_), .function = (function_)
 
-static const struct argument member_parts[] = {
-    ARGUMENT("member", ARG_STRING),
-    {.name = "value", .type = ARG_STRING, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument arguments[] = {
-    ARGUMENT("queue", ARG_STRING),
-    {.name = "members",
-     .type = ARG_BLOCK,
-     .flags = ARG_OPTIONAL | ARG_MULTIPLE,
-     .parts = member_parts},
-    ARGUMENTS_END,
-};
+#define MEMBERS "[<member [value [value ...]]> [...]]"
 
 /* The first argument of the action is the name of a queue, or already a member. */
-#define QUEUE(key_flags) .key_specs = {KEY_AT(2, KEY_NOT_KEY | (key_flags))}, .arguments = arguments
-#define NO_QUEUE         .arguments = (arguments + 1)
+#define QUEUE(key_flags)                                                                           \
+    .key_specs = {KEY_AT(2, KEY_NOT_KEY | (key_flags))}, .syntax = "queue " MEMBERS
+#define NO_QUEUE .syntax = MEMBERS
 
 static void queue_help(struct call *c)
 {

@@ -2,42 +2,6 @@
 #include "commands/core/command_rows.h"
 #include "commands/stream/stream_commands.h"
 
-static const struct argument xgroup_create_arguments_id[] = {
-    ARGUMENT("id", ARG_STRING),
-    ARGUMENT_WORD("new_id", "$", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument xgroup_create_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("groupname", ARG_STRING),
-    {.name = "id", .type = ARG_ONEOF, .parts = xgroup_create_arguments_id},
-    ARGUMENT_WORD("mkstream", "MKSTREAM", ARG_OPTIONAL),
-    ARGUMENT_AFTER("ENTRIESREAD", "entries_read", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument xgroup_createconsumer_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("groupname", ARG_STRING),
-    ARGUMENT("consumername", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument xgroup_destroy_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("groupname", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument xgroup_setid_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("groupname", ARG_STRING),
-    {.name = "id", .type = ARG_ONEOF, .parts = xgroup_create_arguments_id},
-    ARGUMENT_AFTER("ENTRIESREAD", "entries_read", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
 static const struct command xgroup_subcommands[] = {
     {
         .name = "create",
@@ -49,7 +13,7 @@ static const struct command xgroup_subcommands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM,
         .function = stream_xgroup_create,
         .key_specs = {KEY_AT(2, KEY_RW | KEY_INSERT)},
-        .arguments = xgroup_create_arguments,
+        .syntax = "key groupname <id | $> [MKSTREAM] [ENTRIESREAD entries_read:integer]",
     },
     {
         .name = "createconsumer",
@@ -61,7 +25,7 @@ static const struct command xgroup_subcommands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM,
         .function = stream_xgroup_createconsumer,
         .key_specs = {KEY_AT(2, KEY_RW | KEY_INSERT)},
-        .arguments = xgroup_createconsumer_arguments,
+        .syntax = "key groupname consumername",
     },
     {
         .name = "delconsumer",
@@ -73,7 +37,7 @@ static const struct command xgroup_subcommands[] = {
         .flags = CMD_WRITE,
         .function = stream_xgroup_delconsumer,
         .key_specs = {KEY_AT(2, KEY_RW | KEY_DELETE)},
-        .arguments = xgroup_createconsumer_arguments,
+        .syntax = "key groupname consumername",
     },
     {
         .name = "destroy",
@@ -85,7 +49,7 @@ static const struct command xgroup_subcommands[] = {
         .flags = CMD_WRITE,
         .function = stream_xgroup_destroy,
         .key_specs = {KEY_AT(2, KEY_RW | KEY_DELETE)},
-        .arguments = xgroup_destroy_arguments,
+        .syntax = "key groupname",
     },
     {
         .name = "help",
@@ -107,32 +71,12 @@ static const struct command xgroup_subcommands[] = {
         .flags = CMD_WRITE,
         .function = stream_xgroup_setid,
         .key_specs = {KEY_AT(2, KEY_RW | KEY_UPDATE)},
-        .arguments = xgroup_setid_arguments,
+        .syntax = "key groupname <id | $> [ENTRIESREAD entries_read:integer]",
     },
     {.name = NULL},
 };
 
 static const char *const nondeterministic_output_tips[] = {"nondeterministic_output", NULL};
-
-static const struct argument xinfo_groups_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENTS_END,
-};
-
-static const struct argument xinfo_stream_arguments_full[] = {
-    ARGUMENT_AFTER("COUNT", "count", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument xinfo_stream_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "full",
-     .type = ARG_BLOCK,
-     .flags = ARG_OPTIONAL,
-     .token = "FULL",
-     .parts = xinfo_stream_arguments_full},
-    ARGUMENTS_END,
-};
 
 static const struct command xinfo_subcommands[] = {
     {
@@ -145,7 +89,7 @@ static const struct command xinfo_subcommands[] = {
         .flags = CMD_READONLY,
         .function = stream_xinfo_consumers,
         .key_specs = {KEY_AT(2, KEY_RO | KEY_ACCESS)},
-        .arguments = xgroup_destroy_arguments,
+        .syntax = "key groupname",
         .tips = nondeterministic_output_tips,
     },
     {
@@ -158,7 +102,7 @@ static const struct command xinfo_subcommands[] = {
         .flags = CMD_READONLY,
         .function = stream_xinfo_groups,
         .key_specs = {KEY_AT(2, KEY_RO | KEY_ACCESS)},
-        .arguments = xinfo_groups_arguments,
+        .syntax = "key",
     },
     {
         .name = "help",
@@ -180,152 +124,9 @@ static const struct command xinfo_subcommands[] = {
         .flags = CMD_READONLY,
         .function = stream_xinfo_stream,
         .key_specs = {KEY_AT(2, KEY_RO | KEY_ACCESS)},
-        .arguments = xinfo_stream_arguments,
+        .syntax = "key [FULL <[COUNT count]>]",
     },
     {.name = NULL},
-};
-
-static const struct argument xack_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("group", ARG_STRING),
-    {.name = "id", .type = ARG_STRING, .flags = ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument references_arguments[] = {
-    ARGUMENT_WORD("keepref", "KEEPREF", 0),
-    ARGUMENT_WORD("delref", "DELREF", 0),
-    ARGUMENT_WORD("acked", "ACKED", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument ids_arguments[] = {
-    ARGUMENT("numids", ARG_INTEGER),
-    {.name = "id", .type = ARG_STRING, .flags = ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument xdelex_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "condition", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = references_arguments},
-    {.name = "ids", .type = ARG_BLOCK, .token = "IDS", .parts = ids_arguments},
-    ARGUMENTS_END,
-};
-
-static const struct argument xackdel_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("group", ARG_STRING),
-    {.name = "condition", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = references_arguments},
-    {.name = "ids", .type = ARG_BLOCK, .token = "IDS", .parts = ids_arguments},
-    ARGUMENTS_END,
-};
-
-static const struct argument xnack_modes[] = {
-    ARGUMENT_WORD("silent", "SILENT", 0),
-    ARGUMENT_WORD("fail", "FAIL", 0),
-    ARGUMENT_WORD("fatal", "FATAL", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument xnack_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("group", ARG_STRING),
-    {.name = "mode", .type = ARG_ONEOF, .parts = xnack_modes},
-    {.name = "ids", .type = ARG_BLOCK, .token = "IDS", .parts = ids_arguments},
-    ARGUMENT_AFTER("RETRYCOUNT", "count", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENT_WORD("force", "FORCE", ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument xadd_arguments_trim_strategy[] = {
-    ARGUMENT_WORD("maxlen", "MAXLEN", 0),
-    {.name = "minid", .type = ARG_PURE_TOKEN, .token = "MINID", .since = "6.2.0"},
-    ARGUMENTS_END,
-};
-
-static const struct argument xadd_arguments_trim_operator[] = {
-    ARGUMENT_WORD("equal", "=", 0),
-    ARGUMENT_WORD("approximately", "~", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument xadd_arguments_trim[] = {
-    {.name = "strategy", .type = ARG_ONEOF, .parts = xadd_arguments_trim_strategy},
-    {.name = "operator",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .parts = xadd_arguments_trim_operator},
-    ARGUMENT("threshold", ARG_STRING),
-    {.name = "count",
-     .type = ARG_INTEGER,
-     .flags = ARG_OPTIONAL,
-     .token = "LIMIT",
-     .since = "6.2.0"},
-    ARGUMENTS_END,
-};
-
-static const struct argument xadd_arguments_id_or_auto[] = {
-    ARGUMENT_WORD("auto_id", "*", 0),
-    ARGUMENT("id", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument xadd_arguments_field_value[] = {
-    ARGUMENT("field", ARG_STRING),
-    ARGUMENT("value", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument idmpauto_arguments[] = {
-    ARGUMENT_WORD("idmpauto-token", "IDMPAUTO", 0),
-    ARGUMENT("pid", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument idmp_arguments[] = {
-    ARGUMENT_WORD("idmp-token", "IDMP", 0),
-    ARGUMENT("pid", ARG_STRING),
-    ARGUMENT("iid", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument xadd_arguments_idmp[] = {
-    {.name = "idmpauto-with-pid", .type = ARG_BLOCK, .parts = idmpauto_arguments},
-    {.name = "idmp-with-pid-iid", .type = ARG_BLOCK, .parts = idmp_arguments},
-    ARGUMENTS_END,
-};
-
-static const struct argument xcfgset_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT_AFTER("IDMP-DURATION", "duration", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENT_AFTER("IDMP-MAXSIZE", "maxsize", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument xadd_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "nomkstream",
-     .type = ARG_PURE_TOKEN,
-     .flags = ARG_OPTIONAL,
-     .token = "NOMKSTREAM",
-     .since = "6.2.0"},
-    {.name = "condition",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .since = "8.2.0",
-     .parts = references_arguments},
-    {.name = "idmp",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .since = "8.6.0",
-     .parts = xadd_arguments_idmp},
-    {.name = "trim", .type = ARG_BLOCK, .flags = ARG_OPTIONAL, .parts = xadd_arguments_trim},
-    {.name = "id_or_auto", .type = ARG_ONEOF, .parts = xadd_arguments_id_or_auto},
-    {.name = "field_value",
-     .type = ARG_BLOCK,
-     .flags = ARG_MULTIPLE,
-     .parts = xadd_arguments_field_value},
-    ARGUMENTS_END,
 };
 
 static const struct command_history xadd_history[] = {
@@ -335,148 +136,14 @@ static const struct command_history xadd_history[] = {
     {NULL, NULL},
 };
 
-static const struct argument xautoclaim_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("group", ARG_STRING),
-    ARGUMENT("consumer", ARG_STRING),
-    ARGUMENT("min-idle-time", ARG_STRING),
-    ARGUMENT("start", ARG_STRING),
-    ARGUMENT_AFTER("COUNT", "count", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENT_WORD("justid", "JUSTID", ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument xclaim_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("group", ARG_STRING),
-    ARGUMENT("consumer", ARG_STRING),
-    ARGUMENT("min-idle-time", ARG_STRING),
-    {.name = "id", .type = ARG_STRING, .flags = ARG_MULTIPLE},
-    ARGUMENT_AFTER("IDLE", "ms", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENT_AFTER("TIME", "unix-time-milliseconds", ARG_UNIX_TIME, ARG_OPTIONAL),
-    ARGUMENT_AFTER("RETRYCOUNT", "count", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENT_WORD("force", "FORCE", ARG_OPTIONAL),
-    ARGUMENT_WORD("justid", "JUSTID", ARG_OPTIONAL),
-    ARGUMENT_AFTER("LASTID", "id", ARG_STRING, ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument xdel_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "id", .type = ARG_STRING, .flags = ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument xpending_arguments_filters[] = {
-    {.name = "min-idle-time",
-     .type = ARG_INTEGER,
-     .flags = ARG_OPTIONAL,
-     .token = "IDLE",
-     .since = "6.2.0"},
-    ARGUMENT("start", ARG_STRING),
-    ARGUMENT("end", ARG_STRING),
-    ARGUMENT("count", ARG_INTEGER),
-    {.name = "consumer", .type = ARG_STRING, .flags = ARG_OPTIONAL},
-    ARGUMENTS_END,
-};
-
-static const struct argument xpending_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("group", ARG_STRING),
-    {.name = "filters",
-     .type = ARG_BLOCK,
-     .flags = ARG_OPTIONAL,
-     .parts = xpending_arguments_filters},
-    ARGUMENTS_END,
-};
-
 static const struct command_history xpending_history[] = {
     {"6.2.0", "Option IDLE."},
     {NULL, NULL},
 };
 
-static const struct argument xrange_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("start", ARG_STRING),
-    ARGUMENT("end", ARG_STRING),
-    ARGUMENT_AFTER("COUNT", "count", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument xread_arguments_streams[] = {
-    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE},
-    {.name = "id", .type = ARG_STRING, .flags = ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument xread_arguments[] = {
-    ARGUMENT_AFTER("COUNT", "count", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENT_AFTER("BLOCK", "milliseconds", ARG_INTEGER, ARG_OPTIONAL),
-    {.name = "streams", .type = ARG_BLOCK, .token = "STREAMS", .parts = xread_arguments_streams},
-    ARGUMENTS_END,
-};
-
-static const struct argument xreadgroup_arguments_group_consumer[] = {
-    ARGUMENT("group", ARG_STRING),
-    ARGUMENT("consumer", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument xreadgroup_arguments[] = {
-    {.name = "group_consumer",
-     .type = ARG_BLOCK,
-     .token = "GROUP",
-     .parts = xreadgroup_arguments_group_consumer},
-    ARGUMENT_AFTER("COUNT", "count", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENT_AFTER("BLOCK", "milliseconds", ARG_INTEGER, ARG_OPTIONAL),
-    {.name = "min-idle-time",
-     .type = ARG_INTEGER,
-     .token = "CLAIM",
-     .flags = ARG_OPTIONAL,
-     .since = "8.4.0"},
-    ARGUMENT_WORD("noack", "NOACK", ARG_OPTIONAL),
-    {.name = "streams", .type = ARG_BLOCK, .token = "STREAMS", .parts = xread_arguments_streams},
-    ARGUMENTS_END,
-};
-
-static const struct argument xrevrange_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("end", ARG_STRING),
-    ARGUMENT("start", ARG_STRING),
-    ARGUMENT_AFTER("COUNT", "count", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument xsetid_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("last-id", ARG_STRING),
-    {.name = "entries_added",
-     .type = ARG_INTEGER,
-     .flags = ARG_OPTIONAL,
-     .token = "ENTRIESADDED",
-     .since = "7.0.0"},
-    {.name = "max_deleted_entry_id",
-     .type = ARG_STRING,
-     .flags = ARG_OPTIONAL,
-     .token = "MAXDELETEDID",
-     .since = "7.0.0"},
-    ARGUMENTS_END,
-};
-
 static const struct command_history xsetid_history[] = {
     {"7.0.0", "Options ENTRIESADDED and MAXDELETEDID."},
     {NULL, NULL},
-};
-
-static const struct argument xtrim_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "trim", .type = ARG_BLOCK, .parts = xadd_arguments_trim},
-    {.name = "condition",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .since = "8.2.0",
-     .parts = references_arguments},
-    ARGUMENTS_END,
 };
 
 static const struct command_history xtrim_history[] = {
@@ -504,7 +171,7 @@ const struct command stream_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = stream_xack,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = xack_arguments,
+        .syntax = "key group id [id ...]",
     },
     {
         .name = "xackdel",
@@ -517,7 +184,7 @@ const struct command stream_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = stream_xackdel,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE | KEY_DELETE)},
-        .arguments = xackdel_arguments,
+        .syntax = "key group [KEEPREF | DELREF | ACKED] IDS numids:integer id [id ...]",
     },
     {
         .name = "xadd",
@@ -529,7 +196,10 @@ const struct command stream_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM | CMD_FAST,
         .function = stream_xadd,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = xadd_arguments,
+        .syntax = "key [NOMKSTREAM]@6.2.0 [KEEPREF | DELREF | ACKED]@8.2.0 "
+                  "[IDMPAUTO pid | IDMP pid iid]@8.6.0 "
+                  "[<MAXLEN | MINID@6.2.0> [= | ~] threshold [LIMIT count]@6.2.0] <* | id> "
+                  "field value [field value ...]",
         .history = xadd_history,
         .tips = nondeterministic_output_tips,
     },
@@ -543,7 +213,7 @@ const struct command stream_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = stream_xautoclaim,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_DELETE)},
-        .arguments = xautoclaim_arguments,
+        .syntax = "key group consumer min-idle-time start [COUNT count] [JUSTID]",
         .tips = nondeterministic_output_tips,
     },
     {
@@ -556,7 +226,7 @@ const struct command stream_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = stream_xcfgset,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = xcfgset_arguments,
+        .syntax = "key [IDMP-DURATION duration:integer] [IDMP-MAXSIZE maxsize:integer]",
     },
     {
         .name = "xclaim",
@@ -568,7 +238,8 @@ const struct command stream_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = stream_xclaim,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = xclaim_arguments,
+        .syntax = "key group consumer min-idle-time id [id ...] [IDLE ms:integer] "
+                  "[TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]",
         .tips = nondeterministic_output_tips,
     },
     {
@@ -581,7 +252,7 @@ const struct command stream_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = stream_xdel,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_DELETE)},
-        .arguments = xdel_arguments,
+        .syntax = "key id [id ...]",
     },
     {
         .name = "xdelex",
@@ -593,7 +264,7 @@ const struct command stream_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = stream_xdelex,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_DELETE)},
-        .arguments = xdelex_arguments,
+        .syntax = "key [KEEPREF | DELREF | ACKED] IDS numids:integer id [id ...]",
     },
     {
         .name = "xgroup",
@@ -628,7 +299,7 @@ const struct command stream_commands[] = {
         .runs = RUN_HEAD_ONLY,
         .function = stream_xlen,
         .key_specs = {KEY_AT(1, KEY_RO)},
-        .arguments = xinfo_groups_arguments,
+        .syntax = "key",
     },
     {
         .name = "xnack",
@@ -640,7 +311,8 @@ const struct command stream_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = stream_xnack,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = xnack_arguments,
+        .syntax = "key group <SILENT | FAIL | FATAL> IDS numids:integer id [id ...] "
+                  "[RETRYCOUNT count] [FORCE]",
     },
     {
         .name = "xpending",
@@ -652,7 +324,7 @@ const struct command stream_commands[] = {
         .flags = CMD_READONLY,
         .function = stream_xpending,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = xpending_arguments,
+        .syntax = "key group [[IDLE min-idle-time:integer]@6.2.0 start end count [consumer]]",
         .history = xpending_history,
         .tips = nondeterministic_output_tips,
     },
@@ -666,7 +338,7 @@ const struct command stream_commands[] = {
         .flags = CMD_READONLY,
         .function = stream_xrange,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = xrange_arguments,
+        .syntax = "key start end [COUNT count]",
     },
     {
         .name = "xread",
@@ -686,7 +358,7 @@ const struct command stream_commands[] = {
                        .flags = KEY_RO | KEY_ACCESS}},
         .key_options = read_options,
         .options_at = 1,
-        .arguments = xread_arguments,
+        .syntax = "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
     },
     {
         .name = "xreadgroup",
@@ -707,7 +379,8 @@ const struct command stream_commands[] = {
                        .flags = KEY_RO | KEY_ACCESS}},
         .key_options = read_options,
         .options_at = 1,
-        .arguments = xreadgroup_arguments,
+        .syntax = "GROUP group consumer [COUNT count] [BLOCK milliseconds] "
+                  "[CLAIM min-idle-time:integer]@8.4.0 [NOACK] STREAMS key [key ...] id [id ...]",
     },
     {
         .name = "xrevrange",
@@ -719,7 +392,7 @@ const struct command stream_commands[] = {
         .flags = CMD_READONLY,
         .function = stream_xrevrange,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = xrevrange_arguments,
+        .syntax = "key end start [COUNT count]",
     },
     {
         .name = "xsetid",
@@ -731,7 +404,8 @@ const struct command stream_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM | CMD_FAST,
         .function = stream_xsetid,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = xsetid_arguments,
+        .syntax = "key last-id [ENTRIESADDED entries_added:integer]@7.0.0 "
+                  "[MAXDELETEDID max_deleted_entry_id]@7.0.0",
         .history = xsetid_history,
     },
     {
@@ -744,7 +418,8 @@ const struct command stream_commands[] = {
         .flags = CMD_WRITE,
         .function = stream_xtrim,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_DELETE)},
-        .arguments = xtrim_arguments,
+        .syntax = "key <<MAXLEN | MINID@6.2.0> [= | ~] threshold [LIMIT count]@6.2.0> "
+                  "[KEEPREF | DELREF | ACKED]@8.2.0",
         .history = xtrim_history,
         .tips = nondeterministic_output_tips,
     },

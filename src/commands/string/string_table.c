@@ -2,186 +2,6 @@
 #include "commands/core/command_rows.h"
 #include "commands/string/string_commands.h"
 
-static const struct argument only_key[] = {ARGUMENT("key", ARG_KEY), ARGUMENTS_END};
-
-static const struct argument key_and_value[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("value", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument many_keys[] = {
-    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument many_pairs[] = {
-    {.name = "data", .type = ARG_BLOCK, .flags = ARG_MULTIPLE, .parts = key_and_value},
-    ARGUMENTS_END,
-};
-
-static const struct argument decrement_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("decrement", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
-static const struct argument increment_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("increment", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
-static const struct argument float_increment_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("increment", ARG_DOUBLE),
-    ARGUMENTS_END,
-};
-
-static const struct argument getrange_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("start", ARG_INTEGER),
-    ARGUMENT("end", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
-static const struct argument setrange_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("offset", ARG_INTEGER),
-    ARGUMENT("value", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument setex_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("seconds", ARG_INTEGER),
-    ARGUMENT("value", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument psetex_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("milliseconds", ARG_INTEGER),
-    ARGUMENT("value", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument getex_ttls[] = {
-    ARGUMENT_AFTER("EX", "seconds", ARG_INTEGER, 0),
-    ARGUMENT_AFTER("PX", "milliseconds", ARG_INTEGER, 0),
-    ARGUMENT_AFTER("EXAT", "unix-time-seconds", ARG_UNIX_TIME, 0),
-    ARGUMENT_AFTER("PXAT", "unix-time-milliseconds", ARG_UNIX_TIME, 0),
-    ARGUMENT_WORD("persist", "PERSIST", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument getex_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "expiration", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = getex_ttls},
-    ARGUMENTS_END,
-};
-
-static const struct argument existence_conditions[] = {
-    ARGUMENT_WORD("nx", "NX", 0),
-    ARGUMENT_WORD("xx", "XX", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument set_conditions[] = {
-    ARGUMENT_WORD("nx", "NX", 0),
-    ARGUMENT_WORD("xx", "XX", 0),
-    {.name = "ifeq-value", .type = ARG_STRING, .token = "IFEQ", .since = "8.4.0"},
-    {.name = "ifne-value", .type = ARG_STRING, .token = "IFNE", .since = "8.4.0"},
-    {.name = "ifdeq-digest", .type = ARG_STRING, .token = "IFDEQ", .since = "8.4.0"},
-    {.name = "ifdne-digest", .type = ARG_STRING, .token = "IFDNE", .since = "8.4.0"},
-    ARGUMENTS_END,
-};
-
-static const struct argument delex_conditions[] = {
-    ARGUMENT_AFTER("IFEQ", "ifeq-value", ARG_STRING, 0),
-    ARGUMENT_AFTER("IFNE", "ifne-value", ARG_STRING, 0),
-    ARGUMENT_AFTER("IFDEQ", "ifdeq-digest", ARG_STRING, 0),
-    ARGUMENT_AFTER("IFDNE", "ifdne-digest", ARG_STRING, 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument delex_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "condition", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = delex_conditions},
-    ARGUMENTS_END,
-};
-
-static const struct argument increx_increments[] = {
-    ARGUMENT_AFTER("BYFLOAT", "float", ARG_DOUBLE, 0),
-    ARGUMENT_AFTER("BYINT", "integer", ARG_INTEGER, 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument increx_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "increment", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = increx_increments},
-    ARGUMENT_WORD("saturate", "SATURATE", ARG_OPTIONAL),
-    ARGUMENT_AFTER("LBOUND", "lowerbound", ARG_STRING, ARG_OPTIONAL),
-    ARGUMENT_AFTER("UBOUND", "upperbound", ARG_STRING, ARG_OPTIONAL),
-    {.name = "expiration", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = getex_ttls},
-    ARGUMENT_WORD("enx", "ENX", ARG_OPTIONAL),
-    {.name = "condition", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = existence_conditions},
-    ARGUMENTS_END,
-};
-
-static const struct argument msetex_ttls[] = {
-    ARGUMENT_AFTER("EX", "seconds", ARG_INTEGER, 0),
-    ARGUMENT_AFTER("PX", "milliseconds", ARG_INTEGER, 0),
-    ARGUMENT_AFTER("EXAT", "unix-time-seconds", ARG_UNIX_TIME, 0),
-    ARGUMENT_AFTER("PXAT", "unix-time-milliseconds", ARG_UNIX_TIME, 0),
-    ARGUMENT_WORD("keepttl", "KEEPTTL", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument msetex_arguments[] = {
-    ARGUMENT("numkeys", ARG_INTEGER),
-    {.name = "data", .type = ARG_BLOCK, .flags = ARG_MULTIPLE, .parts = key_and_value},
-    {.name = "condition", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = existence_conditions},
-    {.name = "expiration", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = msetex_ttls},
-    ARGUMENTS_END,
-};
-
-static const struct argument set_ttls[] = {
-    {.name = "seconds", .type = ARG_INTEGER, .token = "EX", .since = "2.6.12"},
-    {.name = "milliseconds", .type = ARG_INTEGER, .token = "PX", .since = "2.6.12"},
-    {.name = "unix-time-seconds", .type = ARG_UNIX_TIME, .token = "EXAT", .since = "6.2.0"},
-    {.name = "unix-time-milliseconds", .type = ARG_UNIX_TIME, .token = "PXAT", .since = "6.2.0"},
-    {.name = "keepttl", .type = ARG_PURE_TOKEN, .token = "KEEPTTL", .since = "6.0.0"},
-    ARGUMENTS_END,
-};
-
-static const struct argument set_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("value", ARG_STRING),
-    {.name = "condition",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .since = "2.6.12",
-     .parts = set_conditions},
-    {.name = "get",
-     .type = ARG_PURE_TOKEN,
-     .token = "GET",
-     .flags = ARG_OPTIONAL,
-     .since = "6.2.0"},
-    {.name = "expiration", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = set_ttls},
-    ARGUMENTS_END,
-};
-
-static const struct argument lcs_arguments[] = {
-    ARGUMENT("key1", ARG_KEY),
-    ARGUMENT("key2", ARG_KEY),
-    ARGUMENT_WORD("len", "LEN", ARG_OPTIONAL),
-    ARGUMENT_WORD("idx", "IDX", ARG_OPTIONAL),
-    ARGUMENT_AFTER("MINMATCHLEN", "min-match-len", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENT_WORD("withmatchlen", "WITHMATCHLEN", ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
 static const struct command_history set_history[] = {
     {"2.6.12", "Options EX, PX, NX and XX."},          {"6.0.0", "Option KEEPTTL."},
     {"6.2.0", "Options GET, EXAT and PXAT."},          {"7.0.0", "NX and GET may be combined."},
@@ -211,7 +31,7 @@ const struct command string_commands[] = {
         .runs = RUN_PARTS,
         .function = string_append,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_INSERT)},
-        .arguments = key_and_value,
+        .syntax = "key value",
     },
     {
         .name = "decr",
@@ -223,7 +43,7 @@ const struct command string_commands[] = {
         .flags = FAST_WRITE,
         .function = string_decr,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_UPDATE)},
-        .arguments = only_key,
+        .syntax = "key",
     },
     {
         .name = "decrby",
@@ -235,7 +55,7 @@ const struct command string_commands[] = {
         .flags = FAST_WRITE,
         .function = string_decrby,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_UPDATE)},
-        .arguments = decrement_arguments,
+        .syntax = "key decrement:integer",
     },
     {
         .name = "delex",
@@ -247,7 +67,8 @@ const struct command string_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = string_delex,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_DELETE | KEY_VARIABLE_FLAGS)},
-        .arguments = delex_arguments,
+        .syntax = "key [IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | "
+                  "IFDNE ifdne-digest]",
         .needs_values = string_delex_needs_value,
         .key_flags = string_delex_key_flags,
     },
@@ -261,7 +82,7 @@ const struct command string_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = string_delifeq,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_DELETE)},
-        .arguments = key_and_value,
+        .syntax = "key value",
     },
     {
         .name = "digest",
@@ -273,7 +94,7 @@ const struct command string_commands[] = {
         .flags = FAST_READ,
         .function = string_digest,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = only_key,
+        .syntax = "key",
     },
     {
         .name = "get",
@@ -285,7 +106,7 @@ const struct command string_commands[] = {
         .flags = FAST_READ,
         .function = string_get,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = only_key,
+        .syntax = "key",
     },
     {
         .name = "getdel",
@@ -297,7 +118,7 @@ const struct command string_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = string_getdel,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_DELETE)},
-        .arguments = only_key,
+        .syntax = "key",
     },
     {
         .name = "getex",
@@ -313,7 +134,8 @@ const struct command string_commands[] = {
                        .step = 1,
                        .flags = KEY_RW | KEY_ACCESS | KEY_UPDATE,
                        .notes = "RW and UPDATE: it changes the time to live"}},
-        .arguments = getex_arguments,
+        .syntax = "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | "
+                  "PXAT unix-time-milliseconds | PERSIST]",
     },
     {
         .name = "getrange",
@@ -326,7 +148,7 @@ const struct command string_commands[] = {
         .runs = RUN_PARTS,
         .function = string_getrange,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = getrange_arguments,
+        .syntax = "key start:integer end:integer",
     },
     {
         .name = "getset",
@@ -338,7 +160,7 @@ const struct command string_commands[] = {
         .flags = FAST_WRITE,
         .function = string_getset,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_UPDATE)},
-        .arguments = key_and_value,
+        .syntax = "key value",
         .deprecated_since = "6.2.0",
         .replaced_by = "`SET` with the `GET` argument",
     },
@@ -352,7 +174,7 @@ const struct command string_commands[] = {
         .flags = FAST_WRITE,
         .function = string_incr,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_UPDATE)},
-        .arguments = only_key,
+        .syntax = "key",
     },
     {
         .name = "incrby",
@@ -364,7 +186,7 @@ const struct command string_commands[] = {
         .flags = FAST_WRITE,
         .function = string_incrby,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_UPDATE)},
-        .arguments = increment_arguments,
+        .syntax = "key increment:integer",
     },
     {
         .name = "incrbyfloat",
@@ -377,7 +199,7 @@ const struct command string_commands[] = {
         .flags = FAST_WRITE,
         .function = string_incrbyfloat,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_UPDATE)},
-        .arguments = float_increment_arguments,
+        .syntax = "key increment:double",
     },
     {
         .name = "increx",
@@ -389,7 +211,10 @@ const struct command string_commands[] = {
         .flags = FAST_WRITE,
         .function = string_increx,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_UPDATE)},
-        .arguments = increx_arguments,
+        .syntax = "key [BYFLOAT float:double | BYINT integer:integer] [SATURATE] "
+                  "[LBOUND lowerbound] [UBOUND upperbound] "
+                  "[EX seconds | PX milliseconds | EXAT unix-time-seconds | "
+                  "PXAT unix-time-milliseconds | PERSIST] [ENX] [NX | XX]",
     },
     {
         .name = "lcs",
@@ -401,7 +226,8 @@ const struct command string_commands[] = {
         .flags = CMD_READONLY,
         .function = string_lcs,
         .key_specs = {KEY_RANGE(1, 1, 1, KEY_RO | KEY_ACCESS)},
-        .arguments = lcs_arguments,
+        .syntax = "key1:key key2:key#0 [LEN] [IDX] [MINMATCHLEN min-match-len:integer] "
+                  "[WITHMATCHLEN]",
     },
     {
         .name = "mget",
@@ -413,7 +239,7 @@ const struct command string_commands[] = {
         .flags = FAST_READ,
         .function = string_mget,
         .key_specs = {KEY_RANGE(1, -1, 1, KEY_RO | KEY_ACCESS)},
-        .arguments = many_keys,
+        .syntax = "key [key ...]",
         .tips = mget_tips,
     },
     {
@@ -427,7 +253,7 @@ const struct command string_commands[] = {
         .runs = RUN_HEAD_ONLY,
         .function = string_mset,
         .key_specs = {KEY_RANGE(1, -1, 2, KEY_OW | KEY_UPDATE)},
-        .arguments = many_pairs,
+        .syntax = "key value [key value ...]",
         .tips = mset_tips,
     },
     {
@@ -447,7 +273,9 @@ const struct command string_commands[] = {
                        .first_key = 1,
                        .keynum_step = 2,
                        .flags = KEY_OW | KEY_UPDATE}},
-        .arguments = msetex_arguments,
+        .syntax = "numkeys key value [key value ...] [NX | XX] "
+                  "[EX seconds | PX milliseconds | EXAT unix-time-seconds | "
+                  "PXAT unix-time-milliseconds | KEEPTTL]",
     },
     {
         .name = "msetnx",
@@ -460,7 +288,7 @@ const struct command string_commands[] = {
         .runs = RUN_HEAD_ONLY,
         .function = string_msetnx,
         .key_specs = {KEY_RANGE(1, -1, 2, KEY_OW | KEY_INSERT)},
-        .arguments = many_pairs,
+        .syntax = "key value [key value ...]",
     },
     {
         .name = "psetex",
@@ -473,7 +301,7 @@ const struct command string_commands[] = {
         .runs = RUN_HEAD_ONLY,
         .function = string_psetex,
         .key_specs = {KEY_AT(1, KEY_OW | KEY_UPDATE)},
-        .arguments = psetex_arguments,
+        .syntax = "key milliseconds value",
         .deprecated_since = "2.6.12",
         .replaced_by = "`SET` with the `PX` argument",
     },
@@ -491,7 +319,10 @@ const struct command string_commands[] = {
                        .step = 1,
                        .flags = KEY_RW | KEY_ACCESS | KEY_UPDATE | KEY_VARIABLE_FLAGS,
                        .notes = "RW and ACCESS only with GET and with comparisons"}},
-        .arguments = set_arguments,
+        .syntax = "key value [NX | XX | IFEQ@8.4.0 ifeq-value | IFNE@8.4.0 ifne-value | "
+                  "IFDEQ@8.4.0 ifdeq-digest | IFDNE@8.4.0 ifdne-digest]@2.6.12 [GET]@6.2.0 "
+                  "[EX@2.6.12 seconds | PX@2.6.12 milliseconds | EXAT@6.2.0 unix-time-seconds | "
+                  "PXAT@6.2.0 unix-time-milliseconds | KEEPTTL@6.0.0]",
         .history = set_history,
         .needs_values = string_set_needs_value,
         .key_flags = string_set_key_flags,
@@ -507,7 +338,7 @@ const struct command string_commands[] = {
         .runs = RUN_HEAD_ONLY,
         .function = string_setex,
         .key_specs = {KEY_AT(1, KEY_OW | KEY_UPDATE)},
-        .arguments = setex_arguments,
+        .syntax = "key seconds value",
         .deprecated_since = "2.6.12",
         .replaced_by = "`SET` with the `EX` argument",
     },
@@ -522,7 +353,7 @@ const struct command string_commands[] = {
         .runs = RUN_HEAD_ONLY,
         .function = string_setnx,
         .key_specs = {KEY_AT(1, KEY_OW | KEY_INSERT)},
-        .arguments = key_and_value,
+        .syntax = "key value",
         .deprecated_since = "2.6.12",
         .replaced_by = "`SET` with the `NX` argument",
     },
@@ -538,7 +369,7 @@ const struct command string_commands[] = {
         .runs = RUN_PARTS,
         .function = string_setrange,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = setrange_arguments,
+        .syntax = "key offset value",
     },
     {
         .name = "strlen",
@@ -551,7 +382,7 @@ const struct command string_commands[] = {
         .runs = RUN_HEAD_ONLY,
         .function = string_strlen,
         .key_specs = {KEY_AT(1, KEY_RO)},
-        .arguments = only_key,
+        .syntax = "key",
     },
     {
         .name = "substr",
@@ -564,7 +395,7 @@ const struct command string_commands[] = {
         .runs = RUN_PARTS,
         .function = string_getrange,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = getrange_arguments,
+        .syntax = "key start:integer end:integer",
         .deprecated_since = "2.0.0",
         .replaced_by = "`GETRANGE`",
     },

@@ -2,61 +2,6 @@
 #include "commands/core/command_rows.h"
 #include "commands/zset/zset_commands.h"
 
-static const struct argument zdiff_arguments[] = {
-    ARGUMENT("numkeys", ARG_INTEGER),
-    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE},
-    ARGUMENT_WORD("withscores", "WITHSCORES", ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument zdiffstore_arguments[] = {
-    ARGUMENT("destination", ARG_KEY),
-    ARGUMENT("numkeys", ARG_INTEGER),
-    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE, .key_spec = 1},
-    ARGUMENTS_END,
-};
-
-static const struct argument zinter_arguments_aggregate[] = {
-    ARGUMENT_WORD("sum", "SUM", 0),
-    ARGUMENT_WORD("min", "MIN", 0),
-    ARGUMENT_WORD("max", "MAX", 0),
-    {.name = "count", .type = ARG_PURE_TOKEN, .token = "COUNT", .since = "8.8.0"},
-    ARGUMENTS_END,
-};
-
-static const struct argument zinter_arguments[] = {
-    ARGUMENT("numkeys", ARG_INTEGER),
-    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE},
-    ARGUMENT_AFTER("WEIGHTS", "weight", ARG_INTEGER, ARG_OPTIONAL | ARG_MULTIPLE),
-    {.name = "aggregate",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .token = "AGGREGATE",
-     .parts = zinter_arguments_aggregate},
-    ARGUMENT_WORD("withscores", "WITHSCORES", ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument zintercard_arguments[] = {
-    ARGUMENT("numkeys", ARG_INTEGER),
-    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE},
-    ARGUMENT_AFTER("LIMIT", "limit", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument zinterstore_arguments[] = {
-    ARGUMENT("destination", ARG_KEY),
-    ARGUMENT("numkeys", ARG_INTEGER),
-    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE, .key_spec = 1},
-    ARGUMENT_AFTER("WEIGHTS", "weight", ARG_INTEGER, ARG_OPTIONAL | ARG_MULTIPLE),
-    {.name = "aggregate",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .token = "AGGREGATE",
-     .parts = zinter_arguments_aggregate},
-    ARGUMENTS_END,
-};
-
 const struct command zset_algebra_commands[] = {
     {
         .name = "zdiff",
@@ -68,7 +13,7 @@ const struct command zset_algebra_commands[] = {
         .flags = CMD_READONLY,
         .function = zset_zdiff,
         .key_specs = {KEYS_COUNTED_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = zdiff_arguments,
+        .syntax = "numkeys key [key ...] [WITHSCORES]",
     },
     {
         .name = "zdiffstore",
@@ -80,7 +25,7 @@ const struct command zset_algebra_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM,
         .function = zset_zdiffstore,
         .key_specs = {KEY_AT(1, KEY_OW | KEY_UPDATE), KEYS_COUNTED_AT(2, KEY_RO | KEY_ACCESS)},
-        .arguments = zdiffstore_arguments,
+        .syntax = "destination numkeys key [key ...]",
     },
     {
         .name = "zinter",
@@ -92,7 +37,8 @@ const struct command zset_algebra_commands[] = {
         .flags = CMD_READONLY,
         .function = zset_zinter,
         .key_specs = {KEYS_COUNTED_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = zinter_arguments,
+        .syntax = "numkeys key [key ...] [WEIGHTS weight:integer [weight ...]] "
+                  "[AGGREGATE <SUM | MIN | MAX | COUNT@8.8.0>] [WITHSCORES]",
     },
     {
         .name = "zintercard",
@@ -104,7 +50,7 @@ const struct command zset_algebra_commands[] = {
         .flags = CMD_READONLY,
         .function = zset_zintercard,
         .key_specs = {KEYS_COUNTED_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = zintercard_arguments,
+        .syntax = "numkeys key [key ...] [LIMIT limit]",
     },
     {
         .name = "zinterstore",
@@ -116,7 +62,8 @@ const struct command zset_algebra_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM,
         .function = zset_zinterstore,
         .key_specs = {KEY_AT(1, KEY_OW | KEY_UPDATE), KEYS_COUNTED_AT(2, KEY_RO | KEY_ACCESS)},
-        .arguments = zinterstore_arguments,
+        .syntax = "destination numkeys key [key ...] [WEIGHTS weight:integer [weight ...]] "
+                  "[AGGREGATE <SUM | MIN | MAX | COUNT@8.8.0>]",
     },
     {
         .name = "zunion",
@@ -128,7 +75,8 @@ const struct command zset_algebra_commands[] = {
         .flags = CMD_READONLY,
         .function = zset_zunion,
         .key_specs = {KEYS_COUNTED_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = zinter_arguments,
+        .syntax = "numkeys key [key ...] [WEIGHTS weight:integer [weight ...]] "
+                  "[AGGREGATE <SUM | MIN | MAX | COUNT@8.8.0>] [WITHSCORES]",
     },
     {
         .name = "zunionstore",
@@ -140,7 +88,8 @@ const struct command zset_algebra_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM,
         .function = zset_zunionstore,
         .key_specs = {KEY_AT(1, KEY_OW | KEY_UPDATE), KEYS_COUNTED_AT(2, KEY_RO | KEY_ACCESS)},
-        .arguments = zinterstore_arguments,
+        .syntax = "destination numkeys key [key ...] [WEIGHTS weight:integer [weight ...]] "
+                  "[AGGREGATE <SUM | MIN | MAX | COUNT@8.8.0>]",
     },
     {.name = NULL},
 };

@@ -3,242 +3,22 @@
 #include "commands/core/command_rows.h"
 #include "commands/zset/zset_commands.h"
 
-static const struct argument bzmpop_arguments_where[] = {
-    ARGUMENT_WORD("min", "MIN", 0),
-    ARGUMENT_WORD("max", "MAX", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument bzmpop_arguments[] = {
-    ARGUMENT("timeout", ARG_DOUBLE),
-    ARGUMENT("numkeys", ARG_INTEGER),
-    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE},
-    {.name = "where", .type = ARG_ONEOF, .parts = bzmpop_arguments_where},
-    ARGUMENT_AFTER("COUNT", "count", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument bzpopmax_arguments[] = {
-    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE},
-    ARGUMENT("timeout", ARG_DOUBLE),
-    ARGUMENTS_END,
-};
-
-static const struct argument zadd_arguments_condition[] = {
-    ARGUMENT_WORD("nx", "NX", 0),
-    ARGUMENT_WORD("xx", "XX", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument zadd_arguments_comparison[] = {
-    ARGUMENT_WORD("gt", "GT", 0),
-    ARGUMENT_WORD("lt", "LT", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument zadd_arguments_score_member[] = {
-    ARGUMENT("score", ARG_DOUBLE),
-    ARGUMENT("member", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument zadd_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "condition",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .since = "3.0.2",
-     .parts = zadd_arguments_condition},
-    {.name = "comparison",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .since = "6.2.0",
-     .parts = zadd_arguments_comparison},
-    {.name = "change",
-     .type = ARG_PURE_TOKEN,
-     .flags = ARG_OPTIONAL,
-     .token = "CH",
-     .since = "3.0.2"},
-    {.name = "increment",
-     .type = ARG_PURE_TOKEN,
-     .flags = ARG_OPTIONAL,
-     .token = "INCR",
-     .since = "3.0.2"},
-    {.name = "score_member",
-     .type = ARG_BLOCK,
-     .flags = ARG_MULTIPLE,
-     .parts = zadd_arguments_score_member},
-    ARGUMENTS_END,
-};
-
 static const struct command_history zadd_history[] = {
     {"3.0.2", "Options condition, CH and INCR."},
     {"6.2.0", "Option comparison."},
     {NULL, NULL},
 };
 
-static const struct argument zcard_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENTS_END,
-};
-
-static const struct argument zcount_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("min", ARG_DOUBLE),
-    ARGUMENT("max", ARG_DOUBLE),
-    ARGUMENTS_END,
-};
-
-static const struct argument zincrby_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("increment", ARG_INTEGER),
-    ARGUMENT("member", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument zlexcount_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("min", ARG_STRING),
-    ARGUMENT("max", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument zmpop_arguments[] = {
-    ARGUMENT("numkeys", ARG_INTEGER),
-    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE},
-    {.name = "where", .type = ARG_ONEOF, .parts = bzmpop_arguments_where},
-    ARGUMENT_AFTER("COUNT", "count", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument zmscore_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "member", .type = ARG_STRING, .flags = ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument zpopmax_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "count", .type = ARG_INTEGER, .flags = ARG_OPTIONAL},
-    ARGUMENTS_END,
-};
-
-static const struct argument zrandmember_arguments_options[] = {
-    ARGUMENT("count", ARG_INTEGER),
-    ARGUMENT_WORD("withscores", "WITHSCORES", ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument zrandmember_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    {.name = "options",
-     .type = ARG_BLOCK,
-     .flags = ARG_OPTIONAL,
-     .parts = zrandmember_arguments_options},
-    ARGUMENTS_END,
-};
-
 static const char *const nondeterministic_output_tips[] = {"nondeterministic_output", NULL};
-
-static const struct argument zrange_arguments_sortby[] = {
-    ARGUMENT_WORD("byscore", "BYSCORE", 0),
-    ARGUMENT_WORD("bylex", "BYLEX", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument zrange_arguments_offset_count[] = {
-    ARGUMENT("offset", ARG_INTEGER),
-    ARGUMENT("count", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
-static const struct argument zrange_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("start", ARG_STRING),
-    ARGUMENT("stop", ARG_STRING),
-    {.name = "sortby",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .since = "6.2.0",
-     .parts = zrange_arguments_sortby},
-    {.name = "rev",
-     .type = ARG_PURE_TOKEN,
-     .flags = ARG_OPTIONAL,
-     .token = "REV",
-     .since = "6.2.0"},
-    {.name = "offset_count",
-     .type = ARG_BLOCK,
-     .flags = ARG_OPTIONAL,
-     .token = "LIMIT",
-     .since = "6.2.0",
-     .parts = zrange_arguments_offset_count},
-    ARGUMENT_WORD("withscores", "WITHSCORES", ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
 
 static const struct command_history zrange_history[] = {
     {"6.2.0", "Options sortby, REV and LIMIT."},
     {NULL, NULL},
 };
 
-static const struct argument zrangebylex_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("min", ARG_STRING),
-    ARGUMENT("max", ARG_STRING),
-    {.name = "offset_count",
-     .type = ARG_BLOCK,
-     .flags = ARG_OPTIONAL,
-     .token = "LIMIT",
-     .parts = zrange_arguments_offset_count},
-    ARGUMENTS_END,
-};
-
-static const struct argument zrangebyscore_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("min", ARG_DOUBLE),
-    ARGUMENT("max", ARG_DOUBLE),
-    {.name = "withscores",
-     .type = ARG_PURE_TOKEN,
-     .flags = ARG_OPTIONAL,
-     .token = "WITHSCORES",
-     .since = "2.0.0"},
-    {.name = "offset_count",
-     .type = ARG_BLOCK,
-     .flags = ARG_OPTIONAL,
-     .token = "LIMIT",
-     .parts = zrange_arguments_offset_count},
-    ARGUMENTS_END,
-};
-
 static const struct command_history zrangebyscore_history[] = {
     {"2.0.0", "Option WITHSCORES."},
     {NULL, NULL},
-};
-
-static const struct argument zrangestore_arguments[] = {
-    ARGUMENT("dst", ARG_KEY),
-    {.name = "src", .type = ARG_KEY, .key_spec = 1},
-    ARGUMENT("min", ARG_STRING),
-    ARGUMENT("max", ARG_STRING),
-    {.name = "sortby", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = zrange_arguments_sortby},
-    ARGUMENT_WORD("rev", "REV", ARG_OPTIONAL),
-    {.name = "offset_count",
-     .type = ARG_BLOCK,
-     .flags = ARG_OPTIONAL,
-     .token = "LIMIT",
-     .parts = zrange_arguments_offset_count},
-    ARGUMENTS_END,
-};
-
-static const struct argument zrank_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("member", ARG_STRING),
-    {.name = "withscore",
-     .type = ARG_PURE_TOKEN,
-     .flags = ARG_OPTIONAL,
-     .token = "WITHSCORE",
-     .since = "7.2.0"},
-    ARGUMENTS_END,
 };
 
 static const struct command_history zrank_history[] = {
@@ -251,64 +31,9 @@ static const struct command_history zrem_history[] = {
     {NULL, NULL},
 };
 
-static const struct argument zremrangebyrank_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("start", ARG_INTEGER),
-    ARGUMENT("stop", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
-static const struct argument zrevrange_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("start", ARG_INTEGER),
-    ARGUMENT("stop", ARG_INTEGER),
-    ARGUMENT_WORD("withscores", "WITHSCORES", ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument zrevrangebylex_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("max", ARG_STRING),
-    ARGUMENT("min", ARG_STRING),
-    {.name = "offset_count",
-     .type = ARG_BLOCK,
-     .flags = ARG_OPTIONAL,
-     .token = "LIMIT",
-     .parts = zrange_arguments_offset_count},
-    ARGUMENTS_END,
-};
-
-static const struct argument zrevrangebyscore_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("max", ARG_DOUBLE),
-    ARGUMENT("min", ARG_DOUBLE),
-    ARGUMENT_WORD("withscores", "WITHSCORES", ARG_OPTIONAL),
-    {.name = "offset_count",
-     .type = ARG_BLOCK,
-     .flags = ARG_OPTIONAL,
-     .token = "LIMIT",
-     .parts = zrange_arguments_offset_count},
-    ARGUMENTS_END,
-};
-
 static const struct command_history zrevrank_history[] = {
     {"7.2.0", "Option WITHSCORE."},
     {NULL, NULL},
-};
-
-static const struct argument zscan_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("cursor", ARG_INTEGER),
-    ARGUMENT_AFTER("MATCH", "pattern", ARG_PATTERN, ARG_OPTIONAL),
-    ARGUMENT_AFTER("COUNT", "count", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENT_WORD("noscores", "NOSCORES", ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument zscore_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT("member", ARG_STRING),
-    ARGUMENTS_END,
 };
 
 const struct command zset_commands[] = {
@@ -323,7 +48,7 @@ const struct command zset_commands[] = {
         .flags = CMD_WRITE | CMD_BLOCKING,
         .function = zset_bzmpop,
         .key_specs = {KEYS_COUNTED_AT(2, KEY_RW | KEY_ACCESS | KEY_DELETE)},
-        .arguments = bzmpop_arguments,
+        .syntax = "timeout:double numkeys key [key ...] <MIN | MAX> [COUNT count]",
     },
     {
         .name = "bzpopmax",
@@ -335,7 +60,7 @@ const struct command zset_commands[] = {
         .flags = CMD_WRITE | CMD_FAST | CMD_BLOCKING,
         .function = zset_bzpopmax,
         .key_specs = {KEY_RANGE(1, -2, 1, KEY_RW | KEY_ACCESS | KEY_DELETE)},
-        .arguments = bzpopmax_arguments,
+        .syntax = "key [key ...] timeout:double",
     },
     {
         .name = "bzpopmin",
@@ -347,7 +72,7 @@ const struct command zset_commands[] = {
         .flags = CMD_WRITE | CMD_FAST | CMD_BLOCKING,
         .function = zset_bzpopmin,
         .key_specs = {KEY_RANGE(1, -2, 1, KEY_RW | KEY_ACCESS | KEY_DELETE)},
-        .arguments = bzpopmax_arguments,
+        .syntax = "key [key ...] timeout:double",
     },
     {
         .name = "zadd",
@@ -359,7 +84,8 @@ const struct command zset_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM | CMD_FAST,
         .function = zset_zadd,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
-        .arguments = zadd_arguments,
+        .syntax = "key [NX | XX]@3.0.2 [GT | LT]@6.2.0 [CH]@3.0.2 [INCR]@3.0.2 "
+                  "score:double member [score member ...]",
         .history = zadd_history,
     },
     {
@@ -373,7 +99,7 @@ const struct command zset_commands[] = {
         .runs = RUN_HEAD_ONLY,
         .function = zset_zcard,
         .key_specs = {KEY_AT(1, KEY_RO)},
-        .arguments = zcard_arguments,
+        .syntax = "key",
     },
     {
         .name = "zcount",
@@ -385,7 +111,7 @@ const struct command zset_commands[] = {
         .flags = CMD_READONLY | CMD_FAST,
         .function = zset_zcount,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = zcount_arguments,
+        .syntax = "key min:double max:double",
     },
     {
         .name = "zincrby",
@@ -397,7 +123,7 @@ const struct command zset_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM | CMD_FAST,
         .function = zset_zincrby,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_UPDATE)},
-        .arguments = zincrby_arguments,
+        .syntax = "key increment:integer member",
     },
     {
         .name = "zlexcount",
@@ -409,7 +135,7 @@ const struct command zset_commands[] = {
         .flags = CMD_READONLY | CMD_FAST,
         .function = zset_zlexcount,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = zlexcount_arguments,
+        .syntax = "key min max",
     },
     {
         .name = "zmpop",
@@ -421,7 +147,7 @@ const struct command zset_commands[] = {
         .flags = CMD_WRITE,
         .function = zset_zmpop,
         .key_specs = {KEYS_COUNTED_AT(1, KEY_RW | KEY_ACCESS | KEY_DELETE)},
-        .arguments = zmpop_arguments,
+        .syntax = "numkeys key [key ...] <MIN | MAX> [COUNT count]",
     },
     {
         .name = "zmscore",
@@ -433,7 +159,7 @@ const struct command zset_commands[] = {
         .flags = CMD_READONLY | CMD_FAST,
         .function = zset_zmscore,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = zmscore_arguments,
+        .syntax = "key member [member ...]",
     },
     {
         .name = "zpopmax",
@@ -445,7 +171,7 @@ const struct command zset_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = zset_zpopmax,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_DELETE)},
-        .arguments = zpopmax_arguments,
+        .syntax = "key [count]",
     },
     {
         .name = "zpopmin",
@@ -457,7 +183,7 @@ const struct command zset_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = zset_zpopmin,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_DELETE)},
-        .arguments = zpopmax_arguments,
+        .syntax = "key [count]",
     },
     {
         .name = "zrandmember",
@@ -469,7 +195,7 @@ const struct command zset_commands[] = {
         .flags = CMD_READONLY,
         .function = zset_zrandmember,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = zrandmember_arguments,
+        .syntax = "key [count [WITHSCORES]]",
         .tips = nondeterministic_output_tips,
     },
     {
@@ -482,7 +208,8 @@ const struct command zset_commands[] = {
         .flags = CMD_READONLY,
         .function = zset_zrange,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = zrange_arguments,
+        .syntax = "key start stop [BYSCORE | BYLEX]@6.2.0 [REV]@6.2.0 [LIMIT offset count]@6.2.0 "
+                  "[WITHSCORES]",
         .history = zrange_history,
     },
     {
@@ -495,7 +222,7 @@ const struct command zset_commands[] = {
         .flags = CMD_READONLY,
         .function = zset_zrangebylex,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = zrangebylex_arguments,
+        .syntax = "key min max [LIMIT offset count]",
         .deprecated_since = "6.2.0",
         .replaced_by = "`ZRANGE` with the `BYLEX` argument",
     },
@@ -509,7 +236,7 @@ const struct command zset_commands[] = {
         .flags = CMD_READONLY,
         .function = zset_zrangebyscore,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = zrangebyscore_arguments,
+        .syntax = "key min:double max:double [WITHSCORES]@2.0.0 [LIMIT offset count]",
         .history = zrangebyscore_history,
         .deprecated_since = "6.2.0",
         .replaced_by = "`ZRANGE` with the `BYSCORE` argument",
@@ -524,7 +251,7 @@ const struct command zset_commands[] = {
         .flags = CMD_WRITE | CMD_DENYOOM,
         .function = zset_zrangestore,
         .key_specs = {KEY_AT(1, KEY_OW | KEY_UPDATE), KEY_AT(2, KEY_RO | KEY_ACCESS)},
-        .arguments = zrangestore_arguments,
+        .syntax = "dst:key src:key min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]",
     },
     {
         .name = "zrank",
@@ -536,7 +263,7 @@ const struct command zset_commands[] = {
         .flags = CMD_READONLY | CMD_FAST,
         .function = zset_zrank,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = zrank_arguments,
+        .syntax = "key member [WITHSCORE]@7.2.0",
         .history = zrank_history,
     },
     {
@@ -549,7 +276,7 @@ const struct command zset_commands[] = {
         .flags = CMD_WRITE | CMD_FAST,
         .function = zset_zrem,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_DELETE)},
-        .arguments = zmscore_arguments,
+        .syntax = "key member [member ...]",
         .history = zrem_history,
     },
     {
@@ -562,7 +289,7 @@ const struct command zset_commands[] = {
         .flags = CMD_WRITE,
         .function = zset_zremrangebylex,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_DELETE)},
-        .arguments = zlexcount_arguments,
+        .syntax = "key min max",
     },
     {
         .name = "zremrangebyrank",
@@ -574,7 +301,7 @@ const struct command zset_commands[] = {
         .flags = CMD_WRITE,
         .function = zset_zremrangebyrank,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_DELETE)},
-        .arguments = zremrangebyrank_arguments,
+        .syntax = "key start:integer stop:integer",
     },
     {
         .name = "zremrangebyscore",
@@ -586,7 +313,7 @@ const struct command zset_commands[] = {
         .flags = CMD_WRITE,
         .function = zset_zremrangebyscore,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_DELETE)},
-        .arguments = zcount_arguments,
+        .syntax = "key min:double max:double",
     },
     {
         .name = "zrevrange",
@@ -598,7 +325,7 @@ const struct command zset_commands[] = {
         .flags = CMD_READONLY,
         .function = zset_zrevrange,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = zrevrange_arguments,
+        .syntax = "key start:integer stop:integer [WITHSCORES]",
         .deprecated_since = "6.2.0",
         .replaced_by = "`ZRANGE` with the `REV` argument",
     },
@@ -612,7 +339,7 @@ const struct command zset_commands[] = {
         .flags = CMD_READONLY,
         .function = zset_zrevrangebylex,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = zrevrangebylex_arguments,
+        .syntax = "key max min [LIMIT offset count]",
         .deprecated_since = "6.2.0",
         .replaced_by = "`ZRANGE` with the `REV` and `BYLEX` arguments",
     },
@@ -626,7 +353,7 @@ const struct command zset_commands[] = {
         .flags = CMD_READONLY,
         .function = zset_zrevrangebyscore,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = zrevrangebyscore_arguments,
+        .syntax = "key max:double min:double [WITHSCORES] [LIMIT offset count]",
         .deprecated_since = "6.2.0",
         .replaced_by = "`ZRANGE` with the `REV` and `BYSCORE` arguments",
     },
@@ -640,7 +367,7 @@ const struct command zset_commands[] = {
         .flags = CMD_READONLY | CMD_FAST,
         .function = zset_zrevrank,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = zrank_arguments,
+        .syntax = "key member [WITHSCORE]@7.2.0",
         .history = zrevrank_history,
     },
     {
@@ -653,7 +380,7 @@ const struct command zset_commands[] = {
         .flags = CMD_READONLY,
         .function = zset_zscan,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = zscan_arguments,
+        .syntax = "key cursor:integer [MATCH pattern] [COUNT count] [NOSCORES]",
         .tips = nondeterministic_output_tips,
     },
     {
@@ -666,7 +393,7 @@ const struct command zset_commands[] = {
         .flags = CMD_READONLY | CMD_FAST,
         .function = zset_zscore,
         .key_specs = {KEY_AT(1, KEY_RO | KEY_ACCESS)},
-        .arguments = zscore_arguments,
+        .syntax = "key member",
     },
     {.name = NULL},
 };

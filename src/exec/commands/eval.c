@@ -506,36 +506,12 @@ bool exec_get_running_function(const struct exec *exec, struct exec_running_func
 
 #define SCRIPT_FLAGS (CMD_NOSCRIPT | CMD_SKIP_MONITOR | CMD_STALE | CMD_NO_MANDATORY_KEYS)
 
-static const struct argument text_arguments[] = {
-    {.name = "script", .type = ARG_STRING},
-    {.name = "numkeys", .type = ARG_INTEGER},
-    {.name = "key", .type = ARG_KEY, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
-    {.name = "arg", .type = ARG_STRING, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
-    {0},
-};
-
-static const struct argument sha_arguments[] = {
-    {.name = "sha1", .type = ARG_STRING},
-    {.name = "numkeys", .type = ARG_INTEGER},
-    {.name = "key", .type = ARG_KEY, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
-    {.name = "arg", .type = ARG_STRING, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
-    {0},
-};
-
-static const struct argument function_arguments[] = {
-    {.name = "function", .type = ARG_STRING},
-    {.name = "numkeys", .type = ARG_INTEGER},
-    {.name = "key", .type = ARG_KEY, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
-    {.name = "arg", .type = ARG_STRING, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
-    {0},
-};
-
-#define SCRIPT_ROW(name_, since_, flags_, runs_, access, notes_, function_, arguments_, summary_)  \
+#define SCRIPT_ROW(name_, since_, flags_, runs_, access, notes_, function_, first_, summary_)      \
     {                                                                                              \
         .name = name_, .summary = summary_, .since = since_, .group = GROUP_SCRIPTING,             \
         .complexity = "Depends on the script that is executed.", .arity = -3,                      \
         .flags = SCRIPT_FLAGS | (flags_), .runs = RUN_SCRIPT | RUN_SUSPENDS | (runs_),             \
-        .function = function_, .arguments = arguments_,                                            \
+        .function = function_, .syntax = first_ " numkeys [key [key ...]] [arg [arg ...]]",        \
         .key_specs = {{.begin = KEY_BEGIN_INDEX,                                                   \
                        .begin_index = 2,                                                           \
                        .find = KEY_FIND_KEYNUM,                                                    \
@@ -550,18 +526,18 @@ static const struct argument function_arguments[] = {
 
 const struct command exec_script_commands[] = {
     SCRIPT_ROW("eval", "2.6.0", CMD_MAY_REPLICATE, 0, WRITES,
-               "a script may do anything to its keys", eval_command, text_arguments,
+               "a script may do anything to its keys", eval_command, "script",
                "Runs a Lua script on the server."),
-    SCRIPT_ROW("evalsha", "2.6.0", CMD_MAY_REPLICATE, 0, WRITES, NULL, evalsha_command,
-               sha_arguments, "Runs a Lua script that the server knows by its SHA-1."),
+    SCRIPT_ROW("evalsha", "2.6.0", CMD_MAY_REPLICATE, 0, WRITES, NULL, evalsha_command, "sha1",
+               "Runs a Lua script that the server knows by its SHA-1."),
     SCRIPT_ROW("eval_ro", "7.0.0", CMD_READONLY, 0, READS, "a script may read anything of its keys",
-               eval_command, text_arguments, "Runs a Lua script that only reads."),
-    SCRIPT_ROW("evalsha_ro", "7.0.0", CMD_READONLY, 0, READS, NULL, evalsha_command, sha_arguments,
+               eval_command, "script", "Runs a Lua script that only reads."),
+    SCRIPT_ROW("evalsha_ro", "7.0.0", CMD_READONLY, 0, READS, NULL, evalsha_command, "sha1",
                "Runs a Lua script that only reads and that the server knows by its SHA-1."),
     SCRIPT_ROW("fcall", "7.0.0", CMD_MAY_REPLICATE, RUN_FUNCTION, WRITES,
-               "a function may do anything to its keys", fcall_command, function_arguments,
+               "a function may do anything to its keys", fcall_command, "function",
                "Runs a function of a library."),
     SCRIPT_ROW("fcall_ro", "7.0.0", CMD_READONLY, RUN_FUNCTION, READS, NULL, fcall_command,
-               function_arguments, "Runs a function of a library that only reads."),
+               "function", "Runs a function of a library that only reads."),
     {0},
 };

@@ -171,23 +171,6 @@ static void swapdb_command(struct call *c)
     reply_ok(&c->reply);
 }
 
-static const struct argument FLUSH_TYPES[] = {
-    {.name = "async", .type = ARG_PURE_TOKEN, .token = "ASYNC", .since = "4.0.0"},
-    {.name = "sync", .type = ARG_PURE_TOKEN, .token = "SYNC", .since = "6.2.0"},
-    {0},
-};
-
-static const struct argument FLUSH_ARGUMENTS[] = {
-    {.name = "flush-type", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = FLUSH_TYPES},
-    {0},
-};
-
-static const struct argument SWAPDB_ARGUMENTS[] = {
-    {.name = "index1", .type = ARG_INTEGER},
-    {.name = "index2", .type = ARG_INTEGER},
-    {0},
-};
-
 static const struct command_history FLUSH_HISTORY[] = {
     {"4.0.0", "Added the `ASYNC` flushing mode modifier."},
     {"6.2.0", "Added the `SYNC` flushing mode modifier."},
@@ -207,7 +190,7 @@ const struct command exec_flush_commands[] = {
      .flags = CMD_WRITE,
      .runs = RUN_ALL_SHARDS | RUN_MAKES_ROOM,
      .function = flushdb_command,
-     .arguments = FLUSH_ARGUMENTS,
+     .syntax = "[ASYNC@4.0.0 | SYNC@6.2.0]",
      .history = FLUSH_HISTORY,
      .tips = FLUSH_TIPS,
      .acl_extra = "@keyspace @dangerous"},
@@ -220,7 +203,7 @@ const struct command exec_flush_commands[] = {
      .flags = CMD_WRITE,
      .runs = RUN_ALL_SHARDS | RUN_MAKES_ROOM,
      .function = flushall_command,
-     .arguments = FLUSH_ARGUMENTS,
+     .syntax = "[ASYNC@4.0.0 | SYNC@6.2.0]",
      .history = FLUSH_HISTORY,
      .tips = FLUSH_TIPS,
      .acl_extra = "@keyspace @dangerous"},
@@ -233,7 +216,7 @@ const struct command exec_flush_commands[] = {
      .flags = CMD_WRITE | CMD_FAST,
      .runs = RUN_ALL_SHARDS,
      .function = swapdb_command,
-     .arguments = SWAPDB_ARGUMENTS,
+     .syntax = "index1:integer index2:integer",
      .acl_extra = "@keyspace @dangerous"},
     {0},
 };

@@ -512,25 +512,6 @@ static void dbsize_command(struct call *c)
     reply_int(&c->reply, count_included_keys(run_of(c), c->database));
 }
 
-static const struct argument KEYS_ARGUMENTS[] = {{.name = "pattern", .type = ARG_PATTERN}, {0}};
-
-static const struct argument SCAN_ARGUMENTS[] = {
-    {.name = "cursor", .type = ARG_INTEGER},
-    {.name = "pattern", .type = ARG_PATTERN, .flags = ARG_OPTIONAL, .token = "MATCH"},
-    {.name = "count", .type = ARG_INTEGER, .flags = ARG_OPTIONAL, .token = "COUNT"},
-    {.name = "type", .type = ARG_STRING, .flags = ARG_OPTIONAL, .token = "TYPE", .since = "6.0.0"},
-    {0},
-};
-
-static const struct argument CLUSTER_SCAN_ARGUMENTS[] = {
-    {.name = "cursor", .type = ARG_STRING},
-    {.name = "match-pattern", .type = ARG_PATTERN, .flags = ARG_OPTIONAL, .token = "MATCH"},
-    {.name = "count", .type = ARG_INTEGER, .flags = ARG_OPTIONAL, .token = "COUNT"},
-    {.name = "type", .type = ARG_STRING, .flags = ARG_OPTIONAL, .token = "TYPE"},
-    {.name = "slot", .type = ARG_INTEGER, .flags = ARG_OPTIONAL, .token = "SLOT"},
-    {0},
-};
-
 static const struct command_history SCAN_HISTORY[] = {{"6.0.0", "Added the `TYPE` subcommand."},
                                                       {0}};
 
@@ -553,7 +534,7 @@ const struct command exec_keys_commands[] = {
      .flags = CMD_READONLY,
      .runs = RUN_ALL_SHARDS | RUN_SUSPENDS,
      .function = keys_command,
-     .arguments = KEYS_ARGUMENTS,
+     .syntax = "pattern",
      .tips = KEYS_TIPS,
      .acl_extra = "@dangerous"},
     {.name = "scan",
@@ -566,7 +547,7 @@ const struct command exec_keys_commands[] = {
      .runs = RUN_ALL_SHARDS | RUN_SUSPENDS | RUN_INTERLEAVED,
      .traits = TRAIT_CURSOR,
      .function = scan_command,
-     .arguments = SCAN_ARGUMENTS,
+     .syntax = "cursor:integer [MATCH pattern] [COUNT count] [TYPE type]@6.0.0",
      .history = SCAN_HISTORY,
      .tips = SCAN_TIPS},
     {.name = "clusterscan",
@@ -579,7 +560,8 @@ const struct command exec_keys_commands[] = {
      .runs = RUN_SUSPENDS | RUN_INTERLEAVED | RUN_IN_CLUSTER,
      .function = cluster_scan_command,
      .key_specs = {{.begin = KEY_BEGIN_INDEX, .begin_index = 1, .step = 1, .flags = KEY_NOT_KEY}},
-     .arguments = CLUSTER_SCAN_ARGUMENTS,
+     .syntax = "cursor [MATCH match-pattern:pattern] [COUNT count] [TYPE type] "
+               "[SLOT slot:integer]",
      .tips = SCAN_TIPS,
      .acl_extra = "@keyspace"},
     {.name = "randomkey",

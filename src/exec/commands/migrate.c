@@ -9,7 +9,6 @@
 #include "base/util/mem.h"
 #include "base/util/number.h"
 #include "base/codec/slot.h"
-#include "commands/core/command_rows.h"
 #include "commands/generic/dump.h"
 #include "exec/commands/tables.h"
 #include "exec/task/offload.h"
@@ -384,54 +383,6 @@ static void migrate_command(struct call *c)
         migration_free(&migration->work);
 }
 
-static const struct argument KEY_PARTS[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT_WORD("empty-string", "", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument USER_PARTS[] = {
-    ARGUMENT("username", ARG_STRING),
-    ARGUMENT("password", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument AUTH_PARTS[] = {
-    {.name = "password", .type = ARG_STRING, .token = "AUTH", .since = "4.0.7"},
-    {.name = "username-password",
-     .type = ARG_BLOCK,
-     .token = "AUTH2",
-     .since = "6.0.0",
-     .parts = USER_PARTS},
-    ARGUMENTS_END,
-};
-
-static const struct argument MIGRATE_ARGUMENTS[] = {
-    ARGUMENT("host", ARG_STRING),
-    ARGUMENT("port", ARG_INTEGER),
-    {.name = "key-selector", .type = ARG_ONEOF, .parts = KEY_PARTS},
-    ARGUMENT("destination-db", ARG_INTEGER),
-    ARGUMENT("timeout", ARG_INTEGER),
-    {.name = "copy",
-     .type = ARG_PURE_TOKEN,
-     .flags = ARG_OPTIONAL,
-     .token = "COPY",
-     .since = "3.0.0"},
-    {.name = "replace",
-     .type = ARG_PURE_TOKEN,
-     .flags = ARG_OPTIONAL,
-     .token = "REPLACE",
-     .since = "3.0.0"},
-    {.name = "authentication", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = AUTH_PARTS},
-    {.name = "keys",
-     .type = ARG_KEY,
-     .flags = ARG_OPTIONAL | ARG_MULTIPLE,
-     .token = "KEYS",
-     .since = "3.0.6",
-     .key_spec = 1},
-    ARGUMENTS_END,
-};
-
 static const struct command_history MIGRATE_HISTORY[] = {
     {"3.0.0", "Options COPY and REPLACE."},
     {"3.0.6", "Option KEYS."},
@@ -474,7 +425,10 @@ const struct command exec_migrate_commands[] = {
                     .flags = KEY_RW | KEY_ACCESS | KEY_DELETE | KEY_INCOMPLETE}},
      .key_options = MIGRATE_OPTIONS,
      .options_at = 6,
-     .arguments = MIGRATE_ARGUMENTS,
+     .syntax = "host port:integer <key | \"\"> destination-db:integer timeout:integer "
+               "[COPY]@3.0.0 [REPLACE]@3.0.0 "
+               "[AUTH@4.0.7 password | AUTH2@6.0.0 username password] "
+               "[KEYS keys:key [keys ...]]@3.0.6",
      .history = MIGRATE_HISTORY,
      .tips = MIGRATE_TIPS,
      .acl_extra = "@dangerous"},

@@ -10,7 +10,6 @@
 #include "base/codec/position.h"
 #include "base/codec/slot.h"
 #include "commands/core/call.h"
-#include "commands/core/command_rows.h"
 #include "server/access/denials.h"
 #include "server/request/finish.h"
 #include "server/session/session.h"
@@ -316,30 +315,6 @@ static void changes(struct call *c)
     session_wait(c->session, &changes_kind, wait, find_deadline_us(wait, block_ms));
 }
 
-static const struct argument start_choices[] = {
-    ARGUMENT("position", ARG_STRING),
-    {.name = "now", .type = ARG_PURE_TOKEN, .token = "NOW"},
-    ARGUMENTS_END,
-};
-
-static const struct argument slot_arguments[] = {
-    ARGUMENT("first", ARG_INTEGER),
-    ARGUMENT("last", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
-static const struct argument changes_arguments[] = {
-    {.name = "start", .type = ARG_ONEOF, .parts = start_choices},
-    {.name = "count", .type = ARG_INTEGER, .token = "COUNT", .flags = ARG_OPTIONAL},
-    {.name = "milliseconds", .type = ARG_INTEGER, .token = "BLOCK", .flags = ARG_OPTIONAL},
-    {.name = "slots",
-     .type = ARG_BLOCK,
-     .token = "SLOTS",
-     .flags = ARG_OPTIONAL,
-     .parts = slot_arguments},
-    ARGUMENTS_END,
-};
-
 static const char *const changes_tips[] = {"nondeterministic_output", NULL};
 
 const struct command changes_commands[] = {
@@ -354,7 +329,8 @@ const struct command changes_commands[] = {
         .runs = RUN_LOCAL,
         .traits = TRAIT_USES_APPLIED | TRAIT_REVEALS,
         .function = changes,
-        .arguments = changes_arguments,
+        .syntax = "<position | NOW> [COUNT count] [BLOCK milliseconds] "
+                  "[SLOTS first:integer last:integer]",
         .tips = changes_tips,
     },
     {0},

@@ -1,7 +1,6 @@
 #include "ops/admin/info_command.h"
 
 #include "commands/core/call.h"
-#include "commands/core/command_rows.h"
 #include "base/metrics/info.h"
 #include "server/session/users.h"
 
@@ -18,11 +17,6 @@ static void info_command(struct call *c)
     reply_verbatim(&c->reply, "txt", buf_bytes(&text));
     buf_free(&text);
 }
-
-static const struct argument info_arguments[] = {
-    {.name = "section", .type = ARG_STRING, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
 
 static const struct command_history info_history[] = {
     {"7.0.0", "Added support for taking multiple section arguments."},
@@ -44,7 +38,7 @@ const struct command info_commands[] = {
         .runs = RUN_LOCAL,
         .traits = TRAIT_REPORTS | TRAIT_USES_APPLIED,
         .function = info_command,
-        .arguments = info_arguments,
+        .syntax = "[section [section ...]]",
         .history = info_history,
         .tips = info_tips,
         .acl_extra = "@dangerous",

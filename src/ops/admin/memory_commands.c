@@ -200,12 +200,6 @@ static void memory_help(struct call *c)
     help_reply(c, "MEMORY", lines);
 }
 
-static const struct argument usage_arguments[] = {
-    ARGUMENT("key", ARG_KEY),
-    ARGUMENT_AFTER("SAMPLES", "count", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
 static const char *const all_shards_tips[] = {
     "nondeterministic_output", "request_policy:all_shards", "response_policy:special", NULL};
 static const char *const purge_tips[] = {"request_policy:all_shards",
@@ -223,7 +217,7 @@ static const struct command memory_subcommands[] = {
         .runs = RUN_NO_TOUCH,
         .function = memory_usage,
         .key_specs = {KEY_AT(2, KEY_RO)},
-        .arguments = usage_arguments,
+        .syntax = "key [SAMPLES count]",
     },
     {
         .name = "doctor",

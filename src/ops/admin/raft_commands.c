@@ -5,7 +5,6 @@
 #include "ops/admin/internal.h"
 #include "ops/admin/raft_changes.h"
 #include "ops/admin/raft_members.h"
-#include "commands/core/command_rows.h"
 #include "commands/core/help.h"
 #include "base/metrics/info.h"
 
@@ -68,25 +67,6 @@ static void raft_help(struct call *c)
     help_reply(c, "RAFT", lines);
 }
 
-static const struct argument node_arguments[] = {ARGUMENT("node", ARG_INTEGER), ARGUMENTS_END};
-
-static const struct argument add_arguments[] = {
-    ARGUMENT("node", ARG_INTEGER),
-    ARGUMENT("address", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument shard_arguments[] = {
-    {.name = "shard", .type = ARG_INTEGER, .flags = ARG_OPTIONAL},
-    ARGUMENTS_END,
-};
-
-static const struct argument transfer_arguments[] = {
-    {.name = "shard", .type = ARG_INTEGER, .flags = ARG_OPTIONAL},
-    ARGUMENT("node", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
 #define SEE    (CMD_LOADING | CMD_STALE)
 #define CHANGE (CMD_ADMIN | CMD_NOSCRIPT | CMD_STALE)
 
@@ -101,7 +81,7 @@ static const struct command raft_subcommands[] = {
         .flags = CHANGE,
         .runs = RUN_LOCAL,
         .function = raft_add_command,
-        .arguments = add_arguments,
+        .syntax = "node:integer address",
     },
     {
         .name = "help",
@@ -125,7 +105,7 @@ static const struct command raft_subcommands[] = {
         .runs = RUN_LOCAL,
         .traits = TRAIT_REPORTS,
         .function = raft_info,
-        .arguments = shard_arguments,
+        .syntax = "[shard:integer]",
     },
     {
         .name = "members",
@@ -148,7 +128,7 @@ static const struct command raft_subcommands[] = {
         .flags = CHANGE,
         .runs = RUN_LOCAL,
         .function = raft_promote_command,
-        .arguments = node_arguments,
+        .syntax = "node:integer",
     },
     {
         .name = "remove",
@@ -160,7 +140,7 @@ static const struct command raft_subcommands[] = {
         .flags = CHANGE,
         .runs = RUN_LOCAL,
         .function = raft_remove_command,
-        .arguments = node_arguments,
+        .syntax = "node:integer",
     },
     {
         .name = "snapshot",
@@ -173,7 +153,7 @@ static const struct command raft_subcommands[] = {
         .runs = RUN_LOCAL,
         .traits = TRAIT_USES_APPLIED,
         .function = raft_snapshot,
-        .arguments = shard_arguments,
+        .syntax = "[shard:integer]",
     },
     {
         .name = "transfer",
@@ -185,7 +165,7 @@ static const struct command raft_subcommands[] = {
         .flags = CHANGE,
         .runs = RUN_LOCAL,
         .function = raft_transfer_command,
-        .arguments = transfer_arguments,
+        .syntax = "[shard:integer] node:integer",
     },
     {0},
 };

@@ -2,21 +2,6 @@
 
 #include "ops/cluster/role.h"
 #include "ops/admin/failover.h"
-#include "commands/core/command_rows.h"
-
-static const struct argument target[] = {
-    ARGUMENT("host", ARG_STRING),
-    ARGUMENT("port", ARG_INTEGER),
-    ARGUMENT_WORD("force", "FORCE", ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument failover_arguments[] = {
-    {.name = "target", .type = ARG_BLOCK, .token = "TO", .flags = ARG_OPTIONAL, .parts = target},
-    ARGUMENT_WORD("abort", "ABORT", ARG_OPTIONAL),
-    ARGUMENT_AFTER("TIMEOUT", "milliseconds", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
 
 const struct command replication_commands[] = {
     {
@@ -41,7 +26,7 @@ const struct command replication_commands[] = {
         .flags = CMD_ADMIN | CMD_NOSCRIPT | CMD_STALE,
         .runs = RUN_LOCAL,
         .function = failover_command,
-        .arguments = failover_arguments,
+        .syntax = "[TO <host port:integer [FORCE]>] [ABORT] [TIMEOUT milliseconds]",
     },
     {0},
 };

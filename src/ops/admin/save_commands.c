@@ -3,7 +3,6 @@
 #include "ops/admin/flusher.h"
 #include "base/util/mem.h"
 #include "commands/core/call.h"
-#include "commands/core/command_rows.h"
 #include "server/request/finish.h"
 #include "server/session/session.h"
 #include "ops/export/saves.h"
@@ -85,15 +84,6 @@ static void last_save(struct call *c)
     reply_int(&c->reply, (int64_t)saves_last_success_s(cluster->saves));
 }
 
-static const struct argument bgsave_arguments[] = {
-    {.name = "schedule",
-     .type = ARG_PURE_TOKEN,
-     .token = "SCHEDULE",
-     .flags = ARG_OPTIONAL,
-     .since = "3.2.2"},
-    ARGUMENTS_END,
-};
-
 static const struct command_history bgsave_history[] = {
     {"3.2.2", "Added the `SCHEDULE` option."},
     {0},
@@ -125,7 +115,7 @@ const struct command save_commands[] = {
         .runs = RUN_LOCAL,
         .traits = TRAIT_USES_APPLIED,
         .function = save_in_background,
-        .arguments = bgsave_arguments,
+        .syntax = "[SCHEDULE]@3.2.2",
         .history = bgsave_history,
     },
     {

@@ -1,7 +1,6 @@
 #include "ops/admin/shutdown.h"
 
 #include "commands/core/call.h"
-#include "commands/core/command_rows.h"
 #include "server/request/finish.h"
 #include "server/session/session.h"
 #include "ops/export/saves.h"
@@ -103,32 +102,6 @@ static void shutdown_command(struct call *c)
     session_wait(c->session, &shutdown_wait, shutdown, WAIT_NO_DEADLINE);
 }
 
-static const struct argument save_parts[] = {
-    ARGUMENT_WORD("nosave", "NOSAVE", 0),
-    ARGUMENT_WORD("save", "SAVE", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument shutdown_arguments[] = {
-    {.name = "save-selector", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = save_parts},
-    {.name = "now",
-     .type = ARG_PURE_TOKEN,
-     .token = "NOW",
-     .flags = ARG_OPTIONAL,
-     .since = "7.0.0"},
-    {.name = "force",
-     .type = ARG_PURE_TOKEN,
-     .token = "FORCE",
-     .flags = ARG_OPTIONAL,
-     .since = "7.0.0"},
-    {.name = "abort",
-     .type = ARG_PURE_TOKEN,
-     .token = "ABORT",
-     .flags = ARG_OPTIONAL,
-     .since = "7.0.0"},
-    ARGUMENTS_END,
-};
-
 static const struct command_history shutdown_history[] = {
     {"7.0.0", "Added the `NOW`, `FORCE` and `ABORT` modifiers."},
     {0},
@@ -146,7 +119,7 @@ const struct command shutdown_commands[] = {
                  CMD_ALLOW_BUSY,
         .runs = RUN_LOCAL,
         .function = shutdown_command,
-        .arguments = shutdown_arguments,
+        .syntax = "[NOSAVE | SAVE] [NOW]@7.0.0 [FORCE]@7.0.0 [ABORT]@7.0.0",
         .history = shutdown_history,
     },
     {0},

@@ -12,7 +12,6 @@
 #include "ops/admin/durability.h"
 #include "base/util/mem.h"
 #include "commands/core/call.h"
-#include "commands/core/command_rows.h"
 #include "server/request/forwarding.h"
 #include "server/request/finish.h"
 #include "server/session/session.h"
@@ -197,19 +196,6 @@ static void execute_waitaof(struct call *c)
         begin_wait(c, wait);
 }
 
-static const struct argument wait_arguments[] = {
-    ARGUMENT("numreplicas", ARG_INTEGER),
-    ARGUMENT("timeout", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
-static const struct argument waitaof_arguments[] = {
-    ARGUMENT("numlocal", ARG_INTEGER),
-    ARGUMENT("numreplicas", ARG_INTEGER),
-    ARGUMENT("timeout", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
 static const char *const wait_tips[] = {"request_policy:all_shards", "response_policy:agg_min",
                                         NULL};
 
@@ -224,7 +210,7 @@ const struct command wait_commands[] = {
         .runs = RUN_LOCAL,
         .traits = TRAIT_WAITS_FOR_REPLICAS,
         .function = execute_wait,
-        .arguments = wait_arguments,
+        .syntax = "numreplicas:integer timeout:integer",
         .tips = wait_tips,
         .acl_extra = "-@keyspace @connection",
     },
@@ -239,7 +225,7 @@ const struct command wait_commands[] = {
         .runs = RUN_LOCAL,
         .traits = TRAIT_WAITS_FOR_REPLICAS,
         .function = execute_waitaof,
-        .arguments = waitaof_arguments,
+        .syntax = "numlocal:integer numreplicas:integer timeout:integer",
         .tips = wait_tips,
         .acl_extra = "-@keyspace @connection",
     },

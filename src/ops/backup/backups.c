@@ -7,7 +7,6 @@
 #include "base/util/endian.h"
 #include "base/util/mem.h"
 #include "commands/core/call.h"
-#include "commands/core/command_rows.h"
 #include "commands/core/help.h"
 #include "exec/catalog/owner.h"
 #include "raft/membership/slot_setting.h"
@@ -312,25 +311,6 @@ static void help_command(struct call *c)
     help_reply(c, "BACKUP", lines);
 }
 
-static const struct argument begin_arguments[] = {
-    {.name = "norows", .type = ARG_PURE_TOKEN, .token = "NOROWS", .flags = ARG_OPTIONAL},
-    {.name = "transactions",
-     .type = ARG_PURE_TOKEN,
-     .token = "TRANSACTIONS",
-     .flags = ARG_OPTIONAL},
-    ARGUMENTS_END,
-};
-
-static const struct argument log_arguments[] = {
-    {.name = "index", .type = ARG_INTEGER, .flags = ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument end_arguments[] = {
-    {.name = "stored", .type = ARG_PURE_TOKEN, .token = "STORED", .flags = ARG_OPTIONAL},
-    ARGUMENTS_END,
-};
-
 #define ROW(name_, arity_, function_)                                                              \
     .name = (name_), .arity = (arity_), .function = (function_), .since = "7.2.0",                 \
     .group = GROUP_SERVER, .runs = RUN_LOCAL
@@ -339,14 +319,14 @@ static const struct argument end_arguments[] = {
 static const struct command subcommands[] = {
     {ROW("base", 2, base_command), .flags = FLAGS, .complexity = "O(1)",
      .summary = "Opens the stream of all rows of the cut."},
-    {ROW("begin", -2, begin_command), .arguments = begin_arguments, .flags = FLAGS,
+    {ROW("begin", -2, begin_command), .syntax = "[NOROWS] [TRANSACTIONS]", .flags = FLAGS,
      .complexity = "O(N) where N is the number of shards",
      .summary = "Takes a cut of all shards for a backup."},
-    {ROW("end", -2, end_command), .flags = FLAGS, .arguments = end_arguments, .complexity = "O(1)",
+    {ROW("end", -2, end_command), .flags = FLAGS, .syntax = "[STORED]", .complexity = "O(1)",
      .summary = "Frees the cut of a backup."},
     {ROW("help", 2, help_command), .flags = CMD_LOADING | CMD_STALE, .complexity = "O(1)",
      .summary = "Explains the subcommands."},
-    {ROW("log", -3, log_command), .flags = FLAGS, .arguments = log_arguments,
+    {ROW("log", -3, log_command), .flags = FLAGS, .syntax = "index:integer [index ...]",
      .complexity = "O(N) where N is the number of shards",
      .summary = "Opens the stream of the log entries up to the cut."},
     {ROW("read", 2, read_command), .flags = FLAGS,

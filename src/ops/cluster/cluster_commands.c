@@ -5,7 +5,6 @@
 
 #include "ops/cluster/cluster_replies.h"
 #include "base/codec/slot.h"
-#include "commands/core/command_rows.h"
 #include "commands/core/help.h"
 #include "exec/exec.h"
 #include "server/request/redirect.h"
@@ -108,104 +107,6 @@ static void cluster_help(struct call *c)
 
 /* ---- command table ---- */
 
-static const struct argument node_arguments[] = {ARGUMENT("node-id", ARG_STRING), ARGUMENTS_END};
-static const struct argument slot_arguments[] = {ARGUMENT("slot", ARG_INTEGER), ARGUMENTS_END};
-static const struct argument key_arguments[] = {ARGUMENT("key", ARG_STRING), ARGUMENTS_END};
-
-static const struct argument epoch_arguments[] = {
-    ARGUMENT("config-epoch", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
-static const struct argument slots_arguments[] = {
-    {.name = "slot", .type = ARG_INTEGER, .flags = ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument range_parts[] = {
-    ARGUMENT("start-slot", ARG_INTEGER),
-    ARGUMENT("end-slot", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
-static const struct argument ranges_arguments[] = {
-    {.name = "range", .type = ARG_BLOCK, .flags = ARG_MULTIPLE, .parts = range_parts},
-    ARGUMENTS_END,
-};
-
-static const struct argument some_keys_arguments[] = {
-    ARGUMENT("slot", ARG_INTEGER),
-    ARGUMENT("count", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
-static const struct argument meet_arguments[] = {
-    ARGUMENT("ip", ARG_STRING),
-    ARGUMENT("port", ARG_INTEGER),
-    {.name = "cluster-bus-port", .type = ARG_INTEGER, .flags = ARG_OPTIONAL, .since = "4.0.0"},
-    ARGUMENTS_END,
-};
-
-static const struct argument failover_options[] = {
-    ARGUMENT_WORD("force", "FORCE", 0),
-    ARGUMENT_WORD("takeover", "TAKEOVER", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument failover_arguments[] = {
-    {.name = "options", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = failover_options},
-    ARGUMENTS_END,
-};
-
-static const struct argument reset_types[] = {
-    ARGUMENT_WORD("hard", "HARD", 0),
-    ARGUMENT_WORD("soft", "SOFT", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument reset_arguments[] = {
-    {.name = "reset-type", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = reset_types},
-    ARGUMENTS_END,
-};
-
-static const struct argument setslot_parts[] = {
-    ARGUMENT_AFTER("IMPORTING", "importing", ARG_STRING, 0),
-    ARGUMENT_AFTER("MIGRATING", "migrating", ARG_STRING, 0),
-    ARGUMENT_AFTER("NODE", "node", ARG_STRING, 0),
-    ARGUMENT_WORD("stable", "STABLE", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument setslot_arguments[] = {
-    ARGUMENT("slot", ARG_INTEGER),
-    {.name = "subcommand", .type = ARG_ONEOF, .parts = setslot_parts},
-    ARGUMENTS_END,
-};
-
-static const struct argument stats_orders[] = {
-    ARGUMENT_WORD("asc", "ASC", 0),
-    ARGUMENT_WORD("desc", "DESC", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument stats_orderby[] = {
-    ARGUMENT("metric", ARG_STRING),
-    ARGUMENT_AFTER("LIMIT", "limit", ARG_INTEGER, ARG_OPTIONAL),
-    {.name = "order", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = stats_orders},
-    ARGUMENTS_END,
-};
-
-static const struct argument stats_filters[] = {
-    {.name = "slotsrange", .type = ARG_BLOCK, .token = "SLOTSRANGE", .parts = range_parts},
-    {.name = "orderby", .type = ARG_BLOCK, .token = "ORDERBY", .parts = stats_orderby},
-    ARGUMENTS_END,
-};
-
-static const struct argument stats_arguments[] = {
-    {.name = "filter", .type = ARG_ONEOF, .parts = stats_filters},
-    ARGUMENTS_END,
-};
-
 static const char *const stats_tips[] = {"nondeterministic_output", "request_policy:all_shards",
                                          NULL};
 
@@ -234,7 +135,7 @@ static const struct command cluster_subcommands[] = {
         .flags = CHANGE,
         .runs = LOCAL,
         .function = cluster_refuse_change,
-        .arguments = slots_arguments,
+        .syntax = "slot:integer [slot ...]",
     },
     {
         .name = "addslotsrange",
@@ -246,7 +147,7 @@ static const struct command cluster_subcommands[] = {
         .flags = CHANGE,
         .runs = LOCAL,
         .function = cluster_refuse_change,
-        .arguments = ranges_arguments,
+        .syntax = "start-slot:integer end-slot:integer [start-slot end-slot ...]",
     },
     {
         .name = "bumpepoch",
@@ -270,7 +171,7 @@ static const struct command cluster_subcommands[] = {
         .flags = CMD_ADMIN | CMD_STALE,
         .runs = LOCAL,
         .function = cluster_reply_failure_reports,
-        .arguments = node_arguments,
+        .syntax = "node-id",
         .tips = unpredictable,
     },
     {
@@ -283,7 +184,7 @@ static const struct command cluster_subcommands[] = {
         .flags = KEYS,
         .runs = KEYS_HERE,
         .function = cluster_count_keys,
-        .arguments = slot_arguments,
+        .syntax = "slot:integer",
     },
     {
         .name = "delslots",
@@ -295,7 +196,7 @@ static const struct command cluster_subcommands[] = {
         .flags = CHANGE,
         .runs = LOCAL,
         .function = cluster_refuse_change,
-        .arguments = slots_arguments,
+        .syntax = "slot:integer [slot ...]",
     },
     {
         .name = "delslotsrange",
@@ -307,7 +208,7 @@ static const struct command cluster_subcommands[] = {
         .flags = CHANGE,
         .runs = LOCAL,
         .function = cluster_refuse_change,
-        .arguments = ranges_arguments,
+        .syntax = "start-slot:integer end-slot:integer [start-slot end-slot ...]",
     },
     {
         .name = "failover",
@@ -319,7 +220,7 @@ static const struct command cluster_subcommands[] = {
         .flags = CHANGE,
         .runs = LOCAL,
         .function = cluster_refuse_change,
-        .arguments = failover_arguments,
+        .syntax = "[FORCE | TAKEOVER]",
     },
     {
         .name = "flushslots",
@@ -342,7 +243,7 @@ static const struct command cluster_subcommands[] = {
         .flags = CHANGE,
         .runs = LOCAL,
         .function = cluster_refuse_change,
-        .arguments = node_arguments,
+        .syntax = "node-id",
     },
     {
         .name = "getkeysinslot",
@@ -354,7 +255,7 @@ static const struct command cluster_subcommands[] = {
         .flags = KEYS,
         .runs = KEYS_HERE,
         .function = cluster_get_keys,
-        .arguments = some_keys_arguments,
+        .syntax = "slot:integer count",
         .tips = unpredictable,
     },
     {
@@ -390,7 +291,7 @@ static const struct command cluster_subcommands[] = {
         .flags = SEE,
         .runs = LOCAL,
         .function = cluster_keyslot,
-        .arguments = key_arguments,
+        .syntax = "key:string",
     },
     {
         .name = "links",
@@ -414,7 +315,7 @@ static const struct command cluster_subcommands[] = {
         .flags = CHANGE,
         .runs = LOCAL,
         .function = cluster_refuse_change,
-        .arguments = meet_arguments,
+        .syntax = "ip port:integer [cluster-bus-port:integer]@4.0.0",
     },
     {
         .name = "myid",
@@ -461,7 +362,7 @@ static const struct command cluster_subcommands[] = {
         .flags = CMD_ADMIN | CMD_STALE,
         .runs = LOCAL,
         .function = cluster_reply_replicas,
-        .arguments = node_arguments,
+        .syntax = "node-id",
         .tips = unpredictable,
     },
     {
@@ -474,7 +375,7 @@ static const struct command cluster_subcommands[] = {
         .flags = CHANGE,
         .runs = LOCAL,
         .function = cluster_refuse_change,
-        .arguments = node_arguments,
+        .syntax = "node-id",
     },
     {
         .name = "reset",
@@ -486,7 +387,7 @@ static const struct command cluster_subcommands[] = {
         .flags = CMD_ADMIN | CMD_STALE | CMD_NOSCRIPT,
         .runs = LOCAL,
         .function = cluster_refuse_change,
-        .arguments = reset_arguments,
+        .syntax = "[HARD | SOFT]",
     },
     {
         .name = "saveconfig",
@@ -509,7 +410,7 @@ static const struct command cluster_subcommands[] = {
         .flags = CHANGE,
         .runs = LOCAL,
         .function = cluster_refuse_change,
-        .arguments = epoch_arguments,
+        .syntax = "config-epoch:integer",
     },
     {
         .name = "setslot",
@@ -521,7 +422,7 @@ static const struct command cluster_subcommands[] = {
         .flags = CHANGE,
         .runs = LOCAL,
         .function = cluster_refuse_change,
-        .arguments = setslot_arguments,
+        .syntax = "slot:integer <IMPORTING importing | MIGRATING migrating | NODE node | STABLE>",
     },
     {
         .name = "shards",
@@ -545,7 +446,7 @@ static const struct command cluster_subcommands[] = {
         .flags = CMD_ADMIN | CMD_STALE,
         .runs = LOCAL,
         .function = cluster_reply_replicas,
-        .arguments = node_arguments,
+        .syntax = "node-id",
         .tips = unpredictable,
         .deprecated_since = "5.0.0",
         .replaced_by = "`CLUSTER REPLICAS`",
@@ -560,7 +461,8 @@ static const struct command cluster_subcommands[] = {
         .flags = CMD_LOADING | CMD_STALE,
         .runs = KEYS_HERE | RUN_INTERLEAVED,
         .function = exec_reply_slot_stats,
-        .arguments = stats_arguments,
+        .syntax = "<SLOTSRANGE start-slot:integer end-slot:integer | "
+                  "ORDERBY <metric [LIMIT limit] [ASC | DESC]>>",
         .tips = stats_tips,
     },
     {

@@ -1,7 +1,6 @@
 /* SYNC, PSYNC and REPLCONF, as replicas of Redis and Valkey, and redis-cli, send them. */
 #include "base/util/number.h"
 #include "commands/core/call.h"
-#include "commands/core/command_rows.h"
 #include "ops/export/internal.h"
 
 /* ---- SYNC and PSYNC ---- */
@@ -154,12 +153,6 @@ static void replconf_command(struct call *c)
         set_options(c, replicas_find(call_context(c), c->session));
 }
 
-static const struct argument psync_arguments[] = {
-    ARGUMENT("replicationid", ARG_STRING),
-    ARGUMENT("offset", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
 const struct command sync_commands[] = {
     {
         .name = "sync",
@@ -182,7 +175,7 @@ const struct command sync_commands[] = {
         .flags = CMD_ADMIN | CMD_NOSCRIPT | CMD_NO_ASYNC_LOADING | CMD_NO_MULTI,
         .runs = RUN_LOCAL,
         .function = psync_command,
-        .arguments = psync_arguments,
+        .syntax = "replicationid offset",
     },
     {
         .name = "replconf",

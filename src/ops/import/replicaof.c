@@ -3,7 +3,6 @@
 #include "ops/import/replicaof.h"
 
 #include "ops/cluster/role.h"
-#include "commands/core/command_rows.h"
 #include "exec/catalog/changes.h"
 #include "exec/catalog/owner.h"
 #include "base/net/address.h"
@@ -165,29 +164,6 @@ static void replicaof(struct call *c)
         begin_following(c);
 }
 
-static const struct argument host_port[] = {
-    ARGUMENT("host", ARG_STRING),
-    ARGUMENT("port", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
-static const struct argument no_one[] = {
-    ARGUMENT_WORD("no", "NO", 0),
-    ARGUMENT_WORD("one", "ONE", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument replicaof_choices[] = {
-    {.name = "host-port", .type = ARG_BLOCK, .parts = host_port},
-    {.name = "no-one", .type = ARG_BLOCK, .parts = no_one},
-    ARGUMENTS_END,
-};
-
-static const struct argument replicaof_arguments[] = {
-    {.name = "args", .type = ARG_ONEOF, .parts = replicaof_choices},
-    ARGUMENTS_END,
-};
-
 const struct command replicaof_commands[] = {
     {
         .name = "replicaof",
@@ -199,7 +175,7 @@ const struct command replicaof_commands[] = {
         .flags = CMD_ADMIN | CMD_NOSCRIPT | CMD_STALE | CMD_NO_ASYNC_LOADING,
         .runs = RUN_LOCAL,
         .function = replicaof,
-        .arguments = replicaof_arguments,
+        .syntax = "<host port:integer | NO ONE>",
     },
     {
         .name = "slaveof",
@@ -211,7 +187,7 @@ const struct command replicaof_commands[] = {
         .flags = CMD_ADMIN | CMD_NOSCRIPT | CMD_STALE | CMD_NO_ASYNC_LOADING,
         .runs = RUN_LOCAL,
         .function = replicaof,
-        .arguments = replicaof_arguments,
+        .syntax = "<host port:integer | NO ONE>",
         .deprecated_since = "5.0.0",
         .replaced_by = "`REPLICAOF`",
     },

@@ -1,6 +1,5 @@
 #include "ops/observe/commands.h"
 
-#include "commands/core/command_rows.h"
 #include "commands/core/help.h"
 #include "ops/observe/events.h"
 #include "ops/observe/health_command.h"
@@ -79,33 +78,6 @@ static void observe_help(struct call *c)
     help_reply(c, "OBSERVE", lines);
 }
 
-static const struct argument health_arguments[] = {
-    {.name = "local", .type = ARG_PURE_TOKEN, .token = "LOCAL", .flags = ARG_OPTIONAL},
-    ARGUMENTS_END,
-};
-
-static const struct argument events_arguments[] = {
-    {.name = "id", .type = ARG_INTEGER, .token = "SINCE", .flags = ARG_OPTIONAL},
-    ARGUMENTS_END,
-};
-
-static const struct argument history_arguments[] = {
-    {.name = "unix-time-milliseconds",
-     .type = ARG_UNIX_TIME,
-     .token = "SINCE",
-     .flags = ARG_OPTIONAL},
-    ARGUMENTS_END,
-};
-
-static const struct argument keyshard_arguments[] = {ARGUMENT("key", ARG_STRING), ARGUMENTS_END};
-
-static const struct argument node_arguments[] = {
-    ARGUMENT("node", ARG_INTEGER),
-    ARGUMENT("command", ARG_STRING),
-    {.name = "argument", .type = ARG_STRING, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
 static const char *const varying_tips[] = {"nondeterministic_output", NULL};
 
 /* These subcommands lack CMD_ADMIN, like INFO, so that they work while the users are stale: they
@@ -129,20 +101,22 @@ static const struct command observe_subcommands[] = {
      .summary = "Returns the keys at which requests over several shards had to start again."},
     {KEYS_ROW("hotkeys", 2, observe_hotkeys_command), .complexity = "O(1)",
      .summary = "Returns the keys that the clients of this node use most."},
-    {KEYS_ROW("slots", -2, observe_slots), .arguments = history_arguments,
+    {KEYS_ROW("slots", -2, observe_slots), .syntax = "[SINCE unix-time-milliseconds]",
      .complexity = "O(N) where N is the number of samples returned",
      .summary = "Returns how often the clients of this node have used each range of slots."},
     {SHOWING_ROW("events", -2, observe_events), .traits = TRAIT_REPORTS,
-     .arguments = events_arguments, .complexity = "O(N) where N is the number of events returned",
+     .syntax = "[SINCE id:integer]", .complexity = "O(N) where N is the number of events returned",
      .summary = "Returns the recent events of this node."},
-    {SHOWING_ROW("health", -2, observe_health_command), .arguments = health_arguments,
+    {SHOWING_ROW("health", -2, observe_health_command), .syntax = "[LOCAL]",
      .complexity = "O(N) where N is the number of shards times that of members",
      .summary = "Returns the state and the problems of the cluster."},
     {SHOWING_ROW("history", -2, observe_history), .traits = TRAIT_REPORTS,
-     .arguments = history_arguments, .complexity = "O(N) where N is the number of samples returned",
+     .syntax = "[SINCE unix-time-milliseconds]",
+     .complexity = "O(N) where N is the number of samples returned",
      .summary = "Returns samples of the metrics of this node from the last hour."},
     {SHOWING_ROW("node", -4, observe_node_command), .traits = TRAIT_RUNS_REPORT,
-     .arguments = node_arguments, .complexity = "That of the command",
+     .syntax = "node:integer command [argument [argument ...]]",
+     .complexity = "That of the command",
      .summary = "Runs a command that shows the state of a node on any member."},
     {
         .name = "keyshard",
@@ -154,7 +128,7 @@ static const struct command observe_subcommands[] = {
         .flags = CMD_LOADING | CMD_STALE,
         .runs = RUN_LOCAL,
         .function = observe_keyshard_command,
-        .arguments = keyshard_arguments,
+        .syntax = "key:string",
     },
     {
         .name = "help",

@@ -2,7 +2,6 @@
 #include <ctype.h>
 
 #include "commands/core/call.h"
-#include "commands/core/command_rows.h"
 #include "commands/core/help.h"
 #include "base/os/random.h"
 #include "server/access/access_keys.h"
@@ -145,17 +144,6 @@ static void access_key_help(struct call *c)
     help_reply(c, "ACCESSKEY", lines);
 }
 
-static const struct argument key_parts[] = {ARGUMENT("id", ARG_STRING),
-                                            ARGUMENT("secret", ARG_STRING), ARGUMENTS_END};
-
-static const struct argument create_arguments[] = {
-    ARGUMENT("username", ARG_STRING),
-    {.name = "access-key", .type = ARG_BLOCK, .flags = ARG_OPTIONAL, .parts = key_parts},
-    ARGUMENTS_END,
-};
-
-static const struct argument id_arguments[] = {ARGUMENT("id", ARG_STRING), ARGUMENTS_END};
-
 #define KEY_FLAGS (CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | CMD_ADMIN)
 
 static const struct command subcommands[] = {
@@ -172,7 +160,7 @@ static const struct command subcommands[] = {
         .secrets = SECRETS_ARGUMENTS,
         .secrets_at = 2,
         .function = access_key_create,
-        .arguments = create_arguments,
+        .syntax = "username [id secret]",
     },
     {
         .name = "delete",
@@ -185,7 +173,7 @@ static const struct command subcommands[] = {
         .runs = RUN_CHANGES_RECORDS,
         .traits = TRAIT_CHANGES_ACCESS_KEYS,
         .function = access_key_delete,
-        .arguments = id_arguments,
+        .syntax = "id",
     },
     {
         .name = "list",

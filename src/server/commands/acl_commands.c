@@ -4,7 +4,6 @@
 #include "commands/acl/log.h"
 #include "commands/core/acl_category.h"
 #include "commands/core/call.h"
-#include "commands/core/command_rows.h"
 #include "commands/core/help.h"
 #include "base/os/random.h"
 #include "server/session/session.h"
@@ -188,47 +187,6 @@ static void acl_help(struct call *c)
     help_reply(c, "ACL", lines);
 }
 
-static const struct argument cat_arguments[] = {
-    {.name = "category", .type = ARG_STRING, .flags = ARG_OPTIONAL},
-    ARGUMENTS_END,
-};
-
-static const struct argument name_arguments[] = {ARGUMENT("username", ARG_STRING), ARGUMENTS_END};
-
-static const struct argument names_arguments[] = {
-    {.name = "username", .type = ARG_STRING, .flags = ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument setuser_arguments[] = {
-    ARGUMENT("username", ARG_STRING),
-    {.name = "rule", .type = ARG_STRING, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument dryrun_arguments[] = {
-    ARGUMENT("username", ARG_STRING),
-    ARGUMENT("command", ARG_STRING),
-    {.name = "arg", .type = ARG_STRING, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument genpass_arguments[] = {
-    {.name = "bits", .type = ARG_INTEGER, .flags = ARG_OPTIONAL},
-    ARGUMENTS_END,
-};
-
-static const struct argument log_operations[] = {
-    ARGUMENT("count", ARG_INTEGER),
-    ARGUMENT_WORD("reset", "RESET", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument log_arguments[] = {
-    {.name = "operation", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = log_operations},
-    ARGUMENTS_END,
-};
-
 #define ACL_FLAGS (CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | CMD_SENTINEL)
 
 static const struct command acl_subcommands[] = {
@@ -253,7 +211,7 @@ static const struct command acl_subcommands[] = {
         .flags = ACL_FLAGS,
         .runs = RUN_LOCAL,
         .function = acl_cat,
-        .arguments = cat_arguments,
+        .syntax = "[category]",
     },
     {
         .name = "deluser",
@@ -267,7 +225,7 @@ static const struct command acl_subcommands[] = {
         .secrets = SECRETS_ARGUMENTS,
         .secrets_at = 2,
         .function = acl_deluser,
-        .arguments = names_arguments,
+        .syntax = "username [username ...]",
     },
     {
         .name = "dryrun",
@@ -282,7 +240,7 @@ static const struct command acl_subcommands[] = {
         /* The command that is tried may be AUTH. */
         .secrets_at = 4,
         .function = acl_dryrun,
-        .arguments = dryrun_arguments,
+        .syntax = "username command [arg [arg ...]]",
     },
     {
         .name = "genpass",
@@ -294,7 +252,7 @@ static const struct command acl_subcommands[] = {
         .flags = ACL_FLAGS,
         .runs = RUN_LOCAL,
         .function = acl_genpass,
-        .arguments = genpass_arguments,
+        .syntax = "[bits:integer]",
     },
     {
         .name = "getuser",
@@ -308,7 +266,7 @@ static const struct command acl_subcommands[] = {
         .secrets = SECRETS_ARGUMENTS,
         .secrets_at = 2,
         .function = acl_getuser,
-        .arguments = name_arguments,
+        .syntax = "username",
     },
     {
         .name = "list",
@@ -342,7 +300,7 @@ static const struct command acl_subcommands[] = {
         .flags = ACL_FLAGS | CMD_ADMIN,
         .runs = RUN_LOCAL,
         .function = acl_log,
-        .arguments = log_arguments,
+        .syntax = "[count | RESET]",
     },
     {
         .name = "save",
@@ -367,7 +325,7 @@ static const struct command acl_subcommands[] = {
         .secrets = SECRETS_ARGUMENTS,
         .secrets_at = 2,
         .function = acl_setuser,
-        .arguments = setuser_arguments,
+        .syntax = "username [rule [rule ...]]",
     },
     {
         .name = "users",

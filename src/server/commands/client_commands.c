@@ -4,7 +4,6 @@
 #include "server/push/tracking.h"
 
 #include "commands/core/call.h"
-#include "commands/core/command_rows.h"
 #include "commands/core/help.h"
 #include "server/access/client_line.h"
 #include "server/commands/client_names.h"
@@ -181,163 +180,25 @@ static void client_help(struct call *c)
     help_reply(c, "CLIENT", lines);
 }
 
-static const struct argument on_off_parts[] = {
-    ARGUMENT_WORD("on", "ON", 0),
-    ARGUMENT_WORD("off", "OFF", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument enabled_arguments[] = {
-    {.name = "enabled", .type = ARG_ONEOF, .parts = on_off_parts},
-    ARGUMENTS_END,
-};
-
-static const struct argument caching_parts[] = {
-    ARGUMENT_WORD("yes", "YES", 0),
-    ARGUMENT_WORD("no", "NO", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument caching_arguments[] = {
-    {.name = "mode", .type = ARG_ONEOF, .parts = caching_parts},
-    ARGUMENTS_END,
-};
-
-static const struct argument capa_arguments[] = {
-    {.name = "capability", .type = ARG_STRING, .flags = ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument tracking_arguments[] = {
-    {.name = "status", .type = ARG_ONEOF, .parts = on_off_parts},
-    ARGUMENT_AFTER("REDIRECT", "client-id", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENT_AFTER("PREFIX", "prefix", ARG_STRING,
-                   ARG_OPTIONAL | ARG_MULTIPLE | ARG_MULTIPLE_TOKEN),
-    ARGUMENT_WORD("BCAST", "BCAST", ARG_OPTIONAL),
-    ARGUMENT_WORD("OPTIN", "OPTIN", ARG_OPTIONAL),
-    ARGUMENT_WORD("OPTOUT", "OPTOUT", ARG_OPTIONAL),
-    ARGUMENT_WORD("NOLOOP", "NOLOOP", ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument reply_parts[] = {
-    ARGUMENT_WORD("on", "ON", 0),
-    ARGUMENT_WORD("off", "OFF", 0),
-    ARGUMENT_WORD("skip", "SKIP", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument reply_arguments[] = {
-    {.name = "action", .type = ARG_ONEOF, .parts = reply_parts},
-    ARGUMENTS_END,
-};
-
-static const struct argument setname_arguments[] = {ARGUMENT("connection-name", ARG_STRING),
-                                                    ARGUMENTS_END};
-
-static const struct argument setinfo_parts[] = {
-    ARGUMENT_AFTER("LIB-NAME", "libname", ARG_STRING, 0),
-    ARGUMENT_AFTER("LIB-VER", "libver", ARG_STRING, 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument setinfo_arguments[] = {
-    {.name = "attr", .type = ARG_ONEOF, .parts = setinfo_parts},
-    ARGUMENTS_END,
-};
-
-static const struct argument type_parts[] = {
-    ARGUMENT_WORD("normal", "NORMAL", 0),
-    ARGUMENT_WORD("master", "MASTER", 0),
-    ARGUMENT_WORD("replica", "REPLICA", 0),
-    ARGUMENT_WORD("pubsub", "PUBSUB", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument skipme_parts[] = {
-    ARGUMENT_WORD("yes", "YES", 0),
-    ARGUMENT_WORD("no", "NO", 0),
-    ARGUMENTS_END,
-};
-
-/* A filter of CLIENT LIST and KILL, and its opposite. */
-#define FILTERS(token_, name_, type_, flags_, parts_)                                              \
-    {.name = name_,                                                                                \
-     .type = type_,                                                                                \
-     .token = token_,                                                                              \
-     .flags = ARG_OPTIONAL | (flags_),                                                             \
-     .parts = parts_},                                                                             \
-    {                                                                                              \
-        .name = "not-" name_, .type = type_, .token = "NOT-" token_,                               \
-        .flags = ARG_OPTIONAL | (flags_), .parts = parts_                                          \
-    }
-
-static const struct argument filter_arguments[] = {
-    FILTERS("TYPE", "client-type", ARG_ONEOF, 0, type_parts),
-    FILTERS("ID", "client-id", ARG_INTEGER, ARG_MULTIPLE, NULL),
-    FILTERS("USER", "username", ARG_STRING, 0, NULL),
-    FILTERS("ADDR", "addr", ARG_STRING, 0, NULL),
-    FILTERS("LADDR", "laddr", ARG_STRING, 0, NULL),
-    FILTERS("IP", "ip", ARG_STRING, 0, NULL),
-    FILTERS("NAME", "name", ARG_STRING, 0, NULL),
-    FILTERS("LIB-NAME", "lib-name", ARG_STRING, 0, NULL),
-    FILTERS("LIB-VER", "lib-ver", ARG_STRING, 0, NULL),
-    FILTERS("DB", "db", ARG_INTEGER, 0, NULL),
-    FILTERS("FLAGS", "flags", ARG_STRING, 0, NULL),
-    FILTERS("CAPA", "capa", ARG_STRING, 0, NULL),
-    ARGUMENT_AFTER("MAXAGE", "maxage", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENT_AFTER("IDLE", "idle", ARG_INTEGER, ARG_OPTIONAL),
-    {.name = "skipme",
-     .type = ARG_ONEOF,
-     .token = "SKIPME",
-     .flags = ARG_OPTIONAL,
-     .parts = skipme_parts},
-    ARGUMENTS_END,
-};
-
-static const struct argument kill_parts[] = {
-    {.name = "old-format", .type = ARG_STRING, .deprecated_since = "2.8.12"},
-    {.name = "new-format", .type = ARG_ONEOF, .flags = ARG_MULTIPLE, .parts = filter_arguments},
-    ARGUMENTS_END,
-};
-
-static const struct argument kill_arguments[] = {
-    {.name = "filter", .type = ARG_ONEOF, .parts = kill_parts},
-    ARGUMENTS_END,
-};
-
-static const struct argument pause_parts[] = {
-    ARGUMENT_WORD("write", "WRITE", 0),
-    ARGUMENT_WORD("all", "ALL", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument pause_arguments[] = {
-    ARGUMENT("timeout", ARG_INTEGER),
-    {.name = "mode",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .since = "6.2.0",
-     .parts = pause_parts},
-    ARGUMENTS_END,
-};
-
-static const struct argument unblock_parts[] = {
-    ARGUMENT_WORD("timeout", "TIMEOUT", 0),
-    ARGUMENT_WORD("error", "ERROR", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument unblock_arguments[] = {
-    ARGUMENT("client-id", ARG_INTEGER),
-    {.name = "unblock-type", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = unblock_parts},
-    ARGUMENTS_END,
-};
-
-static const struct argument explain_arguments[] = {
-    ARGUMENT("client-id", ARG_INTEGER),
-    ARGUMENTS_END,
-};
+/* The filters of CLIENT LIST and CLIENT KILL, with a separator between them. */
+/* clang-format off */
+#define FILTERS(sep)                                                                               \
+    "[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>]" sep                                              \
+    "[NOT-TYPE <NORMAL | MASTER | REPLICA | PUBSUB>]" sep                                          \
+    "[ID client-id:integer [client-id ...]]" sep                                                   \
+    "[NOT-ID not-client-id:integer [not-client-id ...]]" sep                                       \
+    "[USER username]" sep "[NOT-USER not-username]" sep                                            \
+    "[ADDR addr]" sep "[NOT-ADDR not-addr]" sep                                                    \
+    "[LADDR laddr]" sep "[NOT-LADDR not-laddr]" sep                                                \
+    "[IP ip]" sep "[NOT-IP not-ip]" sep                                                            \
+    "[NAME name]" sep "[NOT-NAME not-name]" sep                                                    \
+    "[LIB-NAME lib-name]" sep "[NOT-LIB-NAME not-lib-name]" sep                                    \
+    "[LIB-VER lib-ver]" sep "[NOT-LIB-VER not-lib-ver]" sep                                        \
+    "[DB db:integer]" sep "[NOT-DB not-db:integer]" sep                                            \
+    "[FLAGS flags]" sep "[NOT-FLAGS not-flags]" sep                                                \
+    "[CAPA capa]" sep "[NOT-CAPA not-capa]" sep                                                    \
+    "[MAXAGE maxage:integer]" sep "[IDLE idle:integer]" sep "[SKIPME <YES | NO>]"
+/* clang-format on */
 
 static const char *const varying_tips[] = {"nondeterministic_output", NULL};
 static const char *const name_tips[] = {"request_policy:all_nodes", "response_policy:all_succeeded",
@@ -360,54 +221,56 @@ static const struct command client_subcommands[] = {
                 "Returns the connection's name.")},
     {CLIENT_ROW("setname", "2.6.9", 3, SELF_FLAGS, client_setname, "O(1)",
                 "Sets the connection's name."),
-     .arguments = setname_arguments, .tips = name_tips},
+     .syntax = "connection-name", .tips = name_tips},
     {CLIENT_ROW("setinfo", "7.2.0", 4, SELF_FLAGS, client_setinfo, "O(1)",
                 "Sets the name or version of the client library."),
-     .arguments = setinfo_arguments, .tips = name_tips},
+     .syntax = "<LIB-NAME libname | LIB-VER libver>", .tips = name_tips},
     {CLIENT_ROW("info", "6.2.0", 2, SELF_FLAGS, client_info, "O(1)",
                 "Returns information about the connection."),
      .tips = varying_tips},
     {CLIENT_ROW("list", "2.4.0", -2, ADMIN_FLAGS, client_admin_list,
                 "O(N) where N is the number of client connections",
                 "Returns information about all connections."),
-     .traits = TRAIT_REPORTS, .arguments = filter_arguments, .tips = varying_tips},
+     .traits = TRAIT_REPORTS, .syntax = FILTERS(" "), .tips = varying_tips},
     {CLIENT_ROW("kill", "2.4.0", -3, ADMIN_FLAGS, client_admin_kill,
                 "O(N) where N is the number of client connections", "Closes connections."),
-     .arguments = kill_arguments},
+     .syntax = "<old-format | <" FILTERS(" | ") "> [...]>"},
     {UNORDERED_ROW("reply", "3.2.0", 3, SELF_FLAGS, client_reply, "O(1)",
                    "Turns replies on or off."),
-     .arguments = reply_arguments},
+     .syntax = "<ON | OFF | SKIP>"},
     {CLIENT_ROW("no-evict", "7.0.0", 3, ADMIN_FLAGS, client_no_evict, "O(1)",
                 "Excludes the connection from client eviction."),
-     .arguments = enabled_arguments},
+     .syntax = "<ON | OFF>"},
     {CLIENT_ROW("no-touch", "7.2.0", 3, SELF_FLAGS & ~(uint32_t)CMD_SENTINEL, client_no_touch,
                 "O(1)", "Sets whether the connection's commands change the access time of keys."),
-     .arguments = enabled_arguments},
+     .syntax = "<ON | OFF>"},
     {UNORDERED_ROW("caching", "6.0.0", 3, SELF_FLAGS, client_caching, "O(1)",
                    "Tracks or does not track the keys of the next command."),
-     .traits = TRAIT_SETS_CACHING, .arguments = caching_arguments},
+     .traits = TRAIT_SETS_CACHING, .syntax = "<YES | NO>"},
     {CLIENT_ROW("capa", "8.0.0", -3, CMD_NOSCRIPT | CMD_LOADING | CMD_STALE, client_capa, "O(1)",
                 "Declares what the client supports."),
-     .arguments = capa_arguments},
+     .syntax = "capability [capability ...]"},
     {CLIENT_ROW("tracking", "6.0.0", -3, SELF_FLAGS, client_tracking, "O(1)",
                 "Turns invalidation messages for keys that the client has read on or off."),
-     .traits = TRAIT_REVEALS, .arguments = tracking_arguments},
+     .traits = TRAIT_REVEALS,
+     .syntax = "<ON | OFF> [REDIRECT client-id:integer] [PREFIX prefix [PREFIX prefix ...]] "
+               "[BCAST] [OPTIN] [OPTOUT] [NOLOOP]"},
     {CLIENT_ROW("trackinginfo", "6.2.0", 2, SELF_FLAGS, client_trackinginfo, "O(1)",
                 "Returns the state of tracking of the connection.")},
     {CLIENT_ROW("getredir", "6.0.0", 2, SELF_FLAGS, client_getredir, "O(1)",
                 "Returns the client ID that receives invalidation messages.")},
     {CLIENT_ROW("pause", "3.0.0", -3, ADMIN_FLAGS, client_admin_pause, "O(1)",
                 "Delays commands for some time."),
-     .arguments = pause_arguments},
+     .syntax = "timeout:integer [WRITE | ALL]@6.2.0"},
     {CLIENT_ROW("unpause", "6.2.0", 2, ADMIN_FLAGS, client_admin_unpause,
                 "O(N) Where N is the number of paused clients", "Ends CLIENT PAUSE.")},
     {CLIENT_ROW("unblock", "5.0.0", -3, ADMIN_FLAGS, client_admin_unblock,
                 "O(log N) where N is the number of client connections",
                 "Unblocks a client that waits in a blocking command."),
-     .arguments = unblock_arguments},
+     .syntax = "client-id:integer [TIMEOUT | ERROR]"},
     {CLIENT_ROW("explain", "7.2.0", 3, ADMIN_FLAGS, client_admin_explain, "O(1)",
                 "Returns what the request and the replies of a client wait for."),
-     .arguments = explain_arguments, .tips = varying_tips},
+     .syntax = "client-id:integer", .tips = varying_tips},
     {CLIENT_ROW("help", "5.0.0", 2, CMD_LOADING | CMD_STALE | CMD_SENTINEL, client_help, "O(1)",
                 "Explains the subcommands.")},
     {0},

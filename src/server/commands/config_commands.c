@@ -6,7 +6,6 @@
 
 #include "base/util/mem.h"
 #include "commands/core/call.h"
-#include "commands/core/command_rows.h"
 #include "commands/core/help.h"
 #include "base/metrics/metrics.h"
 #include "server/commands/settings.h"
@@ -287,22 +286,6 @@ static void config_help(struct call *c)
     help_reply(c, "CONFIG", lines);
 }
 
-static const struct argument get_arguments[] = {
-    {.name = "parameter", .type = ARG_STRING, .flags = ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument set_parts[] = {
-    ARGUMENT("parameter", ARG_STRING),
-    ARGUMENT("value", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument set_arguments[] = {
-    {.name = "data", .type = ARG_BLOCK, .flags = ARG_MULTIPLE, .parts = set_parts},
-    ARGUMENTS_END,
-};
-
 static const struct command_history get_history[] = {
     {"7.0.0", "Added the ability to pass multiple pattern parameters in one call"},
     {0},
@@ -329,7 +312,7 @@ static const struct command config_subcommands[] = {
         .flags = CONFIG_FLAGS,
         .runs = RUN_LOCAL,
         .function = config_get_matching,
-        .arguments = get_arguments,
+        .syntax = "parameter [parameter ...]",
         .history = get_history,
     },
     {
@@ -344,7 +327,7 @@ static const struct command config_subcommands[] = {
         .secrets = SECRETS_DIRECTIVES,
         .secrets_at = 2,
         .function = config_set_pairs,
-        .arguments = set_arguments,
+        .syntax = "parameter value [parameter value ...]",
         .history = set_history,
         .tips = all_nodes_tips,
     },

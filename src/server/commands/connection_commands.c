@@ -4,7 +4,6 @@
 
 #include "base/codec/redis_version.h"
 #include "commands/core/call.h"
-#include "commands/core/command_rows.h"
 #include "server/access/denials.h"
 #include "server/access/login.h"
 #include "server/commands/client_names.h"
@@ -202,46 +201,9 @@ static void connection_hello(struct call *c)
     reply_hello(c);
 }
 
-static const struct argument ping_arguments[] = {
-    {.name = "message", .type = ARG_STRING, .flags = ARG_OPTIONAL},
-    ARGUMENTS_END,
-};
-
-static const struct argument echo_arguments[] = {ARGUMENT("message", ARG_STRING), ARGUMENTS_END};
-
-static const struct argument select_arguments[] = {ARGUMENT("index", ARG_INTEGER), ARGUMENTS_END};
-
-static const struct argument auth_arguments[] = {
-    {.name = "username", .type = ARG_STRING, .flags = ARG_OPTIONAL, .since = "6.0.0"},
-    ARGUMENT("password", ARG_STRING),
-    ARGUMENTS_END,
-};
-
 static const struct command_history auth_history[] = {
     {"6.0.0", "Added ACL style (username and password)."},
     {0},
-};
-
-static const struct argument hello_auth[] = {
-    ARGUMENT("username", ARG_STRING),
-    ARGUMENT("password", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument hello_parts[] = {
-    ARGUMENT("protover", ARG_INTEGER),
-    {.name = "auth",
-     .type = ARG_BLOCK,
-     .token = "AUTH",
-     .flags = ARG_OPTIONAL,
-     .parts = hello_auth},
-    ARGUMENT_AFTER("SETNAME", "clientname", ARG_STRING, ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument hello_arguments[] = {
-    {.name = "arguments", .type = ARG_BLOCK, .flags = ARG_OPTIONAL, .parts = hello_parts},
-    ARGUMENTS_END,
 };
 
 static const struct command_history hello_history[] = {
@@ -268,7 +230,7 @@ const struct command connection_commands[] = {
         .runs = RUN_LOCAL | RUN_UNORDERED,
         .traits = TRAIT_ANY_NODE | TRAIT_PROBES | TRAIT_WHILE_SUBSCRIBED,
         .function = connection_ping,
-        .arguments = ping_arguments,
+        .syntax = "[message]",
         .tips = ping_tips,
     },
     {
@@ -282,7 +244,7 @@ const struct command connection_commands[] = {
         .runs = RUN_LOCAL | RUN_UNORDERED,
         .traits = TRAIT_ANY_NODE | TRAIT_PROBES,
         .function = connection_echo,
-        .arguments = echo_arguments,
+        .syntax = "message",
     },
     {
         .name = "auth",
@@ -297,7 +259,7 @@ const struct command connection_commands[] = {
         .secrets = SECRETS_ARGUMENTS,
         .secrets_at = 1,
         .function = connection_auth,
-        .arguments = auth_arguments,
+        .syntax = "[username]@6.0.0 password",
         .history = auth_history,
     },
     {
@@ -313,7 +275,7 @@ const struct command connection_commands[] = {
         .secrets = SECRETS_USER_OPTION,
         .secrets_at = 1,
         .function = connection_hello,
-        .arguments = hello_arguments,
+        .syntax = "[protover:integer [AUTH username password] [SETNAME clientname]]",
         .history = hello_history,
     },
     {
@@ -327,7 +289,7 @@ const struct command connection_commands[] = {
         .runs = RUN_LOCAL | RUN_UNORDERED,
         .traits = TRAIT_SELECTS | TRAIT_ANY_NODE,
         .function = connection_select,
-        .arguments = select_arguments,
+        .syntax = "index:integer",
     },
     {
         .name = "quit",

@@ -490,50 +490,6 @@ static void function_help(struct call *c)
 
 /* ---- command table ---- */
 
-static const struct argument name_arguments[] = {
-    {.name = "library-name", .type = ARG_STRING},
-    {0},
-};
-
-static const struct argument flush_modes[] = {
-    {.name = "async", .type = ARG_PURE_TOKEN, .token = "ASYNC"},
-    {.name = "sync", .type = ARG_PURE_TOKEN, .token = "SYNC"},
-    {0},
-};
-
-static const struct argument flush_arguments[] = {
-    {.name = "flush-type", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = flush_modes},
-    {0},
-};
-
-static const struct argument list_arguments[] = {
-    {.name = "library-name-pattern",
-     .type = ARG_STRING,
-     .flags = ARG_OPTIONAL,
-     .token = "LIBRARYNAME"},
-    {.name = "withcode", .type = ARG_PURE_TOKEN, .flags = ARG_OPTIONAL, .token = "WITHCODE"},
-    {0},
-};
-
-static const struct argument load_arguments[] = {
-    {.name = "replace", .type = ARG_PURE_TOKEN, .flags = ARG_OPTIONAL, .token = "REPLACE"},
-    {.name = "function-code", .type = ARG_STRING},
-    {0},
-};
-
-static const struct argument policies[] = {
-    {.name = "flush", .type = ARG_PURE_TOKEN, .token = "FLUSH"},
-    {.name = "append", .type = ARG_PURE_TOKEN, .token = "APPEND"},
-    {.name = "replace", .type = ARG_PURE_TOKEN, .token = "REPLACE"},
-    {0},
-};
-
-static const struct argument restore_arguments[] = {
-    {.name = "serialized-value", .type = ARG_STRING},
-    {.name = "policy", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = policies},
-    {0},
-};
-
 static const char *const kill_tips[] = {"request_policy:all_shards",
                                         "response_policy:one_succeeded", NULL};
 static const char *const list_tips[] = {"nondeterministic_output_order", NULL};
@@ -550,13 +506,13 @@ static const char *const stats_tips[] = {"nondeterministic_output", "request_pol
 static const struct command function_subcommands[] = {
     {SUBCOMMAND("delete", 3, CHANGE, RUN_CHANGES_RECORDS, function_delete, "O(1)",
                 "Deletes a library and its functions."),
-     .arguments = name_arguments},
+     .syntax = "library-name"},
     {SUBCOMMAND("dump", 2, CMD_NOSCRIPT, RUN_LOCAL, function_dump,
                 "O(N) where N is the number of functions",
                 "Returns all libraries in a form for FUNCTION RESTORE.")},
     {SUBCOMMAND("flush", -2, CHANGE, RUN_CHANGES_RECORDS, function_flush,
                 "O(N) where N is the number of functions deleted", "Deletes all libraries."),
-     .arguments = flush_arguments},
+     .syntax = "[ASYNC | SYNC]"},
     {SUBCOMMAND("help", 2, CMD_LOADING | CMD_STALE, RUN_LOCAL, function_help, "O(1)",
                 "Explains the subcommands.")},
     {SUBCOMMAND("kill", 2, CMD_NOSCRIPT | CMD_ALLOW_BUSY, RUN_LOCAL, function_kill, "O(1)",
@@ -565,14 +521,14 @@ static const struct command function_subcommands[] = {
     {SUBCOMMAND("list", -2, CMD_NOSCRIPT, RUN_LOCAL, function_list,
                 "O(N) where N is the number of functions",
                 "Returns the libraries and their functions."),
-     .arguments = list_arguments, .tips = list_tips},
+     .syntax = "[LIBRARYNAME library-name-pattern] [WITHCODE]", .tips = list_tips},
     {SUBCOMMAND("load", -3, CHANGE | CMD_DENYOOM, RUN_CHANGES_RECORDS | RUN_SUSPENDS, function_load,
                 "O(1) (considering compilation time is redundant)", "Adds a library."),
-     .arguments = load_arguments},
+     .syntax = "[REPLACE] function-code"},
     {SUBCOMMAND("restore", -3, CHANGE | CMD_DENYOOM, RUN_CHANGES_RECORDS | RUN_SUSPENDS,
                 function_restore, "O(N) where N is the number of functions on the payload",
                 "Adds the libraries of a payload of FUNCTION DUMP."),
-     .arguments = restore_arguments},
+     .syntax = "serialized-value [FLUSH | APPEND | REPLACE]"},
     {SUBCOMMAND("stats", 2, CMD_NOSCRIPT | CMD_ALLOW_BUSY, RUN_LOCAL, function_stats, "O(1)",
                 "Returns the running function and the number of libraries."),
      .tips = stats_tips},

@@ -2,7 +2,6 @@
 #include "server/commands/register.h"
 
 #include "commands/core/call.h"
-#include "commands/core/command_rows.h"
 #include "commands/core/help.h"
 #include "server/access/key_names.h"
 #include "server/request/requests.h"
@@ -281,32 +280,6 @@ static void hotkeys_help(struct call *c)
     help_reply(c, "HOTKEYS", lines);
 }
 
-static const struct argument metrics_parts[] = {
-    ARGUMENT("count", ARG_INTEGER),
-    ARGUMENT_WORD("cpu", "CPU", ARG_OPTIONAL),
-    ARGUMENT_WORD("net", "NET", ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument slots_parts[] = {
-    ARGUMENT("count", ARG_INTEGER),
-    {.name = "slot", .type = ARG_INTEGER, .flags = ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument start_arguments[] = {
-    {.name = "metrics", .type = ARG_BLOCK, .token = "METRICS", .parts = metrics_parts},
-    ARGUMENT_AFTER("COUNT", "k", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENT_AFTER("DURATION", "seconds", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENT_AFTER("SAMPLE", "ratio", ARG_INTEGER, ARG_OPTIONAL),
-    {.name = "slots",
-     .type = ARG_BLOCK,
-     .token = "SLOTS",
-     .flags = ARG_OPTIONAL,
-     .parts = slots_parts},
-    ARGUMENTS_END,
-};
-
 static const char *const control_tips[] = {"request_policy:special", NULL};
 static const char *const get_tips[] = {"nondeterministic_output", "request_policy:special",
                                        "response_policy:special", NULL};
@@ -323,7 +296,9 @@ static const struct command hotkeys_subcommands[] = {
      .summary = "Returns the keys that have used the most time or network bytes."},
     {ADMIN_ROW("reset", 2, hotkeys_reset), .tips = control_tips, .complexity = "O(1)",
      .summary = "Deletes the recorded hot keys."},
-    {ADMIN_ROW("start", -2, hotkeys_start), .tips = control_tips, .arguments = start_arguments,
+    {ADMIN_ROW("start", -2, hotkeys_start), .tips = control_tips,
+     .syntax = "METRICS <count [CPU] [NET]> [COUNT k:integer] [DURATION seconds] "
+               "[SAMPLE ratio:integer] [SLOTS count slot:integer [slot ...]]",
      .complexity = "O(1)", .summary = "Begins to record hot keys."},
     {ADMIN_ROW("stop", 2, hotkeys_stop), .tips = control_tips, .complexity = "O(1)",
      .summary = "Ends the recording of hot keys."},

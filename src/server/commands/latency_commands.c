@@ -3,7 +3,6 @@
 #include "server/commands/register.h"
 
 #include "commands/core/call.h"
-#include "commands/core/command_rows.h"
 #include "commands/core/help.h"
 #include "server/session/session.h"
 #include "server/stats/command_logs.h"
@@ -166,21 +165,6 @@ static void latency_help(struct call *c)
     help_reply(c, "LATENCY", lines);
 }
 
-static const struct argument event_arguments[] = {
-    ARGUMENT("event", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument events_arguments[] = {
-    {.name = "event", .type = ARG_STRING, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
-static const struct argument commands_arguments[] = {
-    {.name = "command", .type = ARG_STRING, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
-
 #define LATENCY_FLAGS (CMD_ADMIN | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE)
 
 static const char *const all_nodes_tips[] = {"nondeterministic_output", "request_policy:all_nodes",
@@ -211,7 +195,7 @@ static const struct command latency_subcommands[] = {
         .flags = LATENCY_FLAGS,
         .runs = RUN_LOCAL,
         .function = latency_graph,
-        .arguments = event_arguments,
+        .syntax = "event",
         .tips = all_nodes_tips,
     },
     {
@@ -236,7 +220,7 @@ static const struct command latency_subcommands[] = {
         .runs = RUN_LOCAL,
         .traits = TRAIT_REPORTS,
         .function = latency_histogram,
-        .arguments = commands_arguments,
+        .syntax = "[command [command ...]]",
         .tips = all_nodes_tips,
     },
     {
@@ -250,7 +234,7 @@ static const struct command latency_subcommands[] = {
         .runs = RUN_LOCAL,
         .traits = TRAIT_REPORTS,
         .function = latency_history,
-        .arguments = event_arguments,
+        .syntax = "event",
         .tips = all_nodes_tips,
     },
     {
@@ -276,7 +260,7 @@ static const struct command latency_subcommands[] = {
         .flags = LATENCY_FLAGS,
         .runs = RUN_LOCAL,
         .function = latency_reset,
-        .arguments = events_arguments,
+        .syntax = "[event [event ...]]",
         .tips = reset_tips,
     },
     {0},

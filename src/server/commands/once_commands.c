@@ -2,7 +2,6 @@
 #include "server/commands/register.h"
 
 #include "commands/core/call.h"
-#include "commands/core/command_rows.h"
 
 /* Never called: the server executes the command inside of ONCE instead. */
 static void once(struct call *c)
@@ -10,13 +9,6 @@ static void once(struct call *c)
     (void)c;
     UNREACHABLE();
 }
-
-static const struct argument once_arguments[] = {
-    ARGUMENT("token", ARG_STRING),
-    ARGUMENT("command", ARG_STRING),
-    {.name = "arg", .type = ARG_STRING, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
-    ARGUMENTS_END,
-};
 
 const struct command once_commands[] = {
     {
@@ -33,7 +25,7 @@ const struct command once_commands[] = {
                        .find = KEY_FIND_UNKNOWN,
                        .flags = KEY_RW | KEY_INCOMPLETE,
                        .notes = "The keys are those of the inner command."}},
-        .arguments = once_arguments,
+        .syntax = "token command [arg [arg ...]]",
     },
     {.name = NULL},
 };

@@ -300,41 +300,6 @@ static void pubsub_help(struct call *c)
 
 /* ---- command table ---- */
 
-#define MANY(name_, type_, flags_)                                                                 \
-    {                                                                                              \
-        .name = (name_), .type = (type_), .flags = ARG_MULTIPLE | (flags_)                         \
-    }
-
-static const struct argument subscribe_arguments[] = {MANY("channel", ARG_STRING, 0),
-                                                      ARGUMENTS_END};
-static const struct argument unsubscribe_arguments[] = {MANY("channel", ARG_STRING, ARG_OPTIONAL),
-                                                        ARGUMENTS_END};
-static const struct argument psubscribe_arguments[] = {MANY("pattern", ARG_PATTERN, 0),
-                                                       ARGUMENTS_END};
-static const struct argument punsubscribe_arguments[] = {MANY("pattern", ARG_PATTERN, ARG_OPTIONAL),
-                                                         ARGUMENTS_END};
-static const struct argument ssubscribe_arguments[] = {MANY("shardchannel", ARG_STRING, 0),
-                                                       ARGUMENTS_END};
-static const struct argument sunsubscribe_arguments[] = {
-    MANY("shardchannel", ARG_STRING, ARG_OPTIONAL), ARGUMENTS_END};
-
-static const struct argument publish_arguments[] = {
-    ARGUMENT("channel", ARG_STRING),
-    ARGUMENT("message", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument spublish_arguments[] = {
-    ARGUMENT("shardchannel", ARG_STRING),
-    ARGUMENT("message", ARG_STRING),
-    ARGUMENTS_END,
-};
-
-static const struct argument filter_arguments[] = {
-    {.name = "pattern", .type = ARG_PATTERN, .flags = ARG_OPTIONAL},
-    ARGUMENTS_END,
-};
-
 #define SUBSCRIBES (CMD_PUBSUB | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE)
 #define PUBLISHES  (CMD_PUBSUB | CMD_LOADING | CMD_STALE | CMD_FAST | CMD_MAY_REPLICATE)
 #define REPORTS    (CMD_PUBSUB | CMD_LOADING | CMD_STALE)
@@ -350,7 +315,7 @@ static const struct command pubsub_subcommands[] = {
         .flags = REPORTS,
         .runs = RUN_LOCAL,
         .function = pubsub_channels,
-        .arguments = filter_arguments,
+        .syntax = "[pattern]",
     },
     {
         .name = "help",
@@ -385,7 +350,7 @@ static const struct command pubsub_subcommands[] = {
         .flags = REPORTS,
         .runs = RUN_LOCAL,
         .function = pubsub_numsub,
-        .arguments = unsubscribe_arguments,
+        .syntax = "[channel [channel ...]]",
     },
     {
         .name = "shardchannels",
@@ -397,7 +362,7 @@ static const struct command pubsub_subcommands[] = {
         .flags = REPORTS,
         .runs = RUN_LOCAL,
         .function = pubsub_shardchannels,
-        .arguments = filter_arguments,
+        .syntax = "[pattern]",
     },
     {
         .name = "shardnumsub",
@@ -409,7 +374,7 @@ static const struct command pubsub_subcommands[] = {
         .flags = REPORTS,
         .runs = RUN_LOCAL,
         .function = pubsub_shardnumsub,
-        .arguments = sunsubscribe_arguments,
+        .syntax = "[shardchannel [shardchannel ...]]",
     },
     {0},
 };
@@ -426,7 +391,7 @@ const struct command pubsub_commands[] = {
         .runs = RUN_LOCAL,
         .traits = TRAIT_WHILE_SUBSCRIBED | TRAIT_CHANNELS,
         .function = subscribe_channels,
-        .arguments = subscribe_arguments,
+        .syntax = "channel [channel ...]",
     },
     {
         .name = "unsubscribe",
@@ -439,7 +404,7 @@ const struct command pubsub_commands[] = {
         .runs = RUN_LOCAL,
         .traits = TRAIT_WHILE_SUBSCRIBED | TRAIT_UNSUBSCRIBES,
         .function = unsubscribe_channels,
-        .arguments = unsubscribe_arguments,
+        .syntax = "[channel [channel ...]]",
     },
     {
         .name = "psubscribe",
@@ -452,7 +417,7 @@ const struct command pubsub_commands[] = {
         .runs = RUN_LOCAL,
         .traits = TRAIT_WHILE_SUBSCRIBED | TRAIT_CHANNEL_PATTERNS,
         .function = subscribe_patterns,
-        .arguments = psubscribe_arguments,
+        .syntax = "pattern [pattern ...]",
     },
     {
         .name = "punsubscribe",
@@ -465,7 +430,7 @@ const struct command pubsub_commands[] = {
         .runs = RUN_LOCAL,
         .traits = TRAIT_WHILE_SUBSCRIBED | TRAIT_UNSUBSCRIBES,
         .function = unsubscribe_patterns,
-        .arguments = punsubscribe_arguments,
+        .syntax = "[pattern [pattern ...]]",
     },
     {
         .name = "ssubscribe",
@@ -479,7 +444,7 @@ const struct command pubsub_commands[] = {
         .traits = TRAIT_WHILE_SUBSCRIBED | TRAIT_CHANNELS,
         .function = subscribe_shard_channels,
         .key_specs = {KEY_RANGE(1, -1, 1, KEY_NOT_KEY)},
-        .arguments = ssubscribe_arguments,
+        .syntax = "shardchannel [shardchannel ...]",
     },
     {
         .name = "sunsubscribe",
@@ -493,7 +458,7 @@ const struct command pubsub_commands[] = {
         .traits = TRAIT_WHILE_SUBSCRIBED | TRAIT_UNSUBSCRIBES,
         .function = unsubscribe_shard_channels,
         .key_specs = {KEY_RANGE(1, -1, 1, KEY_NOT_KEY)},
-        .arguments = sunsubscribe_arguments,
+        .syntax = "[shardchannel [shardchannel ...]]",
     },
     {
         .name = "publish",
@@ -506,7 +471,7 @@ const struct command pubsub_commands[] = {
         .runs = RUN_LOCAL,
         .traits = TRAIT_ANY_NODE | TRAIT_CHANNEL,
         .function = publish_to_channel,
-        .arguments = publish_arguments,
+        .syntax = "channel message",
     },
     {
         .name = "spublish",
@@ -520,7 +485,7 @@ const struct command pubsub_commands[] = {
         .traits = TRAIT_ANY_NODE | TRAIT_CHANNEL,
         .function = publish_to_shard_channel,
         .key_specs = {KEY_RANGE(1, 0, 1, KEY_NOT_KEY)},
-        .arguments = spublish_arguments,
+        .syntax = "shardchannel message",
     },
     {
         .name = "pubsub",

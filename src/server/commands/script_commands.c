@@ -129,48 +129,6 @@ static void script_help(struct call *c)
     help_reply(c, "SCRIPT", lines);
 }
 
-static const struct argument load_arguments[] = {
-    {.name = "script", .type = ARG_STRING},
-    {0},
-};
-
-static const struct argument exists_arguments[] = {
-    {.name = "sha1", .type = ARG_STRING, .flags = ARG_MULTIPLE},
-    {0},
-};
-
-static const struct argument show_arguments[] = {
-    {.name = "sha1", .type = ARG_STRING},
-    {0},
-};
-
-static const struct argument flush_modes[] = {
-    {.name = "async", .type = ARG_PURE_TOKEN, .token = "ASYNC"},
-    {.name = "sync", .type = ARG_PURE_TOKEN, .token = "SYNC"},
-    {0},
-};
-
-static const struct argument flush_arguments[] = {
-    {.name = "flush-type",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .since = "6.2.0",
-     .parts = flush_modes},
-    {0},
-};
-
-static const struct argument debug_modes[] = {
-    {.name = "yes", .type = ARG_PURE_TOKEN, .token = "YES"},
-    {.name = "sync", .type = ARG_PURE_TOKEN, .token = "SYNC"},
-    {.name = "no", .type = ARG_PURE_TOKEN, .token = "NO"},
-    {0},
-};
-
-static const struct argument debug_arguments[] = {
-    {.name = "mode", .type = ARG_ONEOF, .parts = debug_modes},
-    {0},
-};
-
 static const struct command_history flush_history[] = {
     {"6.2.0", "Added the `ASYNC` and `SYNC` flushing mode modifiers."},
     {0},
@@ -192,23 +150,23 @@ static const struct command script_subcommands[] = {
     {SUBCOMMAND("load", "2.6.0", 3, CMD_NOSCRIPT | CMD_STALE, script_load,
                 "O(N) with N being the length in bytes of the script body.",
                 "Caches a Lua script for EVALSHA."),
-     .arguments = load_arguments, .tips = all_tips},
+     .syntax = "script", .tips = all_tips},
     {SUBCOMMAND("exists", "2.6.0", -3, CMD_NOSCRIPT, script_exists,
                 "O(N) with N being the number of scripts to check.",
                 "Returns which scripts are cached."),
-     .arguments = exists_arguments, .tips = exists_tips},
+     .syntax = "sha1 [sha1 ...]", .tips = exists_tips},
     {SUBCOMMAND("flush", "2.6.0", -2, CMD_NOSCRIPT, script_flush_all,
                 "O(N) with N being the number of scripts in cache", "Deletes all cached scripts."),
-     .arguments = flush_arguments, .history = flush_history, .tips = all_tips},
+     .syntax = "[ASYNC | SYNC]@6.2.0", .history = flush_history, .tips = all_tips},
     {SUBCOMMAND("kill", "2.6.0", 2, CMD_NOSCRIPT | CMD_ALLOW_BUSY, script_kill, "O(1)",
                 "Ends a script that is running."),
      .tips = kill_tips},
     {SUBCOMMAND("show", "8.0.0", 3, CMD_NOSCRIPT, script_show, "O(1)",
                 "Returns the text of a script."),
-     .arguments = show_arguments},
+     .syntax = "sha1"},
     {SUBCOMMAND("debug", "3.2.0", 3, CMD_NOSCRIPT, script_debug, "O(1)",
                 "Sets the debug mode of scripts."),
-     .arguments = debug_arguments},
+     .syntax = "<YES | SYNC | NO>"},
     {SUBCOMMAND("help", "5.0.0", 2, CMD_LOADING | CMD_STALE, script_help, "O(1)",
                 "Explains the subcommands.")},
     {0},

@@ -3,7 +3,6 @@
 
 #include "base/codec/redis_version.h"
 #include "commands/core/call.h"
-#include "commands/core/command_rows.h"
 #include "commands/core/help.h"
 #include "server/push/monitor.h"
 #include "server/request/requests.h"
@@ -41,11 +40,6 @@ static void monitor_command(struct call *c)
     monitor_start(requests_of(c->session)->monitors, c->session);
     reply_ok(&c->reply);
 }
-
-static const struct argument lolwut_arguments[] = {
-    {.name = "version", .type = ARG_INTEGER, .token = "VERSION", .flags = ARG_OPTIONAL},
-    ARGUMENTS_END,
-};
 
 /* There are no modules. Client libraries request the list when they connect. */
 static void module_list(struct call *c)
@@ -140,7 +134,7 @@ const struct command server_commands[] = {
         .flags = CMD_READONLY | CMD_FAST,
         .runs = RUN_LOCAL,
         .function = lolwut_command,
-        .arguments = lolwut_arguments,
+        .syntax = "[VERSION version:integer]",
     },
     {0},
 };

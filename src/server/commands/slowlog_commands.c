@@ -3,7 +3,6 @@
 #include "server/commands/register.h"
 
 #include "commands/core/call.h"
-#include "commands/core/command_rows.h"
 #include "commands/core/help.h"
 #include "server/stats/command_logs.h"
 
@@ -117,11 +116,6 @@ static void slowlog_help(struct call *c)
     help_reply(c, "SLOWLOG", lines);
 }
 
-static const struct argument get_arguments[] = {
-    {.name = "count", .type = ARG_INTEGER, .flags = ARG_OPTIONAL},
-    ARGUMENTS_END,
-};
-
 static const struct command_history get_history[] = {
     {"4.0.0", "Added client IP address, port and name to the reply."},
     {0},
@@ -145,7 +139,7 @@ static const struct command slowlog_subcommands[] = {
         .runs = RUN_LOCAL,
         .traits = TRAIT_REPORTS,
         .function = slowlog_get,
-        .arguments = get_arguments,
+        .syntax = "[count]",
         .history = get_history,
         .tips = get_tips,
     },
@@ -188,24 +182,6 @@ static const struct command slowlog_subcommands[] = {
     {0},
 };
 
-static const struct argument type_words[] = {
-    ARGUMENT_WORD("slow", "SLOW", 0),
-    ARGUMENT_WORD("large-request", "LARGE-REQUEST", 0),
-    ARGUMENT_WORD("large-reply", "LARGE-REPLY", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument commandlog_get_arguments[] = {
-    ARGUMENT("count", ARG_INTEGER),
-    {.name = "type", .type = ARG_ONEOF, .parts = type_words},
-    ARGUMENTS_END,
-};
-
-static const struct argument type_arguments[] = {
-    {.name = "type", .type = ARG_ONEOF, .parts = type_words},
-    ARGUMENTS_END,
-};
-
 static const struct command commandlog_subcommands[] = {
     {
         .name = "get",
@@ -218,7 +194,7 @@ static const struct command commandlog_subcommands[] = {
         .runs = RUN_LOCAL,
         .traits = TRAIT_REPORTS,
         .function = commandlog_get,
-        .arguments = commandlog_get_arguments,
+        .syntax = "count <SLOW | LARGE-REQUEST | LARGE-REPLY>",
         .tips = get_tips,
     },
     {
@@ -232,7 +208,7 @@ static const struct command commandlog_subcommands[] = {
         .runs = RUN_LOCAL,
         .traits = TRAIT_REPORTS,
         .function = commandlog_len,
-        .arguments = type_arguments,
+        .syntax = "<SLOW | LARGE-REQUEST | LARGE-REPLY>",
         .tips = len_tips,
     },
     {
@@ -245,7 +221,7 @@ static const struct command commandlog_subcommands[] = {
         .flags = CMD_ADMIN | CMD_LOADING | CMD_STALE,
         .runs = RUN_LOCAL,
         .function = commandlog_reset,
-        .arguments = type_arguments,
+        .syntax = "<SLOW | LARGE-REQUEST | LARGE-REPLY>",
         .tips = reset_tips,
     },
     {

@@ -108,11 +108,6 @@ static void transaction_unwatch(struct call *c)
     reply_ok(&c->reply);
 }
 
-static const struct argument watch_arguments[] = {
-    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE},
-    {0},
-};
-
 #define TRANSACTION_FLAGS (CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | CMD_FAST | CMD_ALLOW_BUSY)
 
 const struct command transaction_commands[] = {
@@ -166,7 +161,7 @@ const struct command transaction_commands[] = {
                        .last = -1,
                        .step = 1,
                        .flags = KEY_RO}},
-        .arguments = watch_arguments,
+        .syntax = "key [key ...]",
     },
     {
         .name = "unwatch",

@@ -17,6 +17,7 @@
 #include "commands/registry/register.h"
 #include "commands/core/command.h"
 #include "commands/core/command_reply.h"
+#include "commands/core/syntax.h"
 #include "exec/exec.h"
 #include "ops/observe/observe.h"
 #include "server/server.h"
@@ -318,35 +319,52 @@ static void check_complete(const struct command *command)
         assert_true(command->key_specs[i].begin != KEY_BEGIN_KEYWORD || command->key_options);
 }
 
-/* A key argument must refer to an existing key spec, and an argument with parts must list them. */
-static void check_arguments(const struct command *command, const struct argument *argument)
+static bool keys_have_specs(const struct command *command, const struct argument *argument)
 {
-    for (; argument != NULL && argument->name != NULL; argument++) {
-        bool has_parts = argument->type == ARG_ONEOF || argument->type == ARG_BLOCK;
-        assert_int_equal(argument->parts != NULL, has_parts);
-        if (argument->type == ARG_KEY) {
-            assert_in_range(argument->key_spec, 0, COMMAND_KEY_SPECS_MAX - 1);
-            assert_int_not_equal(command->key_specs[argument->key_spec].begin, KEY_BEGIN_NONE);
-        }
-        check_arguments(command, argument->parts);
+    for (size_t i = 0; i < argument->part_count; i++) {
+        if (!keys_have_specs(command, &argument->parts[i]))
+            return false;
     }
+    return argument->type != ARG_KEY ||
+           (argument->key_spec < COMMAND_KEY_SPECS_MAX &&
+            command->key_specs[argument->key_spec].begin != KEY_BEGIN_NONE);
 }
 
-static void every_row_is_documented_and_its_arguments_fit_its_keys(void **state)
+/* Returns the number of mistakes in the syntax of a row. */
+static int check_syntax(const struct command *container, const struct command *command)
+{
+    char name[COMMAND_NAME_SIZE_MAX];
+    struct syntax syntax;
+    (void)command_full_name(name, container, command);
+    if (command->syntax == NULL)
+        return 0;
+    if (!syntax_parse(&syntax, command->syntax))
+        print_error("%s: column %zu of its syntax: %s\n%s\n%*s\n", name, syntax.error_column,
+                    syntax.error, command->syntax, (int)syntax.error_column, "^");
+    else if (!keys_have_specs(command, syntax.root))
+        print_error("%s: a key of its syntax has no key spec\n%s\n", name, command->syntax);
+    else
+        return 0;
+    return 1;
+}
+
+static void every_row_is_documented_and_its_syntax_fits_its_keys(void **state)
 {
     (void)state;
+    int wrong = 0;
     struct command_table *table = all_commands();
     for (size_t i = 0; i < command_table_count(table); i++) {
         const struct command *row = command_table_at(table, i);
         check_complete(row);
-        check_arguments(row, row->arguments);
+        wrong += check_syntax(NULL, row);
         const struct command *sub = row->subcommands;
         for (; sub != NULL && sub->name != NULL; sub++) {
             check_complete(sub);
-            check_arguments(sub, sub->arguments);
+            wrong += check_syntax(row, sub);
         }
     }
     command_table_free(table);
+    assert_int_equal(wrong, 0);
 }
 
 static void every_command_is_found_by_its_name(void **state)
@@ -366,7 +384,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_golden_file_has_the_columns_that_are_compared),
         cmocka_unit_test(every_row_is_as_in_redis_or_listed_with_a_reason),
-        cmocka_unit_test(every_row_is_documented_and_its_arguments_fit_its_keys),
+        cmocka_unit_test(every_row_is_documented_and_its_syntax_fits_its_keys),
         cmocka_unit_test(every_command_is_found_by_its_name),
     };
     return cmocka_run_group_tests(tests, golden_load, golden_free);
