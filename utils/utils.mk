@@ -12,7 +12,7 @@ BENCH := $(foreach source,$(BENCH_SRC),$(call program,$(source:utils/benchlib/%.
              $(call objects,$(source)) $(LIB),$(HIREDIS) $(LIBS)))
 $(call objects,$(BENCH_SRC)): | $(BUILD)/packages-test
 
-.PHONY: bench deps-bench format
+.PHONY: bench deps-bench format reference
 bench: deps-bench ## throughput, latency and memory, compared with Redis, Valkey and etcd
 	@$(MAKE) -s $(SERVER) $(ADMIN) $(BENCH)
 	@MAKEFLAGS= utils/bench --chart utils/speed.svg
@@ -22,6 +22,9 @@ deps-bench: ## install the packages that `make bench` needs; it does without tho
 
 format: ## lay the sources out with clang-format
 	@clang-format -i $(C_FILES)
+
+reference: $(BUILD)/quoin-server ## generate conf/guide/commands.md from the command table and the differences
+	@QUOIN_SERVER=$< utils/command-reference >$(BUILD)/commands.md && mv $(BUILD)/commands.md conf/guide/commands.md
 
 # --- Installing (conf/guide/installing.md) -----------------------------------------------------
 

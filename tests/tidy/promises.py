@@ -4,11 +4,13 @@ paragraphs."""
 import re
 
 TABLE = "tests/PROMISES.md"
+REFERENCE = "conf/guide/commands.md"  # is generated from the command table and the other guides
 ROW = re.compile(r"^\| (.+?) \| (.+) \|$")
 
 
 def is_for_users(path):
-    return path == "README.md" or (path.startswith("conf/guide/") and path.endswith(".md"))
+    return path == "README.md" or (path.startswith("conf/guide/") and path.endswith(".md")
+                                   and path != REFERENCE)
 
 
 def paragraphs(text):

@@ -8,6 +8,7 @@ import pytest
 import checks
 from exceptions import read_exceptions, split_by_exceptions
 from options import BUILD, ROOT, built
+from promises import REFERENCE
 from tree import Tree
 
 EXCEPTIONS = "tests/tidy/exceptions.txt"
@@ -42,6 +43,13 @@ def test_the_rule_holds(tree, check):
 def test_each_exception_names_a_rule(tree):
     named = {check for check, _, _ in read_exceptions(tree.read(EXCEPTIONS))}
     assert named <= {check.__name__ for check in checks.CHECKS}
+
+
+def test_the_command_reference_is_up_to_date(tree):
+    printed = subprocess.check_output(["utils/command-reference"], cwd=ROOT, text=True,
+                                      env=os.environ | {"QUOIN_SERVER": built("quoin-server")})
+    if printed != tree.read(REFERENCE):
+        pytest.fail(f"{REFERENCE} is stale: run `make reference`, and commit it", pytrace=False)
 
 
 def test_flake8_accepts_the_python_sources(tree):
