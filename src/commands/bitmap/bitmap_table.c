@@ -70,6 +70,7 @@ const struct command bitmap_commands[] = {
         .arity = -4,
         .flags = CMD_WRITE | CMD_DENYOOM,
         .function = bitmap_bitop,
+        .multikey = MULTIKEY_COPY_SOURCES,
         .key_specs = {KEY_AT(2, KEY_OW | KEY_UPDATE), KEY_RANGE(3, -1, 1, KEY_RO | KEY_ACCESS)},
         .syntax = "<AND | OR | XOR | NOT | DIFF@8.2.0 | DIFF1@8.2.0 | ANDOR@8.2.0 | ONE@8.2.0> "
                   "destkey:key key [key ...]",

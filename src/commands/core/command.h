@@ -115,6 +115,27 @@ enum command_secrets {
     SECRETS_DIRECTIVES,    /* the values of secret directives (CONFIG SET) */
 };
 
+/* How a command runs if its keys are in several shards (exec/multikey/README.md). */
+enum command_multikey {
+    MULTIKEY_NONE, /* The command has at most one key, or is a script. */
+    /* The command runs with copies of its keys. This is right for each command that does not block,
+     * if the keys whose values it reads have KEY_ACCESS, and if it reports an event for each key
+     * that it changes. The other rules are faster, or may block. */
+    MULTIKEY_COPY_SOURCES,
+    MULTIKEY_SUM,          /* Each shard runs it with its keys, and the numbers are added (DEL). */
+    MULTIKEY_POP,          /* Only the first key that exists is changed (BLPOP). */
+    MULTIKEY_STORE_RESULT, /* The shard of the source makes a result, which is stored elsewhere. */
+    /* Each of these rules knows the arguments of its commands. */
+    MULTIKEY_MGET,
+    MULTIKEY_MSET,
+    MULTIKEY_STREAMS,
+    MULTIKEY_MOVE_ELEMENTS,
+    MULTIKEY_MOVE_MEMBER,
+    MULTIKEY_COPY,
+    MULTIKEY_SORT,
+    MULTIKEY_MIGRATE,
+};
+
 enum { ONCE_ARGUMENTS = 2 }; /* ONCE and its token */
 
 #define GROUP_CONSTANT(group, name, category, category_name) group,
@@ -213,6 +234,7 @@ struct command {
     const struct key_option *key_options;
     int options_at;
 
+    enum command_multikey multikey;
     enum command_secrets secrets;
     int secrets_at; /* the first argument that is searched for secrets */
 

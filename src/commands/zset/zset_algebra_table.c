@@ -12,6 +12,7 @@ const struct command zset_algebra_commands[] = {
         .arity = -3,
         .flags = CMD_READONLY,
         .function = zset_zdiff,
+        .multikey = MULTIKEY_COPY_SOURCES,
         .key_specs = {KEYS_COUNTED_AT(1, KEY_RO | KEY_ACCESS)},
         .syntax = "numkeys key [key ...] [WITHSCORES]",
     },
@@ -24,6 +25,7 @@ const struct command zset_algebra_commands[] = {
         .arity = -4,
         .flags = CMD_WRITE | CMD_DENYOOM,
         .function = zset_zdiffstore,
+        .multikey = MULTIKEY_COPY_SOURCES,
         .key_specs = {KEY_AT(1, KEY_OW | KEY_UPDATE), KEYS_COUNTED_AT(2, KEY_RO | KEY_ACCESS)},
         .syntax = "destination numkeys key [key ...]",
     },
@@ -36,6 +38,7 @@ const struct command zset_algebra_commands[] = {
         .arity = -3,
         .flags = CMD_READONLY,
         .function = zset_zinter,
+        .multikey = MULTIKEY_COPY_SOURCES,
         .key_specs = {KEYS_COUNTED_AT(1, KEY_RO | KEY_ACCESS)},
         .syntax = "numkeys key [key ...] [WEIGHTS weight:integer [weight ...]] "
                   "[AGGREGATE <SUM | MIN | MAX | COUNT@8.8.0>] [WITHSCORES]",
@@ -49,6 +52,7 @@ const struct command zset_algebra_commands[] = {
         .arity = -3,
         .flags = CMD_READONLY,
         .function = zset_zintercard,
+        .multikey = MULTIKEY_COPY_SOURCES,
         .key_specs = {KEYS_COUNTED_AT(1, KEY_RO | KEY_ACCESS)},
         .syntax = "numkeys key [key ...] [LIMIT limit]",
     },
@@ -61,6 +65,7 @@ const struct command zset_algebra_commands[] = {
         .arity = -4,
         .flags = CMD_WRITE | CMD_DENYOOM,
         .function = zset_zinterstore,
+        .multikey = MULTIKEY_COPY_SOURCES,
         .key_specs = {KEY_AT(1, KEY_OW | KEY_UPDATE), KEYS_COUNTED_AT(2, KEY_RO | KEY_ACCESS)},
         .syntax = "destination numkeys key [key ...] [WEIGHTS weight:integer [weight ...]] "
                   "[AGGREGATE <SUM | MIN | MAX | COUNT@8.8.0>]",
@@ -74,6 +79,7 @@ const struct command zset_algebra_commands[] = {
         .arity = -3,
         .flags = CMD_READONLY,
         .function = zset_zunion,
+        .multikey = MULTIKEY_COPY_SOURCES,
         .key_specs = {KEYS_COUNTED_AT(1, KEY_RO | KEY_ACCESS)},
         .syntax = "numkeys key [key ...] [WEIGHTS weight:integer [weight ...]] "
                   "[AGGREGATE <SUM | MIN | MAX | COUNT@8.8.0>] [WITHSCORES]",
@@ -87,6 +93,7 @@ const struct command zset_algebra_commands[] = {
         .arity = -4,
         .flags = CMD_WRITE | CMD_DENYOOM,
         .function = zset_zunionstore,
+        .multikey = MULTIKEY_COPY_SOURCES,
         .key_specs = {KEY_AT(1, KEY_OW | KEY_UPDATE), KEYS_COUNTED_AT(2, KEY_RO | KEY_ACCESS)},
         .syntax = "destination numkeys key [key ...] [WEIGHTS weight:integer [weight ...]] "
                   "[AGGREGATE <SUM | MIN | MAX | COUNT@8.8.0>]",

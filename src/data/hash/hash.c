@@ -784,6 +784,14 @@ static void check_invariants(const struct value *value)
         ASSERT(item.expire_ms == 0 || (hash->due_ms != 0 && hash->due_ms <= item.expire_ms));
 }
 
+static bool append_piece(struct edit *edit, const struct value *piece)
+{
+    struct hash_item item;
+    for (struct hash_walk walk = hash_walk_begin(piece); hash_next(&walk, &item);)
+        (void)hash_put(edit, item.field, item.value, item.expire_ms);
+    return true;
+}
+
 const struct type hash_type = {
     .name = "hash",
     .content_offset = offsetof(struct hash, pack),
@@ -800,6 +808,7 @@ const struct type hash_type = {
     .create_head = create_head,
     .emit = hash_append_rows,
     .describe = hash_describe,
+    .append_piece = append_piece,
     .begin_load = begin_load,
     .load_row = load_row,
     .finish_load = finish_load,

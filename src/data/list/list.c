@@ -671,6 +671,14 @@ static void check_invariants(const struct value *value)
     ASSERT(list->nodes->count == value->count);
 }
 
+static bool append_piece(struct edit *edit, const struct value *piece)
+{
+    struct list_item item;
+    for (struct list_walk walk = list_walk_begin(piece, 0, false); list_next(&walk, &item);)
+        list_push(edit, item.element, false);
+    return true;
+}
+
 const struct type list_type = {
     .name = "list",
     .content_offset = offsetof(struct list_value, pack),
@@ -685,6 +693,7 @@ const struct type list_type = {
     .create_head = create_head,
     .emit = append_element_rows,
     .describe = describe_list,
+    .append_piece = append_piece,
     .begin_load = begin_load,
     .load_row = load_row,
     .finish_load = finish_load,

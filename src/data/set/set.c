@@ -639,6 +639,14 @@ static void check_invariants(const struct value *value)
         elements_check(set->elements);
 }
 
+static bool append_piece(struct edit *edit, const struct value *piece)
+{
+    struct set_item item;
+    for (struct set_walk walk = set_walk_begin(piece); set_next(&walk, &item);)
+        (void)set_add(edit, item.member);
+    return true;
+}
+
 const struct type set_type = {
     .name = "set",
     .content_offset = offsetof(struct set, pack),
@@ -655,6 +663,7 @@ const struct type set_type = {
     .create_head = create_head,
     .emit = append_element_rows,
     .describe = describe_set,
+    .append_piece = append_piece,
     .begin_load = begin_load,
     .load_row = load_row,
     .finish_load = finish_load,

@@ -120,3 +120,6 @@ void stream_put_pending(struct edit *edit, const struct stream_group *group,
                         const struct stream_pending *pending);
 void stream_delete_pending(struct edit *edit, const struct stream_group *group,
                            struct stream_id id);
+
+/* stream_piece.c: append_piece of struct type. */
+bool stream_append_piece(struct edit *edit, const struct value *piece);

@@ -424,6 +424,7 @@ const struct type stream_type = {
     .decode_head = decode_head,
     .create_head = create_head,
     .emit = append_element_rows,
+    .append_piece = stream_append_piece,
     .begin_load = begin_load,
     .load_row = load_row,
     .finish_load = finish_load,

@@ -197,6 +197,11 @@ struct type {
      * the value is described by RESTORE. */
     void (*describe)(const struct value *value, struct change_writer *changes);
 
+    /* Adds the next piece of a large value, as an RDB file is read in pieces (data/rdb/file.h).
+     * Returns false, without a change, if the piece does not continue the value. NULL if the codec
+     * of the type always reads a whole value. */
+    bool (*append_piece)(struct edit *edit, const struct value *piece);
+
     /* These functions load the elements of a value, on any thread. begin_load changes a value from
      * VALUE_FORM_HEAD to a form without elements. value.count remains the number from the K row,
      * and `env` must stay valid until finish_load. load_row adds one element row; rows arrive in

@@ -787,6 +787,14 @@ static void check_invariants(const struct value *value)
     ASSERT(ranked_count(zset->table->ranked) == value->count);
 }
 
+static bool append_piece(struct edit *edit, const struct value *piece)
+{
+    struct zset_walk walk = zset_walk_begin(piece, 0, piece->count, false);
+    for (struct zset_item item; zset_next(&walk, &item);)
+        (void)zset_put(edit, item.member, item.score);
+    return true;
+}
+
 const struct type zset_type = {
     .name = "zset",
     .content_offset = offsetof(struct zset, pack),
@@ -801,6 +809,7 @@ const struct type zset_type = {
     .create_head = create_head,
     .emit = append_element_rows,
     .describe = describe_zset,
+    .append_piece = append_piece,
     .begin_load = begin_load,
     .load_row = load_row,
     .finish_load = finish_load,

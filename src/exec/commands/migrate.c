@@ -412,6 +412,7 @@ const struct command exec_migrate_commands[] = {
      .secrets = SECRETS_SERVER_OPTION,
      .secrets_at = 4,
      .function = migrate_command,
+     .multikey = MULTIKEY_MIGRATE,
      .key_specs = {{.begin = KEY_BEGIN_INDEX,
                     .begin_index = 3,
                     .step = 1,

@@ -10,9 +10,6 @@ struct txn;
  * shard, because it uses further keys (SORT with patterns). O(1) for other commands. */
 bool spread_has_undeclared_keys(const struct command *command, const struct bytes *argv, int argc);
 
-/* Returns whether spread_run can execute the command. */
-bool spread_has_rule(const struct command *command);
-
 /* Runs the command of the call on the fiber of the coordinator. `c` has no shard. The function
  * reads its command, arguments, database, time, random number, in_transaction, in_script and block.
  * REQUIRES: its keys are in several shards, or spread_has_undeclared_keys.

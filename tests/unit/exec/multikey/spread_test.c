@@ -31,9 +31,8 @@ static bool needs_rule(const struct command *command)
 
 static int check_rule(const struct command *command)
 {
-    if (needs_rule(command) && !spread_has_rule(command))
-        fail_msg("%s may have several keys, but has no rule in exec/multikey/spread.c",
-                 command->name);
+    if (needs_rule(command) && command->multikey == MULTIKEY_NONE)
+        fail_msg("%s may have several keys, but its row has no .multikey", command->name);
     return needs_rule(command);
 }
 
@@ -48,13 +47,11 @@ static void spread_each_command_with_several_keys_has_a_rule(void **state)
     for (size_t i = 0; i < command_table_count(table); i++) {
         const struct command *command = command_table_at(table, i);
         count += check_rule(command);
-        /* The rules are found by name, so a subcommand cannot have one. */
         for (const struct command *sub = command->subcommands; sub != NULL && sub->name != NULL;
              sub++)
-            assert_false(needs_rule(sub));
+            count += check_rule(sub);
     }
     assert_true(count >= 55);
-    assert_false(spread_has_rule(command_table_find(table, BYTES_LITERAL("get"))));
     command_table_free(table);
 }
 
