@@ -15,6 +15,9 @@ FLAGS.counting        := -O1 -w -fsanitize-coverage=trace-pc
 FLAGS.mutants         := -DRAFT_MUTANTS
 FLAGS.forward-mutants := -DFORWARD_MUTANTS
 FLAGS.node-mutants    := -DNODE_MUTANTS
+# The next release: changed copies of two headers come first (tests/lib/rolling.py).
+FLAGS.next            := -iquote $(BUILD)/next/include
+FLAGS.next-steps      := $(FLAGS.next) $(FLAGS.steps)
 FLAGS.preload         := -fPIC
 # The code of the unit tests themselves runs for a shorter time than -O2 needs to compile it.
 FLAGS.unit            := $(if $(filter -O2,$(OPT)),-Og)
@@ -45,7 +48,21 @@ SIM_SRC     := $(wildcard tests/sim/*/*.c)
 FUZZ_SRC    := $(wildcard tests/fuzz/*_fuzz.c)
 STEPS_SRC   := $(patsubst %,tests/faults/%.c,crash_matrix_test wal_bound_test log_turn_test durable_trace)
 # The sources with hooks. Their objects are linked before the library, and so replace those in it.
-STEPS_OBJ   := $(call objects,$(shell grep -lE '"(base/util/steps|base/util/mutants|router/forward/mutants)\.h"' $(SRC)),steps)
+STEPS_HOOKS := $(shell grep -lE '"(base/util/steps|base/util/mutants|router/forward/mutants)\.h"' $(SRC))
+STEPS_OBJ   := $(call objects,$(STEPS_HOOKS),steps)
+
+# The next release also knows the next cluster version. Only the sources that name a version are compiled again.
+NEXT_HEADERS := $(patsubst %,$(BUILD)/next/include/base/%.h,util/version codec/redis_version)
+$(NEXT_HEADERS): $(BUILD)/next/include/%: src/%
+	@mkdir -p $(@D)
+	@sed -e 's/VERSION_NEWEST = \w*/& + 1/' -e 's/QUOIN_VERSION "[^"]*/&-next/' $< >$@
+NEXT_SRC := $(shell grep -lE 'VERSION_NEWEST|QUOIN_VERSION' $(SRC))
+NEXT_OBJ := $(call objects,$(NEXT_SRC),next)
+NEXT     := $(call program,$(BUILD)/next/quoin-server,$(call objects,src/node/main.c) $(NEXT_OBJ) $(LIB),$(LINKER) $(LIBS)) \
+            $(call program,$(BUILD)/next/quoin-admin,$(ADMIN_OBJ) $(NEXT_OBJ) $(LIB),$(LINKER) $(LIBS))
+# The crash matrix runs the next release, so that it also passes the durable step of an upgrade.
+NEXT_STEPS_OBJ := $(call objects,$(NEXT_SRC),next-steps) $(call objects,$(filter-out $(NEXT_SRC),$(STEPS_HOOKS)),steps)
+$(NEXT_OBJ) $(call objects,$(NEXT_SRC),next-steps): $(NEXT_HEADERS)
 
 # A fuzzer may use Lua without the engine. The linker must still take the replaced functions of Lua.
 FUZZ_LIBS := -u __wrap_luaS_newlstr -u __wrap_luaH_set $(TEST_LIBS)
@@ -62,13 +79,14 @@ PRELOAD := $(foreach source,$(wildcard tests/preload/*.c),\
 TRAPS   := $(call programs,faults,$(filter-out $(STEPS_SRC),$(wildcard tests/faults/*_test.c)),,$(TESTLIB),\
                -rdynamic $(TEST_LIBS) -ldl)
 STEPS   := $(call programs,faults,$(STEPS_SRC),steps,$(call objects,$(wildcard tests/faults/steps/*.c),steps) \
-               $(filter-out %/main.o,$(ADMIN_OBJ)) $(STEPS_OBJ) $(TESTLIB),$(TEST_LIBS))
+               $(filter-out %/main.o,$(ADMIN_OBJ)) $(NEXT_STEPS_OBJ) $(TESTLIB),$(TEST_LIBS))
 
 # A program that records the calls of these functions. The linker redirects those between two source files.
 FORWARD_TRACE_CALLS := home_new home_send home_receive home_forget_client home_set_leader home_handle_link \
                        home_end_request home_give_up_request home_apply_entry home_store_result serving_new serving_set_leadership serving_receive \
                        serving_next_task serving_finish_request transport_send exec_record_effect \
-                       exec_record_effect_of_run home_handle_dropped_requests
+                       exec_record_effect_of_run home_handle_dropped_requests serving_welcome_homes \
+                       exec_record_applied_term
 cluster_trace  = $(call programs,faults,tests/faults/$1.c,steps,$(call objects,tests/faults/trace/events.c,steps) \
                      $(call objects,$(SIM_SRC)) $(STEPS_OBJ) $(TESTLIB),$(call wrap,$2) $(TEST_LIBS))
 FORWARD_TRACE := $(call cluster_trace,forward_trace,$(FORWARD_TRACE_CALLS))
@@ -108,7 +126,7 @@ objects: $(call objects,$(filter src/%.c utils/%.c,$(C_FILES))) $(TEST_OBJ) ## c
 
 # What each tier runs. The clients of the benchmark are only compiled.
 SERVERS := $(BUILD)/quoin-server $(BUILD)/quoin-admin $(TOOLS)
-programs-first: all $(SERVERS) $(PRELOAD) $(UNIT) $(FUZZ) $(SIM) $(TRAPS) $(filter-out %_trace,$(STEPS))
+programs-first: all $(SERVERS) $(NEXT) $(PRELOAD) $(UNIT) $(FUZZ) $(SIM) $(TRAPS) $(filter-out %_trace,$(STEPS))
 programs-full: programs-first $(COUNTING) $(SIM_NODE) $(STEPS) $(FORWARD_TRACE) $(TXN_TRACE) $(BENCH)
 
 # $(call in_variant,VARIANT,PROGRAMS) builds these programs in a whole variant.

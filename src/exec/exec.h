@@ -48,13 +48,8 @@ enum exec_result {
  * and the connection state. */
 enum exec_result exec_run(struct exec *exec, struct request *request);
 
-/* Returns whether the cluster version permits RUN_SQS commands. If not, the caller refuses them. */
-bool exec_has_queues(const struct exec *exec);
-#define EXEC_NO_QUEUES                                                                             \
-    "ERR SQS needs cluster_version 0.3. Complete the upgrade first; see INFO raft"
-
 /* Returns whether there are several shards, and a request may use the keys of any of them (L13).
- * Otherwise such a request gets CROSSSLOT: with `cluster-enabled yes`, or below version 0.4. */
+ * Otherwise such a request gets CROSSSLOT: with `cluster-enabled yes` or `memory-only yes`. */
 bool exec_has_transactions(const struct exec *exec);
 
 /* Finds the command that a transaction or script is executing now. Returns false if there is none.

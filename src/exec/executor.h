@@ -16,8 +16,7 @@ struct disk;
 struct rpc;
 
 struct exec_limits {
-    uint16_t cluster_version; /* decides which formats a leader may write (UPGRADES.md) */
-    uint64_t entry_size_max;  /* the directive entry-max */
+    uint64_t entry_size_max; /* the directive entry-max */
     struct call_limits commands;
     int databases;       /* the directive databases */
     uint64_t memory_max; /* maximum bytes of keys and values in memory, for all shards together */

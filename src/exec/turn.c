@@ -187,7 +187,7 @@ static void apply_entry(struct exec_shard *es, const struct entry *entry)
     bool has_transactions =
         es->exec->shard_count > 1 && parts_apply_rows(es->exec->txn_parts, es, rows);
     if (es->exec->home != NULL)
-        home_apply_entry(es->exec->home, es->id, entry->term, entry->index, rows);
+        home_apply_entry(es->exec->home, es->id, entry->index, rows);
     bool is_flush_reported = has_transactions && exec_note_txn_positions(es, entry->index, rows);
     if (es->exec->tracks_changes && has_rows &&
         (is_own || !NODE_MUTANT(followers_invalidate_nothing)))

@@ -56,7 +56,6 @@ struct fsm_flush_policy {
     bool is_wanted;  /* start a flush now if any row is buffered */
     bool lacks_room; /* start no flush: the disk has no room for it (store_disk_space_needed) */
     bool is_last;    /* the process ends after this flush, so it frees no more disk space */
-    uint16_t cluster_version; /* decides the format of the rows */
 };
 
 /* Starts a flush when the policy requires one, submits the flush once the WAL has synced its

@@ -504,8 +504,6 @@ void node_continue_upgrade(struct node *node)
         shard_may_execute(node->shards[0]) && stopping_phase(node->stopping) == STOPPING_NOT_YET;
     upgrade_step(node->upgrade, node->now.boot_us, (uint16_t)node->config->cluster_version_max,
                  may_begin);
-    if (node->limits.cluster_version != node->directory.identity.version.used)
-        node_apply_config(node);
 }
 
 /* ---- time ---- */

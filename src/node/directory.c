@@ -161,8 +161,7 @@ static bool draw_identity(struct directory *directory, struct prng *prng, struct
         .seed = random_id(prng),
         .node_id = number,
         .shards = (uint64_t)config->shards,
-        .slot_rules =
-            slot_setting_choose(&directory->slot_setting, (uint64_t)config->shards, version),
+        .slot_rules = slot_setting_choose(&directory->slot_setting, (uint64_t)config->shards),
     };
     if (is_alone) {
         directory->identity.members.count = 1;

@@ -87,7 +87,6 @@ void node_update_forwarding(struct node *node)
     if (node->home == NULL)
         return;
     exchange_causal_time(node);
-    home_set_cluster_version(node->home, node->limits.cluster_version);
     home_tick(node->home, node->now.boot_us);
     AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
     {

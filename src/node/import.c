@@ -30,11 +30,10 @@ static size_t choose_sorter_memory(const struct limits *limits)
     return size < MIN ? MIN : size > MAX ? MAX : (size_t)size;
 }
 
-static bool load_files(struct node *node, const struct redis_files *files, uint16_t version,
-                       struct buf *error)
+static bool load_files(struct node *node, const struct redis_files *files, struct buf *error)
 {
     const struct slot_setting *setting = &node->directory.slot_setting;
-    const struct slot_rules rules = slot_setting_choose(setting, node->shard_count, version);
+    const struct slot_rules rules = slot_setting_choose(setting, node->shard_count);
     if (!slot_setting_accepts(setting, node->shard_count, &rules, error))
         return false;
     struct rdb_load_result result;
@@ -77,12 +76,12 @@ static bool has_redis_files(const struct node *node)
     return has;
 }
 
-bool node_import_redis_files(struct node *node, uint16_t version, struct buf *error)
+bool node_import_redis_files(struct node *node, struct buf *error)
 {
     ASSERT(node->wal == NULL && !node->config->memory_only);
     struct redis_files files;
     bool is_ok = redis_files_find(node->directory.disk, node->config, &files, error) &&
-                 (files.paths.size == 0 || load_files(node, &files, version, error));
+                 (files.paths.size == 0 || load_files(node, &files, error));
     buf_free(&files.paths);
     return is_ok;
 }
@@ -104,7 +103,7 @@ bool node_import_if_alone(struct node *node, struct buf *error)
                   "database is empty",
                   dir);
     else if (identity->cluster_id != 0 && identity->members.count == 1)
-        return node_import_redis_files(node, identity->version.used, error);
+        return node_import_redis_files(node, error);
     else
         log_write(node->log, LOG_LEVEL_WARNING,
                   "Import: %s has files of Redis. They are loaded only if this node founds a new "

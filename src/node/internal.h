@@ -133,9 +133,9 @@ static inline uint64_t node_read_duration_clock_us(const struct node *node)
 }
 
 /* import.c: node_import_redis_files builds the data directory from the files of Redis that it has,
- * if any, and replaces the identity; `version` is the newest one that the new cluster may require.
- * Blocks. node_import_if_alone does so at the first start of a single node. */
-MUST_USE bool node_import_redis_files(struct node *node, uint16_t version, struct buf *error);
+ * if any, and replaces the identity. Blocks. node_import_if_alone does so at the first start of a
+ * single node. */
+MUST_USE bool node_import_redis_files(struct node *node, struct buf *error);
 MUST_USE bool node_import_if_alone(struct node *node, struct buf *error);
 
 /* join.c: waits until this node belongs to a cluster. After a restart the cluster is in quoin.id,

@@ -22,7 +22,7 @@ static bool has_stop_signal(const struct node *node, struct net_events events)
  * If they were voters from the beginning, they could elect a leader without the data. */
 static bool found_cluster(struct node *node, struct formation_wait *wait, struct buf *error)
 {
-    if (!node_import_redis_files(node, formation_common_version(wait), error))
+    if (!node_import_redis_files(node, error))
         return false;
     if (node->directory.identity.cluster_id != 0) {
         peers_set_cluster(node->peers, node->directory.identity.cluster_id);

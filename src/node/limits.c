@@ -159,7 +159,6 @@ struct exec_limits limits_for_exec(const struct limits *limits, uint64_t long_wo
 {
     int64_t busy_ms = limits->config->busy_reply_threshold_ms;
     struct exec_limits result = {
-        .cluster_version = limits->cluster_version,
         .entry_size_max = limits->config->entry_max,
         .commands = call_limits_of(limits->config),
         .long_work_min = long_work_min,
@@ -230,18 +229,16 @@ static struct health_limits health_limits_of(const struct limits *limits)
     };
 }
 
-void limits_init(struct limits *limits, const struct config *config, uint64_t disk_size,
-                 uint16_t cluster_version)
+void limits_init(struct limits *limits, const struct config *config, uint64_t disk_size)
 {
     *limits = (struct limits){
         .config = config, .disk_size = disk_size, .shard_count = (uint32_t)config->shards};
-    limits_update(limits, cluster_version);
+    limits_update(limits);
 }
 
 /* Each value may depend on those before it. */
-void limits_update(struct limits *limits, uint16_t cluster_version)
+void limits_update(struct limits *limits)
 {
-    limits->cluster_version = cluster_version;
     const struct config *config = limits->config;
     limits->memory_max = object_memory_max(config);
     limits->flush_bytes = config_flush_bytes(config, limits->disk_size, limits->memory_max);

@@ -13,7 +13,6 @@ struct limits {
     const struct config *config;
     uint64_t disk_size; /* 0: unknown */
     uint32_t shard_count;
-    uint16_t cluster_version;
 
     uint64_t memory_max;                          /* of all objects */
     uint64_t flush_bytes;                         /* flush-bytes, for all shards together */
@@ -26,10 +25,9 @@ struct limits {
     struct health_limits health;
 };
 
-void limits_init(struct limits *limits, const struct config *config, uint64_t disk_size,
-                 uint16_t cluster_version);
-/* To be called after the configuration or the version of the cluster has changed. */
-void limits_update(struct limits *limits, uint16_t cluster_version);
+void limits_init(struct limits *limits, const struct config *config, uint64_t disk_size);
+/* To be called after the configuration has changed. */
+void limits_update(struct limits *limits);
 
 /* long_work_min: see struct node_options. */
 struct exec_limits limits_for_exec(const struct limits *limits, uint64_t long_work_min);

@@ -54,7 +54,7 @@ void node_apply_config(struct node *node)
     if (node->home != NULL)
         home_set_timeout(node->home, (uint64_t)node->config->forward_timeout_ms * 1000);
     configure_membership(node);
-    limits_update(&node->limits, node->directory.identity.version.used);
+    limits_update(&node->limits);
     exec_set_limits(node->exec, limits_for_exec(&node->limits, node->options.long_work_min));
     for (uint32_t id = 0; id < node->shard_count; id++) {
         shard_set_apply_backlog_max(node->shards[id], node->limits.backlog_max);
@@ -99,12 +99,6 @@ static bool is_replica(void *context)
 {
     const struct node *node = context;
     return admin_is_replica(node->admin);
-}
-
-static uint16_t cluster_version(void *context)
-{
-    const struct node *node = context;
-    return node->directory.identity.version.used;
 }
 
 /* ---- recovery ---- */
@@ -518,8 +512,7 @@ static bool open_server(struct node *node, struct buf *error)
                   .is_replica = is_replica,
                   .apply_config = apply_changed_config,
                   .load_certificates = load_certificates,
-                  .find_tls_port = find_tls_port_of_leader,
-                  .cluster_version = cluster_version},
+                  .find_tls_port = find_tls_port_of_leader},
     };
     server_open(node->server, &options);
     if (!server_load_users(node->server, error) || !server_load_certificates(node->server, error))
@@ -684,15 +677,11 @@ static bool open_components(struct node *node, struct buf *error)
     if (!create_command_table(node, error) ||
         !directory_open(&node->directory, &node->options, error))
         return false;
-    limits_init(&node->limits, node->config, node->directory.disk_size,
-                node->directory.identity.version.used);
+    limits_init(&node->limits, node->config, node->directory.disk_size);
     if (!node_import_if_alone(node, error))
         return false;
     if (!open_loop(node, error) || !node_open_peers(node, error) || !node_join_cluster(node, error))
         return false;
-    /* An import or an invitation may have replaced the identity, also by one of an older
-     * version. */
-    limits_update(&node->limits, node->directory.identity.version.used);
     slot_map_init(&node->slot_map, node->shard_count,
                   slot_rules_if_any(&node->directory.identity.slot_rules));
     ports_set_start_phase(node->ports, "is reading its log and opening its shards");

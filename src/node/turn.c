@@ -209,7 +209,6 @@ static void flush_shards(struct node *node)
                 transfer_needs_flush(node->transfer, id) || shard_log_is_full(node->shards[id]),
             .lacks_room = health_lacks_flush_space(node->health),
             .is_last = is_last,
-            .cluster_version = limits->cluster_version,
         };
         shard_flush(node->shards[id], &policy, node->now.boot_us / 1000, node->workers.store);
     }

@@ -256,7 +256,7 @@ def test_conflicts_show_their_keys_with_the_sum_of_all_nodes():
     with WebCluster(3, shards=SHARDS) as nodes, nodes[1].client() as one, \
             nodes[3].client() as other:
         clients = [one, other]
-        wait_for(lambda: one("MGET", *keys) == [None, None], SECONDS, "cluster version 0.4")
+        wait_for(lambda: one("MGET", *keys) == [None, None], SECONDS, "the leaders")
         with open_tab(nodes.url(2), "hot") as tab:
             wait_for(has_conflicts_at_both_keys, 120, "conflicts at both keys")
             wait_for(shows_the_counts, SECONDS, "the rows")
@@ -458,7 +458,7 @@ def test_an_import_and_a_backup_are_shown_in_each_state():
     offer = full_sync(string_item(b"a", b"1"), string_item(b"b", b"2"))
     with WebServer() as server, server.client() as r, open_tab(server.url, "nodes") as tab:
         with server.client() as copier:
-            execute(copier, ("BACKUP", "BEGIN", "TRANSACTIONS"))
+            execute(copier, ("BACKUP", "BEGIN"))
             tab.wait_for_text(panel("Last backup"), "The first backup is running")
         admin("backup", "-u", url(server), os.path.join(server.directory, "backup"), code=0)
         tab.wait_for_text(panel("Last backup"), "Age", "Has the writes up to20")

@@ -54,11 +54,6 @@ def test_bytes_that_are_no_reply_end_with_2():
             thread.join()
 
 
-def test_status_explains_that_a_node_is_too_old():
-    with Server("--rename-command", "observe", "") as server:
-        assert "version 0.2.0 or later" in admin("status", "-u", url(server), code=2).stderr
-
-
 @pytest.mark.first
 def test_a_user_logs_in_and_needs_permissions():
     with Server() as server:

@@ -698,7 +698,7 @@ def test_the_commands_refuse_a_wrong_order_and_free_the_cut_of_a_lost_client(r, 
     with contextlib.ExitStack() as stack:
         clients = [stack.enter_context(server.client()) for _ in range(4)]
         for client in clients:
-            client.send("BACKUP", "BEGIN", "TRANSACTIONS")
+            client.send("BACKUP", "BEGIN")
         same([client.read()[0] for client in clients], [b"cluster"] * 4)
         ask(r, "BACKUP BEGIN", E("TRYAGAIN this node serves 4 backups already"))
         asks(clients[0], ("BACKUP READ", E("ERR there is nothing to read…")),
@@ -706,7 +706,7 @@ def test_the_commands_refuse_a_wrong_order_and_free_the_cut_of_a_lost_client(r, 
              ("BACKUP LOG 99999999", "OK"), ("BACKUP READ", None), ("BACKUP BASE", "OK"),
              ("BACKUP LOG 1", E("ERR the base is the last…")), ("BACKUP END x", E("ERR syntax…")))
         clients[0].send("BACKUP", "READ")
-        same(clients[1]("BACKUP", "BEGIN", "NOROWS", "TRANSACTIONS")[0], b"cluster")
+        same(clients[1]("BACKUP", "BEGIN", "NOROWS")[0], b"cluster")
         ask(clients[1], "BACKUP BASE", E("ERR the cut was taken with NOROWS"))
         same(in_progress(), 4)
     wait_for(lambda: in_progress() == 0)

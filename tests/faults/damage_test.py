@@ -192,15 +192,16 @@ def test_the_log_of_another_server_is_refused():
         is_refused(server)
 
 
-def test_a_directory_of_a_newer_version_is_refused():
+def test_a_directory_of_another_format_is_refused():
     with filled() as server:
         path = files(server, "quoin.id")[0]
         with open(path) as file:
             text = file.read()
-        assert text.startswith("quoin-id 4\n"), text
-        with open(path, "w") as file:
-            file.write(text.replace("quoin-id 4\n", "quoin-id 6\n", 1))
-        is_refused(server, "quoin.id")
+        assert text.startswith("quoin-id 5\n"), text
+        for number, age in ((4, "older"), (6, "newer")):
+            with open(path, "w") as file:
+                file.write(text.replace("quoin-id 5\n", f"quoin-id {number}\n", 1))
+            is_refused(server, f"quoin.id: format {number} is {age} than format 5")
 
 
 def test_a_damaged_identity_is_refused():

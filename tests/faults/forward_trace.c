@@ -15,7 +15,7 @@
  *   {"e":"leave","h","s"}                 the epoch has ended: no leader is known, or no link to it
  *   {"e":"welcome","h","r","s","ep","t","i"}
  *                                         the leader accepts the epoch; its log ends at index i
- *   {"e":"welcomed","h","s","ep","i"}     the home receives this message
+ *   {"e":"welcomed","h","s","ep"}         the home receives this message
  *   {"e":"send","h","s","ep","n"}         the home sends a request
  *   {"e":"receive","l","h","r","s","ep","n"}
  *                                         the leader receives the request
@@ -42,6 +42,7 @@
 #include "base/util/number.h"
 #include "exec/task/outcome.h"
 #include "exec/state/effects.h"
+#include "exec/state/gate.h"
 #include "router/forward/effect.h"
 #include "router/forward/home_internal.h"
 #include "router/forward/serving.h"
@@ -62,8 +63,10 @@ static struct {
         uint64_t number;
     } running[RUNNING_MAX]; /* requests that leaders execute */
     size_t running_count;
-    const char *cause; /* of the results that the home finds */
-    uint64_t epoch;    /* of the answer that the home handles */
+    const char *cause;     /* of the results that the home finds */
+    uint64_t epoch;        /* of the answer that the home handles */
+    uint64_t last_index;   /* of the leader that is accepting homes */
+    uint64_t applied_term; /* of the entry that is being applied */
 } trace = {.cause = "home"};
 
 /* ---- nodes ---- */
@@ -133,7 +136,13 @@ static void tell_message(const struct transport *transport, uint64_t node,
         tell("{'e':'welcome','h':%llu,'r':'%llu','s':%u,'ep':%llu,'t':%llu,"
              "'i':%llu}\n",
              U(node), U(trace.nodes[at].incarnations[node - 1]), message->shard, U(message->epoch),
-             U(trace.nodes[at].terms[message->shard]), U(message->index));
+             U(trace.nodes[at].terms[message->shard]), U(trace.last_index));
+}
+
+REPLACED(bool, serving_welcome_homes, struct serving *serving, uint32_t shard, uint64_t last_index)
+{
+    trace.last_index = last_index;
+    return __real_serving_welcome_homes(serving, shard, last_index);
 }
 
 /* Transactions over several shards have another transport, for messages of another kind. */
@@ -164,8 +173,8 @@ REPLACED(bool, home_receive, struct home *home, uint64_t node,
     if (message->kind == FORWARD_RECEIPTS && is_present && shard->awaits_receipts)
         tell_receipts(home, message);
     if (message->kind == FORWARD_WELCOME && is_present && !shard->is_entered)
-        tell("{'e':'welcomed','h':%llu,'s':%u,'ep':%llu,'i':%llu}\n", U(home->options.node),
-             message->shard, U(message->epoch), U(message->index));
+        tell("{'e':'welcomed','h':%llu,'s':%u,'ep':%llu}\n", U(home->options.node), message->shard,
+             U(message->epoch));
     trace.cause = message->kind == FORWARD_ANSWER ? "answer" : "home";
     trace.epoch = message->epoch;
     bool is_known = __real_home_receive(home, node, message);
@@ -288,19 +297,25 @@ REPLACED(void, home_store_result, struct home *home, struct home_request *reques
     __real_home_store_result(home, request, answer);
 }
 
-REPLACED(void, home_apply_entry, struct home *home, uint32_t shard, uint64_t term, uint64_t index,
+REPLACED(void, exec_record_applied_term, struct exec_shard *es, const struct entry *entry)
+{
+    trace.applied_term = entry->term;
+    __real_exec_record_applied_term(es, entry);
+}
+
+REPLACED(void, home_apply_entry, struct home *home, uint32_t shard, uint64_t index,
          struct bytes rows)
 {
     struct effect effect;
     struct bytes rest = rows;
     const char *comma = "";
     tell("{'e':'apply','h':%llu,'s':%u,'i':%llu,'t':%llu,'rows':[", U(home->options.node), shard,
-         U(index), U(term));
+         U(index), U(trace.applied_term));
     for (; effect_next_row(&rest, &effect); comma = ",")
         tell("%s[%llu,'%llu',%llu,%u]", comma, U(effect.home), U(effect.incarnation),
              U(effect.number), effect.flags);
     tell("]}\n");
-    __real_home_apply_entry(home, shard, term, index, rows);
+    __real_home_apply_entry(home, shard, index, rows);
 }
 
 /* ---- the leader ---- */

@@ -124,7 +124,7 @@ def test_a_transaction_that_is_applied_shard_by_shard_survives_the_loss_of_leade
 
     with FakeMaster(full_sync()) as master, \
             Cluster(3, appendfsync="no", shards=2, entry_max="1mb") as nodes:
-        wait_for(lambda: query("MGET", "a", "b") == [None, None], 30, "cluster version 0.4")
+        wait_for(lambda: query("MGET", "a", "b") == [None, None], 30, "the leaders")
         old_term = term()  # A new leader may wait for the end of the transaction instead.
         follow(nodes[1], master)
         for moves in range(1, count + 1):

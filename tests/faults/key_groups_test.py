@@ -86,11 +86,10 @@ def test_invalid_groups_are_refused():
                                ("a 1 a 2", "occurs twice"), ("{a 1", "no braces")):
             assert reason in refusal(server, key_group=groups), groups
         assert "needs cluster-enabled no" in refusal(server, key_group="a 1", cluster_enabled="yes")
-        assert "cluster_version 0.4" in refusal(server, key_group="a 1", cluster_version_max="0.3")
 
 
-def test_older_clusters_and_those_for_cluster_clients_have_no_groups():
-    for first, then in (({"cluster_version_max": "0.3"}, {}), ({"cluster_enabled": "yes"}, {}),
+def test_a_cluster_that_began_without_groups_gets_none():
+    for first, then in (({"cluster_enabled": "yes"}, {}),
                         ({"key_group": "none"}, {"cluster-enabled": "yes"})):
         with Server(shards=SHARDS, **first) as server:
             fill(server)

@@ -125,15 +125,17 @@ def test_commands_load_few_pages_also_after_a_crash_and_a_restore():
         admin("inspect", server.data, code=0, timeout=PATIENCE)
 
 
-def test_a_directory_of_an_older_version_is_converted_despite_a_crash():
-    with Server(cluster_version_max="0.2", maxmemory=1 << 30, appendfsync="no") as server:
+def test_values_are_converted_for_a_smaller_maxmemory_despite_a_crash():
+    with Server(paged_value_min=1 << 40, maxmemory=1 << 30, appendfsync="no") as server:
         fill(server, ["zset"])
+        same(count(server, "page_index_builds"), 0)
         server.stop()
-        with Server(directory=server.directory, **SMALL) as newer:
+        with Server(directory=server.directory, **SMALL) as smaller:
             # No request causes these rows. The crash comes during the conversion, or after it.
-            wait_for(lambda: count(newer, "wal_bytes_written") > MIB // 4, PATIENCE, "a conversion")
-            check_reads(newer.restart(hard=True), ["zset"])
-            check_memory(newer)
+            wait_for(lambda: count(smaller, "wal_bytes_written") > MIB // 4, PATIENCE,
+                     "a conversion")
+            check_reads(smaller.restart(hard=True), ["zset"])
+            check_memory(smaller)
 
 
 @pytest.mark.first

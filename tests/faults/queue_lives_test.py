@@ -47,11 +47,6 @@ def check_use(server, handle):
         same(sorted(drain(client, "jobs")), BODIES + ["failed"])
 
 
-def identity(server):
-    with open(os.path.join(server.data, "quoin.id")) as file:
-        return file.read()
-
-
 @pytest.mark.first
 def test_queues_survive_restarts_a_reload_and_recovery():
     with Server(shards=2) as server:
@@ -84,7 +79,7 @@ def test_a_backup_restores_queues_to_any_time_and_number_of_shards():
         sqs(client, "DeleteQueue", "order.fifo")
         admin_json("backup", "-u", url(server), dest)
         admin("verify", dest, code=0)
-        with Server(start=False, shards=3, cluster_version_max="0.2") as restored:
+        with Server(start=False, shards=3) as restored:
             admin_json("restore", dest, "--dir", restored.data, "--shards", 3)
             same(content(restored.start()), content(server))
         with Server(start=False) as restored:
@@ -97,19 +92,6 @@ def test_a_backup_restores_queues_to_any_time_and_number_of_shards():
                 sqs(other, "DeleteMessage", "jobs", "ReceiptHandle", handle)
                 same(attributes_of(other, "jobs")["ApproximateNumberOfMessagesNotVisible"], "0")
                 same(drain(other, "order.fifo"), BODIES)
-
-
-def test_a_restored_directory_has_the_cluster_version_of_its_backup():
-    for version, first_line, restored_version in (("0.2", 1, "0.1"), ("0.3", 2, "0.3")):
-        with Server(cluster_version_max=version) as server, \
-                Server(start=False, cluster_version_max="0.1") as restored:
-            dest = os.path.join(server.directory, "backup")
-            admin_json("backup", "-u", url(server), dest)
-            with open(os.path.join(dest, "MANIFEST")) as file:
-                same(file.readline(), f"quoin-backup {first_line}\n")
-            admin_json("restore", dest, "--dir", restored.data)
-            same("\nrequired " in identity(restored), version == "0.3")
-            same(restored.start().info("raft")["cluster_version"], restored_version)
 
 
 def test_a_full_synchronization_keeps_the_queues():

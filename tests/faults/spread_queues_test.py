@@ -74,13 +74,12 @@ def test_messages_use_only_the_shard_of_their_queue_and_the_catalog_has_all_queu
         wait_for(lambda: "visible=3," in server.info("queues").get("queue_mail", ""), PATIENCE)
 
 
-def test_an_older_cluster_keeps_its_queues_in_the_first_shard_until_a_restore_spreads_them():
-    with Server(shards=SHARDS, cluster_version_max="0.3") as server:
+def test_queues_that_began_in_the_first_shard_stay_there_until_a_restore_spreads_them():
+    with Server(shards=SHARDS, cluster_enabled="yes") as server:
         with server.client(protocol=3) as client:
             make_dead_letters(client, "jobs", "dead", ["a", "b"])
-        server.directives.pop("cluster-version-max")
+        server.directives.pop("cluster-enabled")
         with server.restart().client(protocol=3) as client:
-            wait_for(lambda: server.info("raft")["cluster_version"] != "0.3", PATIENCE)
             same(shards_of_messages(server, client, "jobs"), [0])
         dest = os.path.join(server.directory, "backup")
         admin_json("backup", "-u", url(server), dest)

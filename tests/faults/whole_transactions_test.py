@@ -191,7 +191,7 @@ def test_readers_and_files_have_whole_transactions_of_an_upstream():
     keys = [LOW, HIGH, *ACCOUNTS]
     with following.master_of(debian_redis()) as master, Bank([master]) as bank, \
             Cluster(3, **{"shards": 4}) as nodes, nodes[2].client() as r:
-        wait_for(lambda: r("MGET", LOW, HIGH) == [None, None], 30, "cluster version 0.4")
+        wait_for(lambda: r("MGET", LOW, HIGH) == [None, None], 30, "the leaders")
         following.follow(nodes[2], master)
         wait_for(lambda: not isinstance(r("MGET", *keys), Error), 30, "the end of the copy")
         counts = set()

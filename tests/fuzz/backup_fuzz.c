@@ -7,6 +7,8 @@
 #include "base/util/endian.h"
 #include "base/util/hash.h"
 #include "base/codec/row_key.h"
+#include "base/util/version.h"
+#include "fsm/store/meta.h"
 #include "sim_disk.h"
 #include "fsm/leveldb/kv_temporary.h"
 
@@ -75,10 +77,11 @@ static void write_manifest(struct disk *disk, uint64_t sum, struct bytes changes
 {
     struct buf text = {0};
     buf_printf(&text,
-               "quoin-backup 1\ncluster 7\nrows 6\nshard 0 index 1 term 1 stamp 1\n"
+               "quoin-backup 3\ncluster 7\nrows %d\nversion %d\nslots 0\n"
+               "shard 0 index 1 term 1 stamp 1\n"
                "shard 1 index 1 term 1 stamp 1\n"
                "chain 1 from %d until %d base-files 1 files 1 size 1 sum %llu\n",
-               TIME_US, TIME_US, (unsigned long long)sum);
+               STORE_FORMAT, VERSION_NEWEST, TIME_US, TIME_US, (unsigned long long)sum);
     change_bytes(text.data, text.size, changes);
     buf_printf(&text, "sum %llu\n", (unsigned long long)hash_bytes(buf_bytes(&text), 0));
     ASSERT(disk_replace_file(disk, DIR, DIR "/MANIFEST", buf_bytes(&text)) == DISK_OK);

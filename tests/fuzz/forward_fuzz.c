@@ -1,7 +1,6 @@
 /* Handles any bytes as messages about forwarded requests. The bytes are used as a batch from
  * another node, as the payloads of valid messages, and as the rows of a log entry. A message that
  * is decoded must be encoded to the same bytes. */
-#include "base/util/version.h"
 #include "base/codec/fields.h"
 #include "base/codec/row_key.h"
 #include "base/codec/rows.h"
@@ -27,8 +26,8 @@ static void open_link(struct pair *pair, uint64_t node)
     home_handle_link(pair->home, node, true);
 }
 
-/* A leader of both shards, and a home that has entered at the other node. Only its request for the
- * second shard has a receipt. */
+/* A leader of both shards, and a home that has entered at the other node. Its requests need
+ * the rows of applied entries. */
 static void open_pair(struct pair *pair)
 {
     pair->transport = transport_new();
@@ -39,7 +38,10 @@ static void open_pair(struct pair *pair)
                                    .timeout_us = 1000000};
     struct bytes word = BYTES_LITERAL("get");
     struct forward_command command = {.argv = &word, .argc = 1};
-    struct forward_request request = {.protocol = 2, .commands = &command, .command_count = 1};
+    struct forward_request request = {.protocol = 2,
+                                      .wishes.flags = REPORT_WISH_OWN_ENTRY,
+                                      .commands = &command,
+                                      .command_count = 1};
     pair->home = home_new(&options);
     pair->serving = serving_new(pair->transport, SHARDS);
     pair->receipts = receipts_new();
@@ -47,7 +49,6 @@ static void open_pair(struct pair *pair)
     for (uint32_t id = 0; id < SHARDS; id++) {
         home_set_leader(pair->home, id, OTHER, 1);
         serving_set_leadership(pair->serving, id, 1);
-        home_set_cluster_version(pair->home, id == 0 ? VERSION_0_3 : VERSION_0_4);
         (void)home_send(pair->home, id, 1 + id, &request);
     }
 }
@@ -302,7 +303,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     give_batch(&pair, buf_bytes(&batch));
     (void)home_handle_notice(pair.home, OTHER, data[0] & 1, data[0] >> 1 & 1, data[0] >> 2);
     home_handle_lost_node(pair.home, OTHER);
-    home_apply_entry(pair.home, 0, 1, 1, in);
+    home_apply_entry(pair.home, 0, 1, in);
     close_pair(&pair);
     buf_free(&batch);
     return 0;

@@ -43,6 +43,7 @@ class Cluster:
         self.directory = tempfile.mkdtemp(prefix="quoin-test-")  # for the files of the test
         self.ports = free_ports(2 * self.count)
         self.servers = {}
+        self.program = None                # of the nodes that are made later; see Server
         self.paused = set()
         self.down = set()                  # from kill() or stop() until the node answers again
         self.ends = collections.Counter()  # node -> how often these functions have ended it
@@ -101,6 +102,7 @@ class Cluster:
             given["cluster"] = self.listed(listed)
         self.servers[number] = Server(port=self.port(number), start=False,
                                       **given | with_hyphens(directives))
+        self.servers[number].program = self.program
         return self.servers[number]
 
     def start(self, *numbers):

@@ -13,7 +13,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/util/version.h"
 #include "commands/registry/register.h"
 #include "commands/generic/generic_commands.h"
 #include "commands/string/string_commands.h"
@@ -174,8 +173,7 @@ BOX_UNUSED static void box_init(struct exec_box *box, uint32_t shards)
                              .has_peers = box->has_peers};
     assert_true(log_init(&box->log, LOG_LEVEL_NOTHING, NULL));
     box->limits =
-        (struct exec_limits){.cluster_version = VERSION_NEWEST,
-                             .entry_size_max = 1 << 24,
+        (struct exec_limits){.entry_size_max = 1 << 24,
                              .commands = {.string_size_max = 1 << 24, .hll_sparse_max = 3000},
                              .databases = DATABASE_COUNT,
                              .memory_max = 1 << 30,

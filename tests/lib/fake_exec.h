@@ -357,12 +357,6 @@ uint64_t exec_hot_memory(const struct exec *exec)
     return 0;
 }
 
-bool exec_has_queues(const struct exec *exec)
-{
-    (void)exec;
-    return true;
-}
-
 bool exec_has_transactions(const struct exec *exec)
 {
     (void)exec;

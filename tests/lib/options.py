@@ -78,8 +78,8 @@ def path_of(name, variant=None):
 
 
 def variant_of(name):
-    """The counting server and the preloaded libraries exist only in the plain build."""
-    return "" if name.startswith(("counting/", "preload/")) else OPTIONS.variant or ""
+    """The counting server, the next release and the preloaded libraries have no other builds."""
+    return "" if name.startswith(("counting/", "next/", "preload/")) else OPTIONS.variant or ""
 
 
 @functools.cache

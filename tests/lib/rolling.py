@@ -3,17 +3,48 @@
     with Load(nodes) as load:                  # fails on leaving after any error or lost write
         for number in (1, 2, 3):
             load.restart(number, cluster_secret="new")
+
+In an upgrade, OLD is the program of this tree. NEW is the next release: the same sources, which
+also know the next cluster version (tests/tests.mk).
 """
 
 import itertools
+import pathlib
+import re
 import time
 
-from cluster import shard_line
-from quoin import same, wait_for
+from cluster import Cluster, shard_line
+from options import ROOT, built
+from quoin import program, same, wait_for
 from resp import Client, ConnectionClosed, Error
 from storm import Worker, Workload
 
 SECONDS_MAX = 120
+
+OLD, NEW = "old", "new"
+HEADER = pathlib.Path(ROOT, "src/base/util/version.h").read_text()
+MAJOR, MINOR = map(int, re.search(r"VERSION_NEWEST = VERSION_(\d+)_(\d+)", HEADER).groups())
+OLD_VERSION, NEW_VERSION = f"{MAJOR}.{MINOR}", f"{MAJOR}.{MINOR + 1}"
+
+
+def program_of(release):
+    return built("next/quoin-server") if release == NEW else program("quoin")
+
+
+def use(server, release):
+    server.program = program_of(release)
+    return server
+
+
+def form(*releases, count=None, **directives):
+    """A cluster whose nodes run these releases. A node that is added later runs the new one."""
+    nodes = Cluster(len(releases), count, start=False, **directives)
+    nodes.program = program_of(NEW)
+    for number, release in enumerate(releases, 1):
+        use(nodes[number], release)
+    nodes.start(*nodes.formed)
+    nodes.wait_for_leaders()
+    return nodes
 
 
 class Roamer(Worker):
@@ -23,26 +54,22 @@ class Roamer(Worker):
     def __init__(self, nodes, number):
         super().__init__(number)
         homes = itertools.islice(itertools.cycle(nodes.formed), number, None)
-        self.ports = map(nodes.port, filter(self.accepts_home, homes))
-        self.number, self.key = number, f"{{worker{number}}}"
+        self.ports = map(nodes.port, homes)
+        self.key = f"{{worker{number}}}"
         self.client = None
 
-    def accepts_home(self, _number):
-        return True
-
     def ask(self, *words):
-        reply, = self.send(words)
+        reply = self.send(words)
         assert not isinstance(reply, Error), (words[:3], reply)
         return reply
 
-    def send(self, *requests):
-        """Returns the replies to a pipeline, which is repeated as a whole."""
+    def send(self, words):
         begin = time.monotonic()
         while True:
             try:
                 if not self.client:
                     self.client = Client(next(self.ports), timeout=SECONDS_MAX)
-                return self.client.pipeline(*requests)
+                return self.client(*words)
             except (ConnectionError, ConnectionClosed):
                 self.close()
                 assert time.monotonic() - begin < SECONDS_MAX, "no node answers"
@@ -71,10 +98,9 @@ class Roamer(Worker):
 
 
 class Load(Workload):
-    def __init__(self, nodes, workers=3, rounds=25, kind=Roamer):
-        """rounds: what each worker must complete before and after each restart. kind: Roamer, or a
-        subclass with other requests."""
-        super().__init__(*(kind(nodes, number) for number in range(workers)))
+    def __init__(self, nodes, workers=3, rounds=25):
+        """rounds: what each worker must complete before and after each restart."""
+        super().__init__(*(Roamer(nodes, number) for number in range(workers)))
         self.nodes, self.steps = nodes, rounds
 
     def restart(self, number, program=None, **directives):

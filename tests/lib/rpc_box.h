@@ -12,8 +12,7 @@ struct rpc_box {
     bool is_full;                   /* the wire refuses all requests */
     struct buf sent[RPC_BOX_NODES]; /* the wire takes one request for each node at a time */
     uint8_t kinds[RPC_BOX_NODES];
-    bool is_old[RPC_BOX_NODES]; /* the program of the node knows only VERSION_OLDEST */
-    struct buf answer;          /* the last answer of this node */
+    struct buf answer; /* the last answer of this node */
     size_t answer_count;
 };
 
@@ -38,19 +37,12 @@ static inline void rpc_box_answer(void *ctx, const struct rpc_message *request,
     box->answer_count++;
 }
 
-static inline uint16_t rpc_box_version(void *ctx, uint64_t node)
-{
-    const struct rpc_box *box = ctx;
-    return node < RPC_BOX_NODES && box->is_old[node] ? VERSION_OLDEST : VERSION_NEWEST;
-}
-
 static inline void rpc_box_init(struct rpc_box *box)
 {
     *box = (struct rpc_box){0};
     bool is_open = log_init(&box->log, LOG_LEVEL_NOTHING, NULL);
     ASSERT(is_open);
-    box->rpc =
-        rpc_new((struct rpc_wire){rpc_box_send, rpc_box_answer, rpc_box_version, box}, &box->log);
+    box->rpc = rpc_new((struct rpc_wire){rpc_box_send, rpc_box_answer, box}, &box->log);
 }
 
 static inline void rpc_box_fini(struct rpc_box *box)

@@ -323,9 +323,8 @@ def test_the_bytes_of_the_stream_change_only_with_feed_version():
     with open(os.path.join(os.path.dirname(os.path.abspath(__file__)),
                            "../../src/ops/export/feed.h")) as header:
         version = int(re.search(r"FEED_VERSION = (\d+)", header.read())[1])
-    # In this cluster version, each shard has an entry of its own for FLUSHALL.
-    with Server(shards=2, repl_ping_replica_period=1, cluster_version_max="0.3") as server, \
-            server.client() as r, online(server) as replica:
+    with Server(shards=2, repl_ping_replica_period=1) as server, server.client() as r, \
+            online(server) as replica:
         same(replica.command(), [b"PING"])
         r("SET", "{a}", b"\0\r\n" * 100)
         r.pipeline(("MULTI",), ("SELECT", 2), ("HSET", "{a}", "f", 1),
@@ -333,6 +332,9 @@ def test_the_bytes_of_the_stream_change_only_with_feed_version():
                    ("SET", "{a}", 1), ("SELECT", 0), ("EXEC",))
         r("SET", "{a}", "end")
         commands = replica.commands_until(b"SET", b"{a}", b"end")
+    # With cluster-enabled, each shard has an entry of its own for FLUSHALL.
+    with Server(shards=2, cluster_enabled="yes") as server, server.client() as r, \
+            online(server) as replica:
         r("FLUSHALL")
         r("SET", "{a}", "end")
         # The two shards flush in any order, and in one step or two.

@@ -426,7 +426,7 @@ def test_a_growing_queue_evicts_the_keys_of_a_cache():
 
 def test_transactions_and_scripts_use_queues_together_with_keys_of_the_first_shard():
     script = "redis.call('SQS', 'SendMessage', 'q', 'MessageBody', redis.call('INCR', KEYS[1]))"
-    with Server(shards=3, cluster_version_max="0.3") as server, server.client(protocol=3) as r3:
+    with Server(shards=3, cluster_enabled="yes") as server, server.client(protocol=3) as r3:
         first, other = "b", "a"  # the slots 3300 and 15495
         for name in (first, other, "q"):
             create(r3, name)
@@ -438,19 +438,6 @@ def test_transactions_and_scripts_use_queues_together_with_keys_of_the_first_sha
         r3.pipeline(("MULTI",), ("INCR", other), ("SQS", "DeleteQueue", other))
         ask(r3, "EXEC", E("CROSSSLOT …"))
         same((r3("GET", other), drain(r3, other), drain(r3, "q")), (None, ["m"], ["2"]))
-
-
-def test_queues_wait_for_the_cluster_version():
-    refusal = E("ERR SQS needs cluster_version 0.3.…")
-    with Server(cluster_version_max="0.2") as server, server.client(protocol=3) as r3:
-        asks(r3, ("SQS CreateQueue q", refusal), ("ONCE t SQS ListQueues", refusal),
-             (("EVAL", "redis.call('SQS', 'CreateQueue', 'q')", 0), refusal),
-             ("MULTI", "OK"), ("SQS CreateQueue q", refusal), ("DISCARD", "OK"),
-             ("ACL SETUSER u +@sqs", E("ERR The rules…")),
-             ("ACL SETUSER u +sqs|createqueue", E("ERR The rules…")),
-             ("CONFIG SET cluster-version-max newest", "OK"))
-        wait_for(lambda: not isinstance(r3("SQS", "CreateQueue", "q"), Error), PATIENCE)
-        same(names(r3), ["q"])
 
 
 def test_a_policy_may_have_any_character_but_must_be_strict_json_in_utf8(r3):

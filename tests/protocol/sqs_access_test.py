@@ -11,7 +11,6 @@ import pytest
 
 from admin import admin_json, url
 from quoin import E, ask, builds_cluster, free_port, same, wait_for
-from resp import Error
 from sqs import PROTOCOLS, Request, SqsCluster, SqsError, SqsServer, client_of, sign
 
 pytestmark = pytest.mark.quoin_only
@@ -189,14 +188,10 @@ def test_keys_are_checked_limited_and_managed_only_by_administrators(server, r):
             ask(plain, f"ACCESSKEY {command}", E("NOPERM …"))
 
 
-def test_keys_wait_for_the_cluster_version_and_are_restored_from_a_backup():
+def test_keys_are_restored_from_a_backup():
     builds_cluster()  # A restored directory belongs to a single node.
-    with SqsServer(cluster_version_max="0.2") as server, server.client() as r, server.sqs() as sqs:
-        ask(r, "ACCESSKEY CREATE default", E("ERR SQS needs cluster_version 0.3.…"))
-        ask(r, "ACL SETUSER ann -accesskey", E("ERR The rules…"))
-        same(outcome(sqs), (400, "AWS.SimpleQueueService.UnsupportedOperation"))
-        ask(r, "CONFIG SET cluster-version-max newest", "OK")
-        wait_for(lambda: not isinstance(r("ACCESSKEY", "CREATE", "default", "id", "s"), Error), 60)
+    with SqsServer() as server, server.client() as r:
+        ask(r, "ACCESSKEY CREATE default id s", [b"id", b"s"])
         backup = os.path.join(server.directory, "backup")
         admin_json("backup", "-u", url(server), backup)
         with SqsServer(start=False, requirepass="pw") as restored:

@@ -8,9 +8,8 @@
  * Homes, leaders and the transport between them are those of the server. Raft is abstract, as in
  * tla/Forwarding: a shard has a committed log, and each leader has a tail of entries that are not
  * committed. Leaders change without notice, links break, messages are late, nodes crash, and homes
- * receive snapshots and outdated news of leaders. Nodes are removed and return. The cluster version
- * rises to 0.4 at some time, at once or never. The clients send pipelines to any node. The checks
- * are:
+ * receive snapshots and outdated news of leaders. Nodes are removed and return. The clients send
+ * pipelines to any node. The checks are:
  *
  *   - No request takes effect twice, and none that changes other servers runs twice.
  *   - A request that was answered as executed has taken effect, and one that was answered as not
@@ -20,7 +19,7 @@
  *   - No transaction runs if a watched key has changed.
  *   - A blocked request returns the first value after the one that it waits for, whichever leader
  *     answers it.
- *   - A snapshot makes no result unknown if the request has a receipt.
+ *   - A snapshot makes no result unknown.
  *   - Without faults, all requests are answered and all receipts are deleted in bounded time. */
 #include <signal.h>
 #include <stdio.h>
@@ -30,7 +29,6 @@
 
 #include "base/util/mem.h"
 #include "base/util/number.h"
-#include "base/util/version.h"
 #include "router/forward/mutants.h"
 #include "relay/relay.h"
 
@@ -174,7 +172,7 @@ static void apply_log(struct world *world, uint32_t n, uint32_t id)
     }
     while (node->applied[id] < shard->count && !relay_chance(world, world->lag)) {
         const struct entry *entry = apply_entry(node, id, shard);
-        home_apply_entry(node->home, id, entry->term, node->applied[id], buf_bytes(&entry->rows));
+        home_apply_entry(node->home, id, node->applied[id], buf_bytes(&entry->rows));
     }
 }
 
@@ -198,8 +196,6 @@ static void learn_leader(struct world *world, uint32_t n, uint32_t id)
 static void step_node(struct world *world, uint32_t n)
 {
     struct node *node = &world->nodes[n];
-    node->is_upgraded |= relay_chance(world, world->upgrade);
-    home_set_cluster_version(node->home, node->is_upgraded ? VERSION_0_4 : VERSION_0_3);
     home_tick(node->home, world->now_us);
     for (uint32_t other = 0; other < NODES; other++) {
         if (other != n)
@@ -305,7 +301,6 @@ static uint32_t draw_rate(struct world *world, uint32_t max)
 
 static void draw_faults(struct world *world)
 {
-    static const uint32_t upgrades[] = {0, 500, 1000000, 1000000};
     static const uint64_t timeouts_us[] = {30000, 2000000, NO_TIMEOUT_US};
     world->elect = draw_rate(world, 20000);
     world->cut = draw_rate(world, 40000);
@@ -314,7 +309,6 @@ static void draw_faults(struct world *world)
     world->hold = draw_rate(world, 600000);
     world->lag = draw_rate(world, 800000);
     world->timeout_us = timeouts_us[relay_below(world, COUNT_OF(timeouts_us))];
-    world->upgrade = upgrades[relay_below(world, COUNT_OF(upgrades))];
     world->removes_nodes = relay_below(world, 4) == 0;
 }
 

@@ -16,7 +16,6 @@ import pytest
 
 from differences import marked_tests_name_a_difference
 from documents import links_have_a_target, names_in_documents_exist
-from formats import formats_change_only_with_the_version, releases_are_recorded
 from promises import promises_name_their_tests
 from structure import STRUCTURE_CHECKS
 from words import words_are_plain
@@ -326,8 +325,6 @@ CHECKS = [
     nothing_mutable_is_global,
     durable_calls_are_steps,
     durable_steps_are_taken,
-    releases_are_recorded,
-    formats_change_only_with_the_version,
     structs_have_no_typedef,
     headers_have_a_guard,
     headers_compile_alone,

@@ -27,27 +27,8 @@ def ring(folder, names):
     return {f"{folder}{name}.c": calling(name, names[at - 1]) for at, name in enumerate(names)}
 
 
-def release(number, kinds, log_format=2):
-    """The sources of a release, and what 0.1.0 has recorded."""
-    return {"src/base/codec/redis_version.h": f'#define QUOIN_VERSION "0.{number}.0"\n',
-            "src/base/util/version.h": "VERSION_OLDEST = VERSION_0_1,\n"
-                                       f"VERSION_NEWEST = VERSION_0_{number},\n",
-            "src/rpc/rpc.h": f"enum rpc_kind {{ {kinds} }};\n",
-            "src/wal/a.c": f"enum {{ WAL_FORMAT = {log_format} }};\n",
-            "conf/CHANGELOG.md": "# Changes\n## 0.1.0\n",
-            "tests/upgrade/0.1.0/formats.txt":
-                "rpc_kind.A = 1\nrpc_kind.B = 2\nsrc/wal/a.c:WAL_FORMAT = 2\n"}
-
-
 # check, good files, bad files, where the bad ones must be found
 SAMPLES = [
-    (checks.releases_are_recorded, release(1, ""), release(2, ""),
-     [("src/base/codec/redis_version.h", 1)] * 2),
-    (checks.formats_change_only_with_the_version,
-     release(1, "A = 1, /* a, b */ B"), release(1, "A = 1, B, C", 3),
-     [("src/rpc/rpc.h", 1), ("src/wal/a.c", 1)]),
-    (checks.formats_change_only_with_the_version,
-     release(2, "A = 1, B, C,", 3), release(2, "A = 1, C, B"), [("src/rpc/rpc.h", 1)]),
     (structure.sources_are_compiled,
      {"src/base/a.c": "int a;\n"},
      {"src/base/a.c": "int a;\n", "src/base/b.c": "#error\n"},

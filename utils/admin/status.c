@@ -143,10 +143,6 @@ static bool query(struct client *client, struct status *status, struct buf *erro
         return false;
     enum client_err err = client_call_text(client, &status->health, error, "OBSERVE HEALTH%s",
                                            status->is_for_readiness ? " LOCAL" : "");
-    if (err == CLIENT_REFUSED &&
-        bytes_start_with(status->health->text, BYTES_LITERAL("ERR unknown command")))
-        buf_append_string(error, "(status needs a node with version 0.2.0 or later: name one with "
-                                 "-u, or use the older quoin-admin)");
     if (err != CLIENT_OK)
         return false;
     status->findings = client_field(status->health, "findings");
@@ -188,7 +184,7 @@ const struct tool_command status_command = {
         "Shows the problems of the cluster, and what to do about them. The exit code is 0\n"
         "if there is none: all members are healthy voters that keep up, each shard has a\n"
         "leader, and no import from Redis is incomplete or interrupted. Notes do not count.\n"
-        "The user needs the command OBSERVE HEALTH, which exists since version 0.2.0.\n",
+        "The user needs the command OBSERVE HEALTH.\n",
     .options = status_options,
     .connects = true,
     .run = run_status,

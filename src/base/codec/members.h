@@ -9,8 +9,7 @@
  * Example, one voter of id 1 at a host "a", port 6379, peer port 16379, store id 2:
  *   01 01  01 00 00 00 00 00 00 00  01  02 00 00 00 00 00 00 00  eb 18  fb 3f  01 61
  *
- * An empty encoding means one voter with id 1. Old groups have an empty encoding, because they were
- * created before members were stored. */
+ * An empty encoding means one voter with id 1. */
 #pragma once
 
 #include "base/util/assert.h"

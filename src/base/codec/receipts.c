@@ -224,7 +224,7 @@ static void delete_receipts(struct receipts *receipts, uint64_t home, const stru
             append_receipt(&kept, &receipt);
     }
     if (open.incarnation == 0) {
-        const uint8_t flags = RECEIPT_IS_KEPT | RECEIPT_LACKS_REPLY;
+        const uint8_t flags = RECEIPT_LACKS_REPLY;
         append_receipt(&kept, &(struct receipt){0, RECEIPT_TOMBSTONE, row->term, row->index,
                                                 bytes_of(&flags, 1)});
     }
@@ -249,7 +249,7 @@ void receipts_apply(struct receipts *receipts, uint64_t term, uint64_t index, st
                                   .value = row.value};
         if (receipt.number == 0)
             delete_receipts(receipts, home, &receipt);
-        else if ((row.value.data[0] & RECEIPT_IS_KEPT) != 0)
+        else
             add_receipt(receipts, home, receipt);
     }
 }

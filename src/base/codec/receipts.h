@@ -4,7 +4,7 @@
  * entries change them.
  *
  * In a log entry:
- *   "S" home incarnation number -> flags:u8 result        a receipt, if flags has RECEIPT_IS_KEPT
+ *   "S" home incarnation number -> flags:u8 result                               a receipt
  *   "S" home incarnation 0      -> index:le64 bound:le64 number:le64*              a deletion
  *
  * In LevelDB:
@@ -27,9 +27,8 @@
 #include "base/util/buf.h"
 
 enum {
-    /* The flags that this module uses. router/forward/effect.h has the others, and the result. */
+    /* The flag that this module uses. router/forward/effect.h has the others, and the result. */
     RECEIPT_LACKS_REPLY = 2,
-    RECEIPT_IS_KEPT = 32,
 
     RECEIPT_TOMBSTONE = 0,
     RECEIPT_HEAD_SIZE = 36,

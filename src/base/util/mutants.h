@@ -137,7 +137,7 @@
     X(invalidations_overtake_replies)                                                              \
     /* L8: The log entry with the effect of a forwarded request does not name the request. */      \
     X(effects_are_not_recorded)                                                                    \
-    /* L8: A home that enters learns the commit index instead of the last index of the log. */     \
+    /* L8: The receipts for a home wait for the commit index, not the last one of the log. */      \
     X(homes_learn_the_commit_index)                                                                \
     /* L8: A deposed leader reports to its own home that no dropped request has had an effect. */  \
     X(dropped_effects_are_forgotten)                                                               \
@@ -222,7 +222,7 @@
     X(forwarded_requests_overtake_messages)                                                        \
     /* A leader answers before the messages of the request have reached all nodes. */              \
     X(results_overtake_messages)                                                                   \
-    /* A home uses the reply in its log before these messages have reached all nodes. */           \
+    /* A home uses the reply in a receipt before these messages have reached all nodes. */         \
     X(logged_replies_overtake_messages)                                                            \
     /* A write does not wait for an earlier write of its connection to another shard. */           \
     X(shards_reorder_writes)                                                                       \

@@ -1,4 +1,4 @@
-/* The versions of what nodes send to each other and write to disk. UPGRADES.md has the rules.
+/* The versions of a cluster, and the refusal of other formats. UPGRADES.md has the rules.
  *
  * A version is named after the first two numbers of the release that has introduced it, and is
  * encoded as major * 256 + minor. So a program can print versions that are newer than itself. */
@@ -6,13 +6,12 @@
 
 #include <stdint.h>
 
+#include "base/util/buf.h"
+
 enum {
-    VERSION_0_1 = 1,
-    VERSION_0_2 = 2,
-    VERSION_0_3 = 3,
     VERSION_0_4 = 4,
     /* This program can read and write all versions of this range. */
-    VERSION_OLDEST = VERSION_0_1,
+    VERSION_OLDEST = VERSION_0_4,
     VERSION_NEWEST = VERSION_0_4,
 };
 
@@ -42,3 +41,9 @@ static inline uint16_t version_agree(struct version_range a, struct version_rang
     uint16_t newest = version_min(a.newest, b.newest);
     return newest >= version_max(a.required, b.required) ? newest : 0;
 }
+
+/* These functions append why this program refuses a file, with both numbers and the remedy. The
+ * caller has written the name of the file. REQUIRES: the formats differ; the version is outside of
+ * VERSION_OLDEST to VERSION_NEWEST. */
+void version_explain_other_format(struct buf *error, uint64_t found, uint64_t own);
+void version_explain_other_version(struct buf *error, uint16_t found);

@@ -99,9 +99,8 @@ enum command_trait {
     TRAIT_USES_APPLIED = 1 << 18, /* RUN_LOCAL, and uses what this node has applied (INFO, SAVE) */
     /* RUN_LOCAL, only shows the state of this node, and never waits. OBSERVE NODE may run it. */
     TRAIT_REPORTS = 1 << 19,
-    TRAIT_LISTS_PERMITTED = 1 << 20,     /* its reply depends on call_permits_key */
-    TRAIT_CHANGES_ACCESS_KEYS = 1 << 21, /* needs the same cluster version as SQS */
-    TRAIT_RUNS_REPORT = 1 << 22,         /* runs the command that begins at COMMAND_REPORT_AT */
+    TRAIT_LISTS_PERMITTED = 1 << 20, /* its reply depends on call_permits_key */
+    TRAIT_RUNS_REPORT = 1 << 21,     /* runs the command that begins at COMMAND_REPORT_AT */
 };
 
 enum { COMMAND_REPORT_AT = 3 }; /* the argument after OBSERVE NODE id */

@@ -153,7 +153,7 @@ static bool read_next_le64(struct bytes *rest, uint64_t *value)
 /* Removes the recorded size from the end of the row and stores it in `head`. */
 static bool take_recorded_size(struct bytes *rest, struct head *head)
 {
-    if (head->type == TYPE_STRING || rest->size < RECORDED_SIZE_SIZE)
+    if (rest->size < RECORDED_SIZE_SIZE)
         return false;
     rest->size -= RECORDED_SIZE_SIZE;
     head->size = (uint64_t)get_le32(rest->data + rest->size) * OBJECT_SIZE_UNIT;
@@ -175,11 +175,14 @@ static bool take_index(struct bytes *rest, struct head *head)
     return head->index_id != 0;
 }
 
-static bool are_flags_valid(uint8_t flags)
+/* Only strings have no recorded size, and only values with element rows can have a page index. */
+static bool are_flags_valid(uint8_t type, uint8_t flags)
 {
-    const int others = flags & ~ROW_VALUE_HAS_EXPIRE;
-    return others == (ROW_VALUE_HAS_OBJECT | ROW_VALUE_HAS_SIZE | ROW_VALUE_HAS_INDEX) ||
-           (others & ~(ROW_VALUE_HAS_OBJECT | ROW_VALUE_HAS_SIZE)) == 0;
+    const int others = flags & ~(ROW_VALUE_HAS_EXPIRE | ROW_VALUE_HAS_OBJECT);
+    if (type == TYPE_STRING)
+        return others == 0;
+    return others == ROW_VALUE_HAS_SIZE || (others == (ROW_VALUE_HAS_SIZE | ROW_VALUE_HAS_INDEX) &&
+                                            (flags & ROW_VALUE_HAS_OBJECT) != 0);
 }
 
 /* Checks every field, because the value may come from a peer or from a damaged disk (L11). */
@@ -187,7 +190,7 @@ bool head_row_decode(struct bytes value, struct head *head)
 {
     if (value.size < VALUE_FIXED_SIZE ||
         (value.data[0] != TYPE_STRING && type_of(value.data[0]) == NULL) ||
-        !are_flags_valid(value.data[1]))
+        !are_flags_valid(value.data[0], value.data[1]))
         return false;
     uint8_t flags = value.data[1];
     *head = (struct head){.type = value.data[0]};
@@ -206,10 +209,6 @@ bool head_row_decode(struct bytes value, struct head *head)
         bool is_good =
             !has_object || (read_next_le64(&rest, &head->object_id) && head->object_id != 0);
         head->inlined = rest;
-        /* Older versions did not record the size. Of a value with element rows, only the head is
-         * then counted. */
-        if ((flags & ROW_VALUE_HAS_SIZE) == 0)
-            head->size = (rest.size + OBJECT_SIZE_UNIT - 1) / OBJECT_SIZE_UNIT * OBJECT_SIZE_UNIT;
         return is_good;
     }
     if ((flags & ROW_VALUE_HAS_OBJECT) == 0) {

@@ -113,7 +113,6 @@ static const char *get_forbidden_command_error(const struct evaluation *evaluati
                                                const struct command *container,
                                                const struct bytes *argv, int argc)
 {
-    const struct exec *exec = evaluation->run->exec;
     if (command == NULL)
         return "ERR Unknown Redis command called from script";
     if (!command_arity_fits(command, argc) || command->function == NULL)
@@ -129,8 +128,6 @@ static const char *get_forbidden_command_error(const struct evaluation *evaluati
                                                     .in_script = true});
     if (denial != NULL)
         return denial;
-    if (command_is_service(command) && !exec_has_queues(exec))
-        return EXEC_NO_QUEUES;
     if (call_has_long_key(command, argv, argc))
         return "ERR a key is too long";
     /* PFCOUNT has the flag CMD_MAY_REPLICATE, because it may store its result in the key. */

@@ -160,8 +160,7 @@ static void swapdb_command(struct call *c)
     if (run_of(c)->shard == NULL || (exec->shard_count > 1 && run_of(c)->request->step == NULL &&
                                      !command_is_upstream_batch(run_of(c)->request->command))) {
         call_error(c, "ERR SWAPDB with several shards needs %s",
-                   exec->is_memory_only ? "`memory-only no`"
-                                        : "`cluster-enabled no` and cluster_version 0.4");
+                   exec->is_memory_only ? "`memory-only no`" : "`cluster-enabled no`");
         return;
     }
     if (a != b)

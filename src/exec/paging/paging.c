@@ -1,7 +1,6 @@
 #include "exec/paging/paging.h"
 
 #include "base/util/mem.h"
-#include "base/util/version.h"
 #include "commands/core/call_run.h"
 #include "exec/paging/conversion.h"
 #include "exec/paging/search.h"
@@ -95,8 +94,7 @@ uint64_t exec_large_value_max(const struct exec *exec)
 static struct paging_policy choose_policy(const struct exec *exec, bool is_stopping)
 {
     struct paging_policy policy = choose_sizes(exec);
-    policy.converts = exec->limits.cluster_version >= VERSION_0_3 && !exec->is_memory_only &&
-                      exec->refusal.error == NULL && !is_stopping;
+    policy.converts = !exec->is_memory_only && exec->refusal.error == NULL && !is_stopping;
     policy.string_loaded_max = exec_large_value_max(exec);
     policy.string_min =
         policy.cold_min < policy.string_loaded_max ? policy.cold_min : policy.string_loaded_max;

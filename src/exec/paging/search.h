@@ -1,6 +1,6 @@
-/* Finds large values without a page index that no request has used yet, for instance in a directory
- * of an older version. The leader reads the K rows slowly, once in each term, and again if much
- * smaller values than before should be paged. */
+/* Finds large values without a page index that no request has used yet, for instance in a restored
+ * directory. The leader reads the K rows slowly, once in each term, and again if much smaller
+ * values than before should be paged. */
 #pragma once
 
 #include "exec/load/row_scan.h"

@@ -3,7 +3,6 @@
 
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
-#include "base/util/version.h"
 #include "base/codec/row_key.h"
 #include "exec/load/load.h"
 #include "exec/participant/remote_waiters.h"
@@ -256,13 +255,12 @@ static void try_to_vote_as_reader(struct part *part)
 void part_prepare(struct part *part)
 {
     const struct exec *exec = part->parts->exec;
-    bool may_log = exec->limits.cluster_version >= VERSION_0_4 && !exec->is_memory_only;
     bool is_ready = part->state == PART_ACTIVE && !part->has_failed && !step_is_open(part->step);
     part->owes_vote = true;
     remote_waiters_note_last_step(shard_of_part(part), part->locks.owner.age);
     if (!is_ready)
         part_abort(part, TXN_LOST, bytes_of(NULL, 0));
-    else if (part->has_changes && !may_log)
+    else if (part->has_changes && exec->is_memory_only)
         part_abort(part, TXN_REFUSED, BYTES_LITERAL(CALL_CROSS_SLOT));
     else
         enter_waiting_state(part, PART_ASKED);

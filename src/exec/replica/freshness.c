@@ -94,8 +94,7 @@ void exec_note_snapshot_for_replicas(struct exec *exec)
 
 /* Like needed_us, for the transactions whose other parts the client may have read (L15). All their
  * entries were committed before the request arrived. A snapshot may have parts of any earlier
- * transaction. So may the rows that a start has found, but the first read needs a round anyway. The
- * cluster version does not matter, because a leader may use a new one before this node does. */
+ * transaction. So may the rows that a start has found, but the first read needs a round anyway. */
 static uint64_t needed_for_transactions_us(const struct exec_shard *es,
                                            const struct request *request)
 {

@@ -391,10 +391,10 @@ static struct admission admit_for_coordinator(struct exec_shard *es, struct requ
 {
     struct admission admission;
     request->wait.reads_replica = false;
-    /* The home looks for the effect in the shard to which it has sent the request. While the
-     * cluster version changes, it may have chosen another one. */
+    /* The home looks for the effect in the shard to which it has sent the request. With
+     * another value of cluster-enabled, the home may have chosen another shard. */
     if (request->origin != NULL && request->origin->shard != es->id)
-        return refuse_request(request, "TRYAGAIN The cluster version has just changed");
+        return refuse_request(request, "TRYAGAIN The nodes have chosen different shards");
     if (!exec_leads(es))
         return redirect_to_leader(es, request);
     return is_leader_unready(es, request, &admission) ? admission : admit_if_writable(es, request);

@@ -98,16 +98,14 @@ void exec_add_effect(struct exec_shard *es, struct request *request, uint64_t in
         .reply =
             bytes_of(out->data + request->wait.reply_from, out->size - request->wait.reply_from),
     };
-    if (is_wished(request, REPORT_WISH_RECEIPT))
-        effect.flags |= EFFECT_IS_KEPT;
     if ((facts.has_published || exec_publishes_events(es->exec)) &&
         !NODE_MUTANT(logged_replies_overtake_messages))
-        effect.flags |= EFFECT_AWAITS_ANSWER;
+        effect.flags |= EFFECT_AWAITS_ENTRY;
     if (is_wished(request, REPORT_WISH_OWN_ENTRY) && !owns_entry(es, request))
         effect.flags |= EFFECT_SHARES_ENTRY;
     /* The home should not reply before the other nodes use the new records. */
     if (exec_request_changes_records(request) && (request->command->runs & RUN_INTERNAL) == 0)
-        effect.flags |= EFFECT_AWAITS_ANSWER;
+        effect.flags |= EFFECT_AWAITS_ENTRY;
     /* Without its reply, the effect still tells the home not to send the request again. The home
      * may return the reply as soon as the entry is committed, so the reply must not show entries of
      * other shards (L1). */

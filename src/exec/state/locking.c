@@ -2,7 +2,6 @@
 
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
-#include "base/util/version.h"
 #include "commands/core/service.h"
 #include "exec/state/block.h"
 #include "exec/state/state.h"
@@ -306,15 +305,6 @@ static bool would_expire_data(const struct exec_shard *es, int database, struct 
     return false;
 }
 
-/* Returns whether the request may use undeclared keys without examining their locks. Below cluster
- * version 0.4, a script cannot start again as a transaction when it meets a locked key. The shard
- * may have parts nevertheless, because other nodes use a version before this one does. The finish
- * of such a part would replace a write of the script. */
-static bool ignores_locks_of_keys(const struct exec *exec, const struct request *request)
-{
-    return exec->limits.cluster_version < VERSION_0_4 && exec_request_runs_scripts(request);
-}
-
 enum lock_passage exec_pass_locks(struct exec_shard *es, struct request *request)
 {
     /* Held objects and whole parts have further guards, which would hide the planted bug. */
@@ -325,7 +315,7 @@ enum lock_passage exec_pass_locks(struct exec_shard *es, struct request *request
     struct lock_request locks = {.keys = list_locks(es->exec, request, may_write)};
     if (!may_write && would_expire_data(es, request->database, locks.keys))
         locks.keys = list_locks(es->exec, request, true);
-    if (command_is_upstream_batch(request->command) || ignores_locks_of_keys(es->exec, request))
+    if (command_is_upstream_batch(request->command))
         locks = (struct lock_request){.scope = LOCK_WHOLE_SHARD};
     return conclude(request, passes(es, request, &locks));
 }
@@ -360,8 +350,7 @@ bool exec_reads_locked_key(struct exec_shard *es, const struct request *request)
     if (list_is_empty(&es->locks.prepared))
         return false;
     struct bytes locks = list_locks(es->exec, request, false);
-    if (locks.size == 0 || exec_request_lists_keys(request) ||
-        ignores_locks_of_keys(es->exec, request))
+    if (locks.size == 0 || exec_request_lists_keys(request))
         return true;
     struct txn_lock lock;
     while (txn_lock_next(&locks, &lock)) {

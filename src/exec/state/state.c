@@ -1,7 +1,6 @@
 #include "exec/state/state.h"
 
 #include "base/util/mem.h"
-#include "base/util/version.h"
 #include "base/codec/slot.h"
 #include "exec/state/effects.h"
 #include "exec/state/events.h"
@@ -134,15 +133,9 @@ void exec_set_limits(struct exec *exec, struct exec_limits limits)
     agenda_request_turn_of_all(exec->activity.agenda);
 }
 
-bool exec_has_queues(const struct exec *exec)
-{
-    return exec->limits.cluster_version >= VERSION_0_3;
-}
-
 bool exec_has_transactions(const struct exec *exec)
 {
-    return exec->shard_count > 1 && exec->limits.cluster_version >= VERSION_0_4 &&
-           !exec->limits.is_cluster && !exec->is_memory_only;
+    return exec->shard_count > 1 && !exec->limits.is_cluster && !exec->is_memory_only;
 }
 
 void exec_refuse_writes(struct exec *exec, const char *error, size_t deletes_max)

@@ -145,7 +145,7 @@ bool txn_wire_send(struct txn_wire *wire, uint64_t node, const struct txn_messag
         send_to_this_node(wire, message);
         return true;
     }
-    if (node == 0 || !rpc_knows(wire->rpc, node, rpc_kind_version(RPC_TXN)))
+    if (!rpc_is_linked(wire->rpc, node))
         return false;
     txn_message_encode(&wire->encoded, message);
     struct forward_message carrier = {.kind = FORWARD_TXN, .payload = buf_bytes(&wire->encoded)};

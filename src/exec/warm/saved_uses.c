@@ -137,12 +137,6 @@ static void continue_loading(struct saved_uses *saved)
 
 /* ---- saving ---- */
 
-/* A release before 0.3 would never delete or renew the file. */
-static bool may_write_file(const struct exec *exec)
-{
-    return exec->limits.cluster_version >= VERSION_0_3 && exec_get_write_refusal(exec) == NULL;
-}
-
 static void begin_saving(struct saved_uses *saved, struct memory_summary summary)
 {
     saved->state = SAVED_SAVING;
@@ -205,7 +199,8 @@ static bool continue_saving(struct saved_uses *saved)
         return saved->err == DISK_OK;
     }
     struct exec_shard *es = &exec->shards[saved->shard];
-    if (exec->now.boot_us < saved->next_us || exec_is_lent(es) || !may_write_file(exec))
+    if (exec->now.boot_us < saved->next_us || exec_is_lent(es) ||
+        exec_get_write_refusal(exec) != NULL)
         return false;
     saved->next_us = exec->now.boot_us + (uint64_t)collect_block(saved, es) * KEY_USES_PAUSE_US;
     start_file_job(saved, write_block);
@@ -222,7 +217,7 @@ static void begin_saving_if_due(struct saved_uses *saved)
     struct memory_summary summary = summarize_memory(exec);
     bool has_shrunk = summary.objects < saved->summary.objects / 2;
     bool is_used = summary.stamp != saved->summary.stamp && exec->now.boot_us >= saved->rested_us;
-    if (!(has_shrunk || is_used) || !may_write_file(exec))
+    if (!(has_shrunk || is_used) || exec_get_write_refusal(exec) != NULL)
         return;
     begin_saving(saved, summary);
     saved->next_us = exec->now.boot_us;
@@ -252,7 +247,7 @@ void saved_uses_save_now(struct saved_uses *saved)
     struct memory_summary summary = summarize_memory(exec);
     bool is_current = saved->state == SAVED_WAITING && summary.stamp == saved->summary.stamp &&
                       summary.objects >= saved->summary.objects;
-    if (saved->state == SAVED_LOADING || is_current || !may_write_file(exec) ||
+    if (saved->state == SAVED_LOADING || is_current || exec_get_write_refusal(exec) != NULL ||
         summary.objects > SAVE_NOW_OBJECTS_MAX)
         return;
     begin_saving(saved, summary);

@@ -671,8 +671,7 @@ static enum kv_err open_file_of_row(struct values_kv *self, struct bytes key, st
     return value_files_open(&self->files, number, size, count, error);
 }
 
-/* Reads the mark of the pointers. A new database has none yet, and neither has a database of a
- * version without value files. Its mark is drawn now, so no old value can begin with it. */
+/* Reads the mark of the pointers. A new database has none yet, so its mark is drawn now. */
 static void read_mark(struct values_kv *self, struct kv_iterator *iterator, uint64_t seed)
 {
     struct bytes key;

@@ -96,7 +96,6 @@ static void run_flush_job(struct job *job)
     add_encoded_rows(ops, batch, buf_bytes(&frozen->edits));
     add_encoded_rows(ops, batch, buf_bytes(&frozen->receipt_rows));
     flush->row_count = add_rows(ops, batch, frozen);
-    /* Each flush writes the format version, because the new rows may need it. */
     meta_put_identity(flush->kv, batch, flush->identity);
     meta_put_position(flush->kv, batch, &frozen->meta);
     enum kv_err err = DURABLE_STEP(flush_written, ops->write(flush->kv, batch, &flush->error));
@@ -245,11 +244,4 @@ void store_flush_fini(struct store_flush *flush)
 {
     ASSERT(flush->frozen == NULL);
     buf_free(&flush->error);
-}
-
-/* The job of a flush reads store->identity. */
-void store_set_cluster_version(struct store *store, uint16_t cluster_version)
-{
-    if (!store->flush_under_way)
-        store->identity.cluster_version = cluster_version;
 }

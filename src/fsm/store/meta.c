@@ -11,10 +11,6 @@
 #include "base/codec/row_key.h"
 
 enum {
-    FORMAT_VERSION = 9,
-    FORMAT_VERSION_BEFORE_0_4 = 8,
-    FORMAT_VERSION_BEFORE_0_3 = 7,
-    FORMAT_VERSION_MIN = 5, /* Earlier formats did not record the size of the data. */
     APPLIED_SIZE = 24,
     IDENTITY_SIZE = 16,
 };
@@ -51,13 +47,6 @@ struct store_meta meta_to_store_meta(const struct meta *meta)
                                .members = buf_bytes(&meta->members)};
 }
 
-uint32_t meta_format_version(uint16_t cluster_version)
-{
-    if (cluster_version >= VERSION_0_4)
-        return FORMAT_VERSION;
-    return cluster_version >= VERSION_0_3 ? FORMAT_VERSION_BEFORE_0_4 : FORMAT_VERSION_BEFORE_0_3;
-}
-
 bool meta_is_reserved_key(struct bytes key)
 {
     ASSERT(key.size > 0);
@@ -87,7 +76,7 @@ void meta_put_installed(struct kv *kv, struct kv_batch *batch, uint64_t index)
 void meta_put_identity(struct kv *kv, struct kv_batch *batch, const struct meta_identity *identity)
 {
     uint8_t value[IDENTITY_SIZE];
-    put_le32(value, meta_format_version(identity->cluster_version));
+    put_le32(value, STORE_FORMAT);
     put_le32(value + 4, identity->shard);
     put_le64(value + 8, identity->identity);
     kv->ops->batch_put(batch, identity_key, bytes_of(value, sizeof(value)));
@@ -140,25 +129,20 @@ static enum store_err read_installed_row(struct kv *kv, struct meta *out, struct
     return err == KV_OK ? STORE_OK : store_err_from_kv(err);
 }
 
-/* Checks that the row M identity has the expected version, shard and cluster. The version is
- * checked first, because a newer program may have changed the rest of the row. */
+/* Checks that the row M identity has the expected format, shard and cluster. The format is checked
+ * first, because the rest of the row may differ in another one. */
 static enum store_err check_identity(const char *path, struct bytes value,
                                      const struct meta_identity *own, struct buf *error)
 {
-    uint32_t version = value.size < 4 ? 0 : get_le32(value.data);
-    if (version > FORMAT_VERSION) {
-        buf_printf(error, "%s: format %u is newer than this program's %d", path, version,
-                   FORMAT_VERSION);
+    uint32_t format = value.size < 4 ? 0 : get_le32(value.data);
+    if (format != 0 && format != STORE_FORMAT) {
+        buf_printf(error, "%s: ", path);
+        version_explain_other_format(error, format, STORE_FORMAT);
         return STORE_UNKNOWN_FORMAT;
     }
-    if (version == 0 || value.size != IDENTITY_SIZE) {
+    if (format == 0 || value.size != IDENTITY_SIZE) {
         buf_printf(error, "%s: the row M identity is malformed", path);
         return STORE_LOST;
-    }
-    if (version < FORMAT_VERSION_MIN) {
-        buf_printf(error, "%s: format %u is too old; this program reads formats from %d on", path,
-                   version, FORMAT_VERSION_MIN);
-        return STORE_UNKNOWN_FORMAT;
     }
     uint32_t shard = get_le32(value.data + 4);
     uint64_t identity = get_le64(value.data + 8);

@@ -4,6 +4,8 @@
 
 #include "fsm/store/store.h"
 
+enum { STORE_FORMAT = 10 }; /* of all rows, also in log entries and backups */
+
 /* Like struct store_meta, but owns the memory of `members`. A zeroed struct is valid: index 0, and
  * no members. */
 struct meta {
@@ -18,16 +20,12 @@ struct meta {
 struct meta_identity {
     uint64_t identity;
     uint32_t shard;
-    uint16_t cluster_version; /* decides the number of the format; 0: the oldest one */
 };
 
 void meta_free(struct meta *meta);
 void meta_copy(struct meta *to, const struct meta *from); /* REQUIRES: *to is valid or all zero */
 /* Returns the fields of `meta` as a struct store_meta, which borrows meta->members. */
 struct store_meta meta_to_store_meta(const struct meta *meta);
-
-/* Returns the number of the format of the rows in a cluster with this version. */
-uint32_t meta_format_version(uint16_t cluster_version);
 
 /* True if only the store itself may write this key. REQUIRES: key is not empty. */
 bool meta_is_reserved_key(struct bytes key);

@@ -40,7 +40,7 @@ enum store_err {
      * applied index is missing or has decreased. */
     STORE_LOST,
     STORE_FOREIGN,        /* the rows belong to another cluster or shard */
-    STORE_UNKNOWN_FORMAT, /* the rows have a newer or a too old format */
+    STORE_UNKNOWN_FORMAT, /* the rows have an older or a newer format */
     STORE_DAMAGED,        /* LevelDB found damaged data */
     STORE_LOCKED,         /* another process has the database open */
     STORE_FULL,           /* the disk is full; nothing is lost, try again */
@@ -177,10 +177,6 @@ uint64_t store_disk_space_needed(const struct store *store);
  * full disk. When there is space again, a flush is due even without new rows, because only a write
  * shows whether LevelDB has failed in the meantime. */
 void store_set_lacks_room(struct store *store, bool lacks_room);
-
-/* Sets the version of the cluster, which decides the number of the format that flushes write. Has
- * no effect while a flush is in progress, so call it before each store_flush_begin. */
-void store_set_cluster_version(struct store *store, uint16_t cluster_version);
 
 /* From now on, store_maintenance_begin returns no jobs that only free disk space. They can take
  * minutes. The next process does this work. */

@@ -56,7 +56,7 @@ void archive_append_header(struct buf *out, const struct archive_file_id *id)
 {
     size_t start = out->size;
     buf_append_string(out, MAGIC);
-    put_u32(out, ARCHIVE_VERSION);
+    put_u32(out, ARCHIVE_FORMAT);
     put_u32(out, id->shard);
     put_u64(out, id->cluster_id);
     put_u64(out, id->first_index);
@@ -122,6 +122,16 @@ static enum archive_read_result take_bytes(struct input *input, size_t size, str
     input->rest = bytes_of(input->rest.data + size, input->rest.size - size);
     input->offset += size;
     return ARCHIVE_READ_OK;
+}
+
+uint32_t archive_read_format(struct disk_file *file)
+{
+    enum { FORMAT_AT = sizeof(MAGIC) - 1 };
+    uint8_t start[FORMAT_AT + sizeof(uint32_t)];
+    size_t got;
+    bool has_header = file->ops->read(file, 0, start, sizeof(start), &got) == DISK_OK &&
+                      got == sizeof(start) && memcmp(start, MAGIC, FORMAT_AT) == 0;
+    return has_header ? get_le32(start + FORMAT_AT) : 0;
 }
 
 static enum archive_read_result read_header(struct input *input, const struct archive_file_id *id)

@@ -7,7 +7,7 @@
 #include "base/os/disk.h"
 
 enum {
-    ARCHIVE_VERSION = 1,
+    ARCHIVE_FORMAT = 1,
     ARCHIVE_HEADER_SIZE = 48,
     ARCHIVE_HEAD_SIZE = 21, /* the part of a record before its payload */
 };
@@ -45,10 +45,10 @@ struct archive_range {
 };
 
 enum archive_read_result {
-    ARCHIVE_READ_OK = 0, /* last_index or size_max was reached */
-    ARCHIVE_READ_END,    /* the file ends before a further complete record */
-    ARCHIVE_READ_DAMAGED,
-    ARCHIVE_READ_FAILED, /* the disk has returned an error */
+    ARCHIVE_READ_OK = 0,  /* last_index or size_max was reached */
+    ARCHIVE_READ_END,     /* the file ends before a further complete record */
+    ARCHIVE_READ_DAMAGED, /* or the file has another format: see archive_read_format */
+    ARCHIVE_READ_FAILED,  /* the disk has returned an error */
 };
 
 /* Reads the file from *place on, which it moves past the valid records. Appends a `struct entry *`
@@ -59,6 +59,9 @@ MUST_USE enum archive_read_result archive_read_file(struct disk_file *file,
                                                     const struct archive_range *range,
                                                     struct archive_place *place,
                                                     struct buf *entries);
+
+/* Returns the format that the header of the file names; 0: there is no such header. Blocks. */
+uint32_t archive_read_format(struct disk_file *file);
 
 /* For a buffer of `struct entry *`. archive_release_entries releases those from `first` on, and
  * empties the buffer. */

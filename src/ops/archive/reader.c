@@ -6,6 +6,7 @@
 
 #include "ops/archive/internal.h"
 #include "base/util/mem.h"
+#include "base/util/version.h"
 
 enum {
     LOAD_SIZE_MAX = 256 << 10,
@@ -29,6 +30,7 @@ struct archive_reader {
     struct archive_range range; /* first_index is that of the next entry that is not loaded */
     struct buf entries;
     enum archive_read_result result;
+    uint32_t format; /* of the file, if the result is ARCHIVE_READ_DAMAGED; 0: unknown */
 };
 
 static struct archive_reader *new_reader(struct archive *archive, uint32_t shard,
@@ -117,23 +119,36 @@ static void run_load(struct job *job)
     }
     reader->result =
         archive_read_file(file, &reader->id, &reader->range, &reader->place, &reader->entries);
+    if (reader->result == ARCHIVE_READ_DAMAGED)
+        reader->format = archive_read_format(file);
     file->ops->close(file);
+}
+
+static void append_problem(const struct archive_reader *reader, struct buf *out)
+{
+    bool is_invalid = reader->result == ARCHIVE_READ_DAMAGED;
+    if (is_invalid && reader->format != 0 && reader->format != ARCHIVE_FORMAT) {
+        buf_append_string(out, ": ");
+        version_explain_other_format(out, reader->format, ARCHIVE_FORMAT);
+    } else {
+        buf_printf(out, " %s at offset %llu", is_invalid ? "is damaged" : "cannot be read",
+                   (unsigned long long)reader->place.offset);
+    }
 }
 
 static void report_bad_file(const struct archive_reader *reader)
 {
     struct archive *archive = reader->archive;
-    struct buf path = {0};
+    struct buf path = {0}, problem = {0};
     archive_append_path(&path, archive->dir, &reader->id);
+    append_problem(reader, &problem);
     archive->counters.errors++;
-    log_write_limited(
-        archive->options.log, archive->options.now->boot_us, LOG_LEVEL_WARNING,
-        "Archive: %s %s at offset %llu. Readers that need entry %llu must use another "
-        "node",
-        (const char *)path.data,
-        reader->result == ARCHIVE_READ_DAMAGED ? "is damaged" : "cannot be read",
-        (unsigned long long)reader->place.offset, (unsigned long long)reader->place.index);
+    log_write_limited(archive->options.log, archive->options.now->boot_us, LOG_LEVEL_WARNING,
+                      "Archive: %s%.*s. Readers that need entry %llu must use another node",
+                      (const char *)path.data, (int)problem.size, (const char *)problem.data,
+                      (unsigned long long)reader->place.index);
     buf_free(&path);
+    buf_free(&problem);
 }
 
 static void end_load(struct job *job)

@@ -214,7 +214,7 @@ enum archive_status archive_stream_next(struct archive_stream *stream, struct ar
         request_watermarks(stream);
         return ARCHIVE_END;
     }
-    /* Only the log of an older version, which has no C rows, repeats a stamp. */
+    /* The stamps come from disks and other nodes, so their order is checked (L11). */
     if (survey.next_us <= stream->position_us || lacks_changes(stream, survey.next_us))
         return ARCHIVE_STREAM_WAS_OFF;
     take_step(stream, survey.next_us);

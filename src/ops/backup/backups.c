@@ -83,7 +83,7 @@ static void reply_slot_rules(struct reply *reply, const struct cluster_state *cl
     if (cluster->shard_count == 1 &&
         slot_setting_parse((const char *const *)config->key_groups.items, config->key_groups.count,
                            config->cluster_enabled, &setting, &text))
-        rules = slot_setting_choose(&setting, 2, cluster->identity->version.used);
+        rules = slot_setting_choose(&setting, 2);
     buf_clear(&text);
     slot_rules_append(&text, &rules);
     reply_bulk(reply, buf_bytes(&text));
@@ -97,7 +97,7 @@ static void reply_cut(struct reply *reply, const struct cluster_state *cluster,
     reply_bulk_string(reply, "cluster");
     reply_bulk_string(reply, metric_number(cluster->identity->cluster_id).text);
     reply_bulk_string(reply, "rows");
-    reply_int(reply, meta_format_version(cluster->identity->version.used));
+    reply_int(reply, STORE_FORMAT);
     reply_bulk_string(reply, "time");
     reply_int(reply, (int64_t)backup_export_time_us(export));
     reply_bulk_string(reply, "archive");
@@ -121,12 +121,6 @@ static bool is_wait_over(struct session *session, void *state)
     return client == NULL || backup_export_poll(client->export) != BACKUP_EXPORT_WAITING;
 }
 
-/* An older tool leaves out P and D rows, so its backups would have parts of transactions. */
-static bool may_have_transactions(const struct cluster_state *cluster)
-{
-    return cluster->shard_count > 1 && cluster->identity->version.required >= VERSION_0_4;
-}
-
 static void end_wait(struct session *session, void *state)
 {
     struct backups *backups = state;
@@ -140,9 +134,6 @@ static void end_wait(struct session *session, void *state)
             drop_client(client);
     } else if (backup_export_has_stream(client->export)) {
         backup_export_reply_part(client->export, &reply);
-    } else if (!client->keeps_transactions && may_have_transactions(backups->cluster)) {
-        reply_error(&reply, "ERR a cluster with several shards needs quoin-admin 0.4 or later");
-        drop_client(client);
     } else {
         reply_cut(&reply, backups->cluster, client->export, session->peer.has_tls);
     }
@@ -172,13 +163,8 @@ static bool check_permission(struct call *c)
 static void begin_command(struct call *c)
 {
     struct backups *backups = call_context(c);
-    bool has_rows = c->argc == 2 || !call_is_word(c, 2, "norows");
-    bool keeps_transactions = call_is_word(c, c->argc - 1, "transactions");
-    if (c->argc != 2 + !has_rows + keeps_transactions) {
-        call_error_syntax(c);
-        return;
-    }
-    if (!check_permission(c))
+    bool has_rows = c->argc == 2;
+    if (!check_option(c, "norows") || !check_permission(c))
         return;
     if (backups->cluster->config->memory_only) {
         call_error(c, "ERR a backup copies the data on disk, and with memory-only there are none");
@@ -188,9 +174,9 @@ static void begin_command(struct call *c)
     backups->sessions = c->session->sessions;
     for (size_t i = 0; i < BACKUPS_MAX; i++) {
         if (backups->clients[i].export == NULL) {
-            backups->clients[i] = (struct backup_client){
-                backup_export_new(backups->cluster, has_rows), c->session->id,
-                backups->cluster->now->boot_us, keeps_transactions};
+            backups->clients[i] =
+                (struct backup_client){backup_export_new(backups->cluster, has_rows),
+                                       c->session->id, backups->cluster->now->boot_us};
             session_wait(c->session, &export_wait, backups, WAIT_NO_DEADLINE);
             return;
         }
@@ -293,10 +279,9 @@ static void end_command(struct call *c)
 static void help_command(struct call *c)
 {
     static const char *const lines[] = {
-        "BEGIN [NOROWS] [TRANSACTIONS]",
+        "BEGIN [NOROWS]",
         "    Take a cut of all shards for this connection, and describe it. With NOROWS, the cut",
-        "    costs less, but allows only LOG. Several shards need TRANSACTIONS, which confirms",
-        "    that the client keeps the rows of transactions.",
+        "    costs less, but allows only LOG.",
         "LOG <index> [<index> ...]",
         "    Open the stream of the log entries of each shard, from its index up to the cut.",
         "BASE",
@@ -319,7 +304,7 @@ static void help_command(struct call *c)
 static const struct command subcommands[] = {
     {ROW("base", 2, base_command), .flags = FLAGS, .complexity = "O(1)",
      .summary = "Opens the stream of all rows of the cut."},
-    {ROW("begin", -2, begin_command), .syntax = "[NOROWS] [TRANSACTIONS]", .flags = FLAGS,
+    {ROW("begin", -2, begin_command), .syntax = "[NOROWS]", .flags = FLAGS,
      .complexity = "O(N) where N is the number of shards",
      .summary = "Takes a cut of all shards for a backup."},
     {ROW("end", -2, end_command), .flags = FLAGS, .syntax = "[STORED]", .complexity = "O(1)",

@@ -21,8 +21,7 @@ struct backups {
     struct backup_client {
         struct backup_export *export; /* NULL: this place is free */
         uint64_t session_id;
-        uint64_t used_us;        /* in microseconds since boot */
-        bool keeps_transactions; /* BACKUP BEGIN had the option TRANSACTIONS. */
+        uint64_t used_us; /* in microseconds since boot */
     } clients[BACKUPS_MAX];
 };
 

@@ -8,10 +8,9 @@
 #include "base/util/number.h"
 #include "base/util/version.h"
 #include "base/os/path.h"
+#include "fsm/store/meta.h"
 
-/* A cluster below version 0.3 gets the first format, which older programs can restore. The last
- * format is written only if there are slot rules. */
-enum { FORMAT_OF_0_1 = 1, FORMAT_OF_0_3 = 2, VERSION = 3 };
+enum { BACKUP_FORMAT = 3 };
 
 /* The text that is not parsed yet. After the first mistake, nothing more is read. */
 struct parser {
@@ -78,16 +77,14 @@ static bool parse_chain(struct parser *parser, struct backup_manifest *manifest)
     return true;
 }
 
-static bool parse_body(struct parser *parser, uint64_t format, struct backup_manifest *manifest)
+static bool parse_body(struct parser *parser, uint64_t *row_format,
+                       struct backup_manifest *manifest)
 {
     manifest->cluster_id = read_number(parser, "\ncluster ");
-    manifest->row_version = read_number(parser, "\nrows ");
-    if (format > FORMAT_OF_0_1) {
-        manifest->cluster_version = read_number(parser, "\nversion ");
-        if (manifest->cluster_version < VERSION_0_3)
-            return false;
-    }
-    if (format > FORMAT_OF_0_3 && !parse_slot_rules(parser, &manifest->slot_rules))
+    *row_format = read_number(parser, "\nrows ");
+    uint64_t version = read_number(parser, "\nversion ");
+    manifest->cluster_version = (uint16_t)version;
+    if (version > UINT16_MAX || !parse_slot_rules(parser, &manifest->slot_rules))
         return false;
     while (continues_with(parser, "\nshard ") && manifest->shard_count < BACKUP_SHARDS_MAX) {
         struct backup_position *position = &manifest->positions[manifest->shard_count];
@@ -118,6 +115,22 @@ static bool remove_valid_sum(struct bytes *text)
            bytes_equal(last.rest, BYTES_LITERAL("\n"));
 }
 
+bool backup_check_formats(const char *name, uint64_t row_format, uint16_t cluster_version,
+                          struct buf *error)
+{
+    if (row_format != STORE_FORMAT) {
+        buf_printf(error, "%s: the rows: ", name);
+        version_explain_other_format(error, row_format, STORE_FORMAT);
+        return false;
+    }
+    if (cluster_version < VERSION_OLDEST || cluster_version > VERSION_NEWEST) {
+        buf_printf(error, "%s: ", name);
+        version_explain_other_version(error, cluster_version);
+        return false;
+    }
+    return true;
+}
+
 static enum backup_err parse(struct bytes text, const char *path, struct backup_manifest *out,
                              struct buf *error)
 {
@@ -126,13 +139,16 @@ static enum backup_err parse(struct bytes text, const char *path, struct backup_
         return BACKUP_DAMAGED;
     }
     struct parser parser = {.rest = text};
-    uint64_t version = read_number(&parser, "quoin-backup ");
-    if (version > VERSION) {
-        buf_printf(error, "%s: format version %" PRIu64 " needs a newer program", path, version);
-        return BACKUP_NEWER;
+    uint64_t row_format, format = read_number(&parser, "quoin-backup ");
+    if (format != 0 && format != BACKUP_FORMAT) {
+        buf_printf(error, "%s: ", path);
+        version_explain_other_format(error, format, BACKUP_FORMAT);
+        return BACKUP_OTHER_FORMAT;
     }
-    if (version >= FORMAT_OF_0_1 && parse_body(&parser, version, out))
-        return BACKUP_OK;
+    if (format == BACKUP_FORMAT && parse_body(&parser, &row_format, out))
+        return backup_check_formats(path, row_format, out->cluster_version, error)
+                   ? BACKUP_OK
+                   : BACKUP_OTHER_FORMAT;
     buf_printf(error, "%s: invalid content near byte %zu", path, text.size - parser.rest.size);
     return BACKUP_DAMAGED;
 }
@@ -158,20 +174,10 @@ enum backup_err backup_manifest_read(struct disk *disk, const char *dir,
 
 static void append_text(struct buf *text, const struct backup_manifest *manifest)
 {
-    bool has_version = manifest->cluster_version >= VERSION_0_3;
-    bool has_rules = has_version && slot_rules_exist(&manifest->slot_rules);
-    buf_printf(text, "quoin-backup %d\ncluster %" PRIu64 "\nrows %" PRIu64 "\n",
-               has_rules     ? VERSION
-               : has_version ? FORMAT_OF_0_3
-                             : FORMAT_OF_0_1,
-               manifest->cluster_id, manifest->row_version);
-    if (has_version)
-        buf_printf(text, "version %" PRIu64 "\n", manifest->cluster_version);
-    if (has_rules) {
-        buf_append_string(text, "slots ");
-        slot_rules_append(text, &manifest->slot_rules);
-        buf_append_string(text, "\n");
-    }
+    buf_printf(text, "quoin-backup %d\ncluster %" PRIu64 "\nrows %d\nversion %u\nslots ",
+               BACKUP_FORMAT, manifest->cluster_id, STORE_FORMAT, manifest->cluster_version);
+    slot_rules_append(text, &manifest->slot_rules);
+    buf_append_string(text, "\n");
     for (uint64_t shard = 0; shard < manifest->shard_count; shard++) {
         const struct backup_position *position = &manifest->positions[shard];
         buf_printf(text, "shard %" PRIu64 " index %" PRIu64 " term %" PRIu64 " stamp %" PRIu64 "\n",

@@ -36,9 +36,7 @@ struct backup_position {
 struct backup_manifest {
     uint64_t cluster_id;
     uint64_t shard_count;
-    uint64_t row_version; /* the highest version of fsm/store/FORMAT.md that a row may have */
-    /* The highest version of the cluster (base/util/version.h). One below 0.3 is read back as 0. */
-    uint64_t cluster_version;
+    uint16_t cluster_version; /* the highest one that a node has reported (base/util/version.h) */
     struct slot_rules slot_rules; /* for a restore into several shards */
     struct backup_position positions[BACKUP_SHARDS_MAX];
     struct backup_chain *chains; /* oldest first; freed by backup_manifest_fini */
@@ -47,10 +45,10 @@ struct backup_manifest {
 
 enum backup_err {
     BACKUP_OK = 0,
-    BACKUP_ABSENT,  /* There is no manifest. */
-    BACKUP_NEWER,   /* A newer program has written the backup. */
-    BACKUP_DAMAGED, /* A file is missing, or has a wrong content. */
-    BACKUP_DISK,    /* A file cannot be read or written. */
+    BACKUP_ABSENT,       /* There is no manifest. */
+    BACKUP_OTHER_FORMAT, /* An older or a newer release has written the backup. */
+    BACKUP_DAMAGED,      /* A file is missing, or has a wrong content. */
+    BACKUP_DISK,         /* A file cannot be read or written. */
 };
 
 /* All functions of this folder that return an error append one line to `error`, which names the
@@ -62,6 +60,11 @@ MUST_USE enum backup_err backup_manifest_write(struct disk *disk, const char *di
                                                const struct backup_manifest *manifest,
                                                struct buf *error);
 void backup_manifest_fini(struct backup_manifest *manifest);
+
+/* Returns whether this program knows the rows of a backup or a node. If not, appends one line to
+ * `error`, which begins with `name`. */
+MUST_USE bool backup_check_formats(const char *name, uint64_t row_format, uint16_t cluster_version,
+                                   struct buf *error);
 
 /* Copies the chain to the end. REQUIRES: fewer than BACKUP_CHAINS_MAX, all with lower numbers. */
 void backup_manifest_add_chain(struct backup_manifest *manifest, const struct backup_chain *chain);

@@ -18,8 +18,7 @@ static struct identity draw_identity(const struct builder_options *options)
     /* The caller may have drawn other ids from the same seed. */
     struct prng prng = prng_init(options->seed ^ UINT64_C(0x6275696c64657221));
     /* The first start decides whether the version rises further. */
-    uint16_t version = version_max(
-        options->version, slot_rules_exist(&options->slot_rules) ? VERSION_0_4 : VERSION_OLDEST);
+    uint16_t version = version_max(options->version, VERSION_OLDEST);
     ASSERT(version <= VERSION_NEWEST);
     struct identity identity = {.version = {version, version},
                                 .cluster_id = prng_next(&prng) | 1,

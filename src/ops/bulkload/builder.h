@@ -28,7 +28,7 @@ struct builder_options {
      * that quoin.id is replaced. Borrowed. */
     const char *dir;
     uint32_t shards;
-    struct slot_rules slot_rules; /* If there are any, the version is at least 0.4. */
+    struct slot_rules slot_rules;
     /* The cluster version whose formats the rows and records have; 0: VERSION_OLDEST. Programs that
      * do not know it refuse the directory. At most VERSION_NEWEST. */
     uint16_t version;
@@ -63,7 +63,7 @@ const char *builder_error(const struct builder *builder);
 bool builder_add_key(struct builder *builder, int database, struct bytes key, struct bytes head);
 bool builder_add_element(struct builder *builder, struct bytes element, struct bytes value);
 
-/* The same for a key of the keyspace of a service. Raises the version of the directory to 0.3. */
+/* The same for a key of the keyspace of a service. */
 bool builder_add_service_key(struct builder *builder, int keyspace, struct bytes key,
                              struct bytes head);
 

@@ -80,8 +80,6 @@ bool builder_add_service_key(struct builder *builder, int keyspace, struct bytes
                              struct bytes value)
 {
     struct head head;
-    uint16_t version = version_max(builder->identity.version.used, VERSION_0_3);
-    builder->identity.version = (struct cluster_version){version, version};
     uint16_t slot = service_slot_of_key(&builder->options.slot_rules, keyspace, key);
     uint32_t shard = slot_map_shard_of_slot(&builder->slot_map, slot);
     return decode_head(builder, value, &head) &&

@@ -189,8 +189,6 @@ static void update_attempt(struct upstream *upstream, const struct upstream_targ
                            bool is_stopping)
 {
     bool may_run = !is_stopping && is_responsible(upstream, target);
-    if (upstream->is_running)
-        upstream->mailbox.has_transactions = exec_has_transactions(upstream->cluster.exec);
     if (upstream->is_running && !may_run)
         mailbox_give_order(&upstream->mailbox, MAILBOX_ABORT);
     else if (upstream->is_running && upstream->attempt.settings.target.epoch != upstream->epoch)

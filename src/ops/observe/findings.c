@@ -384,9 +384,7 @@ static void judge_versions(struct judge *judge)
             TEXT(info->cluster_version));
     for (size_t i = 0; i < judge->survey->count; i++) {
         const struct survey_node *node = &judge->survey->nodes[i];
-        if (node->is_old)
-            add(judge, &MIXED_VERSIONS, node, "runs an older version, which cannot be queried");
-        else if (node->state == SURVEY_UP && !bytes_equal(node->info.quoin_version, own))
+        if (node->state == SURVEY_UP && !bytes_equal(node->info.quoin_version, own))
             add(judge, &MIXED_VERSIONS, node, "runs version %.*s, and not %.*s",
                 TEXT(node->info.quoin_version), TEXT(own));
     }

@@ -116,8 +116,6 @@ static const char *explain_failure(enum query_state state)
     case QUERY_NOT_SENT:
     case QUERY_NO_LINK:
         return "this node has no link to it";
-    case QUERY_TOO_OLD:
-        return "its version does not have OBSERVE";
     case QUERY_BUSY:
         return "it is starting, or there are too many queries";
     case QUERY_WAITING:

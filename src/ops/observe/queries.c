@@ -51,8 +51,6 @@ static enum query_state send_question(const struct query *query, uint64_t node,
     struct rpc *rpc = query->queries->rpc;
     if (!rpc_is_linked(rpc, node))
         return QUERY_NO_LINK;
-    if (!rpc_knows(rpc, node, rpc_kind_version(RPC_OBSERVE)))
-        return QUERY_TOO_OLD;
     if (query->queries->open_count == QUERIES_OPEN_MAX)
         return QUERY_BUSY;
     struct buf message = {0};

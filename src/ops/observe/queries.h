@@ -50,7 +50,6 @@ struct query *query_new(struct queries *queries, query_finish_fn *finish);
 enum query_state {
     QUERY_NOT_SENT, /* query_send was not called for the node */
     QUERY_NO_LINK,
-    QUERY_TOO_OLD, /* the program of the node does not have OBSERVE */
     QUERY_BUSY,    /* a limit of this node or of the other one was reached */
     QUERY_WAITING, /* in `finish`: no answer has arrived in time */
     QUERY_ANSWERED,

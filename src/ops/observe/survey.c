@@ -17,7 +17,6 @@ static void describe_other_node(struct survey_node *node, const struct query *qu
     struct bytes answer = {0};
     enum query_state state =
         query == NULL ? QUERY_NOT_SENT : query_answer(query, node->view.member.node, &answer);
-    node->is_old = state == QUERY_TOO_OLD;
     node->state = !survey_can_reach(&node->view) ? SURVEY_DOWN
                   : state == QUERY_ANSWERED      ? SURVEY_UP
                   : state == QUERY_WAITING       ? SURVEY_SILENT

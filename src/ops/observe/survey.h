@@ -16,7 +16,6 @@ enum survey_state {
 struct survey_node {
     struct member_state view; /* as the surveying node sees the member */
     enum survey_state state;
-    bool is_old;           /* Its version does not have OBSERVE. */
     struct node_info info; /* all zero unless the state is SURVEY_UP */
 };
 

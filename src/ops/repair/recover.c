@@ -128,9 +128,7 @@ static bool convert_rows(struct run *run, uint32_t id)
         buf_clear(&meta.members);
         buf_append(&meta.members, buf_bytes(&run->members));
         struct kv_batch *batch = new_batch(kv, buf_bytes(&rows));
-        meta_put_identity(
-            kv, batch,
-            &(struct meta_identity){run->plan->next.cluster_id, id, run->plan->next.version.used});
+        meta_put_identity(kv, batch, &(struct meta_identity){run->plan->next.cluster_id, id});
         meta_put_position(kv, batch, &meta);
         is_ok = DURABLE_STEP(recover_converted, kv->ops->write(kv, batch, run->error)) == KV_OK;
         kv->ops->batch_free(batch);

@@ -157,8 +157,7 @@ static bool needs_successor(const struct monitor *monitor)
 /* At most one report is unanswered, so a frozen node does not fill the link. */
 static void send_report(struct monitor *monitor, struct monitor_peer *peer)
 {
-    if (!peer->is_linked || !peer->needs_report || peer->is_unanswered ||
-        !rpc_knows(monitor->rpc, peer->node, rpc_kind_version(RPC_SENTINEL)))
+    if (!peer->is_linked || !peer->needs_report || peer->is_unanswered)
         return;
     struct buf bytes = {0};
     sentinel_report_append(&bytes, &monitor->own);
@@ -260,10 +259,8 @@ static void handle_link(void *ctx, uint64_t node, bool is_up)
 {
     struct monitor *monitor = ctx;
     struct monitor_peer *peer = find_or_add_peer(monitor, node);
-    bool is_too_old = is_up && !rpc_knows(monitor->rpc, node, rpc_kind_version(RPC_SENTINEL));
     peer->is_linked = is_up;
-    peer->has_report &= !is_too_old;
-    peer->has_reported = is_too_old;
+    peer->has_reported = false;
     peer->is_unanswered = false;
     peer->needs_report = monitor->has_news = true;
 }

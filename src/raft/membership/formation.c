@@ -8,8 +8,6 @@
 typedef unsigned long long ull;
 
 enum {
-    FORMAT_OF_0_1 = 1,
-    FORMAT_OF_0_2 = 2,
     FORMATION_FORMAT = 3,
     LOG_PERIOD_US = 5000000,
 };
@@ -27,15 +25,10 @@ static void append_rules(struct buf *out, const struct slot_rules *rules)
 
 void formation_append(struct buf *out, const struct formation *formation)
 {
-    bool has_version = formation->version.required > VERSION_0_1;
-    bool has_rules = slot_rules_exist(&formation->slot_rules);
-    put_u8(out, has_rules ? FORMATION_FORMAT : has_version ? FORMAT_OF_0_2 : FORMAT_OF_0_1);
-    if (has_version) {
-        put_u16(out, formation->version.required);
-        put_u16(out, formation->version.used);
-    }
-    if (has_rules)
-        append_rules(out, &formation->slot_rules);
+    put_u8(out, FORMATION_FORMAT);
+    put_u16(out, formation->version.required);
+    put_u16(out, formation->version.used);
+    append_rules(out, &formation->slot_rules);
     put_u64(out, formation->cluster_id);
     put_u64(out, formation->seed);
     put_u32(out, formation->shards);
@@ -47,17 +40,11 @@ void formation_append(struct buf *out, const struct formation *formation)
 static bool read_head(struct fields *fields, struct cluster_version *out, struct slot_rules *rules)
 {
     uint8_t format = read_u8(fields);
-    *out = (struct cluster_version){VERSION_0_1, VERSION_0_1};
-    if (format != FORMAT_OF_0_2 && format != FORMATION_FORMAT)
-        return format == FORMAT_OF_0_1;
     out->required = read_u16(fields);
     out->used = read_u16(fields);
-    if (format == FORMATION_FORMAT &&
-        (out->required < VERSION_0_4 ||
-         !slot_rules_decode(read_bytes(fields, read_u16(fields)), rules)))
-        return false;
-    return VERSION_0_1 < out->required && out->required <= VERSION_NEWEST &&
-           VERSION_OLDEST <= out->used && out->used <= out->required;
+    return format == FORMATION_FORMAT && VERSION_OLDEST <= out->used &&
+           out->used <= out->required && out->required <= VERSION_NEWEST &&
+           slot_rules_decode(read_bytes(fields, read_u16(fields)), rules);
 }
 
 bool formation_decode(struct bytes bytes, struct formation *out)
@@ -274,7 +261,8 @@ bool formation_may_found_cluster(const struct formation_wait *wait)
     return true;
 }
 
-uint16_t formation_common_version(const struct formation_wait *wait)
+/* Returns the newest version that this node allows, and that all listed programs know. */
+static uint16_t find_common_version(const struct formation_wait *wait)
 {
     const struct formation_options *options = &wait->options;
     uint16_t version = options->allowed_version;
@@ -296,13 +284,13 @@ bool formation_found_cluster(struct formation_wait *wait, struct buf *error)
     /* The ids of the data directory were made from `seed`, so another seed is needed. */
     struct prng prng = prng_init(~options->seed);
     /* A new cluster has no data in older formats, so it begins with the newest common version. */
-    uint16_t version = formation_common_version(wait);
+    uint16_t version = find_common_version(wait);
     struct formation formation = {
         .version = {version, version},
         .cluster_id = prng_next(&prng) | 1,
         .seed = prng_next(&prng),
         .shards = options->shards,
-        .slot_rules = slot_setting_choose(&options->slot_setting, options->shards, version),
+        .slot_rules = slot_setting_choose(&options->slot_setting, options->shards),
         .founds = true,
         .members = wait->listed,
     };

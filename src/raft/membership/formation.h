@@ -4,9 +4,7 @@
  * RAFT ADD names. In both cases the other nodes receive the same kind of request:
  *
  *   form    := head cluster:le64 seed:le64 shards:le32 store_id:le64 founds:u8 members
- *   head    := 1               the cluster requires version 0.1
- *            | 2 required:le16 used:le16
- *            | 3 required:le16 used:le16 size:le16 rules      the cluster has slot rules
+ *   head    := format:u8=3 required:le16 used:le16 size:le16 rules{size}
  *   answer  := ""              the cluster is durable in the receiver's identity
  *            | text            why the receiver refused
  *
@@ -86,9 +84,6 @@ MUST_USE bool formation_continue_waiting(struct formation_wait *wait, uint64_t b
  * linked, and none of them belongs to a cluster. If one does, this node must be added to that
  * cluster instead. */
 bool formation_may_found_cluster(const struct formation_wait *wait);
-
-/* Returns the newest version that all listed nodes know and this node allows. */
-uint16_t formation_common_version(const struct formation_wait *wait);
 
 /* Blocks and fails like formation_continue_waiting. REQUIRES: formation_may_found_cluster. */
 MUST_USE bool formation_found_cluster(struct formation_wait *wait, struct buf *error);

@@ -7,7 +7,7 @@
 #include "base/util/number.h"
 #include "base/os/path.h"
 
-enum { FORMAT_OF_0_1 = 3, FORMAT_OF_0_2 = 4, IDENTITY_FORMAT = 5, HEX_SIZE = 16 };
+enum { IDENTITY_FORMAT = 5, HEX_SIZE = 16 };
 
 #define HEADER_ANY BYTES_LITERAL("quoin-id ")
 
@@ -15,28 +15,19 @@ static void format_identity(const struct identity *identity, struct buf *out)
 {
     ASSERT(identity->store_id != 0 && identity->node_id != 0 && identity->has_log <= 1);
     ASSERT(identity->version.used <= identity->version.required);
-    bool has_rules = slot_rules_exist(&identity->slot_rules);
-    ASSERT(!has_rules || identity->version.required >= VERSION_0_4);
-    if (identity->version.required <= VERSION_0_1)
-        buf_printf(out, "quoin-id %d\n", FORMAT_OF_0_1);
-    else
-        buf_printf(out, "quoin-id %d\nrequired %016x\nused %016x\n",
-                   has_rules ? IDENTITY_FORMAT : FORMAT_OF_0_2, identity->version.required,
-                   identity->version.used);
+    buf_printf(out, "quoin-id %d\nrequired %016x\nused %016x\n", IDENTITY_FORMAT,
+               identity->version.required, identity->version.used);
     buf_printf(out,
                "store %016llx\ncluster %016llx\nseed %016llx\nnode %016llx\nshards %016llx\n"
                "log %016llx\n",
                (unsigned long long)identity->store_id, (unsigned long long)identity->cluster_id,
                (unsigned long long)identity->seed, (unsigned long long)identity->node_id,
                (unsigned long long)identity->shards, (unsigned long long)identity->has_log);
-    if (has_rules) {
-        buf_append_string(out, "slots ");
-        slot_rules_append(out, &identity->slot_rules);
-        buf_append_string(out, "\n");
-    }
+    buf_append_string(out, "slots ");
+    slot_rules_append(out, &identity->slot_rules);
     struct buf members = {0};
     members_append(&members, &identity->members);
-    buf_append_string(out, "members ");
+    buf_append_string(out, "\nmembers ");
     for (size_t i = 0; i < members.size; i++)
         buf_printf(out, "%02x", members.data[i]);
     buf_append_string(out, "\n");
@@ -63,11 +54,10 @@ static bool read_line(struct bytes *rest, struct bytes label, struct bytes *text
     return true;
 }
 
-static bool read_slots_line(struct bytes *rest, struct identity *out)
+static bool read_slots_line(struct bytes *rest, struct slot_rules *out)
 {
     struct bytes text;
-    return read_line(rest, BYTES_LITERAL("slots "), &text) &&
-           slot_rules_decode(text, &out->slot_rules) && out->version.required >= VERSION_0_4;
+    return read_line(rest, BYTES_LITERAL("slots "), &text) && slot_rules_decode(text, out);
 }
 
 static bool read_members_line(struct bytes *rest, struct members *out)
@@ -107,13 +97,13 @@ static bool read_hex_line(struct bytes *rest, const char *name, uint64_t *value)
     return true;
 }
 
-/* Reads the first line, and removes it from `rest`. Returns the version of the file format, or 0 if
- * this is not an identity file. */
-static uint64_t read_version_line(struct bytes *rest)
+/* Reads the first line, and removes it from `rest`. Returns the format of the file, or 0 if the
+ * line is incomplete, or not that of an identity file. */
+static uint64_t read_format_line(struct bytes *rest)
 {
-    uint64_t version;
+    uint64_t format;
     struct bytes text;
-    return read_line(rest, HEADER_ANY, &text) && number_parse_u64(text, &version) ? version : 0;
+    return read_line(rest, HEADER_ANY, &text) && number_parse_u64(text, &format) ? format : 0;
 }
 
 static bool read_cluster_version(struct bytes *rest, struct cluster_version *out)
@@ -129,11 +119,9 @@ static bool read_cluster_version(struct bytes *rest, struct cluster_version *out
 static bool parse_identity(struct bytes text, struct identity *out)
 {
     struct bytes rest = text;
-    uint64_t sum, version = read_version_line(&rest);
-    *out = (struct identity){.version = {VERSION_0_1, VERSION_0_1}};
-    if (version == 0 || version > IDENTITY_FORMAT)
-        return false;
-    if (version > FORMAT_OF_0_1 && !read_cluster_version(&rest, &out->version))
+    uint64_t sum;
+    *out = (struct identity){0};
+    if (read_format_line(&rest) != IDENTITY_FORMAT || !read_cluster_version(&rest, &out->version))
         return false;
     if (!read_hex_line(&rest, "store", &out->store_id) ||
         !read_hex_line(&rest, "cluster", &out->cluster_id) ||
@@ -142,50 +130,37 @@ static bool parse_identity(struct bytes text, struct identity *out)
         return false;
     if (out->store_id == 0 || out->node_id == 0)
         return false;
-    if (version >= 3 && (!read_hex_line(&rest, "log", &out->has_log) || out->has_log > 1))
+    if (!read_hex_line(&rest, "log", &out->has_log) || out->has_log > 1)
         return false;
-    if (version > FORMAT_OF_0_2 && !read_slots_line(&rest, out))
+    if (!read_slots_line(&rest, &out->slot_rules) || !read_members_line(&rest, &out->members))
         return false;
-    bool has_members = version == 1 ? members_decode(bytes_of(NULL, 0), &out->members)
-                                    : read_members_line(&rest, &out->members);
     /* The Raft core asserts that a configuration with members has a voter. */
-    if (!has_members || (out->members.count > 0 && !members_have_voter(&out->members)))
+    if (out->members.count > 0 && !members_have_voter(&out->members))
         return false;
     size_t summed = text.size - rest.size;
     return read_hex_line(&rest, "sum", &sum) && rest.size == 0 &&
            sum == hash_bytes(bytes_of(text.data, summed), 0);
 }
 
-/* True if the first line is complete and has a later version. A truncated line means damage, not a
- * newer format. */
-static bool has_newer_version(struct bytes text)
-{
-    return read_version_line(&text) > IDENTITY_FORMAT;
-}
-
 static enum identity_err check_cluster_version(const char *path, struct cluster_version version,
                                                struct buf *error)
 {
-    if (version.required > VERSION_NEWEST)
-        buf_printf(error,
-                   "%s: the cluster requires version " VERSION_FORMAT ", but this program knows "
-                   "only " VERSION_FORMAT ". Start a newer release",
-                   path, VERSION_PARTS(version.required), VERSION_PARTS(VERSION_NEWEST));
-    else if (version.used < VERSION_OLDEST)
-        buf_printf(error,
-                   "%s: the cluster has version " VERSION_FORMAT ", which is too old for this "
-                   "program. Upgrade it to " VERSION_FORMAT " first",
-                   path, VERSION_PARTS(version.used), VERSION_PARTS(VERSION_OLDEST));
-    else
+    bool is_newer = version.required > VERSION_NEWEST;
+    if (!is_newer && version.used >= VERSION_OLDEST)
         return IDENTITY_OK;
+    buf_printf(error, "%s: ", path);
+    version_explain_other_version(error, is_newer ? version.required : version.used);
     return IDENTITY_OTHER_VERSION;
 }
 
 static enum identity_err check_identity_text(const char *path, struct bytes text,
                                              struct identity *out, struct buf *error)
 {
-    if (has_newer_version(text)) {
-        buf_printf(error, "%s: written by a newer version of quoin", path);
+    struct bytes rest = text;
+    uint64_t format = read_format_line(&rest);
+    if (format != 0 && format != IDENTITY_FORMAT) {
+        buf_printf(error, "%s: ", path);
+        version_explain_other_format(error, format, IDENTITY_FORMAT);
         return IDENTITY_OTHER_VERSION;
     }
     if (parse_identity(text, out))

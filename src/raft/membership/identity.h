@@ -2,9 +2,11 @@
  * The first start writes it before any other file, and every start checks it. A node that joins a
  * cluster writes the file a second time when it is accepted, and has no data before that.
  *
- *   DIR/quoin.id := "quoin-id 4\n" (NAME " " HEX16 "\n"){8} "members " HEX* "\n" "sum " HEX16 "\n"
+ *   DIR/quoin.id := "quoin-id 5\n" (NAME " " HEX16 "\n"){8}
+ *                   "slots " rules "\n" "members " HEX* "\n" "sum " HEX16 "\n"
  *   NAME         := required | used | store | cluster | seed | node | shards | log
  *   log          := 1 once the write-ahead log exists
+ *   rules        := base/codec/slot_rules.h
  *   members      := base/codec/members.h, two digits per byte
  *
  * `log` is set to 1 before the log has its first vote or acknowledged entry. If the log is missing
@@ -12,12 +14,7 @@
  * as well (L4). `members` has the first voters of each shard. It is empty before the cluster is
  * formed, and on a node that was added later. `sum` is the XXH3 hash of everything before its line.
  *
- * Format 5 has the line "slots " RULES (base/codec/slot_rules.h) before `members`. It is written
- * only if the cluster has such rules.
- *
- * Format 3 lacks `required` and `used`. It is written while both are 0.1, because release 0.1.0
- * refuses format 4. Format 2 has no `log` either. Format 1 has no `members`, and its only voter is
- * node 1. The file is text, so that an operator can read it. Example: "shards 0000000000000001". */
+ * The file is text, so that an operator can read it. Example: "shards 0000000000000001". */
 #pragma once
 
 #include "base/util/assert.h"
@@ -32,7 +29,9 @@
 /* The version of the cluster, as far as this node has stored it (raft/membership/upgrade.h). */
 struct cluster_version {
     uint16_t required; /* Programs that do not know this version are refused. */
-    uint16_t used;     /* The formats of this version may be written. At most `required`. */
+    /* The formats of this version may be written. At most `required`. Code that depends on the
+     * cluster version reads this field of the node's identity, and keeps no copy. */
+    uint16_t used;
 };
 
 struct identity {

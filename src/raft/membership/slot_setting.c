@@ -1,7 +1,5 @@
 #include "raft/membership/slot_setting.h"
 
-#include "base/util/version.h"
-
 /* BullMQ: bull:QUEUE:…, which its scripts use together. RQ: each transaction has rq:job:ID and
  * keys such as rq:queues. Sidekiq: each worker pops from several queue:NAME at once, and each push
  * also changes the set "queues". Celery: unacked, unacked_index and unacked_mutex; each worker pops
@@ -30,10 +28,9 @@ bool slot_setting_parse(const char *const *words, size_t count, bool is_cluster_
     return reason == NULL;
 }
 
-struct slot_rules slot_setting_choose(const struct slot_setting *setting, uint64_t shards,
-                                      uint16_t version)
+struct slot_rules slot_setting_choose(const struct slot_setting *setting, uint64_t shards)
 {
-    return shards > 1 && version >= VERSION_0_4 ? setting->rules : (struct slot_rules){0};
+    return shards > 1 ? setting->rules : (struct slot_rules){0};
 }
 
 static void append_directive(struct buf *out, const struct slot_rules *rules)
@@ -60,8 +57,7 @@ bool slot_setting_accepts(const struct slot_setting *setting, uint64_t shards,
     append_directive(error, &setting->rules);
     buf_append_string(error, ", the cluster has ");
     append_directive(error, rules);
-    buf_append_string(error,
-                      ". A cluster gets its groups at its first start, and only with "
-                      "cluster_version 0.4; quoin-admin restore --key-group can change them");
+    buf_append_string(error, ". A cluster gets its groups at its first start; "
+                             "quoin-admin restore --key-group can change them");
     return false;
 }

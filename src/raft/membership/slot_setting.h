@@ -17,9 +17,8 @@ struct slot_setting {
 MUST_USE bool slot_setting_parse(const char *const *words, size_t count, bool is_cluster_enabled,
                                  struct slot_setting *out, struct buf *error);
 
-/* Returns the rules of a new cluster that begins with this cluster version. */
-struct slot_rules slot_setting_choose(const struct slot_setting *setting, uint64_t shards,
-                                      uint16_t version);
+/* Returns the rules of a new cluster. */
+struct slot_rules slot_setting_choose(const struct slot_setting *setting, uint64_t shards);
 
 /* Returns whether a node with this setting may belong to a cluster with these rules. If not,
  * appends the reason to `error`. */

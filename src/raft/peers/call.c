@@ -229,18 +229,9 @@ static void answer_for_rpc(void *ctx, const struct rpc_message *request, struct 
     (void)peers_send_answer(ctx, request->node, request->id, request->kind, payload);
 }
 
-static uint16_t version_for_rpc(void *ctx, uint64_t node)
-{
-    const struct peers *peers = ctx;
-    const struct peer *peer = peers_find(peers, node);
-    const struct link *link = peer == NULL ? NULL : peer_active_link(peer, PEERS_FORWARD);
-    return link == NULL ? 0 : version_min(peers->self.versions.newest, link->versions.newest);
-}
-
 struct rpc_wire peers_rpc_wire(struct peers *peers)
 {
-    return (struct rpc_wire){
-        .send = send_for_rpc, .answer = answer_for_rpc, .version = version_for_rpc, .ctx = peers};
+    return (struct rpc_wire){.send = send_for_rpc, .answer = answer_for_rpc, .ctx = peers};
 }
 
 struct rpc *peers_rpc(const struct peers *peers)

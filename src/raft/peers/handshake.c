@@ -32,12 +32,31 @@ static void fail_with_verdict(struct link *link, enum link_reason reason,
     link_fail(link, reason, hello_verdict_text(verdict));
 }
 
-static void refuse_handshake(struct link *link, enum hello_verdict verdict)
+static void refuse_with_detail(struct link *link, enum hello_verdict verdict, const char *detail)
 {
     buf_append_u8(link_begin_frame(link), (uint8_t)verdict);
     link_end_frame(link, FRAME_REFUSE);
     link_write(link);
-    fail_with_verdict(link, LINK_REFUSED, verdict);
+    link->verdict = (uint8_t)verdict;
+    link_fail(link, LINK_REFUSED, detail);
+}
+
+static void refuse_handshake(struct link *link, enum hello_verdict verdict)
+{
+    refuse_with_detail(link, verdict, hello_verdict_text(verdict));
+}
+
+static void refuse_greeting(const struct peers *peers, struct link *link, const struct hello *hello,
+                            enum hello_verdict verdict)
+{
+    struct buf detail = {0};
+    if (verdict == HELLO_PROTOCOL_DIFFERS)
+        hello_explain_versions(&detail, hello, &peers->self);
+    else
+        buf_append_string(&detail, hello_verdict_text(verdict));
+    buf_append_u8(&detail, 0);
+    refuse_with_detail(link, verdict, (const char *)detail.data);
+    buf_free(&detail);
 }
 
 /* ---- greetings ---- */
@@ -48,6 +67,7 @@ static struct hello new_greeting(const struct peers *peers, const struct link *l
     struct hello hello = {
         .protocol = HELLO_PROTOCOL,
         .channel = (uint8_t)link->channel,
+        .versions = peers->self.versions,
         .cluster_id = peers->self.cluster_id,
         .from_node = peers->self.node,
         .from_store = peers->self.store_id,
@@ -57,7 +77,6 @@ static struct hello new_greeting(const struct peers *peers, const struct link *l
         .dial = link->dial,
     };
     random_fill(hello.nonce, sizeof(hello.nonce));
-    hello_set_versions(&hello, peers->self.versions);
     return hello;
 }
 
@@ -84,7 +103,7 @@ static void store_identity(struct link *link, const struct hello *hello)
     link->cluster_id = hello->cluster_id;
     link->store_id = hello->from_store;
     link->incarnation = hello->incarnation;
-    link->versions = hello_versions(hello);
+    link->versions = hello->versions;
 }
 
 /* Returns whether the channel already has a newer link, which the same process dialled later. A
@@ -106,7 +125,7 @@ static void on_hello(struct peers *peers, struct link *link, struct bytes payloa
     if (peer != NULL && has_newer_link(peers, peer, &hello))
         verdict = HELLO_STALE;
     if (verdict != HELLO_WELCOME) {
-        refuse_handshake(link, verdict);
+        refuse_greeting(peers, link, &hello, verdict);
         return;
     }
     link->node = hello.from_node;
@@ -182,7 +201,7 @@ static void on_challenge(struct peers *peers, struct link *link, struct bytes pa
                     hello.channel == link->channel && hello.dial == link->dial;
     enum hello_verdict verdict = is_valid ? hello_check(&hello, &peers->self) : HELLO_INVALID;
     if (verdict != HELLO_WELCOME) {
-        refuse_handshake(link, verdict);
+        refuse_greeting(peers, link, &hello, verdict);
         return;
     }
     store_identity(link, &hello);
@@ -242,7 +261,7 @@ static bool challenge_is_outdated(const struct peers *peers, const struct link *
 {
     struct hello challenge = decode_greeting(link, false);
     return (challenge.to_store != 0 && challenge.to_store != link->store_id) ||
-           hello_versions(&challenge).required != peers->self.versions.required;
+           challenge.versions.required != peers->self.versions.required;
 }
 
 static void send_verdict(const struct peers *peers, struct link *link, enum hello_verdict verdict)

@@ -3,11 +3,9 @@
  * that only nodes with the secret learn which nodes are members. */
 #include "raft/peers/hello.h"
 
-#include "base/util/endian.h"
 #include "base/codec/fields.h"
 
-#define HELLO_MAGIC    "QUOINPER"
-#define VERSIONS_MAGIC "VERSIONS"
+#define HELLO_MAGIC "QUOINPER"
 
 enum { MAGIC_SIZE = 8 };
 
@@ -17,8 +15,9 @@ void hello_append(struct buf *out, const struct hello *hello)
     buf_append(out, bytes_of(HELLO_MAGIC, MAGIC_SIZE));
     put_u16(out, hello->protocol);
     put_u8(out, hello->channel);
-    for (int i = 0; i < 5; i++)
-        put_u8(out, 0);
+    put_u8(out, 0);
+    put_u16(out, hello->versions.required);
+    put_u16(out, hello->versions.newest);
     put_u64(out, hello->cluster_id);
     put_u64(out, hello->from_node);
     put_u64(out, hello->from_store);
@@ -35,9 +34,9 @@ bool hello_decode(struct bytes in, struct hello *out)
     struct fields fields = fields_of(in);
     struct bytes magic = read_bytes(&fields, MAGIC_SIZE);
     *out = (struct hello){.protocol = read_u16(&fields), .channel = read_u8(&fields)};
-    uint8_t reserved = 0;
-    for (int i = 0; i < 5; i++)
-        reserved |= read_u8(&fields);
+    uint8_t reserved = read_u8(&fields);
+    out->versions.required = read_u16(&fields);
+    out->versions.newest = read_u16(&fields);
     out->cluster_id = read_u64(&fields);
     out->from_node = read_u64(&fields);
     out->from_store = read_u64(&fields);
@@ -51,21 +50,6 @@ bool hello_decode(struct bytes in, struct hello *out)
     memcpy(out->nonce, nonce.data, HELLO_NONCE_SIZE);
     return reserved == 0 && out->channel < PEERS_CHANNELS && out->from_node != 0 &&
            out->from_store != 0 && out->incarnation != 0 && out->dial != 0;
-}
-
-void hello_set_versions(struct hello *hello, struct version_range versions)
-{
-    memcpy(hello->nonce, VERSIONS_MAGIC, MAGIC_SIZE);
-    put_le16(hello->nonce + MAGIC_SIZE, versions.required);
-    put_le16(hello->nonce + MAGIC_SIZE + sizeof(uint16_t), versions.newest);
-}
-
-struct version_range hello_versions(const struct hello *hello)
-{
-    if (memcmp(hello->nonce, VERSIONS_MAGIC, MAGIC_SIZE) != 0)
-        return (struct version_range){VERSION_0_1, VERSION_0_1};
-    return (struct version_range){get_le16(hello->nonce + MAGIC_SIZE),
-                                  get_le16(hello->nonce + MAGIC_SIZE + sizeof(uint16_t))};
 }
 
 const char *hello_verdict_text(enum hello_verdict verdict)
@@ -92,8 +76,7 @@ const char *hello_verdict_text(enum hello_verdict verdict)
 
 enum hello_verdict hello_check(const struct hello *hello, const struct hello_self *self)
 {
-    if (hello->protocol != HELLO_PROTOCOL ||
-        version_agree(hello_versions(hello), self->versions) == 0)
+    if (hello->protocol != HELLO_PROTOCOL || version_agree(hello->versions, self->versions) == 0)
         return HELLO_PROTOCOL_DIFFERS;
     bool is_formed = hello->cluster_id != 0 && self->cluster_id != 0;
     if (is_formed && hello->cluster_id != self->cluster_id)
@@ -101,6 +84,22 @@ enum hello_verdict hello_check(const struct hello *hello, const struct hello_sel
     if (hello->cluster_id == 0 && self->cluster_id == 0 && self->refuses_formation)
         return HELLO_CLUSTER_DIFFERS;
     return hello->to_node == self->node ? HELLO_WELCOME : HELLO_WRONG_NODE;
+}
+
+void hello_explain_versions(struct buf *out, const struct hello *hello,
+                            const struct hello_self *self)
+{
+    struct version_range other = hello->versions, own = self->versions;
+    buf_printf(out, "different versions: node %llu ", (unsigned long long)hello->from_node);
+    if (hello->protocol != HELLO_PROTOCOL)
+        buf_printf(out, "has protocol %u, and this node %d", hello->protocol, HELLO_PROTOCOL);
+    else if (other.required > own.newest)
+        buf_printf(out, "requires " VERSION_FORMAT ", and this node knows " VERSION_FORMAT,
+                   VERSION_PARTS(other.required), VERSION_PARTS(own.newest));
+    else
+        buf_printf(out, "knows " VERSION_FORMAT ", and this node requires " VERSION_FORMAT,
+                   VERSION_PARTS(other.newest), VERSION_PARTS(own.required));
+    buf_append_string(out, "; upgrade the older program");
 }
 
 enum hello_verdict hello_check_member(const struct hello *hello, const struct hello_self *self,

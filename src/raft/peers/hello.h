@@ -8,9 +8,9 @@
 #include "base/codec/hmac.h"
 
 enum {
-    /* Version of the handshake. It does not change: 0.1.0 accepts no other number. What follows
-     * the handshake has the version on which both nodes agree (hello_versions). */
-    HELLO_PROTOCOL = 6,
+    /* The format of all that nodes send to each other (UPGRADES.md). A greeting has the same layout
+     * in each protocol, so that a refusal can name the node and both numbers. */
+    HELLO_PROTOCOL = 7,
     HELLO_NONCE_SIZE = 32,
     HELLO_SIZE = 104,
     HELLO_VIEW_SIZE_MAX = 16 + MEMBERS_SIZE_MAX,
@@ -22,6 +22,7 @@ enum {
 struct hello {
     uint16_t protocol;
     uint8_t channel; /* enum peers_channel */
+    struct version_range versions;
     uint64_t cluster_id;
     uint64_t from_node, from_store;
     uint64_t to_node, to_store; /* to_store 0: unknown */
@@ -32,12 +33,6 @@ struct hello {
 
 void hello_append(struct buf *out, const struct hello *hello);
 MUST_USE bool hello_decode(struct bytes in, struct hello *out);
-
-/* hello_set_versions writes the versions of the sender over the beginning of the random nonce,
- * which is the only field that 0.1.0 does not check. TLS 1.3 marks its random field in the same way
- * (RFC 8446, 4.1.3). A greeting without versions comes from 0.1.0. */
-void hello_set_versions(struct hello *hello, struct version_range versions);
-struct version_range hello_versions(const struct hello *hello);
 
 /* The result of a handshake. The numbers are part of the format (REFUSE, VERDICT). */
 enum hello_verdict {
@@ -72,6 +67,10 @@ struct hello_self {
 
 /* Checks a greeting before the proof is received: versions, cluster and to_node. */
 MUST_USE enum hello_verdict hello_check(const struct hello *hello, const struct hello_self *self);
+
+/* Appends why hello_check has returned HELLO_PROTOCOL_DIFFERS, with the numbers of both nodes. */
+void hello_explain_versions(struct buf *out, const struct hello *hello,
+                            const struct hello_self *self);
 
 /* Checks a greeting after the proof was verified. Repeats the checks of hello_check, and also
  * checks the membership and both store ids. `member` is the member record of the other node; NULL

@@ -76,7 +76,7 @@ enum link_reason {
     LINK_REFUSED_BY_PEER, /* the other node refused the handshake; see verdict */
 };
 
-enum { LINK_DETAIL_SIZE = 96 };
+enum { LINK_DETAIL_SIZE = 112 };
 
 /* The newest entries of a group that were queued. */
 struct queued_entries {

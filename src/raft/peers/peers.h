@@ -32,6 +32,7 @@
  * dialled and there is no thread. */
 #pragma once
 
+#include "base/util/version.h"
 #include "base/util/buf.h"
 #include "base/util/log.h"
 #include "base/util/turn_time.h"

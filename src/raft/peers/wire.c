@@ -15,6 +15,7 @@ bool peers_wire_handshake(struct peers *dialler, struct peers *acceptor)
         return false;
     struct hello hello = {
         .protocol = HELLO_PROTOCOL,
+        .versions = dialler->self.versions,
         .cluster_id = dialler->self.cluster_id,
         .from_node = dialler->self.node,
         .from_store = dialler->self.store_id,
@@ -23,18 +24,17 @@ bool peers_wire_handshake(struct peers *dialler, struct peers *acceptor)
         .incarnation = dialler->options.incarnation,
         .dial = UINT64_MAX, /* never stale, because the caller decides when there is a link */
     };
-    hello_set_versions(&hello, dialler->self.versions);
     if (hello_check(&hello, &acceptor->self) != HELLO_WELCOME)
         return false;
     claims_record(acceptor, &hello, &dialler->options.address, true);
     enum hello_verdict verdict = handshake_check_dialler(acceptor, &hello, &dialler->view);
     struct hello challenge = {.protocol = HELLO_PROTOCOL,
+                              .versions = acceptor->self.versions,
                               .cluster_id = acceptor->self.cluster_id,
                               .from_node = acceptor->self.node,
                               .from_store = acceptor->self.store_id,
                               .to_node = dialler->self.node,
                               .incarnation = acceptor->options.incarnation};
-    hello_set_versions(&challenge, acceptor->self.versions);
     claims_record(dialler, &challenge, &acceptor->options.address, false);
     handshake_store_view(dialler, &challenge, verdict, &acceptor->view);
     bool is_welcome = verdict == HELLO_WELCOME;

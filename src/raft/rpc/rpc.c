@@ -43,44 +43,11 @@ void rpc_register(struct rpc *rpc, enum rpc_kind kind, const struct rpc_handler 
         handler->on_link(ctx, rpc->nodes[i], true);
 }
 
-/* ---- versions ---- */
-
-uint16_t rpc_kind_version(enum rpc_kind kind)
-{
-    switch (kind) {
-    case RPC_FORM:
-    case RPC_SYNC_MODE:
-    case RPC_PUBSUB:
-    case RPC_TLS_PORT:
-    case RPC_RECORDS:
-    case RPC_FORWARD:
-    case RPC_READ_INDEX:
-    case RPC_KILL:
-    case RPC_WATERMARK:
-        return VERSION_0_1;
-    case RPC_VERSION:
-    case RPC_SENTINEL:
-    case RPC_OBSERVE:
-        return VERSION_0_2;
-    case RPC_KEY_USES:
-        return VERSION_0_3;
-    case RPC_TXN:
-        return VERSION_0_4;
-    }
-    UNREACHABLE();
-}
-
-bool rpc_knows(const struct rpc *rpc, uint64_t node, uint16_t version)
-{
-    return rpc != NULL && rpc->wire.version(rpc->wire.ctx, node) >= version;
-}
-
 /* ---- sending ---- */
 
 bool rpc_send(struct rpc *rpc, uint64_t node, enum rpc_kind kind, struct bytes payload)
 {
-    return rpc_knows(rpc, node, rpc_kind_version(kind)) &&
-           rpc->wire.send(rpc->wire.ctx, node, (uint8_t)kind, payload);
+    return rpc != NULL && rpc->wire.send(rpc->wire.ctx, node, (uint8_t)kind, payload);
 }
 
 void rpc_answer(struct rpc *rpc, const struct rpc_message *request, struct bytes payload)

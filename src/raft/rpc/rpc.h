@@ -11,12 +11,10 @@
 
 #include "base/util/buf.h"
 #include "base/util/log.h"
-#include "base/util/version.h"
 
 enum { RPC_NODES_MAX = 32 }; /* maximum number of linked nodes */
 
-/* The numbers are part of the format. base/net/PEER.md describes each request and its answer. A new
- * kind also gets a version in rpc_kind_version. */
+/* The numbers are part of the format. base/net/PEER.md describes each request and its answer. */
 enum rpc_kind {
     RPC_FORM = 1,       /* raft/membership/formation.h */
     RPC_SYNC_MODE = 2,  /* raft/membership/reports.c */
@@ -78,8 +76,7 @@ void rpc_register(struct rpc *rpc, enum rpc_kind kind, const struct rpc_handler 
                   void *ctx);
 
 /* Queues a request for another node, and copies its payload. Returns false if the node is not
- * linked, if its program is too old for the kind, or if too many requests are unanswered
- * (PEERS_REQUESTS_MAX). */
+ * linked, or if too many requests are unanswered (PEERS_REQUESTS_MAX). */
 bool rpc_send(struct rpc *rpc, uint64_t node, enum rpc_kind kind, struct bytes payload);
 
 /* Answers a deferred request, exactly once. The answer is dropped if the link of the request was
@@ -96,20 +93,12 @@ size_t rpc_node_count(const struct rpc *rpc);
 uint64_t rpc_node_at(const struct rpc *rpc, size_t position);
 bool rpc_is_linked(const struct rpc *rpc, uint64_t node);
 
-/* Returns whether the node is linked, and both programs know the version (base/util/version.h). The
- * result changes only with the link. */
-bool rpc_knows(const struct rpc *rpc, uint64_t node, uint16_t version);
-/* Returns the version that has introduced the kind. */
-uint16_t rpc_kind_version(enum rpc_kind kind);
-
 /* ---- for the owner of the links ---- */
 
 /* Carries the messages. The functions have the contracts of rpc_send and rpc_answer. */
 struct rpc_wire {
     bool (*send)(void *ctx, uint64_t node, uint8_t kind, struct bytes payload);
     void (*answer)(void *ctx, const struct rpc_message *request, struct bytes payload);
-    /* Returns the newest version that both ends of the link know; 0: there is no link. */
-    uint16_t (*version)(void *ctx, uint64_t node);
     void *ctx;
 };
 

@@ -57,23 +57,18 @@ static uint64_t checksum_of(struct hash_stream *stream, struct bytes batch, uint
     return hash_stream_value(stream);
 }
 
-static size_t header_size(const struct wal_header *header)
-{
-    return header->secret == 0 ? WAL_HEADER_SIZE_1 : WAL_HEADER_SIZE;
-}
-
 /* Returns whether the fields of a batch header have possible values. `space` is the number of bytes
  * from the header to the end of the segment. */
 static bool header_fields_are_valid(const struct wal_header *header, uint64_t space)
 {
     return header->number > 0 && header->number < WAL_NUMBER_MAX &&
-           header->synced < header->number && header->size >= header_size(header) &&
-           header->size <= space && header->size % WAL_ALIGN == 0;
+           header->synced < header->number && header->size >= WAL_HEADER_SIZE &&
+           header->size <= space && header->size % WAL_ALIGN == 0 && header->secret != 0;
 }
 
 bool wal_looks_like_batch(struct bytes segment, uint64_t segment_number, uint64_t offset)
 {
-    if (offset > segment.size || segment.size - offset < WAL_HEADER_SIZE_1)
+    if (offset > segment.size || segment.size - offset < WAL_HEADER_SIZE)
         return false;
     const uint8_t *in = segment.data + offset;
     return get_le32(in) == WAL_MAGIC && get_le64(in + SEGMENT_AT) == segment_number;
@@ -91,21 +86,19 @@ enum wal_found wal_check_batch(struct bytes segment, uint64_t segment_number, ui
         return WAL_FOUND_NOTHING;
     const uint8_t *in = segment.data + offset;
     uint16_t format = get_le16(in + FORMAT_AT);
-    /* A segment has one format, so a higher number at another offset is damage or forged. */
-    if (format > WAL_FORMAT && offset == 0)
-        return WAL_FOUND_NEWER;
-    bool has_secret = format == WAL_FORMAT && segment.size - offset >= WAL_HEADER_SIZE;
+    /* A segment has one format, so another number at a later offset is damage or forged. */
+    if (format != WAL_FORMAT)
+        return offset == 0 && format != 0 ? WAL_FOUND_OTHER_FORMAT : WAL_FOUND_NOTHING;
     *header = (struct wal_header){
         .segment = segment_number,
         .number = get_le64(in + NUMBER_AT),
         .synced = get_le64(in + SYNCED_AT),
         .size = get_le64(in + SIZE_AT),
-        .secret = has_secret ? get_le64(in + SECRET_AT) : 0,
+        .secret = get_le64(in + SECRET_AT),
     };
     if (offset > 0 && secret != 0 && header->secret != secret)
         return WAL_FOUND_NOTHING;
-    if (format != (header->secret == 0 ? 1 : WAL_FORMAT) || get_le16(in + RESERVED_AT) != 0 ||
-        !header_fields_are_valid(header, segment.size - offset))
+    if (get_le16(in + RESERVED_AT) != 0 || !header_fields_are_valid(header, segment.size - offset))
         return WAL_FOUND_NOTHING;
     struct hash_stream *stream = hash_stream_new();
     uint64_t checksum = checksum_of(stream, bytes_of(in, (size_t)header->size), offset);
@@ -113,14 +106,20 @@ enum wal_found wal_check_batch(struct bytes segment, uint64_t segment_number, ui
     return checksum == get_le64(in + WAL_CHECKSUM_AT) ? WAL_FOUND_BATCH : WAL_FOUND_NOTHING;
 }
 
+uint16_t wal_segment_format(struct bytes segment)
+{
+    ASSERT(segment.size >= WAL_HEADER_SIZE);
+    return get_le16(segment.data + FORMAT_AT);
+}
+
 /* ---- records ---- */
 
 struct bytes wal_batch_records(struct bytes segment, uint64_t offset,
                                const struct wal_header *header)
 {
-    size_t skipped = header_size(header);
-    ASSERT(header->size >= skipped && offset + header->size <= segment.size);
-    return bytes_of(segment.data + offset + skipped, (size_t)header->size - skipped);
+    ASSERT(header->size >= WAL_HEADER_SIZE && offset + header->size <= segment.size);
+    return bytes_of(segment.data + offset + WAL_HEADER_SIZE,
+                    (size_t)header->size - WAL_HEADER_SIZE);
 }
 
 void wal_append_record(struct buf *out, const struct wal_record *record, size_t payload_size)

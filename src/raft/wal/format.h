@@ -8,12 +8,11 @@
 enum {
     WAL_FORMAT = 2,
     WAL_HEADER_SIZE = 56,
-    WAL_HEADER_SIZE_1 = 48, /* format 1 has no secret */
-    WAL_CHECKSUM_AT = 40,   /* offset in the header; the checksum counts these bytes as zero */
-    WAL_RECORD_SIZE = 28,   /* size of the fixed part of a record */
-    WAL_ALIGN = 8,          /* batches begin and end at multiples of this */
-    WAL_PAGE = 4096,        /* segment sizes are multiples of this */
-    WAL_NAME_SIZE = 24,     /* size of a file name with its terminator */
+    WAL_CHECKSUM_AT = 40, /* offset in the header; the checksum counts these bytes as zero */
+    WAL_RECORD_SIZE = 28, /* size of the fixed part of a record */
+    WAL_ALIGN = 8,        /* batches begin and end at multiples of this */
+    WAL_PAGE = 4096,      /* segment sizes are multiples of this */
+    WAL_NAME_SIZE = 24,   /* size of a file name with its terminator */
 };
 
 #define WAL_MAGIC ((uint32_t)0x4c415751) /* the bytes "QWAL" */
@@ -44,7 +43,7 @@ struct wal_header {
     uint64_t synced; /* all batches up to this number were synced before this one was written */
     uint64_t size;   /* size of the batch, including this header and the padding */
     /* A random number that is the same in all batches of a log, and that no command shows. Without
-     * it, a client could store a value that looks like a batch. 0: the batch has format 1. */
+     * it, a client could store a value that looks like a batch. Not 0. */
     uint64_t secret;
 };
 
@@ -69,8 +68,8 @@ void wal_put_checksum(uint8_t *header, uint64_t checksum);
 enum wal_found {
     WAL_FOUND_BATCH,
     WAL_FOUND_NOTHING, /* no batch of this segment, or one with a wrong checksum */
-    /* The segment begins with a batch in a newer format, which this version cannot check. */
-    WAL_FOUND_NEWER,
+    /* The segment begins with a batch in another format, which this program cannot check. */
+    WAL_FOUND_OTHER_FORMAT,
 };
 
 /* Checks whether the segment contains a valid batch at offset; sets header if so. `secret` is that
@@ -79,6 +78,9 @@ enum wal_found {
  * O(1). */
 enum wal_found wal_check_batch(struct bytes segment, uint64_t segment_number, uint64_t offset,
                                uint64_t secret, struct wal_header *header);
+
+/* Returns the format of the first batch. REQUIRES: wal_looks_like_batch at offset 0. */
+uint16_t wal_segment_format(struct bytes segment);
 
 /* Returns the records and the padding of the valid batch at offset. Borrows from `segment`. */
 struct bytes wal_batch_records(struct bytes segment, uint64_t offset,

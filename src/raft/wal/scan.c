@@ -6,6 +6,8 @@
 
 #include <inttypes.h>
 
+#include "base/util/version.h"
+
 void wal_scan_init(struct wal_scan *scan, const char *dir, uint32_t group_count, uint64_t store_id)
 {
     *scan = (struct wal_scan){.dir = dir};
@@ -71,10 +73,10 @@ static enum wal_err read_batches(struct wal_scan *scan, uint64_t number, struct 
     for (;;) {
         struct wal_header header = {0};
         enum wal_found found = wal_check_batch(segment, number, *offset, scan->secret, &header);
-        if (found == WAL_FOUND_NEWER) {
+        if (found == WAL_FOUND_OTHER_FORMAT) {
             append_file_and_offset(scan, number, *offset, error);
-            buf_append_string(error, "the batch has a newer format than this version supports");
-            return WAL_NEWER_FORMAT;
+            version_explain_other_format(error, wal_segment_format(segment), WAL_FORMAT);
+            return WAL_OTHER_FORMAT;
         }
         if (found == WAL_FOUND_NOTHING)
             return WAL_OK;

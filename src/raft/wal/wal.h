@@ -41,7 +41,7 @@ enum wal_err {
     WAL_OK = 0,
     WAL_DAMAGED,      /* synced bytes were changed or are missing */
     WAL_FOREIGN,      /* the log belongs to another store, or has more groups than configured */
-    WAL_NEWER_FORMAT, /* written by a newer version, in a format that this version cannot read */
+    WAL_OTHER_FORMAT, /* an older or a newer release has written the log */
     /* The log is missing or empty although it was created before. The votes and acknowledged
      * entries are lost. */
     WAL_GONE,
@@ -98,7 +98,7 @@ struct wal_recovery {
  * that begins with the state of every group. Blocks for about as long as reading the whole log
  * takes. `note` is cleared, and receives a line if a tail was cut. On an error `out` and `recovery`
  * are not set, and `error` contains the file and the offset; after WAL_DAMAGED, WAL_FOREIGN and
- * WAL_NEWER_FORMAT the files are unchanged. REQUIRES: this process holds the lock of the directory
+ * WAL_OTHER_FORMAT the files are unchanged. REQUIRES: this process holds the lock of the directory
  * (base/os/lock.h). */
 MUST_USE enum wal_err wal_open(struct wal **out, struct disk *disk,
                                const struct wal_options *options, struct wal_recovery **recovery,

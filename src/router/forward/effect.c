@@ -10,10 +10,8 @@ void effect_set_report(struct effect *effect, struct forward_report report, size
 {
     effect->report = report;
     effect->report.positions = (struct bytes){0};
-    if (report.commands.size <= room && report.commands.size <= EFFECT_COMMANDS_MAX)
-        return;
-    report_drop_commands(&effect->report);
-    effect->flags |= EFFECT_AWAITS_ANSWER;
+    if (report.commands.size > room || report.commands.size > EFFECT_COMMANDS_MAX)
+        report_drop_commands(&effect->report);
 }
 
 static uint8_t *put_bytes(uint8_t *at, struct bytes bytes)

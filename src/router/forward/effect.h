@@ -16,15 +16,13 @@ enum {
     /* The reply was too large for the entry, or shows changes of other shards. */
     EFFECT_LACKS_REPLY = RECEIPT_LACKS_REPLY,
     EFFECT_IS_NONE = 4, /* an earlier request of the same client, which has changed nothing */
-    /* The answer is better than this result. Either the report lacks its commands, or the request
-     * may have caused messages, keyspace events or records: the leader answers when they have
-     * reached the other nodes. */
-    EFFECT_AWAITS_ANSWER = 8,
+    /* The request may have caused messages, keyspace events or records. The leader answers when
+     * they have reached the other nodes. A home that has only the receipt waits for the entry. */
+    EFFECT_AWAITS_ENTRY = 8,
     /* In spite of REPORT_WISH_OWN_ENTRY, the entry may have changes that the request has not made,
      * such as the deletion of a key that it has found expired. */
     EFFECT_SHARES_ENTRY = 16,
-    EFFECT_IS_KEPT = RECEIPT_IS_KEPT, /* The request has REPORT_WISH_RECEIPT. */
-    EFFECT_COMMANDS_MAX = 4 << 10,    /* maximum bytes of report.commands in a row */
+    EFFECT_COMMANDS_MAX = 4 << 10, /* maximum bytes of report.commands in a row */
 };
 
 struct effect {

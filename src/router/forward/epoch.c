@@ -1,14 +1,13 @@
 /* The epochs of the shards: entering at a leader, sending requests, and finding out which of them
  * have taken effect. home.h has a drawing. */
-#include "base/util/version.h"
 #include "base/codec/fields.h"
 #include "router/forward/home_internal.h"
 #include "router/forward/mutants.h"
 #include "router/forward/read_sample.h"
 
 enum {
-    /* While this node receives the log that it lacks, requests wait this many times longer than
-     * without a leader. */
+    /* While the leader commits the log that precedes the receipts, requests wait this many times
+     * longer than without a leader. */
     CATCH_UP_SHARE = 12,
     PROGRESS_US = 250000, /* the log makes progress if an entry was applied within this time */
     /* If more time has passed since the last turn, the process was frozen or busy. Only this much
@@ -215,7 +214,7 @@ static void send_open_requests(struct home *home, struct home_shard *shard)
 /* Returns whether only the receipts can show what has become of the request. */
 static bool needs_receipt(const struct home_request *request)
 {
-    return home_has_receipt(request) && request->may_be_logged && !home_is_sent(request);
+    return request->may_be_logged && !home_is_sent(request);
 }
 
 static void query_receipts(struct home *home, struct home_shard *shard)
@@ -245,7 +244,7 @@ static void begin_epoch(struct home *home, struct home_shard *shard)
     transport_send(home->options.transport, shard->leader, 0, &message);
     query_receipts(home, shard);
     /* The last confirmation may be lost, or its leader has not used it any more. */
-    shard->must_confirm = home->cluster_version >= VERSION_0_4;
+    shard->must_confirm = true;
 }
 
 void home_set_leader(struct home *home, uint32_t shard_id, uint64_t node, uint64_t term)
@@ -298,10 +297,9 @@ static enum home_result unknowable_result(const struct home_request *request)
     return HOME_ANSWERED;
 }
 
-/* The home has the effects of all entries that the leader had when the epoch began. So each request
- * of an older epoch that has no result yet, and is not unknowable, has had no effect and never
- * will.
- */
+/* The home has the receipts of all entries that the leader had when the epoch began. So each
+ * request of an older epoch that has no result yet, and is not unknowable, has had no effect and
+ * never will. */
 static void resolve_older_requests(struct home *home, struct home_shard *shard)
 {
     struct list *at, *after;
@@ -344,8 +342,7 @@ void home_handle_dropped_requests(struct home *home, uint64_t node, uint64_t epo
 
 static void check_progress(struct home *home, struct home_shard *shard)
 {
-    if (shard->is_entered && !shard->has_caught_up && !shard->awaits_receipts &&
-        log_search_is_complete(shard))
+    if (shard->is_entered && !shard->has_caught_up && !shard->awaits_receipts)
         resolve_older_requests(home, shard);
 }
 
@@ -366,8 +363,7 @@ static struct home_request *find_request_of_effect(const struct home *home,
                                                    const struct effect *effect)
 {
     bool is_ours =
-        effect->home == home->options.node && (effect->incarnation == home->options.incarnation ||
-                                               FORWARD_MUTANT(effects_of_earlier_processes_count));
+        effect->home == home->options.node && effect->incarnation == home->options.incarnation;
     return is_ours ? home_find_request(home, effect->number) : NULL;
 }
 
@@ -437,8 +433,7 @@ static void end_applied_requests(struct home *home, struct home_shard *shard)
     }
 }
 
-void home_apply_entry(struct home *home, uint32_t shard_id, uint64_t term, uint64_t index,
-                      struct bytes rows)
+void home_apply_entry(struct home *home, uint32_t shard_id, uint64_t index, struct bytes rows)
 {
     struct home_shard *shard = &home->shards[shard_id];
     ASSERT(index > shard->applied);
@@ -447,13 +442,10 @@ void home_apply_entry(struct home *home, uint32_t shard_id, uint64_t term, uint6
     struct effect effect;
     while (shard->log_readers > 0 && effect_next_row(&rows, &effect)) {
         struct home_request *request = find_request_of_effect(home, &effect);
-        if (request == NULL)
-            continue;
-        note_writer(request, &effect, index);
-        log_search_handle_effect(home, request, &effect, term, index);
+        if (request != NULL)
+            note_writer(request, &effect, index);
     }
     end_applied_requests(home, shard);
-    check_progress(home, shard);
     home_send_pending_requests(home);
 }
 
@@ -463,38 +455,48 @@ void home_handle_snapshot(struct home *home, uint32_t shard_id, uint64_t index)
     struct home_shard *shard = &home->shards[shard_id];
     ASSERT(index >= shard->applied);
     shard->applied = index;
-    log_search_handle_snapshot(shard);
-    check_progress(home, shard);
 }
 
 /* ---- messages of the leader ---- */
 
-static void handle_welcome(struct home *home, struct home_shard *shard,
-                           const struct forward_message *message)
+static void handle_welcome(struct home *home, struct home_shard *shard)
 {
-    ASSERT(message->epoch == shard->epoch); /* L8: the index belongs to this epoch */
     if (shard->is_entered)
         return;
     shard->is_entered = true;
-    shard->last_index = message->index;
     check_progress(home, shard);
     if (!shard->has_caught_up)
         restart_clients(home, shard); /* new requests need not wait */
 }
 
-/* Without the answer, nothing else shows that the records of the request are in use on this node.
- * So EFFECT_AWAITS_ANSWER waits for the entry, too. */
+static struct home_answer answer_of_receipt(const struct home_request *request,
+                                            const struct receipt *receipt,
+                                            const struct effect *effect)
+{
+    bool is_none = (effect->flags & EFFECT_IS_NONE) != 0;
+    return (struct home_answer){
+        .result = HOME_ANSWERED,
+        .reply = effect->reply,
+        .report = effect->report,
+        .has_failed = (effect->flags & EFFECT_HAS_FAILED) != 0,
+        .database = effect->database,
+        .term = is_none ? 0 : receipt->term,
+        .index = is_none ? 0 : receipt->index,
+        .watch = request->epoch,
+    };
+}
+
 static void handle_receipt(struct home *home, struct home_request *request,
                            const struct receipt *receipt)
 {
     struct effect effect;
-    struct home_answer answer;
-    if (!effect_read_receipt(receipt, &effect))
-        effect.flags = EFFECT_LACKS_REPLY;
-    if (!home_read_effect(request, &effect, receipt->term, receipt->index, &answer))
+    if (!effect_read_receipt(receipt, &effect) || (effect.flags & EFFECT_LACKS_REPLY) != 0) {
+        request->is_unknowable = !FORWARD_MUTANT(effects_without_replies_are_ignored);
         return;
+    }
+    struct home_answer answer = answer_of_receipt(request, receipt, &effect);
     bool needs_entry =
-        (request->wishes & REPORT_WISH_COMMIT) != 0 || (effect.flags & EFFECT_AWAITS_ANSWER) != 0;
+        (request->wishes & REPORT_WISH_COMMIT) != 0 || (effect.flags & EFFECT_AWAITS_ENTRY) != 0;
     if (!needs_entry || !must_wait_for_entry(request->shard, answer.index)) {
         home_end_request(home, request, &answer);
         return;
@@ -626,7 +628,7 @@ bool home_receive(struct home *home, uint64_t node, const struct forward_message
     else if (shard->leader != node || shard->epoch != message->epoch)
         return true; /* a late message */
     else if (message->kind == FORWARD_WELCOME)
-        handle_welcome(home, shard, message);
+        handle_welcome(home, shard);
     else if (message->kind == FORWARD_RECEIPTS)
         return handle_receipts(home, shard, message->payload);
     else
@@ -652,7 +654,7 @@ bool home_unblock(struct home *home, uint64_t client_id, bool with_error)
 /* ---- time ---- */
 
 /* Ends the requests that have waited for too long without a leader. A request that the leader has
- * received in this epoch is executed, even if this node has not applied its whole log yet. If the
+ * received in this epoch is executed, even if the receipts have not arrived yet. If the
  * link is silent, a new epoch makes the leader end its requests, in case the link recovers. */
 static void end_overdue_requests(struct home *home, struct home_shard *shard)
 {
@@ -666,7 +668,7 @@ static void end_overdue_requests(struct home *home, struct home_shard *shard)
         if (shard->leaderless_us - request->leaderless_us < home->options.timeout_us)
             continue;
         if (shard->trouble.is_link_silent && shard->is_entered) {
-            /* This ends requests whose results are in the log, so the list is read anew. */
+            /* This ends requests whose results are committed, so the list is read anew. */
             begin_epoch(home, shard);
             end_overdue_requests(home, shard);
             return;

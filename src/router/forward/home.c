@@ -1,8 +1,6 @@
 /* The requests of the clients, from home_send to home_next_answer. */
 #include "base/util/mem.h"
-#include "base/util/version.h"
 #include "router/forward/home_internal.h"
-#include "router/forward/mutants.h"
 #include "router/forward/read_sample.h"
 
 struct home *home_new(const struct home_options *options)
@@ -19,12 +17,6 @@ struct home *home_new(const struct home_options *options)
     list_init(&home->answers);
     list_init(&home->pending);
     return home;
-}
-
-void home_set_cluster_version(struct home *home, uint16_t version)
-{
-    ASSERT(version >= home->cluster_version);
-    home->cluster_version = version;
 }
 
 static void free_request(struct home_request *request)
@@ -123,12 +115,8 @@ uint64_t home_send(struct home *home, uint32_t shard, uint64_t client_id,
     struct home_request *added = mem_zero(sizeof(*added));
     bool fits = forward_request_fits(request);
     added->wishes = request->wishes.flags;
-    if (home->cluster_version >= VERSION_0_4)
-        added->wishes |= REPORT_WISH_RECEIPT;
-    if (fits) {
+    if (fits)
         forward_request_encode(&added->bytes, request);
-        forward_request_set_wishes(&added->bytes, added->wishes);
-    }
     added->client = client;
     added->shard = &home->shards[shard];
     list_init(&added->by_apply);
@@ -173,7 +161,7 @@ static void close_request(struct home *home, struct home_request *request)
     ASSERT(!request->has_result && client->size >= size && home->size >= size);
     request->has_result = true;
     request->shard->log_readers -= home_reads_log(request);
-    request->shard->must_confirm |= home_has_receipt(request);
+    request->shard->must_confirm = true;
     list_remove(&request->by_shard);
     list_remove(&request->by_apply);
     hash_index_remove(&home->requests, &request->by_number);
@@ -250,27 +238,6 @@ void home_end_request(struct home *home, struct home_request *request,
     release_answers(home, client);
     home_answer_probe(home, client);
     home_add_pending_client(home, client);
-}
-
-bool home_read_effect(struct home_request *request, const struct effect *effect, uint64_t term,
-                      uint64_t index, struct home_answer *answer)
-{
-    if ((effect->flags & EFFECT_LACKS_REPLY) != 0) {
-        request->is_unknowable = !FORWARD_MUTANT(effects_without_replies_are_ignored);
-        return false;
-    }
-    bool is_none = (effect->flags & EFFECT_IS_NONE) != 0;
-    *answer = (struct home_answer){
-        .result = HOME_ANSWERED,
-        .reply = effect->reply,
-        .report = effect->report,
-        .has_failed = (effect->flags & EFFECT_HAS_FAILED) != 0,
-        .database = effect->database,
-        .term = is_none ? 0 : term,
-        .index = is_none ? 0 : index,
-        .watch = request->epoch,
-    };
-    return true;
 }
 
 void home_set_block_state(struct home *home, struct home_request *request, struct bytes state)

@@ -16,7 +16,7 @@
  * The log entry with the effect of a request also contains its number and its reply (effect.h). The
  * shard keeps them as a receipt (base/codec/receipts.h). So RECEIPTS shows which requests of the
  * older epochs have taken effect. All others cannot take effect any more, and are sent again. The
- * home needs no replica of the shard for this. log_search.c serves clusters below version 0.4.
+ * home needs no replica of the shard for this.
  *
  * The requests of one client are a sequence. They are sent without waiting for earlier answers, and
  * are executed in the order of home_send, even if some of them are sent again. Requests for another
@@ -146,8 +146,7 @@ uint64_t home_request_count(const struct home *home); /* calls of home_send so f
 
 /* To be called for each applied entry, in order, because CLIENT TRACKING relies on them. `rows` are
  * the rows of the entry; none for entries of other kinds. */
-void home_apply_entry(struct home *home, uint32_t shard, uint64_t term, uint64_t index,
-                      struct bytes rows);
+void home_apply_entry(struct home *home, uint32_t shard, uint64_t index, struct bytes rows);
 /* To be called when a snapshot has replaced the entries of the shard up to this index. */
 void home_handle_snapshot(struct home *home, uint32_t shard, uint64_t index);
 /* Adds a key that was read from this node's replica to the sample for the leader (read_sample.h).
@@ -169,8 +168,6 @@ struct home *home_new(const struct home_options *options);
 void home_free(struct home *home); /* NULL is legal */
 
 void home_set_timeout(struct home *home, uint64_t timeout_us);
-/* The version decides whether new requests get receipts. It must not decrease. */
-void home_set_cluster_version(struct home *home, uint16_t version);
 /* Sets the time for all other functions, and ends requests that have waited for too long. To be
  * called once in each turn. */
 void home_tick(struct home *home, uint64_t now_us);
@@ -181,8 +178,8 @@ void home_set_leader(struct home *home, uint32_t shard, uint64_t node, uint64_t 
  * as time without a leader. */
 struct home_trouble {
     bool is_link_silent; /* nothing arrives on the link from the leader */
-    /* No snapshot and no large entry is on its way to this node. So the log that the home waits for
-     * makes progress only if entries are applied. */
+    /* No snapshot and no large entry is on its way to this node. So the log, which the leader must
+     * commit before it sends receipts, makes progress only if entries are applied. */
     bool is_log_idle;
 };
 void home_set_trouble(struct home *home, uint32_t shard, struct home_trouble trouble);

@@ -11,12 +11,11 @@ struct home_shard {
     uint64_t leader, term; /* the known leader; 0: unknown */
     uint64_t epoch;        /* number of the last ENTER; 0: there is no leader, or no link to it */
     bool is_entered;       /* the leader has answered with WELCOME in this epoch */
-    uint64_t last_index;   /* the index in that answer */
     uint64_t applied;      /* this node has applied the log up to this index */
     bool awaits_receipts;  /* The home has queried them in this epoch. */
     bool has_caught_up;    /* The home knows which requests of earlier epochs have taken effect. */
     bool must_confirm; /* The shard may have receipts that the last FORWARD_OPEN did not release. */
-    size_t log_readers;   /* open requests for which home_reads_log is true */
+    size_t log_readers;   /* open requests with REPORT_WISH_OWN_ENTRY */
     struct list requests; /* open requests, in the order of home_send */
     /* The time without a leader so far, in microseconds. It grows while has_caught_up is false or
      * the link is silent, and more slowly while this node receives the log that it lacks. */
@@ -91,7 +90,7 @@ struct home_request {
      * reply was too large for the entry. */
     bool is_unknowable;
     /* The result is committed and stored in `answer`. But the home still waits until it has applied
-     * the entries (REPORT_WISH_COMMIT), or for the leader's answer (log_search.c). */
+     * the entries (REPORT_WISH_COMMIT, EFFECT_AWAITS_ENTRY). */
     bool is_committed;
     bool runs_script;
     bool is_parallel; /* as in struct forward_request */
@@ -116,7 +115,6 @@ struct home {
     uint64_t last_number, last_epoch, now_us;
     uint64_t sampled_us;   /* when the read samples were last sent */
     uint64_t confirmed_us; /* when the open requests were last reported */
-    uint16_t cluster_version;
 };
 
 /* Returns whether the request was sent in the present epoch, and has to be answered in it. */
@@ -125,16 +123,10 @@ static inline bool home_is_sent(const struct home_request *request)
     return request->epoch != 0 && request->epoch == request->shard->epoch;
 }
 
-/* Returns whether the shard keeps a receipt if the request takes effect. */
-static inline bool home_has_receipt(const struct home_request *request)
-{
-    return (request->wishes & REPORT_WISH_RECEIPT) != 0;
-}
-
 /* Returns whether the home needs the S row of the request when it applies the entry. */
 static inline bool home_reads_log(const struct home_request *request)
 {
-    return !home_has_receipt(request) || (request->wishes & REPORT_WISH_OWN_ENTRY) != 0;
+    return (request->wishes & REPORT_WISH_OWN_ENTRY) != 0;
 }
 
 /* home.c */
@@ -147,10 +139,6 @@ void home_store_result(struct home *home, struct home_request *request,
  * must be called. */
 void home_end_request(struct home *home, struct home_request *request,
                       const struct home_answer *answer);
-/* Converts the effect of the request, which the entry `term`, `index` contains, to its result. If
- * the effect lacks the reply, marks the request as unknowable and returns false. */
-MUST_USE bool home_read_effect(struct home_request *request, const struct effect *effect,
-                               uint64_t term, uint64_t index, struct home_answer *answer);
 /* Adds the state of a blocked command to the request, which is then sent with it. */
 void home_set_block_state(struct home *home, struct home_request *request, struct bytes state);
 /* Ends a request without a reply. */
@@ -166,12 +154,3 @@ void home_send_requests(struct home *home, struct home_client *client);
 void home_send_pending_requests(struct home *home);
 /* Answers each PROBE for the client whose requests all have results. */
 void home_answer_probe(struct home *home, struct home_client *client);
-
-/* log_search.c; all functions ignore requests with receipts. */
-/* This node has applied the entry with the effect of the request. */
-void log_search_handle_effect(struct home *home, struct home_request *request,
-                              const struct effect *effect, uint64_t term, uint64_t index);
-void log_search_handle_snapshot(struct home_shard *shard);
-/* Returns whether the rest of the log can contain no effect of a request of an older epoch.
- * REQUIRES: shard->is_entered. */
-bool log_search_is_complete(const struct home_shard *shard);

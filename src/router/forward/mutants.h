@@ -20,10 +20,6 @@
     X(tombstones_are_ignored)                                                                      \
     /* Receipts are only deleted by entries that have other content. */                            \
     X(idle_shards_keep_receipts)                                                                   \
-    /* Below version 0.4, the home does not look for its requests in the log. */                   \
-    X(effects_are_not_found)                                                                       \
-    /* Below version 0.4, the home sends writes again although a snapshot hides the log. */        \
-    X(snapshots_hide_nothing)                                                                      \
     /* The home accepts the answer of an epoch, although it has sent the request again since. */   \
     X(older_answers_count)                                                                         \
     /* EXEC runs at a leader that has not observed the watched keys since WATCH. */                \
@@ -40,11 +36,9 @@
     X(earlier_results_are_lost)                                                                    \
     /* A write does not wait until the home has confirmed large earlier results. */                \
     X(large_results_are_not_confirmed)                                                             \
-    /* The home takes an effect for that of a request with the same number of its last process. */ \
-    X(effects_of_earlier_processes_count)                                                          \
     /* The home sends a write again if the log entry with its effect has no room for the reply. */ \
     X(effects_without_replies_are_ignored)                                                         \
-    /* After a snapshot, the home repeats a read although a later write may have taken effect. */  \
+    /* The home repeats a read although a later write may have taken effect. */                    \
     X(reads_are_repeated_after_writes)                                                             \
     /* A write that has waited too long is answered as not executed, although it may have been. */ \
     X(late_writes_count_as_not_executed)                                                           \
@@ -58,7 +52,7 @@
     X(culprits_are_repeated)                                                                       \
     /* The home answers a culprit as not executed before it has looked for its effect. */          \
     X(culprits_end_at_once)                                                                        \
-    /* WELCOME has the commit index instead of the last index. The simulator plants this bug. */   \
+    /* The receipts wait for the commit index, not the last one. The simulator plants this. */     \
     X(welcome_names_the_commit_index)
 
 enum forward_mutant {

@@ -34,12 +34,10 @@ enum report_wish {
     REPORT_WISH_COMMIT = 1 << 2,
     /* NOLOOP: the log entry with the effect has no changes of other requests. */
     REPORT_WISH_OWN_ENTRY = 1 << 3,
-    /* From cluster version 0.4 on: the shard keeps the result as a receipt (home.h). */
-    REPORT_WISH_RECEIPT = 1 << 4,
     /* CLIENT TRACKING with transactions over several shards: the report has `positions`. The home
      * returns the result only when it has applied them, and the leaders announce their commits. */
-    REPORT_WISH_POSITIONS = 1 << 5,
-    REPORT_WISHES = (1 << 6) - 1,
+    REPORT_WISH_POSITIONS = 1 << 4,
+    REPORT_WISHES = (1 << 5) - 1,
 };
 
 struct report_wishes {

@@ -96,13 +96,6 @@ void forward_request_encode(struct buf *out, const struct forward_request *reque
         append_command(out, request->token, &exec);
 }
 
-void forward_request_set_wishes(struct buf *encoded, uint8_t flags)
-{
-    enum { WISHES_AT = 26 };
-    ASSERT(encoded->size > WISHES_AT && (flags & ~REPORT_WISHES) == 0);
-    encoded->data[WISHES_AT] = flags;
-}
-
 void forward_request_set_waited(struct buf *encoded, uint64_t waited_us)
 {
     ASSERT(encoded->size >= WAITED_AT + sizeof(waited_us));

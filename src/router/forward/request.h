@@ -103,8 +103,6 @@ void forward_request_encode(struct buf *out, const struct forward_request *reque
 
 /* Sets waited_us in an encoded request. */
 void forward_request_set_waited(struct buf *encoded, uint64_t waited_us);
-/* Replaces wishes.flags of an encoded request. */
-void forward_request_set_wishes(struct buf *encoded, uint8_t flags);
 
 /* Sets FORWARD_IS_SUSPECT in an encoded request. */
 void forward_request_mark_suspect(struct buf *encoded);

@@ -54,7 +54,6 @@ struct serving_client {
     void *data;
     struct list pending; /* requests that are not started */
     uint64_t running;    /* number of the running request; 0: none */
-    bool wishes_receipt; /* the running request */
     uint64_t finished;   /* number of the last request that was executed */
     uint64_t unblock;    /* number of the request that UNBLOCK names; 0: none */
     bool unblock_with_error;
@@ -293,7 +292,7 @@ bool serving_welcome_homes(struct serving *serving, uint32_t shard_id, uint64_t 
         visit->is_welcome = has_welcomed = true;
         visit->welcome_index = last_index;
         struct forward_message message = {
-            .kind = FORWARD_WELCOME, .shard = shard_id, .epoch = visit->epoch, .index = last_index};
+            .kind = FORWARD_WELCOME, .shard = shard_id, .epoch = visit->epoch};
         transport_send(serving->transport, visit->node, 0, &message);
     }
     return has_welcomed;
@@ -603,7 +602,6 @@ static void start_request(struct serving *serving, struct serving_client *client
     bool is_valid = forward_request_decode(request, &task->request);
     ASSERT(is_valid); /* checked when it was received */
     client->running = task->number = pending->number;
-    client->wishes_receipt = (task->request.wishes.flags & REPORT_WISH_RECEIPT) != 0;
     free_pending(pending);
     task->client = client;
     task->is_unblock = task->with_error = false;
@@ -688,8 +686,6 @@ static void keep_result(struct serving_client *client, const struct serving_resu
         .database = result->database,
         .reply = result->reply,
     };
-    if (client->wishes_receipt)
-        effect.flags |= EFFECT_IS_KEPT;
     effect_set_report(&effect, result->report, SIZE_MAX);
     size_t size = result->reply.size + effect.report.commands.size;
     size_t size_max = list_is_empty(&client->pending) ? SERVING_IDLE_MAX : SERVING_UNCONFIRMED_MAX;

@@ -69,8 +69,8 @@ struct serving_log {
     uint64_t next_index; /* of that entry, or of a new one */
 };
 
-/* Sends the receipts that accepted homes have queried, once the index of their WELCOME is applied.
- * To be called in each turn. */
+/* Sends the receipts that accepted homes have queried, once the log that preceded their WELCOME is
+ * applied. To be called in each turn. */
 void serving_send_receipts(struct serving *serving, uint32_t shard, const struct receipts *receipts,
                            uint64_t applied_index);
 /* If a deletion is due, appends the S rows that delete the receipts which nobody needs any more.

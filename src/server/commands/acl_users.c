@@ -3,35 +3,15 @@
 #include <errno.h>
 
 #include "commands/acl/file.h"
-#include "commands/acl/versions.h"
 #include "base/util/mem.h"
-#include "base/util/version.h"
 #include "commands/core/call.h"
 #include "data/keyspace/records.h"
 #include "base/os/text_file.h"
 #include "server/commands/acl_commands.h"
 #include "server/request/once.h"
-#include "server/session/server_owner.h"
 #include "server/session/session.h"
 
 /* ---- records ---- */
-
-/* Returns whether all programs that the cluster accepts can read the rules of the user. If not,
- * writes the error reply. */
-static bool check_version(struct call *c, struct bytes name, const struct acl_user *user)
-{
-    const struct server_owner *owner = call_context(c);
-    uint16_t version =
-        owner->cluster_version == NULL ? VERSION_NEWEST : owner->cluster_version(owner->context);
-    const struct acl_new_command *command = acl_find_newer_command(user, version);
-    if (command != NULL)
-        call_error(c,
-                   "ERR The rules of user '%.*s' name the command '%s', which needs "
-                   "cluster_version " VERSION_FORMAT ". Complete the upgrade first; see INFO raft",
-                   (int)name.size, (const char *)name.data, command->name,
-                   VERSION_PARTS(command->version));
-    return command == NULL;
-}
 
 /* A new user inherits no access keys. They remain if an earlier user with this name was only
  * removed from the configuration. */
@@ -134,7 +114,7 @@ void acl_setuser(struct call *c)
         call_error(c, "ERR Usernames can't contain spaces or null characters");
         return;
     }
-    if (load_newest_rules(c, &user) && apply_rules(c, &user) && check_version(c, c->argv[2], &user))
+    if (load_newest_rules(c, &user) && apply_rules(c, &user))
         write_user_record(c, c->argv[2], &user);
     if (!c->has_failed)
         reply_ok(&c->reply);
@@ -400,10 +380,6 @@ static bool parse_acl_file(const struct sessions *sessions, struct bytes text,
 static void replace_all_users(struct call *c, const struct file_users *found)
 {
     const struct users *users = &c->session->sessions->users;
-    for (size_t i = 0; i < found->count; i++) {
-        if (!check_version(c, found->all[i].name, &found->all[i].user))
-            return;
-    }
     for (size_t i = 0; i < users->count && !c->has_failed; i++) {
         const struct user *user = users->all[i];
         if (user != users->standard && !is_user_in_file(found, buf_bytes(&user->name)))

@@ -534,10 +534,6 @@ bool forwarding_watch_keys(struct session *session, const struct bytes *keys, in
 {
     struct forwarded *forwarded = forwarded_of(session);
     uint32_t shard;
-    if (forwarded->watch != 0) { /* The cluster version has changed since the last WATCH. */
-        session_spoil_watches(session);
-        forwarded->watch = 0;
-    }
     if (watches_add(&forwarded->watches, session, requests_of(session)->forwarding.watched_keys,
                     keys, count) ||
         !watches_next_shard(&forwarded->watches, &shard))

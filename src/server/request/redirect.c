@@ -49,11 +49,9 @@ static void write_redirect_to_leader(const struct exec_redirect *redirect,
 /* Only a client of Redis Cluster expects this error. */
 static const char *explain_cross_slot(const struct session *session)
 {
-    if (uses_cluster_mode(session))
+    if (uses_cluster_mode(session) || !session->sessions->config->memory_only)
         return "";
-    if (session->sessions->config->memory_only)
-        return ". With memory-only, a request can use only one shard; set `shards 1`";
-    return ". Keys of several shards need cluster_version 0.4; see INFO raft";
+    return ". With memory-only, a request can use only one shard; set `shards 1`";
 }
 
 void redirect_write_error(const struct exec_redirect *redirect, const struct session *session,

@@ -171,12 +171,6 @@ static enum refusal_reason find_sentinel_refusal(const struct session *session,
     return is_refused_while_subscribed(session, command) ? REFUSAL_SUBSCRIBED : REFUSAL_NONE;
 }
 
-/* Returns whether the command writes queues or access keys, which older nodes do not know. */
-static bool needs_queues(const struct command *command)
-{
-    return command_is_service(command) || command_has_trait(command, TRAIT_CHANGES_ACCESS_KEYS);
-}
-
 static enum refusal_reason find_refusal_reason(struct refusal *refusal,
                                                const struct session *session)
 {
@@ -200,8 +194,6 @@ static enum refusal_reason find_refusal_reason(struct refusal *refusal,
         return REFUSAL_NO_MULTI;
     if (is_denied_by_acl(refusal, session))
         return REFUSAL_ACL;
-    if (needs_queues(command) && !exec_has_queues(session->sessions->exec))
-        return REFUSAL_VERSION;
     if (requests_of(session)->loading_error != NULL && !is_permitted_while_loading(command))
         return REFUSAL_LOADING;
     if (session->transaction != NULL && (command->flags & CMD_DENYOOM) != 0 &&
@@ -361,9 +353,6 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
         break;
     case REFUSAL_ACL:
         append_denial(out, refusal, session, code);
-        break;
-    case REFUSAL_VERSION:
-        append_error_with_code(out, EXEC_NO_QUEUES, code);
         break;
     case REFUSAL_LOADING:
         append_error_with_code(out, requests_of(session)->loading_error, code);

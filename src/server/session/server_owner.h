@@ -13,7 +13,4 @@ struct server_owner {
     bool (*load_certificates)(void *context, struct buf *error);
     /* Returns the port to which clients with TLS are redirected for a shard; 0: unknown. */
     uint16_t (*find_tls_port)(void *context, uint32_t shard);
-    /* Returns the version whose formats may be written (base/util/version.h). NULL: the newest
-     * one. */
-    uint16_t (*cluster_version)(void *context);
 };

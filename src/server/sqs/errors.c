@@ -72,7 +72,6 @@ static const struct {
     {"ERR the change does not fit ", "InvalidParameterValue"},
     {"ERR unknown command ", "UnsupportedOperation"}, /* rename-command has removed it */
     {"ABORTED ", "UnsupportedOperation"},             /* A repeat might crash the next node. */
-    {"ERR SQS needs ", "UnsupportedOperation"},
     {"READONLY ", "UnsupportedOperation"},
     {"BUSY ", "ServiceUnavailable"},
     {"CLUSTERDOWN ", "ServiceUnavailable"},

@@ -112,7 +112,7 @@ def read_state(wire):
     not change. None after an error."""
     listed = wire.ask("SQS", "ListQueues")
     if isinstance(listed, Error):
-        return {} if b"cluster_version" in listed else None
+        return None
     names = list(flatten(listed))[1:]
     reads = [["SQS", "GetQueueAttributes", name, "AttributeNames", "All"] for name in names]
     replies = wire.exchange([["MULTI"], *reads, ["EXEC"]])[-1]

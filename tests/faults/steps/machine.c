@@ -253,6 +253,7 @@ void machine_write_identity(struct machine *machine, const struct members *found
     struct members copy = *founders;
     struct buf error = {0};
     struct identity identity = {
+        .version = {VERSION_OLDEST, VERSION_OLDEST}, /* The program raises it (tests/tests.mk). */
         .store_id = members_find(&copy, machine->node_id)->store_id,
         .cluster_id = 77,
         .seed = 78,

@@ -59,7 +59,6 @@ void relay_send_request(struct world *world, uint32_t n, struct client *client)
                               .client = client->key,
                               .incarnation = node->incarnation,
                               .is_parallel = client->key % 3 == 0,
-                              .has_receipt = node->is_upgraded,
                               .awaited_after = ABSENT};
     if (client->open == WINDOW || world->request_count == REQUESTS_MAX ||
         world->last_client + NODES * CLIENTS >= REQUESTS_MAX / 4 ||
@@ -172,7 +171,7 @@ void relay_note_block(struct world *world, uint32_t n, const struct forward_mess
 /* Returns whether the home has a reason not to know the result. A snapshot is none. */
 static bool may_be_unknown(const struct world *world, const struct request *request)
 {
-    return !request->has_receipt || request->op == OP_INCR_BIG || request->op == OP_SEND ||
+    return request->op == OP_INCR_BIG || request->op == OP_SEND ||
            world->timeout_us != NO_TIMEOUT_US || world->removes_nodes;
 }
 

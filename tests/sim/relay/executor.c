@@ -170,7 +170,6 @@ static void run_proxy(struct world *world, uint32_t n, struct proxy *proxy)
             effect.flags = EFFECT_LACKS_REPLY;
             effect.reply = (struct bytes){0};
         }
-        effect.flags |= request->has_receipt ? EFFECT_IS_KEPT : 0;
         *entry =
             (struct entry){.term = term, .key = key, .value = value, .request = proxy->running - 1};
         buf_append(&entry->rows, buf_bytes(&proxy->earlier));

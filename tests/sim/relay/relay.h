@@ -50,7 +50,6 @@ struct request {
     uint32_t starts;              /* how often a leader has begun to execute the request */
     uint32_t effects;             /* committed entries with the effect */
     uint32_t sent;                /* OP_SEND: how often it has changed the other server */
-    bool has_receipt;             /* The home has used cluster version 0.4 for the request. */
     bool is_answered, must_have_effect, must_have_none;
     /* OP_AWAIT: the value after which the request waits, as the home has first received it; ABSENT:
      * the home does not have it. */
@@ -135,7 +134,6 @@ struct node {
     uint64_t incarnation;
     uint32_t applied[SHARDS];
     struct receipts *receipts[SHARDS]; /* of the applied entries */
-    bool is_upgraded;                  /* The node uses cluster version 0.4. */
     uint32_t known_term[SHARDS];       /* the newest term that the node knows */
     uint32_t home_term[SHARDS];        /* the newest term that the home of this process knows */
     struct list proxies;
@@ -161,7 +159,7 @@ struct world {
     struct request requests[REQUESTS_MAX];
     uint32_t request_count;
     /* Rates of the faults, per million steps. */
-    uint32_t elect, cut, crash, install, hold, lag, upgrade;
+    uint32_t elect, cut, crash, install, hold, lag;
     /* The node that the leaders regard as removed, although it may return; 0: none. */
     uint64_t removed;
     bool removes_nodes;

@@ -14,7 +14,7 @@ MUST_USE enum backup_err read_complete_manifest(const char *dir, struct backup_m
 /* Returns the exit code for an error of src/ops/backup/. */
 static inline enum tool_exit exit_code_of(enum backup_err err)
 {
-    return err == BACKUP_OK                            ? TOOL_OK
-           : err == BACKUP_DISK || err == BACKUP_NEWER ? TOOL_UNABLE
-                                                       : TOOL_PROBLEM;
+    return err == BACKUP_OK                                   ? TOOL_OK
+           : err == BACKUP_DISK || err == BACKUP_OTHER_FORMAT ? TOOL_UNABLE
+                                                              : TOOL_PROBLEM;
 }

@@ -41,8 +41,6 @@ static enum copy_result adopt_cluster(struct copy *copy, struct buf *error)
                    cut->cluster_id);
         return COPY_PROBLEM;
     }
-    if (cut->row_version > manifest->row_version)
-        manifest->row_version = cut->row_version;
     if (cut->cluster_version > manifest->cluster_version)
         manifest->cluster_version = cut->cluster_version;
     manifest->slot_rules = cut->slot_rules;

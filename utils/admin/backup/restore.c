@@ -12,7 +12,6 @@
 #include "ops/backup/fold.h"
 #include "ops/backup/reader.h"
 #include "base/util/mem.h"
-#include "base/util/version.h"
 #include "commands.h"
 #include "raft/membership/slot_setting.h"
 #include "base/os/clock.h"
@@ -24,7 +23,6 @@
 #include "ops/repair/quarantine.h"
 #include "ops/repair/recover.h"
 #include "ops/repair/restoring.h"
-#include "fsm/store/meta.h"
 #include "times.h"
 
 /* Each restore makes a cluster of its own. If the number could be chosen, the restores on three
@@ -46,21 +44,6 @@ struct restoration {
 };
 
 /* ---- the options and the directory ---- */
-
-static enum tool_exit read_manifest(struct restoration *work)
-{
-    const char *dest = work->tool->operand;
-    struct backup_manifest *manifest = &work->manifest;
-    enum backup_err err = read_complete_manifest(dest, manifest, &work->error);
-    if (err != BACKUP_OK)
-        return exit_code_of(err);
-    if (manifest->cluster_version > VERSION_NEWEST ||
-        manifest->row_version > meta_format_version(VERSION_NEWEST)) {
-        buf_printf(&work->error, "%s: the data need a newer version of this program", dest);
-        return TOOL_UNABLE;
-    }
-    return TOOL_OK;
-}
 
 static enum tool_exit choose_time(struct restoration *work)
 {
@@ -94,7 +77,7 @@ static enum tool_exit choose_slot_rules(struct restoration *work)
     struct slot_setting setting = {.rules = work->manifest.slot_rules};
     if (groups != NULL && !slot_setting_parse(&groups, count, false, &setting, &work->error))
         return TOOL_UNABLE;
-    work->slot_rules = slot_setting_choose(&setting, work->shard_count, VERSION_NEWEST);
+    work->slot_rules = slot_setting_choose(&setting, work->shard_count);
     return TOOL_OK;
 }
 
@@ -315,7 +298,7 @@ static enum tool_exit build(struct restoration *work)
                                       .dir = work->dir,
                                       .shards = (uint32_t)work->shard_count,
                                       .slot_rules = work->slot_rules,
-                                      .version = (uint16_t)work->manifest.cluster_version,
+                                      .version = work->manifest.cluster_version,
                                       .self = {.node = RESTORED_NODE},
                                       .stamp_us = work->time_us,
                                       .report_progress = report_writing,
@@ -376,7 +359,8 @@ static enum tool_exit restore(struct restoration *work)
                                                                     move_old_data,
                                                                     build,
                                                                     mark_finished};
-    enum tool_exit code = read_manifest(work);
+    enum tool_exit code =
+        exit_code_of(read_complete_manifest(work->tool->operand, &work->manifest, &work->error));
     if (work->shard_count == 0)
         work->shard_count = work->manifest.shard_count;
     for (size_t i = 0; code == TOOL_OK && i < COUNT_OF(steps); i++)

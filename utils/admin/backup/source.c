@@ -65,10 +65,8 @@ static bool parse_cut(const struct client_reply *reply, struct source_cut *cut)
         indexes->count == 0 || indexes->count > BACKUP_SHARDS_MAX)
         return false;
     cut->time_us = time_us == 0 ? 1 : (uint64_t)time_us; /* 0: nothing was ever written */
-    cut->row_version = (uint64_t)client_field(reply, "rows")->integer;
-    cut->cluster_version = (uint64_t)client_field(reply, "version")->integer; /* 0 before 0.3 */
-    struct bytes rules = client_field(reply, "slots")->text;                  /* empty before 0.4 */
-    if (!slot_rules_decode(rules.size > 0 ? rules : BYTES_LITERAL("0"), &cut->slot_rules))
+    cut->cluster_version = (uint16_t)client_field(reply, "version")->integer;
+    if (!slot_rules_decode(client_field(reply, "slots")->text, &cut->slot_rules))
         return false;
     cut->has_archive = client_field(reply, "archive")->integer != 0;
     cut->shard_count = indexes->count;
@@ -87,17 +85,14 @@ static void keep_addresses(struct source *source, const struct client_reply *mem
     }
 }
 
-/* A node before version 0.4 has no transactions over several shards, and refuses their option. */
-static enum client_err request_cut(struct source *source, const char *option,
-                                   const struct client_reply **reply, struct buf *error)
+/* A program that does not know the format would leave out the kinds of rows that are new to it. */
+static bool has_other_format(const struct source *source, const struct client_reply *reply,
+                             struct buf *error)
 {
-    size_t error_size = error->size;
-    enum client_err err =
-        client_call_text(source->client, reply, error, "BACKUP BEGIN%s TRANSACTIONS", option);
-    if (err != CLIENT_REFUSED || !contains(error, "syntax error"))
-        return err;
-    error->size = error_size;
-    return client_call_text(source->client, reply, error, "BACKUP BEGIN%s", option);
+    const struct client_reply *rows = client_field(reply, "rows");
+    return rows->type == CLIENT_INTEGER &&
+           !backup_check_formats(client_address(source->client), (uint64_t)rows->integer,
+                                 (uint16_t)client_field(reply, "version")->integer, error);
 }
 
 enum source_err source_begin(struct source *source, bool with_rows, struct buf *error)
@@ -107,10 +102,13 @@ enum source_err source_begin(struct source *source, bool with_rows, struct buf *
     if (!source->is_connected)
         err = client_connect(source->client, current_address(source), error);
     if (err == CLIENT_OK)
-        err = request_cut(source, with_rows ? "" : " NOROWS", &reply, error);
+        err = client_call_text(source->client, &reply, error, "BACKUP BEGIN%s",
+                               with_rows ? "" : " NOROWS");
     source->is_connected = err == CLIENT_OK;
     if (err != CLIENT_OK)
         return classify(err, error);
+    if (has_other_format(source, reply, error))
+        return SOURCE_REFUSED;
     if (!parse_cut(reply, &source->cut))
         return refuse_reply(source, "BEGIN", error);
     keep_addresses(source, client_field(reply, "members"));

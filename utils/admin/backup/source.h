@@ -15,7 +15,8 @@ enum source_err {
 
 /* Plain data: the reply of BACKUP BEGIN. */
 struct source_cut {
-    uint64_t cluster_id, shard_count, row_version, cluster_version, time_us;
+    uint64_t cluster_id, shard_count, time_us;
+    uint16_t cluster_version;
     struct slot_rules slot_rules;
     bool has_archive;
     uint64_t indexes[BACKUP_SHARDS_MAX];

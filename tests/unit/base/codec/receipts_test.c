@@ -29,7 +29,6 @@ static int end(void **state)
 struct written {
     uint64_t home, incarnation, number;
     size_t size;
-    uint8_t flags;
 };
 
 /* Applies an entry with one S row. Its index is the number of the request. */
@@ -37,7 +36,7 @@ static void apply_row(struct receipts *receipts, struct written row)
 {
     struct buf key = {0}, rows = {0};
     row_key_append_request(&key, row.home, row.incarnation, row.number);
-    memset(rows_append_space(&rows, ROW_PUT, buf_bytes(&key), row.size), row.flags, row.size);
+    memset(rows_append_space(&rows, ROW_PUT, buf_bytes(&key), row.size), 0, row.size);
     receipts_apply(receipts, 1, row.number, buf_bytes(&rows));
     buf_free(&key);
     buf_free(&rows);
@@ -45,7 +44,7 @@ static void apply_row(struct receipts *receipts, struct written row)
 
 static void add(struct receipts *receipts, uint64_t number, size_t size)
 {
-    apply_row(receipts, (struct written){HOME, PROCESS, number, size, RECEIPT_IS_KEPT});
+    apply_row(receipts, (struct written){HOME, PROCESS, number, size});
 }
 
 /* Proposes and applies a deletion. Returns whether there was anything to delete. */
@@ -77,20 +76,14 @@ static void expect(const struct receipts *receipts, uint64_t incarnation, const 
     buf_free(&text);
 }
 
-static void rows_of_older_versions_are_not_kept(void **state)
-{
-    apply_row(*state, (struct written){HOME, PROCESS, 1, SMALL, 0});
-    assert_int_equal(receipts_size(*state), 0);
-}
-
 static void a_deletion_keeps_only_the_receipts_of_open_requests(void **state)
 {
     static const uint64_t order[] = {4, 3, 2, 1, 5, 6};
     struct buf numbers = {0};
     for (size_t i = 0; i < COUNT_OF(order); i++)
         add(*state, order[i], SMALL);
-    apply_row(*state, (struct written){HOME, PROCESS - 1, 7, SMALL, RECEIPT_IS_KEPT});
-    apply_row(*state, (struct written){OTHER_HOME, PROCESS, 1, SMALL, RECEIPT_IS_KEPT});
+    apply_row(*state, (struct written){HOME, PROCESS - 1, 7, SMALL});
+    apply_row(*state, (struct written){OTHER_HOME, PROCESS, 1, SMALL});
     put_u64(&numbers, 2);
     put_u64(&numbers, 4);
     struct open_requests open = {HOME, PROCESS, 6, buf_bytes(&numbers)};
@@ -154,7 +147,7 @@ static void expect_flush(struct receipts *receipts, const char *expected)
 static void a_flush_writes_only_the_remaining_receipts_of_changed_homes(void **state)
 {
     expect_flush(*state, "");
-    apply_row(*state, (struct written){OTHER_HOME, PROCESS, 1, SMALL, RECEIPT_IS_KEPT});
+    apply_row(*state, (struct written){OTHER_HOME, PROCESS, 1, SMALL});
     add(*state, 1, SMALL);
     add(*state, 2, SMALL);
     assert_true(delete_others(*state, (struct open_requests){HOME, PROCESS, 2, {0}}, 2));
@@ -169,7 +162,6 @@ static void a_flush_writes_only_the_remaining_receipts_of_changed_homes(void **s
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(rows_of_older_versions_are_not_kept, begin, end),
         cmocka_unit_test_setup_teardown(a_deletion_keeps_only_the_receipts_of_open_requests, begin,
                                         end),
         cmocka_unit_test_setup_teardown(a_removed_node_leaves_a_tombstone_until_it_confirms, begin,

@@ -84,6 +84,7 @@ static void a_page_index_is_checked_and_can_be_removed(void **state)
     const uint8_t damage[][2] = {{0, TYPE_STRING},
                                  {FLAGS_AT, ROW_VALUE_HAS_INDEX | ROW_VALUE_HAS_SIZE},
                                  {FLAGS_AT, ROW_VALUE_HAS_INDEX | ROW_VALUE_HAS_OBJECT},
+                                 {FLAGS_AT, ROW_VALUE_HAS_OBJECT},
                                  {ROOTS_SIZE_AT, 7},
                                  {ROOTS_SIZE_AT, 200},
                                  {INDEX_ID_AT, 0}};

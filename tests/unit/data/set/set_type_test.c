@@ -221,7 +221,7 @@ static void a_head_contains_a_valid_insertion_order_or_none(void **state)
         size_t size;
         const char *members; /* NULL: damaged */
     } cases[] = {
-        {{3, 0, 0, 0}, 4, "abc"}, /* as in format 2 */
+        {{3, 0, 0, 0}, 4, "abc"}, /* without an order */
         {{3, 0, 0, 0, 1, 2, 0}, 7, "cab"}, {{3, 0, 0, 0, 0, 1, 2}, 7, "abc"},
         {{3, 0, 0, 0, 0, 1, 1}, 7, NULL},  {{3, 0, 0, 0, 0, 1, 3}, 7, NULL},
         {{3, 0, 0, 0, 0, 1}, 6, NULL},

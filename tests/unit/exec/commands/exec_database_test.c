@@ -119,9 +119,8 @@ static void flush_and_swap_check_their_arguments(void **state)
     fixture_free(f);
     f = fixture_new(2);
     box_enable_cluster_mode(&f->box);
-    assert_string_equal(
-        call(f, &f->a, "SWAPDB 0 1"),
-        "-ERR SWAPDB with several shards needs `cluster-enabled no` and cluster_version 0.4\r\n");
+    assert_string_equal(call(f, &f->a, "SWAPDB 0 1"),
+                        "-ERR SWAPDB with several shards needs `cluster-enabled no`\r\n");
     fixture_free(f);
 }
 

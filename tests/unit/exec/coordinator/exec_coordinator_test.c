@@ -36,12 +36,6 @@ static void drop_answer(void *ctx, const struct rpc_message *request, struct byt
     (void)ctx, (void)request, (void)payload;
 }
 
-static uint16_t version_of_link(void *ctx, uint64_t node)
-{
-    (void)ctx, (void)node;
-    return VERSION_0_4;
-}
-
 static bool answer_as_part(void *ctx, uint64_t node, const struct txn_message *message)
 {
     struct world *w = ctx;
@@ -64,8 +58,7 @@ static bool answer_as_part(void *ctx, uint64_t node, const struct txn_message *m
 
 static void connect_wire(struct world *w, uint64_t node, struct txn_wire *wire)
 {
-    w->tables[node] =
-        rpc_new((struct rpc_wire){pass_request, drop_answer, version_of_link, w}, &w->f->box.log);
+    w->tables[node] = rpc_new((struct rpc_wire){pass_request, drop_answer, w}, &w->f->box.log);
     txn_wire_connect(wire, w->tables[node]);
     rpc_receive_link(w->tables[node], SHARD_NODE_ID + PUPPET_RIVAL - node, true);
 }

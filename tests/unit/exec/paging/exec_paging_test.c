@@ -482,17 +482,14 @@ static void an_interrupted_conversion_leaves_no_rows(void **state)
     }
 }
 
-static void values_are_converted_in_the_background_when_the_version_has_risen(void **state)
+static void values_are_converted_in_the_background_when_the_limit_has_fallen(void **state)
 {
     (void)state;
     struct fixture *f = new_fixture(0);
-    f->box.limits.cluster_version = VERSION_0_2;
-    set_paged_size(f, PAGED_SIZE);
     fill(f, "HSET h");
     box_restart(&f->box);
     assert_int_equal(count_element_rows_after_sweeps(f), ELEMENTS);
-    f->box.limits.cluster_version = VERSION_0_3;
-    exec_set_limits(f->box.exec, f->box.limits);
+    set_paged_size(f, PAGED_SIZE);
     box_turns(&f->box, 300);
     assert_int_equal(exec_counters(f->box.exec).index_builds, 1);
     fixture_free(f);
@@ -542,7 +539,7 @@ int main(void)
         cmocka_unit_test(a_replica_reads_pages_and_hides_expired_fields),
         cmocka_unit_test(only_changes_of_its_elements_wait_for_a_conversion),
         cmocka_unit_test(an_interrupted_conversion_leaves_no_rows),
-        cmocka_unit_test(values_are_converted_in_the_background_when_the_version_has_risen),
+        cmocka_unit_test(values_are_converted_in_the_background_when_the_limit_has_fallen),
         cmocka_unit_test(a_large_value_gets_its_index_instead_of_being_loaded),
         cmocka_unit_test(a_value_that_fits_again_loses_its_index),
     };

@@ -611,12 +611,6 @@ static void drop_answer(void *ctx, const struct rpc_message *request, struct byt
     (void)ctx, (void)request, (void)payload;
 }
 
-static uint16_t version_of_link(void *ctx, uint64_t node)
-{
-    (void)ctx, (void)node;
-    return VERSION_0_4;
-}
-
 static void messages_that_a_part_finds_malformed_are_counted(void **state)
 {
     struct part_box *p = *state;
@@ -625,8 +619,7 @@ static void messages_that_a_part_finds_malformed_are_counted(void **state)
     struct txn_wire *other = txn_wire_new(&causal_us);
     for (uint64_t node = 1; node <= 2; node++) {
         tables[node] =
-            rpc_new((struct rpc_wire){pass_request, drop_answer, version_of_link, tables},
-                    p->f->box.exec->log);
+            rpc_new((struct rpc_wire){pass_request, drop_answer, tables}, p->f->box.exec->log);
         txn_wire_connect(node == 1 ? parts_of(p)->wire : other, tables[node]);
         rpc_receive_link(tables[node], 3 - node, true);
     }
@@ -655,65 +648,6 @@ static void a_step_cannot_use_a_key_of_another_shard(void **state)
     assert_string_equal(step(p, attempt, OTHER, "SET {b}k 1\nSET {a}k new"),
                         "-" CALL_CROSS_SLOT "\r\n");
     assert_int_equal(prepare(p, attempt), TXN_LOST);
-}
-
-/* ---- a node whose cluster version has not risen yet ---- */
-
-#define SCRIPT_WITH_UNDECLARED_KEY(call) "EVAL return(redis.call(" call ")) 1 {a}other"
-
-static void use_old_version(struct part_box *p)
-{
-    p->f->box.limits.cluster_version = VERSION_0_3;
-    exec_set_limits(p->f->box.exec, p->f->box.limits);
-}
-
-static void a_late_finish_does_not_replace_the_write_of_a_script_of_the_old_version(void **state)
-{
-    struct part_box *p = *state;
-    struct attempt *attempt = prepare_change(p);
-    lose(p->f, OTHER);
-    use_old_version(p);
-    win(p->f);
-    send(p->f, &p->f->b, SCRIPT_WITH_UNDECLARED_KEY("'APPEND','{a}k','er'"));
-    box_turns(&p->f->box, 20);
-    decide(p, attempt);
-    settle(p);
-    assert_string_equal(await_reply(p, &p->f->b), ":5\r\n");
-    assert_string_equal(get(p), "$5\r\nnewer\r\n");
-}
-
-static void a_script_of_the_old_version_does_not_see_a_held_change(void **state)
-{
-    struct part_box *p = *state;
-    use_old_version(p);
-    struct attempt *attempt = change_key(p);
-    send(p->f, &p->f->b, SCRIPT_WITH_UNDECLARED_KEY("'GET','{a}k'"));
-    box_turns(&p->f->box, 20);
-    abort_attempt(p, attempt);
-    assert_string_equal(await_reply(p, &p->f->b), OLD);
-}
-
-static void a_replica_of_the_old_version_runs_no_script_beside_a_prepared_part(void **state)
-{
-    struct part_box *p = *state;
-    (void)prepare_change(p);
-    lose(p->f, OTHER);
-    use_old_version(p);
-    exec_set_leader(p->f->box.exec, OTHER, "host:7003");
-    rival_commits(p->f, OTHER);
-    box_turns(&p->f->box, 3);
-    p->f->b.is_readonly = true;
-    send(p->f, &p->f->b, "EVAL_RO return(redis.call('GET','{a}k')) 1 {a}other");
-    assert_int_equal(p->f->b.request.result.redirect.reason, EXEC_REDIRECT_LEADER);
-}
-
-static void an_older_cluster_gets_no_row_of_a_part(void **state)
-{
-    struct part_box *p = *state;
-    use_old_version(p);
-    assert_int_equal(prepare(p, change_key(p)), TXN_REFUSED);
-    settle(p);
-    assert_string_equal(get(p), OLD);
 }
 
 static void a_part_unlocks_in_the_turn_in_which_it_receives_its_outcome(void **state)
@@ -772,10 +706,6 @@ int main(void)
         TEST(a_step_with_a_command_that_needs_a_session_is_refused),
         TEST(messages_that_a_part_finds_malformed_are_counted),
         TEST(a_step_cannot_use_a_key_of_another_shard),
-        TEST(a_late_finish_does_not_replace_the_write_of_a_script_of_the_old_version),
-        TEST(a_script_of_the_old_version_does_not_see_a_held_change),
-        TEST(a_replica_of_the_old_version_runs_no_script_beside_a_prepared_part),
-        TEST(an_older_cluster_gets_no_row_of_a_part),
         TEST(a_part_unlocks_in_the_turn_in_which_it_receives_its_outcome),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

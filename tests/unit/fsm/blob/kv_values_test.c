@@ -232,30 +232,6 @@ static void a_small_value_with_the_form_of_a_pointer_is_read_back(void **state)
     assert_true(values_are_equal(fixture, NULL, NULL));
 }
 
-static void a_generation_of_an_older_version_gets_value_files(void **state)
-{
-    struct fixture *fixture = *state;
-    const struct kv_options options = {.create = true};
-    close_values(fixture);
-    assert_int_equal(fixture->env->ops->destroy(fixture->env, DIR, &fixture->error), KV_OK);
-    make_dir(fixture);
-    struct kv *old = NULL;
-    assert_int_equal(
-        fixture->below->ops->open(fixture->below, DIR, &options, &old, &fixture->error), KV_OK);
-    assert_int_equal(write_keys(fixture, old, 0, 10, 'o', 300), KV_OK);
-    old->ops->close(old);
-    assert_int_equal(write_keys(fixture, fixture->model, 0, 10, 'o', 300), KV_OK);
-    for (int life = 0; life < 2; life++) {
-        assert_int_equal(open_values(fixture, false), KV_OK);
-        assert_true(values_are_equal(fixture, NULL, NULL));
-        write_both(fixture, 5, 20, 'n', LARGE);
-        reclaim_all(fixture);
-        assert_true(values_are_equal(fixture, NULL, NULL));
-        assert_true(count_files(fixture) > 0);
-        close_values(fixture);
-    }
-}
-
 static void files_of_dead_values_are_deleted(void **state)
 {
     struct fixture *fixture = *state;
@@ -605,8 +581,6 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(a_small_value_with_the_form_of_a_pointer_is_read_back,
                                         setup, teardown),
-        cmocka_unit_test_setup_teardown(a_generation_of_an_older_version_gets_value_files, setup,
-                                        teardown),
         cmocka_unit_test_setup_teardown(files_of_dead_values_are_deleted, setup, teardown),
         cmocka_unit_test_setup_teardown(files_of_mostly_dead_values_are_deleted_when_the_disk_fills,
                                         setup, teardown),

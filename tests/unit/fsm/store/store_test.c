@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "fsm/store/meta.h"
 #include "base/util/endian.h"
 #include "base/util/mem.h"
 #include "base/codec/rows.h"
@@ -303,15 +304,15 @@ static void store_refuses_unknown_formats_and_missing_meta(void **state)
     store_free(fixture->store);
     uint8_t identity[16] = {0};
     put_le64(identity + 8, 7);
-    put_le32(identity, 10);
+    put_le32(identity, 99);
     tamper(fixture, "Midentity", identity, 16);
     assert_int_equal(open_store(fixture, true), STORE_UNKNOWN_FORMAT);
-    assert_error_has(fixture, "gen-00000001: format 10 is newer");
-    put_le32(identity, 4);
+    assert_error_has(fixture, "gen-00000001: format 99 is newer than format");
+    put_le32(identity, 8);
     tamper(fixture, "Midentity", identity, 16);
     assert_int_equal(open_store(fixture, true), STORE_UNKNOWN_FORMAT);
-    assert_error_has(fixture, "gen-00000001: format 4 is too old");
-    put_le32(identity, 5);
+    assert_error_has(fixture, "gen-00000001: format 8 is older than format");
+    put_le32(identity, STORE_FORMAT);
     tamper(fixture, "Midentity", identity, 15);
     assert_int_equal(open_store(fixture, true), STORE_LOST);
     tamper(fixture, "Midentity", identity, 16);
@@ -321,37 +322,6 @@ static void store_refuses_unknown_formats_and_missing_meta(void **state)
     tamper(fixture, "Mapplied", NULL, 0);
     assert_int_equal(open_store(fixture, true), STORE_LOST);
     assert_error_has(fixture, "M applied is missing");
-}
-
-static uint32_t written_version(struct fixture *fixture)
-{
-    struct bytes key = BYTES_LITERAL("Midentity");
-    struct store_read read = {.keys = &key, .key_count = 1};
-    run_read(fixture->store, &read);
-    struct bytes rest = buf_bytes(&read.rows);
-    struct row row;
-    assert_int_equal(rows_next(&rest, &row), ROWS_OK);
-    assert_int_equal(row.value.size, 16);
-    uint32_t version = get_le32(row.value.data);
-    store_read_fini(&read);
-    return version;
-}
-
-static void an_older_format_is_opened_and_gets_its_new_number_with_the_first_flush(void **state)
-{
-    struct fixture *fixture = *state;
-    must_open(fixture);
-    apply_put(fixture->store, "Ka", "1");
-    assert_int_equal(flush(fixture->store), STORE_OK);
-    store_free(fixture->store);
-    uint8_t identity[16] = {5};
-    put_le64(identity + 8, 7);
-    tamper(fixture, "Midentity", identity, 16);
-    must_open(fixture);
-    assert_int_equal(written_version(fixture), 5);
-    apply_put(fixture->store, "Kb", "1");
-    assert_int_equal(flush(fixture->store), STORE_OK);
-    assert_int_equal(written_version(fixture), 7);
 }
 
 static void store_meta_matches_the_format_document(void **state)
@@ -1022,7 +992,6 @@ int main(void)
         TEST(store_deletes_a_generation_that_current_does_not_name),
         TEST(store_creation_may_be_cut_short_anywhere),
         TEST(store_refuses_unknown_formats_and_missing_meta),
-        TEST(an_older_format_is_opened_and_gets_its_new_number_with_the_first_flush),
         TEST(store_meta_matches_the_format_document),
         TEST(store_ignores_rows_of_its_own_names_in_entries),
         TEST(store_buffers_no_naming_row),

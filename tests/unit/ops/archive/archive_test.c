@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -376,6 +377,30 @@ static void a_wrong_bit_is_a_gap(void **state)
     buf_free(&path);
 }
 
+static void a_file_of_another_format_is_a_gap_but_no_damage(void **state)
+{
+    enum { FORMAT_AT = 8 };
+    struct fixture *f = *state;
+    struct buf path = {0};
+    char log_path[] = "/tmp/quoin-archive-test-XXXXXX", logged[LOG_LINE_MAX + 1] = "";
+    unsigned long long position = position_of(ask(f, "changes now"));
+    write_values(f, 0, 10);
+    pass(f, SECOND_US);
+    archive_append_path(&path, "/data/archive", &f->node->archive->shards[1].files.at[0].id);
+    assert_true(sim_disk_flip_bits(f->disk, (const char *)path.data, FORMAT_AT, 1 ^ 2));
+    int fd = mkstemp(log_path);
+    log_fini(&f->log);
+    assert_true(log_init(&f->log, LOG_LEVEL_WARNING, log_path));
+    assert_int_equal(unlink(log_path), 0);
+    expect_error(f, position, "-GAP ");
+    assert_true(read(fd, logged, LOG_LINE_MAX) > 0);
+    assert_non_null(strstr(logged, (const char *)path.data));
+    assert_non_null(strstr(logged, ".arc: format 2 is newer than format 1"));
+    assert_null(strstr(logged, "damaged"));
+    (void)close(fd);
+    buf_free(&path);
+}
+
 /* The test switches the stream on without a record, as if this node lagged in shard 0. */
 static void entries_with_changes_are_archived_before_the_record_of_their_reader(void **state)
 {
@@ -459,6 +484,7 @@ int main(void)
         TEST(a_failing_disk_leaves_a_gap_and_does_not_stop_the_log),
         TEST(a_write_that_finds_the_disk_full_drops_the_oldest_file_and_is_repeated),
         TEST(a_wrong_bit_is_a_gap),
+        TEST(a_file_of_another_format_is_a_gap_but_no_damage),
         TEST(entries_with_changes_are_archived_before_the_record_of_their_reader),
         TEST(files_of_another_cluster_are_deleted_and_others_are_kept),
         TEST(a_reader_may_be_freed_while_its_file_is_read),

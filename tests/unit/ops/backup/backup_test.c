@@ -11,6 +11,7 @@
 #include "base/util/hash.h"
 #include "base/codec/row_key.h"
 #include "base/codec/rows.h"
+#include "base/util/version.h"
 #include "sim_disk.h"
 
 #define DIR "/b"
@@ -33,7 +34,8 @@ static enum backup_err add_row(struct backup_writer *writer, uint64_t stamp_us, 
 /* Round N commits one row at the time N * ROUND_US. Returns how many rounds were committed. */
 static uint64_t write_rounds(struct disk *disk, const char *row_key)
 {
-    struct backup_manifest manifest = {.cluster_id = 7, .shard_count = 2};
+    struct backup_manifest manifest = {
+        .cluster_id = 7, .shard_count = 2, .cluster_version = VERSION_NEWEST};
     struct backup_writer writer;
     struct buf error = {0};
     uint64_t done = 0;
@@ -148,7 +150,8 @@ static void a_valid_file_of_another_backup_or_place_is_found(void **state)
     sim_disk_free(other);
 }
 
-static enum backup_err read_manifest_text(const char *text)
+/* `reason` is a part of the expected error. */
+static void read_manifest_text(const char *text, enum backup_err expected, const char *reason)
 {
     struct disk *disk = new_disk();
     struct backup_manifest manifest;
@@ -156,27 +159,43 @@ static enum backup_err read_manifest_text(const char *text)
     buf_printf(&file, "%ssum %llu\n", text,
                (unsigned long long)hash_bytes(bytes_of_string(text), 0));
     assert_int_equal(disk_replace_file(disk, DIR, paths[0], buf_bytes(&file)), DISK_OK);
-    enum backup_err err = backup_manifest_read(disk, DIR, &manifest, &error);
+    assert_int_equal(backup_manifest_read(disk, DIR, &manifest, &error), expected);
+    buf_append_u8(&error, 0);
+    assert_non_null(strstr((const char *)error.data, reason));
     backup_manifest_fini(&manifest);
     buf_free(&file);
     buf_free(&error);
     sim_disk_free(disk);
-    return err;
 }
 
-static void the_manifest_of_the_document_is_read_and_a_newer_one_is_refused(void **state)
+#define HEAD(rows, version) "quoin-backup 3\ncluster 7\nrows " rows "\nversion " version "\n"
+#define SHARD               "shard 0 index 90 term 2 stamp 2000\n"
+#define BODY                "slots 0\n" SHARD
+#define CHAIN               "chain 3 from 1000 until 2000 base-files 1 files 2 size 310 sum 55\n"
+
+static void the_manifest_of_the_document_is_read(void **state)
 {
     (void)state;
-#define HEAD  "cluster 7\nrows 6\nshard 0 index 90 term 2 stamp 2000\n"
-#define CHAIN "chain 3 from 1000 until 2000 base-files 1 files 2 size 310 sum 55\n"
-    assert_int_equal(read_manifest_text("quoin-backup 1\n" HEAD CHAIN), BACKUP_OK);
-    assert_int_equal(read_manifest_text("quoin-backup 1\n" HEAD), BACKUP_OK);
-    assert_int_equal(read_manifest_text("quoin-backup 1\n" HEAD CHAIN CHAIN), BACKUP_DAMAGED);
-#define HEAD_2 "cluster 7\nrows 6\nversion 3\nshard 0 index 90 term 2 stamp 2000\n"
-    assert_int_equal(read_manifest_text("quoin-backup 2\n" HEAD_2 CHAIN), BACKUP_OK);
-    assert_int_equal(read_manifest_text("quoin-backup 2\n" HEAD CHAIN), BACKUP_DAMAGED);
-    assert_int_equal(read_manifest_text("quoin-backup 1\n" HEAD_2 CHAIN), BACKUP_DAMAGED);
-    assert_int_equal(read_manifest_text("quoin-backup 4\nanything\n"), BACKUP_NEWER);
+    read_manifest_text(HEAD("10", "4") BODY CHAIN, BACKUP_OK, "");
+    read_manifest_text(HEAD("10", "4") BODY, BACKUP_OK, "");
+    read_manifest_text(HEAD("10", "4") BODY CHAIN CHAIN, BACKUP_DAMAGED, "invalid content");
+    read_manifest_text(HEAD("10", "4") SHARD CHAIN, BACKUP_DAMAGED, "invalid content");
+    read_manifest_text(HEAD("10", "65540") BODY, BACKUP_DAMAGED, "invalid content");
+}
+
+static void another_format_is_distinguished_from_damage(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        {"quoin-backup 2\nanything\n", "/b/MANIFEST: format 2 is older than format 3"},
+        {"quoin-backup 4\nanything\n", "/b/MANIFEST: format 4 is newer than format 3"},
+        {HEAD("8", "4") BODY, "/b/MANIFEST: the rows: format 8 is older than format"},
+        {HEAD("99", "4") BODY, "/b/MANIFEST: the rows: format 99 is newer than format"},
+        {HEAD("10", "3") BODY, "/b/MANIFEST: the cluster has version 0.3, but"},
+        {HEAD("10", "1795") BODY, "/b/MANIFEST: the cluster requires version 7.3, but"},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
+        read_manifest_text(cases[i][0], BACKUP_OTHER_FORMAT, cases[i][1]);
 }
 
 static void rows_that_a_restore_does_not_need_make_no_file(void **state)
@@ -198,7 +217,8 @@ int main(void)
         cmocka_unit_test(a_power_cut_at_any_step_keeps_each_committed_round),
         cmocka_unit_test(each_wrong_bit_of_each_file_is_found),
         cmocka_unit_test(a_valid_file_of_another_backup_or_place_is_found),
-        cmocka_unit_test(the_manifest_of_the_document_is_read_and_a_newer_one_is_refused),
+        cmocka_unit_test(the_manifest_of_the_document_is_read),
+        cmocka_unit_test(another_format_is_distinguished_from_damage),
         cmocka_unit_test(rows_that_a_restore_does_not_need_make_no_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -80,7 +80,7 @@ static void put_elements(struct fixture *f, int shard, uint64_t object, const ch
 static void put_big_value(struct fixture *f, int shard, const char *name, uint64_t object,
                           const char *letters)
 {
-    uint8_t value[14] = {SET, ROW_VALUE_HAS_OBJECT};
+    uint8_t value[18] = {SET, ROW_VALUE_HAS_OBJECT | ROW_VALUE_HAS_SIZE};
     put_le64(value + 2, object);
     row_key_append_key(&f->key, 1, (uint16_t)name[0], 7, bytes_of_string(name));
     put(f, shard, bytes_of(value, sizeof(value)));

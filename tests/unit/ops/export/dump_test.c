@@ -58,10 +58,11 @@ static void put(struct fixture *f, struct bytes value)
 /* `size` is the size of a string, or the count of a list. */
 static void put_head(struct fixture *f, uint8_t type, uint64_t size)
 {
-    uint8_t value[18] = {type, ROW_VALUE_HAS_OBJECT, OBJECT};
+    uint8_t value[18] = {type, ROW_VALUE_HAS_OBJECT | (type == STRING ? 0 : ROW_VALUE_HAS_SIZE),
+                         OBJECT};
     put_le64(value + 10, size);
     row_key_append_key(&f->key, 1, 0, 7, BYTES_LITERAL("k"));
-    put(f, bytes_of(value, type == STRING ? 18 : 14));
+    put(f, bytes_of(value, sizeof(value)));
 }
 
 /* Puts an element row whose key is a number of `width` bytes, and whose value is `size` times x. */
@@ -155,8 +156,9 @@ static void put_value(struct fixture *f, struct value *value)
     rows_in_memory_apply(f->source, buf_bytes(&rows));
     buf_clear(&rows);
     buf_append_u8(&rows, value->type);
-    buf_append_u8(&rows, ROW_VALUE_HAS_OBJECT);
+    buf_append_u8(&rows, ROW_VALUE_HAS_OBJECT | ROW_VALUE_HAS_SIZE);
     value_encode(value, &rows);
+    put_le32(buf_extend(&rows, sizeof(uint32_t)), 1); /* the recorded size */
     row_key_append_key(&f->key, 1, 0, 7, BYTES_LITERAL("k"));
     put(f, buf_bytes(&rows));
     buf_free(&rows);

@@ -184,9 +184,8 @@ static void a_node_without_an_answer_is_not_judged_by_missing_fields(void **stat
     struct fixture *f = *state;
     set_state(f, 2, SURVEY_UNKNOWN);
     assert_string_equal(judge(f), "");
-    node(f, 2)->is_old = true;
     set_state(f, 3, SURVEY_SILENT);
-    assert_string_equal(judge(f), "W:node-silent@3 N:mixed-versions@2");
+    assert_string_equal(judge(f), "W:node-silent@3");
 }
 
 static void full_disks_are_critical_when_no_majority_has_space(void **state)

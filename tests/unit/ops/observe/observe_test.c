@@ -332,7 +332,7 @@ static void note_states(void *context, const struct query *query, struct reply *
         states[node] = query_answer(query, node, &answer);
 }
 
-static void no_query_is_sent_to_an_older_version_or_waits_without_a_link(void **state)
+static void no_query_waits_without_a_link_or_for_a_full_one(void **state)
 {
     (void)state;
     struct rpc_box box;
@@ -340,20 +340,16 @@ static void no_query_is_sent_to_an_older_version_or_waits_without_a_link(void **
     enum query_state states[RPC_BOX_NODES];
     rpc_box_init(&box);
     queries_init(&queries, box.rpc, echo_question, states);
-    rpc_receive_link(box.rpc, 2, true);
     rpc_receive_link(box.rpc, 3, true);
-    box.is_old[2] = true;
     struct query *query = query_new(&queries, note_states);
     query_send(query, 1, BYTES_LITERAL("?"));
-    query_send(query, 2, BYTES_LITERAL("?"));
     box.is_full = true;
     query_send(query, 3, BYTES_LITERAL("?"));
     query_wait(query, NULL, NULL);
     assert_int_equal(states[0], QUERY_NOT_SENT);
     assert_int_equal(states[1], QUERY_NO_LINK);
-    assert_int_equal(states[2], QUERY_TOO_OLD);
     assert_int_equal(states[3], QUERY_BUSY);
-    assert_int_equal(box.sent[2].size, 0);
+    assert_int_equal(box.sent[1].size, 0);
     queries_fini(&queries);
     rpc_box_fini(&box);
 }
@@ -396,7 +392,7 @@ int main(void)
         JOURNAL_TEST(the_oldest_events_are_dropped),
         cmocka_unit_test(each_received_query_gets_one_answer),
         cmocka_unit_test(the_results_of_one_turn_have_a_limited_size),
-        cmocka_unit_test(no_query_is_sent_to_an_older_version_or_waits_without_a_link),
+        cmocka_unit_test(no_query_waits_without_a_link_or_for_a_full_one),
         cmocka_unit_test(a_malformed_command_of_another_node_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

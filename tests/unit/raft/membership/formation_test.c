@@ -9,11 +9,12 @@
 #include "base/util/mem.h"
 #include "raft/membership/formation.h"
 
-enum { CLUSTER_AT = 1, SHARDS_AT = 17, FOUNDS_AT = 29, MEMBERS_AT = 30 };
+enum { CLUSTER_AT = 8, SHARDS_AT = 24, FOUNDS_AT = 36, MEMBERS_AT = 37 };
 
 static struct formation some_formation(void)
 {
     return (struct formation){
+        .version = {VERSION_NEWEST, VERSION_OLDEST},
         .cluster_id = 0x0102030405060708,
         .seed = 9,
         .shards = 16,
@@ -61,11 +62,13 @@ static void a_formation_comes_back_as_it_was(void **state)
 static void its_fields_stand_where_the_grammar_says(void **state)
 {
     (void)state;
-    static const uint8_t HEAD[MEMBERS_AT + 2] = {1, 8,  7, 6, 5, 4,  3, 2, 1, 9, 0, 0, 0, 0, 0, 0,
-                                                 0, 16, 0, 0, 0, 11, 0, 0, 0, 0, 0, 0, 0, 1, 1, 2};
+    static const uint8_t HEAD[CLUSTER_AT] = {3, VERSION_NEWEST, 0, VERSION_OLDEST, 0, 1, 0, '0'};
+    static const uint8_t REST[] = {8,  7, 6, 5, 4,  3, 2, 1, 9, 0, 0, 0, 0, 0, 0, 0,
+                                   16, 0, 0, 0, 11, 0, 0, 0, 0, 0, 0, 0, 1, 1, 2};
     struct formation formation = some_formation();
     struct buf bytes = form_of(&formation);
     assert_memory_equal(bytes.data, HEAD, sizeof(HEAD));
+    assert_memory_equal(bytes.data + CLUSTER_AT, REST, sizeof(REST));
     buf_free(&bytes);
 }
 
@@ -154,7 +157,6 @@ static void an_invitation_has_the_version_of_its_cluster(void **state)
     for (uint16_t required = VERSION_OLDEST; required <= VERSION_NEWEST + 1; required++) {
         formation.version = (struct cluster_version){required, VERSION_OLDEST};
         struct buf bytes = form_of(&formation);
-        assert_int_equal(bytes.data[0] == 1, required == VERSION_0_1);
         assert_int_equal(decodes(buf_bytes(&bytes), &decoded), required <= VERSION_NEWEST);
         assert_memory_equal(&decoded.version, &formation.version, sizeof(decoded.version));
         buf_free(&bytes);

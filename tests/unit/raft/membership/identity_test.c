@@ -1,5 +1,5 @@
-/* Tests for the identity file of a data directory. All versions can be read. Damaged files and
- * newer versions are refused. */
+/* Tests for the identity file of a data directory. Damaged files, other formats and other
+ * versions are refused. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,16 +11,12 @@
 #include "raft/membership/identity.h"
 #include "sim_disk.h"
 
-static const char VERSION_1[] = "quoin-id 1\n"
-                                "store 00000000000000aa\n"
-                                "cluster 00000000000000bb\n"
-                                "seed ffffffffffffffff\n"
-                                "node 0000000000000001\n"
-                                "shards 0000000000000004\n";
+#define HEAD "quoin-id 5\nrequired 0000000000000004\nused 0000000000000004\n"
 
 static struct identity some_identity(void)
 {
     return (struct identity){
+        .version = {VERSION_NEWEST, VERSION_OLDEST},
         .store_id = 0x123456789abcdef0,
         .cluster_id = 77,
         .seed = UINT64_MAX,
@@ -88,31 +84,6 @@ static void a_written_identity_is_read_unchanged(void **state)
     assert_true(read.store_id == identity.store_id && read.seed == UINT64_MAX);
 }
 
-static void version_1_is_read_as_one_voter(void **state)
-{
-    (void)state;
-    struct identity read;
-    struct buf error = {0};
-    assert_int_equal(read_text(bytes_of_string(VERSION_1), true, &read, &error), IDENTITY_OK);
-    assert_true(read.store_id == 0xaa && read.cluster_id == 0xbb && read.seed == UINT64_MAX);
-    assert_true(read.node_id == 1 && read.shards == 4);
-    assert_int_equal(read.members.count, 1);
-    assert_true(read.members.at[0].node == 1 && read.members.at[0].is_voter);
-}
-
-static void version_2_has_no_field_for_the_log(void **state)
-{
-    (void)state;
-    struct identity read;
-    struct buf text = {0}, error = {0};
-    buf_append_string(&text, "quoin-id 2\n");
-    buf_append_string(&text, VERSION_1 + strlen("quoin-id 1\n"));
-    buf_append_string(&text, "members 0100\n");
-    assert_int_equal(read_text(buf_bytes(&text), true, &read, &error), IDENTITY_OK);
-    assert_true(read.store_id == 0xaa && read.shards == 4 && read.has_log == 0);
-    buf_free(&text);
-}
-
 static void no_file_is_absent_and_no_error(void **state)
 {
     (void)state;
@@ -124,19 +95,24 @@ static void no_file_is_absent_and_no_error(void **state)
     sim_disk_free(disk);
 }
 
-static void a_newer_version_is_distinguished_from_damage(void **state)
+static void expect_error(struct bytes text, enum identity_err err, const char *expected)
 {
-    (void)state;
     struct identity read;
     struct buf error = {0};
-    assert_int_equal(read_text(BYTES_LITERAL("quoin-id 6\nanything"), true, &read, &error),
-                     IDENTITY_OTHER_VERSION);
+    assert_int_equal(read_text(text, true, &read, &error), err);
     buf_append_u8(&error, 0);
-    assert_non_null(strstr((const char *)error.data, "/d/quoin.id"));
+    assert_non_null(strstr((const char *)error.data, expected));
     buf_free(&error);
-    assert_int_equal(read_text(BYTES_LITERAL("quoin-ix 4\n"), true, &read, &error),
-                     IDENTITY_DAMAGED);
-    buf_free(&error);
+}
+
+static void another_format_is_distinguished_from_damage(void **state)
+{
+    (void)state;
+    expect_error(BYTES_LITERAL("quoin-id 6\nanything"), IDENTITY_OTHER_VERSION,
+                 "/d/quoin.id: format 6 is newer than format 5 of this program. Use a newer");
+    expect_error(BYTES_LITERAL("quoin-id 4\nanything"), IDENTITY_OTHER_VERSION,
+                 "/d/quoin.id: format 4 is older than format 5 of this program. Use the release");
+    expect_error(BYTES_LITERAL("quoin-ix 4\n"), IDENTITY_DAMAGED, "/d/quoin.id: damaged");
 }
 
 static void every_cut_and_every_flipped_bit_is_refused(void **state)
@@ -167,10 +143,10 @@ static void every_cut_and_every_flipped_bit_is_refused(void **state)
 static void an_unknown_line_is_refused(void **state)
 {
     (void)state;
-    static const char HEAD[] = "quoin-id 3\n"
-                               "store 00000000000000aa\ncluster 00000000000000bb\n"
-                               "seed 0000000000000001\nnode 0000000000000001\n"
-                               "shards 0000000000000004\nlog 0000000000000001\n";
+    static const char FIRST_LINES[] =
+        HEAD "store 00000000000000aa\ncluster 00000000000000bb\n"
+             "seed 0000000000000001\nnode 0000000000000001\n"
+             "shards 0000000000000004\nlog 0000000000000001\nslots 0\n";
     static const struct {
         const char *line;
         enum identity_err err;
@@ -194,7 +170,7 @@ static void an_unknown_line_is_refused(void **state)
     for (size_t i = 0; i < sizeof(CASES) / sizeof(CASES[0]); i++) {
         struct identity read;
         struct buf text = {0}, error = {0};
-        buf_append_string(&text, HEAD);
+        buf_append_string(&text, FIRST_LINES);
         buf_append_string(&text, CASES[i].line);
         assert_int_equal(read_text(buf_bytes(&text), true, &read, &error), CASES[i].err);
         assert_int_equal(error.size == 0, CASES[i].err == IDENTITY_OK);
@@ -219,26 +195,15 @@ static void a_node_or_a_store_with_the_number_0_is_refused(void **state)
         struct identity read;
         struct buf text = {0}, error = {0};
         buf_printf(&text,
-                   "quoin-id 3\nstore %016x\ncluster 00000000000000bb\nseed 0000000000000001\n"
-                   "node %016x\nshards 0000000000000004\nlog 0000000000000001\nmembers 0100\n",
+                   HEAD "store %016x\ncluster 00000000000000bb\nseed 0000000000000001\n"
+                        "node %016x\nshards 0000000000000004\nlog 0000000000000001\nslots 0\n"
+                        "members 0100\n",
                    (unsigned)CASES[i].store, (unsigned)CASES[i].node);
         assert_int_equal(read_text(buf_bytes(&text), true, &read, &error), CASES[i].err);
         assert_int_equal(error.size == 0, CASES[i].err == IDENTITY_OK);
         buf_free(&text);
         buf_free(&error);
     }
-}
-
-static void version_1_with_a_line_of_members_is_refused(void **state)
-{
-    (void)state;
-    struct identity read;
-    struct buf text = {0}, error = {0};
-    buf_append_string(&text, VERSION_1);
-    buf_append_string(&text, "members 0100\n");
-    assert_int_equal(read_text(buf_bytes(&text), true, &read, &error), IDENTITY_DAMAGED);
-    buf_free(&text);
-    buf_free(&error);
 }
 
 static void the_second_write_replaces_the_first_or_changes_nothing(void **state)
@@ -270,19 +235,17 @@ static void a_directory_is_opened_only_by_programs_that_know_its_version(void **
     (void)state;
     static const struct {
         struct cluster_version version;
-        const char *head, *error;
+        const char *error;
     } CASES[] = {
-        {{VERSION_0_1, VERSION_0_1}, "quoin-id 3\nstore ", NULL},
-        {{VERSION_0_2, VERSION_0_1}, "quoin-id 4\n", NULL},
-        {{VERSION_NEWEST, VERSION_NEWEST}, "quoin-id 4\n", NULL},
-        {{0x0703, VERSION_NEWEST}, "quoin-id 4\n", "requires version 7.3"},
-        {{VERSION_NEWEST, VERSION_OLDEST - 1}, "quoin-id 4\n", "too old for this program"},
+        {{VERSION_OLDEST, VERSION_OLDEST}, NULL},
+        {{VERSION_NEWEST, VERSION_NEWEST}, NULL},
+        {{0x0703, VERSION_NEWEST}, "quoin.id: the cluster requires version 7.3, but"},
+        {{VERSION_NEWEST, 3}, "quoin.id: the cluster has version 0.3, but"},
     };
     for (size_t i = 0; i < COUNT_OF(CASES); i++) {
         struct identity identity = some_identity(), read;
         identity.version = CASES[i].version;
         struct buf text = written(&identity), error = {0};
-        assert_true(bytes_start_with(buf_bytes(&text), bytes_of_string(CASES[i].head)));
         assert_int_equal(read_text(buf_bytes(&text), false, &read, &error),
                          CASES[i].error == NULL ? IDENTITY_OK : IDENTITY_OTHER_VERSION);
         assert_memory_equal(&read.version, &identity.version, sizeof(read.version));
@@ -297,14 +260,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_written_identity_is_read_unchanged),
-        cmocka_unit_test(version_1_is_read_as_one_voter),
-        cmocka_unit_test(version_2_has_no_field_for_the_log),
         cmocka_unit_test(no_file_is_absent_and_no_error),
-        cmocka_unit_test(a_newer_version_is_distinguished_from_damage),
+        cmocka_unit_test(another_format_is_distinguished_from_damage),
         cmocka_unit_test(every_cut_and_every_flipped_bit_is_refused),
         cmocka_unit_test(an_unknown_line_is_refused),
         cmocka_unit_test(a_node_or_a_store_with_the_number_0_is_refused),
-        cmocka_unit_test(version_1_with_a_line_of_members_is_refused),
         cmocka_unit_test(the_second_write_replaces_the_first_or_changes_nothing),
         cmocka_unit_test(a_directory_is_opened_only_by_programs_that_know_its_version),
     };

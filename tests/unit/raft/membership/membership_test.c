@@ -166,6 +166,7 @@ static struct world *world_new(void)
     world->leader = trio_serve(&world->trio);
     trio_turns(&world->trio, 20);
     world->identity = (struct identity){
+        .version = {VERSION_NEWEST, VERSION_NEWEST},
         .store_id = 70 + world->leader->node,
         .cluster_id = 77,
         .node_id = world->leader->node,

@@ -11,7 +11,8 @@
 #include "base/util/version.h"
 #include "raft/membership/version_plan.h"
 
-enum { OLD = VERSION_OLDEST, NEW = VERSION_NEWEST, NODES = 4, LAST = NODES - 1 };
+/* The decisions do not depend on VERSION_OLDEST, so the old version may be below it. */
+enum { OLD = VERSION_NEWEST - 1, NEW = VERSION_NEWEST, NODES = 4, LAST = NODES - 1 };
 
 struct model {
     struct version_status own[NODES];

@@ -277,6 +277,7 @@ static struct hello hello_of_node_1(void)
 {
     return (struct hello){.protocol = HELLO_PROTOCOL,
                           .channel = PEERS_CONTROL,
+                          .versions = {VERSION_OLDEST, VERSION_NEWEST},
                           .cluster_id = 77,
                           .from_node = 1,
                           .from_store = 101,
@@ -304,15 +305,27 @@ static void say_hello(int fd, const struct hello *hello)
     buf_free(&payload);
 }
 
-static void another_protocol_version_is_refused(void **state)
+static void an_older_protocol_is_refused(void **state)
 {
     (void)state;
     box_open(&box, 1);
     struct hello hello = hello_of_node_1();
-    hello.protocol = HELLO_PROTOCOL + 1;
+    hello.protocol = 6;
+    hello.versions = (struct version_range){0}; /* These bytes were reserved. */
     int fd = connect_to(1);
     say_hello(fd, &hello);
-    expect_closed(fd, "different versions of the protocol");
+    expect_closed(fd, "node 1 has protocol 6, and this node 7; upgrade the older program");
+}
+
+static void a_newer_protocol_is_refused(void **state)
+{
+    (void)state;
+    box_open(&box, 1);
+    struct hello hello = hello_of_node_1();
+    hello.protocol = 99;
+    int fd = connect_to(1);
+    say_hello(fd, &hello);
+    expect_closed(fd, "node 1 has protocol 99, and this node 7; upgrade the older program");
 }
 
 /* The node with the larger id only sends a dial request, so each channel gets exactly one link. */
@@ -521,11 +534,12 @@ static void a_greeting_decodes_to_what_was_encoded(void **state)
     assert_int_equal(back.cluster_id, 77);
     assert_int_equal(back.incarnation, 5);
     assert_int_equal(back.dial, 1);
+    assert_true(back.versions.required == VERSION_OLDEST && back.versions.newest == VERSION_NEWEST);
     assert_false(hello_decode(bytes_of(bytes.data, bytes.size - 1), &back));
     buf_append_u8(&bytes, 0);
     assert_false(hello_decode(buf_bytes(&bytes), &back));
     bytes.size--;
-    for (size_t i = 0; i < 16; i++) {
+    for (size_t i = 0; i < 12; i++) {
         if (i == 8 || i == 9 || i == 10) /* the next bytes are the protocol and the channel */
             continue;
         bytes.data[i] ^= 1;
@@ -579,15 +593,29 @@ static void hmac_matches_the_rfc(void **state)
 static void nodes_link_if_they_have_a_common_version(void **state)
 {
     (void)state;
+    static const struct {
+        struct version_range versions;
+        const char *refusal;
+    } cases[] = {
+        {{4, 5}, NULL},
+        {{6, 0x0100}, NULL},
+        {{4, 4}, "node 1 knows 0.4, and this node requires 0.5; upgrade the older program"},
+        {{7, 0x0100}, "node 1 requires 0.7, and this node knows 0.6; upgrade the older program"},
+    };
     struct hello hello = hello_of_node_1();
-    struct hello_self self = {.node = hello.to_node, .versions = {VERSION_0_1, VERSION_0_2}};
-    assert_int_equal(hello_check(&hello, &self), HELLO_WELCOME); /* 0.1.0 states no versions */
-    self.versions.required = VERSION_0_2;
-    assert_int_equal(hello_check(&hello, &self), HELLO_PROTOCOL_DIFFERS);
-    hello_set_versions(&hello, (struct version_range){VERSION_0_2, 0x0100});
-    assert_int_equal(hello_check(&hello, &self), HELLO_WELCOME);
-    hello_set_versions(&hello, (struct version_range){VERSION_0_2 + 1, 0x0100});
-    assert_int_equal(hello_check(&hello, &self), HELLO_PROTOCOL_DIFFERS);
+    const struct hello_self self = {.node = hello.to_node, .versions = {5, 6}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        hello.versions = cases[i].versions;
+        assert_int_equal(hello_check(&hello, &self),
+                         cases[i].refusal == NULL ? HELLO_WELCOME : HELLO_PROTOCOL_DIFFERS);
+        if (cases[i].refusal == NULL)
+            continue;
+        struct buf text = {0};
+        hello_explain_versions(&text, &hello, &self);
+        buf_append_u8(&text, 0);
+        assert_non_null(strstr((const char *)text.data, cases[i].refusal));
+        buf_free(&text);
+    }
 }
 
 int main(void)
@@ -607,7 +635,8 @@ int main(void)
         TEST(the_error_names_a_port_that_is_in_use),
         TEST(peers_beyond_the_limit_are_refused),
         TEST(garbage_is_refused_and_logged_once),
-        TEST(another_protocol_version_is_refused),
+        TEST(an_older_protocol_is_refused),
+        TEST(a_newer_protocol_is_refused),
         TEST(a_dial_request_makes_the_smaller_id_dial),
         TEST(a_proof_for_other_nonces_is_refused),
         TEST(a_stale_dial_does_not_replace_the_link),

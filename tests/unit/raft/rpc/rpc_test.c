@@ -141,15 +141,6 @@ static void the_open_batch_grows_while_the_window_or_the_link_is_full(void **sta
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
-static void a_new_kind_is_not_sent_to_an_old_program(void **state)
-{
-    struct fixture *f = *state;
-    f->wire.is_old[1] = true;
-    assert_false(rpc_send(f->wire.rpc, 1, RPC_VERSION, BYTES_LITERAL("a")));
-    assert_true(rpc_send(f->wire.rpc, 1, RPC_KILL, BYTES_LITERAL("a")));
-    assert_true(rpc_send(f->wire.rpc, 2, RPC_VERSION, BYTES_LITERAL("a")));
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -158,7 +149,6 @@ int main(void)
         TEST(handlers_see_earlier_links_and_alternating_changes),
         TEST(a_node_without_a_table_has_no_links),
         TEST(the_open_batch_grows_while_the_window_or_the_link_is_full),
-        TEST(a_new_kind_is_not_sent_to_an_old_program),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -66,7 +66,7 @@ static void every_rotten_byte_of_a_synced_batch_is_refused_with_file_and_offset(
                            FIRST ": offset %llu: ", (unsigned long long)layout.starts[batch]);
             rot(box, at);
             enum wal_err err = box_try_open(box);
-            assert_true(err == WAL_DAMAGED || err == WAL_NEWER_FORMAT);
+            assert_true(err == WAL_DAMAGED || err == WAL_OTHER_FORMAT);
             assert_non_null(strstr(box_error(box), want));
             rot(box, at);
         }
@@ -176,13 +176,16 @@ static void a_missing_segment_is_damage(void **state)
     assert_non_null(strstr(box_error(box), "the entry at index 1 is missing (group 0)"));
 }
 
-static void a_newer_format_is_distinguished_from_damage(void **state)
+static void another_format_is_distinguished_from_damage(void **state)
 {
     struct box *box = *state;
     box_append_each(box, 0, 1, 2, 60);
-    assert_true(sim_disk_flip_bits(box->disk, FIRST, 4, WAL_FORMAT ^ (WAL_FORMAT + 1)));
-    assert_int_equal(box_try_open(box), WAL_NEWER_FORMAT);
-    assert_non_null(strstr(box_error(box), FIRST ": offset 0: the batch has a newer format"));
+    assert_true(sim_disk_flip_bits(box->disk, FIRST, 4, WAL_FORMAT ^ 3));
+    assert_int_equal(box_try_open(box), WAL_OTHER_FORMAT);
+    assert_non_null(strstr(box_error(box), FIRST ": offset 0: format 3 is newer than format 2"));
+    assert_true(sim_disk_flip_bits(box->disk, FIRST, 4, 3 ^ 1));
+    assert_int_equal(box_try_open(box), WAL_OTHER_FORMAT);
+    assert_non_null(strstr(box_error(box), FIRST ": offset 0: format 1 is older than format 2"));
 }
 
 static void other_files_in_the_directory_are_left_alone(void **state)
@@ -204,20 +207,19 @@ static void other_files_in_the_directory_are_left_alone(void **state)
 
 /* ---- values of clients that look like batches ---- */
 
-/* Writes an empty batch of segment 1 with a correct checksum. Format 1 has no secret. */
+/* Writes an empty batch of segment 1 with a correct checksum. */
 static void write_empty_batch(struct box *box, uint64_t offset, uint64_t number, uint16_t format,
                               uint64_t secret)
 {
     uint8_t batch[WAL_HEADER_SIZE];
-    size_t size = format == 1 ? WAL_HEADER_SIZE_1 : WAL_HEADER_SIZE;
     struct wal_header header = {1, number, number - 1, WAL_HEADER_SIZE, secret};
     wal_put_header(batch, &header);
     put_le16(batch + 4, format);
-    put_le64(batch + 32, size);
-    wal_put_checksum(batch, hash_bytes(bytes_of(batch, size), offset));
+    wal_put_checksum(batch, hash_bytes(bytes_of(batch, sizeof(batch)), offset));
     struct disk_file *file = NULL;
     assert_int_equal(box->disk->ops->open(box->disk, FIRST, false, &file), DISK_OK);
-    assert_int_equal(file->ops->write(file, offset, &(struct iovec){batch, size}, 1), DISK_OK);
+    assert_int_equal(file->ops->write(file, offset, &(struct iovec){batch, sizeof(batch)}, 1),
+                     DISK_OK);
     file->ops->close(file);
 }
 
@@ -250,47 +252,6 @@ static void a_log_keeps_its_secret_so_that_a_damaged_opening_is_still_noticed(vo
     box_append_each(box, 0, 4, 5, 60);
     assert_true(sim_disk_flip_bits(box->disk, "/wal/0000000000000002.wal", 60, 1));
     assert_int_equal(box_try_open(box), WAL_DAMAGED);
-}
-
-/* Replaces the first segment by one of format 1 with the same records. */
-static void rewrite_in_format_1(struct box *box)
-{
-    struct layout layout = layout_of(box);
-    struct bytes content = sim_disk_content(box->disk, FIRST);
-    struct buf old = {0};
-    for (size_t i = 0; i < layout.count; i++) {
-        const uint8_t *batch = content.data + layout.starts[i];
-        size_t start = old.size, size = (size_t)(layout.starts[i + 1] - layout.starts[i]);
-        buf_append(&old, bytes_of(batch, WAL_HEADER_SIZE_1));
-        buf_append(&old, bytes_of(batch + WAL_HEADER_SIZE, size - WAL_HEADER_SIZE));
-        put_le16(old.data + start + 4, 1);
-        put_le64(old.data + start + 32, old.size - start);
-        wal_put_checksum(old.data + start, 0);
-        wal_put_checksum(old.data + start,
-                         hash_bytes(bytes_of(old.data + start, old.size - start), start));
-    }
-    size_t rest = content.size - old.size;
-    memset(buf_extend(&old, rest), 0, rest);
-    struct disk_file *file = NULL;
-    assert_int_equal(box->disk->ops->open(box->disk, FIRST, false, &file), DISK_OK);
-    assert_int_equal(file->ops->write(file, 0, &(struct iovec){old.data, old.size}, 1), DISK_OK);
-    file->ops->close(file);
-    buf_free(&old);
-}
-
-static void a_log_of_format_1_is_read_and_continued_in_the_new_format(void **state)
-{
-    struct box *box = *state;
-    box_append_each(box, 0, 1, 3, 60);
-    rewrite_in_format_1(box);
-    box_open(box);
-    box_assert_entries(box, 0, 1, 3, 1, 60);
-    box_append_each(box, 0, 4, 5, 60);
-    assert_true(sim_disk_flip_bits(box->disk, "/wal/0000000000000002.wal", 60, 1));
-    assert_int_equal(box_try_open(box), WAL_DAMAGED);
-    assert_true(sim_disk_flip_bits(box->disk, "/wal/0000000000000002.wal", 60, 1));
-    box_open(box);
-    box_assert_entries(box, 0, 1, 5, 1, 60);
 }
 
 /* ---- invalid records, which the server never writes ---- */
@@ -488,11 +449,10 @@ int main(void)
         TEST(a_corrupt_opening_is_damage_if_anything_follows_it),
         TEST(the_only_opening_of_a_log_that_has_moved_on_is_not_taken_for_a_new_log),
         TEST(a_missing_segment_is_damage),
-        TEST(a_newer_format_is_distinguished_from_damage),
+        TEST(another_format_is_distinguished_from_damage),
         TEST(other_files_in_the_directory_are_left_alone),
         TEST(a_batch_without_the_secret_of_the_log_is_ignored),
         TEST(a_log_keeps_its_secret_so_that_a_damaged_opening_is_still_noticed),
-        TEST(a_log_of_format_1_is_read_and_continued_in_the_new_format),
         cmocka_unit_test(invalid_records_are_refused_with_a_reason),
         cmocka_unit_test(a_segment_without_its_store_record_is_refused),
         cmocka_unit_test(a_record_cut_anywhere_cannot_be_read),

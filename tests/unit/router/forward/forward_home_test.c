@@ -10,7 +10,6 @@
 
 #include "base/util/endian.h"
 #include "base/util/mem.h"
-#include "base/util/version.h"
 #include "router/forward/effect.h"
 #include "router/forward/home.h"
 #include "router/forward/notice.h"
@@ -83,18 +82,61 @@ static bool next_message(struct fixture *f, struct forward_message *message)
     return true;
 }
 
-/* The home enters at the leader, whose last log index is `index`. Returns the epoch. */
-static uint64_t enter(struct fixture *f, uint64_t term, uint64_t index)
+/* Returns the number of the next request that the home sends; 0: none. */
+static uint64_t next_request(struct fixture *f)
+{
+    struct forward_message message;
+    while (next_message(f, &message)) {
+        if (message.kind == FORWARD_REQUEST)
+            return message.number;
+    }
+    return 0;
+}
+
+static void append_receipt(struct buf *rows, uint64_t number, uint64_t incarnation, uint8_t flags)
+{
+    struct effect effect = {.home = SELF,
+                            .incarnation = incarnation,
+                            .number = number,
+                            .flags = flags,
+                            .reply = BYTES_LITERAL("+OK\r\n")};
+    effect_append_row(rows, &effect);
+}
+
+/* Sends the home the receipts of its process that an entry with these rows leaves. */
+static void give_receipts(struct fixture *f, uint64_t epoch, uint64_t index, const struct buf *rows)
+{
+    struct receipts *receipts = receipts_new();
+    struct buf payload = {0};
+    receipts_apply(receipts, 1, index, buf_bytes(rows));
+    receipts_append_open(receipts, &(struct open_requests){.home = SELF, .incarnation = 5},
+                         &payload);
+    struct forward_message message = {
+        .kind = FORWARD_RECEIPTS, .epoch = epoch, .payload = buf_bytes(&payload)};
+    assert_true(home_receive(f->home, LEADER, &message));
+    buf_free(&payload);
+    receipts_free(receipts);
+}
+
+/* The leader accepts the home, but sends no receipts yet. Returns the epoch. */
+static uint64_t welcome(struct fixture *f, uint64_t term)
 {
     struct forward_message message;
     home_set_leader(f->home, 0, LEADER, term);
     do
         assert_true(next_message(f, &message));
     while (message.kind != FORWARD_ENTER || message.term != term);
-    struct forward_message welcome = {
-        .kind = FORWARD_WELCOME, .epoch = message.epoch, .index = index};
-    assert_true(home_receive(f->home, LEADER, &welcome));
+    struct forward_message accepted = {.kind = FORWARD_WELCOME, .epoch = message.epoch};
+    assert_true(home_receive(f->home, LEADER, &accepted));
     return message.epoch;
+}
+
+/* The home enters at a leader that has no receipts for it. Returns the epoch. */
+static uint64_t enter(struct fixture *f, uint64_t term)
+{
+    uint64_t epoch = welcome(f, term);
+    give_receipts(f, epoch, 1, &(struct buf){0});
+    return epoch;
 }
 
 static void pass_time(struct fixture *f, uint64_t passed_us)
@@ -147,7 +189,7 @@ static void a_node_that_was_frozen_does_not_give_up_at_once(void **state)
 static void only_writes_that_were_sent_have_an_unknown_result(void **state)
 {
     struct fixture *f = *state;
-    (void)enter(f, 1, 0);
+    (void)enter(f, 1);
     uint64_t write = send_sized(f, 0, 1), read = send_sized(f, FORWARD_IS_READ, 1);
     home_set_leader(f->home, 0, 0, 0);
     uint64_t late = send_sized(f, 0, 1);
@@ -160,7 +202,7 @@ static void only_writes_that_were_sent_have_an_unknown_result(void **state)
 static void a_write_that_this_node_has_dropped_without_an_entry_is_not_executed(void **state)
 {
     struct fixture *f = *state;
-    uint64_t epoch = enter(f, 1, 0);
+    uint64_t epoch = enter(f, 1);
     uint64_t recorded = send_sized(f, 0, 1), external = send_sized(f, FORWARD_IS_SENT_ONCE, 1);
     uint64_t dropped = send_sized(f, 0, 1);
     home_set_leader(f->home, 0, 0, 0);
@@ -177,7 +219,7 @@ static void a_write_that_this_node_has_dropped_without_an_entry_is_not_executed(
 static void time_with_a_leader_does_not_count(void **state)
 {
     struct fixture *f = *state;
-    (void)enter(f, 1, 0);
+    (void)enter(f, 1);
     (void)send_sized(f, 0, 1);
     pass_time(f, 100 * TIMEOUT_US);
     expect_no_answer(f);
@@ -187,9 +229,9 @@ static void time_with_a_leader_does_not_count(void **state)
 static void a_log_that_makes_no_progress_is_not_awaited_longer_than_a_leader(void **state)
 {
     struct fixture *f = *state;
-    (void)enter(f, 1, 0);
+    (void)enter(f, 1);
     uint64_t write = send_sized(f, 0, 1);
-    (void)enter(f, 2, 5);
+    (void)welcome(f, 2);
     pass_time(f, TIMEOUT_US);
     expect_no_answer(f);
     home_set_trouble(f->home, 0, (struct home_trouble){.is_log_idle = true});
@@ -201,7 +243,7 @@ static void a_silent_link_ends_the_requests_and_their_epoch(void **state)
 {
     struct fixture *f = *state;
     struct forward_message message;
-    (void)enter(f, 1, 0);
+    (void)enter(f, 1);
     uint64_t write = send_sized(f, 0, 1);
     while (next_message(f, &message))
         continue;
@@ -222,7 +264,7 @@ static void short_silences_of_a_link_do_not_add_up_for_a_blocked_request(void **
     struct forward_command command = {.argv = &argv, .argc = 1};
     struct forward_request request = {
         .protocol = 2, .commands = &command, .command_count = 1, .may_block = true};
-    (void)enter(f, 1, 0);
+    (void)enter(f, 1);
     uint64_t number = home_send(f->home, 0, CLIENT, &request);
     while (next_message(f, &message))
         continue;
@@ -239,33 +281,19 @@ static void short_silences_of_a_link_do_not_add_up_for_a_blocked_request(void **
 
 /* ---- a new leader ---- */
 
-static void append_effect(struct buf *rows, uint64_t number, uint64_t incarnation)
-{
-    struct effect effect = {.home = SELF,
-                            .incarnation = incarnation,
-                            .number = number,
-                            .reply = BYTES_LITERAL("+OK\r\n")};
-    effect_append_row(rows, &effect);
-}
-
-/* The reply of a request with messages waits for the answer, even if the log has its result. */
-static void a_silent_link_ends_a_request_with_the_result_from_the_log(void **state)
+static void a_silent_link_ends_a_request_with_the_result_from_its_receipt(void **state)
 {
     struct fixture *f = *state;
     struct buf rows = {0};
-    (void)enter(f, 1, 0);
+    (void)enter(f, 1);
     uint64_t logged = send_sized(f, 0, 1), other = send_sized(f, 0, 1);
-    struct effect effect = {.home = SELF,
-                            .incarnation = 5,
-                            .number = logged,
-                            .flags = EFFECT_AWAITS_ANSWER,
-                            .reply = BYTES_LITERAL("+OK\r\n")};
-    effect_append_row(&rows, &effect);
-    home_apply_entry(f->home, 0, 1, 1, buf_bytes(&rows));
+    append_receipt(&rows, logged, 5, EFFECT_AWAITS_ENTRY);
+    give_receipts(f, welcome(f, 2), 1, &rows);
     buf_free(&rows);
+    home_set_timeout(f->home, HOME_APPLY_WAIT_US / 2);
     expect_no_answer(f);
     home_set_trouble(f->home, 0, (struct home_trouble){.is_link_silent = true});
-    pass_time(f, TIMEOUT_US);
+    pass_time(f, HOME_APPLY_WAIT_US / 2);
     expect_answer(f, logged, HOME_ANSWERED);
     expect_answer(f, other, HOME_UNKNOWN);
 }
@@ -292,10 +320,10 @@ static void a_result_waits_for_its_entry_unless_this_node_lags(void **state)
 {
     struct fixture *f = *state;
     struct bytes no_rows = {0};
-    uint64_t epoch = enter(f, 1, 0), number = send_tracked_write(f, epoch, 2);
-    home_apply_entry(f->home, 0, 1, 1, no_rows);
+    uint64_t epoch = enter(f, 1), number = send_tracked_write(f, epoch, 2);
+    home_apply_entry(f->home, 0, 1, no_rows);
     expect_no_answer(f);
-    home_apply_entry(f->home, 0, 1, 2, no_rows);
+    home_apply_entry(f->home, 0, 2, no_rows);
     expect_answer(f, number, HOME_ANSWERED);
     number = send_tracked_write(f, epoch, 3);
     pass_time(f, HOME_APPLY_WAIT_US - 1);
@@ -303,7 +331,7 @@ static void a_result_waits_for_its_entry_unless_this_node_lags(void **state)
     pass_time(f, 1);
     expect_answer(f, number, HOME_ANSWERED);
     expect_answer(f, send_tracked_write(f, epoch, 4), HOME_ANSWERED);
-    home_apply_entry(f->home, 0, 1, 3, no_rows);
+    home_apply_entry(f->home, 0, 3, no_rows);
     number = send_tracked_write(f, epoch, 5);
     expect_no_answer(f);
     home_set_leader(f->home, 0, 0, 1);
@@ -343,13 +371,13 @@ static void a_result_waits_for_each_shard_that_it_shows_and_for_no_other(void **
 {
     struct fixture *f = *state;
     struct bytes no_rows = {0};
-    uint64_t epoch = enter(f, 1, 0), number = send_read_of_other_shards(f, epoch, 2, 1);
-    home_apply_entry(f->home, 1, 1, 1, no_rows);
+    uint64_t epoch = enter(f, 1), number = send_read_of_other_shards(f, epoch, 2, 1);
+    home_apply_entry(f->home, 1, 1, no_rows);
     expect_no_answer(f);
     expect_answer(f, send_read_of_other_shards(f, epoch, 1, 0), HOME_ANSWERED);
-    home_apply_entry(f->home, 1, 1, 2, no_rows);
+    home_apply_entry(f->home, 1, 2, no_rows);
     expect_no_answer(f);
-    home_apply_entry(f->home, 2, 1, 1, no_rows);
+    home_apply_entry(f->home, 2, 1, no_rows);
     expect_answer(f, number, HOME_ANSWERED);
 }
 
@@ -357,15 +385,15 @@ static void the_waits_of_a_result_for_several_shards_have_one_limit(void **state
 {
     struct fixture *f = *state;
     struct bytes no_rows = {0};
-    uint64_t epoch = enter(f, 1, 0), older = send_read_of_other_shards(f, epoch, 1, 1);
+    uint64_t epoch = enter(f, 1), older = send_read_of_other_shards(f, epoch, 1, 1);
     pass_time(f, HOME_APPLY_WAIT_US - 1);
     uint64_t newer = send_read_of_other_shards(f, epoch, 0, 1);
-    home_apply_entry(f->home, 1, 1, 1, no_rows);
+    home_apply_entry(f->home, 1, 1, no_rows);
     expect_no_answer(f);
     pass_time(f, 1);
     expect_answer(f, older, HOME_ANSWERED);
     expect_answer(f, newer, HOME_ANSWERED);
-    home_apply_entry(f->home, 2, 1, 1, no_rows);
+    home_apply_entry(f->home, 2, 1, no_rows);
     older = send_read_of_other_shards(f, epoch, 2, 2);
     pass_time(f, HOME_APPLY_WAIT_US);
     expect_answer(f, older, HOME_ANSWERED);
@@ -377,15 +405,13 @@ static void requests_that_are_not_in_the_log_are_sent_again_in_order(void **stat
     struct fixture *f = *state;
     struct forward_message message;
     struct buf rows = {0};
-    (void)enter(f, 1, 0);
+    (void)enter(f, 1);
     uint64_t first = send_sized(f, 0, 1), second = send_sized(f, 0, 1);
-    while (next_message(f, &message))
-        continue;
-    uint64_t epoch = enter(f, 2, 1);
-    assert_false(next_message(f, &message)); /* the entry 1 may contain both */
-    append_effect(&rows, first, 5);
-    append_effect(&rows, second, 6); /* of an earlier process of this node */
-    home_apply_entry(f->home, 0, 1, 1, buf_bytes(&rows));
+    uint64_t epoch = welcome(f, 2);
+    assert_int_equal(next_request(f), 0); /* the entry 1 may contain both */
+    append_receipt(&rows, first, 5, 0);
+    append_receipt(&rows, second, 6, 0); /* of an earlier process of this node */
+    give_receipts(f, epoch, 1, &rows);
     expect_answer(f, first, HOME_ANSWERED);
     expect_no_answer(f);
     assert_true(next_message(f, &message));
@@ -393,6 +419,28 @@ static void requests_that_are_not_in_the_log_are_sent_again_in_order(void **stat
     assert_int_equal(message.number, second);
     assert_int_equal(message.epoch, epoch);
     buf_free(&rows);
+}
+
+static void only_a_request_of_this_process_is_the_writer_of_an_entry(void **state)
+{
+    struct fixture *f = *state;
+    struct bytes word = BYTES_LITERAL("set");
+    struct forward_command command = {.argv = &word, .argc = 1};
+    struct forward_request request = {.protocol = 2,
+                                      .wishes.flags = REPORT_WISH_OWN_ENTRY,
+                                      .commands = &command,
+                                      .command_count = 1};
+    (void)enter(f, 1);
+    uint64_t number = home_send(f->home, 0, CLIENT, &request);
+    for (uint64_t index = 1; index <= 2; index++) {
+        struct buf rows = {0};
+        bool runs_script;
+        append_receipt(&rows, number, index == 1 ? 6 : 5, 0);
+        home_apply_entry(f->home, 0, index, buf_bytes(&rows));
+        assert_int_equal(home_find_writer(f->home, 0, index, &runs_script),
+                         index == 1 ? 0 : CLIENT);
+        buf_free(&rows);
+    }
 }
 
 /* Returns the state of the next request that the home sends; there must be one. */
@@ -426,13 +474,13 @@ static void report_block(struct fixture *f, uint64_t epoch, uint64_t number, uin
 static void a_blocked_request_is_sent_to_each_leader_with_its_first_state(void **state)
 {
     struct fixture *f = *state;
-    uint64_t first = enter(f, 1, 0), number = send_sized(f, FORWARD_IS_READ, 1);
+    uint64_t first = enter(f, 1), number = send_sized(f, FORWARD_IS_READ, 1);
     assert_int_equal(next_block_state(f), 0);
     report_block(f, first, number, 77);
-    uint64_t second = enter(f, 2, 0);
+    uint64_t second = enter(f, 2);
     assert_int_equal(next_block_state(f), 77);
     report_block(f, second, number, 88);
-    (void)enter(f, 3, 0);
+    (void)enter(f, 3);
     assert_int_equal(next_block_state(f), 77);
     assert_true(home_accepts(f->home, CLIENT));
     home_forget_client(f->home, CLIENT);
@@ -442,20 +490,20 @@ static void a_blocked_request_is_sent_to_each_leader_with_its_first_state(void *
 static void a_late_report_of_a_blocked_request_is_ignored(void **state)
 {
     struct fixture *f = *state;
-    uint64_t first = enter(f, 1, 0), number = send_sized(f, FORWARD_IS_READ, 1);
-    (void)enter(f, 2, 0);
+    uint64_t first = enter(f, 1), number = send_sized(f, FORWARD_IS_READ, 1);
+    (void)enter(f, 2);
     report_block(f, first, number, 77);
     report_block(f, first, number + 1, 77); /* no such request */
-    (void)enter(f, 3, 0);
+    (void)enter(f, 3);
     assert_int_equal(next_block_state(f), 0);
 }
 
 static void a_request_that_changes_other_servers_is_not_sent_again(void **state)
 {
     struct fixture *f = *state;
-    (void)enter(f, 1, 0);
+    (void)enter(f, 1);
     uint64_t number = send_sized(f, FORWARD_IS_SENT_ONCE, 1);
-    (void)enter(f, 2, 0);
+    (void)enter(f, 2);
     expect_answer(f, number, HOME_UNKNOWN);
 }
 
@@ -466,78 +514,30 @@ static void after_script_kill_only_scripts_are_not_sent_again(void **state)
     struct forward_command command = {.argv = &argv, .argc = 1};
     struct forward_request script = {
         .protocol = 2, .runs_script = true, .commands = &command, .command_count = 1};
-    (void)enter(f, 1, 0);
+    (void)enter(f, 1);
     uint64_t number = home_send(f->home, 0, CLIENT, &script);
     (void)send_sized(f, 0, 1);
     home_stop_repeating_scripts(f->home);
     (void)home_send(f->home, 0, CLIENT, &script);
     expect_no_answer(f); /* the leader still answers */
-    (void)enter(f, 2, 0);
+    (void)enter(f, 2);
     expect_answer(f, number, HOME_NOT_REPEATED);
     expect_no_answer(f);
     assert_int_equal(home_open_count(f->home), 2);
 }
 
-static void writes_before_a_received_snapshot_have_an_unknown_result(void **state)
-{
-    struct fixture *f = *state;
-    (void)enter(f, 1, 0);
-    uint64_t number = send_sized(f, 0, 1);
-    home_handle_snapshot(f->home, 0, 9);
-    expect_no_answer(f); /* the leader still answers */
-    (void)enter(f, 2, 9);
-    expect_answer(f, number, HOME_UNKNOWN);
-}
-
 /* ---- receipts ---- */
-
-/* Sends the home the receipts of its process that an entry with these rows leaves. */
-static void give_receipts(struct fixture *f, uint64_t epoch, uint64_t index, const struct buf *rows)
-{
-    struct receipts *receipts = receipts_new();
-    struct buf payload = {0};
-    receipts_apply(receipts, 1, index, buf_bytes(rows));
-    receipts_append_open(receipts, &(struct open_requests){.home = SELF, .incarnation = 5},
-                         &payload);
-    struct forward_message message = {
-        .kind = FORWARD_RECEIPTS, .epoch = epoch, .payload = buf_bytes(&payload)};
-    assert_true(home_receive(f->home, LEADER, &message));
-    buf_free(&payload);
-    receipts_free(receipts);
-}
-
-static void append_receipt(struct buf *rows, uint64_t number, uint8_t flags)
-{
-    struct effect effect = {.home = SELF,
-                            .incarnation = 5,
-                            .number = number,
-                            .flags = flags | EFFECT_IS_KEPT,
-                            .reply = BYTES_LITERAL("+OK\r\n")};
-    effect_append_row(rows, &effect);
-}
-
-/* Returns the number of the next request that the home sends; 0: none. */
-static uint64_t next_request(struct fixture *f)
-{
-    struct forward_message message;
-    while (next_message(f, &message)) {
-        if (message.kind == FORWARD_REQUEST)
-            return message.number;
-    }
-    return 0;
-}
 
 static void receipts_decide_about_open_writes_without_the_log(void **state)
 {
     struct fixture *f = *state;
     struct buf rows = {0};
-    home_set_cluster_version(f->home, VERSION_0_4);
-    (void)enter(f, 1, 0);
+    (void)enter(f, 1);
     uint64_t done = send_sized(f, 0, 1), lost = send_sized(f, 0, 1);
     home_handle_snapshot(f->home, 0, 5);
-    uint64_t epoch = enter(f, 2, 9);
+    uint64_t epoch = welcome(f, 2);
     assert_int_equal(next_request(f), 0);
-    append_receipt(&rows, done, 0);
+    append_receipt(&rows, done, 5, 0);
     give_receipts(f, epoch, 7, &rows);
     expect_answer(f, done, HOME_ANSWERED);
     expect_no_answer(f);
@@ -546,33 +546,15 @@ static void receipts_decide_about_open_writes_without_the_log(void **state)
     buf_free(&rows);
 }
 
-static void a_request_from_before_the_upgrade_is_still_searched_in_the_log(void **state)
-{
-    struct fixture *f = *state;
-    struct buf rows = {0};
-    (void)enter(f, 1, 0);
-    uint64_t old = send_sized(f, 0, 1);
-    home_set_cluster_version(f->home, VERSION_0_4);
-    uint64_t lost = send_sized(f, 0, 1);
-    give_receipts(f, enter(f, 2, 1), 1, &rows);
-    assert_int_equal(next_request(f), 0);
-    append_effect(&rows, old, 5);
-    home_apply_entry(f->home, 0, 1, 1, buf_bytes(&rows));
-    expect_answer(f, old, HOME_ANSWERED);
-    assert_int_equal(next_request(f), lost);
-    buf_free(&rows);
-}
-
 static void a_read_whose_receipt_lacks_the_reply_is_not_repeated_after_a_write(void **state)
 {
     struct fixture *f = *state;
     struct buf rows = {0};
-    home_set_cluster_version(f->home, VERSION_0_4);
-    (void)enter(f, 1, 0);
+    (void)enter(f, 1);
     uint64_t read = send_sized(f, FORWARD_IS_READ, 1), write = send_sized(f, 0, 1);
-    append_receipt(&rows, read, EFFECT_IS_NONE | EFFECT_LACKS_REPLY);
-    append_receipt(&rows, write, 0);
-    give_receipts(f, enter(f, 2, 1), 1, &rows);
+    append_receipt(&rows, read, 5, EFFECT_IS_NONE | EFFECT_LACKS_REPLY);
+    append_receipt(&rows, write, 5, 0);
+    give_receipts(f, welcome(f, 2), 1, &rows);
     expect_answer(f, read, HOME_NOT_EXECUTED);
     expect_answer(f, write, HOME_ANSWERED);
     buf_free(&rows);
@@ -582,14 +564,13 @@ static void a_receipt_of_a_change_of_records_waits_for_its_entry(void **state)
 {
     struct fixture *f = *state;
     struct buf rows = {0};
-    home_set_cluster_version(f->home, VERSION_0_4);
-    (void)enter(f, 1, 0);
+    (void)enter(f, 1);
     uint64_t number = send_sized(f, 0, 1);
-    append_receipt(&rows, number, EFFECT_AWAITS_ANSWER);
-    give_receipts(f, enter(f, 2, 1), 1, &rows);
+    append_receipt(&rows, number, 5, EFFECT_AWAITS_ENTRY);
+    give_receipts(f, welcome(f, 2), 1, &rows);
     expect_no_answer(f);
     assert_int_equal(next_request(f), 0);
-    home_apply_entry(f->home, 0, 1, 1, buf_bytes(&rows));
+    home_apply_entry(f->home, 0, 1, buf_bytes(&rows));
     expect_answer(f, number, HOME_ANSWERED);
     buf_free(&rows);
 }
@@ -626,8 +607,8 @@ static void an_exec_whose_watches_are_lost_selects_no_other_database(void **stat
     struct forward_request request = {.flags = FORWARD_IS_TRANSACTION | FORWARD_HAS_WATCHES,
                                       .protocol = 2,
                                       .database = 3,
-                                      .watch = enter(f, 1, 0)};
-    (void)enter(f, 2, 0);
+                                      .watch = enter(f, 1)};
+    (void)enter(f, 2);
     (void)home_send(f->home, 0, CLIENT, &request);
     assert_true(home_next_answer(f->home, &answer));
     assert_int_equal(answer.result, HOME_ANSWERED);
@@ -652,7 +633,7 @@ static void a_request_that_is_too_large_gets_an_error(void **state)
     struct bytes argument = map_untouched_bytes(FORWARD_MESSAGE_MAX);
     struct forward_command command = {.argv = &argument, .argc = 1};
     struct forward_request request = {.protocol = 2, .commands = &command, .command_count = 1};
-    (void)enter(f, 1, 0);
+    (void)enter(f, 1);
     uint64_t number = home_send(f->home, 0, CLIENT, &request);
     assert_true(home_next_answer(f->home, &answer));
     assert_int_equal(answer.number, number);
@@ -884,7 +865,7 @@ static void rows_about_requests_are_not_written_to_the_store(void **state)
     (void)state;
     struct buf payload = {0};
     memset(buf_extend(&payload, ENTRY_STAMP_SIZE), 0, ENTRY_STAMP_SIZE);
-    append_effect(&payload, 1, 5);
+    append_receipt(&payload, 1, 5, 0);
     struct entry *entry = entry_new(ENTRY_ROWS, payload.data, payload.size);
     struct row_buffer *buffer = row_buffer_new();
     entry->index = 1;
@@ -905,7 +886,7 @@ static void lose_leader(struct fixture *f, uint64_t next_term)
     home_handle_lost_node(f->home, LEADER);
     home_set_leader(f->home, 0, 0, 0);
     pass_time(f, TIMEOUT_US / 10);
-    (void)enter(f, next_term, 0);
+    (void)enter(f, next_term);
 }
 
 static bool notify(struct fixture *f, uint64_t number, unsigned notice)
@@ -916,7 +897,7 @@ static bool notify(struct fixture *f, uint64_t number, unsigned notice)
 static void only_a_valid_notice_makes_a_request_a_culprit(void **state)
 {
     struct fixture *f = *state;
-    (void)enter(f, 1, 0);
+    (void)enter(f, 1);
     uint64_t culprit = send_sized(f, 0, 1), innocent = send_sized(f, 0, 1);
     assert_false(home_handle_notice(f->home, LEADER, 6, innocent, FORWARD_NOTICE_CULPRIT));
     assert_false(notify(f, innocent + 1, FORWARD_NOTICE_CULPRIT) || notify(f, innocent, 200));
@@ -930,7 +911,7 @@ static void only_a_valid_notice_makes_a_request_a_culprit(void **state)
 static void a_read_that_is_a_culprit_is_also_aborted_if_no_leader_is_elected(void **state)
 {
     struct fixture *f = *state;
-    (void)enter(f, 1, 0);
+    (void)enter(f, 1);
     uint64_t culprit = send_sized(f, FORWARD_IS_READ, 1);
     assert_true(notify(f, culprit, FORWARD_NOTICE_CULPRIT));
     home_set_leader(f->home, 0, 0, 2);
@@ -941,13 +922,13 @@ static void a_read_that_is_a_culprit_is_also_aborted_if_no_leader_is_elected(voi
 static void a_suspect_is_a_culprit_if_a_node_is_lost_while_it_executes_it(void **state)
 {
     struct fixture *f = *state;
-    (void)enter(f, 1, 0);
+    (void)enter(f, 1);
     uint64_t first = send_sized(f, 0, 1), second = send_sized(f, 0, 1);
     lose_leader(f, 2);
     (void)notify(f, second, FORWARD_NOTICE_BEGUN);
     (void)notify(f, second, FORWARD_NOTICE_ENDED);
     (void)notify(f, first, FORWARD_NOTICE_BEGUN);
-    (void)enter(f, 3, 0); /* A transfer of the leadership is no evidence. */
+    (void)enter(f, 3); /* A transfer of the leadership is no evidence. */
     expect_no_answer(f);
     (void)notify(f, first, FORWARD_NOTICE_BEGUN);
     lose_leader(f, 4);
@@ -958,7 +939,7 @@ static void a_suspect_is_a_culprit_if_a_node_is_lost_while_it_executes_it(void *
 static void a_request_outlasts_only_a_limited_number_of_lost_nodes(void **state)
 {
     struct fixture *f = *state;
-    (void)enter(f, 1, 0);
+    (void)enter(f, 1);
     uint64_t number = send_sized(f, 0, 1);
     for (uint64_t lost = 1; lost <= HOME_LOST_NODES_MAX; lost++) {
         expect_no_answer(f);
@@ -975,7 +956,7 @@ static void a_blocking_request_outlasts_any_number_of_lost_nodes(void **state)
     struct forward_command command = {.argv = &argv, .argc = 1};
     struct forward_request request = {
         .protocol = 2, .commands = &command, .command_count = 1, .may_block = true};
-    (void)enter(f, 1, 0);
+    (void)enter(f, 1);
     (void)home_send(f->home, 0, CLIENT, &request);
     for (uint64_t term = 2; term < 32; term++)
         lose_leader(f, term);
@@ -992,19 +973,18 @@ int main(void)
         TEST(time_with_a_leader_does_not_count),
         TEST(a_log_that_makes_no_progress_is_not_awaited_longer_than_a_leader),
         TEST(a_silent_link_ends_the_requests_and_their_epoch),
-        TEST(a_silent_link_ends_a_request_with_the_result_from_the_log),
+        TEST(a_silent_link_ends_a_request_with_the_result_from_its_receipt),
         TEST(short_silences_of_a_link_do_not_add_up_for_a_blocked_request),
         TEST(a_result_waits_for_its_entry_unless_this_node_lags),
         TEST(a_result_waits_for_each_shard_that_it_shows_and_for_no_other),
         TEST(the_waits_of_a_result_for_several_shards_have_one_limit),
         TEST(requests_that_are_not_in_the_log_are_sent_again_in_order),
+        TEST(only_a_request_of_this_process_is_the_writer_of_an_entry),
         TEST(a_blocked_request_is_sent_to_each_leader_with_its_first_state),
         TEST(a_late_report_of_a_blocked_request_is_ignored),
         TEST(a_request_that_changes_other_servers_is_not_sent_again),
         TEST(after_script_kill_only_scripts_are_not_sent_again),
-        TEST(writes_before_a_received_snapshot_have_an_unknown_result),
         TEST(receipts_decide_about_open_writes_without_the_log),
-        TEST(a_request_from_before_the_upgrade_is_still_searched_in_the_log),
         TEST(a_read_whose_receipt_lacks_the_reply_is_not_repeated_after_a_write),
         TEST(a_receipt_of_a_change_of_records_waits_for_its_entry),
         TEST(a_client_has_a_limited_number_of_open_requests),

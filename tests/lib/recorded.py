@@ -1,12 +1,8 @@
-"""Data directories as released programs have written them (tests/upgrade/RELEASE/).
+"""Data of every type, and a directory and a backup with these data as an earlier build has written
+them (tests/upgrade/record.py).
 
-    for release in releases.names():
-        releases.unpack(release, "single", server.data)
-        ...
-        releases.check(server.client(), release)
-
-tests/upgrade/record.py makes them from FLUSHED and LOGGED. A release that adds a format adds a
-state with its own name in `since`. Existing states never change, because old directories have them.
+    recorded.unpack("single", server.data)
+    recorded.check(server.start())
 """
 
 import base64
@@ -14,13 +10,12 @@ import collections
 import hashlib
 import lzma
 import os
-import re
 
 from options import ROOT
 from quoin import same
+from resp import Error
 
 FOLDER = os.path.join(ROOT, "tests/upgrade")
-SHARDS = 2  # of the cluster
 YEAR_2100_MS = 4102444800000
 SCRIPT = "return redis.call('GET', KEYS[1])"
 LIBRARY = "#!lua name=lib\nredis.register_function('twice', function(_, a) return 2 * a[1] end)"
@@ -28,7 +23,7 @@ NAMES = [b"element-%03d" % number for number in range(130)]  # too many for one 
 LONG = b"".join(b"%05d" % number for number in range(1800))  # chunks in a value file
 
 # The commands that make a state, a command that reads it, and its reply.
-State = collections.namedtuple("State", "writes read reply since", defaults=["0.1.0"])
+State = collections.namedtuple("State", "writes read reply")
 
 
 def pairs(names, value):
@@ -46,11 +41,10 @@ def queue_states(tag):
                ("SQS", "SendMessage", fifo, "MessageBody", "m", "MessageGroupId", "g",
                 "MessageDeduplicationId", "d")],
               ("SQS", "GetQueueAttributes", fifo, "AttributeNames", "RedrivePolicy"),
-              [b"Attributes", [b"RedrivePolicy", (policy % dead).encode()]], "0.3.0"),
+              [b"Attributes", [b"RedrivePolicy", (policy % dead).encode()]]),
         State([("SQS", "TagQueue", fifo, "Tags", "k", "v")], ("SQS", "ListQueueTags", fifo),
-              [b"Tags", [b"k", b"v"]], "0.3.0"),
-        State([], ("SQS", "ListDeadLetterSourceQueues", dead), [b"queueUrls", [fifo.encode()]],
-              "0.3.0"),
+              [b"Tags", [b"k", b"v"]]),
+        State([], ("SQS", "ListDeadLetterSourceQueues", dead), [b"queueUrls", [fifo.encode()]]),
     ]
 
 
@@ -107,28 +101,18 @@ def states(tag):
 FLUSHED, LOGGED = states("flushed"), states("logged")
 
 
-def numbers(release):
-    return tuple(map(int, release.split(".")))
+def write(server, chosen=FLUSHED + LOGGED):
+    with server.client() as client:
+        for state in chosen:
+            replies = client.pipeline(*state.writes)
+            assert not any(isinstance(reply, Error) for reply in replies), (state.read, replies)
 
 
-def version_of(release):
-    """"0.2.1" -> "0.2", the version of a cluster that this release has formed."""
-    return release.rsplit(".", 1)[0]
-
-
-def names():
-    """The releases, oldest first."""
-    return sorted((name for name in os.listdir(FOLDER) if re.fullmatch(r"\d+\.\d+\.\d+", name)),
-                  key=numbers)
-
-
-def known_to(release, chosen):
-    return [state for state in chosen if numbers(state.since) <= numbers(release)]
-
-
-def check(client, release):
-    for state in known_to(release, FLUSHED + LOGGED):
-        same((state.read[:2], client(*state.read)), (state.read[:2], state.reply))
+def check(*servers):
+    for server in servers:
+        with server.client() as client:
+            for state in FLUSHED + LOGGED:
+                same((state.read[:2], client(*state.read)), (state.read[:2], state.reply))
 
 
 # --- A directory as a text file ---
@@ -143,29 +127,26 @@ def read_files(directory):
     return found
 
 
-def path_of(release, name):
-    return os.path.join(FOLDER, release, name + ".txt")
+def path_of(name):
+    return os.path.join(FOLDER, name + ".txt")
 
 
-def pack(release, name, directories):
-    """A line "SIZE PATH" for each file, an empty line, and all contents in xz and base64.
-    directories: the beginning of the paths -> directory."""
-    files = {os.path.join(prefix, path): content for prefix, directory in directories.items()
-             for path, content in sorted(read_files(directory).items())
+def pack(name, directory):
+    """A line "SIZE PATH" for each file, an empty line, and all contents in xz and base64."""
+    files = {path: content for path, content in sorted(read_files(directory).items())
              if os.path.basename(path) not in ("LOCK", "LOG", "LOG.old", "ballast")}
-    with open(path_of(release, name), "w") as file:
+    with open(path_of(name), "w") as file:
         file.writelines(f"{len(content)} {path}\n" for path, content in files.items())
         file.write("\n" + base64.encodebytes(lzma.compress(b"".join(files.values()))).decode())
 
 
-def unpack(release, name, directory, prefix=""):
-    with open(path_of(release, name)) as file:
+def unpack(name, directory):
+    with open(path_of(name)) as file:
         listing, _, text = file.read().partition("\n\n")
     contents, at = lzma.decompress(base64.b64decode(text)), 0
     for size, path in (line.split() for line in listing.splitlines()):
         content, at = contents[at:at + int(size)], at + int(size)
-        if path.startswith(prefix):
-            target = os.path.join(directory, path[len(prefix):])
-            os.makedirs(os.path.dirname(target), exist_ok=True)
-            with open(target, "wb") as file:
-                file.write(content)
+        target = os.path.join(directory, path)
+        os.makedirs(os.path.dirname(target), exist_ok=True)
+        with open(target, "wb") as file:
+            file.write(content)
