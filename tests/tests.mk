@@ -84,9 +84,9 @@ STEPS   := $(call programs,faults,$(STEPS_SRC),steps,$(call objects,$(wildcard t
 # A program that records the calls of these functions. The linker redirects those between two source files.
 FORWARD_TRACE_CALLS := home_new home_send home_receive home_forget_client home_set_leader home_handle_link \
                        home_end_request home_give_up_request home_apply_entry home_store_result serving_new serving_set_leadership serving_receive \
-                       serving_next_task serving_finish_request transport_send exec_record_effect \
-                       exec_record_effect_of_run home_handle_dropped_requests serving_welcome_homes \
-                       exec_record_applied_term
+                       serving_next_task serving_finish_request transport_send effects_record \
+                       outcome_record_effect home_handle_dropped_requests serving_welcome_homes \
+                       gate_record_applied_term
 cluster_trace  = $(call programs,faults,tests/faults/$1.c,steps,$(call objects,tests/faults/trace/events.c,steps) \
                      $(call objects,$(SIM_SRC)) $(STEPS_OBJ) $(TESTLIB),$(call wrap,$2) $(TEST_LIBS))
 FORWARD_TRACE := $(call cluster_trace,forward_trace,$(FORWARD_TRACE_CALLS))

@@ -1,5 +1,6 @@
 /* Creates an exec with all its parts, and reads the state of its shards from LevelDB.
  * The phases of a turn are in turn.c. */
+
 #include "exec/exec.h"
 
 #include "base/codec/row_key.h"
@@ -17,6 +18,7 @@
 #include "exec/catalog/stored_scripts.h"
 #include "exec/catalog/writer.h"
 #include "exec/replica/freshness.h"
+#include "exec/request/dispatch.h"
 #include "exec/request/over_shards.h"
 #include "exec/task/faults.h"
 #include "exec/task/lend.h"
@@ -37,13 +39,13 @@ static void record_keyspace_event(struct call *c, char event_class, const char *
     struct exec *exec = CONTAINER_OF(c->env, struct exec, env);
     if (exec->limits.events[0] == 0 || command_is_service(c->command))
         return;
-    if (run_of(c) != NULL && exec_txn_of_run(run_of(c)) != NULL) {
-        txn_add_event(exec_txn_of_run(run_of(c)), event_class,
+    if (run_of(c) != NULL && task_txn(run_of(c)) != NULL) {
+        txn_add_event(task_txn(run_of(c)), event_class,
                       (struct txn_event){(uint8_t)c->database, bytes_of_string(event), key});
         return;
     }
     struct exec_shard *es = &exec->shards[exec_shard_of_key(exec, key)];
-    uint64_t index = exec_record_event(es, c->database, event_class, event, key);
+    uint64_t index = events_record(es, c->database, event_class, event, key);
     /* The reply waits for the event, even if the command leaves no change, as SET with a past time.
      * Otherwise the next requests of the client could overtake the event. */
     if (c->shard.hot == es->hot && index > c->shard.gate)
@@ -190,7 +192,7 @@ static void create_components(struct exec *exec, const struct exec_options *opti
     exec->remote_waiters = remote_waiters_new(exec->shard_count);
     exec->coordinators = coordinators_new(exec, exec->txn_wire);
     struct parts_coordinators coordinators = coordinators_for_parts(exec->coordinators);
-    coordinators.find_internal_command = exec_find_step_command;
+    coordinators.find_internal_command = over_shards_find_step_command;
     exec->txn_parts = parts_new(exec, exec->txn_wire, coordinators);
 }
 
@@ -207,13 +209,13 @@ static bool restore_shard(struct exec_shard *es, struct buf *error)
 
 bool exec_new(struct exec **out, const struct exec_options *options, struct buf *error)
 {
-    struct call_env env = {.load_cold_key = exec_load_cold_key,
-                           .load_pages = exec_load_pages,
-                           .report_damaged_pages = exec_report_damaged_pages,
-                           .begin_long_work = exec_move_command_to_helper,
-                           .end_long_work = exec_return_command_to_loop,
+    struct call_env env = {.load_cold_key = task_load_cold_key,
+                           .load_pages = faults_load_pages,
+                           .report_damaged_pages = faults_report_damaged_pages,
+                           .begin_long_work = lend_move_to_helper,
+                           .end_long_work = lend_return_to_loop,
                            .notify = record_keyspace_event,
-                           .may_use_further_key = exec_may_use_further_key,
+                           .may_use_further_key = over_shards_check_key,
                            .permits_key = permits_key};
     struct exec *exec = exec_state_new(options, env);
     create_components(exec, options);
@@ -249,8 +251,8 @@ void exec_save_warm_keys(struct exec *exec)
 static void cancel_own_requests(struct exec *exec)
 {
     struct request *request;
-    while ((request = exec_take_own_request(exec)) != NULL) {
-        bool has_no_run = exec_cancel_request(exec, request);
+    while ((request = own_request_take(exec)) != NULL) {
+        bool has_no_run = dispatch_cancel(exec, request);
         ASSERT(has_no_run); /* The caller of exec_free has abandoned all runs. */
     }
 }
@@ -261,10 +263,10 @@ void exec_free(struct exec *exec)
         return;
     cancel_own_requests(exec);
     parts_free(exec->txn_parts);
-    exec_free_runs(exec);
+    tasks_free(exec);
     warm_free(exec->warm);
-    exec_free_background(exec);
-    exec_free_paging(exec);
+    background_free(exec);
+    paging_free(exec);
     functions_free(exec->functions);
     stored_scripts_free(exec->stored_scripts);
     record_owner_free(exec->record_owner);
@@ -273,7 +275,7 @@ void exec_free(struct exec *exec)
     txn_wire_free(exec->txn_wire);
     remote_waiters_free(exec->remote_waiters);
     freshness_free(exec->freshness);
-    exec_free_loader(exec);
+    loader_free(exec);
     exec_state_free(exec);
 }
 
@@ -281,7 +283,7 @@ void exec_apply_records(struct exec *exec)
 {
     /* Otherwise the followers would apply the change only after the next heartbeat. */
     if (record_owner_apply(exec->record_owner, shard_applied_index(exec->shards[0].shard)))
-        exec_announce_commit(exec, 0);
+        leader_announce_commit(exec, 0);
 }
 
 struct record_owner *exec_record_owner(const struct exec *exec)

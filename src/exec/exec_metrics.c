@@ -1,9 +1,9 @@
 #include "exec/exec_metrics.h"
 
+#include "exec/background/defragment.h"
 #include "exec/coordinator/coordinators.h"
-#include "exec/executor.h"
 #include "exec/participant/parts.h"
-#include "exec/state/counters.h"
+#include "exec/state/state.h"
 #include "exec/state/loan.h"
 #include "exec/warm/warm.h"
 #include "base/metrics/metrics.h"
@@ -57,13 +57,13 @@ static const struct metric freeing_rows[] = {
 
 static void collect_counters(void *exec, struct metric_output *out)
 {
-    struct exec_counters counters = exec_counters(exec);
+    struct exec_counters counters = counters_get(exec);
     metrics_put(out, &counters);
 }
 
 static void reset_counters(void *exec)
 {
-    exec_reset_counters(exec);
+    counters_reset(exec);
 }
 
 #define AT(member) METRIC_AT(struct exec_activity, member)
@@ -94,7 +94,7 @@ static const struct metric expiry_time_rows[] = {
 
 static void collect_expiry_time(void *exec, struct metric_output *out)
 {
-    metrics_put(out, &(struct expiry_time){exec_counters(exec).expiry_us / 1000});
+    metrics_put(out, &(struct expiry_time){counters_get(exec).expiry_us / 1000});
 }
 
 /* ---- transactions over several shards ---- */
@@ -196,10 +196,10 @@ static const struct metric memory_rows[] = {
 
 static void collect_memory(void *exec, struct metric_output *out)
 {
-    metrics_put(out, &(struct memory_values){.hot = exec_hot_memory(exec),
-                                             .data_size = exec_data_size(exec),
-                                             .filters = exec_key_filter_state(exec),
-                                             .is_defragmenting = exec_is_defragmenting(exec)});
+    metrics_put(out, &(struct memory_values){.hot = counters_object_memory(exec),
+                                             .data_size = counters_data_size(exec),
+                                             .filters = counters_key_filters(exec),
+                                             .is_defragmenting = defragment_is_active(exec)});
 }
 
 /* ---- databases ---- */
@@ -218,7 +218,7 @@ static const struct metric database_rows[] = {
 static void collect_databases(void *exec, struct metric_output *out)
 {
     for (int i = 0; i < DATABASE_COUNT; i++) {
-        struct exec_database_counts counts = exec_database_counts(exec, i);
+        struct exec_database_counts counts = counters_of_database(exec, i);
         if (counts.keys > 0)
             metrics_put_object(out, metric_number((uint64_t)i).text, NULL, &counts);
     }
@@ -240,7 +240,7 @@ static void collect_paged_values(void *context, struct metric_output *out)
     const struct exec *exec = context;
     struct paged_totals sum = {0};
     for (uint32_t id = 0; id < exec->shard_count; id++) {
-        struct paged_totals totals = exec_paged_totals_of_shard(&exec->shards[id]);
+        struct paged_totals totals = loan_shard_paged_totals(&exec->shards[id]);
         sum.values += totals.values;
         sum.memory += totals.memory;
     }

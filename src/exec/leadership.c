@@ -3,6 +3,8 @@
  * When the leadership is lost, all changes in memory that are not applied yet are dropped (L9).
  * Runs that still use objects are aborted first. None of their changes was proposed, so their
  * requests are redirected as if they had never run. */
+#include "exec/leadership.h"
+
 #include "base/util/mutants.h"
 #include "exec/background/background.h"
 #include "exec/coordinator/coordinators.h"
@@ -22,9 +24,10 @@
 #include "exec/state/large_entry.h"
 #include "exec/state/leader.h"
 #include "exec/state/loan.h"
-#include "exec/state/queue.h"
+#include "exec/state/schedule.h"
 #include "exec/state/state.h"
 #include "data/keyspace/watch.h"
+#include "router/forward/home.h"
 
 /* A coordinator uses only its first shard. The loss of another one ends its present attempt. */
 static void abort_runs(struct exec_shard *es)
@@ -35,7 +38,7 @@ static void abort_runs(struct exec_shard *es)
     {
         struct run *run = CONTAINER_OF(at, struct run, link);
         if (shard_set_has(&run->shards, es->id) && !run->is_aborted && !run->is_replica)
-            exec_abort_run(run, es);
+            task_abort(run, es);
     }
 }
 
@@ -43,24 +46,24 @@ static void abort_runs(struct exec_shard *es)
  * redirected. */
 static void readmit_waiting_requests(struct exec_shard *es)
 {
-    ASSERT(!exec_has_objects_in_use(es));
-    exec_wake_blocked_requests(es);
-    exec_wake_lock_users(es);
-    exec_wake_queued_requests(es);
+    ASSERT(!tasks_use_objects(es));
+    block_wake_all(es);
+    locking_wake_users(es);
+    schedule_wake_shard_queue(es);
 }
 
 static void handle_lost_leadership(struct exec_shard *es)
 {
-    exec_note_lost_leadership(es);
+    leader_note_loss(es);
     abort_runs(es);
     coordinators_end_aborted_attempts(es->exec->coordinators);
-    exec_abandon_loads(es, NULL);
-    exec_end_aborted_run(es);
-    ASSERT(!exec_has_objects_in_use(es));
+    loader_abandon(es, NULL);
+    dispatch_end_aborted_task(es);
+    ASSERT(!tasks_use_objects(es));
     parts_handle_lost_leadership(es->exec->txn_parts, es);
     if (!NODE_MUTANT(step_down_keeps_ahead))
         hot_drop_unapplied_changes(es->hot);
-    exec_drop_effects(es);
+    effects_drop(es);
     watch_drop_held_notifications(es->watches);
     ASSERT(!es->hot->is_open || NODE_MUTANT(step_down_keeps_ahead));
     if (es->id == 0)
@@ -75,12 +78,12 @@ static void change_leadership(struct exec_shard *es, uint64_t term)
     if (es->leadership.term != 0)
         handle_lost_leadership(es);
     else
-        exec_restart_replica_reads(es);
+        replica_restart_reads(es);
     /* While another node led the shard, its changes were not compared with the watched keys. All
      * watched keys therefore count as changed. */
     for (int database = 0; database < DATABASE_COUNT; database++)
         watch_notify_database(es->watches, database, NULL, NULL);
-    exec_set_lead_term(es, term);
+    leader_set_term(es, term);
     if (term != 0)
         hot_set_term(es->hot, term);
     ASSERT(es->hot->is_replica == (term == 0) || NODE_MUTANT(step_down_keeps_ahead));
@@ -89,11 +92,11 @@ static void change_leadership(struct exec_shard *es, uint64_t term)
 /* While a helper thread uses the hot memory of a shard, a change of the leadership waits until the
  * thread returns it. Meanwhile exec_leads is false, so this node serves no requests of the shard.
  * It also applies no entries, so a new leadership cannot begin to execute commands. */
-void exec_update_leadership(struct exec *exec, struct turn_time now)
+void leadership_update(struct exec *exec, struct turn_time now)
 {
     ASSERT(exec->env.context == NULL);
     exec_set_time(exec, now);
-    exec_count_time_of_runs(exec); /* before a lost leadership aborts them */
+    culprits_count_time(exec); /* before a lost leadership aborts them */
     AGENDA_FOR_EACH(exec->activity.agenda, id, exec->shard_count)
     {
         struct exec_shard *es = &exec->shards[id];
@@ -103,32 +106,32 @@ void exec_update_leadership(struct exec *exec, struct turn_time now)
         if (!exec_is_lent(es)) {
             change_leadership(es, term);
         } else if (es->leadership.term != 0 && !es->leadership.is_loss_noted) {
-            exec_note_lost_leadership(es);
+            leader_note_loss(es);
         }
     }
 }
 
-void exec_handle_installed_snapshot(struct exec *exec, uint32_t shard, uint64_t index,
-                                    struct bytes rows)
+void leadership_handle_snapshot(struct exec *exec, uint32_t shard, uint64_t index,
+                                struct bytes rows)
 {
     ASSERT(shard < exec->shard_count);
     struct exec_shard *es = &exec->shards[shard];
     exec_activate(es);
-    exec_take_shard_back(es);
+    loan_take_back(es);
     if (es->leadership.term != 0)
         change_leadership(es, 0);
     ASSERT(!es->hot->is_open);
     ASSERT(index >= es->hot->released); /* The applied index never decreases (L3). */
-    exec_restart_replica_reads(es);
-    exec_abandon_loads(es, NULL);
-    exec_forget_large_entry(es);
+    replica_restart_reads(es);
+    loader_abandon(es, NULL);
+    large_entry_forget(es);
     if (exec->home != NULL)
         home_handle_snapshot(exec->home, shard, index);
-    exec_forget_applied_terms(es);
-    exec_note_snapshot_for_replicas(exec);
+    gate_forget_applied_terms(es);
+    freshness_note_snapshot(exec);
     hot_replace_by_snapshot(es->hot, index, rows);
     parts_replace_rows(exec->txn_parts, es, rows);
-    exec_note_dropped_objects(es);
+    background_note_dropped_objects(es);
     if (!NODE_MUTANT(snapshots_invalidate_nothing))
-        exec_report_all_keys_changed(es);
+        events_report_all_keys(es);
 }

@@ -1,9 +1,11 @@
 /* The phases of a turn in their order, and the functions that report whether the loop may sleep. */
+#include "exec/turn.h"
+
 #include "base/util/mutants.h"
 #include "exec/background/background.h"
 #include "exec/background/defragment.h"
 #include "exec/background/evict.h"
-#include "exec/background/memory.h"
+#include "exec/background/budget.h"
 #include "exec/commands/record_writes.h"
 #include "exec/coordinator/coordinators.h"
 #include "exec/load/load.h"
@@ -18,17 +20,17 @@
 #include "exec/request/replica.h"
 #include "exec/task/run.h"
 #include "exec/state/block.h"
-#include "exec/state/counters.h"
-#include "exec/state/entry.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/events.h"
 #include "exec/state/gate.h"
 #include "exec/state/large_entry.h"
 #include "exec/state/leader.h"
-#include "exec/state/queue.h"
+#include "exec/state/schedule.h"
 #include "exec/state/state.h"
 #include "exec/warm/warm.h"
 #include "data/keyspace/watch.h"
 #include "exec/txn/wire.h"
+#include "router/forward/home.h"
 
 enum { EMPTY_ENTRY_SIZE = 128 }; /* in the WAL, with the header of a batch, at most */
 
@@ -38,13 +40,13 @@ bool exec_propose_time(struct exec *exec, uint32_t shard)
 {
     ASSERT(shard < exec->shard_count);
     struct exec_shard *es = &exec->shards[shard];
-    if (exec_is_lent(es) || !exec_may_change_shard(es) || es->hot->is_open ||
+    if (exec_is_lent(es) || !leader_may_change_shard(es) || es->hot->is_open ||
         shard_backlog_is_full(es->shard))
         return false;
     /* A backup must be possible while writes are refused, but must not fill the disk. */
     if (exec_get_write_refusal(exec) != NULL && !exec_take_room_for_deletes(exec, EMPTY_ENTRY_SIZE))
         return false;
-    exec_propose_empty_entry(es);
+    open_entry_propose_empty(es);
     return true;
 }
 
@@ -56,12 +58,12 @@ static void propose_change_stream(struct exec *exec)
         return;
     EXEC_FOR_EACH_ACTIVE(exec, es)
     {
-        if (!exec_may_change_shard(es) || !exec_must_store_change_stream(es))
+        if (!leader_may_change_shard(es) || !change_stream_must_be_stored(es))
             continue;
-        exec_close_entry(es);
-        exec_store_change_stream(es);
-        exec_open_entry(es);
-        exec_close_entry(es);
+        open_entry_close(es);
+        change_stream_store(es);
+        open_entry_begin(es);
+        open_entry_close(es);
     }
 }
 
@@ -71,23 +73,23 @@ void exec_begin_turn(struct exec *exec, struct turn_time now)
 {
     ASSERT(exec->env.context == NULL);
     exec_set_time(exec, now);
-    exec_count_turn(exec);
-    exec_allow_reads_now(exec);
+    activity_count_turn(exec);
+    loader_allow_reads_now(exec);
     remote_waiters_drop_late(exec);
-    exec_wake_timed_out_requests(exec);
-    exec_wake_late_lock_users(exec);
-    exec_wake_requests_of_next_turn(exec);
+    block_wake_timed_out(exec);
+    locking_wake_late_users(exec);
+    schedule_begin_turn(exec);
     if (exec->shard_count > 1)
         coordinators_begin_turn(exec->coordinators);
     EXEC_FOR_EACH_ACTIVE(exec, es)
     {
-        if (!list_is_empty(&es->queue) && exec_should_wake_queue(es))
-            exec_wake_queued_requests(es);
+        if (!list_is_empty(&es->queue) && admit_should_wake_queue(es))
+            schedule_wake_shard_queue(es);
     }
-    if (exec_free_left_loads(exec))
-        exec_wake_now(exec);
+    if (loader_free_left(exec))
+        schedule_turn_now(exec);
     /* Otherwise the loads of new requests could take all places of completed reads for ever. */
-    exec_start_deferred_loads(exec);
+    loader_start_deferred(exec);
 }
 
 /* Starts background work. Called after the requests of the turn, since its results are not
@@ -97,12 +99,12 @@ void exec_start_background_work(struct exec *exec)
     ASSERT(exec->env.context == NULL);
     if (exec->shard_count > 1)
         parts_continue(exec->txn_parts);
-    exec_expire_overdue_keys(exec);
-    exec_execute_own_record_writes(exec);
-    exec_continue_service_jobs(exec);
+    dispatch_overdue_expiries(exec);
+    record_writes_execute_own(exec);
+    dispatch_service_jobs(exec);
     propose_change_stream(exec);
     record_owner_send_status(exec->record_owner);
-    exec_continue_background_work(exec);
+    background_continue(exec);
     warm_continue(exec->warm);
     worker_start_short_jobs(exec->readers);
 }
@@ -119,15 +121,15 @@ static void apply_entry_of_other_leader(struct exec_shard *es, const struct entr
     memcpy(before, es->hot->databases, sizeof(before));
     struct hot_mirror *mirror = exec_leads(es) && shard_has_executed(es->shard, entry)
                                     ? NULL
-                                    : exec_get_mirror(es, entry, rows);
+                                    : budget_get_mirror(es, entry, rows);
     hot_mirror_entry(es->hot, entry->index, rows, mirror, entry->elements_to == 0);
     if (entry->key_count > 0)
-        hot_mirror_key_rows(es->hot, exec_separate_key_rows(entry), entry->key_count, mirror);
+        hot_mirror_key_rows(es->hot, large_entry_key_rows(entry), entry->key_count, mirror);
     for (int i = 0; i < KEYSPACE_COUNT; i++) {
         if (es->hot->databases[before[i]->database] == before[i])
             continue;
-        exec_abandon_loads(es, before[i]);
-        exec_note_dropped_objects(es);
+        loader_abandon(es, before[i]);
+        background_note_dropped_objects(es);
     }
 }
 
@@ -135,7 +137,7 @@ static void apply_entry_of_other_leader(struct exec_shard *es, const struct entr
  * The watches were notified when the part was prepared. */
 static void apply_whole_part(struct exec_shard *es, const struct entry *entry, struct bytes rows)
 {
-    exec_close_entry(es);
+    open_entry_close(es);
     watch_hold_notifications(es->watches);
     apply_entry_of_other_leader(es, entry, rows);
     watch_drop_held_notifications(es->watches);
@@ -158,9 +160,9 @@ static void record_commit_duration(struct exec *exec, const struct entry *entry)
 static void report_entry(const struct exec_shard *es, uint64_t index, struct bytes rows,
                          bool is_flush_reported)
 {
-    if (!is_flush_reported && exec_rows_change_databases(rows))
-        exec_report_any_change(es->exec, es->id, index);
-    exec_report_changes(es, index, rows);
+    if (!is_flush_reported && events_rows_change_databases(rows))
+        events_report_any_change(es->exec, es->id, index);
+    events_report_changes(es, index, rows);
 }
 
 /* Applies a committed entry. If this node executed the entry, its changes are already in memory.
@@ -171,9 +173,9 @@ static void apply_entry(struct exec_shard *es, const struct entry *entry)
     ASSERT(entry->index == shard_applied_index(es->shard));
     bool has_rows = entry->kind == ENTRY_ROWS;
     struct buf copy = {0};
-    struct bytes rows = exec_rows_for_memory(entry, &copy);
+    struct bytes rows = large_entry_rows_for_memory(entry, &copy);
     bool is_own = shard_has_executed(es->shard, entry) && !NODE_MUTANT(own_entries_apply_again);
-    exec_record_applied_term(es, entry);
+    gate_record_applied_term(es, entry);
     if (has_rows) /* before any message reports the entry (L15) */
         exec_advance_causal_time(es->exec, entry_stamp_us(entry));
     if (has_rows && is_own)
@@ -188,38 +190,38 @@ static void apply_entry(struct exec_shard *es, const struct entry *entry)
         es->exec->shard_count > 1 && parts_apply_rows(es->exec->txn_parts, es, rows);
     if (es->exec->home != NULL)
         home_apply_entry(es->exec->home, es->id, entry->index, rows);
-    bool is_flush_reported = has_transactions && exec_note_txn_positions(es, entry->index, rows);
+    bool is_flush_reported = has_transactions && txn_positions_note(es, entry->index, rows);
     if (es->exec->tracks_changes && has_rows &&
         (is_own || !NODE_MUTANT(followers_invalidate_nothing)))
         report_entry(es, entry->index, rows, is_flush_reported);
     if (es->events.queue.size > 0)
-        exec_publish_events(es, entry);
+        events_publish_applied(es, entry);
     buf_free(&copy);
 }
 
 static void apply_entries(struct exec_shard *es)
 {
-    ASSERT(!exec_has_replica_reader(es));
+    ASSERT(!tasks_read_replica(es));
     uint64_t now_ms = es->exec->now.boot_us / 1000;
     struct entry *entry;
     bool has_foreign = false;
     hot_release_applied_changes(es->hot);
-    bool is_done = exec_remove_deleted_keys(es);
+    bool is_done = large_entry_remove_deleted_keys(es);
     while (is_done && (entry = shard_next_committed(es->shard)) != NULL) {
-        is_done = !exec_should_mirror_later(es) && exec_add_new_keys(es, entry);
+        is_done = !budget_should_mirror_later(es) && large_entry_add_new_keys(es, entry);
         if (!is_done)
             break;
         shard_apply(es->shard, entry, now_ms);
         has_foreign |= !shard_has_executed(es->shard, entry);
         apply_entry(es, entry);
-        is_done = exec_remove_deleted_keys(es);
+        is_done = large_entry_remove_deleted_keys(es);
     }
     if (!is_done || hot_has_applied_changes(es->hot))
-        exec_wake_now(es->exec);
+        schedule_turn_now(es->exec);
     /* Entries of other leaders may contain a later time than the clock of this node. This node may
      * start to serve the shard in this turn, so it needs that time. */
     if (has_foreign && !NODE_MUTANT(time_is_old))
-        exec_update_shard_time(es);
+        activity_update_time(es);
 }
 
 void exec_apply_entries(struct exec *exec)
@@ -227,7 +229,7 @@ void exec_apply_entries(struct exec *exec)
     ASSERT(exec->env.context == NULL);
     EXEC_FOR_EACH_ACTIVE(exec, es)
     {
-        if (exec_must_defer_entries(es))
+        if (replica_must_defer_entries(es))
             continue;
         uint64_t before = es->hot->released;
         apply_entries(es);
@@ -235,11 +237,11 @@ void exec_apply_entries(struct exec *exec)
         exec_advance_causal_time(exec, shard_watermark_us(es->shard));
         bool has_applied = es->hot->released > before;
         if (has_applied && before < es->effects.announced_index)
-            exec_announce_commit(exec, es->id);
+            leader_announce_commit(exec, es->id);
         /* Replica reads and steps wait until these entries are applied. */
         if (freshness_of(es)->has_deferred ||
             (has_applied && (!exec_leads(es) || es->locks.is_used)))
-            exec_wake_queued_requests(es);
+            schedule_wake_shard_queue(es);
         freshness_of(es)->has_deferred = false;
     }
 }
@@ -247,8 +249,8 @@ void exec_apply_entries(struct exec *exec)
 void exec_end_turn(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
-    exec_reduce_memory(exec);
-    exec_continue_defragmentation(exec);
+    budget_reduce(exec);
+    defragment_continue(exec);
 }
 
 /* ---- quiet shards ---- */
@@ -258,14 +260,15 @@ void exec_end_turn(struct exec *exec)
 static bool has_work(const struct exec_shard *es)
 {
     if (es->holder != NULL || exec_is_lent(es) || es->hot->is_open || !list_is_empty(&es->queue) ||
-        exec_has_loads(es) || waiters_has_woken(es->waiters))
+        loader_has_loads(es) || waiters_has_woken(es->waiters))
         return true;
     return es->leadership.term != shard_lead_term(es->shard) || es->large.entry != NULL ||
            hot_has_applied_changes(es->hot) || !garbage_is_empty(&es->hot->garbage) ||
-           exec_has_conversion_work(es) || exec_shard_is_full(es);
+           paging_has_conversion_work(es) || evict_is_shard_full(es);
 }
 
-/* exec_wake_now does not name the shard whose work continues, so it keeps all of them active. */
+/* schedule_turn_now does not name the shard whose work continues, so it keeps all of them
+ * active. */
 void exec_deactivate_shards(struct exec *exec)
 {
     if (exec->queues.wake_now)
@@ -274,7 +277,7 @@ void exec_deactivate_shards(struct exec *exec)
     {
         struct exec_shard *es = &exec->shards[id];
         if (!agenda_needs_visit(exec->activity.agenda, id) && !has_work(es))
-            exec_end_visit(es, exec_measure_sizes(es));
+            activity_end_visit(es, evict_measure_sizes(es));
     }
 }
 
@@ -282,7 +285,7 @@ void exec_check_quiet(const struct exec *exec, uint32_t shard)
 {
     const struct exec_shard *es = &exec->shards[shard];
     ASSERT(!has_work(es));
-    struct shard_sizes sizes = exec_measure_sizes(es);
+    struct shard_sizes sizes = evict_measure_sizes(es);
     ASSERT(memcmp(&sizes, &es->activity.sizes, sizeof(sizes)) == 0);
 }
 
@@ -324,7 +327,7 @@ bool exec_is_idle(const struct exec *exec)
             !exec_leads(es) || shard_applied_index(es->shard) == shard_last_index(es->shard);
         if (es->holder != NULL && es->holder->request->result.is_culprit)
             continue; /* This request may never end. */
-        if (es->holder != NULL || exec_has_loads(es) || es->hot->is_open || !is_applied)
+        if (es->holder != NULL || loader_has_loads(es) || es->hot->is_open || !is_applied)
             return false;
     }
     return list_is_empty(&exec->queues.ready) && list_is_empty(&exec->queues.finished) &&

@@ -3,6 +3,11 @@
 #include <unistd.h>
 
 #include "base/util/mem.h"
+#include "exec/exec.h"
+#include "exec/request/dispatch.h"
+#include "exec/state/block.h"
+#include "exec/task/offload.h"
+#include "exec/turn.h"
 #include "node/internal.h"
 
 /* Waits for jobs in progress, because they use memory that is freed next, and for suspended
@@ -17,7 +22,7 @@ static void wait_for_jobs(struct node *node)
         while (!node->options.has_threads && node_waiting_jobs(node) > 0)
             node_run_job(node, 0);
         node_handle_done_jobs(node);
-        while (exec_next_finished_request(node->exec) != NULL)
+        while (dispatch_next_finished(node->exec) != NULL)
             continue;
         bool has_work = exec_has_work(node->exec) || exec_resumes_run_next_turn(node->exec);
         if (workers_job_count(&node->workers) == 0 && (!has_work || idle_rounds >= IDLE_ROUNDS_MAX))
@@ -34,7 +39,7 @@ static void close_workers(struct node *node)
 {
     /* Long jobs of commands end early, so that the process does not wait for them. */
     if (node->exec != NULL)
-        exec_cancel_offloads(node->exec);
+        offload_cancel_all(node->exec);
     if (node->cuts != NULL)
         cuts_stop(node->cuts);
     if (node->server != NULL && server_is_open(node->server))
@@ -47,7 +52,7 @@ static void close_workers(struct node *node)
     workers_close(&node->workers);
     /* Until here, a job could use the memory of a suspended command. */
     if (node->exec != NULL)
-        exec_abandon_runs(node->exec);
+        tasks_abandon(node->exec);
 }
 
 /* If all rows are in LevelDB, the log is shortened as well, which makes the next start faster. */
@@ -61,7 +66,7 @@ void node_close_components(struct node *node)
     upstream_free(node->upstream);
     server_free(node->server);
     /* The memory of all requests is free now. */
-    ASSERT(node->exec == NULL || exec_blocked_count(node->exec) == 0);
+    ASSERT(node->exec == NULL || block_count_waiting(node->exec) == 0);
     exec_free(node->exec);
     node_close_forwarding(node);
     transfer_free(node->transfer);

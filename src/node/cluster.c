@@ -3,6 +3,9 @@
 #include <stdio.h>
 
 #include "base/util/mutants.h"
+#include "exec/state/counters.h"
+#include "exec/state/gate.h"
+#include "exec/state/leader.h"
 #include "exec/task/culprits.h"
 #include "router/forward/home.h"
 #include "raft/membership/links.h"
@@ -436,7 +439,7 @@ static void report_leader_to_exec(struct node *node, uint32_t id)
         return;
     char address[PEERS_HOST_SIZE + 8];
     find_client_address(node, id, leader, address);
-    exec_set_leader(node->exec, id, address);
+    leader_set_address(node->exec, id, address);
     published->leader = address[0] == 0 ? 0 : leader;
     published->members_version = version;
     ASSERT(published->leader != node_id(node));
@@ -460,7 +463,7 @@ static void step_down_if_ids_run_out(struct node *node)
 {
     AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
     {
-        if (!shard_may_execute(node->shards[id]) || !exec_needs_new_term(node->exec, id))
+        if (!shard_may_execute(node->shards[id]) || !counters_need_new_term(node->exec, id))
             continue;
         log_write(node->log, LOG_LEVEL_NOTICE,
                   "Shard %u: stepping down, since object ids of this term are running out", id);
@@ -475,7 +478,7 @@ static void check_health(struct node *node)
         return;
     for (uint32_t id = 0; id < node->shard_count; id++) {
         struct health_stall stall = health_find_stall(node->health, id);
-        exec_set_stall(node->exec, id,
+        gate_set_stall(node->exec, id,
                        (struct exec_stall){stall.reason, stall.is_commit, stall.is_cut_off});
     }
 }

@@ -1,7 +1,10 @@
 /* Opens the components of router/forward/, and reports leaders and problems to them in each
  * turn. */
 #include "base/util/mutants.h"
+#include "exec/background/replica_reads.h"
+#include "exec/exec.h"
 #include "exec/state/effects.h"
+#include "exec/state/loan.h"
 #include "router/forward/home.h"
 #include "router/forward/links.h"
 #include "router/forward/serving.h"
@@ -95,7 +98,7 @@ void node_update_forwarding(struct node *node)
         serving_set_leadership(node->serving, id, term);
         home_set_leader(node->home, id, shard_leader(shard), shard_term(shard));
         struct bytes sample = serving_get_reads(node->serving, id);
-        if (sample.size > 0 && exec_use_sampled_keys(node->exec, id, sample))
+        if (sample.size > 0 && replica_reads_use_sample(node->exec, id, sample))
             serving_forget_reads(node->serving, id);
         bool has_requests = home_open_count(node->home) > 0;
         home_set_trouble(node->home, id,
@@ -112,7 +115,7 @@ void node_delete_receipts(struct node *node)
         const struct shard *shard = node->shards[id];
         struct serving_log log = {.receipts = shard_receipts(shard)};
         if (receipts_size(log.receipts) == 0 ||
-            !exec_may_delete_receipts(node->exec, id, &log.has_open_entry))
+            !effects_may_delete_receipts(node->exec, id, &log.has_open_entry))
             continue;
         log.applied_index = shard_applied_index(shard);
         log.next_index = shard_next_index(shard);
@@ -120,7 +123,7 @@ void node_delete_receipts(struct node *node)
         struct buf rows = {0};
         serving_delete_receipts(node->serving, id, &log, node->now.boot_us, &rows);
         if (rows.size > 0)
-            exec_delete_receipts(node->exec, id, buf_bytes(&rows));
+            effects_delete_receipts(node->exec, id, buf_bytes(&rows));
         buf_free(&rows);
     }
 }
@@ -135,7 +138,7 @@ static void announce_awaited_index(struct node *node, uint32_t id)
         shard_commit_index(node->shards[id]) < published->awaited_index)
         return;
     published->awaited_index = 0;
-    exec_announce_commit(node->exec, id);
+    leader_announce_commit(node->exec, id);
 }
 
 void node_welcome_homes(struct node *node)
@@ -147,7 +150,7 @@ void node_welcome_homes(struct node *node)
     uint64_t index;
     AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
     {
-        if (!exec_newest_executed_index(node->exec, id, 0, &index) || index == 0)
+        if (!loan_newest_executed_index(node->exec, id, 0, &index) || index == 0)
             continue;
         if (NODE_MUTANT(homes_learn_the_commit_index))
             index = shard_commit_index(node->shards[id]);

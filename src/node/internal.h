@@ -2,6 +2,7 @@
  * and tests include this header. */
 #pragma once
 
+#include "exec/state/request.h"
 #include "ops/admin/admin.h"
 #include "ops/archive/archive.h"
 #include "raft/membership/cluster_list.h"

@@ -1,5 +1,6 @@
 /* Reports delays to the latency monitor that do not come from commands: waits for the disk, expiry,
  * and paging out. */
+#include "exec/state/counters.h"
 #include "node/internal.h"
 
 /* Replies wait for a sync only with `appendfsync always`. In the other modes a slow sync delays
@@ -15,7 +16,7 @@ void node_record_log_sync(struct node *node)
 
 void node_record_delays(struct node *node)
 {
-    struct exec_delays delays = exec_collect_new_delays(node->exec);
+    struct exec_delays delays = counters_take_delays(node->exec);
     server_record_delay(node->server, LATENCY_EXPIRY, delays.expiry_us);
     server_record_delay(node->server, LATENCY_PAGE_OUT, delays.page_out_us);
     server_record_delay(node->server, LATENCY_DISK_READ, delays.load_us);

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/config/config.h"
-#include "exec/executor.h"
+#include "exec/state/settings.h"
 #include "raft/health/health.h"
 #include "base/metrics/metrics.h"
 #include "raft/snapshot/transfer.h"

@@ -2,6 +2,10 @@
 #include <stdio.h>
 #include <sys/eventfd.h>
 
+#include "exec/commands/register.h"
+#include "exec/exec.h"
+#include "exec/leadership.h"
+#include "exec/task/lend.h"
 #include "ops/cluster/cluster_state.h"
 #include "base/util/mem.h"
 #include "commands/registry/register.h"
@@ -11,6 +15,7 @@
 #include "node/descriptors.h"
 #include "node/internal.h"
 #include "raft/peers/peers_metrics.h"
+#include "router/forward/home.h"
 #include "server/resp/tls_settings.h"
 #include "raft/group/openings.h"
 #include "raft/snapshot/transfer_metrics.h"
@@ -354,7 +359,7 @@ static void connect_health_to_components(struct node *node)
 static bool has_open_entry(void *context, uint32_t shard)
 {
     const struct node *node = context;
-    return exec_has_open_entry(node->exec, shard);
+    return lend_has_open_entry(node->exec, shard);
 }
 
 /* Creates raft/membership/, which adds and removes nodes and keeps the links to all members. */
@@ -402,7 +407,7 @@ static void handle_installed_snapshot(void *context, uint32_t shard, uint64_t in
 {
     const struct node *node = context;
     ASSERT(shard < node->shard_count && index > 0);
-    exec_handle_installed_snapshot(node->exec, shard, index, rows);
+    leadership_handle_snapshot(node->exec, shard, index, rows);
     server_empty_outbox(node->server);
 }
 

@@ -2,7 +2,7 @@
 
 #include "base/util/mem.h"
 #include "base/codec/fields.h"
-#include "exec/executor.h"
+#include "exec/replica/freshness.h"
 #include "raft/group/agenda.h"
 
 enum { REQUESTS_MAX = 4096 }; /* Further requests get no useful answer. */
@@ -90,7 +90,7 @@ static void send_request(struct read_index *reads, uint32_t id)
     uint64_t leader = shard_leader(reads->options.shards[id]);
     if (leader == 0 || leader == reads->options.node_id)
         return;
-    uint64_t round = exec_begin_read_index(reads->options.exec, id, leader);
+    uint64_t round = freshness_begin_round(reads->options.exec, id, leader);
     if (round == 0)
         return;
     struct buf request = {0};
@@ -124,7 +124,7 @@ static void receive_answer(void *ctx, const struct rpc_message *answer)
     uint32_t shard = read_u32(&fields);
     uint64_t round = read_u64(&fields), commit = read_u64(&fields);
     if (fields_are_complete(&fields) && shard < reads->options.shard_count && commit > 0)
-        exec_end_read_index(reads->options.exec, shard, round, commit);
+        freshness_end_round(reads->options.exec, shard, round, commit);
 }
 
 struct read_index *read_index_new(const struct read_index_options *options)

@@ -1,8 +1,9 @@
 #include "node/resident.h"
 
 #include "base/util/mem.h"
-#include "exec/executor.h"
 #include "base/os/memory.h"
+#include "exec/background/defragment.h"
+#include "exec/background/budget.h"
 #include "fsm/blob/kv_values.h"
 
 enum {
@@ -65,7 +66,7 @@ static void check_unused_pages(struct resident *resident, uint64_t memory_max)
      * they matter, because that visits all shards. */
     uint64_t size = memory_anonymous_bytes();
     uint64_t size_max = memory_max + memory_max / RESIDENT_SHARE + RESIDENT_SPARE;
-    if (size < size_max || size < size_max + exec_key_filter_state(resident->exec).memory)
+    if (size < size_max || size < size_max + counters_key_filters(resident->exec).memory)
         return;
     resident->purge = (struct job){.run = return_unused_pages, .done = end_purge};
     resident->is_purging = worker_submit(resident->freer, &resident->purge);
@@ -75,13 +76,12 @@ static void check_fragmentation(struct resident *resident, uint64_t memory_max)
 {
     struct memory_allocator usage;
     uint64_t now_us = resident->checked_us, gaps_max = memory_max / GAPS_SHARE + GAPS_SPARE;
-    if (exec_is_defragmenting(resident->exec) ||
-        now_us - resident->gaps_checked_us < GAPS_PERIOD_US)
+    if (defragment_is_active(resident->exec) || now_us - resident->gaps_checked_us < GAPS_PERIOD_US)
         return;
     resident->gaps_checked_us = now_us;
     if (!memory_read_allocator_usage(&usage) || usage.active < usage.allocated)
         return;
-    uint64_t gaps = usage.active - usage.allocated + exec_unused_pool_memory(resident->exec);
+    uint64_t gaps = usage.active - usage.allocated + defragment_unused_memory(resident->exec);
     if (gaps < resident->gaps_left)
         resident->gaps_left = gaps;
     bool is_due = now_us - resident->defragmented_us >= PASS_PERIOD_US;
@@ -89,7 +89,7 @@ static void check_fragmentation(struct resident *resident, uint64_t memory_max)
     if (gaps < gaps_max || (!is_due && !has_grown))
         return;
     /* The places that the last pass has left may belong to objects that cannot move. */
-    exec_begin_defragmentation(resident->exec, has_grown && gaps >= 2 * gaps_max);
+    defragment_begin(resident->exec, has_grown && gaps >= 2 * gaps_max);
     resident->defragmented_us = now_us;
     resident->gaps_left = UINT64_MAX;
 }
@@ -105,10 +105,10 @@ static void limit_positions(struct resident *resident, uint64_t memory_max)
 {
     if (resident->values == NULL)
         return;
-    bool is_useful = exec_expects_cold_keys(resident->exec);
+    bool is_useful = budget_expects_cold_keys(resident->exec);
     kv_values_set_positions_size_max(resident->values,
                                      is_useful ? memory_max / POSITIONS_SHARE : 0);
-    exec_reserve_memory(resident->exec, positions_memory(resident));
+    budget_reserve(resident->exec, positions_memory(resident));
 }
 
 void resident_limit(struct resident *resident, uint64_t now_us, uint64_t memory_max)

@@ -1,8 +1,9 @@
 #include "node/stopping.h"
 
 #include "base/util/mem.h"
-#include "exec/executor.h"
 #include "exec/task/culprits.h"
+#include "exec/task/offload.h"
+#include "exec/turn.h"
 #include "ops/sentinel/sentinel.h"
 
 enum {
@@ -52,7 +53,7 @@ static bool transfer_all_leaderships(struct stopping *stopping)
         struct shard *shard = stopping->options.shards[id];
         if (stopping->is_handed_over[id])
             continue;
-        if (exec_delays_stop(stopping->options.exec, id)) {
+        if (culprits_delay_stop(stopping->options.exec, id)) {
             is_done = false;
             continue;
         }
@@ -139,7 +140,7 @@ static bool settle(struct stopping *stopping)
         if (!sentinel_has_handed_over(stopping->options.sentinel))
             return false;
         stopping->settling_since_us = stopping->now_us;
-        exec_begin_stopping(stopping->options.exec);
+        culprits_begin_stopping(stopping->options.exec);
     }
     shorten_timeouts_of_led_shards(stopping);
     bool has_handed_over = transfer_all_leaderships(stopping);
@@ -170,7 +171,7 @@ bool stopping_continue(struct stopping *stopping, struct shutdown_request reques
     }
     if (stopping->phase == STOPPING_NOT_YET)
         return false;
-    exec_cancel_offloads(stopping->options.exec);
+    offload_cancel_all(stopping->options.exec);
     if (stopping->phase == STOPPING_SETTLES && !settle(stopping))
         return false;
     (void)server_close_connections(stopping->options.server, false);

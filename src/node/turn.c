@@ -2,7 +2,11 @@
  * their order. Nothing in this file blocks, except small writes to the log (write_log_inline). */
 #include <unistd.h>
 
+#include "exec/leadership.h"
+#include "exec/state/block.h"
+#include "exec/state/open_entry.h"
 #include "exec/task/culprits.h"
+#include "exec/turn.h"
 #include "node/internal.h"
 
 enum {
@@ -37,7 +41,7 @@ static int64_t max_sleep_us(struct node *node)
         if (deadline - node->now.boot_us < (uint64_t)wait)
             wait = (int64_t)(deadline - node->now.boot_us);
     }
-    uint64_t deadline = exec_next_deadline_us(node->exec);
+    uint64_t deadline = block_next_deadline_us(node->exec);
     if (node->agenda != NULL && node->agenda->deadline_us < deadline)
         deadline = node->agenda->deadline_us;
     if (node->peers != NULL && peers_deadline(node->peers) < deadline)
@@ -310,7 +314,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     node_handle_raft_output(node);
     acknowledge_durable_batches(node);
     /* A node that has lost a leadership must know it before it executes the next command (L9). */
-    exec_update_leadership(node->exec, node->now);
+    leadership_update(node->exec, node->now);
     server_empty_outbox(node->server);
     node_update_cluster(node);
     /* The requests that have just arrived may rely on the version of their sender. */
@@ -327,7 +331,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     if (node->read_index != NULL)
         read_index_exchange(node->read_index);
     node_delete_receipts(node);
-    exec_propose_entries(node->exec);
+    open_entry_propose_all(node->exec);
     watermarks_update(node->watermarks);
     node_welcome_homes(node);
     node_send_forwarded(node);

@@ -1,6 +1,7 @@
 /* Reports to the server how old its ACL users may be (server/access/stale_users.h). Users are
  * records, so they are as old as the applied rows of the first shard. */
 #include "data/keyspace/records.h"
+#include "exec/replica/freshness.h"
 #include "node/internal.h"
 
 /* Applies the rows of an entry that belong to records. */
@@ -36,7 +37,7 @@ void node_confirm_users(struct node *node)
     if (shard_may_execute(shard))
         time_us = shard_leadership_confirmed_us(shard, node->now.boot_us);
     else if (shard_is_readable(shard))
-        time_us = exec_replica_time_us(node->exec, 0);
+        time_us = freshness_time_us(node->exec, 0);
     server_confirm_users(node->server, time_us, shard_leader(shard) != 0);
     health_set_users_old(node->health, server_has_old_users(node->server));
 }

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "exec/task/culprits.h"
+#include "exec/task/run.h"
 #include "router/forward/home.h"
 #include "node/internal.h"
 #include "base/os/crash.h"
@@ -45,7 +46,7 @@ static void log_request(struct node *node, const struct request *request)
     for (int i = 0; request->queue != NULL && i < request->queue_count && i < QUEUED_SHOWN_MAX; i++)
         log_command(node, "queued command", request->queue[i]);
     struct queued inner;
-    if (exec_find_inner_command(request, &inner))
+    if (task_find_inner_command(request, &inner))
         log_command(node, "running command", inner);
 }
 
@@ -78,14 +79,14 @@ static void report_crash(void *ctx, const void *subject, bool is_own_fault)
 static void check_for_hang(struct node *node, uint64_t turn_us)
 {
     struct watchdog *watchdog = &node->watchdog;
-    struct exec_step step = exec_inspect_step(node->exec);
+    struct exec_step step = culprits_inspect_step(node->exec);
     watchdog->turn_ticks = turn_us == watchdog->turn_us ? watchdog->turn_ticks + 1 : 0;
     watchdog->step_ticks = step.id != 0 && step.id == watchdog->step ? watchdog->step_ticks + 1 : 0;
     watchdog->turn_us = turn_us;
     watchdog->step = step.id;
     if (watchdog->turn_ticks < watchdog->hang_ticks || watchdog->step_ticks < SLOW_TICKS)
         return;
-    exec_blame_step(node->exec, step.id);
+    culprits_blame_step(node->exec, step.id);
     if (step.home != 0)
         send_notice(node, step.home, step.incarnation, step.number, FORWARD_NOTICE_CULPRIT);
     if (watchdog->logged_step == step.id)
@@ -146,7 +147,7 @@ void node_open_watchdog(struct node *node)
     uint64_t hang_us = (uint64_t)node->config->busy_max_ms * 1000 / 2;
     node->watchdog.hang_ticks =
         (hang_us < EXEC_CULPRIT_US ? hang_us : EXEC_CULPRIT_US) / SHARD_HEARTBEAT_US;
-    exec_set_notice_sender(node->exec, send_notice_of_exec, node);
+    culprits_set_notice_sender(node->exec, send_notice_of_exec, node);
     peers_set_tick_function(node->peers, handle_tick, node);
 }
 
@@ -160,5 +161,5 @@ void node_close_watchdog(struct node *node)
 
 bool node_can_close(const struct node *node)
 {
-    return !exec_has_lent_culprit(node->exec);
+    return !culprits_include_lent(node->exec);
 }

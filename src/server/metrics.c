@@ -7,6 +7,7 @@
 #include "base/util/mem.h"
 #include "base/util/number.h"
 #include "base/metrics/metrics.h"
+#include "exec/state/block.h"
 #include "server/request/requests.h"
 #include "server/resp/connection.h"
 #include "server/stats/stats_metrics.h"
@@ -96,13 +97,13 @@ static void add_client_to_sums(struct client_sums *sums, const struct session *s
         return;
     const struct request *request = session->request;
     bool is_forwarded = pipeline_awaits_leader(session);
-    bool is_in_exec = session->request_state == REQUEST_WAITING && exec_is_blocked(request);
+    bool is_in_exec = session->request_state == REQUEST_WAITING && block_is_waiting(request);
     sums->blocked++;
     if (is_forwarded)
         sums->with_timeout += has_timeout_argument(request);
     else if (session->request_state == REQUEST_WAITING)
         sums->with_timeout +=
-            is_in_exec ? exec_has_deadline(request) : session_has_deadline(session);
+            is_in_exec ? block_has_deadline(request) : session_has_deadline(session);
     if (is_forwarded || is_in_exec)
         add_awaited_keys(sums, request);
 }
@@ -145,7 +146,7 @@ static void collect_clients(void *context, struct metric_output *out)
     LIST_FOR_EACH(node, after, &sessions->all)
     add_client_to_sums(&sums, CONTAINER_OF(node, struct session, all_link));
     sums.blocked_requests =
-        exec_blocked_count(sessions->exec) + waits_count_blocked(&sessions->waits);
+        block_count_waiting(sessions->exec) + waits_count_blocked(&sessions->waits);
     sums.key_count = count_distinct_hashes(&sums.keys);
     sums.key_on_none_count = count_distinct_hashes(&sums.keys_on_none);
     metrics_put(out, &sums);

@@ -3,6 +3,8 @@
 
 #include "base/util/mem.h"
 #include "exec/catalog/owner.h"
+#include "exec/exec.h"
+#include "exec/state/leader.h"
 #include "server/gateway/caller.h"
 #include "server/commands/config_commands.h"
 #include "server/commands/register.h"
@@ -206,7 +208,7 @@ void server_execute(struct server *server, struct turn_time now)
     exec_apply_records(server->sessions.exec);
     stale_users_update(&server->logins);
     requests_begin_turn(&server->requests);
-    if (settings_are_local(server->settings) && !exec_is_single_node(server->sessions.exec))
+    if (settings_are_local(server->settings) && !leader_is_single_node(server->sessions.exec))
         settings_share(server->settings, now.boot_us);
     handshakes_close_overdue(&server->acceptor);
     connections_maintain(&server->connections);

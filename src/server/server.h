@@ -20,7 +20,6 @@
 #include "base/util/turn_time.h"
 #include "commands/core/command.h"
 #include "base/config/config.h"
-#include "exec/exec.h"
 #include "base/net/loop.h"
 #include "raft/rpc/rpc.h"
 #include "server/resp/socketless.h"
@@ -29,6 +28,7 @@
 
 struct callers;
 struct metrics;
+struct records;
 struct requests;
 struct server;
 struct session;

@@ -297,10 +297,10 @@ REPLACED(void, home_store_result, struct home *home, struct home_request *reques
     __real_home_store_result(home, request, answer);
 }
 
-REPLACED(void, exec_record_applied_term, struct exec_shard *es, const struct entry *entry)
+REPLACED(void, gate_record_applied_term, struct exec_shard *es, const struct entry *entry)
 {
     trace.applied_term = entry->term;
-    __real_exec_record_applied_term(es, entry);
+    __real_gate_record_applied_term(es, entry);
 }
 
 REPLACED(void, home_apply_entry, struct home *home, uint32_t shard, uint64_t index,
@@ -361,7 +361,7 @@ REPLACED(void, serving_finish_request, struct serving *serving, struct serving_c
  * result. */
 static bool has_effect(const struct exec_shard *es, const struct request *request, uint64_t index)
 {
-    return request->origin != NULL && exec_request_may_write(request) && es->hot->is_open &&
+    return request->origin != NULL && request_may_write(request) && es->hot->is_open &&
            index == es->hot->open_index && hot_has_changes(es->hot);
 }
 
@@ -384,22 +384,22 @@ static void tell_effect(const struct exec_shard *es, const struct request *reque
     tell("]}\n");
 }
 
-REPLACED(void, exec_record_effect, struct exec_shard *es, struct request *request, uint64_t index,
+REPLACED(void, effects_record, struct exec_shard *es, struct request *request, uint64_t index,
          struct effect_facts facts)
 {
     bool has_changed = has_effect(es, request, index);
     size_t before = es->effects.rows.size;
-    __real_exec_record_effect(es, request, index, facts);
+    __real_effects_record(es, request, index, facts);
     if (has_changed || es->effects.rows.size > before) /* Published messages are an effect, too. */
         tell_effect(es, request, before);
 }
 
-REPLACED(void, exec_record_effect_of_run, struct run *run)
+REPLACED(void, outcome_record_effect, struct run *run)
 {
     struct exec_shard *es = run->shard;
     bool has_changed = has_effect(es, run->request, es->hot->open_index);
     size_t before = es->effects.rows.size;
-    __real_exec_record_effect_of_run(run);
+    __real_outcome_record_effect(run);
     if (has_changed || es->effects.rows.size > before)
         tell_effect(es, run->request, before);
 }

@@ -16,10 +16,16 @@
 #include "commands/registry/register.h"
 #include "commands/generic/generic_commands.h"
 #include "commands/string/string_commands.h"
-#include "exec/executor.h"
+#include "exec/commands/register.h"
+#include "exec/exec.h"
+#include "exec/leadership.h"
+#include "exec/request/dispatch.h"
+#include "exec/request/watched_keys.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/state.h"
 #include "collect.h"
 #include "data/keyspace/head_row.h"
+#include "exec/turn.h"
 #include "free_sessions.h"
 #include "kv_memory.h"
 #include "puppet.h"
@@ -281,17 +287,17 @@ BOX_UNUSED static void box_begin(struct exec_box *box)
         box_collect(box, id);
         shard_acknowledge_durable(box->shards[id], box->now.boot_us);
     }
-    exec_update_leadership(box->exec, box->now);
+    leadership_update(box->exec, box->now);
     exec_begin_turn(box->exec, box->now);
     exec_apply_entries(box->exec);
-    for (struct request *request; (request = exec_next_finished_request(box->exec)) != NULL;)
+    for (struct request *request; (request = dispatch_next_finished(box->exec)) != NULL;)
         box_note_done(CONTAINER_OF(request, struct box_client, request));
 }
 
 BOX_UNUSED static void box_end(struct exec_box *box)
 {
     exec_start_background_work(box->exec);
-    exec_propose_entries(box->exec);
+    open_entry_propose_all(box->exec);
     for (uint32_t id = 0; id < box->shard_count; id++)
         box_collect(box, id);
     wal_request_due_sync(box->wal, box->now.boot_us);
@@ -372,7 +378,7 @@ BOX_UNUSED static void box_client_init(struct box_client *client)
 
 BOX_UNUSED static void box_client_fini(struct exec_box *box, struct box_client *client)
 {
-    exec_unwatch_all(box->exec, &client->watches);
+    watch_set_clear(box->exec, &client->watches);
     buf_free(&client->request.block_state);
     buf_free(&client->out);
     buf_free(&client->text);
@@ -420,7 +426,7 @@ BOX_UNUSED static void box_run(struct exec_box *box, struct box_client *client)
     client->request.reply = (struct reply){.out = &client->out, .protocol = 2};
     client->request.database = client->database;
     client->request.accepts_stale = client->is_readonly;
-    if (exec_run(box->exec, &client->request) == EXEC_DONE)
+    if (dispatch_request(box->exec, &client->request) == EXEC_DONE)
         box_note_done(client);
 }
 
@@ -476,7 +482,7 @@ BOX_UNUSED static void box_exec(struct exec_box *box, struct box_client *client,
 
 BOX_UNUSED static void box_watch(struct exec_box *box, struct box_client *client, const char *key)
 {
-    exec_watch_key(box->exec, &client->watches, client->database, bytes_of_string(key));
+    watched_keys_add(box->exec, &client->watches, client->database, bytes_of_string(key));
 }
 
 /* Runs turns until the client has its reply and the reply may be sent. */
@@ -485,7 +491,7 @@ BOX_UNUSED static void box_wait(struct exec_box *box, struct box_client *client)
     for (int i = 0; i < 1000; i++) {
         bool is_open = client->is_done;
         for (int g = 0; is_open && g < client->request.result.gate_count; g++)
-            is_open = exec_gate_is_open(box->exec, client->gates[g]);
+            is_open = gate_is_open(box->exec, client->gates[g]);
         if (is_open)
             return;
         box_turn(box);

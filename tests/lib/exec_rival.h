@@ -131,10 +131,10 @@ BOX_UNUSED static void write_ahead(struct fixture *f, struct box_client *client,
     send(f, client, line);
     assert_true(client->is_done);
     assert_int_equal(client->request.result.gate_count, 1);
-    assert_int_equal(exec_gate_state(f->box.exec, client->gates[0]), EXEC_GATE_CLOSED);
+    assert_int_equal(gate_get_state(f->box.exec, client->gates[0]), EXEC_GATE_CLOSED);
 }
 
 BOX_UNUSED static enum exec_gate_state gate_of(struct fixture *f, const struct box_client *client)
 {
-    return exec_gate_state(f->box.exec, client->gates[0]);
+    return gate_get_state(f->box.exec, client->gates[0]);
 }

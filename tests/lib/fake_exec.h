@@ -1,5 +1,5 @@
-/* Replaces src/exec in tests of server/: it implements exec.h with a map in memory. One .c file of
- * the test program includes this header.
+/* Replaces src/exec in tests of server/: it implements its functions with a map in memory. One .c
+ * file of the test program includes this header.
  *
  * There are four shards, and the first byte of a key chooses its shard. A write gets the next log
  * index of its shard, and fake_exec_commit commits all writes. The reply to a read waits for the
@@ -11,9 +11,22 @@
 #include "base/util/mem.h"
 #include "base/util/number.h"
 #include "commands/core/call_run.h"
+#include "exec/background/evict.h"
+#include "exec/catalog/upstream_records.h"
+#include "exec/commands/check_library.h"
+#include "exec/commands/eval.h"
+#include "exec/commands/record_writes.h"
+#include "exec/commands/slot_stats.h"
+#include "exec/commands/slots.h"
 #include "exec/exec.h"
+#include "exec/replica/freshness.h"
+#include "exec/request/admit.h"
+#include "exec/request/dispatch.h"
+#include "exec/request/gather_plan.h"
+#include "exec/request/prefetch.h"
+#include "exec/request/watched_keys.h"
+#include "exec/turn.h"
 #include "router/slots/gather.h"
-#include "exec/executor.h"
 #include "exec/catalog/stored_scripts.h"
 #include "exec/state/effects.h"
 #include "commands/lua/engine.h"
@@ -50,10 +63,10 @@ struct exec {
     struct exec_gate gates[64];
     struct request *waiting[FAKE_WAITING_MAX];
     size_t waiting_count;
-    struct request *unblocked; /* exec_unblock_request has answered it; exec_next_finished_request
+    struct request *unblocked; /* block_end_wait has answered it; dispatch_next_finished
                                   returns it next */
-    bool lets_go;              /* exec_next_finished_request completes the waiting requests */
-    bool keeps_runs; /* exec_cancel_request refuses, as for a command that has already started */
+    bool lets_go;              /* dispatch_next_finished completes the waiting requests */
+    bool keeps_runs; /* dispatch_cancel refuses, as for a command that has already started */
     uint64_t runs;
     uint64_t cancels;
     struct list watches;
@@ -266,7 +279,7 @@ struct outbox *exec_outbox(struct exec *exec)
     return &exec->outbox;
 }
 
-enum exec_result exec_run(struct exec *exec, struct request *request)
+enum exec_result dispatch_request(struct exec *exec, struct request *request)
 {
     ASSERT((request->command->runs & RUN_LOCAL) == 0);
     request->result.busy_us = 0;
@@ -276,7 +289,7 @@ enum exec_result exec_run(struct exec *exec, struct request *request)
     if (exec->has_forwarding && exec->elsewhere != NULL) {
         /* The transaction may have begun before the leadership was lost. Its watches have ended. */
         if (request->queue != NULL && request->watches != NULL)
-            exec_unwatch_all(exec, request->watches);
+            watch_set_clear(exec, request->watches);
         request->result.redirect =
             (struct exec_redirect){.reason = EXEC_REDIRECT_LEADER,
                                    .shard = exec->is_spanning ? SHARD_ALL : 0,
@@ -305,7 +318,7 @@ static bool fake_take_waiting(struct exec *exec, const struct request *request)
     return true;
 }
 
-bool exec_unblock_request(struct exec *exec, struct request *request, const char *error)
+bool block_end_wait(struct exec *exec, struct request *request, const char *error)
 {
     if (exec->unblocked != NULL || !fake_take_waiting(exec, request))
         return false;
@@ -322,36 +335,36 @@ void exec_keep_expired_keys(struct exec *exec, bool is_on)
     exec->keeps_expired = is_on;
 }
 
-bool exec_script_is_readonly(struct exec *exec, const struct command *command,
-                             const struct bytes *argv)
+bool route_script_is_readonly(struct exec *exec, const struct command *command,
+                              const struct bytes *argv)
 {
     (void)exec, (void)command, (void)argv;
     return false;
 }
 
-void exec_count_lookups(struct exec *exec, uint64_t hits, uint64_t misses)
+void counters_add_lookups(struct exec *exec, uint64_t hits, uint64_t misses)
 {
     (void)exec, (void)hits, (void)misses;
 }
 
-uint64_t exec_reported_index(const struct exec *exec, uint32_t shard)
+uint64_t events_reported_index(const struct exec *exec, uint32_t shard)
 {
     (void)exec, (void)shard;
     return UINT64_MAX;
 }
 
-void exec_reset_counters(struct exec *exec)
+void counters_reset(struct exec *exec)
 {
     exec->runs = 0;
 }
 
-struct exec_database_counts exec_database_counts(const struct exec *exec, int database)
+struct exec_database_counts counters_of_database(const struct exec *exec, int database)
 {
     (void)exec;
     return (struct exec_database_counts){.keys = database == 0, .in_memory = database == 0};
 }
 
-uint64_t exec_hot_memory(const struct exec *exec)
+uint64_t counters_object_memory(const struct exec *exec)
 {
     (void)exec;
     return 0;
@@ -370,33 +383,33 @@ struct exec *exec_of_call(const struct call *c)
     UNREACHABLE();
 }
 
-bool exec_may_write_several_shards(const struct exec *exec, const struct request *request)
+bool route_may_write_several_shards(const struct exec *exec, const struct request *request)
 {
     (void)exec, (void)request;
     return false;
 }
 
-void exec_report_positions(struct exec *exec, const struct exec_origin *origin,
-                           const struct exec_gate *gates, int gate_count)
+void effects_report_positions(struct exec *exec, const struct exec_origin *origin,
+                              const struct exec_gate *gates, int gate_count)
 {
     (void)exec, (void)origin, (void)gates, (void)gate_count;
     UNREACHABLE(); /* Only a home with exec_has_transactions has this wish. */
 }
 
-uint64_t exec_reported_flush_index(const struct exec *exec, uint32_t shard)
+uint64_t txn_positions_flush_index(const struct exec *exec, uint32_t shard)
 {
     (void)exec, (void)shard;
     return 0;
 }
 
 /* The next three functions need exec_has_transactions. */
-uint64_t exec_name_watches(struct exec *exec, struct watch_set *set)
+uint64_t watched_keys_name(struct exec *exec, struct watch_set *set)
 {
     (void)exec, (void)set;
     UNREACHABLE();
 }
 
-void exec_list_watched_keys(struct watch_set *set, struct list *others, struct buf *out)
+void watched_keys_list(struct watch_set *set, struct list *others, struct buf *out)
 {
     (void)set, (void)others, (void)out;
     UNREACHABLE();
@@ -408,36 +421,36 @@ uint32_t exec_find_shard_of_key(const struct exec *exec, struct bytes key)
     UNREACHABLE();
 }
 
-bool exec_is_full(const struct exec *exec)
+bool evict_is_full(const struct exec *exec)
 {
     (void)exec;
     return false;
 }
 
-int exec_count_good_replicas(const struct exec *exec)
+int leader_count_good_replicas(const struct exec *exec)
 {
     (void)exec;
     return 0;
 }
 
-bool exec_is_blocked(const struct request *request)
+bool block_is_waiting(const struct request *request)
 {
     (void)request;
     return true; /* a waiting request always waits for its key */
 }
 
-bool exec_has_deadline(const struct request *request)
+bool block_has_deadline(const struct request *request)
 {
     (void)request;
     return false;
 }
 
-uint64_t exec_blocked_count(const struct exec *exec)
+uint64_t block_count_waiting(const struct exec *exec)
 {
     return exec->waiting_count;
 }
 
-struct request *exec_next_finished_request(struct exec *exec)
+struct request *dispatch_next_finished(struct exec *exec)
 {
     struct request *unblocked = exec->unblocked;
     exec->unblocked = NULL;
@@ -452,7 +465,7 @@ struct request *exec_next_finished_request(struct exec *exec)
     return request;
 }
 
-bool exec_cancel_request(struct exec *exec, struct request *request)
+bool dispatch_cancel(struct exec *exec, struct request *request)
 {
     exec->cancels++;
     if (exec->keeps_runs)
@@ -462,7 +475,7 @@ bool exec_cancel_request(struct exec *exec, struct request *request)
     return true;
 }
 
-bool exec_append_stall_error(const struct exec *exec, struct exec_gate gate, struct buf *out)
+bool gate_append_stall_error(const struct exec *exec, struct exec_gate gate, struct buf *out)
 {
     if (!exec->is_stalled || gate.index <= exec->committed[gate.shard])
         return false;
@@ -471,7 +484,7 @@ bool exec_append_stall_error(const struct exec *exec, struct exec_gate gate, str
     return true;
 }
 
-enum exec_gate_state exec_gate_state(const struct exec *exec, struct exec_gate gate)
+enum exec_gate_state gate_get_state(const struct exec *exec, struct exec_gate gate)
 {
     ASSERT(gate.shard < FAKE_SHARDS);
     if (gate.index <= exec->committed[gate.shard])
@@ -481,31 +494,30 @@ enum exec_gate_state exec_gate_state(const struct exec *exec, struct exec_gate g
     return exec->lost[gate.shard]; /* EXEC_GATE_CLOSED unless the test has set another state */
 }
 
-void exec_prefetch_table(const struct exec *exec, int database, struct bytes key,
-                         struct exec_hashed_key *hashed)
+void prefetch_table(const struct exec *exec, int database, struct bytes key,
+                    struct exec_hashed_key *hashed)
 {
     (void)exec;
     (void)database;
     hashed->key = key;
 }
 
-void exec_prefetch_place(const struct exec *exec, int database,
-                         const struct exec_hashed_key *hashed)
+void prefetch_place(const struct exec *exec, int database, const struct exec_hashed_key *hashed)
 {
     (void)exec;
     (void)database;
     (void)hashed;
 }
 
-uint32_t exec_shard_of_hashed_key(const struct exec *exec, const struct exec_hashed_key *hashed)
+uint32_t prefetch_shard_of_key(const struct exec *exec, const struct exec_hashed_key *hashed)
 {
     (void)exec;
     (void)hashed;
     return 0;
 }
 
-const struct object *exec_prefetch_object(struct exec *exec, int database,
-                                          const struct exec_hashed_key *hashed)
+const struct object *prefetch_object(struct exec *exec, int database,
+                                     const struct exec_hashed_key *hashed)
 {
     (void)exec;
     (void)database;
@@ -513,22 +525,22 @@ const struct object *exec_prefetch_object(struct exec *exec, int database,
     return NULL;
 }
 
-void exec_prefetch_values(const struct object *const *objects, size_t count)
+void prefetch_values(const struct object *const *objects, size_t count)
 {
     (void)objects;
     (void)count;
 }
 
-void exec_load_ahead(struct exec *exec, int database, const struct queued *command,
-                     const struct exec_hashed_key *hashed)
+void prefetch_from_disk(struct exec *exec, int database, const struct queued *command,
+                        const struct exec_hashed_key *hashed)
 {
     (void)exec;
     (void)database;
     ASSERT(command->command != NULL && hashed->key.data != NULL);
 }
 
-struct exec_redirect exec_find_redirect(struct exec *exec, const struct command *command,
-                                        const struct bytes *argv, int argc, bool accepts_stale)
+struct exec_redirect admit_find_redirect(struct exec *exec, const struct command *command,
+                                         const struct bytes *argv, int argc, bool accepts_stale)
 {
     (void)argc;
     (void)accepts_stale;
@@ -538,20 +550,20 @@ struct exec_redirect exec_find_redirect(struct exec *exec, const struct command 
         .reason = EXEC_REDIRECT_LEADER, .slot = FAKE_SLOT, .leader = exec->elsewhere};
 }
 
-void exec_enable_forwarding(struct exec *exec)
+void leader_enable_forwarding(struct exec *exec)
 {
     exec->has_forwarding = true;
 }
 
 /* All keys belong to the first shard if requests are forwarded. */
-bool exec_find_shard(const struct exec *exec, const struct request *request, uint32_t *shard)
+bool route_find_shard(const struct exec *exec, const struct request *request, uint32_t *shard)
 {
     (void)exec, (void)request;
     *shard = 0;
     return true;
 }
 
-struct gather_plan exec_plan_gather(struct exec *exec, const struct queued *command)
+struct gather_plan gather_plan_make(struct exec *exec, const struct queued *command)
 {
     (void)exec, (void)command;
     return (struct gather_plan){.count = FAKE_SHARDS, .shard_count = FAKE_SHARDS};
@@ -564,7 +576,7 @@ uint32_t exec_shard_count(const struct exec *exec)
 }
 
 /* SHUTDOWN links the code of saves, which uses the next two functions. */
-const char *exec_get_loading_error(const struct exec *exec)
+const char *following_loading_error(const struct exec *exec)
 {
     (void)exec;
     return NULL;
@@ -577,50 +589,50 @@ bool exec_propose_time(struct exec *exec, uint32_t shard)
     return false;
 }
 
-bool exec_leads_shard(const struct exec *exec, uint32_t shard)
+bool leader_is_here(const struct exec *exec, uint32_t shard)
 {
     (void)shard;
     return exec->elsewhere == NULL;
 }
 
-bool exec_request_replica_time(struct exec *exec, uint32_t shard, uint64_t time_us)
+bool freshness_request_time(struct exec *exec, uint32_t shard, uint64_t time_us)
 {
     (void)exec, (void)shard, (void)time_us;
     return false;
 }
 
-uint64_t exec_replica_time_us(const struct exec *exec, uint32_t shard)
+uint64_t freshness_time_us(const struct exec *exec, uint32_t shard)
 {
     (void)shard;
     return exec->elsewhere == NULL ? UINT64_MAX : 0; /* The fake leader is never cut off. */
 }
 
-bool exec_shard_waits_for_leader(const struct exec *exec, uint32_t shard)
+bool leader_is_awaited_for(const struct exec *exec, uint32_t shard)
 {
     (void)exec;
     (void)shard;
     return false;
 }
 
-uint64_t exec_lost_leaderships(const struct exec *exec)
+uint64_t leader_count_losses(const struct exec *exec)
 {
     return exec->lost_leaderships;
 }
 
-bool exec_request_only_reads(struct exec *exec, const struct request *request)
+bool route_request_only_reads(struct exec *exec, const struct request *request)
 {
     (void)exec;
     return request->queue == NULL && (request->command->flags & CMD_WRITE) == 0;
 }
 
 /* The fake keeps only the last message of a request, and publishes it without a commit. */
-void exec_store_message(struct request *request, const struct exec_message *message)
+void events_store_message(struct request *request, const struct exec_message *message)
 {
     buf_clear(&request->result.unpublished);
     buf_append(&request->result.unpublished, bytes_of(message, sizeof(*message)));
 }
 
-void exec_publish_messages(struct exec *exec, struct request *request)
+void events_publish_stored(struct exec *exec, struct request *request)
 {
     struct exec_message message;
     if (request->result.unpublished.size == 0)
@@ -633,20 +645,20 @@ void exec_publish_messages(struct exec *exec, struct request *request)
                                                    .text = message.text});
 }
 
-bool exec_can_queue_message(const struct exec *exec, struct exec_gate gate)
+bool events_can_queue_message(const struct exec *exec, struct exec_gate gate)
 {
     (void)exec, (void)gate;
     return false;
 }
 
-void exec_queue_message(struct exec *exec, struct exec_gate gate,
-                        const struct exec_message *message)
+void events_queue_message(struct exec *exec, struct exec_gate gate,
+                          const struct exec_message *message)
 {
     (void)exec, (void)gate, (void)message;
     UNREACHABLE();
 }
 
-void exec_track_changes(struct exec *exec, bool is_on)
+void events_track_changes(struct exec *exec, bool is_on)
 {
     (void)exec;
     (void)is_on;
@@ -667,7 +679,7 @@ struct stored_scripts *exec_stored_scripts(const struct exec *exec)
     return exec->stored_scripts;
 }
 
-const struct command *exec_find_record_write_command(struct bytes name)
+const struct command *record_writes_find_command(struct bytes name)
 {
     (void)name;
     return NULL;
@@ -684,30 +696,30 @@ void exec_apply_records(struct exec *exec)
     (void)exec;
 }
 
-bool exec_is_single_node(const struct exec *exec)
+bool leader_is_single_node(const struct exec *exec)
 {
     (void)exec;
     return true;
 }
 
-struct exec_redirect exec_count_keys_in_slot(struct call *c)
+struct exec_redirect slots_count_keys(struct call *c)
 {
     reply_int(&c->reply, 0);
     return (struct exec_redirect){.reason = EXEC_REDIRECT_NONE};
 }
 
-struct exec_redirect exec_get_keys_in_slot(struct call *c)
+struct exec_redirect slots_get_keys(struct call *c)
 {
     reply_array(&c->reply, 0);
     return (struct exec_redirect){.reason = EXEC_REDIRECT_NONE};
 }
 
-void exec_reply_slot_stats(struct call *c)
+void slot_stats_reply(struct call *c)
 {
     reply_array(&c->reply, 0);
 }
 
-void exec_watch_key(struct exec *exec, struct watch_set *set, int database, struct bytes key)
+void watched_keys_add(struct exec *exec, struct watch_set *set, int database, struct bytes key)
 {
     struct fake_watch *watch = mem_zero(sizeof(*watch));
     watch->set = set;
@@ -717,38 +729,38 @@ void exec_watch_key(struct exec *exec, struct watch_set *set, int database, stru
     list_push_back(&exec->watches, &watch->all_link);
 }
 
-struct script_engine *exec_script_engine(struct exec *exec)
+struct script_engine *eval_script_engine(struct exec *exec)
 {
     return exec->scripts;
 }
 
-enum exec_kill exec_kill_script(struct exec *exec, bool is_function)
+enum exec_kill eval_kill(struct exec *exec, bool is_function)
 {
     (void)exec;
     (void)is_function;
     return EXEC_KILL_NONE;
 }
 
-const char *exec_get_busy_error(const struct exec *exec)
+const char *admit_busy_error(const struct exec *exec)
 {
     (void)exec;
     return NULL;
 }
 
-bool exec_get_running_function(const struct exec *exec, struct exec_running_function *running)
+bool eval_get_running_function(const struct exec *exec, struct exec_running_function *running)
 {
     (void)exec;
     (void)running;
     return false;
 }
 
-bool exec_request_changes_records(const struct request *request)
+bool request_changes_records(const struct request *request)
 {
     (void)request;
     return false;
 }
 
-bool exec_find_library_of_function(struct exec *exec, struct bytes name, struct bytes *library)
+bool library_find_by_function(struct exec *exec, struct bytes name, struct bytes *library)
 {
     (void)exec;
     (void)name;
@@ -756,7 +768,7 @@ bool exec_find_library_of_function(struct exec *exec, struct bytes name, struct 
     return false;
 }
 
-bool exec_check_library(struct exec *exec, struct bytes code, struct buf *data, struct buf *error)
+bool library_check_code(struct exec *exec, struct bytes code, struct buf *data, struct buf *error)
 {
     (void)exec;
     (void)code;
@@ -765,7 +777,7 @@ bool exec_check_library(struct exec *exec, struct bytes code, struct buf *data, 
     return false;
 }
 
-void exec_unwatch_all(struct exec *exec, struct watch_set *set)
+void watch_set_clear(struct exec *exec, struct watch_set *set)
 {
     (void)exec;
     while (!list_is_empty(&set->watches)) {
@@ -778,8 +790,8 @@ void exec_unwatch_all(struct exec *exec, struct watch_set *set)
     set->is_dirty = false;
 }
 
-/* Fills the command table. This function is never called, because exec_run chooses the function by
- * the name of the command. */
+/* Fills the command table. This function is never called, because dispatch_request chooses the
+ * function by the name of the command. */
 static inline void fake_function(struct call *c)
 {
     (void)c;

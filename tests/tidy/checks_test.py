@@ -11,7 +11,7 @@ import structure
 from exceptions import read_exceptions, split_by_exceptions
 from tree import Tree
 
-LAYERS = ("# bottom first\nbase:\nraft: base\nstore/kv: base store/api.h\nstore: +store/kv\n"
+LAYERS = ("# bottom first\nbase:\nraft: base\nstore/kv: base\nstore: +store/kv\n"
           "exec: +raft store/*\n")
 HEADER = "#pragma once\n"
 TEST = "#include <cmocka.h>\nstatic void {name}(void **state)\n{{\n    (void)state;\n}}\n"
@@ -55,8 +55,7 @@ SAMPLES = [
      {"src/layers.txt": "base/a:\nraft/a: base/a\nbase/b: raft/a\n"},
      [("src/layers.txt", 1)]),
     (structure.folders_have_no_cycles,
-     {"src/store/a.c": calling("a", "b"), "src/store/kv/b.c": calling("b"),
-      "src/store/kv/b.h": '#include "store/api.h"\n'},
+     {"src/store/a.c": calling("a", "b"), "src/store/kv/b.c": calling("b")},
      {"src/store/a.c": calling("a", "b"), "src/store/kv/b.c": calling("b"),
       "src/store/kv/b.h": '#include "store/a.h"\n'},
      [("src/store/", 1)]),

@@ -26,7 +26,7 @@ def some(names, count=6):
 # --- Who uses whom --------------------------------------------------------------------------------
 
 def read_layers(tree):
-    """folder -> the folders and headers that it may use; and complaints about the file itself."""
+    """folder -> the folders that it may use; and complaints about the file itself."""
     allowed, complaints = {}, []
     for number, line in enumerate(tree.read(LAYERS).splitlines(), 1):
         folder, colon, names = line.split("#")[0].partition(":")
@@ -34,8 +34,7 @@ def read_layers(tree):
             continue
         usable = set()
         for name in names.split():
-            is_interface = re.fullmatch(rf"{os.path.dirname(folder)}/\w+\.h", name)
-            meant = {name} if is_interface else folders_meant_by(name, allowed)
+            meant = folders_meant_by(name, allowed)
             usable |= meant
             if not meant:
                 complaints.append((LAYERS, number, f"{name}: no line above describes it"))
@@ -78,10 +77,10 @@ def calls(tree):
 @functools.cache
 def uses(tree):
     """(path, other folder) -> (line, the headers and symbols of that folder which it uses)."""
-    found, (allowed, _) = {}, read_layers(tree)
+    found = {}
     for path in tree.c_paths("src/"):
         for line, quoted, included in tree.source(path).includes():
-            if quoted and included not in allowed.get(folder_of(path), ()):  # an interface
+            if quoted:
                 found.setdefault((path, os.path.dirname(included)), (line, []))[1].append(
                     os.path.basename(included))
     for (path, callee), symbols in calls(tree).items():

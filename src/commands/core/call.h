@@ -137,7 +137,7 @@ struct call_env {
     struct call_limits limits;
 };
 
-/* What a call has counted for INFO since call_take_counts. exec_collect_counts adds it up. */
+/* What a call has counted for INFO since call_take_counts. counters_add_call adds it up. */
 struct call_counts {
     uint32_t hits, misses;
     uint32_t expired_keys, expired_subkeys;

@@ -1,6 +1,6 @@
 /* The table for WATCH records which connections must be notified when a key changes, on leaders and
  * followers. It has no rows, and costs nothing while no key is watched. Only WATCH adds entries
- * (exec/request/transaction.c). */
+ * (exec/request/multi.c). */
 #pragma once
 
 #include "base/util/bytes.h"

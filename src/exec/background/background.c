@@ -20,40 +20,40 @@ struct background *background_new(uint32_t shard_count)
     return background;
 }
 
-void exec_free_background(struct exec *exec)
+void background_free(struct exec *exec)
 {
     for (uint32_t id = 0; id < exec->shard_count; id++) {
-        exec_free_expiry_scan(&exec->shards[id]);
-        exec_free_element_expiry(&exec->shards[id]);
-        exec_free_filter_scan(&exec->shards[id]);
-        exec_free_eviction(&exec->shards[id]);
+        expiry_free(&exec->shards[id]);
+        element_expiry_free(&exec->shards[id]);
+        filter_scan_free(&exec->shards[id]);
+        evict_free(&exec->shards[id]);
     }
     buf_free(&exec->background->kept.key);
-    exec_free_big_key_search(exec);
-    exec_free_service_jobs(exec);
+    big_keys_free(exec);
+    service_job_free_all(exec);
     mem_free(exec->background->shards);
     mem_free(exec->background);
 }
 
-void exec_set_active_expiry(struct exec *exec, bool is_on)
+void background_set_active_expiry(struct exec *exec, bool is_on)
 {
     exec->background->expires_actively = is_on;
 }
 
-void exec_continue_background_work(struct exec *exec)
+void background_continue(struct exec *exec)
 {
     EXEC_FOR_EACH_ACTIVE(exec, es)
     {
         if (!exec_is_lent(es))
-            exec_start_reading_keys_for_filter(es);
+            filter_scan_start_reading(es);
         if (es->holder != NULL || !shard_may_execute(es->shard) || exec->clock_unknown)
             continue;
-        exec_start_reading_expired_keys(es);
+        expiry_start_reading(es);
     }
-    exec_evict_in_background(exec);
-    exec_continue_big_key_search(exec);
-    exec_continue_paging(exec, exec->runs->culprits.is_stopping);
+    evict_in_background(exec);
+    big_keys_continue(exec);
+    paging_continue(exec, exec->runs->culprits.is_stopping);
     /* This step is the last one, because its run may hold the shard. */
     EXEC_FOR_EACH_ACTIVE(exec, es)
-    exec_continue_element_expiry(es);
+    element_expiry_continue(es);
 }

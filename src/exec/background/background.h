@@ -4,6 +4,11 @@
 
 #include "exec/state/state.h"
 
+/* DEBUG SET-ACTIVE-EXPIRE: starts or stops the background deletion of expired keys. */
+void background_set_active_expiry(struct exec *exec, bool is_on);
+
+/* ---- for exec/ ---- */
+
 /* A pass over all objects that moves some of them (defragment.c). */
 struct defragmentation {
     bool is_active;
@@ -38,10 +43,10 @@ struct shard_background {
     struct victim_search *victim_search;
     struct eviction *eviction;
     bool is_full;   /* The data have reached their limit, and the policy permits no eviction. */
-    uint64_t uses;  /* see exec_use_stamp */
+    uint64_t uses;  /* see background_use_stamp */
     uint64_t drops; /* how often the objects of a database were dropped at once on a follower */
     uint64_t postponed_page_out; /* bytes that had to stay at the end of the last turn */
-    uint64_t mirrored_rows;      /* in this turn; see exec_get_mirror */
+    uint64_t mirrored_rows;      /* in this turn; see budget_get_mirror */
 };
 
 struct background {
@@ -50,9 +55,9 @@ struct background {
     struct kept_value kept;
     struct eviction_progress eviction_progress;
     struct big_key_search *big_keys; /* NULL: nobody requests them */
-    uint64_t reserved_memory;        /* see exec_reserve_memory */
+    uint64_t reserved_memory;        /* see budget_reserve */
     bool expires_actively;
-    struct hot_mirror mirror;         /* see exec_get_mirror */
+    struct hot_mirror mirror;         /* see budget_get_mirror */
     uint64_t mirror_us;               /* the turn for which mirror.room was measured */
     struct list own_requests;         /* the active ones (own_request.h) */
     struct service_job *service_jobs; /* the first one, or NULL */
@@ -64,23 +69,23 @@ static inline struct shard_background *background_of(const struct exec_shard *es
 }
 
 /* Returns a number that begins at 0, and grows whenever keys of the shard may have been used. */
-static inline uint64_t exec_use_stamp(const struct exec_shard *es)
+static inline uint64_t background_use_stamp(const struct exec_shard *es)
 {
     return background_of(es)->uses;
 }
 
-static inline void exec_note_uses(const struct exec_shard *es)
+static inline void background_note_uses(const struct exec_shard *es)
 {
     background_of(es)->uses++;
 }
 
-static inline void exec_note_dropped_objects(const struct exec_shard *es)
+static inline void background_note_dropped_objects(const struct exec_shard *es)
 {
     background_of(es)->drops++;
 }
 
 struct background *background_new(uint32_t shard_count);
-void exec_free_background(struct exec *exec); /* No read may be active. */
+void background_free(struct exec *exec); /* No read may be active. */
 
 /* Starts the reads that are due, and evicts keys. To be called after the requests of a turn. */
-void exec_continue_background_work(struct exec *exec);
+void background_continue(struct exec *exec);

@@ -248,13 +248,13 @@ static void continue_pass(struct big_key_search *search, struct exec *exec)
     }
 }
 
-void exec_continue_big_key_search(struct exec *exec)
+void big_keys_continue(struct exec *exec)
 {
     struct big_key_search *search = exec->background->big_keys;
     if (search == NULL || search->rows.is_running)
         return;
     if (exec->now.boot_us >= search->lease_end_us) {
-        exec_free_big_key_search(exec);
+        big_keys_free(exec);
         return;
     }
     if (exec->now.boot_us < search->due_us)
@@ -264,7 +264,7 @@ void exec_continue_big_key_search(struct exec *exec)
     continue_pass(search, exec);
 }
 
-const struct big_key_list *exec_request_big_keys(struct exec *exec)
+const struct big_key_list *big_keys_request(struct exec *exec)
 {
     struct background *background = exec->background;
     if (background->big_keys == NULL) {
@@ -277,7 +277,7 @@ const struct big_key_list *exec_request_big_keys(struct exec *exec)
     return search->last.start_wall_us != 0 ? &search->last : &search->current;
 }
 
-void exec_free_big_key_search(struct exec *exec)
+void big_keys_free(struct exec *exec)
 {
     struct big_key_search *search = exec->background->big_keys;
     if (search == NULL)

@@ -26,7 +26,7 @@ struct big_key_list {
 
 /* Keeps the search active for a minute. Returns the last pass that has ended, or else the current
  * one. The result is valid until the end of the current command. */
-const struct big_key_list *exec_request_big_keys(struct exec *exec);
+const struct big_key_list *big_keys_request(struct exec *exec);
 
-void exec_continue_big_key_search(struct exec *exec);
-void exec_free_big_key_search(struct exec *exec); /* No read may be active. */
+void big_keys_continue(struct exec *exec);
+void big_keys_free(struct exec *exec); /* No read may be active. */

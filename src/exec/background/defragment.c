@@ -12,7 +12,7 @@ enum {
     OBJECTS_PER_TURN_MAX = 4000,
 };
 
-void exec_begin_defragmentation(struct exec *exec, bool is_urgent)
+void defragment_begin(struct exec *exec, bool is_urgent)
 {
     if (exec->background->defragmentation.is_active)
         return;
@@ -22,7 +22,7 @@ void exec_begin_defragmentation(struct exec *exec, bool is_urgent)
                                  .objects_per_ms = is_urgent ? URGENT_PER_MS : OBJECTS_PER_MS};
 }
 
-bool exec_is_defragmenting(const struct exec *exec)
+bool defragment_is_active(const struct exec *exec)
 {
     return exec->background->defragmentation.is_active;
 }
@@ -32,7 +32,7 @@ static uint64_t unused_pool_memory_of_shard(const struct exec_shard *es)
     return exec_is_lent(es) ? 0 : hot_unused_pool_memory(es->hot);
 }
 
-uint64_t exec_unused_pool_memory(const struct exec *exec)
+uint64_t defragment_unused_memory(const struct exec *exec)
 {
     return exec_sum_of_shards(exec, unused_pool_memory_of_shard);
 }
@@ -47,7 +47,7 @@ static void end_database(struct exec *exec)
     pass->is_active = pass->shard < exec->shard_count;
 }
 
-void exec_continue_defragmentation(struct exec *exec)
+void defragment_continue(struct exec *exec)
 {
     struct defragmentation *pass = &exec->background->defragmentation;
     uint64_t left = (exec->now.boot_us - pass->continued_us) / 1000 * pass->objects_per_ms;
@@ -59,7 +59,7 @@ void exec_continue_defragmentation(struct exec *exec)
         struct exec_shard *es = &exec->shards[pass->shard];
         exec_activate(es);
         /* A suspended run or a helper thread may have pointers to objects or values. */
-        if (es->holder != NULL || exec_count_offloads(es) > 0)
+        if (es->holder != NULL || offload_count(es) > 0)
             return;
         struct keyspace *keyspace = es->hot->databases[pass->database];
         uint64_t count = left < keyspace->table.count ? left : keyspace->table.count;

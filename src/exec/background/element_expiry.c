@@ -2,12 +2,13 @@
 
 #include "base/util/mem.h"
 #include "base/codec/slot.h"
+#include "commands/core/call_run.h"
 #include "exec/background/background.h"
 #include "exec/background/own_request.h"
 #include "exec/catalog/following.h"
 #include "exec/task/undo.h"
-#include "exec/state/counters.h"
-#include "exec/state/entry.h"
+#include "exec/state/state.h"
+#include "exec/state/open_entry.h"
 #include "data/keyspace/hot_pages.h"
 #include "data/registry/types.h"
 
@@ -36,18 +37,18 @@ static void delete_elements(struct exec_shard *es, struct keyspace *keyspace, st
                             struct bytes name)
 {
     uint64_t order = object->order;
-    exec_open_entry(es);
-    (void)exec_record_event(es, keyspace->database, 'h', "hexpired", name);
+    open_entry_begin(es);
+    (void)events_record(es, keyspace->database, 'h', "hexpired", name);
     uint32_t count = hot_expire_elements(es->hot, keyspace, object, (int64_t)(es->now_us / 1000));
     if (hot_has_page_failure(es->hot))
         return;
     es->exec->counters.expired_subkeys += keyspace_is_internal(keyspace) ? 0 : count;
     if (hot_find(es->hot, keyspace, order, name, HOT_HEAD, &object) == HOT_MISSING)
-        (void)exec_record_event(es, keyspace->database, 'g', "del", name);
+        (void)events_record(es, keyspace->database, 'g', "del", name);
 }
 
-void exec_expire_elements(struct exec_shard *es, struct keyspace *keyspace, struct object *object,
-                          struct bytes name)
+void element_expiry_delete(struct exec_shard *es, struct keyspace *keyspace, struct object *object,
+                           struct bytes name)
 {
     const struct value *value = object_tail_pointer(object);
     if (value->object_id != 0 && value->object_id == es->hot->pages->frozen_id)
@@ -109,8 +110,8 @@ static void execute_expiry(struct run *run)
 {
     call_run(&run->call);
     if (run->call.fails_run)
-        exec_fail_run_with_reply(run, 0);
-    exec_keep_or_undo_changes(run, 0);
+        undo_fail_task_with_reply(run, 0);
+    undo_or_keep_changes(run, 0);
 }
 
 static void end_request(struct element_expiry *expiry)
@@ -123,16 +124,16 @@ static void end_request(struct element_expiry *expiry)
 static void end_resumed_request(struct exec *exec, struct own_request *own)
 {
     end_request(CONTAINER_OF(own, struct element_expiry, own));
-    exec_wake_now(exec);
+    schedule_turn_now(exec);
 }
 
 static void start_run(struct exec_shard *es, struct element_expiry *expiry)
 {
     struct exec *exec = es->exec;
     struct request *request =
-        exec_begin_own_request(exec, &expiry->own, &expiry_command, end_resumed_request);
+        own_request_begin(exec, &expiry->own, &expiry_command, end_resumed_request);
     request_begin(request);
-    struct run *run = exec_create_run(exec, request, es, false, execute_expiry);
+    struct run *run = task_new(exec, request, es, false, execute_expiry);
     call_init(&run->call, &(struct call_setup){.argv = request->argv,
                                                .argc = 1,
                                                .command = &expiry_command,
@@ -140,37 +141,37 @@ static void start_run(struct exec_shard *es, struct element_expiry *expiry)
                                                .now_us = es->now_us,
                                                .env = &exec->env});
     call_use_shard(&run->call, es->hot);
-    if (exec_resume_run(run) == EXEC_DONE)
+    if (task_resume(run) == EXEC_DONE)
         end_request(expiry);
 }
 
 static bool may_delete_elements(const struct exec_shard *es)
 {
     const struct exec *exec = es->exec;
-    return !exec->env.keeps_expired && exec->refusal.error == NULL && !exec_follows_upstream(es) &&
+    return !exec->env.keeps_expired && exec->refusal.error == NULL && !following_is_on(es) &&
            !exec->runs->culprits.is_stopping;
 }
 
 static bool may_start_run(const struct exec_shard *es, const struct element_expiry *expiry)
 {
-    return !expiry->own.is_active && expiry->keys.count > 0 && exec_may_change_shard(es) &&
+    return !expiry->own.is_active && expiry->keys.count > 0 && leader_may_change_shard(es) &&
            may_delete_elements(es) && shard_backlog_bytes(es->shard) < es->exec->limits.backlog_max;
 }
 
-void exec_continue_element_expiry(struct exec_shard *es)
+void element_expiry_continue(struct exec_shard *es)
 {
     struct element_expiry *expiry = background_of(es)->elements;
     for (int runs = 0; expiry != NULL && runs < RUNS_MAX && may_start_run(es, expiry); runs++) {
         expiry->key = candidates_take(&expiry->keys);
         if (find_due_object(es, &expiry->key) != NULL &&
-            !exec_is_key_locked(es, hot_find_keyspace(es->hot, expiry->key.keyspace_id),
-                                buf_bytes(&expiry->key.name)))
+            !locking_is_key_locked(es, hot_find_keyspace(es->hot, expiry->key.keyspace_id),
+                                   buf_bytes(&expiry->key.name)))
             start_run(es, expiry);
         else
             buf_free(&expiry->key.name);
     }
     if (expiry != NULL && may_start_run(es, expiry))
-        exec_wake_now(es->exec);
+        schedule_turn_now(es->exec);
 }
 
 /* ---- requests that wait ---- */
@@ -207,7 +208,7 @@ static bool request_expiry_for_command(struct exec_shard *es, const struct keysp
     return is_requested;
 }
 
-bool exec_awaits_element_expiry(struct exec_shard *es, struct request *request)
+bool element_expiry_is_awaited(struct exec_shard *es, struct request *request)
 {
     const struct keyspace *keyspace = es->hot->databases[request->database];
     if (paged_values_totals(keyspace->paged).values == 0 || es->hot->is_only_copy ||
@@ -227,7 +228,7 @@ bool exec_awaits_element_expiry(struct exec_shard *es, struct request *request)
     return false;
 }
 
-void exec_free_element_expiry(struct exec_shard *es)
+void element_expiry_free(struct exec_shard *es)
 {
     struct element_expiry *expiry = background_of(es)->elements;
     if (expiry == NULL)

@@ -5,12 +5,11 @@
 #include "exec/background/background.h"
 #include "exec/background/victim_search.h"
 #include "exec/catalog/following.h"
-#include "exec/state/counters.h"
-#include "exec/state/entry.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/events.h"
 #include "exec/state/leader.h"
 #include "exec/state/loan.h"
-#include "exec/state/queue.h"
+#include "exec/state/schedule.h"
 #include "exec/state/state.h"
 
 enum {
@@ -85,7 +84,7 @@ static uint64_t difference(uint64_t a, uint64_t b)
     return a > b ? a - b : 0;
 }
 
-uint64_t exec_token_memory_max(const struct exec_shard *es)
+uint64_t evict_token_memory_max(const struct exec_shard *es)
 {
     if (NODE_MUTANT(tokens_take_all_memory))
         return UINT64_MAX;
@@ -95,8 +94,8 @@ uint64_t exec_token_memory_max(const struct exec_shard *es)
 
 static uint64_t memory_after_evictions(const struct exec_shard *es)
 {
-    struct shard_memory memory = exec_memory_of_shard(es);
-    uint64_t surplus = difference(memory.tokens, exec_token_memory_max(es));
+    struct shard_memory memory = loan_shard_memory(es);
+    uint64_t surplus = difference(memory.tokens, evict_token_memory_max(es));
     return difference(memory.all - surplus, tombstone_memory(es));
 }
 
@@ -110,16 +109,16 @@ static uint64_t data_of_shard(const struct exec_shard *es)
 {
     const struct eviction *eviction = background_of(es)->eviction;
     bool has_open = eviction != NULL && eviction->lead_term == es->leadership.term &&
-                    exec_is_entry_open(es, eviction->open.index);
-    return difference(exec_data_size_of_shard(es), has_open ? eviction->open.bytes : 0);
+                    open_entry_exists(es, eviction->open.index);
+    return difference(loan_shard_data_size(es), has_open ? eviction->open.bytes : 0);
 }
 
-uint64_t exec_memory_after_evictions(const struct exec *exec)
+uint64_t evict_remaining_memory(const struct exec *exec)
 {
-    return exec_sum_of_sizes(exec, SHARD_SIZE_MEMORY, memory_after_evictions);
+    return activity_sum_of_sizes(exec, SHARD_SIZE_MEMORY, memory_after_evictions);
 }
 
-struct shard_sizes exec_measure_sizes(const struct exec_shard *es)
+struct shard_sizes evict_measure_sizes(const struct exec_shard *es)
 {
     uint64_t memory = memory_after_evictions(es);
     return (struct shard_sizes){{[SHARD_SIZE_DATA] = data_of_shard(es),
@@ -137,9 +136,9 @@ struct usage {
 static struct usage measure_usage(const struct exec *exec)
 {
     return (struct usage){
-        .data = exec_sum_of_sizes(exec, SHARD_SIZE_DATA, data_of_shard),
+        .data = activity_sum_of_sizes(exec, SHARD_SIZE_DATA, data_of_shard),
         .memory = exec->limits.evicts_from_memory
-                      ? exec_sum_of_sizes(exec, SHARD_SIZE_LED_MEMORY, memory_if_led)
+                      ? activity_sum_of_sizes(exec, SHARD_SIZE_LED_MEMORY, memory_if_led)
                       : 0,
     };
 }
@@ -209,20 +208,20 @@ static void count_tombstone(struct exec_shard *es, uint64_t bytes)
     eviction->newer.bytes += bytes;
 }
 
-void exec_evict_object(struct exec_shard *es, struct keyspace *keyspace, struct object *object)
+void evict_key_of_object(struct exec_shard *es, struct keyspace *keyspace, struct object *object)
 {
     ASSERT(exec_leads(es) && object_is_present(object));
     ASSERT(!keyspace_is_internal(keyspace) || NODE_MUTANT(tokens_are_evicted)); /* L8 */
     es->exec->counters.evicted_keys++;
-    exec_open_entry(es);
+    open_entry_begin(es);
     struct eviction *eviction = get_eviction(es);
     if (eviction->open.index != es->hot->open_index)
         eviction->open = (struct evicted){.index = es->hot->open_index};
     eviction->open.bytes += hot_recorded_size(object);
-    (void)exec_record_event(es, keyspace->database, 'e', "evicted", object_key(object));
+    (void)events_record(es, keyspace->database, 'e', "evicted", object_key(object));
     count_tombstone(es, sizeof(*object) + object_key_size(object));
     hot_evict_key(es->hot, keyspace, object);
-    exec_close_full_entry(es);
+    open_entry_close_if_full(es);
 }
 
 /* Returns how many keys in memory have about this many bytes, but at least 1 and at most
@@ -240,7 +239,7 @@ static uint64_t evict_and_measure(struct exec_shard *es, const struct hot_victim
     struct keyspace *keyspace = victim->keyspace;
     uint64_t before = keyspace->memory;
     size_t tombstone = sizeof(*victim->object) + object_key_size(victim->object);
-    exec_evict_object(es, keyspace, victim->object);
+    evict_key_of_object(es, keyspace, victim->object);
     return difference(before, keyspace->memory) + tombstone;
 }
 
@@ -258,7 +257,7 @@ static bool evict_from_memory(struct exec_shard *es, struct eviction *eviction, 
         for (uint32_t i = 0; i < count && *bytes != 0 && eviction->left > 0; i++) {
             if (victims[i].score < score_min)
                 return false;
-            if (!exec_is_key_locked(es, victims[i].keyspace, object_key(victims[i].object)))
+            if (!locking_is_key_locked(es, victims[i].keyspace, object_key(victims[i].object)))
                 *bytes = difference(*bytes, evict_and_measure(es, &victims[i]));
             eviction->left--;
         }
@@ -284,8 +283,8 @@ static bool should_search_rows(const struct exec_shard *es, const struct hot_key
 static bool may_evict_now(const struct exec_shard *es)
 {
     const struct exec *exec = es->exec;
-    return exec_may_change_shard(es) && exec->refusal.error == NULL && !exec->env.keeps_expired &&
-           !exec_follows_upstream(es) && !exec_is_whole_shard_locked(es) &&
+    return leader_may_change_shard(es) && exec->refusal.error == NULL && !exec->env.keeps_expired &&
+           !following_is_on(es) && !locking_is_whole_shard_locked(es) &&
            shard_backlog_bytes(es->shard) < exec->limits.backlog_max;
 }
 
@@ -334,7 +333,7 @@ static bool evict_some(struct exec_shard *es, struct excess excess, uint64_t res
         return !policy->only_expiring;
     /* A sample of objects may contain no victim although there are some: the others may be pinned
      * or already deleted, or only few keys may have an expiry. */
-    return exec_search_victims(es, wanted) ||
+    return victim_search_continue(es, wanted) ||
            (searches && evict_from_memory(es, get_eviction(es), 0, &wanted)) ||
            !policy->only_expiring;
 }
@@ -373,7 +372,7 @@ static bool has_evictable_keys(const struct exec_shard *es)
 {
     const struct hot_policy *policy = &es->exec->limits.policy;
     for (int database = 0; database < DATABASE_COUNT && policy->is_evicting; database++) {
-        struct exec_database_counts counts = exec_database_counts_of_shard(es, database);
+        struct exec_database_counts counts = loan_shard_database_counts(es, database);
         if ((policy->only_expiring ? counts.expiring : counts.keys) > 0)
             return true;
     }
@@ -442,9 +441,9 @@ static void record_progress(struct exec *exec, const struct usage *usage)
 
 /* ---- making room ---- */
 
-enum exec_room exec_make_room(struct exec_shard *es)
+enum exec_room evict_make_room(struct exec_shard *es)
 {
-    ASSERT(exec_may_change_shard(es) || NODE_MUTANT(holder_is_ignored));
+    ASSERT(leader_may_change_shard(es) || NODE_MUTANT(holder_is_ignored));
     if (es->exec->limits.data_max == 0)
         return ROOM_FREE;
     struct eviction *eviction = get_eviction(es);
@@ -462,11 +461,11 @@ enum exec_room exec_make_room(struct exec_shard *es)
         usage = measure_usage(es->exec);
         if (is_over(find_excess(es, &usage, 0))) {
             if (eviction->left == 0)
-                exec_wake_now(es->exec);
+                schedule_turn_now(es->exec);
             return ROOM_AWAITED;
         }
     }
-    exec_open_entry(es);
+    open_entry_begin(es);
     eviction->checked_index = es->hot->open_index;
     eviction->checked_until = es->hot->open_size + (size_t)reserve / 2;
     return ROOM_FREE;
@@ -483,17 +482,17 @@ static void keep_room(struct exec_shard *es, const struct usage *usage)
     bool evicts = is_over(excess) && evict_some(es, excess, 0);
     background_of(es)->is_full = !evicts && lacks_room(es, usage);
     if (is_over(excess) && get_eviction(es)->left == 0)
-        exec_wake_now(exec);
+        schedule_turn_now(exec);
 }
 
-void exec_evict_in_background(struct exec *exec)
+void evict_in_background(struct exec *exec)
 {
     bool has_limit = exec->limits.data_max > 0;
     EXEC_FOR_EACH_ACTIVE(exec, es)
     {
         background_of(es)->is_full &= has_limit;
         if (has_limit && may_evict_now(es))
-            exec_evict_found_victims(es);
+            victim_search_evict(es);
     }
     if (!has_limit) {
         exec->background->eviction_progress = (struct eviction_progress){0};
@@ -513,12 +512,12 @@ void exec_evict_in_background(struct exec *exec)
     }
 }
 
-bool exec_shard_is_full(const struct exec_shard *es)
+bool evict_is_shard_full(const struct exec_shard *es)
 {
     return background_of(es)->is_full;
 }
 
-bool exec_is_full(const struct exec *exec)
+bool evict_is_full(const struct exec *exec)
 {
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         if (background_of(&exec->shards[id])->is_full && exec_leads(&exec->shards[id]))
@@ -527,9 +526,9 @@ bool exec_is_full(const struct exec *exec)
     return false;
 }
 
-void exec_free_eviction(struct exec_shard *es)
+void evict_free(struct exec_shard *es)
 {
-    exec_free_victim_search(es);
+    victim_search_free(es);
     mem_free(background_of(es)->eviction);
     background_of(es)->eviction = NULL;
 }

@@ -7,13 +7,20 @@
  *   evicts_from_memory   memory_max also limits the memory of objects by eviction, not by paging
  *
  * The tokens of ONCE are never evicted, and data_max does not count them. Their part of memory_max
- * is limited, so they cannot push out all keys (exec_token_memory_max).
+ * is limited, so they cannot push out all keys (evict_token_memory_max).
  *
  * Keys in memory are evicted at once, before the request that needs the room. Keys that are not in
  * memory must first be found and loaded (victim_search.c), so requests may have to wait. */
 #pragma once
 
-#include "exec/state/state.h"
+#include "exec/state/request.h"
+
+/* Returns whether the data have reached their limit and no key can be evicted. Commands that add
+ * data then get the error EXEC_NO_ROOM. */
+bool evict_is_full(const struct exec *exec);
+#define EXEC_NO_ROOM "OOM command not allowed when used memory > 'maxmemory'."
+
+/* ---- for exec/ ---- */
 
 enum exec_room {
     ROOM_FREE,
@@ -22,28 +29,28 @@ enum exec_room {
 };
 
 /* Evicts keys until the shard has room for new data. To be called before a request that adds data.
- * REQUIRES: exec_may_change_shard. */
-enum exec_room exec_make_room(struct exec_shard *es);
+ * REQUIRES: leader_may_change_shard. */
+enum exec_room evict_make_room(struct exec_shard *es);
 
 /* Evicts keys of all shards that the requests of the turn have not evicted, and those that were
  * found in LevelDB. */
-void exec_evict_in_background(struct exec *exec);
+void evict_in_background(struct exec *exec);
 
 /* Returns whether the data have reached their limit, and the policy permits no eviction. */
-bool exec_shard_is_full(const struct exec_shard *es);
+bool evict_is_shard_full(const struct exec_shard *es);
 
 /* Deletes a key in memory. */
-void exec_evict_object(struct exec_shard *es, struct keyspace *keyspace, struct object *object);
+void evict_key_of_object(struct exec_shard *es, struct keyspace *keyspace, struct object *object);
 
 /* Returns the memory that the tokens of ONCE may use in the shard. Further tokens are paged out. In
  * the memory-only mode they are refused. */
-uint64_t exec_token_memory_max(const struct exec_shard *es);
+uint64_t evict_token_memory_max(const struct exec_shard *es);
 
 /* Returns the memory of all objects without the keys whose eviction is not applied yet, and without
- * the tokens above exec_token_memory_max. */
-uint64_t exec_memory_after_evictions(const struct exec *exec);
+ * the tokens above evict_token_memory_max. */
+uint64_t evict_remaining_memory(const struct exec *exec);
 
-void exec_free_eviction(struct exec_shard *es);
+void evict_free(struct exec_shard *es);
 
 /* Returns the sizes that count towards the limits. REQUIRES: the shard has no open entry. */
-struct shard_sizes exec_measure_sizes(const struct exec_shard *es);
+struct shard_sizes evict_measure_sizes(const struct exec_shard *es);

@@ -17,11 +17,10 @@
 #include "exec/load/load.h"
 #include "exec/catalog/following.h"
 #include "exec/load/row_scan.h"
-#include "exec/state/counters.h"
-#include "exec/state/entry.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/events.h"
 #include "exec/state/leader.h"
-#include "exec/state/queue.h"
+#include "exec/state/schedule.h"
 #include "exec/state/state.h"
 
 enum {
@@ -129,14 +128,14 @@ static void delete_expired_object(struct exec_shard *es, struct keyspace *keyspa
 {
     int64_t now_ms = (int64_t)(es->now_us / 1000);
     ASSERT(object_is_present(object) && hot_earliest_expiry_ms(object) <= now_ms);
-    exec_open_entry(es);
+    open_entry_begin(es);
     if (object_expire_ms(object) == hot_earliest_expiry_ms(object)) {
         es->exec->counters.expired_keys += !keyspace_is_internal(keyspace);
-        (void)exec_record_event(es, keyspace->database, 'x', "expired", name);
+        (void)events_record(es, keyspace->database, 'x', "expired", name);
         hot_delete_expired_key(es->hot, keyspace, object);
         return;
     }
-    exec_expire_elements(es, keyspace, object, name);
+    element_expiry_delete(es, keyspace, object, name);
 }
 
 /* ---- the memory-only mode ----
@@ -156,7 +155,7 @@ static size_t examine_slice(struct exec_shard *es, struct keyspace *keyspace, si
         memcpy(&object, objects.data + at, sizeof(struct object *));
         int64_t due_ms = object_is_present(object) ? hot_earliest_expiry_ms(object) : 0;
         if (due_ms != 0 && due_ms <= (int64_t)(es->now_us / 1000) &&
-            !exec_is_key_locked(es, keyspace, object_key(object))) {
+            !locking_is_key_locked(es, keyspace, object_key(object))) {
             buf_clear(&name);
             buf_append(&name, object_key(object));
             delete_expired_object(es, keyspace, object, buf_bytes(&name));
@@ -192,20 +191,20 @@ static void expire_objects(struct expiry_scan *scan)
     }
     scan->is_dense = expired > examined / 4;
     if (scan->is_dense)
-        exec_wake_now(exec);
+        schedule_turn_now(exec);
 }
 
 /* ---- reading T rows ---- */
 
 /* Starts the next read of T rows if it is due. No key is deleted while clients are paused (CLIENT
  * PAUSE), writes are refused, or the shard follows an upstream. */
-void exec_start_reading_expired_keys(struct exec_shard *es)
+void expiry_start_reading(struct exec_shard *es)
 {
     ASSERT(es->holder == NULL);
     struct exec *exec = es->exec;
     struct expiry_scan *scan = get_expiry_scan(es);
     if (scan->rows.is_running || !exec->background->expires_actively || exec->env.keeps_expired ||
-        exec->refusal.error != NULL || exec_follows_upstream(es))
+        exec->refusal.error != NULL || following_is_on(es))
         return;
     if (scan->due_rows.size > 0)
         delete_due_rows(scan);
@@ -248,7 +247,7 @@ static void note_overdue_key(struct exec_shard *es, const struct keyspace *keysp
     struct expiry_scan *scan = background_of(es)->expiry;
     if ((scan->overdue.is_wanted && prng_below(&es->exec->prng, 2) == 0) ||
         scan->overdue.own.is_active || keyspace_is_internal(keyspace) ||
-        exec_is_key_locked_for_change(es, keyspace->database, name))
+        locking_is_key_locked_for_change(es, keyspace->database, name))
         return;
     buf_clear(&scan->overdue.name);
     buf_append(&scan->overdue.name, name);
@@ -256,7 +255,7 @@ static void note_overdue_key(struct exec_shard *es, const struct keyspace *keysp
     scan->overdue.is_wanted = true;
 }
 
-struct request *exec_begin_expiry_of_overdue_key(struct exec_shard *es)
+struct request *expiry_begin_overdue_key(struct exec_shard *es)
 {
     struct expiry_scan *scan = background_of(es)->expiry;
     if (scan == NULL || !scan->overdue.is_wanted)
@@ -265,7 +264,7 @@ struct request *exec_begin_expiry_of_overdue_key(struct exec_shard *es)
     if (!exec_leads(es))
         return NULL;
     struct request *request =
-        exec_begin_own_request(es->exec, &scan->overdue.own, &LOOKUP_COMMAND, NULL);
+        own_request_begin(es->exec, &scan->overdue.own, &LOOKUP_COMMAND, NULL);
     scan->overdue.argv[0] = request->argv[0];
     scan->overdue.argv[1] = buf_bytes(&scan->overdue.name);
     request->argv = scan->overdue.argv;
@@ -280,7 +279,7 @@ struct request *exec_begin_expiry_of_overdue_key(struct exec_shard *es)
 static void delete_expiry_row(struct exec_shard *es, struct bytes row_key)
 {
     ASSERT(exec_leads(es) && row_key.size > 0);
-    exec_open_entry(es);
+    open_entry_begin(es);
     hot_delete_row(es->hot, row_key);
 }
 
@@ -290,7 +289,7 @@ static void delete_due_key(struct exec_shard *es, struct keyspace *keyspace,
                            const struct row_key *due, struct bytes row_key)
 {
     ASSERT(due->kind == ROW_KIND_EXPIRY && due->ksid == keyspace->id);
-    if (exec_is_key_locked(es, keyspace, due->name)) {
+    if (locking_is_key_locked(es, keyspace, due->name)) {
         note_overdue_key(es, keyspace, due->name);
         return; /* A later pass reads the row again. */
     }
@@ -301,7 +300,7 @@ static void delete_due_key(struct exec_shard *es, struct keyspace *keyspace,
         if (due->expire_ms < background_of(es)->expiry->seen_ms)
             note_overdue_key(es, keyspace, due->name);
         /* The next pass deletes the loaded key. */
-        (void)exec_load_key(es, keyspace, order, due->name, object, false);
+        (void)loader_load_key(es, keyspace, order, due->name, object, false);
         return;
     }
     int64_t due_ms = found == HOT_PRESENT ? hot_earliest_expiry_ms(object) : 0;
@@ -319,7 +318,7 @@ static void delete_due_key(struct exec_shard *es, struct keyspace *keyspace,
         hot_find(es->hot, keyspace, order, due->name, HOT_VALUE, &object) == HOT_PRESENT)
         delete_expired_object(es, keyspace, object, due->name);
     else
-        (void)exec_load_key(es, keyspace, order, due->name, object, true);
+        (void)loader_load_key(es, keyspace, order, due->name, object, true);
 }
 
 static void delete_due_keys(struct exec_shard *es, struct bytes rows)
@@ -335,7 +334,7 @@ static void delete_due_keys(struct exec_shard *es, struct bytes rows)
             delete_expiry_row(es, row.key);
         else
             delete_due_key(es, keyspace, &due, row.key);
-        exec_close_full_entry(es);
+        open_entry_close_if_full(es);
     }
 }
 
@@ -345,8 +344,8 @@ static void delete_due_rows(struct expiry_scan *scan)
 {
     struct exec_shard *es = scan->rows.es;
     struct exec *exec = es->exec;
-    if (!exec_may_change_shard(es) || exec->env.keeps_expired || exec_follows_upstream(es) ||
-        exec_is_whole_shard_locked(es))
+    if (!leader_may_change_shard(es) || exec->env.keeps_expired || following_is_on(es) ||
+        locking_is_whole_shard_locked(es))
         return;
     uint64_t begin_us = exec_measure_us(exec);
     delete_due_keys(es, buf_bytes(&scan->due_rows));
@@ -402,7 +401,7 @@ static void handle_expiry_slice(struct row_scan *rows, enum store_err err)
         scan->due_us = exec->now.boot_us + EXPIRY_DAMAGED_US;
 }
 
-void exec_free_expiry_scan(struct exec_shard *es)
+void expiry_free(struct exec_shard *es)
 {
     struct expiry_scan *scan = background_of(es)->expiry;
     if (scan == NULL)

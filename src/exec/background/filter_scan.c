@@ -75,7 +75,7 @@ static void set_read_range(struct filter_scan *scan, struct keyspace *keyspace)
     row_key_advance_past_prefix(&scan->rows.to);
 }
 
-void exec_start_reading_keys_for_filter(struct exec_shard *es)
+void filter_scan_start_reading(struct exec_shard *es)
 {
     struct filter_scan *scan = get_filter_scan(es);
     uint64_t resets = background_of(es)->drops + es->exec->lost_leaderships;
@@ -137,7 +137,7 @@ static void handle_filter_slice(struct row_scan *rows, enum store_err err)
         key_filter_cancel_scan_slice(&keyspace->filter);
 }
 
-void exec_free_filter_scan(struct exec_shard *es)
+void filter_scan_free(struct exec_shard *es)
 {
     struct filter_scan *scan = background_of(es)->filter;
     if (scan == NULL)

@@ -2,8 +2,8 @@
 
 #include "exec/background/background.h"
 
-struct request *exec_begin_own_request(struct exec *exec, struct own_request *own,
-                                       const struct command *command, own_request_end_fn *end)
+struct request *own_request_begin(struct exec *exec, struct own_request *own,
+                                  const struct command *command, own_request_end_fn *end)
 {
     ASSERT(!own->is_active);
     own_request_clear(own);
@@ -19,7 +19,7 @@ struct request *exec_begin_own_request(struct exec *exec, struct own_request *ow
     return &own->request;
 }
 
-bool exec_is_own_request(const struct exec *exec, const struct request *request)
+bool own_request_matches(const struct exec *exec, const struct request *request)
 {
     const struct list *all = &exec->background->own_requests;
     for (struct list *at = all->next; at != all; at = at->next) {
@@ -36,9 +36,9 @@ static void deactivate(struct own_request *own)
     own->is_active = false;
 }
 
-bool exec_end_own_request(struct exec *exec, struct request *request)
+bool own_request_end(struct exec *exec, struct request *request)
 {
-    if (!exec_is_own_request(exec, request))
+    if (!own_request_matches(exec, request))
         return false;
     struct own_request *own = CONTAINER_OF(request, struct own_request, request);
     deactivate(own);
@@ -47,7 +47,7 @@ bool exec_end_own_request(struct exec *exec, struct request *request)
     return true;
 }
 
-struct request *exec_take_own_request(struct exec *exec)
+struct request *own_request_take(struct exec *exec)
 {
     struct list *all = &exec->background->own_requests;
     if (list_is_empty(all))

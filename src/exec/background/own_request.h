@@ -1,6 +1,6 @@
 /* Requests that exec makes itself, for background work that needs a run: it may have to load keys
  * or pages. Such a request has no client and no permissions to check, and
- * exec_next_finished_request never returns it. exec_free cancels those that are active. */
+ * dispatch_next_finished never returns it. exec_free cancels those that are active. */
 #pragma once
 
 #include "exec/state/request.h"
@@ -21,17 +21,17 @@ struct own_request {
 
 /* Returns the request, which the caller may give arguments, and then starts. `end` may be NULL.
  * REQUIRES: !is_active. */
-struct request *exec_begin_own_request(struct exec *exec, struct own_request *own,
-                                       const struct command *command, own_request_end_fn *end);
+struct request *own_request_begin(struct exec *exec, struct own_request *own,
+                                  const struct command *command, own_request_end_fn *end);
 
 /* Costs O(active own requests): two for each shard, and one for each job of a service. */
-bool exec_is_own_request(const struct exec *exec, const struct request *request);
+bool own_request_matches(const struct exec *exec, const struct request *request);
 
 /* If the complete request is an own request, makes it inactive, calls `end` and returns true. */
-bool exec_end_own_request(struct exec *exec, struct request *request);
+bool own_request_end(struct exec *exec, struct request *request);
 
 /* Makes any active own request inactive without calling `end`, and returns it. NULL: none. */
-struct request *exec_take_own_request(struct exec *exec);
+struct request *own_request_take(struct exec *exec);
 
 /* Makes a complete request inactive without calling `end`, and frees its buffers. The struct may be
  * used again. */

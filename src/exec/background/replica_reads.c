@@ -21,7 +21,7 @@ static void sample_command(const struct exec_shard *es, int database, const stru
     command_key_list_fini(&list);
 }
 
-void exec_sample_replica_read(const struct exec_shard *es, const struct request *request)
+void replica_reads_sample(const struct exec_shard *es, const struct request *request)
 {
     const struct home *home = es->exec->home;
     if (home == NULL || request->keeps_access || !home_samples_reads(home, es->id))
@@ -46,18 +46,18 @@ static void use_key(struct exec_shard *es, struct keyspace *keyspace, struct byt
     if (found == HOT_PRESENT)
         hot_touch_object(hot, object, prng_next(&es->exec->prng));
     else if (found == HOT_COLD && hot->policy.is_evicting)
-        (void)exec_load_key(es, keyspace, order, key, object, false);
+        (void)loader_load_key(es, keyspace, order, key, object, false);
 }
 
-bool exec_use_sampled_keys(struct exec *exec, uint32_t shard, struct bytes sample)
+bool replica_reads_use_sample(struct exec *exec, uint32_t shard, struct bytes sample)
 {
     struct exec_shard *es = &exec->shards[shard];
     exec_activate(es);
     uint32_t database;
     struct bytes key;
-    if (!exec_may_change_shard(es))
+    if (!leader_may_change_shard(es))
         return !exec_leads(es);
-    exec_note_uses(es);
+    background_note_uses(es);
     while (read_sample_next(&sample, &database, &key)) {
         if (database < DATABASE_COUNT)
             use_key(es, es->hot->databases[database], key);

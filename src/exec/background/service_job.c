@@ -1,10 +1,9 @@
 #include "exec/background/service_job.h"
 
 #include "exec/background/background.h"
-#include "exec/exec.h"
 
-void exec_add_service_job(struct exec *exec, struct service_job *job,
-                          const struct service_job_kind *kind)
+void service_job_add(struct exec *exec, struct service_job *job,
+                     const struct service_job_kind *kind)
 {
     struct service_job **end = &exec->background->service_jobs;
     while (*end != NULL)
@@ -13,7 +12,7 @@ void exec_add_service_job(struct exec *exec, struct service_job *job,
     *end = job;
 }
 
-struct service_job *exec_first_service_job(const struct exec *exec)
+struct service_job *service_job_first(const struct exec *exec)
 {
     return exec->background->service_jobs;
 }
@@ -43,7 +42,7 @@ static struct request *begin_operation(struct service_job *job, struct exec *exe
     job->argv[1] = bytes_of_string(operation->name);
     job->argv[2] = buf_bytes(&job->key);
     job->argv[3] = buf_bytes(&job->data);
-    struct request *request = exec_begin_own_request(exec, &job->own, command, end_request);
+    struct request *request = own_request_begin(exec, &job->own, command, end_request);
     request->argv = job->argv;
     request->argc = SERVICE_OPERATION_ARGC;
     return request;
@@ -69,7 +68,7 @@ enum service_job_result service_job_poll(struct service_job *job, const struct e
     if (job->state != SERVICE_JOB_GATED)
         return job->state == SERVICE_JOB_IDLE ? SERVICE_JOB_NONE : SERVICE_JOB_PENDING;
     enum exec_gate_state gate =
-        !awaits_gate || job->gate.index == 0 ? EXEC_GATE_OPEN : exec_gate_state(exec, job->gate);
+        !awaits_gate || job->gate.index == 0 ? EXEC_GATE_OPEN : gate_get_state(exec, job->gate);
     if (gate == EXEC_GATE_CLOSED)
         return SERVICE_JOB_PENDING;
     job->state = SERVICE_JOB_IDLE;
@@ -78,7 +77,7 @@ enum service_job_result service_job_poll(struct service_job *job, const struct e
                : SERVICE_JOB_FAILED;
 }
 
-void exec_free_service_jobs(struct exec *exec)
+void service_job_free_all(struct exec *exec)
 {
     struct service_job *job;
     while ((job = exec->background->service_jobs) != NULL) {

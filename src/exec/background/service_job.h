@@ -32,8 +32,8 @@ struct service_job {
 };
 
 /* Takes the job, which runs until exec_free. */
-void exec_add_service_job(struct exec *exec, struct service_job *job,
-                          const struct service_job_kind *kind);
+void service_job_add(struct exec *exec, struct service_job *job,
+                     const struct service_job_kind *kind);
 
 /* These functions begin an operation, and return its request. They copy the key and the data.
  * REQUIRES: no operation is pending. */
@@ -59,5 +59,5 @@ enum service_job_result service_job_poll(struct service_job *job, const struct e
 /* ---- for exec ---- */
 
 /* Returns the job that was added first, or NULL. */
-struct service_job *exec_first_service_job(const struct exec *exec);
-void exec_free_service_jobs(struct exec *exec); /* after the runs of exec */
+struct service_job *service_job_first(const struct exec *exec);
+void service_job_free_all(struct exec *exec); /* after the runs of exec */

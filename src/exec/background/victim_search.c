@@ -384,9 +384,9 @@ static bool evict_object(struct victim_search *search, struct keyspace *keyspace
                          struct object *object)
 {
     if (!hot_may_evict_object(search->rows.es->hot, object) ||
-        exec_is_key_locked(search->rows.es, keyspace, object_key(object)))
+        locking_is_key_locked(search->rows.es, keyspace, object_key(object)))
         return false;
-    exec_evict_object(search->rows.es, keyspace, object);
+    evict_key_of_object(search->rows.es, keyspace, object);
     search->has_evicted = true;
     return true;
 }
@@ -404,7 +404,7 @@ static bool evict_loaded_key(struct victim_search *search, struct keyspace *keys
     return found != HOT_COLD || object == NULL; /* NULL: the load has failed */
 }
 
-void exec_evict_found_victims(struct exec_shard *es)
+void victim_search_evict(struct exec_shard *es)
 {
     struct victim_search *search = background_of(es)->victim_search;
     if (search == NULL || search->loading.size == 0)
@@ -456,7 +456,7 @@ static void load_and_evict(struct victim_search *search, struct keyspace *keyspa
                            const struct candidate *victim)
 {
     struct buf key = {0};
-    (void)exec_load_key(search->rows.es, keyspace, victim->order, victim->name, NULL, false);
+    (void)loader_load_key(search->rows.es, keyspace, victim->order, victim->name, NULL, false);
     if (evict_loaded_key(search, keyspace, victim->order, victim->name))
         return;
     append_row_key(victim, &key);
@@ -528,7 +528,7 @@ static void forget_old_keys(struct victim_search *search)
     forget_chosen_keys(search);
 }
 
-bool exec_search_victims(struct exec_shard *es, uint64_t wanted)
+bool victim_search_continue(struct exec_shard *es, uint64_t wanted)
 {
     struct victim_search *search = get_search(es);
     uint64_t now_us = es->exec->now.boot_us;
@@ -537,7 +537,7 @@ bool exec_search_victims(struct exec_shard *es, uint64_t wanted)
     /* The background work evicts loaded victims only if no run holds the shard at the end of the
      * turn, so a request that needs room evicts them, too. */
     if (is_loading && search->examined_us != now_us)
-        exec_evict_found_victims(es);
+        victim_search_evict(es);
     if (search->rows.is_running || is_loading)
         return true;
     forget_old_keys(search);
@@ -554,7 +554,7 @@ bool exec_search_victims(struct exec_shard *es, uint64_t wanted)
     return true;
 }
 
-void exec_free_victim_search(struct exec_shard *es)
+void victim_search_free(struct exec_shard *es)
 {
     struct victim_search *search = background_of(es)->victim_search;
     if (search == NULL)

@@ -7,9 +7,9 @@ struct victim_search;
 
 /* Starts to read the next slice of keys, unless a search is active. wanted: bytes that should be
  * evicted. Returns false if the last pass through all keys has found none that may be evicted. */
-bool exec_search_victims(struct exec_shard *es, uint64_t wanted);
+bool victim_search_continue(struct exec_shard *es, uint64_t wanted);
 
 /* Evicts the found keys that are loaded now. */
-void exec_evict_found_victims(struct exec_shard *es);
+void victim_search_evict(struct exec_shard *es);
 
-void exec_free_victim_search(struct exec_shard *es);
+void victim_search_free(struct exec_shard *es);

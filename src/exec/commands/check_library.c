@@ -1,10 +1,12 @@
 /* Runs the code of a new library once, for FUNCTION LOAD and FUNCTION RESTORE. The run is suspended
  * after each slice, so that other shards continue. */
+#include "exec/commands/check_library.h"
+
 #include "exec/commands/eval.h"
 #include "exec/catalog/functions.h"
 #include "exec/task/run.h"
 #include "exec/task/suspend.h"
-#include "exec/state/queue.h"
+#include "exec/state/schedule.h"
 #include "exec/state/state.h"
 #include "commands/lua/library.h"
 
@@ -26,7 +28,7 @@ struct check {
 static void log_for_library(struct script_run *script, int level, struct bytes text)
 {
     const struct check *check = script->context;
-    exec_log_for_script(check->run->exec, level, text);
+    eval_write_log(check->run->exec, level, text);
 }
 
 /* Suspends the run for one turn after each LOAD_SLICE_US. Returns the error if the request must
@@ -39,8 +41,8 @@ static const char *pause_loading(struct run *run)
         return NULL;
     if (run->request->result.busy_us >= LOAD_REQUEST_US_MAX)
         return TIMEOUT;
-    exec_wake_now(run->exec);
-    bool is_aborted = exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED;
+    schedule_turn_now(run->exec);
+    bool is_aborted = task_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED;
     return is_aborted ? "this node does not lead the shard any more" : NULL;
 }
 
@@ -52,7 +54,7 @@ static bool tick_for_library(struct script_run *script)
     return script_end_if_error(script, is_late ? TIMEOUT : pause_loading(check->run));
 }
 
-bool exec_check_library(struct exec *exec, struct bytes code, struct buf *data, struct buf *error)
+bool library_check_code(struct exec *exec, struct bytes code, struct buf *data, struct buf *error)
 {
     static const struct script_host host = {.tick = tick_for_library, .log = log_for_library};
     struct run *run = exec->env.context;
@@ -70,7 +72,7 @@ bool exec_check_library(struct exec *exec, struct bytes code, struct buf *data, 
     return end_error == NULL;
 }
 
-bool exec_find_library_of_function(struct exec *exec, struct bytes name, struct bytes *library)
+bool library_find_by_function(struct exec *exec, struct bytes name, struct bytes *library)
 {
     const struct function *function = functions_find(exec->functions, name);
     if (function != NULL)

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "base/util/number.h"
+#include "exec/background/background.h"
 #include "exec/commands/debug.h"
 #include "exec/commands/tables.h"
 #include "exec/task/run.h"
@@ -29,7 +30,7 @@ static void debug_sleep(struct call *c)
 
 static void debug_active_expiry(struct call *c)
 {
-    exec_set_active_expiry(run_of(c)->exec, !bytes_equal(c->argv[2], BYTES_LITERAL("0")));
+    background_set_active_expiry(run_of(c)->exec, !bytes_equal(c->argv[2], BYTES_LITERAL("0")));
     reply_ok(&c->reply);
 }
 

@@ -13,8 +13,8 @@
 #include "exec/task/run.h"
 #include "exec/task/shards.h"
 #include "exec/task/suspend.h"
-#include "exec/state/counters.h"
-#include "exec/state/entry.h"
+#include "exec/state/call_counts.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
 #include "data/keyspace/hot_pages.h"
@@ -56,7 +56,7 @@ static size_t serialized_size(const struct object *object)
 static struct exec_shard *shard_of_key(const struct exec *exec, struct bytes key)
 {
     struct exec_shard *es = &exec->shards[exec_shard_of_key(exec, key)];
-    exec_take_shard_back(es);
+    loan_take_back(es);
     return es;
 }
 
@@ -70,7 +70,7 @@ static void close_entries(const struct run *run)
 {
     for (uint32_t id = 0; id < run->exec->shard_count; id++) {
         if (run->exec->shards[id].holder == run)
-            exec_close_entry(&run->exec->shards[id]);
+            open_entry_close(&run->exec->shards[id]);
     }
 }
 
@@ -84,15 +84,15 @@ static struct object *find_or_load_object(struct run *run, struct exec_shard *es
         es->hot, keyspace_slot_of_key(es->hot, es->hot->databases[database], key), key);
     enum run_wake wake = RUN_WOKEN;
     while (wake == RUN_WOKEN) {
-        exec_take_shard_back(es); /* If the run does not hold it, another one may have lent it. */
+        loan_take_back(es); /* If the run does not hold it, another one may have lent it. */
         struct keyspace *keyspace = es->hot->databases[database];
         struct object *object;
         enum hot_found found = hot_find(es->hot, keyspace, order, key, HOT_VALUE, &object);
         if (found != HOT_COLD) {
-            exec_add_gate(run, es, hot_object_change_index(es->hot, keyspace, object));
+            outcome_add_gate(run, es, hot_object_change_index(es->hot, keyspace, object));
             return found == HOT_PRESENT ? object : NULL;
         }
-        wake = exec_load_key_and_wait(run, es, keyspace, order, key, object, true);
+        wake = task_load_key_and_wait(run, es, keyspace, order, key, object, true);
     }
     call_abort(&run->call); /* call_run replies with IOERR. */
     return NULL;
@@ -135,11 +135,11 @@ static bool load_keys_of_slice(struct run *run, struct exec_shard *es, int datab
         const struct walked_key *key = &slice->keys[i];
         if (hot_find(es->hot, keyspace, key->order, key->key, HOT_VALUE, &object) != HOT_COLD)
             continue;
-        struct load *load = exec_load_key(es, keyspace, key->order, key->key, object, true);
+        struct load *load = loader_load_key(es, keyspace, key->order, key->key, object, true);
         if (load != NULL)
-            exec_join_load(load, run->request);
+            loader_join(load, run->request);
     }
-    return exec_wait_for_loads(run, RUN_KEEPS_NOTHING) != RUN_ABORTED;
+    return task_wait_for_loads(run, RUN_KEEPS_NOTHING) != RUN_ABORTED;
 }
 
 static bool load_database(struct run *run, struct exec_shard *es, int database)
@@ -186,7 +186,7 @@ void debug_reload(struct call *c)
     struct run *run = run_of(c);
     struct exec *exec = run->exec;
     close_entries(run);
-    bool is_ok = exec_wait_until_flushed(run) == RUN_WOKEN;
+    bool is_ok = task_wait_until_flushed(run) == RUN_WOKEN;
     uint64_t errors = exec->counters.load_errors;
     for (uint32_t id = 0; id < exec->shard_count && is_ok && !run->is_aborted; id++) {
         /* If this node has won a shard during the run, other runs may use objects of that shard. */
@@ -339,7 +339,7 @@ static void propose_created_keys(struct run *run)
     close_entries(run);
     enum run_wake wake = RUN_WOKEN;
     do {
-        wake = exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING);
+        wake = task_wait_for_next_turn(run, RUN_KEEPS_NOTHING);
     } while (wake == RUN_WOKEN && exec->refusal.error == NULL && must_pause(run));
 }
 
@@ -356,13 +356,13 @@ static void create_key(struct run *run, struct bytes key, struct bytes value)
     if (find_or_load_object(run, es, run->call.database, key) != NULL || run->call.is_aborted)
         return;
     struct call inner;
-    exec_prepare_call(es, &inner, run->request);
-    exec_open_entry(es);
+    prepare_call_in_shard(es, &inner, run->request);
+    open_entry_begin(es);
     ASSERT(es->hot->is_open);
     call_set_string(&inner, key, value, CALL_NO_EXPIRE);
     run->call.changes += inner.changes;
-    exec_count_expired(run->exec, inner.counts);
-    exec_add_gate(run, es, es->hot->open_index);
+    counters_add_expired(run->exec, inner.counts);
+    outcome_add_gate(run, es, es->hot->open_index);
 }
 
 /* Returns the error if DEBUG POPULATE is not possible, or NULL. In a transaction, all keys would
@@ -401,7 +401,7 @@ void debug_populate(struct call *c)
     }
     /* Each key must fit into an entry. With several shards, the call has none of its own. */
     struct call first;
-    exec_prepare_call(exec_next_shard_of_run(run, 0), &first, run->request);
+    prepare_call_in_shard(task_next_shard(run, 0), &first, run->request);
     if (!call_check_entry_size(&first, prefix.size + (size_t)size)) {
         call_note_error(c);
         return;

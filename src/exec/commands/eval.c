@@ -12,15 +12,15 @@
 #include "exec/coordinator/attempts.h"
 #include "exec/catalog/functions.h"
 #include "exec/catalog/stored_scripts.h"
-#include "exec/request/transaction.h"
+#include "exec/request/multi.h"
 #include "exec/task/outcome.h"
 #include "exec/task/reports.h"
 #include "exec/task/run.h"
 #include "exec/task/suspend.h"
 #include "exec/task/undo.h"
-#include "exec/state/entry.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/leader.h"
-#include "exec/state/queue.h"
+#include "exec/state/schedule.h"
 #include "exec/state/state.h"
 #include "data/keyspace/records.h"
 #include "router/slots/router.h"
@@ -63,7 +63,7 @@ static bool script_may_continue(struct evaluation *evaluation)
         error = "this node does not lead the shard any more";
     else if (evaluation->is_killed)
         error = KILLED;
-    else if (exec_run_has_failed(evaluation->run))
+    else if (task_has_failed(evaluation->run))
         error = "a command has failed"; /* Its error becomes the reply. */
     return script_end_if_error(&evaluation->script, error);
 }
@@ -102,7 +102,7 @@ static const char *get_denial(const struct evaluation *evaluation, const struct 
                                           inner->argv, inner->argc, run->undo.may_start_again);
     if (denial == NULL || !run->undo.may_start_again)
         return denial;
-    exec_report_inner(run, INNER_DENIAL, inner); /* This may replace the text. */
+    reports_add(run, INNER_DENIAL, inner); /* This may replace the text. */
     return permissions->check_script_command(inner->session, inner->command, inner->container,
                                              inner->argv, inner->argc, true);
 }
@@ -135,7 +135,7 @@ static const char *get_forbidden_command_error(const struct evaluation *evaluati
         return "ERR Write commands are not allowed from read-only scripts.";
     if (evaluation->lacks_room && !evaluation->has_written && (command->flags & CMD_DENYOOM) != 0)
         return EXEC_NO_ROOM;
-    return (command->flags & CMD_WRITE) != 0 ? exec_get_script_write_error(evaluation->run) : NULL;
+    return (command->flags & CMD_WRITE) != 0 ? task_script_write_error(evaluation->run) : NULL;
 }
 
 /* Runs the command like a queued command of EXEC. It uses the struct call of the EVAL, whose fields
@@ -146,7 +146,7 @@ static void run_command(struct evaluation *evaluation, const struct command *com
 {
     struct call *c = evaluation->call;
     ASSERT(!evaluation->run->is_aborted);
-    struct txn *txn = exec_txn_of_run(evaluation->run);
+    struct txn *txn = task_txn(evaluation->run);
     bool needs_room =
         (command->flags & CMD_DENYOOM) != 0 && !evaluation->has_written && !evaluation->allows_oom;
     if (txn != NULL && (command->flags & CMD_WRITE) != 0)
@@ -155,7 +155,7 @@ static void run_command(struct evaluation *evaluation, const struct command *com
     const struct call_outer outer = call_enter_script_command(c, command, argv, argc, reply);
     /* The time up to now was spent by the script itself, not by the command that it calls. */
     exec_add_busy_time(evaluation->run->exec, evaluation->run->request);
-    exec_run_inner_command(evaluation->run, container);
+    multi_run_inner_command(evaluation->run, container);
     call_leave_script_command(c, &outer);
 }
 
@@ -176,7 +176,7 @@ static void report_refused_command(const struct evaluation *evaluation,
         .has_failed = true,
         .error = bytes_of_string(refusal),
     };
-    exec_report_inner(evaluation->run, INNER_COMMAND, &inner);
+    reports_add(evaluation->run, INNER_COMMAND, &inner);
 }
 
 /* Suspends the script for one turn if it has run for SLICE_US. The engine calls this function after
@@ -194,17 +194,17 @@ static bool suspend_long_script(struct script_run *script)
     ASSERT(run->shard->holder == run || !run->is_exclusive || NODE_MUTANT(holder_is_ignored));
     uint64_t threshold_us = exec->limits.busy_threshold_us;
     bool is_late = threshold_us != 0 && now_us - evaluation->began_us >= threshold_us;
-    if (is_late && exec_txn_of_run(run) != NULL && !evaluation->is_killed) {
-        exec_blame_run(run, now_us - evaluation->began_us);
-        txn_report_slow_script(exec_txn_of_run(run), evaluation->is_function);
+    if (is_late && task_txn(run) != NULL && !evaluation->is_killed) {
+        culprits_blame_task(run, now_us - evaluation->began_us);
+        txn_report_slow_script(task_txn(run), evaluation->is_function);
     } else if (is_late && run->busy_error == NULL && !evaluation->is_killed) {
-        exec_refuse_waiting_requests(run, evaluation->is_function ? EXEC_BUSY_FUNCTION
+        task_refuse_waiting_requests(run, evaluation->is_function ? EXEC_BUSY_FUNCTION
                                                                   : EXEC_BUSY_SCRIPT);
     }
-    exec_wake_now(exec);
+    schedule_turn_now(exec);
     if (NODE_MUTANT(scripts_propose_halves) && run->is_exclusive)
-        exec_close_entry(run->shard);
-    if (exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_WOKEN)
+        open_entry_close(run->shard);
+    if (task_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_WOKEN)
         evaluation->slice_us = exec->measure_us();
     return script_may_continue(evaluation);
 }
@@ -226,8 +226,8 @@ static bool call_command_for_script(struct script_run *script, const struct byte
         refusal = get_other_shard_error(evaluation->run, command, argv, argc);
         if (refusal == NULL)
             refusal = get_unpublished_error(evaluation->run);
-        if (refusal != NULL && exec_request_may_write(evaluation->run->request))
-            exec_fail_run(evaluation->run, bytes_of_string(refusal));
+        if (refusal != NULL && request_may_write(evaluation->run->request))
+            undo_fail_task(evaluation->run, bytes_of_string(refusal));
     }
     if (refusal != NULL) {
         reply_error(&reply, "%s", refusal);
@@ -248,7 +248,7 @@ static bool call_command_for_script(struct script_run *script, const struct byte
     return suspend_long_script(script);
 }
 
-void exec_log_for_script(const struct exec *exec, int level, struct bytes text)
+void eval_write_log(const struct exec *exec, int level, struct bytes text)
 {
     static const enum log_level levels[] = {LOG_LEVEL_DEBUG, LOG_LEVEL_VERBOSE, LOG_LEVEL_NOTICE,
                                             LOG_LEVEL_WARNING};
@@ -259,7 +259,7 @@ void exec_log_for_script(const struct exec *exec, int level, struct bytes text)
 static void write_log_for_script(struct script_run *script, int level, struct bytes text)
 {
     const struct evaluation *evaluation = script->context;
-    exec_log_for_script(evaluation->run->exec, level, text);
+    eval_write_log(evaluation->run->exec, level, text);
 }
 
 /* Implements redis.acl_check_cmd. Returns 1 if the command is permitted, 0 if not, and -1 if it
@@ -298,7 +298,7 @@ static void execute_callable(struct call *c, const struct callable *callable, in
     ASSERT(!c->in_script); /* A script cannot call another one. */
     struct run *run = run_of(c);
     struct exec *exec = run->exec;
-    ASSERT(run->shard != NULL && (run->is_exclusive || exec_txn_of_run(run) != NULL));
+    ASSERT(run->shard != NULL && (run->is_exclusive || task_txn(run) != NULL));
     uint64_t now_us = exec_measure_us(exec);
     struct evaluation evaluation = {
         .script = {.host = &host,
@@ -319,7 +319,7 @@ static void execute_callable(struct call *c, const struct callable *callable, in
         .is_readonly =
             (callable->flags & SCRIPT_NO_WRITES) != 0 || (c->command->flags & CMD_READONLY) != 0,
         .allows_oom = (callable->flags & SCRIPT_ALLOW_OOM) != 0,
-        .lacks_room = exec_shard_is_full(run->shard) && (callable->flags & SCRIPT_ALLOW_OOM) == 0,
+        .lacks_room = evict_is_shard_full(run->shard) && (callable->flags & SCRIPT_ALLOW_OOM) == 0,
     };
     int database = c->database;
     size_t reply_begin = c->reply.out->size;
@@ -331,7 +331,7 @@ static void execute_callable(struct call *c, const struct callable *callable, in
     ASSERT(run_of(c) == run && !c->in_script && c->argv == evaluation.argv);
     run->evaluation = NULL;
     if (evaluation.is_killed)
-        exec_fail_run_with_reply(run, reply_begin);
+        undo_fail_task_with_reply(run, reply_begin);
     c->is_error_counted = evaluation.script.is_error_counted;
     call_use_database(c, database); /* A SELECT in the script has no effect after the script. */
 }
@@ -344,10 +344,10 @@ static void execute_if_allowed(struct call *c, const struct callable *callable, 
         call_error(c, "ERR Can not run script on cluster, 'no-cluster' flag is set.");
     else if (may_write && (c->command->flags & CMD_READONLY) != 0)
         call_error(c, "ERR Can not execute a script with write flag using *_ro command.");
-    else if (may_write && exec_shard_is_full(run_of(c)->shard) &&
+    else if (may_write && evict_is_shard_full(run_of(c)->shard) &&
              (callable->flags & SCRIPT_ALLOW_OOM) == 0)
         call_error(c, EXEC_NO_ROOM);
-    else if (may_write && !c->in_transaction && exec_lacks_replicas(run_of(c)->shard))
+    else if (may_write && !c->in_transaction && leader_lacks_replicas(run_of(c)->shard))
         call_error(c, EXEC_NO_REPLICAS);
     else
         execute_callable(c, callable, key_count);
@@ -414,7 +414,7 @@ static void wait_for_libraries(struct run *run)
     const struct exec_shard *first = &run->exec->shards[0];
     uint64_t index = records_library_index(first->records);
     if (exec_leads(first) && index > shard_applied_index(first->shard))
-        exec_add_gate(run, first, index);
+        outcome_add_gate(run, first, index);
 }
 
 static void run_function(struct call *c, const struct function *function, int key_count)
@@ -443,7 +443,7 @@ static void fcall_command(struct call *c)
 
 /* ---- for server/ ---- */
 
-struct script_engine *exec_script_engine(struct exec *exec)
+struct script_engine *eval_script_engine(struct exec *exec)
 {
     return exec->scripts;
 }
@@ -464,18 +464,18 @@ static enum exec_kill kill_evaluation(struct evaluation *evaluation, bool is_fun
     ASSERT(!run->has_ended);
     if (evaluation->is_function != is_function)
         return EXEC_KILL_OTHER;
-    struct txn *txn = exec_txn_of_run(run);
+    struct txn *txn = task_txn(run);
     if (evaluation->has_written && !run->undo.has_savepoint && txn == NULL)
         return EXEC_KILL_REFUSED;
     evaluation->is_killed = true;
-    exec_note_killed_script(run, run->request->queue != NULL ? EXEC_DISCARDED "ERR " KILLED
+    task_note_killed_script(run, run->request->queue != NULL ? EXEC_DISCARDED "ERR " KILLED
                                                              : "ERR " KILLED);
     if (txn != NULL && run->awaits_shards) /* The script may wait for a lock. */
         txn_fail(txn, BYTES_LITERAL("ERR " KILLED));
     return EXEC_KILL_DONE;
 }
 
-enum exec_kill exec_kill_script(struct exec *exec, bool is_function)
+enum exec_kill eval_kill(struct exec *exec, bool is_function)
 {
     enum exec_kill result = EXEC_KILL_NONE;
     for (struct list *at = exec->runs->all.next; at != &exec->runs->all; at = at->next) {
@@ -487,7 +487,7 @@ enum exec_kill exec_kill_script(struct exec *exec, bool is_function)
     return result;
 }
 
-bool exec_get_running_function(const struct exec *exec, struct exec_running_function *running)
+bool eval_get_running_function(const struct exec *exec, struct exec_running_function *running)
 {
     const struct evaluation *oldest = find_oldest_evaluation(exec, true);
     if (oldest == NULL)

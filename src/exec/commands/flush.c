@@ -9,7 +9,7 @@
 #include "exec/task/outcome.h"
 #include "exec/task/run.h"
 #include "exec/task/suspend.h"
-#include "exec/state/entry.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/state.h"
 #include "data/keyspace/watch.h"
 
@@ -72,9 +72,9 @@ static bool is_present_after_swap(void *context, struct bytes key, bool *was_exp
  * K rows of flushed keys, which the sweep needs to find element rows that a savepoint has added. */
 static void open_entry_for_databases(struct run *run, struct exec_shard *es)
 {
-    exec_open_entry(es);
+    open_entry_begin(es);
     if (run->shard == es && !es->hot->is_only_copy)
-        exec_separate_earlier_changes(run);
+        task_separate_earlier_changes(run);
     ASSERT(es->hot->is_open);
 }
 
@@ -86,8 +86,8 @@ static void flush_shard(struct call *c, struct exec_shard *es, int database)
     watch_notify_database(es->watches, database, is_changed_by_removal, &watched);
     c->changes += (uint64_t)es->hot->databases[database]->keys;
     struct keyspace *old = hot_flush_database(es->hot, database);
-    exec_abandon_loads(es, old);
-    exec_add_gate(run_of(c), es, es->hot->open_index);
+    loader_abandon(es, old);
+    outcome_add_gate(run_of(c), es, es->hot->open_index);
 }
 
 static void flush_databases(struct call *c, int first, int last)
@@ -98,7 +98,7 @@ static void flush_databases(struct call *c, int first, int last)
         for (int database = first; database <= last && shard_set_has(&run->shards, id); database++)
             flush_shard(c, &run->exec->shards[id], database);
         if (first != last && shard_set_has(&run->shards, id))
-            exec_forget_abandoned_import(&run->exec->shards[id]);
+            following_forget_abandoned_import(&run->exec->shards[id]);
     }
     call_use_database(c, c->database); /* The database has a new keyspace. */
     reply_ok(&c->reply);
@@ -144,7 +144,7 @@ static void swap_databases(struct call *c, struct exec_shard *es, int a, int b)
     hot_swap_databases(es->hot, a, b);
     watch_notify_database(es->watches, a, is_present_after_swap, &in_a);
     watch_notify_database(es->watches, b, is_present_after_swap, &in_b);
-    exec_add_gate(run_of(c), es, es->hot->open_index);
+    outcome_add_gate(run_of(c), es, es->hot->open_index);
 }
 
 /* Implements SWAPDB. A watched key of the two databases counts as changed if it exists before or

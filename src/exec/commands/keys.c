@@ -69,7 +69,7 @@ static void add_keys_of_slice(struct call *c, const struct key_slice *slice, str
 static bool add_keys_of_shard(struct call *c, struct exec_shard *es, struct bytes pattern,
                               struct key_list *list)
 {
-    ASSERT(exec_run_includes_shard(run_of(c), es));
+    ASSERT(task_includes_shard(run_of(c), es));
     uint64_t from = 0;
     for (;;) {
         struct key_slice slice;
@@ -94,7 +94,7 @@ static void keys_command(struct call *c)
     const struct exec_shard *failed = NULL;
     for (uint32_t id = 0; id < exec->shard_count && failed == NULL; id++) {
         struct exec_shard *es = &exec->shards[id];
-        if (exec_run_includes_shard(run_of(c), es) && !add_keys_of_shard(c, es, c->argv[1], &list))
+        if (task_includes_shard(run_of(c), es) && !add_keys_of_shard(c, es, c->argv[1], &list))
             failed = es;
     }
     if (failed == NULL) {
@@ -203,7 +203,7 @@ static uint32_t next_included_shard(const struct run *run, uint32_t shard)
 {
     const struct exec *exec = run->exec;
     ASSERT(shard <= exec->shard_count);
-    while (shard < exec->shard_count && !exec_run_includes_shard(run, &exec->shards[shard]))
+    while (shard < exec->shard_count && !task_includes_shard(run, &exec->shards[shard]))
         shard++;
     return shard;
 }
@@ -408,7 +408,7 @@ static bool reply_random_from_memory(struct call *c, const struct keyspace *keys
 static int reply_random_from_rows(struct call *c, struct exec_shard *es, uint64_t from,
                                   struct prng *prng)
 {
-    ASSERT(exec_run_includes_shard(run_of(c), es));
+    ASSERT(task_includes_shard(run_of(c), es));
     struct key_slice slice;
     if (!key_slice_read(run_of(c), es, c->database, from, RANDOM_SLICE, &slice))
         return -1;
@@ -436,7 +436,7 @@ static int64_t count_keys(const struct run *run, uint32_t shard, int database)
 {
     ASSERT(shard < run->exec->shard_count);
     const struct exec_shard *es = &run->exec->shards[shard];
-    return exec_run_includes_shard(run, es) ? exec_database_counts_of_shard(es, database).keys : 0;
+    return task_includes_shard(run, es) ? loan_shard_database_counts(es, database).keys : 0;
 }
 
 static int64_t count_included_keys(const struct run *run, int database)
@@ -472,8 +472,9 @@ static void add_gates_of_all_shards(struct call *c)
 {
     struct exec *exec = run_of(c)->exec;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
-        if (exec_run_includes_shard(run_of(c), &exec->shards[id]))
-            exec_add_gate(run_of(c), &exec->shards[id], exec_last_change_index(&exec->shards[id]));
+        if (task_includes_shard(run_of(c), &exec->shards[id]))
+            outcome_add_gate(run_of(c), &exec->shards[id],
+                             loan_last_change_index(&exec->shards[id]));
     }
 }
 

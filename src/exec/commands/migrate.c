@@ -283,7 +283,7 @@ static bool wait_until_committed(struct call *c, const struct bytes *keys, int c
 {
     for (int i = 0; i < count && !c->is_aborted; i++)
         (void)call_find(c, keys[i]);
-    if (c->is_aborted || exec_wait_until_committed(run_of(c)) != RUN_WOKEN)
+    if (c->is_aborted || task_wait_until_committed(run_of(c)) != RUN_WOKEN)
         return false;
     const struct exec_stall *stall = &run_of(c)->shard->stall;
     if (stall->is_commit)
@@ -307,7 +307,7 @@ static void prepare_payload(struct call *c, struct migration *migration, struct 
 }
 
 /* Prepares all existing keys for the worker, which reads big values in hot memory. These values
- * remain there, because exec_offload_work keeps the objects of its run. */
+ * remain there, because offload_run keeps the objects of its run. */
 static bool prepare_payloads(struct call *c, struct migration *migration, const struct bytes *keys,
                              int count)
 {
@@ -362,7 +362,7 @@ static bool migrate_keys(struct call *c, struct migration *migration)
         "IOERR this node lost the leadership during MIGRATE. It deleted no key, but the target "
         "server may have stored some";
     ASSERT(run->call.changes == 0); /* The error says that this node deleted no key. */
-    if (!exec_offload_work(run, run->exec->migrate_workers, &migration->work))
+    if (!offload_run(run, run->exec->migrate_workers, &migration->work))
         return false;
     finish_migration(c, migration);
     return true;

@@ -7,7 +7,7 @@
 #include "exec/catalog/owner.h"
 #include "exec/catalog/record_entry.h"
 #include "exec/catalog/writer.h"
-#include "exec/state/entry.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/leader.h"
 #include "exec/state/state.h"
 #include "exec/commands/upstream_batch.h"
@@ -60,7 +60,7 @@ static void record_write_command(struct call *c)
         reply_ok(&c->reply);
 }
 
-const struct command *exec_find_record_write_command(struct bytes name)
+const struct command *record_writes_find_command(struct bytes name)
 {
     for (int change = 0; change < RECORD_CHANGE_COUNT; change++) {
         if (bytes_is_word(name, record_change_name((enum record_change)change)))
@@ -89,23 +89,23 @@ static void execute_own_write(struct exec_shard *es, struct record_writer *write
 {
     const char *error = find_refusal(es->exec, write);
     size_t size = 0;
-    exec_open_entry(es);
+    open_entry_begin(es);
     if (error == NULL)
         error = execute_change(es, write->change, buf_bytes(&write->argument), &size);
     es->hot->open_size += size;
     record_writer_set_result(writer, write, size == 0 ? 0 : es->hot->open_index,
                              bytes_of_string(error == NULL ? "" : error));
-    exec_close_full_entry(es);
+    open_entry_close_if_full(es);
 }
 
 /* Such a node is the only voter, so no other entry can get the index of the write. */
-void exec_execute_own_record_writes(struct exec *exec)
+void record_writes_execute_own(struct exec *exec)
 {
     struct record_writer *writer = record_owner_writer(exec->record_owner);
     struct exec_shard *es = &exec->shards[0];
     struct record_write *write;
     while (
-        (write = record_writer_next_unsent(writer)) != NULL && exec_may_change_shard(es) &&
+        (write = record_writer_next_unsent(writer)) != NULL && leader_may_change_shard(es) &&
         (exec->refusal.error != NULL || shard_backlog_bytes(es->shard) < exec->limits.backlog_max))
         execute_own_write(es, writer, write);
 }

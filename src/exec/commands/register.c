@@ -1,3 +1,5 @@
+#include "exec/commands/register.h"
+
 #include "exec/commands/tables.h"
 
 void exec_register_commands(struct command_table *table)

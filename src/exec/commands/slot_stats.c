@@ -1,6 +1,8 @@
 /* CLUSTER SLOT-STATS: the number of keys in each slot (valkey.io/commands/cluster-slot-stats).
  * Valkey and Redis also report network traffic and processor time if this is configured; Quoin does
  * not. */
+#include "exec/commands/slot_stats.h"
+
 #include <stdlib.h>
 
 #include "base/util/mem.h"
@@ -106,7 +108,7 @@ static void count_keys_of_slice(const struct call *c, const struct key_slice *sl
 static bool count_keys_of_slots(struct call *c, struct exec_shard *es, int64_t first, int64_t last,
                                 struct slot_stat *slots)
 {
-    ASSERT(exec_run_includes_shard(run_of(c), es));
+    ASSERT(task_includes_shard(run_of(c), es));
     ASSERT(first >= 0 && first <= last && last < SLOT_COUNT);
     uint64_t from = (uint64_t)first << 48, end = (uint64_t)(last + 1) << 48;
     bool is_complete = false;
@@ -134,7 +136,7 @@ static bool count_keys(struct call *c, struct slot_stats *stats)
         last = slot_map_range(exec->slot_map, id).last;
         last = last < stats->last ? last : stats->last;
         ASSERT(last >= first); /* Otherwise the loop would not end. */
-        if (!exec_run_includes_shard(run_of(c), &exec->shards[id]))
+        if (!task_includes_shard(run_of(c), &exec->shards[id]))
             continue;
         if (!count_keys_of_slots(c, &exec->shards[id], first, last, stats->slots))
             return false;
@@ -187,7 +189,7 @@ static void reply_stats(struct call *c, struct slot_stats *stats)
     reply_defer_array(&c->reply, mark, count);
 }
 
-void exec_reply_slot_stats(struct call *c)
+void slot_stats_reply(struct call *c)
 {
     struct slot_stats stats;
     if (!parse_stats(c, &stats))

@@ -1,5 +1,7 @@
 /* CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT. K rows are sorted by slot first, so the rows of a slot
  * form one range. */
+#include "exec/commands/slots.h"
+
 #include "base/codec/slot.h"
 #include "exec/task/key_walk.h"
 #include "exec/task/run.h"
@@ -34,7 +36,7 @@ static bool visit_keys_of_slice(struct call *c, const struct key_slice *slice, u
 static bool visit_keys_of_slot(struct call *c, struct exec_shard *es, uint16_t slot,
                                slot_key_fn *fn, void *context)
 {
-    ASSERT(exec_run_includes_shard(run_of(c), es));
+    ASSERT(task_includes_shard(run_of(c), es));
     ASSERT(slot < SLOT_COUNT);
     uint64_t from = (uint64_t)slot << 48;
     uint64_t end = from + (1ULL << 48);
@@ -63,7 +65,7 @@ static struct exec_shard *shard_of_slot(const struct exec *exec, int64_t slot)
     return exec_shard_of_slot(exec, (uint16_t)slot);
 }
 
-struct exec_redirect exec_count_keys_in_slot(struct call *c)
+struct exec_redirect slots_count_keys(struct call *c)
 {
     const struct exec_redirect none = {.reason = EXEC_REDIRECT_NONE};
     int64_t slot, count = 0;
@@ -74,8 +76,8 @@ struct exec_redirect exec_count_keys_in_slot(struct call *c)
         return none;
     }
     struct exec_shard *es = shard_of_slot(run_of(c)->exec, slot);
-    if (!exec_run_includes_shard(run_of(c), es))
-        return exec_get_leader_redirect(es, (int)slot);
+    if (!task_includes_shard(run_of(c), es))
+        return leader_get_redirect(es, (int)slot);
     if (visit_keys_of_slot(c, es, (uint16_t)slot, count_key, &count))
         reply_int(&c->reply, count);
     else
@@ -115,7 +117,7 @@ static void reply_keys_of_slot(struct call *c, struct exec_shard *es, uint16_t s
     buf_free(&keys.out);
 }
 
-struct exec_redirect exec_get_keys_in_slot(struct call *c)
+struct exec_redirect slots_get_keys(struct call *c)
 {
     const struct exec_redirect none = {.reason = EXEC_REDIRECT_NONE};
     int64_t slot, max;
@@ -126,8 +128,8 @@ struct exec_redirect exec_get_keys_in_slot(struct call *c)
         return none;
     }
     struct exec_shard *es = shard_of_slot(run_of(c)->exec, slot);
-    if (!exec_run_includes_shard(run_of(c), es))
-        return exec_get_leader_redirect(es, (int)slot);
+    if (!task_includes_shard(run_of(c), es))
+        return leader_get_redirect(es, (int)slot);
     reply_keys_of_slot(c, es, (uint16_t)slot, max);
     return none;
 }

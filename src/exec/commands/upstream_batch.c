@@ -11,7 +11,7 @@
 #include "base/util/mem.h"
 #include "base/codec/fields.h"
 #include "commands/core/call_run.h"
-#include "exec/background/memory.h"
+#include "exec/background/budget.h"
 #include "exec/commands/upstream_piece.h"
 #include "exec/coordinator/attempts.h"
 #include "exec/load/load.h"
@@ -19,7 +19,7 @@
 #include "exec/catalog/following.h"
 #include "exec/catalog/stored_scripts.h"
 #include "exec/request/over_shards.h"
-#include "exec/request/transaction.h"
+#include "exec/request/multi.h"
 #include "exec/task/run.h"
 #include "exec/task/suspend.h"
 #include "exec/task/undo.h"
@@ -46,7 +46,7 @@ struct application {
 
 static bool may_continue(const struct application *application)
 {
-    return !application->run->is_aborted && !exec_run_has_failed(application->run);
+    return !application->run->is_aborted && !task_has_failed(application->run);
 }
 
 /* ---- one item ---- */
@@ -99,7 +99,7 @@ static struct buf describe_failure(const struct upstream_item *item, struct byte
 static void handle_failed_script(struct run *run, const struct upstream_item *item)
 {
     struct buf text = describe_failure(item, buf_bytes(&run->undo.error));
-    exec_prefix_run_error(run, buf_bytes(&text));
+    undo_prefix_error(run, buf_bytes(&text));
     buf_free(&text);
 }
 
@@ -115,7 +115,7 @@ static void handle_error(struct application *application, const struct upstream_
         log_write_limited(exec->log, exec->now.boot_us, LOG_LEVEL_WARNING, "Skipped: %.*s",
                           (int)text.size, (const char *)text.data);
     else
-        exec_fail_run(application->run, buf_bytes(&text));
+        undo_fail_task(application->run, buf_bytes(&text));
     buf_free(&text);
 }
 
@@ -126,7 +126,7 @@ static bool run_command(struct application *application, const struct command *c
     struct call *c = application->c;
     call_use_database(c, (int)item->database);
     call_set_command(c, command, item->argv, item->argc);
-    bool is_complete = exec_execute_inner_command(application->run);
+    bool is_complete = multi_execute_inner_command(application->run);
     if (command_publishes(command))
         application->run->has_published = true;
     return is_complete;
@@ -162,7 +162,7 @@ static void apply_item(struct application *application, const struct upstream_it
     bool is_expected = is_complete && command != NULL && (command->runs & RUN_SCRIPT) != 0 &&
                        c->changes != changes;
     /* A transaction also fails by conflicts and by its own limits, which are no faults of items. */
-    if (exec_run_has_failed(application->run) && exec_txn_of_run(application->run) == NULL)
+    if (task_has_failed(application->run) && task_txn(application->run) == NULL)
         handle_failed_script(application->run, item);
     else if (may_continue(application) && reply.size > 3 && reply.data[0] == '-' && !is_expected)
         handle_error(application, item, is_complete && !continues_copied_value(application, item));
@@ -190,10 +190,10 @@ static void begin_loads(struct application *application, const struct upstream_i
         if ((keys[i].flags & KEY_NOT_KEY) != 0 ||
             call_find_in_memory(c, key, needs_value, &order, &object))
             continue;
-        struct load *load = exec_load_key(application->run->shard, c->shard.keyspace, order, key,
-                                          object, needs_value);
+        struct load *load = loader_load_key(application->run->shard, c->shard.keyspace, order, key,
+                                            object, needs_value);
         if (load != NULL)
-            exec_join_load(load, application->run->request);
+            loader_join(load, application->run->request);
     }
 }
 
@@ -204,7 +204,7 @@ static void load_keys_of_slice(struct application *application, struct bytes ite
     struct upstream_item item;
     for (int i = 0; i < SLICE_ITEMS && upstream_item_read(&items, &application->args, &item); i++)
         begin_loads(application, &item);
-    enum run_wake wake = exec_wait_for_loads(application->run, RUN_KEEPS_NOTHING);
+    enum run_wake wake = task_wait_for_loads(application->run, RUN_KEEPS_NOTHING);
     (void)wake;
 }
 
@@ -214,8 +214,8 @@ static void yield_if_due(struct application *application)
     if (!may_continue(application) ||
         exec_measure_us(exec) - application->slice_began_us < SLICE_US)
         return;
-    exec_wake_now(exec);
-    if (exec_wait_for_next_turn(application->run, RUN_KEEPS_NOTHING) == RUN_WOKEN)
+    schedule_turn_now(exec);
+    if (task_wait_for_next_turn(application->run, RUN_KEEPS_NOTHING) == RUN_WOKEN)
         application->slice_began_us = exec_measure_us(exec);
 }
 
@@ -228,7 +228,7 @@ static void apply_slice(struct application *application, struct bytes *items)
         if (upstream_item_read(items, &application->args, &item))
             apply_item(application, &item);
         else
-            exec_fail_run(application->run, BYTES_LITERAL("ERR the batch is malformed"));
+            undo_fail_task(application->run, BYTES_LITERAL("ERR the batch is malformed"));
         if (i % ITEMS_PER_CHECK == 0)
             yield_if_due(application);
     }
@@ -285,11 +285,11 @@ static void reply_position(struct call *c, const struct upstream_position *posit
 static void apply_batch(struct application *application)
 {
     struct call *c = application->c;
-    exec_set_savepoint(application->run);
+    undo_set_savepoint(application->run);
     apply_items(application, apply_slice);
     if (may_continue(application)) {
-        exec_keep_largest_changed_value(application->run->shard);
-        exec_put_position(application->run->shard, &application->batch.position);
+        budget_keep_largest_changed_value(application->run->shard);
+        following_put_position(application->run->shard, &application->batch.position);
         call_note_record_changes(c, 0);
         reply_position(c, &application->batch.position, buf_bytes(&application->replies));
     }
@@ -301,12 +301,12 @@ static void batch_command(struct call *c)
     struct run *run = run_of(c);
     struct application application = begin_application(c);
     if (c->argv[2].size == 0) {
-        struct upstream_position stored = exec_newest_position(run->shard);
-        c->shard.gate = exec_last_change_index(run->shard);
+        struct upstream_position stored = following_newest_position(run->shard);
+        c->shard.gate = loan_last_change_index(run->shard);
         reply_position(c, &stored, BYTES_LITERAL(""));
     } else if (run->exec->is_memory_only || !upstream_batch_parse(c->argv[2], &application.batch)) {
         call_error(c, "ERR the batch is malformed");
-    } else if (!exec_may_replace_position(run->shard, &application.batch.position)) {
+    } else if (!following_may_replace_position(run->shard, &application.batch.position)) {
         call_error(c, "ERR " EXEC_POSITION_CHANGED);
     } else {
         apply_batch(&application);
@@ -373,11 +373,11 @@ static int apply_round(struct application *application, const struct slice *slic
     if (queued->command != NULL) {
         buf_clear(&application->reply);
         call_use_database(application->c, (int)slice->database);
-        int count =
-            exec_run_queued_steps(application->run, queued, slice->count - at, check_reply_of_step);
+        int count = over_shards_run_queued(application->run, queued, slice->count - at,
+                                           check_reply_of_step);
         if (count > 0)
             return count;
-        txn_declare_keys(exec_txn_of_run(application->run), queued, true);
+        txn_declare_keys(task_txn(application->run), queued, true);
     }
     apply_item(application, &(struct upstream_item){UPSTREAM_COMMAND, slice->database, queued->argv,
                                                     queued->argc});
@@ -388,7 +388,7 @@ static void apply_joint_slice(struct application *application, struct bytes *ite
 {
     struct slice *slice = mem_zero(sizeof(*slice));
     if (!read_slice(application, items, slice))
-        exec_fail_run(application->run, BYTES_LITERAL("ERR the batch is malformed"));
+        undo_fail_task(application->run, BYTES_LITERAL("ERR the batch is malformed"));
     for (int at = 0; at < slice->count && may_continue(application); yield_if_due(application))
         at += apply_round(application, slice, at);
     buf_free(&slice->args);
@@ -398,7 +398,7 @@ static void apply_joint_slice(struct application *application, struct bytes *ite
 /* The lock makes the call wait for the finish of the previous joint batch. */
 static struct txn_call make_position_call(struct application *application, uint32_t shard)
 {
-    struct txn *txn = exec_txn_of_run(application->run);
+    struct txn *txn = task_txn(application->run);
     struct upstream_position position = application->batch.position;
     struct bytes name = bytes_of_string(part_position_command.name);
     struct buf data = {0};
@@ -417,7 +417,7 @@ static struct txn_call make_position_call(struct application *application, uint3
 static void put_positions(struct application *application, uint32_t first, uint32_t end)
 {
     enum { VERSION_AT = 4, REPLY_SIZE = 14 }; /* "$8", and the version, each with CR LF */
-    struct txn *txn = exec_txn_of_run(application->run);
+    struct txn *txn = task_txn(application->run);
     struct txn_call *calls = txn_allocate(txn, (end - first) * sizeof(*calls));
     size_t count = 0;
     for (uint32_t shard = first; shard < end; shard++) {
@@ -441,7 +441,7 @@ static void put_positions(struct application *application, uint32_t first, uint3
 static void joint_batch_command(struct call *c)
 {
     struct application application = begin_application(c);
-    struct txn *txn = exec_txn_of_run(application.run);
+    struct txn *txn = task_txn(application.run);
     uint32_t count = application.run->exec->shard_count;
     if (txn == NULL || c->argv[1].size != count * sizeof(uint64_t) ||
         !upstream_batch_parse(c->argv[2], &application.batch)) {

@@ -8,7 +8,7 @@
 #include "exec/coordinator/txn.h"
 #include "exec/task/suspend.h"
 #include "exec/task/undo.h"
-#include "exec/state/entry.h"
+#include "exec/state/open_entry.h"
 
 enum {
     /* A node may name a leader that has just stepped down, so the next attempt is delayed. */
@@ -118,22 +118,23 @@ static bool holds_first_shard(const struct txn *txn)
 static void wait_for_first_shard(struct txn *txn)
 {
     bool awaits_holder = txn->first->holder != NULL && !holds_first_shard(txn);
-    if (exec_wait_for_own_shard(txn_run(txn), awaits_holder) == RUN_ABORTED)
+    if (task_wait_for_own_shard(txn_run(txn), awaits_holder) == RUN_ABORTED)
         txn_end_attempt(txn, TXN_END_FINAL, txn->first->id);
 }
 
 static bool may_use_first_shard(const struct txn *txn)
 {
     const struct exec_shard *es = txn->first;
-    return holds_first_shard(txn) ? exec_leads(es) && !exec_is_lent(es) : exec_may_change_shard(es);
+    return holds_first_shard(txn) ? exec_leads(es) && !exec_is_lent(es)
+                                  : leader_may_change_shard(es);
 }
 
 bool txn_await_first_shard(struct txn *txn)
 {
     const struct run *run = txn_run(txn);
-    while (!may_use_first_shard(txn) && !run->is_aborted && !exec_run_has_failed(run))
+    while (!may_use_first_shard(txn) && !run->is_aborted && !task_has_failed(run))
         wait_for_first_shard(txn);
-    return !run->is_aborted && !exec_run_has_failed(run);
+    return !run->is_aborted && !task_has_failed(run);
 }
 
 /* The change stream may have been turned on since the parts have executed their steps, but not
@@ -144,7 +145,7 @@ static bool lacks_changes_for_stream(struct txn *txn)
     if (holds_first_shard(txn))
         return txn->lacks_changes && txn_find_participant(txn, es->id)->is_described;
     if (!es->hot->is_open)
-        exec_update_change_stream(es);
+        change_stream_update(es);
     return txn->lacks_changes && hot_has_change_stream(es->hot);
 }
 
@@ -193,8 +194,8 @@ bool txn_decide(struct txn *txn)
         break;
     }
     count_success(txn, &txn->coordinators->counters.committed);
-    if (exec_entry_has_content(es, es->hot))
-        exec_note_decision(txn_run(txn));
+    if (open_entry_has_content(es, es->hot))
+        task_note_decision(txn_run(txn));
     return true;
 }
 
@@ -202,8 +203,8 @@ bool txn_decide(struct txn *txn)
 
 static void replace_error(struct run *run, const char *error)
 {
-    exec_clear_run_error(run);
-    exec_fail_run(run, bytes_of_string(error));
+    undo_clear_error(run);
+    undo_fail_task(run, bytes_of_string(error));
 }
 
 static bool has_waited_too_long(const struct txn *txn)
@@ -254,7 +255,7 @@ bool txn_restart(struct txn *txn)
         replace_error(run, error);
         return false;
     }
-    exec_clear_run_error(run);
+    undo_clear_error(run);
     return true;
 }
 

@@ -6,7 +6,7 @@
  *                      +-- txn_restart <-+--------------+---------------+
  *
  * When an attempt ends without a decision, all its parts are aborted, and its run fails
- * (exec_run_has_failed). All functions then return false at once. */
+ * (task_has_failed). All functions then return false at once. */
 #pragma once
 
 #include "exec/coordinator/steps.h"

@@ -2,7 +2,7 @@
  * exec/task/offload.h it needs no shard, and the fiber always waits for its end. */
 #include "exec/coordinator/txn.h"
 #include "exec/task/suspend.h"
-#include "exec/state/queue.h"
+#include "exec/state/schedule.h"
 #include "base/os/crash.h"
 
 /* On the stack of the fiber, which is not freed before the workers have ended. */
@@ -24,16 +24,16 @@ static void run_job(struct job *job)
 static void end_job(struct job *job)
 {
     const struct txn *txn = CONTAINER_OF(job, struct txn_job, job)->txn;
-    exec_make_request_ready(txn_exec(txn), txn->request);
+    schedule_ready(txn_exec(txn), txn->request);
 }
 
 bool txn_offload(struct txn *txn, void (*run)(void *context), void *context)
 {
     struct txn_job own = {{.run = run_job, .done = end_job}, txn, run, context};
     while (!worker_submit(txn_exec(txn)->readers, &own.job)) {
-        if (exec_wait_for_next_turn(txn_run(txn), RUN_KEEPS_NOTHING) == RUN_ABORTED)
+        if (task_wait_for_next_turn(txn_run(txn), RUN_KEEPS_NOTHING) == RUN_ABORTED)
             return txn_await_answers(txn);
     }
-    enum run_wake wake = exec_suspend(txn_run(txn), RUN_KEEPS_NOTHING);
+    enum run_wake wake = task_suspend(txn_run(txn), RUN_KEEPS_NOTHING);
     return txn_await_answers(txn) && wake == RUN_WOKEN;
 }

@@ -4,7 +4,7 @@
 #include "exec/coordinator/txn.h"
 #include "exec/task/suspend.h"
 #include "exec/task/undo.h"
-#include "exec/state/queue.h"
+#include "exec/state/schedule.h"
 
 enum { CHUNK_SIZE = 8192, PARTICIPANTS_START = 4, BUSY_PERIOD_US = 20000 };
 
@@ -115,7 +115,7 @@ void txn_report_slow_script(struct txn *txn, bool is_function)
 void txn_suspend(struct txn *txn)
 {
     txn->is_suspended = true;
-    enum run_wake wake = exec_wait_for_other_shards(txn_run(txn));
+    enum run_wake wake = task_wait_for_other_shards(txn_run(txn));
     ASSERT(!txn->is_suspended);
     if (wake == RUN_ABORTED)
         txn_end_attempt(txn, TXN_END_FINAL, txn->first->id);
@@ -124,7 +124,7 @@ void txn_suspend(struct txn *txn)
 void txn_wake(struct txn *txn)
 {
     if (txn->is_suspended)
-        exec_make_request_ready(txn->coordinators->exec, txn->request);
+        schedule_ready(txn->coordinators->exec, txn->request);
     txn->is_suspended = false;
 }
 
@@ -175,17 +175,17 @@ void txn_end_attempt(struct txn *txn, enum txn_end end, uint32_t shard)
     if (txn->stage == TXN_IDLE)
         return;
     txn_abort(txn);
-    txn->end = exec_run_has_failed(txn_run(txn)) ? TXN_END_FINAL : end;
+    txn->end = task_has_failed(txn_run(txn)) ? TXN_END_FINAL : end;
     txn->troubled_shard = shard;
-    exec_fail_run(txn_run(txn), BYTES_LITERAL("ERR the transaction was ended"));
+    undo_fail_task(txn_run(txn), BYTES_LITERAL("ERR the transaction was ended"));
     txn_wake(txn);
 }
 
 void txn_fail(struct txn *txn, struct bytes error)
 {
     /* The text may come from another node (L11). */
-    exec_fail_run(txn_run(txn),
-                  error.size > 0 ? error : BYTES_LITERAL("ERR the request was ended"));
+    undo_fail_task(txn_run(txn),
+                   error.size > 0 ? error : BYTES_LITERAL("ERR the request was ended"));
     txn_end_attempt(txn, TXN_END_FINAL, txn->first->id);
 }
 

@@ -23,7 +23,8 @@ void txn_declare_keys(struct txn *txn, const struct queued *command, bool may_wr
     struct command_key_list list;
     command_key_list_init(&list, command->command, command->argv, command->argc);
     for (int i = 0; i < list.count; i++) {
-        struct txn_lock lock = exec_lock_of_key(0, command->argv[list.keys[i].position], may_write);
+        struct txn_lock lock =
+            locking_lock_of_key(0, command->argv[list.keys[i].position], may_write);
         if ((list.keys[i].flags & KEY_NOT_KEY) == 0)
             txn_declare_lock(txn, txn_shard_of_key(txn, lock.key), lock);
     }
@@ -44,7 +45,7 @@ static void declare_if_needed(struct txn *txn, const struct txn_call *calls, siz
         names_all_keys = bytes_is_word(calls[i].argv[0], c->command->name);
     if (!names_all_keys)
         txn_declare_keys(txn, &(struct queued){c->command, c->argv, c->argc},
-                         exec_command_writes(c->command));
+                         request_command_writes(c->command));
 }
 
 bool txn_require_all_shards(struct txn *txn)
@@ -147,7 +148,7 @@ static bool add_events(struct txn *txn, struct bytes rest)
 {
     struct txn_event event;
     while (txn_event_next(&rest, &event) && event.database < DATABASE_COUNT)
-        exec_store_event(txn->request, event.database, event.name, event.key);
+        events_store(txn->request, event.database, event.name, event.key);
     return rest.size == 0;
 }
 
@@ -220,8 +221,8 @@ void txn_pass_reply(struct call *c, const struct txn_result *result)
 
 void txn_add_event(struct txn *txn, char event_class, struct txn_event event)
 {
-    if (exec_is_event_class_enabled(txn_exec(txn), event_class))
-        exec_store_event(txn->request, event.database, event.name, event.key);
+    if (events_is_class_enabled(txn_exec(txn), event_class))
+        events_store(txn->request, event.database, event.name, event.key);
 }
 
 void txn_count_lookups(struct txn *txn, uint32_t hits, uint32_t misses)

@@ -1,7 +1,7 @@
 /* A blocking command over several shards leaves a waiter in the queues of its keys. The request is
  * then blocked at its coordinator, without a run and without locks, until a part sends WAKE. */
 #include "exec/coordinator/txn.h"
-#include "exec/state/queue.h"
+#include "exec/state/schedule.h"
 
 void txn_end_waiters(struct txn *txn)
 {
@@ -51,8 +51,8 @@ void txn_end_run(struct txn *txn, bool is_blocked)
 void txn_wake_waiters(struct txn *txn)
 {
     txn->waiters.is_woken = true;
-    if (exec_is_blocked(txn->request))
-        exec_make_request_ready(txn_exec(txn), txn->request);
+    if (block_is_waiting(txn->request))
+        schedule_ready(txn_exec(txn), txn->request);
 }
 
 bool txn_is_woken(const struct txn *txn)

@@ -5,7 +5,7 @@
 #include "commands/core/service.h"
 #include "exec/state/leader.h"
 #include "exec/state/locking.h"
-#include "exec/state/queue.h"
+#include "exec/state/schedule.h"
 #include "exec/state/state.h"
 #include "data/keyspace/hot_pages.h"
 
@@ -36,7 +36,7 @@ static int limit_key_count(const struct command *command, int count)
     return is_script && count > COMMAND_KEYS_FEW ? COMMAND_KEYS_FEW : count;
 }
 
-bool exec_needs_bulk_load(const struct queued *commands, int count)
+bool bulk_load_is_needed(const struct queued *commands, int count)
 {
     int64_t total = 0;
     for (const struct queued *at = commands; at < commands + count; at++) {
@@ -51,7 +51,7 @@ bool exec_needs_bulk_load(const struct queued *commands, int count)
     return false;
 }
 
-void exec_begin_bulk_load(struct exec_shard *es, struct request *request)
+void bulk_load_begin(struct exec_shard *es, struct request *request)
 {
     ASSERT(request->wait.bulk_load == NULL);
     struct bulk_load *bulk = mem_zero(sizeof(*bulk));
@@ -59,13 +59,13 @@ void exec_begin_bulk_load(struct exec_shard *es, struct request *request)
     request->wait.bulk_load = bulk;
 }
 
-void exec_add_to_bulk_load(struct request *request, const struct queued *command, int database)
+void bulk_load_add(struct request *request, const struct queued *command, int database)
 {
     struct bulk_command added = {*command, command_keyspace(command->command, database)};
     buf_append(&request->wait.bulk_load->commands, bytes_of(&added, sizeof(added)));
 }
 
-void exec_free_bulk_load(struct request *request)
+void bulk_load_free(struct request *request)
 {
     struct bulk_load *bulk = request->wait.bulk_load;
     if (bulk == NULL)
@@ -85,7 +85,7 @@ static void begin_next_command(struct bulk_load *bulk)
     command_key_list_init(&bulk->list, queued->command, queued->argv, queued->argc);
     bulk->key_at = 0;
     bulk->key_count = limit_key_count(queued->command, bulk->list.count);
-    bulk->needs_value = exec_preloads_values(queued);
+    bulk->needs_value = bulk_load_needs_values(queued);
 }
 
 static void examine_next_key(struct bulk_load *bulk, struct request *request)
@@ -97,14 +97,14 @@ static void examine_next_key(struct bulk_load *bulk, struct request *request)
     uint64_t order;
     struct object *object;
     if (((found->flags & KEY_NOT_KEY) != 0 && !keyspace_is_of_service(bulk->command.database)) ||
-        !exec_should_preload_key(es, keyspace, key, bulk->needs_value, &order, &object))
+        !bulk_load_needs_key(es, keyspace, key, bulk->needs_value, &order, &object))
         return;
     struct load *load = object == NULL
-                            ? exec_load_key_later(es, keyspace, order, key, bulk->needs_value)
-                            : exec_load_key(es, keyspace, order, key, object, bulk->needs_value);
+                            ? loader_load_key_later(es, keyspace, order, key, bulk->needs_value)
+                            : loader_load_key(es, keyspace, order, key, object, bulk->needs_value);
     if (load == NULL)
         return;
-    exec_join_load(load, request);
+    loader_join(load, request);
     bulk->has_loaded = true;
 }
 
@@ -115,7 +115,7 @@ static void end_pass(struct bulk_load *bulk)
     bulk->next_at = 0;
 }
 
-bool exec_continue_bulk_load(struct request *request)
+bool bulk_load_continue(struct request *request)
 {
     struct bulk_load *bulk = request->wait.bulk_load;
     ASSERT(request->wait.run == NULL);
@@ -131,39 +131,39 @@ bool exec_continue_bulk_load(struct request *request)
     }
     if (bulk->has_ended)
         return false;
-    exec_wait_for_next_slice(bulk->es->exec, request);
+    schedule_next_slice(bulk->es->exec, request);
     return true;
 }
 
-bool exec_may_continue_bulk_load(const struct request *request)
+bool bulk_load_may_continue(const struct request *request)
 {
     const struct bulk_load *bulk = request->wait.bulk_load;
     const struct exec_shard *es = bulk->es;
     if (bulk->has_ended || request->wait.has_load_failed || request->wait.run != NULL ||
         request->wait.txn != NULL)
         return false;
-    if (es->holder != NULL || hot_has_frozen_value(es->hot) || exec_is_whole_shard_locked(es))
+    if (es->holder != NULL || hot_has_frozen_value(es->hot) || locking_is_whole_shard_locked(es))
         return false;
     return request->wait.reads_replica ? es->leadership.term == 0 && shard_is_readable(es->shard)
-                                       : exec_may_change_shard(es);
+                                       : leader_may_change_shard(es);
 }
 
-bool exec_bulk_load_keeps_objects(const struct request *request)
+bool bulk_load_keeps_objects(const struct request *request)
 {
     return request->wait.bulk_load != NULL && request->wait.bulk_load->es->holder != NULL;
 }
 
 /* ---- one key of a command that has not begun ---- */
 
-bool exec_preloads_values(const struct queued *command)
+bool bulk_load_needs_values(const struct queued *command)
 {
     return call_needs_values(command->command, command->argv, command->argc) &&
            (command->command->runs & RUN_PARTS) == 0;
 }
 
 /* A held value is loaded by its command, because this load could wait for a conversion. */
-bool exec_should_preload_key(struct exec_shard *es, struct keyspace *keyspace, struct bytes key,
-                             bool needs_value, uint64_t *order, struct object **object)
+bool bulk_load_needs_key(struct exec_shard *es, struct keyspace *keyspace, struct bytes key,
+                         bool needs_value, uint64_t *order, struct object **object)
 {
     *order = hot_key_order(es->hot, keyspace_slot_of_key(es->hot, keyspace, key), key);
     enum hot_need need = needs_value ? HOT_VALUE : HOT_HEAD;

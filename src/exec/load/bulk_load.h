@@ -13,31 +13,31 @@
 enum { BULK_LOAD_KEYS_MIN = 2 * LOAD_SLICE_KEYS };
 
 /* An argument of a short command counts as a key. */
-bool exec_needs_bulk_load(const struct queued *commands, int count);
+bool bulk_load_is_needed(const struct queued *commands, int count);
 
 /* Creates request->wait.bulk_load, without commands. It exists until the request ends. */
-void exec_begin_bulk_load(struct exec_shard *es, struct request *request);
-/* Borrows the arguments. To be called before the first exec_continue_bulk_load. */
-void exec_add_to_bulk_load(struct request *request, const struct queued *command, int database);
-void exec_free_bulk_load(struct request *request); /* legal without a bulk load */
+void bulk_load_begin(struct exec_shard *es, struct request *request);
+/* Borrows the arguments. To be called before the first bulk_load_continue. */
+void bulk_load_add(struct request *request, const struct queued *command, int database);
+void bulk_load_free(struct request *request); /* legal without a bulk load */
 
 /* Examines the next slice of keys. Returns true if the request waits, and false if the bulk load
- * has ended. REQUIRES: the request was admitted, or exec_may_continue_bulk_load. */
-MUST_USE bool exec_continue_bulk_load(struct request *request);
+ * has ended. REQUIRES: the request was admitted, or bulk_load_may_continue. */
+MUST_USE bool bulk_load_continue(struct request *request);
 
 /* Returns whether the bulk load of a ready request can continue without a new admission. Admitting
  * the request for each slice would examine all of its keys each time. */
-bool exec_may_continue_bulk_load(const struct request *request);
+bool bulk_load_may_continue(const struct request *request);
 
 /* Returns whether a queued request stays with its loads, because it only waits for another run.
  * Otherwise frequent runs could make it lose its objects in each pass. */
-bool exec_bulk_load_keeps_objects(const struct request *request);
+bool bulk_load_keeps_objects(const struct request *request);
 
 /* ---- one key of a command that has not begun ---- */
 
 /* A command with RUN_PARTS loads the parts of its string itself. */
-bool exec_preloads_values(const struct queued *command);
+bool bulk_load_needs_values(const struct queued *command);
 
-/* Returns whether the key is cold and can be loaded now. Sets the arguments for exec_load_key. */
-bool exec_should_preload_key(struct exec_shard *es, struct keyspace *keyspace, struct bytes key,
-                             bool needs_value, uint64_t *order, struct object **object);
+/* Returns whether the key is cold and can be loaded now. Sets the arguments for loader_load_key. */
+bool bulk_load_needs_key(struct exec_shard *es, struct keyspace *keyspace, struct bytes key,
+                         bool needs_value, uint64_t *order, struct object **object);

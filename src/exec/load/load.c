@@ -3,9 +3,8 @@
 #include "base/util/mem.h"
 #include "base/codec/row_key.h"
 #include "exec/load/load_internal.h"
-#include "exec/state/counters.h"
 #include "exec/state/loan.h"
-#include "exec/state/queue.h"
+#include "exec/state/schedule.h"
 #include "exec/state/state.h"
 #include "data/keyspace/head_row.h"
 #include "data/keyspace/hot_pages.h"
@@ -52,14 +51,14 @@ struct loader *loader_new(uint32_t shard_count)
     return loader;
 }
 
-void exec_free_loader(struct exec *exec)
+void loader_free(struct exec *exec)
 {
     struct loader *loader = exec->loader;
-    while (exec_free_left_loads(exec))
+    while (loader_free_left(exec))
         continue;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
-        exec_abandon_loads(&exec->shards[id], NULL);
-        exec_end_conversion_wait(&exec->shards[id]);
+        loader_abandon(&exec->shards[id], NULL);
+        loader_end_conversion_wait(&exec->shards[id]);
         hash_index_fini(&loader->shards[id].by_object);
         hash_index_fini(&loader->shards[id].by_ticket);
     }
@@ -70,7 +69,7 @@ void exec_free_loader(struct exec *exec)
 
 /* ---- requests that wait for a load ---- */
 
-void exec_join_load(struct load *load, struct request *request)
+void loader_join(struct load *load, struct request *request)
 {
     ASSERT(!load->is_finished);
     ASSERT(load->keyspace != NULL || load == loads_of(load->es)->conversion); /* not abandoned */
@@ -142,7 +141,7 @@ static void free_load_if_unused(struct load *load)
     if (!load->is_finished || !list_is_empty(&load->waiters))
         return;
     /* While the shard is lent, the loop cannot unpin the object. */
-    if (!exec_hold_job_if_lent(load->es, &load->read.job, free_unused_load))
+    if (!loan_hold_job(load->es, &load->read.job, free_unused_load))
         free_unused_load(&load->read.job);
 }
 
@@ -166,11 +165,11 @@ static void free_waiters_later(struct list *waiters)
     last->next = left;
     left->prev = last;
     list_init(waiters);
-    exec_wake_now(exec);
+    schedule_turn_now(exec);
 }
 
 /* Begins at the end of the list, where the unfinished loads are. */
-void exec_leave_loads(struct request *request)
+void loader_leave(struct request *request)
 {
     struct list *waiters = &request->wait.loads;
     for (size_t count = 0; !list_is_empty(waiters); count++) {
@@ -187,7 +186,7 @@ void exec_leave_loads(struct request *request)
     ASSERT(request->wait.loads_left == 0);
 }
 
-bool exec_free_left_loads(struct exec *exec)
+bool loader_free_left(struct exec *exec)
 {
     struct list *left = &exec->loader->left;
     for (size_t count = 0; !list_is_empty(left); count++) {
@@ -232,7 +231,7 @@ void load_end(struct load *load, bool has_failed)
         if (has_failed)
             request->wait.has_load_failed = true;
         if (request_end_wait_for_load(request))
-            exec_make_request_ready(load->es->exec, request);
+            schedule_ready(load->es->exec, request);
     }
     free_load_if_unused(load);
 }
@@ -301,11 +300,11 @@ static void release_waiters(struct load *load)
         list_remove(&waiter->in_request);
         mem_free(waiter);
         if (request_end_wait_for_load(request))
-            exec_make_request_ready(load->es->exec, request);
+            schedule_ready(load->es->exec, request);
     }
 }
 
-void exec_abandon_loads(struct exec_shard *es, const struct keyspace *keyspace)
+void loader_abandon(struct exec_shard *es, const struct keyspace *keyspace)
 {
     ASSERT(keyspace == NULL || es->hot->databases[keyspace->database] != keyspace);
     struct list *at, *after;
@@ -334,7 +333,7 @@ void exec_abandon_loads(struct exec_shard *es, const struct keyspace *keyspace)
 
 /* ---- reading from LevelDB ---- */
 
-/* Puts the load on the list of deferred loads. exec_start_deferred_loads starts it in a later
+/* Puts the load on the list of deferred loads. loader_start_deferred starts it in a later
  * turn. */
 static void defer_load(struct load *load)
 {
@@ -383,7 +382,7 @@ void load_start_read(struct load *load)
     exec->loader->reads_in_progress++;
     exec->loader->collected_rows += load->read.collected_count;
     if (exec->loader->collected_rows >= COLLECTED_ROWS_MAX)
-        exec_wake_now(exec); /* Deferred loads need not wait for the end of this read. */
+        schedule_turn_now(exec); /* Deferred loads need not wait for the end of this read. */
 }
 
 /* Reads the element rows of an object. They form one range, sorted by element. */
@@ -581,7 +580,7 @@ static void end_load_job(struct job *job)
     es->exec->loader->reads_in_progress--;
     es->exec->loader->disk_reads -= load->is_disk_read;
     load->is_disk_read = false;
-    if (!exec_hold_job_if_lent(es, job, continue_load))
+    if (!loan_hold_job(es, job, continue_load))
         continue_load(job);
 }
 
@@ -599,14 +598,14 @@ static void start_deferred_read(struct load *load)
         load_start_read(load);
 }
 
-void exec_allow_reads_now(struct exec *exec)
+void loader_allow_reads_now(struct exec *exec)
 {
     exec->loader->read_now_left = READ_NOW_MAX;
     exec->loader->collected_rows = 0;
 }
 
 /* Starts each deferred load, but stops when too many reads are in progress. */
-void exec_start_deferred_loads(struct exec *exec)
+void loader_start_deferred(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
     /* Loads that are deferred again are put after this load. So this call starts each load at most
@@ -668,7 +667,7 @@ static struct load *load_new_for_key(struct exec_shard *es, struct keyspace *key
     return load;
 }
 
-void exec_drop_key_read_now(struct exec_shard *es, const struct call *c)
+void loader_drop_key_read_now(struct exec_shard *es, const struct call *c)
 {
     struct exec *exec = es->exec;
     ASSERT(exec->loader->has_read_now);
@@ -682,8 +681,8 @@ void exec_drop_key_read_now(struct exec_shard *es, const struct call *c)
 static struct load *load_elements(struct exec_shard *es, struct keyspace *keyspace,
                                   struct object *object, bool needs_value)
 {
-    if (exec_request_index(es, keyspace, object) && es->holder == NULL)
-        return exec_await_conversion(es);
+    if (loader_request_index(es, keyspace, object) && es->holder == NULL)
+        return loader_await_conversion(es);
     if (type_is_always_paged(object->type)) {
         es->exec->counters.load_errors++;
         return NULL;
@@ -694,8 +693,8 @@ static struct load *load_elements(struct exec_shard *es, struct keyspace *keyspa
     return load;
 }
 
-struct load *exec_load_key(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
-                           struct bytes key, struct object *object, bool needs_value)
+struct load *loader_load_key(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
+                             struct bytes key, struct object *object, bool needs_value)
 {
     ASSERT(keyspace != NULL && key.size <= OBJECT_KEY_MAX);
     ASSERT(object == NULL || object->order == order);
@@ -713,37 +712,37 @@ struct load *exec_load_key(struct exec_shard *es, struct keyspace *keyspace, uin
                : NULL;
 }
 
-struct load *exec_load_key_later(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
-                                 struct bytes key, bool needs_value)
+struct load *loader_load_key_later(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
+                                   struct bytes key, bool needs_value)
 {
     struct load *load = load_new_for_key(es, keyspace, order, key, NULL, needs_value);
     defer_load(load);
-    exec_wake_now(es->exec);
+    schedule_turn_now(es->exec);
     return load;
 }
 
 /* ---- before a command begins ---- */
 
-void exec_prefetch_row(struct exec_shard *es, const struct keyspace *keyspace, uint64_t order,
-                       struct bytes key)
+void loader_prefetch_row(struct exec_shard *es, const struct keyspace *keyspace, uint64_t order,
+                         struct bytes key)
 {
     shard_prefetch_row(es->shard, make_key_row(&es->exec->loader->key_row, keyspace, order, key));
 }
 
-void exec_load_key_ahead(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
-                         struct bytes key, bool is_replaced)
+void loader_load_key_ahead(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
+                           struct bytes key, bool is_replaced)
 {
     struct bytes key_row = make_key_row(&es->exec->loader->key_row, keyspace, order, key), head;
     uint64_t size;
     if (has_room_for_read(es->exec) &&
         !(is_replaced && shard_find_head(es->shard, key_row, &head, &size)))
-        (void)exec_load_key(es, keyspace, order, key, NULL, false);
+        (void)loader_load_key(es, keyspace, order, key, NULL, false);
 }
 
 /* ---- keys that are overwritten or deleted ---- */
 
-bool exec_load_replaced_key(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
-                            struct bytes key)
+bool loader_load_replaced_key(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
+                              struct bytes key)
 {
     struct loader *loader = es->exec->loader;
     ASSERT(loader->replaced_key.data == NULL && key.data != NULL);
@@ -758,7 +757,7 @@ bool exec_load_replaced_key(struct exec_shard *es, struct keyspace *keyspace, ui
 }
 
 /* An object that the command has changed is in the ahead ring, so it stays. */
-void exec_drop_replaced_key(struct exec_shard *es, struct keyspace *keyspace)
+void loader_drop_replaced_key(struct exec_shard *es, struct keyspace *keyspace)
 {
     struct loader *loader = es->exec->loader;
     (void)hot_drop_key(es->hot, keyspace, loader->replaced_order, loader->replaced_key);

@@ -32,21 +32,21 @@ struct shard_loads {
     struct list all;
     struct hash_index by_object;
     struct hash_index by_ticket; /* the active loads of pages */
-    struct load *conversion;     /* see exec_await_conversion; NULL: nobody waits */
+    struct load *conversion;     /* see loader_await_conversion; NULL: nobody waits */
 };
 
 /* The loads of all shards, and the limits of their reads. */
 struct loader {
     /* Loads that wait until LevelDB is open, or until fewer reads are in progress. */
     struct list deferred;
-    struct list left; /* struct load_waiter: see exec_free_left_loads */
+    struct list left; /* struct load_waiter: see loader_free_left */
     size_t reads_in_progress;
     size_t disk_reads;       /* reads in progress that the kernel has already passed to the disk */
     struct buf key_row;      /* the LevelDB key of the last key that was used without a load */
     size_t read_now_left;    /* bytes that the loop itself may still read in this turn */
     size_t collected_rows;   /* buffered rows that the loop has collected for reads in this turn */
     struct request *request; /* of the last command without a fiber; valid while it runs */
-    struct bytes replaced_key; /* see exec_load_replaced_key; data NULL: none */
+    struct bytes replaced_key; /* see loader_load_replaced_key; data NULL: none */
     uint64_t replaced_order;
     bool has_read_now;   /* The loop has read a key since loader_begin_command. */
     bool is_memory_full; /* In the last turn, the objects needed more memory than they may use. */
@@ -56,14 +56,14 @@ struct loader {
 struct loader *loader_new(uint32_t shard_count);
 
 /* Abandons all loads, and frees exec->loader. REQUIRES: no request has joined a load. */
-void exec_free_loader(struct exec *exec);
+void loader_free(struct exec *exec);
 
 static inline struct shard_loads *loads_of(const struct exec_shard *es)
 {
     return &es->exec->loader->shards[es->id];
 }
 
-static inline bool exec_has_loads(const struct exec_shard *es)
+static inline bool loader_has_loads(const struct exec_shard *es)
 {
     return !list_is_empty(&loads_of(es)->all);
 }
@@ -78,22 +78,22 @@ static inline void loader_begin_command(struct loader *loader, struct request *r
  * memory, or NULL. If needs_value is false, only type, expiry and size are loaded. Returns NULL if
  * the load finished at once: then the key is in memory, or the load has failed and
  * counters.load_errors was incremented. */
-struct load *exec_load_key(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
-                           struct bytes key, struct object *object, bool needs_value);
+struct load *loader_load_key(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
+                             struct bytes key, struct object *object, bool needs_value);
 
-/* Like exec_load_key for a key without an object, but the load begins in the next turn. So a
+/* Like loader_load_key for a key without an object, but the load begins in the next turn. So a
  * request can always join the load, which keeps the object in memory. */
-struct load *exec_load_key_later(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
-                                 struct bytes key, bool needs_value);
+struct load *loader_load_key_later(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
+                                   struct bytes key, bool needs_value);
 
 /* Starts to load the head of a key that has no object, for a request that has not begun. Does
- * nothing if the load would be deferred, or if exec_load_replaced_key will need no read. */
-void exec_load_key_ahead(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
-                         struct bytes key, bool is_replaced);
+ * nothing if the load would be deferred, or if loader_load_replaced_key will need no read. */
+void loader_load_key_ahead(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
+                           struct bytes key, bool is_replaced);
 
-/* Lets the processor fetch the memory that exec_load_key needs for a key without an object. */
-void exec_prefetch_row(struct exec_shard *es, const struct keyspace *keyspace, uint64_t order,
-                       struct bytes key);
+/* Lets the processor fetch the memory that loader_load_key needs for a key without an object. */
+void loader_prefetch_row(struct exec_shard *es, const struct keyspace *keyspace, uint64_t order,
+                         struct bytes key);
 
 /* Returns whether a command with `count` keys only overwrites or deletes one key. */
 static inline bool load_replaces_key(const struct command_key *first, int count, bool needs_value)
@@ -103,50 +103,50 @@ static inline bool load_replaces_key(const struct command_key *first, int count,
 
 /* Creates the object of a key that has none, if its head is known without a read
  * (store_find_head). The object lacks the bytes of its string, so only a command that overwrites
- * or deletes it may use it. exec_drop_replaced_key must be called directly after this command; it
+ * or deletes it may use it. loader_drop_replaced_key must be called directly after this command; it
  * drops the object if the command has not changed it. Borrows the key until then. */
-bool exec_load_replaced_key(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
-                            struct bytes key);
-void exec_drop_replaced_key(struct exec_shard *es, struct keyspace *keyspace);
+bool loader_load_replaced_key(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
+                              struct bytes key);
+void loader_drop_replaced_key(struct exec_shard *es, struct keyspace *keyspace);
 
 /* Starts to load a page of a value in memory, or returns the load that is already active. Takes
  * `read`. */
-struct load *exec_load_page(struct exec_shard *es, struct keyspace *keyspace, struct paged *paged,
-                            struct page_read *read);
-void exec_log_damaged_pages(struct exec_shard *es);
+struct load *loader_load_page(struct exec_shard *es, struct keyspace *keyspace, struct paged *paged,
+                              struct page_read *read);
+void loader_log_damaged_pages(struct exec_shard *es);
 
 /* Returns whether the object is a head whose value must get a page index before it is used. If so,
  * it becomes the next value that is converted (exec/paging/). `object` may be NULL. */
-bool exec_request_index(struct exec_shard *es, const struct keyspace *keyspace,
-                        const struct object *object);
+bool loader_request_index(struct exec_shard *es, const struct keyspace *keyspace,
+                          const struct object *object);
 
-/* Returns a load that ends with exec_end_conversion_wait, which is called whenever a conversion has
- * ended or none is possible. The run that holds the shard must not wait for this load. */
-struct load *exec_await_conversion(struct exec_shard *es);
-void exec_end_conversion_wait(struct exec_shard *es);
+/* Returns a load that ends with loader_end_conversion_wait, which is called whenever a conversion
+ * has ended or none is possible. The run that holds the shard must not wait for this load. */
+struct load *loader_await_conversion(struct exec_shard *es);
+void loader_end_conversion_wait(struct exec_shard *es);
 
 /* Makes the request wait for an unfinished load. The loaded object stays in memory until
- * exec_leave_loads is called. This happens when the request has run, waits for something else, or
+ * loader_leave is called. This happens when the request has run, waits for something else, or
  * is cancelled. */
-void exec_join_load(struct load *load, struct request *request);
-void exec_leave_loads(struct request *request);
+void loader_join(struct load *load, struct request *request);
+void loader_leave(struct request *request);
 
-/* Of a request with very many loads, exec_leave_loads frees only a slice. This function frees the
+/* Of a request with very many loads, loader_leave frees only a slice. This function frees the
  * next slice, and is called in each turn. Returns whether further loads remain. */
-bool exec_free_left_loads(struct exec *exec);
+bool loader_free_left(struct exec *exec);
 
 /* Discards the active loads of a flushed keyspace. keyspace NULL: all loads of the shard. */
-void exec_abandon_loads(struct exec_shard *es, const struct keyspace *keyspace);
+void loader_abandon(struct exec_shard *es, const struct keyspace *keyspace);
 
 /* To be called once in each turn: allows the event loop to read some values itself, which a load
  * does if this takes only microseconds (store_read_now), and to collect further buffered rows. */
-void exec_allow_reads_now(struct exec *exec);
+void loader_allow_reads_now(struct exec *exec);
 
 /* To be called after a command with one key that the event loop has read itself
  * (loader.has_read_now). If the memory is full, usually drops the object of this key. It can be
  * read again at the same low cost. Otherwise, the loop would have to search another object to drop
  * for each of these reads, and keys that are read once would replace those that are read often. */
-void exec_drop_key_read_now(struct exec_shard *es, const struct call *c);
+void loader_drop_key_read_now(struct exec_shard *es, const struct call *c);
 
 /* Starts loads that had to wait because LevelDB was not open or too many reads were in progress. */
-void exec_start_deferred_loads(struct exec *exec);
+void loader_start_deferred(struct exec *exec);

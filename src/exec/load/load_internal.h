@@ -56,8 +56,8 @@ void load_run_job(struct job *job);
  * last request leaves it. */
 void load_end(struct load *load, bool has_failed);
 
-/* Ends the load with an error. exec_admit and exec_wait_for_loads decide what the waiting requests
- * do. */
+/* Ends the load with an error. admit_request and task_wait_for_loads decide what the waiting
+ * requests do. */
 void load_fail(struct load *load);
 
 /* These functions fill in load->read, process its result, and free load->page. */

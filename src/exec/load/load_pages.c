@@ -1,13 +1,13 @@
 /* The loads of paged values: the load of one page, and the wait for a page index. See load.h. */
 #include "base/util/mem.h"
 #include "exec/load/load_internal.h"
-#include "exec/state/counters.h"
+#include "exec/state/state.h"
 #include "data/keyspace/hot_pages.h"
 
 /* ---- pages ---- */
 
-struct load *exec_load_page(struct exec_shard *es, struct keyspace *keyspace, struct paged *paged,
-                            struct page_read *read)
+struct load *loader_load_page(struct exec_shard *es, struct keyspace *keyspace, struct paged *paged,
+                              struct page_read *read)
 {
     struct hash_node *same = hash_index_find(&loads_of(es)->by_ticket, read->ticket);
     if (same != NULL) {
@@ -49,7 +49,7 @@ void load_handle_page_read(struct load *load)
         es->exec->counters.page_loads++;
         load_end(load, false);
     } else {
-        exec_log_damaged_pages(es);
+        loader_log_damaged_pages(es);
         load_fail(load);
     }
 }
@@ -64,7 +64,7 @@ void load_forget_page(struct load *load)
     load->page = (struct page_load){0};
 }
 
-void exec_log_damaged_pages(struct exec_shard *es)
+void loader_log_damaged_pages(struct exec_shard *es)
 {
     log_write_limited(es->exec->log, es->exec->now.boot_us, LOG_LEVEL_WARNING,
                       "Shard %u: the rows of a paged value are damaged", es->id);
@@ -73,7 +73,7 @@ void exec_log_damaged_pages(struct exec_shard *es)
 /* ---- waiting for a page index ---- */
 
 /* This load reads nothing and belongs to no keyspace, so it is not on the list of the shard. */
-struct load *exec_await_conversion(struct exec_shard *es)
+struct load *loader_await_conversion(struct exec_shard *es)
 {
     if (loads_of(es)->conversion == NULL) {
         loads_of(es)->conversion = load_new(es, NULL);
@@ -82,7 +82,7 @@ struct load *exec_await_conversion(struct exec_shard *es)
     return loads_of(es)->conversion;
 }
 
-void exec_end_conversion_wait(struct exec_shard *es)
+void loader_end_conversion_wait(struct exec_shard *es)
 {
     struct load *load = loads_of(es)->conversion;
     loads_of(es)->conversion = NULL;
@@ -90,8 +90,8 @@ void exec_end_conversion_wait(struct exec_shard *es)
         load_end(load, false);
 }
 
-bool exec_request_index(struct exec_shard *es, const struct keyspace *keyspace,
-                        const struct object *object)
+bool loader_request_index(struct exec_shard *es, const struct keyspace *keyspace,
+                          const struct object *object)
 {
     if (object == NULL || object->state != OBJECT_HEAD ||
         !hot_should_convert_object(es->hot, object) ||

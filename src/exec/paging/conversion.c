@@ -1,8 +1,8 @@
 #include "exec/paging/conversion.h"
 
 #include "exec/load/load.h"
-#include "exec/state/counters.h"
-#include "exec/state/entry.h"
+#include "exec/state/state.h"
+#include "exec/state/open_entry.h"
 #include "data/keyspace/hot_pages.h"
 #include "data/registry/types.h"
 #include "data/paged/builder.h"
@@ -68,7 +68,7 @@ static void become_idle(struct conversion *conversion)
     free_value_state(conversion);
     conversion->stage = CONVERSION_IDLE;
     hot_freeze_value(es->hot, 0);
-    exec_end_conversion_wait(es);
+    loader_end_conversion_wait(es);
 }
 
 /* Ends a conversion that would probably fail again. Requests load the whole value meanwhile. */
@@ -87,7 +87,7 @@ static void refuse_value(struct conversion *conversion, const char *why)
 /* Proposes the open entry. The next stage waits until it is applied. */
 static void propose_changes(struct conversion *conversion)
 {
-    exec_close_entry(conversion->rows.es);
+    open_entry_close(conversion->rows.es);
     conversion->awaited_index = shard_last_index(conversion->rows.es->shard);
 }
 
@@ -127,8 +127,8 @@ static bool load_head(struct conversion *conversion, struct found_value at)
         become_idle(conversion);
         return true;
     }
-    return exec_load_key(conversion->rows.es, at.keyspace, conversion->key.order,
-                         buf_bytes(&conversion->key.name), NULL, false) == NULL;
+    return loader_load_key(conversion->rows.es, at.keyspace, conversion->key.order,
+                           buf_bytes(&conversion->key.name), NULL, false) == NULL;
 }
 
 /* ---- the stages; each returns true if the next step is possible at once ---- */
@@ -138,13 +138,13 @@ static bool take_candidate(struct conversion *conversion)
     struct exec_shard *es = conversion->rows.es;
     struct hot_pages *pages = es->hot->pages;
     if (pages->unfinished_index_id != 0) {
-        exec_open_entry(es);
+        open_entry_begin(es);
         hot_discard_unfinished_index(es->hot);
         propose_changes(conversion);
         return false;
     }
     if (pages->candidates.count == 0) {
-        exec_end_conversion_wait(es);
+        loader_end_conversion_wait(es);
         return false;
     }
     conversion->key = candidates_take(&pages->candidates);
@@ -186,7 +186,7 @@ static bool begin_pass(struct conversion *conversion)
 static bool convert_frozen_value(struct conversion *conversion, struct found_value at)
 {
     struct exec_shard *es = conversion->rows.es;
-    exec_open_entry(es);
+    open_entry_begin(es);
     if (object_is_paged(at.object)) {
         hot_remove_index(es->hot, at.keyspace, at.object);
         es->exec->counters.index_removals++;
@@ -214,8 +214,8 @@ static bool log_index_rows(struct conversion *conversion)
     buf_free(&conversion->slice);
     conversion->has_slice = false;
     if (is_valid && rows.size > 0) {
-        exec_close_entry(es); /* Both parts together could exceed entry-max. */
-        exec_open_entry(es);
+        open_entry_close(es); /* Both parts together could exceed entry-max. */
+        open_entry_begin(es);
         hot_add_rows(es->hot, buf_bytes(&rows));
         propose_changes(conversion);
     }
@@ -241,7 +241,7 @@ static bool continue_pass(struct conversion *conversion)
 static bool finish_index(struct conversion *conversion, struct found_value at)
 {
     struct exec_shard *es = conversion->rows.es;
-    exec_open_entry(es);
+    open_entry_begin(es);
     hot_finish_index(es->hot, at.keyspace, at.object, paged_builder_finish(conversion->builder));
     conversion->builder = NULL;
     es->exec->counters.index_builds++;
@@ -255,7 +255,7 @@ static bool finish_index(struct conversion *conversion, struct found_value at)
 static bool must_wait(const struct conversion *conversion)
 {
     const struct exec_shard *es = conversion->rows.es;
-    return !exec_may_change_shard(es) || conversion->rows.is_running ||
+    return !leader_may_change_shard(es) || conversion->rows.is_running ||
            (conversion->stage != CONVERSION_READING &&
             shard_applied_index(es->shard) < conversion->awaited_index) ||
            shard_backlog_bytes(es->shard) >= es->exec->limits.backlog_max;
@@ -281,7 +281,8 @@ static bool continue_with_value(struct conversion *conversion, struct found_valu
 static bool is_changed_by_part(const struct conversion *conversion, struct found_value at)
 {
     return (at.object != NULL && object_is_held(at.object)) ||
-           exec_is_key_prepared(conversion->rows.es, at.keyspace, buf_bytes(&conversion->key.name));
+           locking_is_key_prepared(conversion->rows.es, at.keyspace,
+                                   buf_bytes(&conversion->key.name));
 }
 
 static bool do_step(struct conversion *conversion)
@@ -329,5 +330,5 @@ void conversion_continue(struct conversion *conversion)
     while (steps < STEPS_MAX && do_step(conversion))
         steps++;
     if (steps == STEPS_MAX)
-        exec_wake_now(es->exec);
+        schedule_turn_now(es->exec);
 }

@@ -41,7 +41,7 @@ struct paging *paging_new(struct exec *exec)
     return paging;
 }
 
-void exec_free_paging(struct exec *exec)
+void paging_free(struct exec *exec)
 {
     struct paging *paging = exec->paging;
     for (uint32_t id = 0; id < paging->shard_count; id++) {
@@ -78,7 +78,7 @@ static struct paging_policy choose_sizes(const struct exec *exec)
     if (limits->evicts_from_memory) /* All data are in memory. */
         return (struct paging_policy){
             .hot_min = UINT64_MAX, .cold_min = UINT64_MAX, .kept_min = UINT64_MAX};
-    uint64_t data_size = exec_data_size(exec), large = share_of_memory(exec, SHARE_IF_DATA_FIT);
+    uint64_t data_size = counters_data_size(exec), large = share_of_memory(exec, SHARE_IF_DATA_FIT);
     bool fits = data_size <= limits->memory_max;
     policy.hot_min = fits ? large : share_of_memory(exec, SHARE_IF_DATA_EXCEED);
     policy.cold_min = fits ? large : PAGED_SIZE_MIN;
@@ -86,7 +86,7 @@ static struct paging_policy choose_sizes(const struct exec *exec)
     return policy;
 }
 
-uint64_t exec_large_value_max(const struct exec *exec)
+uint64_t paging_large_value_max(const struct exec *exec)
 {
     return exec->limits.memory_max > LARGE_VALUE_MIN ? exec->limits.memory_max : LARGE_VALUE_MIN;
 }
@@ -95,7 +95,7 @@ static struct paging_policy choose_policy(const struct exec *exec, bool is_stopp
 {
     struct paging_policy policy = choose_sizes(exec);
     policy.converts = !exec->is_memory_only && exec->refusal.error == NULL && !is_stopping;
-    policy.string_loaded_max = exec_large_value_max(exec);
+    policy.string_loaded_max = paging_large_value_max(exec);
     policy.string_min =
         policy.cold_min < policy.string_loaded_max ? policy.cold_min : policy.string_loaded_max;
     policy.limits = PAGE_LIMITS_DEFAULT;
@@ -107,7 +107,7 @@ static struct paging_policy choose_policy(const struct exec *exec, bool is_stopp
 /* ---- each turn ---- */
 
 /* The commands of an upstream cannot wait for a conversion, so each of them would cancel it. */
-void exec_continue_paging(struct exec *exec, bool is_stopping)
+void paging_continue(struct exec *exec, bool is_stopping)
 {
     const struct paging_policy common = choose_policy(exec, is_stopping);
     EXEC_FOR_EACH_ACTIVE(exec, es)
@@ -115,7 +115,7 @@ void exec_continue_paging(struct exec *exec, bool is_stopping)
         if (exec_is_lent(es))
             continue;
         struct paging_policy policy = common;
-        policy.converts &= exec_leads(es) && es->stall.reason == NULL && !exec_follows_upstream(es);
+        policy.converts &= exec_leads(es) && es->stall.reason == NULL && !following_is_on(es);
         policy.refused_id = conversion_refused_id(&paging_of(es)->conversion);
         hot_set_paging_policy(es->hot, &policy);
         conversion_continue(&paging_of(es)->conversion);
@@ -123,12 +123,12 @@ void exec_continue_paging(struct exec *exec, bool is_stopping)
     }
 }
 
-bool exec_has_conversion_work(const struct exec_shard *es)
+bool paging_has_conversion_work(const struct exec_shard *es)
 {
     return conversion_has_work(&paging_of(es)->conversion);
 }
 
-void exec_continue_conversion(struct exec_shard *es)
+void paging_continue_conversion(struct exec_shard *es)
 {
     conversion_continue(&paging_of(es)->conversion);
 }
@@ -150,10 +150,10 @@ static bool uses_elements_of_key(const struct queued *command, struct bytes key)
 
 /* Keys of other databases with the same name wait as well, because a transaction or script may
  * select another database. A read changes a value if it finds expired elements. */
-bool exec_would_disturb_conversion(const struct exec_shard *es, const struct request *request)
+bool paging_would_disturb_conversion(const struct exec_shard *es, const struct request *request)
 {
     const struct conversion *conversion = &paging_of(es)->conversion;
-    if (!exec_request_may_write(request) && !conversion->has_expiring_elements)
+    if (!request_may_write(request) && !conversion->has_expiring_elements)
         return false;
     const struct queued only = {request->command, request->argv, request->argc};
     const struct queued *commands = request->queue == NULL ? &only : request->queue;

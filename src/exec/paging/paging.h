@@ -4,23 +4,23 @@
 #include "exec/state/state.h"
 
 struct paging *paging_new(struct exec *exec);
-void exec_free_paging(struct exec *exec); /* No read may be active. */
+void paging_free(struct exec *exec); /* No read may be active. */
 
 /* Updates the policy of each shard, and continues its conversion and its search. To be called after
  * the requests of each turn. While the process is stopping, nothing is converted. */
-void exec_continue_paging(struct exec *exec, bool is_stopping);
+void paging_continue(struct exec *exec, bool is_stopping);
 
 /* Returns whether a value of the shard is being converted, or waits for that. */
-bool exec_has_conversion_work(const struct exec_shard *es);
+bool paging_has_conversion_work(const struct exec_shard *es);
 
 /* Continues only the conversion of one shard. To be called when a suspended run has ended, because
  * the next run may hold the shard again before the turn ends. */
-void exec_continue_conversion(struct exec_shard *es);
+void paging_continue_conversion(struct exec_shard *es);
 
 /* Returns whether the request would change the elements of the value that is being converted. It
- * must then join exec_await_conversion. REQUIRES: hot_has_frozen_value. */
-bool exec_would_disturb_conversion(const struct exec_shard *es, const struct request *request);
+ * must then join loader_await_conversion. REQUIRES: hot_has_frozen_value. */
+bool paging_would_disturb_conversion(const struct exec_shard *es, const struct request *request);
 
 /* Returns the size of the largest string that a command may load, and of the largest reply that it
  * may make from pages. */
-uint64_t exec_large_value_max(const struct exec *exec);
+uint64_t paging_large_value_max(const struct exec *exec);

@@ -8,7 +8,7 @@
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
 #include "base/codec/row_key.h"
-#include "exec/state/entry.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/state.h"
 
 enum {
@@ -254,15 +254,15 @@ static void delete_rows(struct decisions *decisions, struct exec_shard *es)
 {
     const struct list *deletable = &decisions->deletable[es->id];
     const struct decision *oldest = CONTAINER_OF(deletable->next, struct decision, deletable_link);
-    if (!exec_may_change_shard(es) ||
+    if (!leader_may_change_shard(es) ||
         (oldest->due_us > es->exec->now.boot_us && !(es->hot->is_open && hot_has_changes(es->hot))))
         return;
     while (!list_is_empty(deletable)) {
         struct decision *decision = CONTAINER_OF(deletable->next, struct decision, deletable_link);
-        exec_open_entry(es);
+        open_entry_begin(es);
         add_row(es, ROW_DELETE, decision->id, bytes_of(NULL, 0));
         set_state(decisions, decision, DECISION_DELETED);
-        exec_close_full_entry(es);
+        open_entry_close_if_full(es);
     }
 }
 

@@ -8,7 +8,7 @@
 #include "exec/participant/remote_waiters.h"
 #include "exec/participant/step.h"
 #include "exec/participant/upstream_position.h"
-#include "exec/state/entry.h"
+#include "exec/state/open_entry.h"
 #include "data/keyspace/watch.h"
 
 static uint64_t hash_of_part(struct txn_id id, uint32_t shard)
@@ -43,7 +43,7 @@ struct part *part_find(const struct parts *parts, struct txn_id id, uint32_t sha
 
 void part_free(struct part *part)
 {
-    exec_release_locks(&part->locks);
+    locking_release(&part->locks);
     remote_waiters_note_unlock(shard_of_part(part), part->locks.owner.age);
     step_abandon(part->step);
     held_fini(&part->held);
@@ -93,8 +93,8 @@ static void enter_state(struct part *part, enum part_state state)
 static void open_entry_for(struct exec_shard *es, size_t size)
 {
     if (es->hot->is_open && es->hot->open_size + size >= EXEC_ENTRY_CLOSE_SIZE)
-        exec_close_entry(es);
-    exec_open_entry(es);
+        open_entry_close(es);
+    open_entry_begin(es);
 }
 
 /* Returns whether the part may use hot memory now. A whole part holds the shard itself, by the run
@@ -105,7 +105,7 @@ static bool take_shard(struct part *part, bool must_propose)
     exec_activate(es);
     if (es->holder != NULL && !step_is_idle(part->step))
         return false;
-    if (must_propose && !exec_may_propose(es))
+    if (must_propose && !leader_may_propose(es))
         return false;
     if (!step_is_idle(part->step))
         return true;
@@ -144,13 +144,13 @@ static void drop_changes(struct part *part)
         release_changes(part, 0);
     } else if (part->held.is_whole) {
         if (hot_has_changes(es->hot)) {
-            exec_abandon_loads(es, NULL);
+            loader_abandon(es, NULL);
             hot_undo_open_entry(es->hot);
         }
         watch_drop_held_notifications(es->watches); /* also those that the undo has caused */
     } else {
         if (hot_is_loading_held(es->hot, &part->held))
-            exec_abandon_loads(es, NULL);
+            loader_abandon(es, NULL);
         hot_drop_held(es->hot, &part->held);
     }
 }
@@ -195,7 +195,7 @@ static bool encode_row(struct part *part, struct buf *out)
     struct exec_shard *es = shard_of_part(part);
     struct buf locks = {0}, deltas = {0}, rows = {0};
     if (part->held.is_whole)
-        exec_abandon_loads(es, NULL);
+        loader_abandon(es, NULL);
     else
         append_exclusive_locks(part, &locks);
     /* A whole part is undone here, which would notify all watches of a flushed database. */
@@ -220,7 +220,7 @@ static void propose_row(struct part *part)
     struct exec_shard *es = shard_of_part(part);
     struct buf row = {0};
     notify_watches(part);
-    exec_open_entry(es);
+    open_entry_begin(es);
     part->is_only_row = part->held.is_whole;
     if (!encode_row(part, &row)) {
         hot_drop_held(es->hot, &part->held);
@@ -231,11 +231,11 @@ static void propose_row(struct part *part)
     open_entry_for(es, row.size);
     hot_add_rows(es->hot, buf_bytes(&row));
     buf_free(&row);
-    exec_set_locks_prepared(&part->locks);
+    locking_set_prepared(&part->locks);
     enter_state(part, PART_PROPOSED);
     if (NODE_MUTANT(txn_vote_before_commit))
         send_vote(part, TXN_OK, es->hot->open_index, bytes_of(NULL, 0));
-    exec_close_full_entry(es);
+    open_entry_close_if_full(es);
 }
 
 /* L9: another leader may have changed the keys that this node has locked. */
@@ -244,10 +244,10 @@ static void try_to_vote_as_reader(struct part *part)
     struct exec_shard *es = shard_of_part(part);
     exec_activate(es);
     if (!exec_leads(es) || !shard_may_execute(es->shard) ||
-        !exec_confirm_leadership(es, &part->confirmation))
+        !leader_confirm(es, &part->confirmation))
         return;
     send_vote(part, TXN_OK, 0, bytes_of(NULL, 0));
-    exec_note_lock_progress(&part->locks);
+    locking_note_progress(&part->locks);
     part->state = PART_ENDING;
     try_to_end(part);
 }
@@ -274,7 +274,7 @@ bool part_commit(struct part *part, size_t added_size)
     remote_waiters_note_last_step(shard_of_part(part), part->locks.owner.age);
     notify_watches(part);
     release_changes(part, added_size);
-    exec_note_lock_progress(&part->locks);
+    locking_note_progress(&part->locks);
     part_free(part);
     return true;
 }
@@ -321,18 +321,18 @@ static void propose_finish(struct part *part)
     } else {
         if (!part->is_only_row)
             drop_changes(part);
-        exec_open_entry(es);
+        open_entry_begin(es);
     }
     append_end_rows(part);
     if (part->commits)
-        exec_note_lock_progress(&part->locks);
+        locking_note_progress(&part->locks);
     part->finish_index = es->hot->open_index;
     enter_state(part, PART_FINISHING);
     if (!folds_row(part))
-        exec_release_locks(&part->locks);
+        locking_release(&part->locks);
     if (part->commits && NODE_MUTANT(txn_decision_is_deleted_early))
         part_send(part, (struct txn_message){.kind = TXN_FINISHED});
-    exec_close_full_entry(es);
+    open_entry_close_if_full(es);
 }
 
 void part_decide(struct part *part, bool commits, struct bytes positions)
@@ -399,10 +399,10 @@ void part_restore(struct part *part)
     buf_clear(&part->positions);
     enter_state(part, PART_PREPARED);
     if (!NODE_MUTANT(txn_locks_are_not_restored) &&
-        exec_acquire_locks(&part->locks, &request, &conflict) == LOCK_GRANTED)
-        exec_set_locks_prepared(&part->locks);
+        locking_acquire(&part->locks, &request, &conflict) == LOCK_GRANTED)
+        locking_set_prepared(&part->locks);
     else
-        exec_release_locks(&part->locks);
+        locking_release(&part->locks);
 }
 
 void part_apply_put(struct parts *parts, struct exec_shard *es, struct txn_id id,
@@ -458,5 +458,5 @@ void part_forget_leadership(struct part *part)
     if (part->row.size == 0)
         part_free(part);
     else
-        exec_release_locks(&part->locks);
+        locking_release(&part->locks);
 }

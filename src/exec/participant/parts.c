@@ -100,7 +100,7 @@ static void handle_busy(struct parts *parts, uint64_t node, const struct txn_mes
         (message->flags & TXN_IN_FUNCTION) != 0 ? EXEC_BUSY_FUNCTION : EXEC_BUSY_SCRIPT;
     if (!is_addressed(part, node, message) || part->state != PART_ACTIVE)
         return;
-    exec_refuse_lock_waiters(&part->locks, error);
+    locking_refuse_waiters(&part->locks, error);
     if (step_is_idle(part->step)) { /* Requests wait in the queue of the shard, too. */
         step_set_busy_error(part->step, error);
         parts->has_busy_runs = true;
@@ -217,7 +217,7 @@ void parts_free(struct parts *parts)
     if (parts == NULL)
         return;
     for (uint32_t id = 0; id < parts->exec->shard_count; id++) {
-        exec_abandon_loads(&parts->exec->shards[id], NULL);
+        loader_abandon(&parts->exec->shards[id], NULL);
         remote_waiters_drop(&parts->exec->shards[id], 0);
     }
     while (!list_is_empty(&parts->all)) {
@@ -254,8 +254,8 @@ bool parts_lock_key_of_call(const struct exec_shard *es, const struct call *c)
     struct buf locks = {0};
     struct txn_lock lock;
     bool is_locked = false;
-    exec_append_locks(&locks, &(struct queued){c->command, c->argv, c->argc},
-                      exec_command_writes(c->command));
+    locking_append(&locks, &(struct queued){c->command, c->argv, c->argc},
+                   request_command_writes(c->command));
     for (struct bytes rest = buf_bytes(&locks); !is_locked && txn_lock_next(&rest, &lock);)
         is_locked = locks_conflict(es->locks.table, NULL, lock);
     buf_free(&locks);
@@ -372,7 +372,7 @@ bool parts_apply_rows(struct parts *parts, struct exec_shard *es, struct bytes r
 
 bool parts_finish_whole_shard(const struct exec_shard *es, uint64_t index)
 {
-    if (!exec_is_whole_shard_locked(es))
+    if (!locking_is_whole_shard_locked(es))
         return false;
     const struct part *part =
         CONTAINER_OF(locks_whole_holder(es->locks.table), struct part, locks.owner);

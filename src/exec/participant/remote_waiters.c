@@ -82,11 +82,12 @@ static void reserve_key(struct remote_waiter *remote, const struct awaited *awai
     struct exec_shard *es = remote->es;
     struct txn_lock conflict;
     struct buf keys = {0};
-    txn_lock_append(&keys, exec_lock_of_key(awaited->database, awaited->key, awaited->is_shared));
+    txn_lock_append(&keys,
+                    locking_lock_of_key(awaited->database, awaited->key, awaited->is_shared));
     struct lock_request request = {.scope = LOCK_KEYS, .keys = buf_bytes(&keys)};
     /* If readers hold the key, the step waits for them in the order of its age. */
-    if (exec_acquire_locks(&remote->reservation, &request, &conflict) != LOCK_GRANTED)
-        exec_release_locks(&remote->reservation);
+    if (locking_acquire(&remote->reservation, &request, &conflict) != LOCK_GRANTED)
+        locking_release(&remote->reservation);
     buf_free(&keys);
     remote->stage = REMOTE_WOKEN;
     remote->woken_us = es->exec->now.boot_us;
@@ -99,7 +100,7 @@ static void end_reservation(struct remote_waiter *remote)
         return;
     remote->stage = REMOTE_RETRYING;
     list_remove(&remote->woken_link);
-    exec_release_locks(&remote->reservation);
+    locking_release(&remote->reservation);
 }
 
 /* ---- the life of a waiter ---- */
@@ -114,7 +115,7 @@ void remote_waiters_add(struct exec_shard *es, struct remote_origin origin, cons
         lock_user_init(&remote->reservation, es, (struct txn_age){0});
         list_init(&remote->woken_link);
         hash_index_add(&waiters_of(es)->by_age, &remote->by_age, hash_of_age(origin.age));
-        exec_join_key_queues(es, &remote->waiter, c);
+        block_join_keys(es, &remote->waiter, c);
     } else {
         remote->passes_on = c->block.leaves_data;
         hash_index_remove(&waiters_of(es)->by_id, &remote->by_id);
@@ -142,11 +143,11 @@ void remote_waiter_wake(struct waiter *waiter, const struct awaited *awaited)
     struct exec_shard *es = remote->es;
     if (remote->stage != REMOTE_ASLEEP)
         return; /* An attempt will read the key, or locks it already. */
-    if (exec_is_key_locked_for_change(es, awaited->database, awaited->key)) {
-        exec_postpone_wake(es, awaited);
+    if (locking_is_key_locked_for_change(es, awaited->database, awaited->key)) {
+        block_postpone_wake(es, awaited);
         return;
     }
-    if (!exec_may_have_data(es, awaited))
+    if (!block_may_have_data(es, awaited))
         return;
     struct txn_message message = {.kind = TXN_WAKE, .id = remote->origin.id, .shard = es->id};
     if (!txn_wire_send(es->exec->txn_wire, remote->origin.node, &message)) {

@@ -53,7 +53,7 @@ void remote_waiters_end(struct exec_shard *es, struct txn_id id);
 void remote_waiters_drop(struct exec_shard *es, uint64_t node);
 
 /* For a result of waiters_take_woken that is_remote. If a transaction may change the key, the
- * wake-up is postponed (exec_postpone_wake). */
+ * wake-up is postponed (block_postpone_wake). */
 void remote_waiter_wake(struct waiter *waiter, const struct awaited *awaited);
 
 /* Removes the woken waiters whose step has not arrived in time, for instance during CLIENT PAUSE,

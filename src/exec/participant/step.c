@@ -10,8 +10,8 @@
 #include "exec/participant/remote_waiters.h"
 #include "exec/task/run.h"
 #include "exec/task/suspend.h"
-#include "exec/state/counters.h"
-#include "exec/state/entry.h"
+#include "exec/state/call_counts.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/gate.h"
 #include "data/keyspace/hot_pages.h"
 #include "data/keyspace/watch.h"
@@ -98,7 +98,7 @@ bool step_is_idle(const struct step *step)
 void step_set_busy_error(struct step *step, const char *busy_error)
 {
     if (step_has_run(step) && busy_error != NULL)
-        exec_refuse_waiting_requests(step->request.wait.run, busy_error);
+        task_refuse_waiting_requests(step->request.wait.run, busy_error);
     else if (step_has_run(step))
         step->request.wait.run->busy_error = NULL;
 }
@@ -143,7 +143,7 @@ static bool may_execute(const struct part *part, const struct queued *queued)
 /* A master also sends a read that has changed its key, such as PFCOUNT. */
 static bool may_write(const struct step_input *input, const struct queued *queued)
 {
-    return exec_command_writes(queued->command) || (input->flags & TXN_IMPORTED) != 0;
+    return request_command_writes(queued->command) || (input->flags & TXN_IMPORTED) != 0;
 }
 
 static bool allocate_commands(struct step_input *input)
@@ -169,7 +169,7 @@ static bool read_input(const struct part *part, const struct txn_message *messag
         if (lock.keyspace >= KEYSPACE_COUNT || lock.key.size > OBJECT_KEY_MAX)
             return false;
         txn_lock_append(&input->locks,
-                        exec_lock_of_key(lock.keyspace, lock.key, lock.is_exclusive));
+                        locking_lock_of_key(lock.keyspace, lock.key, lock.is_exclusive));
     }
     if (!allocate_commands(input))
         return false;
@@ -182,7 +182,7 @@ static bool read_input(const struct part *part, const struct txn_message *messag
                                   argv, encoded->argc};
         if (encoded->database >= DATABASE_COUNT || !may_execute(part, queued))
             return false;
-        exec_append_locks(&input->locks, queued, may_write(input, queued));
+        locking_append(&input->locks, queued, may_write(input, queued));
         argv += encoded->argc;
     }
     return true;
@@ -224,7 +224,7 @@ bool step_begin(struct part *part, const struct txn_message *message)
     step->traits.arrival_us = part->parts->exec->now.boot_us;
     step->is_open = true;
     step->is_idle = false;
-    exec_make_request_ready(part->parts->exec, &step->request);
+    schedule_ready(part->parts->exec, &step->request);
     return true;
 }
 
@@ -240,8 +240,8 @@ static void step_free(struct step *step)
     buf_free(&step->changes);
     buf_free(&step->results);
     buf_free(&step->request.block_state);
-    exec_free_bulk_load(&step->request);
-    exec_drop_held_events(&step->request);
+    bulk_load_free(&step->request);
+    events_drop_held(&step->request);
     mem_free(step);
 }
 
@@ -258,7 +258,7 @@ void step_abandon(struct step *step)
     if (step == NULL)
         return;
     if (step->is_idle && step_has_run(step))
-        exec_make_request_ready(step->part->parts->exec, &step->request);
+        schedule_ready(step->part->parts->exec, &step->request);
     step->is_idle = false;
     leave_part(step);
 }
@@ -303,7 +303,7 @@ void step_end_run(struct step *step)
     step->is_idle = false;
     leave_part(step);
     exec->env.context = NULL;
-    enum exec_result result = exec_resume_run(run);
+    enum exec_result result = task_resume(run);
     ASSERT(result == EXEC_DONE);
     exec->env.context = outer;
     step_free(step);
@@ -313,7 +313,7 @@ void steps_free(struct parts *parts)
 {
     while (!list_is_empty(&parts->steps)) {
         struct step *step = CONTAINER_OF(parts->steps.next, struct step, link);
-        exec_leave_loads(&step->request);
+        loader_leave(&step->request);
         list_remove(&step->request.wait.link);
         step_free(step);
     }
@@ -355,11 +355,11 @@ static enum lock_verdict acquire_locks(struct step *step, struct txn_lock *confl
         .may_wait = (step->input.flags & TXN_MAY_WAIT) != 0 || NODE_MUTANT(txn_everybody_waits)};
     remote_waiters_note_step(shard_of_part(part), part->locks.owner.age);
     if (!would_exceed_lock_limit(step))
-        return exec_acquire_locks(&part->locks, &request, conflict);
+        return locking_acquire(&part->locks, &request, conflict);
     struct bytes first = buf_bytes(&step->input.locks);
     bool has_lock = txn_lock_next(&first, conflict);
     ASSERT(has_lock);
-    exec_release_locks(&part->locks);
+    locking_release(&part->locks);
     return request.may_wait ? LOCK_WAITS : LOCK_DIES;
 }
 
@@ -370,8 +370,8 @@ bool step_take_locks(struct request *request, enum exec_result *result)
     if (step->is_open && (step->input.has_locks || !exec_leads(es)))
         return true;
     if (step->is_open && !shard_may_execute(es->shard)) { /* Further P rows may be applied. */
-        *result = exec_wait_for_locks(&step->part->locks, request);
-        if (exec_is_lock_wait_late(&step->part->locks))
+        *result = locking_wait(&step->part->locks, request);
+        if (locking_is_wait_late(&step->part->locks))
             refuse_step(step,
                         "CLUSTERDOWN The new leader of a shard cannot commit its first entry");
         return false;
@@ -381,16 +381,16 @@ bool step_take_locks(struct request *request, enum exec_result *result)
     step->input.has_locks = verdict == LOCK_GRANTED;
     if (verdict == LOCK_GRANTED)
         return true;
-    const char *error = verdict == LOCK_WAITS ? exec_get_lock_wait_error(&step->part->locks) : NULL;
+    const char *error = verdict == LOCK_WAITS ? locking_wait_error(&step->part->locks) : NULL;
     if (verdict == LOCK_WAITS && error == NULL) {
-        *result = exec_wait_for_locks(&step->part->locks, request);
+        *result = locking_wait(&step->part->locks, request);
         return false;
     }
     if (verdict == LOCK_WAITS)
         refuse_step(step, error);
     else if (step->is_open)
         end_by_conflict(step->part, conflict, buf_bytes(&step->input.locks));
-    *result = exec_complete_request(es->exec, request, 0);
+    *result = gate_complete_request(es->exec, request, 0);
     return false;
 }
 
@@ -429,7 +429,7 @@ static void prepare_call(struct run *run, const struct queued *queued, struct tx
     bool may_block = (encoded.flags & TXN_COMMAND_MAY_BLOCK) != 0;
     buf_clear(&step->reply);
     buf_clear(&step->request.block_state);
-    exec_drop_held_events(&step->request);
+    events_drop_held(&step->request);
     bool in_script = (encoded.flags & TXN_COMMAND_IN_SCRIPT) != 0;
     step->bound =
         (struct reply_bound){.size_max = in_script ? SCRIPT_MEMORY_MAX : RESULTS_SIZE_MAX};
@@ -464,10 +464,10 @@ static bool lock_exclusively(struct part *part, const struct queued *queued)
 {
     struct buf locks = {0};
     struct txn_lock conflict;
-    exec_append_locks(&locks, queued, true);
+    locking_append(&locks, queued, true);
     const struct lock_request request = {.keys = buf_bytes(&locks)};
-    bool is_granted = part->held.is_whole ||
-                      exec_acquire_locks(&part->locks, &request, &conflict) == LOCK_GRANTED;
+    bool is_granted =
+        part->held.is_whole || locking_acquire(&part->locks, &request, &conflict) == LOCK_GRANTED;
     if (!is_granted)
         end_by_conflict(part, conflict, request.keys);
     buf_free(&locks);
@@ -529,12 +529,12 @@ static void append_result(struct run *run, uint8_t flags)
     struct call *c = &run->call;
     bool is_quiet = (flags & TXN_COMMAND_QUIET) != 0;
     const struct call_counts counts = call_take_counts(c);
-    exec_count_changes(run->exec, counts);
+    counters_add_changes(run->exec, counts);
     buf_clear(&step->events);
     buf_clear(&step->changes);
     if (!is_quiet)
-        exec_encode_held_events(&step->request, &step->events);
-    exec_drop_held_events(&step->request);
+        events_encode_held(&step->request, &step->events);
+    events_drop_held(&step->request);
     hot_take_descriptions(run->shard->hot, &step->changes);
     name_limit_of_part(run);
     if (step->bound.is_exceeded && (flags & TXN_COMMAND_IN_SCRIPT) != 0) {
@@ -586,7 +586,7 @@ static void send_results(struct step *step)
                                    .payload = buf_bytes(&step->results)});
     buf_free(&step->results);
     if (NODE_MUTANT(txn_reader_unlocks_early) && !part->has_changes && !part->held.is_whole)
-        exec_release_locks(&part->locks);
+        locking_release(&part->locks);
 }
 
 /* Lets other shards continue after each slice of a long step. */
@@ -594,8 +594,8 @@ static bool may_run_command(struct run *run, int at)
 {
     struct step *step = step_of(run->request);
     if (at > 0 && (uint64_t)at % run->exec->env.long_work_min == 0 && !run->is_aborted) {
-        exec_wake_now(run->exec);
-        (void)!exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING);
+        schedule_turn_now(run->exec);
+        (void)!task_wait_for_next_turn(run, RUN_KEEPS_NOTHING);
     }
     return !run->is_aborted && step->is_open && !step->part->has_failed;
 }
@@ -619,7 +619,7 @@ static void clear_call(struct run *run)
 {
     struct step *step = step_of(run->request);
     buf_clear(&step->reply);
-    exec_drop_held_events(&step->request);
+    events_drop_held(&step->request);
     call_init(&run->call, &(struct call_setup){.argv = &STEP_NAME,
                                                .argc = 1,
                                                .command = &STEP_COMMAND,
@@ -646,14 +646,14 @@ static void execute_step(struct run *run)
 static bool wait_until_all_is_applied(struct run *run)
 {
     struct exec_shard *es = run->shard;
-    exec_close_entry(es);
+    open_entry_close(es);
     while (step_of(run->request)->is_open &&
            (shard_applied_index(es->shard) < shard_last_index(es->shard) ||
             hot_has_applied_changes(es->hot) || es->large.entry != NULL)) {
-        if (exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED)
+        if (task_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED)
             return false;
     }
-    exec_open_entry(es);
+    open_entry_begin(es);
     return true;
 }
 
@@ -663,7 +663,7 @@ static void refuse_if_writes_are_refused(struct step *step)
     const struct exec *exec = step->es->exec;
     for (int i = 0; i < step->input.count && step->is_open && exec->refusal.error != NULL; i++) {
         const struct command *command = step->input.commands[i].command;
-        if (exec_command_writes(command) && (command->runs & RUN_MAKES_ROOM) == 0)
+        if (request_command_writes(command) && (command->runs & RUN_MAKES_ROOM) == 0)
             refuse_step(step, exec->refusal.error);
     }
 }
@@ -686,7 +686,7 @@ static void execute_steps_of_whole_part(struct run *run)
         clear_call(run);
         step->is_idle = !run->is_aborted;
         if (step->is_idle)
-            (void)!exec_suspend(run, RUN_KEEPS_NOTHING);
+            (void)!task_suspend(run, RUN_KEEPS_NOTHING);
     }
 }
 
@@ -746,18 +746,18 @@ static void load_keys(struct exec_shard *es, struct step *step, int at)
     struct keyspace *keyspace = es->hot->databases[database];
     if (keyspace->is_complete)
         return;
-    bool needs_value = exec_preloads_values(queued);
+    bool needs_value = bulk_load_needs_values(queued);
     struct command_key_list list;
     command_key_list_init(&list, queued->command, queued->argv, queued->argc);
     for (int i = 0; i < list.count; i++) {
         struct bytes key = queued->argv[list.keys[i].position];
         uint64_t order;
         struct object *object;
-        if (!exec_should_preload_key(es, keyspace, key, needs_value, &order, &object))
+        if (!bulk_load_needs_key(es, keyspace, key, needs_value, &order, &object))
             continue;
-        struct load *load = exec_load_key(es, keyspace, order, key, object, needs_value);
+        struct load *load = loader_load_key(es, keyspace, order, key, object, needs_value);
         if (load != NULL)
-            exec_join_load(load, &step->request);
+            loader_join(load, &step->request);
     }
     command_key_list_fini(&list);
 }
@@ -767,7 +767,7 @@ static bool begin_bulk_load(struct exec_shard *es, struct step *step)
 {
     struct request *request = &step->request;
     if (request->wait.bulk_load != NULL ||
-        !exec_needs_bulk_load(step->input.commands, step->input.count))
+        !bulk_load_is_needed(step->input.commands, step->input.count))
         return request->wait.bulk_load != NULL;
     for (int at = 0; at < step->input.count; at++) {
         int database = step->input.encoded[at].database;
@@ -775,8 +775,8 @@ static bool begin_bulk_load(struct exec_shard *es, struct step *step)
             !command_is_service(step->input.commands[at].command))
             continue;
         if (request->wait.bulk_load == NULL)
-            exec_begin_bulk_load(es, request);
-        exec_add_to_bulk_load(request, &step->input.commands[at], database);
+            bulk_load_begin(es, request);
+        bulk_load_add(request, &step->input.commands[at], database);
     }
     return request->wait.bulk_load != NULL;
 }
@@ -787,17 +787,16 @@ static enum exec_result start_run(struct exec_shard *es, struct step *step)
     if (part->time_us < es->now_us && !part->has_time)
         part->time_us = es->now_us;
     part->has_time = true;
-    exec_open_entry(es);
+    open_entry_begin(es);
     if (hot_has_change_stream(es->hot))
         step->input.flags |= TXN_DESCRIBED;
     if (step->input.count == 0 && !part->held.is_whole) {
         send_results(step);
         leave_part(step);
-        return exec_complete_request(es->exec, &step->request, 0);
+        return gate_complete_request(es->exec, &step->request, 0);
     }
-    return exec_resume_run(
-        exec_create_run(es->exec, &step->request, es, false,
-                        part->held.is_whole ? execute_steps_of_whole_part : execute_step));
+    return task_resume(task_new(es->exec, &step->request, es, false,
+                                part->held.is_whole ? execute_steps_of_whole_part : execute_step));
 }
 
 enum exec_result step_start_run(struct exec_shard *es, struct request *request)
@@ -805,18 +804,18 @@ enum exec_result step_start_run(struct exec_shard *es, struct request *request)
     struct step *step = step_of(request);
     ASSERT(step->is_open && step->input.has_locks);
     if (step->traits.is_whole && awaits_background_work(step)) {
-        exec_wake_now(es->exec);
-        return exec_wait_in_queue(es, request);
+        schedule_turn_now(es->exec);
+        return schedule_in_shard_queue(es, request);
     }
     if (has_unapplied_keys(step, es->hot))
-        return exec_wait_in_queue(es, request);
-    if (hot_has_frozen_value(es->hot) && exec_would_disturb_conversion(es, request))
-        exec_join_load(exec_await_conversion(es), request);
+        return schedule_in_shard_queue(es, request);
+    if (hot_has_frozen_value(es->hot) && paging_would_disturb_conversion(es, request))
+        loader_join(loader_await_conversion(es), request);
     bool is_bulk = begin_bulk_load(es, step);
-    if (is_bulk && exec_continue_bulk_load(request))
+    if (is_bulk && bulk_load_continue(request))
         return EXEC_WAITING;
     bool preloads = !is_bulk && request->wait.load_rounds < LOAD_ROUNDS_MAX;
     for (int at = 0; at < step->input.count && preloads; at++)
         load_keys(es, step, at);
-    return request->wait.loads_left > 0 ? exec_wait_for_joined_loads(request) : start_run(es, step);
+    return request->wait.loads_left > 0 ? schedule_after_loads(request) : start_run(es, step);
 }

@@ -7,7 +7,7 @@
  * the shard meanwhile. */
 #pragma once
 
-#include "exec/exec.h"
+#include "exec/state/request.h"
 #include "exec/txn/message.h"
 
 struct exec_shard;

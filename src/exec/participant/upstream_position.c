@@ -1,7 +1,7 @@
 #include "exec/participant/upstream_position.h"
 
 #include "base/util/endian.h"
-#include "exec/background/memory.h"
+#include "exec/background/budget.h"
 #include "exec/participant/part.h"
 #include "exec/participant/step.h"
 #include "exec/catalog/following.h"
@@ -13,14 +13,14 @@ static void position_command(struct call *c)
     struct exec_shard *es = shard_of_part(part);
     struct upstream_position position;
     if (!upstream_position_parse(c->argv[1], &position) || part->position.size > 0 ||
-        !exec_may_replace_position(es, &position)) {
+        !following_may_replace_position(es, &position)) {
         call_error_and_fail_run(c, "TRYAGAIN " EXEC_POSITION_CHANGED);
         return;
     }
     uint8_t version[sizeof(position.version)];
-    exec_encode_new_position(es, &position, &part->position);
+    following_encode_new_position(es, &position, &part->position);
     if (part->held.is_whole)
-        exec_put_encoded_position(es, buf_bytes(&part->position));
+        following_put_encoded_position(es, buf_bytes(&part->position));
     put_le64(version, position.version);
     reply_bulk(&c->reply, bytes_of(version, sizeof(version)));
 }
@@ -39,7 +39,7 @@ void part_release_position(const struct part *part)
 {
     if (part->position.size == 0)
         return;
-    exec_keep_largest_changed_value(shard_of_part(part));
+    budget_keep_largest_changed_value(shard_of_part(part));
     if (!part->held.is_whole)
-        exec_put_encoded_position(shard_of_part(part), buf_bytes(&part->position));
+        following_put_encoded_position(shard_of_part(part), buf_bytes(&part->position));
 }

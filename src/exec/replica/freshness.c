@@ -47,7 +47,7 @@ static uint64_t fresh_as_of_us(const struct exec_shard *es)
     return is_applied(es, freshness->applied) ? freshness->applied.round_us : 0;
 }
 
-uint64_t exec_replica_time_us(const struct exec *exec, uint32_t shard)
+uint64_t freshness_time_us(const struct exec *exec, uint32_t shard)
 {
     ASSERT(shard < exec->shard_count);
     const struct exec_shard *es = &exec->shards[shard];
@@ -57,7 +57,7 @@ uint64_t exec_replica_time_us(const struct exec *exec, uint32_t shard)
     return later_of(fresh_as_of_us(es), led_us);
 }
 
-bool exec_request_replica_time(struct exec *exec, uint32_t shard, uint64_t time_us)
+bool freshness_request_time(struct exec *exec, uint32_t shard, uint64_t time_us)
 {
     ASSERT(shard < exec->shard_count && time_us <= exec->now.boot_us);
     struct freshness *freshness = freshness_of(&exec->shards[shard]);
@@ -86,7 +86,7 @@ static uint64_t needed_us(const struct exec_shard *es, const struct request *req
     return later_of(oldest_us, request->leader_reply_us);
 }
 
-void exec_note_snapshot_for_replicas(struct exec *exec)
+void freshness_note_snapshot(struct exec *exec)
 {
     for (uint32_t id = 0; id < exec->shard_count; id++)
         freshness_of(&exec->shards[id])->snapshot_us = exec->now.boot_us;
@@ -114,10 +114,11 @@ static bool lacks_invalidations(const struct exec_shard *es, const struct reques
 {
     const struct exec *exec = es->exec;
     return exec->tracks_changes && request->can_be_forwarded &&
-           exec_reported_index(exec, es->id) < shard_applied_index(es->shard) && request->has_cache;
+           events_reported_index(exec, es->id) < shard_applied_index(es->shard) &&
+           request->has_cache;
 }
 
-enum freshness_verdict exec_check_freshness(struct exec_shard *es, struct request *request)
+enum freshness_verdict freshness_check(struct exec_shard *es, struct request *request)
 {
     ASSERT(!exec_leads(es));
     struct freshness *freshness = freshness_of(es);
@@ -156,7 +157,7 @@ static bool is_round_due(const struct freshness *freshness, uint64_t now_us)
            passed_us >= freshness->begun_us - freshness->pending_us;
 }
 
-uint64_t exec_begin_read_index(struct exec *exec, uint32_t shard, uint64_t leader)
+uint64_t freshness_begin_round(struct exec *exec, uint32_t shard, uint64_t leader)
 {
     ASSERT(shard < exec->shard_count && leader != 0);
     struct exec_shard *es = &exec->shards[shard];
@@ -173,7 +174,7 @@ uint64_t exec_begin_read_index(struct exec *exec, uint32_t shard, uint64_t leade
     return now_us;
 }
 
-void exec_end_read_index(struct exec *exec, uint32_t shard, uint64_t round_us, uint64_t commit)
+void freshness_end_round(struct exec *exec, uint32_t shard, uint64_t round_us, uint64_t commit)
 {
     ASSERT(shard < exec->shard_count);
     struct exec_shard *es = &exec->shards[shard];

@@ -19,11 +19,31 @@
  *   whole transactions (L15)    the arrival of the request, while an entry of a transaction is not
  *                               applied (txn_positions.h); and the last snapshot of any shard
  *
- * All times are in microseconds since boot. executor.h declares the functions for node/. */
+ * All times are in microseconds since boot. */
 #pragma once
 
 #include "exec/replica/txn_positions.h"
 #include "exec/state/state.h"
+
+/* A replica finds out how new its rows are by *ReadIndex rounds* (freshness.h): this node asks the
+ * leader for its commit index, once for all reads that wait, and then applies its log up to there.
+ *
+ * freshness_begin_round returns the time of this turn if a round must begin now, or 0. The caller
+ * sends the time to the node `leader`, and passes the answer to freshness_end_round. A lost round
+ * is repeated. */
+uint64_t freshness_begin_round(struct exec *exec, uint32_t shard, uint64_t leader);
+void freshness_end_round(struct exec *exec, uint32_t shard, uint64_t round_us, uint64_t commit);
+
+/* Returns a time, in microseconds since boot, before which all committed entries of the shard are
+ * applied, as ReadIndex rounds have shown; 0: none is known. At a leader, it is the time at which a
+ * quorum last confirmed that no other node had committed entries. */
+uint64_t freshness_time_us(const struct exec *exec, uint32_t shard);
+
+/* Requests ReadIndex rounds until freshness_time_us reaches time_us, which is not in the future.
+ * Returns whether the request is new. */
+bool freshness_request_time(struct exec *exec, uint32_t shard, uint64_t time_us);
+
+/* ---- for exec/ ---- */
 
 /* The answer to a ReadIndex round: no entry above `commit` was committed before round_us. */
 struct commit_report {
@@ -62,7 +82,7 @@ enum freshness_verdict {
 };
 
 /* To be called when a snapshot has replaced the rows of a shard. */
-void exec_note_snapshot_for_replicas(struct exec *exec);
+void freshness_note_snapshot(struct exec *exec);
 
 /* Checks the replica for a request, and requests a ReadIndex round if one is needed now or soon. */
-enum freshness_verdict exec_check_freshness(struct exec_shard *es, struct request *request);
+enum freshness_verdict freshness_check(struct exec_shard *es, struct request *request);

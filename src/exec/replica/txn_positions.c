@@ -29,9 +29,9 @@ static void report_early(const struct exec_shard *es, uint64_t index, struct txn
 {
     const struct entry *entry = shard_find_entry(es->shard, index);
     if (has_transaction(entry, id))
-        exec_report_changes(es, index, entry_rows(entry));
+        events_report_changes(es, index, entry_rows(entry));
     else
-        exec_report_any_change(es->exec, es->id, index);
+        events_report_any_change(es->exec, es->id, index);
 }
 
 static void note_positions(struct exec *exec, const struct txn_change *change, bool reports_keys)
@@ -42,7 +42,7 @@ static void note_positions(struct exec *exec, const struct txn_change *change, b
             continue; /* L11 */
         struct exec_shard *es = &exec->shards[at.shard];
         struct txn_positions *known = positions_of(es);
-        if (at.index <= exec_reported_index(exec, at.shard) || at.index == known->needed_index)
+        if (at.index <= events_reported_index(exec, at.shard) || at.index == known->needed_index)
             continue;
         if (at.index > known->needed_index)
             known->needed_index = at.index;
@@ -96,24 +96,24 @@ static void report_flush_once(struct exec_shard *es, uint64_t index,
             decision = at;
     }
     if (exec->tracks_changes)
-        exec_report_any_change(exec, decision.shard, decision.index);
+        events_report_any_change(exec, decision.shard, decision.index);
 }
 
-uint64_t exec_reported_flush_index(const struct exec *exec, uint32_t shard)
+uint64_t txn_positions_flush_index(const struct exec *exec, uint32_t shard)
 {
     return positions_of(&exec->shards[shard])->flush_index;
 }
 
 /* An entry with a flush has no changes from before the flush (exec/commands/flush.c). So only its
  * first commit can be that of the flush. */
-bool exec_note_txn_positions(struct exec_shard *es, uint64_t index, struct bytes rows)
+bool txn_positions_note(struct exec_shard *es, uint64_t index, struct bytes rows)
 {
     bool is_first = true, has_flush = false;
     struct bytes rest = rows;
     for (struct txn_change change; txn_change_next(&rest, &change);) {
         if (change.kind != TXN_DECISION_MADE && change.kind != TXN_PART_COMMITTED)
             continue;
-        bool is_flush = is_first && exec_rows_change_databases(rows);
+        bool is_flush = is_first && events_rows_change_databases(rows);
         note_positions(es->exec, &change, es->exec->tracks_changes && !is_flush);
         if (is_flush)
             report_flush_once(es, index, &change);

@@ -29,8 +29,8 @@ struct txn_positions {
 
 /* To be called with the rows of each applied entry that has P or D rows. Returns true if
  * they commit a flush or SWAPDB over several shards, which the caller must not report. O(rows). */
-MUST_USE bool exec_note_txn_positions(struct exec_shard *es, uint64_t index, struct bytes rows);
+MUST_USE bool txn_positions_note(struct exec_shard *es, uint64_t index, struct bytes rows);
 
 /* A read that has seen less than this log index of the shard is older than a flush or SWAPDB that
  * the outbox has already reported, possibly for another shard. */
-uint64_t exec_reported_flush_index(const struct exec *exec, uint32_t shard);
+uint64_t txn_positions_flush_index(const struct exec *exec, uint32_t shard);

@@ -8,6 +8,7 @@
 #include "exec/load/load.h"
 #include "exec/catalog/following.h"
 #include "exec/replica/freshness.h"
+#include "exec/request/prepare.h"
 #include "exec/request/route.h"
 #include "exec/task/run.h"
 #include "exec/state/leader.h"
@@ -71,7 +72,7 @@ static struct admission redirect_request(struct request *request, struct exec_re
  * forwards requests, they wait in router/forward/ instead. */
 static bool waits_here_for_leader(const struct exec_shard *es)
 {
-    return !es->exec->has_forwarding && exec_waits_for_leader(es);
+    return !es->exec->has_forwarding && leader_is_awaited(es);
 }
 
 /* Redirects the request to the leader of the shard. If no leader is known, the request waits for
@@ -82,23 +83,23 @@ static struct admission redirect_to_leader(struct exec_shard *es, struct request
     if (waits_here_for_leader(es))
         return admit_to_queue(es);
     return redirect_request(request,
-                            exec_get_leader_redirect(es, exec_slot_of_request(es->exec, request)));
+                            leader_get_redirect(es, route_slot_of_request(es->exec, request)));
 }
 
 /* ---- shards that are not ready ---- */
 
-bool exec_should_wake_queue(struct exec_shard *es)
+bool admit_should_wake_queue(struct exec_shard *es)
 {
     ASSERT(!list_is_empty(&es->queue));
-    if (exec_has_replica_reader(es))
+    if (tasks_read_replica(es))
         return false;
     if (!exec_leads(es))
         return !waits_here_for_leader(es);
     if (es->stall.reason != NULL)
         return true;
-    if (!exec_may_change_shard(es))
+    if (!leader_may_change_shard(es))
         return false;
-    return exec_may_confirm_reads(es);
+    return leader_may_confirm_reads(es);
 }
 
 /* Returns whether a script has held the shard for longer than busy-reply-threshold. */
@@ -115,7 +116,7 @@ static struct admission wait_unless_busy(struct exec_shard *es, const struct req
                                         : admit_to_queue(es);
 }
 
-const char *exec_get_busy_error(const struct exec *exec)
+const char *admit_busy_error(const struct exec *exec)
 {
     const struct exec_shard *es = &exec->shards[0];
     bool is_busy = exec->shard_count == 1 && is_locked_by_slow_script(es) && exec_leads(es);
@@ -130,7 +131,7 @@ static struct exec_shard *find_first_unready_shard(struct exec *exec, struct req
         struct exec_shard *es = &exec->shards[id];
         if (!exec_leads(es) || !request_includes_shard(request, id))
             continue;
-        if (!exec_may_change_shard(es) || !exec_confirm_read_of_next_shard(es, request))
+        if (!leader_may_change_shard(es) || !leader_confirm_read_of_next_shard(es, request))
             return es;
     }
     return NULL;
@@ -156,7 +157,7 @@ static bool is_write_of_step_refused(struct exec *exec, const struct request *re
     size_t size = log_size_of_deletes(request->argv, request->argc);
     for (int i = 0; i < request->queue_count; i++) {
         const struct queued *queued = &request->queue[i];
-        if (!exec_command_writes(queued->command))
+        if (!request_command_writes(queued->command))
             continue;
         if ((queued->command->runs & RUN_MAKES_ROOM) == 0)
             return true;
@@ -171,11 +172,11 @@ static bool is_write_of_step_refused(struct exec *exec, const struct request *re
  * request. */
 static bool is_write_refused(struct exec *exec, const struct request *request)
 {
-    if (!exec_has_write_command(request))
+    if (!request_has_write_command(request))
         return false;
     if (request->step != NULL)
         return is_write_of_step_refused(exec, request);
-    if (exec_is_end_of_import(exec, request))
+    if (following_is_end_of_import(exec, request))
         return !exec_take_room_for_deletes(exec, request->argv[2].size);
     bool makes_room = request->queue == NULL &&
                       (request->token == NULL || command_is_service(request->command)) &&
@@ -189,11 +190,11 @@ static bool is_write_refused(struct exec *exec, const struct request *request)
 static bool lacks_replicas(const struct exec *exec, const struct request *request, uint32_t first,
                            uint32_t last)
 {
-    if (exec->limits.replicas_min == 0 || exec_only_reports_timeout(request) ||
-        !exec_has_flagged_write(request))
+    if (exec->limits.replicas_min == 0 || route_only_reports_timeout(request) ||
+        !request_has_flagged_write(request))
         return false;
     for (uint32_t id = first; id <= last; id++) {
-        if (request_includes_shard(request, id) && exec_lacks_replicas(&exec->shards[id]))
+        if (request_includes_shard(request, id) && leader_lacks_replicas(&exec->shards[id]))
             return true;
     }
     return false;
@@ -214,7 +215,7 @@ static inline const char *find_write_error(struct exec *exec, const struct reque
 static bool is_backlog_full(const struct exec_shard *es, const struct request *request)
 {
     ASSERT(exec_leads(es));
-    return exec_request_may_write(request) &&
+    return request_may_write(request) &&
            shard_backlog_bytes(es->shard) >= es->exec->limits.backlog_max;
 }
 
@@ -224,8 +225,8 @@ static bool is_stopped_by_stall(const struct exec_shard *es, const struct reques
     ASSERT(es->stall.reason != NULL && exec_leads(es));
     if (!es->stall.is_commit)
         return is_backlog_full(es, request);
-    return es->stall.is_cut_off || exec_request_may_write(request) ||
-           !shard_may_execute(es->shard) || es->holder != NULL;
+    return es->stall.is_cut_off || request_may_write(request) || !shard_may_execute(es->shard) ||
+           es->holder != NULL;
 }
 
 /* A client that waits for a key (BLPOP) continues to wait until the stall has ended. */
@@ -234,7 +235,7 @@ static struct admission refuse_during_stall(struct exec_shard *es, const struct 
     if (request->wait.block.is_waiting)
         return admit_to_queue(es);
     /* A full disk is the cause. But its error would deny the effect of a token that was used. */
-    if (es->exec->refusal.error != NULL && exec_has_write_command(request) &&
+    if (es->exec->refusal.error != NULL && request_has_write_command(request) &&
         request->token == NULL)
         return refuse_request(request, es->exec->refusal.error);
     return (struct admission){
@@ -254,11 +255,11 @@ static bool may_wait_for_evictions(const struct exec *exec, const struct request
  * requests that write nothing arrive here. */
 static struct admission admit_if_there_is_room(struct exec_shard *es, const struct request *request)
 {
-    bool adds_data = exec_request_adds_data(request);
+    bool adds_data = request_adds_data(request);
     if (es->exec->refusal.error != NULL ||
-        (!adds_data && !(exec_request_runs_scripts(request) && exec_request_may_write(request))))
+        (!adds_data && !(request_runs_scripts(request) && request_may_write(request))))
         return admit_to_run(es);
-    enum exec_room room = exec_make_room(es);
+    enum exec_room room = evict_make_room(es);
     if (room == ROOM_AWAITED && may_wait_for_evictions(es->exec, request))
         return admit_to_queue(es);
     return room == ROOM_NONE && adds_data ? refuse_write(es, request, EXEC_NO_ROOM)
@@ -274,14 +275,14 @@ static bool may_read_replica(struct exec_shard *es, const struct request *reques
 {
     return request->accepts_stale && !request->wait.needs_leader && !exec_leads(es) &&
            !command_is_service(request->command) && shard_is_readable(es->shard) &&
-           exec_request_only_reads(es->exec, request);
+           route_request_only_reads(es->exec, request);
 }
 
 /* Returns whether the replica is too old for the request. Sets *is_late if the request must not
  * wait for a ReadIndex round, but must be sent to the leader. */
 static bool lacks_entries(struct exec_shard *es, struct request *request, bool *is_late)
 {
-    enum freshness_verdict verdict = exec_check_freshness(es, request);
+    enum freshness_verdict verdict = freshness_check(es, request);
     *is_late |=
         verdict == FRESHNESS_LATE || (verdict != FRESHNESS_ENOUGH && es->leadership.leader[0] == 0);
     return verdict != FRESHNESS_ENOUGH;
@@ -309,7 +310,7 @@ static struct admission admit_replica_read(struct exec_shard *es, struct request
 {
     ASSERT(!exec_leads(es) && request->accepts_stale && !request->wait.needs_leader);
     request->wait.reads_replica = true;
-    if (exec_reads_locked_key(es, request))
+    if (locking_reads_locked_key(es, request))
         return redirect_to_leader(es, request);
     if (is_locked_by_slow_script(es))
         return refuse_request(request, es->holder->busy_error);
@@ -320,7 +321,7 @@ static struct admission admit_replica_read(struct exec_shard *es, struct request
         return admit_to_queue(es);
     /* Entries that had to wait for an earlier run must be applied before another run on a fiber
      * starts. */
-    if (exec_needs_fiber(request) && freshness_of(es)->has_deferred)
+    if (prepare_needs_fiber(request) && freshness_of(es)->has_deferred)
         return admit_to_queue(es);
     return admit_to_run(es);
 }
@@ -330,8 +331,8 @@ static struct admission admit_replica_read(struct exec_shard *es, struct request
  * (exec/participant/README.md). */
 static bool must_pass_locks(const struct exec_shard *es, const struct request *request)
 {
-    return request->step == NULL && (!exec_only_reports_timeout(request) ||
-                                     (request->token != NULL && exec_is_whole_shard_locked(es)));
+    return request->step == NULL && (!route_only_reports_timeout(request) ||
+                                     (request->token != NULL && locking_is_whole_shard_locked(es)));
 }
 
 /* Returns whether the leader cannot run any request now, or not this one, and then sets *out. BUSY
@@ -345,7 +346,7 @@ static inline bool is_leader_unready(struct exec_shard *es, struct request *requ
         *out = refuse_request(request, es->holder->busy_error);
     else if (es->stall.reason != NULL && is_stopped_by_stall(es, request))
         *out = refuse_during_stall(es, request);
-    else if (!exec_may_change_shard(es) || !exec_confirm_read(es, request))
+    else if (!leader_may_change_shard(es) || !leader_confirm_read(es, request))
         *out = admit_to_queue(es);
     else
         return false;
@@ -374,7 +375,7 @@ static struct admission admit_for_one_shard(struct exec_shard *es, struct reques
     if (is_leader_unready(es, request, &admission))
         return admission;
     if (es->locks.is_used && must_pass_locks(es, request)) {
-        enum lock_passage passage = exec_pass_locks(es, request);
+        enum lock_passage passage = locking_pass(es, request);
         if (passage != LOCKS_PASSED)
             return wait_for_locks(request, passage);
     }
@@ -405,24 +406,24 @@ static struct admission admit_for_coordinator(struct exec_shard *es, struct requ
 /* For a server that forwards requests: the caller sends the request to the leader of each shard. */
 static struct admission redirect_to_all_leaders(struct exec_shard *es, struct request *request)
 {
-    ASSERT(exec_can_forward(es->exec, request) || request_only_shard(request) != SHARD_ALL);
-    return redirect_request(request, exec_get_redirect_to_all(es, request));
+    ASSERT(leader_can_forward(es->exec, request) || request_only_shard(request) != SHARD_ALL);
+    return redirect_request(request, leader_get_redirect_to_all(es, request));
 }
 
 static struct admission redirect_replica_reads(struct exec_shard *es, struct request *request)
 {
-    return exec_can_forward(es->exec, request) ? redirect_to_all_leaders(es, request)
-                                               : redirect_to_leader(es, request);
+    return leader_can_forward(es->exec, request) ? redirect_to_all_leaders(es, request)
+                                                 : redirect_to_leader(es, request);
 }
 
 /* For a node that leads no shard: admits a READONLY request for all shards if all replicas can be
  * read. */
 static struct admission admit_replica_reads(struct exec *exec, struct request *request)
 {
-    ASSERT(exec_leads_no_shard(exec));
+    ASSERT(leader_of_no_shard(exec));
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         struct exec_shard *es = &exec->shards[id];
-        if (!may_read_replica(es, request) || exec_reads_locked_key(es, request))
+        if (!may_read_replica(es, request) || locking_reads_locked_key(es, request))
             return redirect_replica_reads(es, request);
         if (is_locked_by_slow_script(es))
             return refuse_request(request, es->holder->busy_error);
@@ -451,19 +452,19 @@ static struct admission admit_for_all_shards(struct exec *exec, struct request *
 {
     ASSERT(request->queue == NULL && (request->command->runs & RUN_ALL_SHARDS) != 0);
     struct exec_shard *foreign =
-        exec_can_forward(exec, request) || request_only_shard(request) != SHARD_ALL
+        leader_can_forward(exec, request) || request_only_shard(request) != SHARD_ALL
             ? find_foreign_shard(exec, request)
             : NULL;
-    bool reads_replicas = request->accepts_stale && exec_leads_no_shard(exec);
+    bool reads_replicas = request->accepts_stale && leader_of_no_shard(exec);
     if (foreign != NULL && !reads_replicas)
         return redirect_to_all_leaders(foreign, request);
     /* The leader of all shards also forwards the request for each shard, to itself. Otherwise the
      * request could not be repeated when only some of these leaderships are lost. */
-    if (foreign == NULL && exec_can_forward(exec, request) &&
+    if (foreign == NULL && leader_can_forward(exec, request) &&
         request_only_shard(request) == SHARD_ALL && exec->shard_count > 1 &&
-        !exec_is_single_node(exec))
+        !leader_is_single_node(exec))
         return redirect_to_all_leaders(&exec->shards[0], request);
-    if (exec_leads_no_shard(exec))
+    if (leader_of_no_shard(exec))
         return admit_replica_reads(exec, request);
     request->wait.reads_replica = false;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
@@ -475,7 +476,7 @@ static struct admission admit_for_all_shards(struct exec *exec, struct request *
     struct exec_shard *unready = find_first_unready_shard(exec, request);
     if (unready != NULL)
         return wait_unless_busy(unready, request);
-    enum lock_passage passage = exec_pass_locks_of_all(exec, request);
+    enum lock_passage passage = locking_pass_all(exec, request);
     if (passage != LOCKS_PASSED)
         return wait_for_locks(request, passage);
     const char *error = find_write_error(exec, request, 0, exec->shard_count - 1);
@@ -499,8 +500,8 @@ static bool must_retry_at_leader(struct request *request)
  * NULL. */
 static const char *find_lost_permission(const struct exec *exec, const struct request *request)
 {
-    if (request->wait.stage == STAGE_NEW || exec_only_reports_timeout(request) ||
-        request->step != NULL || exec_is_own_request(exec, request))
+    if (request->wait.stage == STAGE_NEW || route_only_reports_timeout(request) ||
+        request->step != NULL || own_request_matches(exec, request))
         return NULL;
     return exec->sessions.permissions->check_waiting_request(request->session);
 }
@@ -509,9 +510,9 @@ static const char *find_lost_permission(const struct exec *exec, const struct re
 static inline struct admission check_upstream(const struct request *request,
                                               struct admission admission)
 {
-    if (admission.verdict != ADMIT_RUN || !exec_follows_upstream(admission.shard))
+    if (admission.verdict != ADMIT_RUN || !following_is_on(admission.shard))
         return admission;
-    const char *error = exec_find_following_error(admission.shard, request);
+    const char *error = following_find_error(admission.shard, request);
     return error == NULL ? admission : refuse_write(admission.shard, request, error);
 }
 
@@ -520,7 +521,7 @@ static struct admission check_upstream_of_all(const struct exec *exec,
                                               struct admission admission)
 {
     for (uint32_t id = 0; id < exec->shard_count && admission.verdict == ADMIT_RUN; id++) {
-        const char *error = exec_find_following_error(&exec->shards[id], request);
+        const char *error = following_find_error(&exec->shards[id], request);
         if (error != NULL && request_includes_shard(request, id))
             return refuse_request(request, error);
     }
@@ -535,14 +536,14 @@ static bool needs_home(const struct exec *exec, const struct request *request, s
 {
     bool may_show_other_shards =
         route.kind == ROUTE_SEVERAL ||
-        (request->token != NULL && route.kind == ROUTE_ONE && exec_request_runs_scripts(request));
+        (request->token != NULL && route.kind == ROUTE_ONE && request_runs_scripts(request));
     return may_show_other_shards && request->can_be_forwarded && request->has_cache &&
            exec_leads(&exec->shards[route.shard]) && exec_has_transactions(exec) &&
-           !exec_is_single_node(exec) && !request->result.is_culprit &&
+           !leader_is_single_node(exec) && !request->result.is_culprit &&
            !NODE_MUTANT(txn_coordinators_reply_to_caches_at_once);
 }
 
-struct admission exec_admit(struct exec *exec, struct request *request, struct route route)
+struct admission admit_request(struct exec *exec, struct request *request, struct route route)
 {
     ASSERT(request->wait.run == NULL && request->result.redirect.reason == EXEC_REDIRECT_NONE);
     ASSERT(request->wait.loads_left == 0 && request->wait.stage != STAGE_QUEUED);
@@ -577,8 +578,8 @@ struct admission exec_admit(struct exec *exec, struct request *request, struct r
 
 /* Returns the redirect for a queued command or for WATCH. Does not wait for an election: if no
  * leader is known now, returns no redirect, and EXEC checks again later. */
-struct exec_redirect exec_find_redirect(struct exec *exec, const struct command *command,
-                                        const struct bytes *argv, int argc, bool accepts_stale)
+struct exec_redirect admit_find_redirect(struct exec *exec, const struct command *command,
+                                         const struct bytes *argv, int argc, bool accepts_stale)
 {
     const struct exec_redirect none = {.reason = EXEC_REDIRECT_NONE};
     uint32_t shard = ROUTER_NONE;
@@ -588,7 +589,7 @@ struct exec_redirect exec_find_redirect(struct exec *exec, const struct command 
     if (exec->shard_count > 1 &&
         !router_find_shard_of_command(exec->slot_map, command, argv, argc, &shard))
         return (struct exec_redirect){.reason = EXEC_REDIRECT_CROSS_SLOT};
-    int slot = exec_slot_of_command(exec, command, argv, argc);
+    int slot = route_slot_of_command(exec, command, argv, argc);
     if (slot < 0)
         return none;
     struct exec_shard *es = exec_shard_of_slot(exec, (uint16_t)slot);
@@ -596,7 +597,7 @@ struct exec_redirect exec_find_redirect(struct exec *exec, const struct command 
     if (exec_leads(es) || (es->leadership.leader[0] == 0 && !exec->has_forwarding))
         return here;
     if (accepts_stale && shard_is_readable(es->shard) &&
-        exec_command_only_reads(exec, command, argv))
+        route_command_only_reads(exec, command, argv))
         return here;
-    return exec_get_leader_redirect(es, slot);
+    return leader_get_redirect(es, slot);
 }

@@ -8,6 +8,18 @@
 
 #include "exec/request/route.h"
 
+/* Returns the redirect that dispatch_request would currently return for the command. The server
+ * calls this for commands that it does not pass to exec at once: those queued by MULTI, and WATCH.
+ * If the command has keys, `shard` of the result is set in any case. */
+struct exec_redirect admit_find_redirect(struct exec *exec, const struct command *command,
+                                         const struct bytes *argv, int argc, bool accepts_stale);
+
+/* Returns the error BUSY if there is only one shard, this node leads it, and a script has held it
+ * for longer than busy-reply-threshold. Otherwise returns NULL. */
+const char *admit_busy_error(const struct exec *exec);
+
+/* ---- for exec/ ---- */
+
 enum verdict {
     ADMIT_RUN,      /* The request runs now on `shard`. NULL: on all shards of its route. */
     ADMIT_QUEUE,    /* The request waits in the queue of `shard` until that queue is woken. */
@@ -26,7 +38,7 @@ struct admission {
 };
 
 /* Decides what happens to the request. A request that waits in a queue is admitted again later. */
-struct admission exec_admit(struct exec *exec, struct request *request, struct route route);
+struct admission admit_request(struct exec *exec, struct request *request, struct route route);
 
 /* Returns whether a request in the shard's queue may now be admitted. Called once per turn. */
-bool exec_should_wake_queue(struct exec_shard *es);
+bool admit_should_wake_queue(struct exec_shard *es);

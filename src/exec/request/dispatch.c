@@ -5,7 +5,7 @@
 #include "exec/background/background.h"
 #include "exec/background/element_expiry.h"
 #include "exec/background/expiry.h"
-#include "exec/background/memory.h"
+#include "exec/background/budget.h"
 #include "exec/background/own_request.h"
 #include "exec/background/replica_reads.h"
 #include "exec/background/service_job.h"
@@ -21,17 +21,17 @@
 #include "exec/request/over_shards.h"
 #include "exec/request/prepare.h"
 #include "exec/request/route.h"
-#include "exec/request/transaction.h"
+#include "exec/request/multi.h"
 #include "exec/task/culprits.h"
 #include "exec/task/run.h"
 #include "exec/task/suspend.h"
 #include "exec/task/undo.h"
 #include "exec/state/block.h"
-#include "exec/state/counters.h"
+#include "exec/state/call_counts.h"
 #include "exec/state/effects.h"
-#include "exec/state/entry.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/gate.h"
-#include "exec/state/queue.h"
+#include "exec/state/schedule.h"
 #include "exec/state/state.h"
 #include "router/forward/report.h"
 #include "data/keyspace/hot_pages.h"
@@ -43,21 +43,21 @@
 static void execute_on_fiber(struct run *run)
 {
     struct once_reply once;
-    exec_begin_once(&once, run->request, &run->call);
+    once_begin(&once, run->request, &run->call);
     size_t reply_begin = run->call.reply.out->size;
-    exec_report_script(run);
+    multi_report_script(run);
     if (run->request->queue != NULL) {
         struct deferred_commands deferred = {0};
-        exec_run_transaction(run, &deferred);
-        exec_end_deferred_commands(run, &deferred);
+        multi_run(run, &deferred);
+        local_commands_end_deferred(run, &deferred);
     } else {
         call_run(&run->call);
     }
     /* A page fault may fail after a part of the changes. */
     if (run->call.fails_run && run->call.changes > 0)
-        exec_fail_run_with_reply(run, reply_begin);
-    exec_keep_or_undo_changes(run, reply_begin);
-    exec_end_once(&once, run->shard, run->request, &run->call);
+        undo_fail_task_with_reply(run, reply_begin);
+    undo_or_keep_changes(run, reply_begin);
+    once_end(&once, run->shard, run->request, &run->call);
 }
 
 /* `shard` has the keys of the request. NULL: the run uses all shards of its route. */
@@ -65,20 +65,19 @@ static enum exec_result begin_run(struct exec *exec, struct request *request, en
                                   struct exec_shard *shard)
 {
     ASSERT(shard == NULL || kind != ROUTE_NONE);
-    struct run *run = exec_create_run(exec, request, shard, kind == ROUTE_ALL, execute_on_fiber);
+    struct run *run = task_new(exec, request, shard, kind == ROUTE_ALL, execute_on_fiber);
     if (shard != NULL)
-        exec_prepare_call(shard, &run->call, request);
+        prepare_call_in_shard(shard, &run->call, request);
     else
-        exec_prepare_call_without_shard(exec, &run->call, request,
-                                        exec_read_time_us(&exec->shards[0]));
-    return exec_resume_run(run);
+        prepare_call_without_shard(exec, &run->call, request, exec_read_time_us(&exec->shards[0]));
+    return task_resume(run);
 }
 
 /* Each run that deletes expired elements wakes the queue of the shard. */
 static enum exec_result begin_run_on_shard(struct exec_shard *es, struct request *request)
 {
-    if (!request->wait.reads_replica && exec_awaits_element_expiry(es, request))
-        return exec_wait_in_queue(es, request);
+    if (!request->wait.reads_replica && element_expiry_is_awaited(es, request))
+        return schedule_in_shard_queue(es, request);
     return begin_run(es->exec, request, ROUTE_ONE, es);
 }
 
@@ -88,9 +87,9 @@ static enum exec_result begin_run_on_shard(struct exec_shard *es, struct request
 static enum exec_result wait_for_keys(struct exec *exec, struct request *request)
 {
     if (request->wait.loads_left > 0)
-        return exec_wait_for_joined_loads(request);
+        return schedule_after_loads(request);
     ASSERT(request->wait.has_load_failed);
-    exec_make_request_ready(exec, request);
+    schedule_ready(exec, request);
     return EXEC_WAITING;
 }
 
@@ -99,13 +98,13 @@ static enum exec_result wait_for_key_change(struct exec_shard *es, struct reques
 {
     ASSERT(c->block.is_blocked && request->queue == NULL);
     if (!c->is_replica)
-        return exec_block_request(es, request, c);
+        return block_request(es, request, c);
     /* Only the leader can wake a request that waits for a key, so the request is redirected. The
      * leader may have newer entries, which a new state does not consider. */
     if (c->block.has_new_state)
         buf_free(&request->block_state);
     request->wait.needs_leader = true;
-    exec_make_request_ready(es->exec, request);
+    schedule_ready(es->exec, request);
     return EXEC_WAITING;
 }
 
@@ -115,7 +114,7 @@ static enum exec_result run_on_fiber(struct exec_shard *es, struct request *requ
 {
     ASSERT(es->holder == NULL);
     if (request->wait.reads_replica && freshness_of(es)->has_deferred)
-        return exec_wait_in_queue(es, request);
+        return schedule_in_shard_queue(es, request);
     return begin_run_on_shard(es, request);
 }
 
@@ -125,58 +124,58 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
     ASSERT(request->queue == NULL && request->wait.run == NULL);
     struct exec *exec = es->exec;
     struct call c;
-    exec_prepare_call(es, &c, request);
+    prepare_call_in_shard(es, &c, request);
     loader_begin_command(exec->loader, request);
-    if (!c.shard.keyspace->is_complete && !exec_load_call_keys(es, &c, request))
+    if (!c.shard.keyspace->is_complete && !prepare_keys_of_call(es, &c, request))
         return wait_for_keys(exec, request);
-    exec_open_entry(es);
+    open_entry_begin(es);
     struct once_reply once;
-    exec_begin_once(&once, request, &c);
+    once_begin(&once, request, &c);
     call_run(&c);
     if (exec->loader->replaced_key.data != NULL)
-        exec_drop_replaced_key(es, c.shard.keyspace);
-    exec_end_once(&once, es, request, &c);
+        loader_drop_replaced_key(es, c.shard.keyspace);
+    once_end(&once, es, request, &c);
     if (c.needs_fiber) {
-        exec_count_expired(exec, c.counts); /* The next start repeats the hits and misses. */
+        counters_add_expired(exec, c.counts); /* The next start repeats the hits and misses. */
         return run_on_fiber(es, request);
     }
-    exec_collect_counts(exec, request, &c);
+    counters_add_call(exec, request, &c);
     exec->counters.changes += c.changes;
     if (c.block.is_blocked)
         return wait_for_key_change(es, request, &c);
     if (call_awaits_pages(&c))
-        return exec_wait_for_pages(request, c.random);
+        return schedule_after_pages(request, c.random);
     if (exec->loader->has_read_now)
-        exec_drop_key_read_now(es, &c);
+        loader_drop_key_read_now(es, &c);
     request_note_call(request, &c);
-    exec_record_effect(es, request, c.shard.gate, (struct effect_facts){0});
-    exec_close_full_entry(es);
+    effects_record(es, request, c.shard.gate, (struct effect_facts){0});
+    open_entry_close_if_full(es);
     ASSERT(c.shard.gate == 0 || (exec_leads(es) && c.shard.gate <= es->hot->open_index));
-    return exec_complete_with_gate(es, request, c.shard.gate);
+    return gate_complete_at(es, request, c.shard.gate);
 }
 
 /* ---- starting and continuing requests ---- */
 
 static enum exec_result run_on_one_shard(struct exec_shard *es, struct request *request)
 {
-    if (hot_has_frozen_value(es->hot) && exec_would_disturb_conversion(es, request)) {
-        exec_join_load(exec_await_conversion(es), request);
-        return exec_wait_for_joined_loads(request);
+    if (hot_has_frozen_value(es->hot) && paging_would_disturb_conversion(es, request)) {
+        loader_join(loader_await_conversion(es), request);
+        return schedule_after_loads(request);
     }
     if (request->wait.block.is_waiting)
-        exec_check_block_state(es, request);
+        block_check_state(es, request);
     if (request->origin != NULL)
-        exec_begin_forwarded(es, request);
-    exec_note_uses(es);
+        effects_begin_request(es, request);
+    background_note_uses(es);
     if (request->wait.reads_replica)
-        exec_sample_replica_read(es, request);
+        replica_reads_sample(es, request);
     if ((request->argc > BULK_LOAD_KEYS_MIN || request->queue != NULL) &&
-        !exec_load_many_keys(es, request))
+        !prepare_many_keys(es, request))
         return EXEC_WAITING;
-    if (!exec_needs_fiber(request))
+    if (!prepare_needs_fiber(request))
         return run_without_fiber(es, request);
-    if (!exec_read_needs_fiber(request) && !exec_load_request_keys(es, request))
-        return exec_wait_for_joined_loads(request);
+    if (!prepare_read_needs_fiber(request) && !prepare_keys_of_request(es, request))
+        return schedule_after_loads(request);
     return begin_run_on_shard(es, request);
 }
 
@@ -185,13 +184,13 @@ static enum exec_result complete_with_error(struct exec *exec, struct request *r
 {
     reply_error(&request->reply, "%s%s", refusal->error_prefix, refusal->error);
     request->result.has_failed = true;
-    return exec_complete_request(exec, request, 0);
+    return gate_complete_request(exec, request, 0);
 }
 
 static enum exec_result run_with_keys(struct exec_shard *es, struct request *request,
                                       enum route_kind kind)
 {
-    return kind == ROUTE_ONE ? run_on_one_shard(es, request) : exec_begin_over_shards(es, request);
+    return kind == ROUTE_ONE ? run_on_one_shard(es, request) : over_shards_begin(es, request);
 }
 
 /* Executes a request of ONCE, unless an earlier request with the same token was executed. A repeat
@@ -201,20 +200,19 @@ static enum exec_result run_request_with_token(struct request *request, enum rou
 {
     struct exec_shard *es = admission->shard;
     uint64_t index;
-    switch (exec_check_token(es, request, &index)) {
+    switch (once_check_token(es, request, &index)) {
     case ONCE_NEW:
         return admission->verdict == ADMIT_RUN ? run_with_keys(es, request, kind)
                                                : complete_with_error(es->exec, request, admission);
     case ONCE_REPEATED:
         /* The stored reply may show any shard that the first execution has read. */
-        if (request->origin != NULL &&
-            (kind == ROUTE_SEVERAL || exec_request_runs_scripts(request)))
+        if (request->origin != NULL && (kind == ROUTE_SEVERAL || request_runs_scripts(request)))
             report_omit_positions(request->origin->report);
-        return exec_complete_with_gate(es, request, index);
+        return gate_complete_at(es, request, index);
     case ONCE_LOADING:
-        return exec_wait_for_joined_loads(request);
+        return schedule_after_loads(request);
     case ONCE_ACTIVE:
-        return exec_wait_in_queue(es, request);
+        return schedule_in_shard_queue(es, request);
     }
     UNREACHABLE();
 }
@@ -244,7 +242,7 @@ static struct request *next_woken_request(struct exec_shard *es)
         if (waiter->is_remote)
             remote_waiter_wake(waiter, &awaited);
         else
-            request = exec_take_woken_request(es, waiter, &awaited);
+            request = block_take_woken(es, waiter, &awaited);
     }
     return request;
 }
@@ -256,24 +254,24 @@ static void run_woken_requests(struct exec_shard *es)
     ASSERT(es->exec->env.context == NULL);
     struct exec *exec = es->exec;
     struct request *request;
-    if (!exec_begin_serving_woken(es))
+    if (!block_begin_serving_woken(es))
         return;
     while (es->holder == NULL && (request = next_woken_request(es)) != NULL) {
-        enum exec_result result = exec_start_or_resume(exec, request);
+        enum exec_result result = dispatch_start_or_resume(exec, request);
         exec_add_busy_time(exec, request);
         if (result == EXEC_DONE)
-            exec_add_finished_request(exec, request);
+            schedule_finished(exec, request);
     }
-    exec_end_serving_woken(es);
+    block_end_serving_woken(es);
 }
 
 /* A script of one shard is a transaction if it has met a key of another shard or a locked one. */
 static struct route choose_route(const struct exec *exec, const struct request *request)
 {
-    struct route route = exec_route(exec, request);
+    struct route route = route_of_request(exec, request);
     if (exec->shard_count > 1 && route.kind == ROUTE_ONE &&
         (request->wait.needs_coordinator || request->wait.txn != NULL ||
-         exec_expects_several_shards(exec, request)))
+         over_shards_is_expected(exec, request)))
         route.kind = ROUTE_SEVERAL;
     return route;
 }
@@ -281,8 +279,8 @@ static struct route choose_route(const struct exec *exec, const struct request *
 static enum exec_result start_request(struct exec *exec, struct request *request)
 {
     ASSERT(exec->env.context == NULL);
-    if (request->wait.bulk_load != NULL && exec_may_continue_bulk_load(request) &&
-        exec_continue_bulk_load(request))
+    if (request->wait.bulk_load != NULL && bulk_load_may_continue(request) &&
+        bulk_load_continue(request))
         return EXEC_WAITING;
     struct route route = choose_route(exec, request);
     if (route.kind == ROUTE_ONE || route.kind == ROUTE_SEVERAL)
@@ -292,14 +290,14 @@ static enum exec_result start_request(struct exec *exec, struct request *request
     enum exec_result result;
     if (request->step != NULL && !step_take_locks(request, &result))
         return result;
-    struct admission admission = exec_admit(exec, request, route);
+    struct admission admission = admit_request(exec, request, route);
     switch (admission.verdict) {
     case ADMIT_RUN:
         return run_admitted_request(exec, request, route.kind, &admission);
     case ADMIT_QUEUE:
-        return exec_wait_in_queue(admission.shard, request);
+        return schedule_in_shard_queue(admission.shard, request);
     case ADMIT_LOCKS:
-        return exec_wait_for_locks(request->wait.lock_user, request);
+        return locking_wait(request->wait.lock_user, request);
     case ADMIT_REFUSE:
         if (request->token != NULL && admission.shard != NULL &&
             !NODE_MUTANT(full_shards_refuse_repeats))
@@ -308,16 +306,16 @@ static enum exec_result start_request(struct exec *exec, struct request *request
     case ADMIT_REDIRECT:
         break;
     }
-    return exec_complete_request(exec, request, 0);
+    return gate_complete_request(exec, request, 0);
 }
 
 /* Ends a request that was cancelled during its run, and would now wait for a key or for pages. It
  * would otherwise take an element or a message for a client that no longer exists. */
 static enum exec_result end_cancelled_request(struct exec *exec, struct request *request)
 {
-    bool is_dropped = exec_cancel_request(exec, request);
+    bool is_dropped = dispatch_cancel(exec, request);
     ASSERT(is_dropped);
-    exec_fail_waiting_request(request, "UNBLOCKED The client has disconnected");
+    block_fail_request(request, "UNBLOCKED The client has disconnected");
     return EXEC_DONE;
 }
 
@@ -329,54 +327,54 @@ static enum exec_result resume_run(struct run *run)
     struct exec *exec = run->exec;
     struct request *request = run->request;
     bool is_cancelled = run->is_cancelled;
-    enum exec_result result = exec_resume_run(run);
+    enum exec_result result = task_resume(run);
     if (is_cancelled && result == EXEC_WAITING && request->wait.run == NULL)
         result = end_cancelled_request(exec, request);
     if (es != NULL && es->holder == NULL && exec_leads(es)) {
         parts_use_free_shards(exec->txn_parts);
-        exec_page_out_postponed(es);
-        exec_continue_conversion(es);
+        budget_page_out_postponed(es);
+        paging_continue_conversion(es);
     }
     return result;
 }
 
-enum exec_result exec_start_or_resume(struct exec *exec, struct request *request)
+enum exec_result dispatch_start_or_resume(struct exec *exec, struct request *request)
 {
     ASSERT(list_is_empty(&request->wait.link));
     struct run *run = request->wait.run;
     const void *subject = crash_swap_subject(request);
-    struct request *outer = exec_begin_step(&exec->runs->culprits, request);
+    struct request *outer = culprits_begin_step(&exec->runs->culprits, request);
     enum exec_result result = run != NULL ? resume_run(run) : start_request(exec, request);
-    exec_end_step(&exec->runs->culprits, outer);
+    culprits_end_step(&exec->runs->culprits, outer);
     (void)crash_swap_subject(subject);
     ASSERT((result == EXEC_DONE) == (request->wait.stage == STAGE_NEW));
     if (result == EXEC_DONE)
-        exec_leave_key_queues(exec, request);
+        block_leave_keys(exec, request);
     if (result == EXEC_DONE && request->wait.lock_user != NULL)
-        exec_leave_lock_queues(request);
+        locking_leave(request);
     if (result == EXEC_DONE && request->wait.bulk_load != NULL)
-        exec_free_bulk_load(request);
+        bulk_load_free(request);
     if (request->wait.txn != NULL)
-        exec_continue_over_shards(request, result);
+        over_shards_continue(request, result);
     /* The objects that the request has loaded may now be paged out, unless it waits for more loads.
      * A blocked request may wait for ever. */
     bool needs_no_loads =
         result == EXEC_DONE || request->wait.stage == STAGE_BLOCKED ||
-        (request->wait.stage == STAGE_QUEUED && !exec_bulk_load_keeps_objects(request));
+        (request->wait.stage == STAGE_QUEUED && !bulk_load_keeps_objects(request));
     if (needs_no_loads && !list_is_empty(&request->wait.loads))
-        exec_leave_loads(request);
+        loader_leave(request);
     return result;
 }
 
 /* Executes a new request. For a command such as GET or SET, this function usually calls only
- * exec_route, exec_admit, exec_prepare_call, call_run and exec_complete_request. */
-enum exec_result exec_run(struct exec *exec, struct request *request)
+ * route_of_request, admit_request, prepare_call_in_shard, call_run and gate_complete_request. */
+enum exec_result dispatch_request(struct exec *exec, struct request *request)
 {
     ASSERT(request->argc > 0 && request->reply.out != NULL);
     request_begin(request);
     if (NODE_MUTANT(blocked_reads_begin_again))
         buf_free(&request->block_state);
-    return exec_start_or_resume(exec, request);
+    return dispatch_start_or_resume(exec, request);
 }
 
 /* Returns the next request of exec->queues.finished, or NULL. First runs requests that waited for a
@@ -396,7 +394,7 @@ static struct request *next_finished_request(struct exec *exec)
     ASSERT(request->wait.run == NULL && request->wait.stage == STAGE_NEW);
     list_remove(&request->wait.link);
     if (request->wait.txn != NULL) /* CLIENT UNBLOCK has ended the request. */
-        exec_continue_over_shards(request, EXEC_DONE);
+        over_shards_continue(request, EXEC_DONE);
     return request;
 }
 
@@ -421,7 +419,7 @@ static struct request *continue_until_finished(struct exec *exec)
         struct request *request = CONTAINER_OF(exec->queues.ready.next, struct request, wait.link);
         ASSERT(request->wait.stage == STAGE_READY);
         list_remove(&request->wait.link);
-        enum exec_result result = exec_start_or_resume(exec, request);
+        enum exec_result result = dispatch_start_or_resume(exec, request);
         exec_add_busy_time(exec, request);
         if (result == EXEC_DONE)
             return request;
@@ -433,12 +431,12 @@ static struct request *continue_until_finished(struct exec *exec)
 static bool end_internal_request(struct exec *exec, struct request *request)
 {
     if (request->step == NULL)
-        return exec_end_own_request(exec, request);
+        return own_request_end(exec, request);
     step_end(request);
     return true;
 }
 
-struct request *exec_next_finished_request(struct exec *exec)
+struct request *dispatch_next_finished(struct exec *exec)
 {
     struct request *request;
     do
@@ -450,40 +448,40 @@ struct request *exec_next_finished_request(struct exec *exec)
 /* Returns whether there was a request, and it is already complete. */
 static bool run_own_request(struct exec *exec, struct request *own)
 {
-    return own != NULL && exec_run(exec, own) == EXEC_DONE && exec_end_own_request(exec, own);
+    return own != NULL && dispatch_request(exec, own) == EXEC_DONE && own_request_end(exec, own);
 }
 
-void exec_expire_overdue_keys(struct exec *exec)
+void dispatch_overdue_expiries(struct exec *exec)
 {
     EXEC_FOR_EACH_ACTIVE(exec, es)
     {
-        (void)run_own_request(exec, exec_begin_expiry_of_overdue_key(es));
+        (void)run_own_request(exec, expiry_begin_overdue_key(es));
     }
 }
 
-void exec_continue_service_jobs(struct exec *exec)
+void dispatch_service_jobs(struct exec *exec)
 {
-    for (struct service_job *job = exec_first_service_job(exec); job != NULL; job = job->next) {
+    for (struct service_job *job = service_job_first(exec); job != NULL; job = job->next) {
         while (run_own_request(exec, job->kind->begin_step(job, exec)))
             continue;
     }
 }
 
-bool exec_cancel_request(struct exec *exec, struct request *request)
+bool dispatch_cancel(struct exec *exec, struct request *request)
 {
     ASSERT(request->wait.run == NULL || !request->wait.run->has_ended);
     if (request->wait.txn != NULL)
-        exec_cancel_over_shards(request);
+        over_shards_cancel(request);
     if (request->wait.run != NULL) {
         /* The client has disconnected. If the run is aborted, its request must not start again,
          * because it might never end. */
-        exec_note_cancelled_run(request->wait.run);
+        task_note_cancelled(request->wait.run);
         return false;
     }
-    exec_leave_key_queues(exec, request);
-    exec_leave_lock_queues(request);
-    exec_leave_loads(request);
-    exec_free_bulk_load(request);
+    block_leave_keys(exec, request);
+    locking_leave(request);
+    loader_leave(request);
+    bulk_load_free(request);
     /* Removed last: if a shard was lent, leaving a load completes other loads, which may make the
      * request ready. */
     list_remove(&request->wait.link);
@@ -494,14 +492,14 @@ bool exec_cancel_request(struct exec *exec, struct request *request)
 
 /* Resumes the run until it uses no objects any more. It may be suspended again, for instance to
  * load another key, so this is a loop. */
-void exec_end_aborted_run(struct exec_shard *es)
+void dispatch_end_aborted_task(struct exec_shard *es)
 {
-    while (exec_has_objects_in_use(es)) {
+    while (tasks_use_objects(es)) {
         struct request *request = es->holder->request;
         ASSERT(es->holder->is_aborted);
         ASSERT(request->wait.run == es->holder);
         list_remove(&request->wait.link);
-        if (exec_start_or_resume(es->exec, request) == EXEC_DONE)
-            exec_add_finished_request(es->exec, request);
+        if (dispatch_start_or_resume(es->exec, request) == EXEC_DONE)
+            schedule_finished(es->exec, request);
     }
 }

@@ -1,5 +1,7 @@
 /* Which shards a command for the whole database needs, if each of them executes it separately. The
  * home of a client and the coordinator of a transaction follow the same plan. */
+#include "exec/request/gather_plan.h"
+
 #include "base/util/number.h"
 #include "base/codec/slot.h"
 #include "commands/core/collection.h"
@@ -72,7 +74,7 @@ static void plan_debug(const struct exec *exec, const struct queued *command,
     plan_one_shard(plan, has_key ? exec_shard_of_key(exec, command->argv[2]) : 0);
 }
 
-struct gather_plan exec_plan_gather(struct exec *exec, const struct queued *command)
+struct gather_plan gather_plan_make(struct exec *exec, const struct queued *command)
 {
     struct gather_plan plan = {.count = exec->shard_count, .shard_count = exec->shard_count};
     uint32_t flags = command->command->flags;

@@ -29,21 +29,21 @@ static bool needs_all_shards(const struct call *c)
     return (c->command->flags & CMD_ADMIN) != 0 && !command_has_trait(c->command, TRAIT_REPORTS);
 }
 
-bool exec_prepare_local_command(struct run *run)
+bool local_commands_prepare(struct run *run)
 {
-    struct txn *txn = exec_txn_of_run(run);
+    struct txn *txn = task_txn(run);
     if (!needs_all_shards(&run->call) || run->is_replica || !exec_has_transactions(run->exec))
         return true;
     if (txn != NULL)
         return txn_require_all_shards(txn) && txn_lock_declared(txn);
-    exec_start_run_again(run);
+    undo_start_task_again(run);
     return false;
 }
 
 /* ---- deferred commands ---- */
 
 /* WAIT would count no copies after the transaction, whose entry is still open then. */
-bool exec_must_defer(const struct run *run, const struct command *command)
+bool local_commands_must_defer(const struct run *run, const struct command *command)
 {
     const uint32_t in_place = TRAIT_SELECTS | TRAIT_WAITS_FOR_REPLICAS;
     return run->undo.may_start_again && (command->runs & RUN_LOCAL) != 0 &&
@@ -51,8 +51,8 @@ bool exec_must_defer(const struct run *run, const struct command *command)
            !uses_stored_scripts(command);
 }
 
-void exec_defer_command(struct run *run, struct deferred_commands *deferred,
-                        const struct queued *queued)
+void local_commands_defer(struct run *run, struct deferred_commands *deferred,
+                          const struct queued *queued)
 {
     struct call *c = &run->call;
     const struct deferred_command command = {queued, c->reply.out->size, c->database,
@@ -63,7 +63,7 @@ void exec_defer_command(struct run *run, struct deferred_commands *deferred,
         c->reply.protocol = protocol;
 }
 
-/* `report_at` is the cursor of exec_complete_report. */
+/* `report_at` is the cursor of reports_complete. */
 static void run_command(struct run *run, const struct deferred_command *command, size_t *report_at)
 {
     struct call *c = &run->call;
@@ -80,7 +80,7 @@ static void run_command(struct run *run, const struct deferred_command *command,
                                  .has_failed = out->size > begin && out->data[begin] == '-'};
     if (outcome.has_failed && !c->is_error_counted)
         outcome.error = bytes_of(out->data + begin + 1, out->size - begin - 1);
-    exec_complete_report(run, report_at, queued->argv, &outcome);
+    reports_complete(run, report_at, queued->argv, &outcome);
 }
 
 /* The permissions were checked when the commands were deferred, and change only by AUTH or
@@ -98,7 +98,7 @@ static void run_commands(struct run *run, const struct deferred_command *command
         const struct queued *queued = commands[i].queued;
         if (has_new_user && run->exec->sessions.permissions->refuse_queued(
                                 run->request->session, queued, &run->call.reply))
-            exec_complete_report(run, &report_at, queued->argv, NULL);
+            reports_complete(run, &report_at, queued->argv, NULL);
         else
             run_command(run, &commands[i], &report_at);
         has_new_user |= (queued->command->flags & CMD_NO_AUTH) != 0;
@@ -110,10 +110,10 @@ static void run_commands(struct run *run, const struct deferred_command *command
     buf_free(&rest);
 }
 
-void exec_end_deferred_commands(struct run *run, struct deferred_commands *deferred)
+void local_commands_end_deferred(struct run *run, struct deferred_commands *deferred)
 {
     size_t count = deferred->commands.size / sizeof(struct deferred_command);
-    if (count > 0 && !run->is_aborted && !exec_run_has_failed(run)) {
+    if (count > 0 && !run->is_aborted && !task_has_failed(run)) {
         int database = run->call.database;
         exec_add_busy_time(run->exec, run->request);
         run_commands(run, (const void *)deferred->commands.data, count);

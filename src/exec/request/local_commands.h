@@ -16,17 +16,17 @@ struct deferred_commands {
 };
 
 /* Returns whether the queued command must be deferred. */
-bool exec_must_defer(const struct run *run, const struct command *command);
+bool local_commands_must_defer(const struct run *run, const struct command *command);
 
 /* Defers the command, whose reply belongs at the present end of the reply. The caller reports it as
  * INNER_DEFERRED. */
-void exec_defer_command(struct run *run, struct deferred_commands *deferred,
-                        const struct queued *queued);
+void local_commands_defer(struct run *run, struct deferred_commands *deferred,
+                          const struct queued *queued);
 
 /* To be called when the run cannot start again. Executes the commands unless the run has failed or
  * was aborted, and frees them. Never suspends the run. */
-void exec_end_deferred_commands(struct run *run, struct deferred_commands *deferred);
+void local_commands_end_deferred(struct run *run, struct deferred_commands *deferred);
 
 /* To be called before the present command of a run that may start again, if it has RUN_LOCAL and is
  * not deferred. Returns false if the run has failed instead, for instance to lock all shards. */
-MUST_USE bool exec_prepare_local_command(struct run *run);
+MUST_USE bool local_commands_prepare(struct run *run);

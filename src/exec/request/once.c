@@ -18,7 +18,7 @@
 #include "exec/load/load.h"
 #include "exec/task/run.h"
 #include "exec/state/block.h"
-#include "exec/state/entry.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/state.h"
 
 enum { DIGEST_SIZE = 16, HEAD_SIZE = DIGEST_SIZE + 1, ENTRY_SHARE = 8 };
@@ -50,7 +50,7 @@ static bool has_revealing_command(const struct request *request)
     bool has_one = command_has_trait(request->command, TRAIT_LISTS_PERMITTED);
     for (int i = 0; request->queue != NULL && i < request->queue_count; i++)
         has_one |= command_has_trait(request->queue[i].command, TRAIT_LISTS_PERMITTED);
-    return has_one || exec_request_runs_scripts(request);
+    return has_one || request_runs_scripts(request);
 }
 
 /* Returns 0 if the reply to the request does not depend on permissions that the caller has not
@@ -97,7 +97,7 @@ static void reply_stored(const struct exec *exec, struct request *request, struc
                digest_permissions(exec, request) != 0) {
         reply_error(&request->reply,
                     "NOPERM The %s of the token '%.*s' was executed with other permissions",
-                    exec_request_runs_scripts(request) ? "script" : "command", (int)token.size,
+                    request_runs_scripts(request) ? "script" : "command", (int)token.size,
                     (const char *)token.data);
     } else if (value.data[DIGEST_SIZE] == ONCE_TOO_LARGE) {
         reply_error(&request->reply,
@@ -121,10 +121,10 @@ static bool has_too_many_tokens(const struct exec_shard *es)
 static bool lacks_token_memory(const struct exec_shard *es)
 {
     return es->hot->is_only_copy && es->hot->databases[KEYSPACE_TOKENS]->keys > 0 &&
-           hot_token_memory(es->hot) >= exec_token_memory_max(es);
+           hot_token_memory(es->hot) >= evict_token_memory_max(es);
 }
 
-enum once_state exec_check_token(struct exec_shard *es, struct request *request, uint64_t *gate)
+enum once_state once_check_token(struct exec_shard *es, struct request *request, uint64_t *gate)
 {
     ASSERT(has_token(request) && exec_leads(es) &&
            (es->holder == NULL || request->wait.txn != NULL));
@@ -133,9 +133,9 @@ enum once_state exec_check_token(struct exec_shard *es, struct request *request,
     struct object *object;
     enum hot_found found = hot_find(es->hot, tokens, order, *request->token, HOT_VALUE, &object);
     if (found == HOT_COLD) {
-        struct load *load = exec_load_key(es, tokens, order, *request->token, object, true);
+        struct load *load = loader_load_key(es, tokens, order, *request->token, object, true);
         if (load != NULL) {
-            exec_join_load(load, request);
+            loader_join(load, request);
             return ONCE_LOADING;
         }
         found = hot_find(es->hot, tokens, order, *request->token, HOT_VALUE, &object);
@@ -149,7 +149,7 @@ enum once_state exec_check_token(struct exec_shard *es, struct request *request,
     }
     if (found != HOT_MISSING) {
         reply_error(&request->reply, "IOERR the reply of the token could not be read from disk");
-    } else if (exec_is_token_blocked(es, request)) {
+    } else if (block_has_token(es, request)) {
         return ONCE_ACTIVE;
     } else if (has_too_many_tokens(es)) {
         reply_error(&request->reply,
@@ -172,7 +172,7 @@ static size_t reply_size_max(const struct exec *exec)
     return share < ONCE_REPLY_MAX ? (size_t)share : ONCE_REPLY_MAX;
 }
 
-void exec_begin_once(struct once_reply *once, const struct request *request, struct call *c)
+void once_begin(struct once_reply *once, const struct request *request, struct call *c)
 {
     if (!has_token(request))
         return;
@@ -193,7 +193,7 @@ void exec_begin_once(struct once_reply *once, const struct request *request, str
 static bool must_store_reply(const struct request *request, const struct call *c,
                              struct bytes reply)
 {
-    if (request->wait.run != NULL && exec_run_has_failed(request->wait.run))
+    if (request->wait.run != NULL && task_has_failed(request->wait.run))
         return false;
     if (request->queue != NULL)
         return c->in_transaction && !NODE_MUTANT(tokens_of_transactions_are_not_stored);
@@ -219,8 +219,8 @@ static void store_reply(struct exec_shard *es, const struct request *request, st
 {
     struct hot *hot = es->hot;
     if (NODE_MUTANT(tokens_have_their_own_entries) && request->wait.run == NULL) {
-        exec_close_entry(es);
-        exec_open_entry(es);
+        open_entry_close(es);
+        open_entry_begin(es);
     }
     ASSERT(hot->is_open && exec_leads(es));
     bool is_kept = once->stored.size <= reply_size_max(es->exec) && !once->bound.is_exceeded;
@@ -233,7 +233,7 @@ static void store_reply(struct exec_shard *es, const struct request *request, st
     uint64_t order = order_of_token(es, *request->token);
     struct object *object;
     enum hot_found found = hot_find(hot, tokens, order, *request->token, HOT_HEAD, &object);
-    /* exec_check_token has found that the token is new, and the shard was locked since then. If the
+    /* once_check_token has found that the token is new, and the shard was locked since then. If the
      * run was suspended, hot memory may have forgotten this. */
     ASSERT(found == HOT_MISSING || (found == HOT_COLD && object == NULL));
     (void)hot_set_string(hot, tokens, order, *request->token, object, buf_bytes(&value),
@@ -248,26 +248,25 @@ static bool has_reply(const struct request *request, const struct call *c)
     bool is_complete = !c->block.is_blocked && !c->needs_fiber && !call_awaits_pages(c);
     /* A failed attempt over several shards has ended in the middle of its reply. */
     return is_complete &&
-           (run == NULL ||
-            !(run->is_aborted || (exec_txn_of_run(run) != NULL && exec_run_has_failed(run))));
+           (run == NULL || !(run->is_aborted || (task_txn(run) != NULL && task_has_failed(run))));
 }
 
-bool exec_once_stores_reply(const struct once_reply *once, const struct request *request,
-                            const struct call *c)
+bool once_stores_reply(const struct once_reply *once, const struct request *request,
+                       const struct call *c)
 {
     return has_token(request) && has_reply(request, c) &&
            must_store_reply(request, c, buf_bytes(&once->stored)) &&
            !NODE_MUTANT(tokens_are_not_stored);
 }
 
-void exec_end_once(struct once_reply *once, struct exec_shard *es, const struct request *request,
-                   struct call *c)
+void once_end(struct once_reply *once, struct exec_shard *es, const struct request *request,
+              struct call *c)
 {
     if (!has_token(request))
         return;
     ASSERT(c->reply.out == &once->stored);
     (void)call_swap_reply(c, once->reply);
-    if (exec_once_stores_reply(once, request, c))
+    if (once_stores_reply(once, request, c))
         store_reply(es, request, c, once);
     if (has_reply(request, c) && once->bound.is_exceeded) {
         /* The client is closed, because its reply is cut. */

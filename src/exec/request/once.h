@@ -29,7 +29,7 @@ enum once_state {
 /* Determines what happens to an admitted request with a token. After ONCE_REPEATED, *gate is the
  * index of the log entry that the reply must wait for; 0: none. Must be called in the same turn in
  * which the command starts to run. */
-enum once_state exec_check_token(struct exec_shard *es, struct request *request, uint64_t *gate);
+enum once_state once_check_token(struct exec_shard *es, struct request *request, uint64_t *gate);
 
 /* The reply of a command that runs with a token. */
 struct once_reply {
@@ -39,13 +39,13 @@ struct once_reply {
 };
 
 /* Makes the command write its reply to `once`. Does nothing if the request has no token. */
-void exec_begin_once(struct once_reply *once, const struct request *request, struct call *c);
+void once_begin(struct once_reply *once, const struct request *request, struct call *c);
 
-/* Returns whether exec_end_once will store the reply, for which it needs an open entry. */
-bool exec_once_stores_reply(const struct once_reply *once, const struct request *request,
-                            const struct call *c);
+/* Returns whether once_end will store the reply, for which it needs an open entry. */
+bool once_stores_reply(const struct once_reply *once, const struct request *request,
+                       const struct call *c);
 
 /* Stores the reply under the token, and sends it to the client. If the command is blocked or needs
  * a fiber, or the run was aborted, only frees `once`. Does nothing if the request has no token. */
-void exec_end_once(struct once_reply *once, struct exec_shard *es, const struct request *request,
-                   struct call *c);
+void once_end(struct once_reply *once, struct exec_shard *es, const struct request *request,
+              struct call *c);

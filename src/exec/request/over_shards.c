@@ -6,9 +6,11 @@
 #include "exec/coordinator/coordinators.h"
 #include "exec/participant/upstream_position.h"
 #include "exec/catalog/following.h"
+#include "exec/request/gather_plan.h"
 #include "exec/request/once.h"
 #include "exec/request/prepare.h"
-#include "exec/request/transaction.h"
+#include "exec/request/route.h"
+#include "exec/request/multi.h"
 #include "exec/request/watched_keys.h"
 #include "exec/task/reports.h"
 #include "exec/task/suspend.h"
@@ -16,7 +18,7 @@
 #include "exec/multikey/services.h"
 #include "exec/multikey/spread.h"
 #include "exec/state/events.h"
-#include "exec/state/queue.h"
+#include "exec/state/schedule.h"
 #include "router/forward/report.h"
 #include "router/slots/gather.h"
 
@@ -61,7 +63,7 @@ static struct txn_call make_call(struct run *run, uint32_t shard, const struct q
         (call_is_from_upstream(&run->call) && !run->call.in_script))
         return call;
     size_t size = (size_t)command->argc * sizeof(*command->argv);
-    struct bytes *argv = memcpy(txn_allocate(exec_txn_of_run(run), size), command->argv, size);
+    struct bytes *argv = memcpy(txn_allocate(task_txn(run), size), command->argv, size);
     argv[0] = bytes_of_string(command_table_find(table, argv[0])->name);
     call.argv = argv;
     return call;
@@ -70,7 +72,7 @@ static struct txn_call make_call(struct run *run, uint32_t shard, const struct q
 static void run_on_shard(struct run *run, uint32_t shard, const struct queued *command)
 {
     struct txn_call call = make_call(run, shard, command);
-    if (txn_execute(exec_txn_of_run(run), &call, 1))
+    if (txn_execute(task_txn(run), &call, 1))
         txn_pass_reply(&run->call, &call.result);
 }
 
@@ -78,7 +80,7 @@ static void run_on_shard(struct run *run, uint32_t shard, const struct queued *c
 static void replace_changes(struct run *run, size_t begin)
 {
     const struct call *c = &run->call;
-    struct buf *changes = txn_changes(exec_txn_of_run(run));
+    struct buf *changes = txn_changes(task_txn(run));
     struct change_writer writer = {0};
     bool is_swap = !command_flushes(c->command);
     bool is_one = strcmp(c->command->name, "flushdb") == 0;
@@ -100,7 +102,7 @@ static void replace_changes(struct run *run, size_t begin)
  * nodes, these are the shards of this node, as outside of MULTI. */
 static bool includes_shard(const struct run *run, uint32_t shard)
 {
-    return txn_has_part(exec_txn_of_run(run), shard);
+    return txn_has_part(task_txn(run), shard);
 }
 
 /* Returns the calls for the shards of the plan that the transaction includes. If there is none,
@@ -134,7 +136,7 @@ static bool gather_replies(struct txn *txn, struct txn_call *calls, size_t count
 
 static void run_on_database(struct run *run, const struct queued *command)
 {
-    struct txn *txn = exec_txn_of_run(run);
+    struct txn *txn = task_txn(run);
     struct call *c = &run->call;
     const uint32_t sorts_slots = RUN_IN_CLUSTER | RUN_INTERLEAVED; /* CLUSTER SLOT-STATS */
     if ((command->command->runs & sorts_slots) == sorts_slots) {
@@ -143,7 +145,7 @@ static void run_on_database(struct run *run, const struct queued *command)
     }
     if (!txn_require_all_shards(txn))
         return;
-    struct gather gather = {.plan = exec_plan_gather(run->exec, command)};
+    struct gather gather = {.plan = gather_plan_make(run->exec, command)};
     struct txn_call *calls = txn_allocate(txn, gather.plan.count * sizeof(*calls));
     size_t changes_begin = txn_changes(txn)->size, reply_begin = c->reply.out->size;
     size_t count = make_calls_of_plan(run, command, gather.plan, calls);
@@ -154,18 +156,19 @@ static void run_on_database(struct run *run, const struct queued *command)
     gather_finish(&gather, &c->reply);
     if (c->reply.out->size > reply_begin && c->reply.out->data[reply_begin] == '-')
         call_note_error(c);
-    if (exec_command_writes(c->command))
+    if (request_command_writes(c->command))
         replace_changes(run, changes_begin);
 }
 
-void exec_run_command_over_shards(struct run *run)
+void over_shards_run_command(struct run *run)
 {
-    struct txn *txn = exec_txn_of_run(run);
+    struct txn *txn = task_txn(run);
     struct call *c = &run->call;
     const struct queued command = {c->command, c->argv, c->argc};
     uint32_t shard;
     announce_read(run, &command);
-    if ((c->command->runs & (RUN_SCRIPT | RUN_LOCAL)) != 0 || exec_is_joint_batch(c->command)) {
+    if ((c->command->runs & (RUN_SCRIPT | RUN_LOCAL)) != 0 ||
+        following_is_joint_batch(c->command)) {
         call_run(c);
     } else if ((c->command->runs & RUN_ALL_SHARDS) != 0) {
         run_on_database(run, &command);
@@ -173,7 +176,7 @@ void exec_run_command_over_shards(struct run *run)
         (void)!spread_run_service_action(txn, c);
     } else if (!find_only_shard(run->exec, &command, &shard)) {
         bool continues = spread_run(txn, c);
-        ASSERT(continues || run->is_aborted || exec_run_has_failed(run));
+        ASSERT(continues || run->is_aborted || task_has_failed(run));
     } else {
         run_on_shard(run, shard, &command);
     }
@@ -188,10 +191,10 @@ static size_t size_of_command(const struct queued *command)
     return size;
 }
 
-int exec_run_queued_steps(struct run *run, const struct queued *queue, int count,
-                          void (*finish)(struct run *run, size_t reply_begin))
+int over_shards_run_queued(struct run *run, const struct queued *queue, int count,
+                           void (*finish)(struct run *run, size_t reply_begin))
 {
-    struct txn *txn = exec_txn_of_run(run);
+    struct txn *txn = task_txn(run);
     struct buf calls = {0};
     int taken = 0;
     uint32_t shard;
@@ -223,9 +226,9 @@ int exec_run_queued_steps(struct run *run, const struct queued *queue, int count
 
 static bool may_write_keys(struct exec *exec, const struct queued *command)
 {
-    return exec_command_writes(command->command) ||
+    return request_command_writes(command->command) ||
            ((command->command->runs & RUN_SCRIPT) != 0 &&
-            !exec_script_is_readonly(exec, command->command, command->argv));
+            !route_script_is_readonly(exec, command->command, command->argv));
 }
 
 static void declare_queued_keys(struct run *run)
@@ -234,13 +237,13 @@ static void declare_queued_keys(struct run *run)
     for (int i = 0; i < request->queue_count; i++) {
         const struct queued *queued = &request->queue[i];
         if ((queued->command->runs & RUN_LOCAL) == 0)
-            txn_declare_keys(exec_txn_of_run(run), queued, may_write_keys(run->exec, queued));
+            txn_declare_keys(task_txn(run), queued, may_write_keys(run->exec, queued));
     }
 }
 
 static void declare_locks(struct run *run)
 {
-    struct txn *txn = exec_txn_of_run(run);
+    struct txn *txn = task_txn(run);
     const struct request *request = run->request;
     const struct queued own = {request->command, request->argv, request->argc};
     if (request->token != NULL)
@@ -256,9 +259,9 @@ static void declare_locks(struct run *run)
 
 static enum txn_scope find_scope(const struct request *request)
 {
-    if (exec_request_lists_keys(request))
+    if (request_lists_keys(request))
         return TXN_SCOPE_ALL_SHARDS;
-    return exec_request_changes_records(request) ? TXN_SCOPE_FIRST_SHARD : TXN_SCOPE_KEYS;
+    return request_changes_records(request) ? TXN_SCOPE_FIRST_SHARD : TXN_SCOPE_KEYS;
 }
 
 /* A part with a full disk accepts a command that only deletes, as it would from a client. */
@@ -266,9 +269,9 @@ static uint16_t find_step_flags(const struct request *request)
 {
     bool makes_room = request->queue == NULL && (request->command->runs & RUN_MAKES_ROOM) != 0;
     bool announces = request->origin != NULL && report_needs_positions(request->origin->report);
-    return (uint16_t)((exec_has_flagged_write(request) && !makes_room ? TXN_WRITES : 0) |
+    return (uint16_t)((request_has_flagged_write(request) && !makes_room ? TXN_WRITES : 0) |
                       (announces ? TXN_ANNOUNCES : 0) |
-                      (exec_request_adds_data(request) ? TXN_ADDS_DATA : 0));
+                      (request_adds_data(request) ? TXN_ADDS_DATA : 0));
 }
 
 /* ---- an attempt ---- */
@@ -278,18 +281,18 @@ static uint16_t find_step_flags(const struct request *request)
  * After `true`, the token can be stored without a further wait. */
 static bool is_token_new(struct run *run)
 {
-    struct txn *txn = exec_txn_of_run(run);
+    struct txn *txn = task_txn(run);
     struct request *request = run->request;
     enum once_state state = ONCE_LOADING;
     uint64_t gate;
     while (state == ONCE_LOADING && txn_await_first_shard(txn)) {
-        state = exec_check_token(run->shard, request, &gate);
-        if (state == ONCE_LOADING && exec_wait_for_loads(run, RUN_KEEPS_NOTHING) == RUN_FAILED)
+        state = once_check_token(run->shard, request, &gate);
+        if (state == ONCE_LOADING && task_wait_for_loads(run, RUN_KEEPS_NOTHING) == RUN_FAILED)
             txn_fail(txn,
                      BYTES_LITERAL("IOERR the reply of the token could not be read from disk"));
     }
     if (state != ONCE_NEW && state != ONCE_LOADING)
-        exec_start_run_again(run);
+        undo_start_task_again(run);
     return state == ONCE_NEW;
 }
 
@@ -297,40 +300,39 @@ static void execute_request(struct run *run, struct deferred_commands *deferred)
 {
     struct call *c = &run->call;
     size_t reply_begin = c->reply.out->size;
-    exec_report_script(run);
+    multi_report_script(run);
     if (run->request->queue != NULL)
-        exec_run_transaction(run, deferred);
+        multi_run(run, deferred);
     else
-        exec_run_command_over_shards(run);
+        over_shards_run_command(run);
     if (c->fails_run)
-        exec_fail_run_with_reply(run, reply_begin);
+        undo_fail_task_with_reply(run, reply_begin);
 }
 
 /* The events and messages of a request without a decision also need the first shard. So does a
  * message that has no subscriber on this node, because it is an effect (exec/task/outcome.c). */
 static bool commit_attempt(struct run *run, const struct once_reply *once)
 {
-    struct txn *txn = exec_txn_of_run(run);
-    bool stores_token = exec_once_stores_reply(once, run->request, &run->call);
-    if (run->is_aborted || exec_run_has_failed(run) || !txn_collect_votes(txn, stores_token))
+    struct txn *txn = task_txn(run);
+    bool stores_token = once_stores_reply(once, run->request, &run->call);
+    if (run->is_aborted || task_has_failed(run) || !txn_collect_votes(txn, stores_token))
         return false;
     while (!(stores_token && !is_token_new(run)) && !txn_decide(txn) && !run->is_aborted &&
-           !exec_run_has_failed(run))
+           !task_has_failed(run))
         continue;
     if (!run->has_decision && (run->has_published || run->request->result.unpublished.size > 0))
         return txn_await_first_shard(txn);
-    return !run->is_aborted && !exec_run_has_failed(run);
+    return !run->is_aborted && !task_has_failed(run);
 }
 
 static void prepare_call(struct run *run)
 {
-    exec_prepare_call_without_shard(run->exec, &run->call, run->request,
-                                    txn_time_us(exec_txn_of_run(run)));
+    prepare_call_without_shard(run->exec, &run->call, run->request, txn_time_us(task_txn(run)));
 }
 
 static bool run_attempt(struct run *run)
 {
-    struct txn *txn = exec_txn_of_run(run);
+    struct txn *txn = task_txn(run);
     struct request *request = run->request;
     struct once_reply once;
     txn_begin_attempt(txn);
@@ -343,15 +345,15 @@ static bool run_attempt(struct run *run)
     if (run->exec->is_memory_only) { /* The first part cannot undo, so nothing starts again. */
         if (!txn_lock_declared(txn))
             return false;
-        if (exec_request_may_write(request))
+        if (request_may_write(request))
             run->lost_text = "INDETERMINATE A shard lost its leader during EXEC";
     }
-    exec_begin_once(&once, request, &run->call);
+    once_begin(&once, request, &run->call);
     struct deferred_commands deferred = {0};
     execute_request(run, &deferred);
     bool is_committed = commit_attempt(run, &once);
-    exec_end_deferred_commands(run, &deferred);
-    exec_end_once(&once, run->shard, request, &run->call);
+    local_commands_end_deferred(run, &deferred);
+    once_end(&once, run->shard, request, &run->call);
     return is_committed;
 }
 
@@ -361,42 +363,42 @@ static void discard_attempt(struct run *run)
     request->reply.out->size = request->wait.reply_from;
     if (run->call.block.has_new_state)
         buf_free(&request->block_state);
-    exec_discard_messages_of_run(run);
+    undo_discard_messages(run);
     prepare_call(run);
 }
 
 static void run_attempts(struct run *run)
 {
-    struct txn *txn = exec_txn_of_run(run);
+    struct txn *txn = task_txn(run);
     const struct request *request = run->request;
     bool is_committed;
     while (!(is_committed = run_attempt(run))) {
         discard_attempt(run);
         if (!txn_restart(txn))
             break;
-        exec_drop_held_reports(run);
+        reports_drop_held(run);
     }
     if (is_committed && (request->command->runs & RUN_SCRIPT) != 0)
         coordinators_note_script(run->exec->coordinators, request->argv[1],
                                  txn_count_parts(txn) > 1);
     txn_end_run(txn, run->call.block.is_blocked);
-    exec_keep_or_undo_changes(run, request->wait.reply_from);
+    undo_or_keep_changes(run, request->wait.reply_from);
 }
 
 /* ---- for the other files of this folder ---- */
 
-enum exec_result exec_begin_over_shards(struct exec_shard *first, struct request *request)
+enum exec_result over_shards_begin(struct exec_shard *first, struct request *request)
 {
-    exec_leave_lock_queues(request); /* A script may have waited there as a request of one shard. */
+    locking_leave(request); /* A script may have waited there as a request of one shard. */
     if (request->wait.txn == NULL) {
         request_set_txn(request, txn_new(first, request, find_scope(request)));
         txn_add_step_flags(request->wait.txn, find_step_flags(request));
     }
     if (request->origin != NULL) /* No index of one shard describes what the request reads. */
         report_set_seen(request->origin->report, 0);
-    struct run *run = exec_create_run(first->exec, request, first, false, run_attempts);
-    exec_prepare_call_without_shard(first->exec, &run->call, request, first->now_us);
-    return exec_resume_run(run);
+    struct run *run = task_new(first->exec, request, first, false, run_attempts);
+    prepare_call_without_shard(first->exec, &run->call, request, first->now_us);
+    return task_resume(run);
 }
 
 static void free_txn(struct request *request)
@@ -405,17 +407,17 @@ static void free_txn(struct request *request)
     request_set_txn(request, NULL);
 }
 
-void exec_continue_over_shards(struct request *request, enum exec_result result)
+void over_shards_continue(struct request *request, enum exec_result result)
 {
     struct txn *txn = request->wait.txn;
     /* The action of a service waits in the shard of its key, as a request of one shard. */
-    if (result == EXEC_DONE || (exec_is_blocked(request) && command_is_service(request->command)))
+    if (result == EXEC_DONE || (block_is_waiting(request) && command_is_service(request->command)))
         free_txn(request);
-    else if (exec_is_blocked(request) && txn_is_woken(txn))
-        exec_make_request_ready(txn_exec(txn), request);
+    else if (block_is_waiting(request) && txn_is_woken(txn))
+        schedule_ready(txn_exec(txn), request);
 }
 
-void exec_cancel_over_shards(struct request *request)
+void over_shards_cancel(struct request *request)
 {
     if (request->wait.run != NULL)
         txn_handle_disconnect(request->wait.txn);
@@ -423,13 +425,13 @@ void exec_cancel_over_shards(struct request *request)
         free_txn(request);
 }
 
-bool exec_expects_several_shards(const struct exec *exec, const struct request *request)
+bool over_shards_is_expected(const struct exec *exec, const struct request *request)
 {
     return (request->command->runs & RUN_SCRIPT) != 0 && exec_has_transactions(exec) &&
            coordinators_know_script(exec->coordinators, request->argv[1]);
 }
 
-bool exec_check_shard_of_command(struct run *run)
+bool over_shards_check_command(struct run *run)
 {
     const struct call *c = &run->call;
     uint32_t shard;
@@ -439,29 +441,29 @@ bool exec_check_shard_of_command(struct run *run)
         (shard == ROUTER_NONE || shard == run->shard->id) && !parts_lock_key_of_call(run->shard, c))
         return true;
     if (run->is_replica)
-        exec_redirect_run(run);
+        task_redirect(run);
     else
-        exec_start_run_again(run);
+        undo_start_task_again(run);
     return false;
 }
 
-bool exec_may_use_further_key(const struct call *c, struct bytes key)
+bool over_shards_check_key(const struct call *c, struct bytes key)
 {
     struct run *run = run_of(c);
     const struct exec_shard *es = run->shard;
     uint16_t slot = keyspace_slot_of_key(c->shard.hot, c->shard.keyspace, key);
     if (slot_map_shard_of_slot(run->exec->slot_map, slot) == es->id &&
-        !exec_is_key_locked(es, c->shard.keyspace, key))
+        !locking_is_key_locked(es, c->shard.keyspace, key))
         return true;
     if (run->undo.may_start_again)
-        exec_start_run_again(run);
+        undo_start_task_again(run);
     return false;
 }
 
-const struct command *exec_find_step_command(struct bytes name)
+const struct command *over_shards_find_step_command(struct bytes name)
 {
     const struct command *command = spread_find_internal_command(name);
     if (command == NULL && bytes_is_word(name, part_position_command.name))
         return &part_position_command;
-    return command != NULL ? command : exec_find_watch_command(name);
+    return command != NULL ? command : watched_keys_find_command(name);
 }

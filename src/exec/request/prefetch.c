@@ -1,5 +1,7 @@
 /* Fetches keys from memory or from the disk before their requests are executed
  * (server/request/lookup.h). */
+#include "exec/request/prefetch.h"
+
 #include "base/codec/slot.h"
 #include "commands/core/call_run.h"
 #include "exec/load/load.h"
@@ -14,7 +16,7 @@ static struct exec_shard *shard_of(const struct exec *exec, uint64_t order)
     return exec_shard_of_slot(exec, (uint16_t)(order >> 48));
 }
 
-uint32_t exec_shard_of_hashed_key(const struct exec *exec, const struct exec_hashed_key *hashed)
+uint32_t prefetch_shard_of_key(const struct exec *exec, const struct exec_hashed_key *hashed)
 {
     return shard_of(exec, hashed->order)->id;
 }
@@ -26,8 +28,8 @@ static struct keyspace *find_keyspace(const struct exec_shard *es, int database)
     return es->hot == NULL ? NULL : es->hot->databases[database];
 }
 
-void exec_prefetch_table(const struct exec *exec, int database, struct bytes key,
-                         struct exec_hashed_key *hashed)
+void prefetch_table(const struct exec *exec, int database, struct bytes key,
+                    struct exec_hashed_key *hashed)
 {
     hashed->order = key_order(exec->hash_seed, slot_of_key(exec->slot_map->rules, key), key);
     hashed->key = key;
@@ -38,8 +40,7 @@ void exec_prefetch_table(const struct exec *exec, int database, struct bytes key
         __builtin_prefetch(&keyspace->table.roots[hashed->order % TABLE_PARTS]);
 }
 
-void exec_prefetch_place(const struct exec *exec, int database,
-                         const struct exec_hashed_key *hashed)
+void prefetch_place(const struct exec *exec, int database, const struct exec_hashed_key *hashed)
 {
     const struct keyspace *keyspace = find_keyspace(shard_of(exec, hashed->order), database);
     if (keyspace != NULL)
@@ -48,8 +49,8 @@ void exec_prefetch_place(const struct exec *exec, int database,
 
 /* A suspended run may be in the middle of an edit, during which the pointer of an object to its
  * value is not valid. So no object of a shard that a run holds is returned. */
-const struct object *exec_prefetch_object(struct exec *exec, int database,
-                                          const struct exec_hashed_key *hashed)
+const struct object *prefetch_object(struct exec *exec, int database,
+                                     const struct exec_hashed_key *hashed)
 {
     ASSERT(hashed->key.data != NULL);
     struct exec_shard *es = shard_of(exec, hashed->order);
@@ -60,7 +61,7 @@ const struct object *exec_prefetch_object(struct exec *exec, int database,
     if (object != NULL || keyspace->is_complete)
         return es->holder == NULL ? object : NULL;
     key_filter_prefetch(&keyspace->filter, hashed->order);
-    exec_prefetch_row(es, keyspace, hashed->order, hashed->key);
+    loader_prefetch_row(es, keyspace, hashed->order, hashed->key);
     return NULL;
 }
 
@@ -86,7 +87,7 @@ static void prefetch_content(const struct object *object)
 
 /* Each loop reads the memory that the step before it has requested for all objects. So the cache
  * misses of all objects overlap. */
-void exec_prefetch_values(const struct object *const *objects, size_t count)
+void prefetch_values(const struct object *const *objects, size_t count)
 {
     bool has_values = false;
     for (size_t i = 0; i < count; i++) {
@@ -100,20 +101,20 @@ void exec_prefetch_values(const struct object *const *objects, size_t count)
         prefetch_content(objects[i]);
 }
 
-void exec_load_ahead(struct exec *exec, int database, const struct queued *command,
-                     const struct exec_hashed_key *hashed)
+void prefetch_from_disk(struct exec *exec, int database, const struct queued *command,
+                        const struct exec_hashed_key *hashed)
 {
     struct exec_shard *es = shard_of(exec, hashed->order);
     struct command_key key;
     struct object *object;
     int count = command_find_keys(command->command, command->argv, command->argc, &key, 1);
-    if (count <= 0 || (key.flags & KEY_NOT_KEY) != 0 || !exec_may_change_shard(es))
+    if (count <= 0 || (key.flags & KEY_NOT_KEY) != 0 || !leader_may_change_shard(es))
         return;
     struct keyspace *keyspace = find_keyspace(es, database);
     if (hot_find(es->hot, keyspace, hashed->order, hashed->key, HOT_HEAD, &object) != HOT_COLD ||
         object != NULL)
         return;
     bool needs_value = call_needs_values(command->command, command->argv, command->argc);
-    exec_load_key_ahead(es, keyspace, hashed->order, hashed->key,
-                        load_replaces_key(&key, count, needs_value));
+    loader_load_key_ahead(es, keyspace, hashed->order, hashed->key,
+                          load_replaces_key(&key, count, needs_value));
 }

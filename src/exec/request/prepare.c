@@ -4,7 +4,7 @@
 #include "exec/load/bulk_load.h"
 #include "exec/load/load.h"
 #include "exec/request/route.h"
-#include "exec/state/entry.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/events.h"
 #include "exec/state/state.h"
 #include "data/keyspace/watch.h"
@@ -13,18 +13,18 @@
  * the command runs. */
 enum { KEYS_PRELOADED_MAX = 32 };
 
-void exec_prepare_call(struct exec_shard *es, struct call *c, struct request *request)
+void prepare_call_in_shard(struct exec_shard *es, struct call *c, struct request *request)
 {
-    exec_prepare_call_without_shard(es->exec, c, request, exec_read_time_us(es));
+    prepare_call_without_shard(es->exec, c, request, exec_read_time_us(es));
     call_use_shard(c, es->hot);
     /* The command may have caused events before it blocked. Its timeout must not overtake them. */
     if (request->wait.block.is_timed_out)
-        c->shard.gate = exec_gate_of_queued_events(es);
+        c->shard.gate = events_gate_of_queued(es);
     ASSERT(c->shard.keyspace->database == request->database || command_is_service(c->command));
 }
 
-void exec_prepare_call_without_shard(struct exec *exec, struct call *c, struct request *request,
-                                     uint64_t now_us)
+void prepare_call_without_shard(struct exec *exec, struct call *c, struct request *request,
+                                uint64_t now_us)
 {
     const struct request_block *block = &request->wait.block;
     ASSERT(request->database >= 0 && request->database < DATABASE_COUNT);
@@ -65,8 +65,8 @@ static struct load *load_if_cold(struct exec_shard *es, struct call *c, struct b
     while (load == NULL && es->exec->counters.load_errors == errors &&
            !call_find_in_memory(c, key, needs_value, &order, &object)) {
         if (!is_replaced || object != NULL ||
-            !exec_load_replaced_key(es, c->shard.keyspace, order, key))
-            load = exec_load_key(es, c->shard.keyspace, order, key, object, needs_value);
+            !loader_load_replaced_key(es, c->shard.keyspace, order, key))
+            load = loader_load_key(es, c->shard.keyspace, order, key, object, needs_value);
         /* The load may have moved objects that an earlier look-up has found. */
         call_clear_lookups(c);
     }
@@ -85,21 +85,21 @@ static bool load_cold_keys(struct exec_shard *es, struct call *c, struct request
         struct load *load =
             load_if_cold(es, c, c->argv[keys[i].position], needs_value, is_replaced);
         if (load != NULL) {
-            exec_join_load(load, request);
+            loader_join(load, request);
             is_loaded = false;
         }
     }
     return is_loaded;
 }
 
-bool exec_load_call_keys(struct exec_shard *es, struct call *c, struct request *request)
+bool prepare_keys_of_call(struct exec_shard *es, struct call *c, struct request *request)
 {
     ASSERT(!c->shard.keyspace->is_complete && request->queue == NULL);
-    if (exec_only_reports_timeout(request))
+    if (route_only_reports_timeout(request))
         return true;
     struct command_key_list list;
     command_key_list_init(&list, c->command, c->argv, c->argc);
-    exec_open_entry(es); /* call_find_in_memory deletes expired keys, which needs an open entry. */
+    open_entry_begin(es); /* call_find_in_memory deletes expired keys, which needs an open entry. */
     uint64_t errors = es->exec->counters.load_errors;
     bool is_loaded = list.count <= 0 || load_cold_keys(es, c, request, list.keys, list.count);
     command_key_list_fini(&list);
@@ -113,20 +113,20 @@ bool exec_load_call_keys(struct exec_shard *es, struct call *c, struct request *
 /* ---- requests on fibers ---- */
 
 /* A command that may block would need a new bulk load whenever it is woken. */
-bool exec_load_many_keys(struct exec_shard *es, struct request *request)
+bool prepare_many_keys(struct exec_shard *es, struct request *request)
 {
     const struct queued self = {request->command, request->argv, request->argc};
     const struct queued *commands = request->queue == NULL ? &self : request->queue;
     int count = request->queue == NULL ? 1 : request->queue_count;
     if (request->wait.bulk_load == NULL) {
         if (es->hot->databases[request->database]->is_complete ||
-            (request->command->flags & CMD_BLOCKING) != 0 || !exec_needs_bulk_load(commands, count))
+            (request->command->flags & CMD_BLOCKING) != 0 || !bulk_load_is_needed(commands, count))
             return true;
-        exec_begin_bulk_load(es, request);
+        bulk_load_begin(es, request);
         for (int i = 0; i < count; i++)
-            exec_add_to_bulk_load(request, &commands[i], request->database);
+            bulk_load_add(request, &commands[i], request->database);
     }
-    return !exec_continue_bulk_load(request);
+    return !bulk_load_continue(request);
 }
 
 struct preload {
@@ -146,10 +146,10 @@ static void preload_key(struct preload *preload, struct bytes key, bool needs_va
     if (c->shard.keyspace->is_complete || call_find_in_memory(c, key, needs_value, &order, &object))
         return;
     struct load *load =
-        exec_load_key(preload->es, c->shard.keyspace, order, key, object, needs_value);
+        loader_load_key(preload->es, c->shard.keyspace, order, key, object, needs_value);
     if (load == NULL)
         return;
-    exec_join_load(load, preload->request);
+    loader_join(load, preload->request);
     preload->is_loaded = false;
 }
 
@@ -180,16 +180,16 @@ static void preload_queued_command(struct preload *preload, const struct queued 
 
 /* Loads all keys at the same time before the run starts. Otherwise the run would lock the shard and
  * wait for one key after the other. */
-bool exec_load_request_keys(struct exec_shard *es, struct request *request)
+bool prepare_keys_of_request(struct exec_shard *es, struct request *request)
 {
     ASSERT(request->wait.run == NULL);
-    if (exec_only_reports_timeout(request))
+    if (route_only_reports_timeout(request))
         return true;
     struct preload preload = {.es = es, .request = request, .is_loaded = true};
-    exec_prepare_call(es, &preload.call, request);
+    prepare_call_in_shard(es, &preload.call, request);
     /* Loading a key does not count as an access to the key. */
     preload.call.keeps_access = true;
-    exec_open_entry(es);
+    open_entry_begin(es);
     if (request->watches != NULL)
         watch_visit_keys(&request->watches->watches, preload_watched_key, &preload);
     if (request->wait.bulk_load != NULL)

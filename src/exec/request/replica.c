@@ -23,9 +23,9 @@
 
 enum { DEFERRED_SIZE_MAX = 32 << 20 };
 
-bool exec_must_defer_entries(struct exec_shard *es)
+bool replica_must_defer_entries(struct exec_shard *es)
 {
-    if (!exec_has_replica_reader(es))
+    if (!tasks_read_replica(es))
         return exec_is_lent(es) || exec_has_unprocessed_loss(es);
     ASSERT(!exec_leads(es));
     ASSERT(exec_is_lent(es) || !es->hot->is_open); /* Replica reads change nothing. */
@@ -35,12 +35,12 @@ bool exec_must_defer_entries(struct exec_shard *es)
             freshness_of(es)->has_deferred = true;
         return true;
     }
-    exec_redirect_run(es->holder);
-    exec_end_aborted_run(es);
+    task_redirect(es->holder);
+    dispatch_end_aborted_task(es);
     return false;
 }
 
-void exec_restart_replica_reads(struct exec_shard *es)
+void replica_restart_reads(struct exec_shard *es)
 {
     ASSERT(es->leadership.term == 0);
     struct list *at, *after;
@@ -48,8 +48,8 @@ void exec_restart_replica_reads(struct exec_shard *es)
     {
         struct run *run = CONTAINER_OF(at, struct run, link);
         if (run->is_replica && !run->is_aborted && shard_set_has(&run->shards, es->id))
-            exec_abort_run(run, es);
+            task_abort(run, es);
     }
-    exec_end_aborted_run(es);
-    ASSERT(!exec_has_replica_reader(es));
+    dispatch_end_aborted_task(es);
+    ASSERT(!tasks_read_replica(es));
 }

@@ -5,8 +5,8 @@
 
 /* Returns whether committed entries must wait because a suspended run reads the replica. When the
  * waiting entries exceed DEFERRED_SIZE_MAX, redirects the run to the leader and returns false. */
-bool exec_must_defer_entries(struct exec_shard *es);
+bool replica_must_defer_entries(struct exec_shard *es);
 
 /* Restarts all runs that read the replica. To be called when a snapshot has replaced its rows, and
  * when this node becomes the leader. */
-void exec_restart_replica_reads(struct exec_shard *es);
+void replica_restart_reads(struct exec_shard *es);

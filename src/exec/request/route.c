@@ -5,6 +5,7 @@
 #include "exec/catalog/following.h"
 #include "exec/catalog/functions.h"
 #include "exec/catalog/stored_scripts.h"
+#include "exec/request/prefetch.h"
 #include "exec/request/watched_keys.h"
 #include "exec/multikey/spread.h"
 #include "exec/state/state.h"
@@ -14,8 +15,8 @@
 
 /* ---- requests that only read ---- */
 
-bool exec_script_is_readonly(struct exec *exec, const struct command *command,
-                             const struct bytes *argv)
+bool route_script_is_readonly(struct exec *exec, const struct command *command,
+                              const struct bytes *argv)
 {
     ASSERT((command->runs & RUN_SCRIPT) != 0);
     if ((command->flags & CMD_READONLY) != 0)
@@ -34,23 +35,23 @@ bool exec_script_is_readonly(struct exec *exec, const struct command *command,
     return script != NULL && (script_flags(script) & SCRIPT_NO_WRITES) != 0;
 }
 
-bool exec_command_only_reads(struct exec *exec, const struct command *command,
-                             const struct bytes *argv)
+bool route_command_only_reads(struct exec *exec, const struct command *command,
+                              const struct bytes *argv)
 {
-    if (exec_command_writes(command))
+    if (request_command_writes(command))
         return false;
-    return (command->runs & RUN_SCRIPT) == 0 || exec_script_is_readonly(exec, command, argv);
+    return (command->runs & RUN_SCRIPT) == 0 || route_script_is_readonly(exec, command, argv);
 }
 
-bool exec_request_only_reads(struct exec *exec, const struct request *request)
+bool route_request_only_reads(struct exec *exec, const struct request *request)
 {
     if (request->token != NULL)
         return false;
     if (request->queue == NULL)
-        return exec_command_only_reads(exec, request->command, request->argv);
+        return route_command_only_reads(exec, request->command, request->argv);
     for (int i = 0; i < request->queue_count; i++) {
         const struct queued *queued = &request->queue[i];
-        if (!exec_command_only_reads(exec, queued->command, queued->argv) ||
+        if (!route_command_only_reads(exec, queued->command, queued->argv) ||
             command_publishes(queued->command))
             return false;
     }
@@ -59,8 +60,8 @@ bool exec_request_only_reads(struct exec *exec, const struct request *request)
 
 /* ---- slots and shards ---- */
 
-int exec_slot_of_command(const struct exec *exec, const struct command *command,
-                         const struct bytes *argv, int argc)
+int route_slot_of_command(const struct exec *exec, const struct command *command,
+                          const struct bytes *argv, int argc)
 {
     if (command_is_service(command))
         return router_slot_of_service_command(exec->slot_map, command, argv, argc);
@@ -70,14 +71,14 @@ int exec_slot_of_command(const struct exec *exec, const struct command *command,
 }
 
 /* For a transaction, returns the slot of the first key in any of its commands. */
-int exec_slot_of_request(const struct exec *exec, const struct request *request)
+int route_slot_of_request(const struct exec *exec, const struct request *request)
 {
     if (request->queue == NULL)
-        return exec_slot_of_command(exec, request->command, request->argv, request->argc);
+        return route_slot_of_command(exec, request->command, request->argv, request->argc);
     int slot = -1;
     for (int i = 0; slot < 0 && i < request->queue_count; i++) {
         const struct queued *queued = &request->queue[i];
-        slot = exec_slot_of_command(exec, queued->command, queued->argv, queued->argc);
+        slot = route_slot_of_command(exec, queued->command, queued->argv, queued->argc);
     }
     return slot;
 }
@@ -100,7 +101,7 @@ static void check_shard_of_watched_key(void *context, int database, struct bytes
 /* Like router_find_shard_of_command. If the result is false, *shard is that of the first key. */
 static bool route_command(const struct exec *exec, const struct queued *command, uint32_t *shard)
 {
-    return !exec_is_joint_batch(command->command) &&
+    return !following_is_joint_batch(command->command) &&
            router_find_shard_of_command(exec->slot_map, command->command, command->argv,
                                         command->argc, shard) &&
            !(command_has_trait(command->command, TRAIT_KEY_PATTERNS) &&
@@ -112,7 +113,7 @@ static bool route_watched_keys(const struct exec *exec, const struct request *re
                                uint32_t *shard)
 {
     struct watch_route route = {exec, *shard, true};
-    struct bytes listed = exec_listed_watches(request);
+    struct bytes listed = watched_keys_listed(request);
     struct txn_lock first;
     if (listed.size > 0) { /* Only a part finds these watches. */
         if (*shard == ROUTER_NONE && txn_lock_next(&listed, &first))
@@ -138,7 +139,7 @@ static bool route_transaction(const struct exec *exec, const struct request *req
                               uint32_t *shard)
 {
     ASSERT(exec->shard_count > 1 && request->queue != NULL);
-    if (exec_request_changes_records(request))
+    if (request_changes_records(request))
         *shard = 0;
     for (int i = 0; i < request->queue_count; i++) {
         const struct queued *queued = &request->queue[i];
@@ -155,14 +156,14 @@ static bool route_transaction(const struct exec *exec, const struct request *req
 static enum route_kind choose_kind(const struct exec *exec, const struct request *request,
                                    bool has_one_shard)
 {
-    bool uses_database = request->queue != NULL && exec_request_lists_keys(request);
+    bool uses_database = request->queue != NULL && request_lists_keys(request);
     if (has_one_shard && !uses_database)
         return ROUTE_ONE;
     if (exec_has_transactions(exec))
         return ROUTE_SEVERAL;
     for (int i = 0; i < request->queue_count && has_one_shard; i++) {
         const struct command *command = request->queue[i].command;
-        has_one_shard = (command->runs & RUN_ALL_SHARDS) == 0 || !exec_command_writes(command);
+        has_one_shard = (command->runs & RUN_ALL_SHARDS) == 0 || !request_command_writes(command);
     }
     return has_one_shard ? ROUTE_SEVERAL : ROUTE_CROSS_SLOT;
 }
@@ -173,14 +174,14 @@ static bool needs_no_shard(const struct request *request)
 {
     const struct watch_set *watches = request->watches;
     bool is_watching = watches != NULL && (watches->is_dirty || !list_is_empty(&watches->watches));
-    return !is_watching && exec_listed_watches(request).size == 0 && request->token == NULL &&
-           !exec_request_uses_shards(request);
+    return !is_watching && watched_keys_listed(request).size == 0 && request->token == NULL &&
+           !request_uses_shards(request);
 }
 
 /* FLUSHALL, FLUSHDB and SWAPDB are atomic. KEYS and similar commands visit the shards in turn. */
 static struct route route_whole_database(const struct exec *exec, const struct request *request)
 {
-    bool is_transaction = exec_command_writes(request->command) && exec_has_transactions(exec) &&
+    bool is_transaction = request_command_writes(request->command) && exec_has_transactions(exec) &&
                           request_only_shard(request) == SHARD_ALL;
     return (struct route){.kind = is_transaction ? ROUTE_SEVERAL : ROUTE_ALL};
 }
@@ -198,7 +199,7 @@ static bool is_only_key_hashed(const struct request *request)
            request->argv[spec->begin_index].data == request->hashed.key.data;
 }
 
-struct route exec_route(const struct exec *exec, const struct request *request)
+struct route route_of_request(const struct exec *exec, const struct request *request)
 {
     ASSERT(request->queue != NULL || (request->command->runs & RUN_LOCAL) == 0);
     if (request->step != NULL)
@@ -211,7 +212,7 @@ struct route exec_route(const struct exec *exec, const struct request *request)
         return (struct route){.kind = ROUTE_ONE};
     if (is_only_key_hashed(request))
         return (struct route){.kind = ROUTE_ONE,
-                              .shard = exec_shard_of_hashed_key(exec, &request->hashed)};
+                              .shard = prefetch_shard_of_key(exec, &request->hashed)};
     uint32_t shard = ROUTER_NONE;
     bool is_one =
         request->queue != NULL
@@ -223,18 +224,18 @@ struct route exec_route(const struct exec *exec, const struct request *request)
                           .shard = shard == ROUTER_NONE ? 0 : shard};
 }
 
-bool exec_find_shard(const struct exec *exec, const struct request *request, uint32_t *shard)
+bool route_find_shard(const struct exec *exec, const struct request *request, uint32_t *shard)
 {
-    struct route route = exec_route(exec, request);
+    struct route route = route_of_request(exec, request);
     *shard = route.kind == ROUTE_ONE ? route.shard : 0;
     return route.kind == ROUTE_ONE || (route.kind == ROUTE_ALL && exec->shard_count == 1);
 }
 
-bool exec_may_write_several_shards(const struct exec *exec, const struct request *request)
+bool route_may_write_several_shards(const struct exec *exec, const struct request *request)
 {
     uint32_t shard;
-    if (!exec_has_transactions(exec) || !exec_request_may_write(request))
+    if (!exec_has_transactions(exec) || !request_may_write(request))
         return false;
-    return exec_request_runs_scripts(request) || exec_request_uses_services(request) ||
-           (exec_request_uses_shards(request) && !exec_find_shard(exec, request, &shard));
+    return request_runs_scripts(request) || request_uses_services(request) ||
+           (request_uses_shards(request) && !route_find_shard(exec, request, &shard));
 }

@@ -4,6 +4,7 @@
 #include "base/util/mutants.h"
 #include "exec/coordinator/attempts.h"
 #include "data/keyspace/watch.h"
+#include "exec/task/run.h"
 
 enum { NAME_SIZE = sizeof(uint64_t) };
 
@@ -21,14 +22,14 @@ static bool is_key_expired(const struct exec_shard *es, int database, struct byt
 
 /* ---- WATCH ---- */
 
-uint64_t exec_name_watches(struct exec *exec, struct watch_set *set)
+uint64_t watched_keys_name(struct exec *exec, struct watch_set *set)
 {
     if (set->name == 0)
         set->name = prng_next(&exec->prng) | 1;
     return set->name;
 }
 
-void exec_watch_key(struct exec *exec, struct watch_set *set, int database, struct bytes key)
+void watched_keys_add(struct exec *exec, struct watch_set *set, int database, struct bytes key)
 {
     ASSERT(database >= 0 && database < DATABASE_COUNT);
     struct exec_shard *es = &exec->shards[exec_shard_of_key(exec, key)];
@@ -38,7 +39,7 @@ void exec_watch_key(struct exec *exec, struct watch_set *set, int database, stru
      * fail, and the client tries again. */
     bool was_expired = !exec_is_lent(es) && is_key_expired(es, database, key, now_ms);
     if (exec->shard_count > 1)
-        (void)exec_name_watches(exec, set);
+        (void)watched_keys_name(exec, set);
     watch_add(es->watches, &set->watches, &set->is_dirty, database, key, was_expired);
 }
 
@@ -50,7 +51,7 @@ static void append_key(void *context, int database, struct bytes key)
 }
 
 /* No set has the name 0. */
-void exec_list_watched_keys(struct watch_set *set, struct list *others, struct buf *out)
+void watched_keys_list(struct watch_set *set, struct list *others, struct buf *out)
 {
     buf_clear(out);
     put_le64(buf_extend(out, NAME_SIZE), set->is_dirty ? 0 : set->name);
@@ -59,7 +60,7 @@ void exec_list_watched_keys(struct watch_set *set, struct list *others, struct b
         watch_visit_keys(others, append_key, out);
 }
 
-struct bytes exec_listed_watches(const struct request *request)
+struct bytes watched_keys_listed(const struct request *request)
 {
     const struct buf *list = &request->block_state;
     return request->queue == NULL || list->size <= NAME_SIZE
@@ -94,7 +95,7 @@ static void has_changed_command(struct call *c)
     reply_int(&c->reply, !is_watched || (is_expired && !was_expired));
 }
 
-const struct command *exec_find_watch_command(struct bytes name)
+const struct command *watched_keys_find_command(struct bytes name)
 {
     static const struct command command = {
         .name = WATCH_COMMAND,
@@ -140,13 +141,13 @@ static bool has_listed_key_changed(struct txn *txn, struct bytes list)
 static bool has_key_changed_in_any_shard(struct run *run)
 {
     struct request *request = run->request;
-    if (exec_listed_watches(request).size > 0)
-        return has_listed_key_changed(exec_txn_of_run(run), buf_bytes(&request->block_state));
+    if (watched_keys_listed(request).size > 0)
+        return has_listed_key_changed(task_txn(run), buf_bytes(&request->block_state));
     if (request->watches == NULL)
         return false;
     struct buf list = {0};
-    exec_list_watched_keys(request->watches, NULL, &list);
-    bool has_changed = has_listed_key_changed(exec_txn_of_run(run), buf_bytes(&list));
+    watched_keys_list(request->watches, NULL, &list);
+    bool has_changed = has_listed_key_changed(task_txn(run), buf_bytes(&list));
     buf_free(&list);
     return has_changed || request->watches->is_dirty;
 }
@@ -157,12 +158,12 @@ static bool has_key_expired(void *context, int database, struct bytes key)
     return is_key_expired(run->shard, database, key, run->call.now_ms);
 }
 
-bool exec_has_watched_key_changed(struct run *run)
+bool watched_keys_have_changed(struct run *run)
 {
     struct watch_set *watches = run->request->watches;
     if (NODE_MUTANT(watches_are_ignored))
         return false;
-    if (exec_txn_of_run(run) != NULL)
+    if (task_txn(run) != NULL)
         return has_key_changed_in_any_shard(run);
     if (watches == NULL)
         return false;

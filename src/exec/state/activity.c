@@ -4,12 +4,12 @@
 #include "base/util/mutants.h"
 #include "exec/state/state.h"
 
-void exec_count_turn(struct exec *exec)
+void activity_count_turn(struct exec *exec)
 {
     exec->activity.turn++;
 }
 
-void exec_update_shard_time(struct exec_shard *es)
+void activity_update_time(struct exec_shard *es)
 {
     struct turn_time now = es->exec->now;
     bool may_move =
@@ -24,19 +24,19 @@ void exec_update_shard_time(struct exec_shard *es)
     ASSERT(es->read_us >= es->now_us);
 }
 
-void exec_begin_visit(struct exec_shard *es)
+void activity_begin_visit(struct exec_shard *es)
 {
     struct exec *exec = es->exec;
     es->activity.turn = exec->activity.turn;
     exec->activity.visits++;
     agenda_activate(exec->activity.agenda, es->id);
-    exec_update_shard_time(es);
+    activity_update_time(es);
     if (!exec_is_lent(es))
         hot_set_clock(es->hot, exec->now.boot_us);
-    exec_forget_lease(es);
+    leader_forget_lease(es);
 }
 
-void exec_end_visit(struct exec_shard *es, struct shard_sizes sizes)
+void activity_end_visit(struct exec_shard *es, struct shard_sizes sizes)
 {
     struct exec_activity *all = &es->exec->activity;
     for (int kind = 0; kind < SHARD_SIZE_COUNT; kind++)
@@ -45,8 +45,8 @@ void exec_end_visit(struct exec_shard *es, struct shard_sizes sizes)
     agenda_deactivate(all->agenda, es->id);
 }
 
-uint64_t exec_sum_of_sizes(const struct exec *exec, enum shard_size kind,
-                           uint64_t (*measure)(const struct exec_shard *es))
+uint64_t activity_sum_of_sizes(const struct exec *exec, enum shard_size kind,
+                               uint64_t (*measure)(const struct exec_shard *es))
 {
     const struct agenda *agenda = exec->activity.agenda;
     uint64_t sum = exec->activity.sums.of[kind];

@@ -36,18 +36,18 @@ struct exec_activity {
 };
 
 /* From now on, each shard gets the time of exec->now before it is used. */
-void exec_count_turn(struct exec *exec);
+void activity_count_turn(struct exec *exec);
 
 /* Updates the log time and the time for replica reads. Log time advances only on a leader whose
  * clock a quorum has confirmed (L10). */
-void exec_update_shard_time(struct exec_shard *es);
+void activity_update_time(struct exec_shard *es);
 
 /* The slow path of exec_activate. */
-void exec_begin_visit(struct exec_shard *es);
+void activity_begin_visit(struct exec_shard *es);
 
 /* Makes the shard quiet, and stores the sizes that it has until it is activated again. */
-void exec_end_visit(struct exec_shard *es, struct shard_sizes sizes);
+void activity_end_visit(struct exec_shard *es, struct shard_sizes sizes);
 
 /* Returns the sum of `measure` for all shards, but calls it only for the active ones. */
-uint64_t exec_sum_of_sizes(const struct exec *exec, enum shard_size kind,
-                           uint64_t (*measure)(const struct exec_shard *es));
+uint64_t activity_sum_of_sizes(const struct exec *exec, enum shard_size kind,
+                               uint64_t (*measure)(const struct exec_shard *es));

@@ -5,7 +5,7 @@
 #include "base/util/mutants.h"
 #include "base/codec/slot.h"
 #include "commands/core/service.h"
-#include "exec/state/queue.h"
+#include "exec/state/schedule.h"
 #include "exec/state/state.h"
 
 enum { DEADLINES_START = 64 };
@@ -88,7 +88,7 @@ static void remove_deadline(struct exec *exec, struct request *request)
     move_deadline_down(exec, last->wait.block.deadline_at);
 }
 
-uint64_t exec_next_deadline_us(const struct exec *exec)
+uint64_t block_next_deadline_us(const struct exec *exec)
 {
     ASSERT(exec->blocked.deadline_count <= exec->blocked.count);
     return exec->blocked.deadline_count == 0 ? UINT64_MAX
@@ -102,7 +102,7 @@ static void set_deadline(struct exec *exec, struct request *request, int64_t ret
     struct request_block *block = &request->wait.block;
     uint64_t deadline_us = block->timeout_us;
     ASSERT(retry_ms >= 0);
-    ASSERT(block->is_waiting); /* exec_leave_key_queues removes the deadline. */
+    ASSERT(block->is_waiting); /* block_leave_keys removes the deadline. */
     if (retry_ms > 0 && (uint64_t)retry_ms < (UINT64_MAX - exec->now.boot_us) / 1000) {
         uint64_t retry_us = exec->now.boot_us + (uint64_t)retry_ms * 1000;
         deadline_us = retry_us < deadline_us ? retry_us : deadline_us;
@@ -118,9 +118,9 @@ static void set_deadline(struct exec *exec, struct request *request, int64_t ret
 
 /* Runs the command of each request whose deadline has passed. After a timeout, the command replies
  * nil, because call_should_examine_keys returns false. */
-void exec_wake_timed_out_requests(struct exec *exec)
+void block_wake_timed_out(struct exec *exec)
 {
-    while (exec_next_deadline_us(exec) <= exec->now.boot_us) {
+    while (block_next_deadline_us(exec) <= exec->now.boot_us) {
         struct request *request = exec->blocked.deadlines[0];
         struct request_block *block = &request->wait.block;
         ASSERT(block->is_waiting);
@@ -128,7 +128,7 @@ void exec_wake_timed_out_requests(struct exec *exec)
         block->deadline_us = UINT64_MAX;
         block->is_timed_out = block->timeout_us <= exec->now.boot_us;
         if (request->wait.stage == STAGE_BLOCKED)
-            exec_make_request_ready(exec, request);
+            schedule_ready(exec, request);
     }
 }
 
@@ -168,10 +168,10 @@ static void remove_blocked_token(struct exec_shard *es, const struct request *re
     struct blocked_token *blocked = find_blocked_token(es, request, true);
     hash_index_remove(&es->blocking.tokens, &blocked->by_token);
     mem_free(blocked);
-    exec_wake_queued_requests(es);
+    schedule_wake_shard_queue(es);
 }
 
-bool exec_is_token_blocked(const struct exec_shard *es, const struct request *request)
+bool block_has_token(const struct exec_shard *es, const struct request *request)
 {
     return find_blocked_token(es, request, false) != NULL;
 }
@@ -179,7 +179,7 @@ bool exec_is_token_blocked(const struct exec_shard *es, const struct request *re
 /* ---- waiting for keys ---- */
 
 /* A command does not wait for keys that it only creates, such as the destination of BLMOVE. */
-void exec_join_key_queues(struct exec_shard *es, struct waiter *waiter, const struct call *c)
+void block_join_keys(struct exec_shard *es, struct waiter *waiter, const struct call *c)
 {
     ASSERT(c->block.awaited_type != TYPE_NONE);
     struct command_key_list list;
@@ -216,12 +216,12 @@ static void note_block_state(struct exec_shard *es, struct request *request, con
 static void drop_uncommitted_block_state(const struct exec *exec, struct request *request)
 {
     struct exec_gate *gate = &request->wait.block.state_gate;
-    if (gate->index != 0 && !exec_gate_is_open(exec, *gate))
+    if (gate->index != 0 && !gate_is_open(exec, *gate))
         buf_free(&request->block_state);
     gate->index = 0;
 }
 
-void exec_check_block_state(const struct exec_shard *es, struct request *request)
+void block_check_state(const struct exec_shard *es, struct request *request)
 {
     if (request->wait.block.state_gate.term != es->leadership.term)
         drop_uncommitted_block_state(es->exec, request);
@@ -229,8 +229,7 @@ void exec_check_block_state(const struct exec_shard *es, struct request *request
 
 /* Blocks the request. If it was blocked before and was woken without finding data, it keeps its
  * positions in the queues of its keys, so that later requests do not overtake it. */
-enum exec_result exec_block_request(struct exec_shard *es, struct request *request,
-                                    const struct call *c)
+enum exec_result block_request(struct exec_shard *es, struct request *request, const struct call *c)
 {
     struct request_block *block = &request->wait.block;
     ASSERT(c->block.is_blocked && exec_leads(es) && request->queue == NULL);
@@ -242,7 +241,7 @@ enum exec_result exec_block_request(struct exec_shard *es, struct request *reque
         waiter_init(&block->waiter);
         /* The parts of a transaction leave waiters themselves, except for services. */
         if (request->wait.txn == NULL || command_is_service(c->command))
-            exec_join_key_queues(es, &block->waiter, c);
+            block_join_keys(es, &block->waiter, c);
         uint64_t wait_ms = (uint64_t)c->block.timeout_ms, now_us = es->exec->now.boot_us;
         uint64_t waited_us = NODE_MUTANT(timeouts_begin_again) ? 0 : request->waited_us;
         if (wait_ms > 0 && wait_ms < (UINT64_MAX - now_us) / 1000) {
@@ -269,7 +268,7 @@ enum exec_result exec_block_request(struct exec_shard *es, struct request *reque
     return EXEC_WAITING;
 }
 
-void exec_leave_key_queues(struct exec *exec, struct request *request)
+void block_leave_keys(struct exec *exec, struct request *request)
 {
     struct request_block *block = &request->wait.block;
     /* The caller uses the state only if the leadership is lost. */
@@ -292,14 +291,14 @@ void exec_leave_key_queues(struct exec *exec, struct request *request)
 /* Also returns true for a cold key, whose type is not known before it is loaded, for a locked key,
  * whose change may be undone, and for XREADGROUP and services, whose requests get a reply even if
  * the group or the key was deleted. */
-bool exec_may_have_data(struct exec_shard *es, const struct awaited *awaited)
+bool block_may_have_data(struct exec_shard *es, const struct awaited *awaited)
 {
     ASSERT(awaited->database >= 0 && awaited->database < KEYSPACE_COUNT);
     struct object *object;
     bool is_group = awaited->type == TYPE_STREAM && awaited->is_shared;
     if (is_group || keyspace_is_of_service(awaited->database))
         return true;
-    if (exec_is_key_locked_for_change(es, awaited->database, awaited->key))
+    if (locking_is_key_locked_for_change(es, awaited->database, awaited->key))
         return true;
     uint64_t order = hot_order_of_key(es->hot, awaited->key);
     enum hot_found found = hot_find(es->hot, es->hot->databases[awaited->database], order,
@@ -307,7 +306,7 @@ bool exec_may_have_data(struct exec_shard *es, const struct awaited *awaited)
     return found == HOT_COLD || (found == HOT_PRESENT && object->type == awaited->type);
 }
 
-void exec_wake_blocked_requests(struct exec_shard *es)
+void block_wake_all(struct exec_shard *es)
 {
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &es->exec->blocked.all)
@@ -315,41 +314,41 @@ void exec_wake_blocked_requests(struct exec_shard *es)
         struct request *request = CONTAINER_OF(at, struct request, wait.link);
         ASSERT(request->wait.stage == STAGE_BLOCKED && request->wait.block.is_waiting);
         if (request->wait.block.shard == es->id)
-            exec_make_request_ready(es->exec, request);
+            schedule_ready(es->exec, request);
     }
 }
 
-bool exec_begin_serving_woken(struct exec_shard *es)
+bool block_begin_serving_woken(struct exec_shard *es)
 {
     bool is_first = !es->blocking.serves_woken;
     es->blocking.serves_woken = true;
     return is_first;
 }
 
-void exec_end_serving_woken(struct exec_shard *es)
+void block_end_serving_woken(struct exec_shard *es)
 {
     es->blocking.serves_woken = false;
 }
 
-struct request *exec_take_woken_request(struct exec_shard *es, struct waiter *waiter,
-                                        const struct awaited *awaited)
+struct request *block_take_woken(struct exec_shard *es, struct waiter *waiter,
+                                 const struct awaited *awaited)
 {
     struct request *request = CONTAINER_OF(waiter, struct request, wait.block.waiter);
     ASSERT(request->wait.block.is_waiting && request->wait.block.shard == es->id);
-    if (request->wait.stage != STAGE_BLOCKED || !exec_may_have_data(es, awaited))
+    if (request->wait.stage != STAGE_BLOCKED || !block_may_have_data(es, awaited))
         return NULL; /* The request is running already, or would find no data. */
     ASSERT(!list_is_empty(&request->wait.link)); /* on exec->blocked.all */
     list_remove(&request->wait.link);
     return request;
 }
 
-void exec_postpone_wake(struct exec_shard *es, const struct awaited *awaited)
+void block_postpone_wake(struct exec_shard *es, const struct awaited *awaited)
 {
     txn_lock_append(&es->blocking.postponed,
                     (struct txn_lock){(uint8_t)awaited->database, false, awaited->key});
 }
 
-void exec_repeat_postponed_wakes(struct exec_shard *es)
+void block_repeat_postponed_wakes(struct exec_shard *es)
 {
     struct txn_lock key;
     if (es->blocking.postponed.size == 0)
@@ -362,22 +361,22 @@ void exec_repeat_postponed_wakes(struct exec_shard *es)
 
 /* ---- CLIENT UNBLOCK ---- */
 
-bool exec_is_blocked(const struct request *request)
+bool block_is_waiting(const struct request *request)
 {
     return request->wait.stage == STAGE_BLOCKED;
 }
 
-bool exec_has_deadline(const struct request *request)
+bool block_has_deadline(const struct request *request)
 {
     return request->wait.block.timeout_us != UINT64_MAX;
 }
 
-uint64_t exec_blocked_count(const struct exec *exec)
+uint64_t block_count_waiting(const struct exec *exec)
 {
     return exec->blocked.count;
 }
 
-void exec_fail_waiting_request(struct request *request, const char *error)
+void block_fail_request(struct request *request, const char *error)
 {
     reply_error(&request->reply, "%s", error);
     request->result.has_failed = true;
@@ -388,19 +387,19 @@ void exec_fail_waiting_request(struct request *request, const char *error)
 
 /* With an error, the request is complete at once. Without an error, its command runs again and
  * replies as after a timeout. */
-bool exec_unblock_request(struct exec *exec, struct request *request, const char *error)
+bool block_end_wait(struct exec *exec, struct request *request, const char *error)
 {
-    ASSERT(request->wait.run == NULL || !exec_is_blocked(request));
-    if (!exec_is_blocked(request))
+    ASSERT(request->wait.run == NULL || !block_is_waiting(request));
+    if (!block_is_waiting(request))
         return false;
     ASSERT(request->wait.block.is_waiting && !list_is_empty(&request->wait.link));
     if (error == NULL) {
         request->wait.block.is_timed_out = true;
-        exec_make_request_ready(exec, request);
+        schedule_ready(exec, request);
         return true;
     }
-    exec_fail_waiting_request(request, error);
-    exec_leave_key_queues(exec, request);
-    exec_add_finished_request(exec, request);
+    block_fail_request(request, error);
+    block_leave_keys(exec, request);
+    schedule_finished(exec, request);
     return true;
 }

@@ -8,17 +8,17 @@
 
 enum { RECORD_SIZE = 16 };
 
-void exec_set_change_stream(struct exec *exec, struct change_stream_setting setting)
+void change_stream_set(struct exec *exec, struct change_stream_setting setting)
 {
     if (exec->is_memory_only || setting.version <= exec->change_stream.version)
         return;
     exec->change_stream = setting;
     agenda_request_turn_of_all(exec->activity.agenda);
-    exec_wake_now(exec);
+    schedule_turn_now(exec);
 }
 
 /* A leader that may execute has applied all entries of earlier terms, so from then on only
- * exec_store_change_stream changes the record. A damaged record counts as none (L11). */
+ * change_stream_store changes the record. A damaged record counts as none (L11). */
 static void read_record(struct exec_shard *es)
 {
     struct bytes data;
@@ -38,7 +38,7 @@ static const struct change_stream_setting *find_setting(struct exec_shard *es)
     return &es->change_stream.setting;
 }
 
-void exec_update_change_stream(struct exec_shard *es)
+void change_stream_update(struct exec_shard *es)
 {
     bool is_on = es->now_us < find_setting(es)->until_us;
     /* A suspended step has its own descriptions in hot memory, which its flags decide. */
@@ -46,12 +46,12 @@ void exec_update_change_stream(struct exec_shard *es)
         hot_set_change_stream(es->hot, is_on);
 }
 
-bool exec_must_store_change_stream(struct exec_shard *es)
+bool change_stream_must_be_stored(struct exec_shard *es)
 {
     return find_setting(es)->version < es->exec->change_stream.version;
 }
 
-void exec_store_change_stream(struct exec_shard *es)
+void change_stream_store(struct exec_shard *es)
 {
     ASSERT(!es->hot->is_open && es->change_stream.term == es->leadership.term);
     uint8_t data[RECORD_SIZE];

@@ -28,14 +28,14 @@ struct shard_change_stream {
 /* To be called on every node with the same setting. Each shard that this node leads, now or later,
  * proposes one entry that stores the setting. If the setting turns the stream on, that entry is the
  * first with a C row. Does nothing in the memory-only mode. */
-void exec_set_change_stream(struct exec *exec, struct change_stream_setting setting);
+void change_stream_set(struct exec *exec, struct change_stream_setting setting);
 
-/* exec_must_store_change_stream returns whether the shard has an older setting than this node.
- * exec_store_change_stream puts the record into the next entry, which the caller must open and
- * propose at once. Both require exec_may_change_shard. */
-bool exec_must_store_change_stream(struct exec_shard *es);
-void exec_store_change_stream(struct exec_shard *es);
+/* change_stream_must_be_stored returns whether the shard has an older setting than this node.
+ * change_stream_store puts the record into the next entry, which the caller must open and
+ * propose at once. Both require leader_may_change_shard. */
+bool change_stream_must_be_stored(struct exec_shard *es);
+void change_stream_store(struct exec_shard *es);
 
 /* Decides whether the next entry gets a C row. REQUIRES: this node leads the shard, and no entry is
  * open. */
-void exec_update_change_stream(struct exec_shard *es);
+void change_stream_update(struct exec_shard *es);

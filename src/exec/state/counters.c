@@ -1,6 +1,8 @@
 /* Counters of exec/, which INFO shows. */
 #include "exec/state/counters.h"
 
+#include "exec/state/counters.h"
+
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
 
@@ -13,20 +15,20 @@ enum {
 };
 
 /* `freeing` includes the garbage that the helper thread has not received yet. */
-struct exec_counters exec_counters(const struct exec *exec)
+struct exec_counters counters_get(const struct exec *exec)
 {
     struct exec_counters counters = exec->counters;
-    counters.freeing += exec_sum_of_shards(exec, exec_garbage_count_of_shard);
+    counters.freeing += exec_sum_of_shards(exec, loan_shard_garbage_count);
     return counters;
 }
 
-void exec_count_lookups(struct exec *exec, uint64_t hits, uint64_t misses)
+void counters_add_lookups(struct exec *exec, uint64_t hits, uint64_t misses)
 {
     exec->counters.keyspace_hits += hits;
     exec->counters.keyspace_misses += misses;
 }
 
-struct exec_delays exec_collect_new_delays(struct exec *exec)
+struct exec_delays counters_take_delays(struct exec *exec)
 {
     struct exec_delays delays = exec->delays;
     exec->delays = (struct exec_delays){0};
@@ -35,37 +37,37 @@ struct exec_delays exec_collect_new_delays(struct exec *exec)
 
 /* Resets all counters except for `freeing`, the number of objects that the helper thread still has
  * to free. */
-void exec_reset_counters(struct exec *exec)
+void counters_reset(struct exec *exec)
 {
     exec->counters = (struct exec_counters){.freeing = exec->counters.freeing};
 }
 
 static uint64_t memory_of_shard(const struct exec_shard *es)
 {
-    return exec_memory_of_shard(es).all;
+    return loan_shard_memory(es).all;
 }
 
-uint64_t exec_hot_memory(const struct exec *exec)
+uint64_t counters_object_memory(const struct exec *exec)
 {
     return exec_sum_of_shards(exec, memory_of_shard);
 }
 
-uint64_t exec_data_size(const struct exec *exec)
+uint64_t counters_data_size(const struct exec *exec)
 {
-    return exec_sum_of_sizes(exec, SHARD_SIZE_DATA, exec_data_size_of_shard);
+    return activity_sum_of_sizes(exec, SHARD_SIZE_DATA, loan_shard_data_size);
 }
 
-uint64_t exec_shard_data_size(const struct exec *exec, uint32_t shard)
+uint64_t counters_shard_data_size(const struct exec *exec, uint32_t shard)
 {
     ASSERT(shard < exec->shard_count);
-    return exec_data_size_of_shard(&exec->shards[shard]);
+    return loan_shard_data_size(&exec->shards[shard]);
 }
 
-struct hot_filters exec_key_filter_state(const struct exec *exec)
+struct hot_filters counters_key_filters(const struct exec *exec)
 {
     struct hot_filters sum = {0};
     for (uint32_t id = 0; id < exec->shard_count; id++) {
-        struct hot_filters filters = exec_filters_of_shard(&exec->shards[id]);
+        struct hot_filters filters = loan_shard_filters(&exec->shards[id]);
         sum.memory += filters.memory;
         sum.keys += filters.keys;
         sum.incomplete += filters.incomplete;
@@ -73,7 +75,7 @@ struct hot_filters exec_key_filter_state(const struct exec *exec)
     return sum;
 }
 
-bool exec_needs_new_term(const struct exec *exec, uint32_t shard)
+bool counters_need_new_term(const struct exec *exec, uint32_t shard)
 {
     ASSERT(shard < exec->shard_count);
     return !exec_is_lent(&exec->shards[shard]) && hot_needs_new_term(exec->shards[shard].hot);
@@ -105,17 +107,17 @@ static void add_sampled_ttls(const struct exec_shard *es, const struct keyspace 
     }
 }
 
-struct exec_database_counts exec_database_counts(const struct exec *exec, int database)
+struct exec_database_counts counters_of_database(const struct exec *exec, int database)
 {
     ASSERT(database >= 0 && database < DATABASE_COUNT);
     struct exec_database_counts counts = {0};
     int64_t sampled = 0;
     double sum_ms = 0;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
-        if (!exec_leads(&exec->shards[id]) && !exec->has_forwarding && !exec_is_single_node(exec))
+        if (!exec_leads(&exec->shards[id]) && !exec->has_forwarding && !leader_is_single_node(exec))
             continue;
         const struct exec_shard *es = &exec->shards[id];
-        struct exec_database_counts part = exec_database_counts_of_shard(es, database);
+        struct exec_database_counts part = loan_shard_database_counts(es, database);
         counts.keys += part.keys;
         counts.expiring += part.expiring;
         counts.in_memory += part.in_memory;

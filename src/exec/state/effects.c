@@ -1,7 +1,7 @@
 #include "exec/state/effects.h"
 
 #include "base/util/mutants.h"
-#include "exec/state/entry.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/state.h"
 #include "router/forward/effect.h"
 #include "router/forward/report.h"
@@ -12,8 +12,7 @@ _Static_assert((int)REPORT_POSITIONS_MAX >= (int)EXEC_SHARDS_MAX, "a request may
 static bool may_have_changes(const struct exec_shard *es, const struct request *request)
 {
     /* PFCOUNT is a read, but may store the count in the value. */
-    return (exec_request_may_write(request) || request->result.changes > 0) &&
-           hot_has_changes(es->hot);
+    return (request_may_write(request) || request->result.changes > 0) && hot_has_changes(es->hot);
 }
 
 static bool is_wished(const struct request *request, enum report_wish wish)
@@ -36,12 +35,12 @@ static bool owns_entry(const struct exec_shard *es, const struct request *reques
     return then.home == now.home && then.number == now.number && then.expiries == now.expiries;
 }
 
-void exec_begin_forwarded(struct exec_shard *es, const struct request *request)
+void effects_begin_request(struct exec_shard *es, const struct request *request)
 {
     report_set_seen(request->origin->report, shard_applied_index(es->shard));
-    if (!is_wished(request, REPORT_WISH_OWN_ENTRY) || !exec_request_may_write(request))
+    if (!is_wished(request, REPORT_WISH_OWN_ENTRY) || !request_may_write(request))
         return;
-    exec_close_entry(es);
+    open_entry_close(es);
     es->effects.owner = describe_owner(es, request);
 }
 
@@ -54,8 +53,8 @@ static void add_position(struct exec_shard *es, struct report_writer *report, ui
         shard_announce_new_commit(es->shard, es->exec->now.boot_us);
 }
 
-void exec_report_positions(struct exec *exec, const struct exec_origin *origin,
-                           const struct exec_gate *gates, int gate_count)
+void effects_report_positions(struct exec *exec, const struct exec_origin *origin,
+                              const struct exec_gate *gates, int gate_count)
 {
     struct exec_shard *es = &exec->shards[origin->shard];
     ASSERT(report_needs_positions(origin->report));
@@ -76,12 +75,12 @@ static void add_report(const struct exec_shard *es, struct request *request, str
         effect_set_report(effect, report_writer_finish(writer), used < max ? max - used : 0);
 }
 
-void exec_add_effect(struct exec_shard *es, struct request *request, uint64_t index,
-                     struct effect_facts facts)
+void effects_add(struct exec_shard *es, struct request *request, uint64_t index,
+                 struct effect_facts facts)
 {
     const struct exec_origin *origin = request->origin;
     /* A SCAN may end while another run has locked the shard, or has moved to a helper thread. */
-    if (origin == NULL || !exec_is_entry_open(es, index) ||
+    if (origin == NULL || !open_entry_exists(es, index) ||
         !(may_have_changes(es, request) || facts.sends_messages || facts.is_decision) ||
         NODE_MUTANT(effects_are_not_recorded) ||
         (request->wait.block.is_waiting &&
@@ -104,7 +103,7 @@ void exec_add_effect(struct exec_shard *es, struct request *request, uint64_t in
     if (is_wished(request, REPORT_WISH_OWN_ENTRY) && !owns_entry(es, request))
         effect.flags |= EFFECT_SHARES_ENTRY;
     /* The home should not reply before the other nodes use the new records. */
-    if (exec_request_changes_records(request) && (request->command->runs & RUN_INTERNAL) == 0)
+    if (request_changes_records(request) && (request->command->runs & RUN_INTERNAL) == 0)
         effect.flags |= EFFECT_AWAITS_ENTRY;
     /* Without its reply, the effect still tells the home not to send the request again. The home
      * may return the reply as soon as the entry is committed, so the reply must not show entries of
@@ -125,35 +124,35 @@ void exec_add_effect(struct exec_shard *es, struct request *request, uint64_t in
         es->effects.announced_index = index;
 }
 
-void exec_record_effect(struct exec_shard *es, struct request *request, uint64_t index,
-                        struct effect_facts facts)
+void effects_record(struct exec_shard *es, struct request *request, uint64_t index,
+                    struct effect_facts facts)
 {
     if (request->origin == NULL)
         return;
     bool was_recorded = request->result.is_recorded;
-    exec_add_effect(es, request, index, facts);
+    effects_add(es, request, index, facts);
     if (request->result.is_recorded && !was_recorded && is_wished(request, REPORT_WISH_OWN_ENTRY))
-        exec_close_entry(es);
+        open_entry_close(es);
 }
 
-void exec_drop_effects(struct exec_shard *es)
+void effects_drop(struct exec_shard *es)
 {
     buf_free(&es->effects.rows);
 }
 
-bool exec_may_delete_receipts(const struct exec *exec, uint32_t shard, bool *has_entry)
+bool effects_may_delete_receipts(const struct exec *exec, uint32_t shard, bool *has_entry)
 {
     const struct exec_shard *es = &exec->shards[shard];
-    if (exec_is_lent(es) || !exec_may_change_shard(es))
+    if (exec_is_lent(es) || !leader_may_change_shard(es))
         return false;
-    *has_entry = es->hot->is_open && exec_entry_has_content(es, es->hot);
+    *has_entry = es->hot->is_open && open_entry_has_content(es, es->hot);
     return *has_entry || (exec->refusal.error == NULL && !shard_backlog_is_full(es->shard));
 }
 
-void exec_delete_receipts(struct exec *exec, uint32_t shard, struct bytes rows)
+void effects_delete_receipts(struct exec *exec, uint32_t shard, struct bytes rows)
 {
     struct exec_shard *es = &exec->shards[shard];
-    exec_open_entry(es);
+    open_entry_begin(es);
     buf_append(&es->effects.rows, rows);
     es->hot->open_size += rows.size;
 }

@@ -29,30 +29,30 @@ struct effect_facts {
 
 /* To be called before a forwarded request is executed on the shard, which no run holds. Prepares
  * what its home wishes (router/forward/report.h). */
-void exec_begin_forwarded(struct exec_shard *es, const struct request *request);
+void effects_begin_request(struct exec_shard *es, const struct request *request);
 
 /* Completes the positions in the report of a forwarded request, whose reply waits for these gates,
  * and announces their commits. Its coordinator has added the positions of the parts.
  * REQUIRES: report_needs_positions. */
-void exec_report_positions(struct exec *exec, const struct exec_origin *origin,
-                           const struct exec_gate *gates, int gate_count);
+void effects_report_positions(struct exec *exec, const struct exec_origin *origin,
+                              const struct exec_gate *gates, int gate_count);
 
 /* To be called when a request is complete, before the open entry can close. If another node has
  * forwarded the request, and the entry at `index` is open and may contain its changes, the entry
  * also gets the result of the request, and closes if the home wishes this. No effect for all other
  * requests. */
-void exec_record_effect(struct exec_shard *es, struct request *request, uint64_t index,
-                        struct effect_facts facts);
+void effects_record(struct exec_shard *es, struct request *request, uint64_t index,
+                    struct effect_facts facts);
 
-/* Like exec_record_effect, but never closes the entry. */
-void exec_add_effect(struct exec_shard *es, struct request *request, uint64_t index,
-                     struct effect_facts facts);
+/* Like effects_record, but never closes the entry. */
+void effects_add(struct exec_shard *es, struct request *request, uint64_t index,
+                 struct effect_facts facts);
 
 /* To be called when the open entry is dropped. */
-void exec_drop_effects(struct exec_shard *es);
+void effects_drop(struct exec_shard *es);
 
-/* Returns whether exec_delete_receipts may be called now. *has_entry: the shard has an open entry
- * that is proposed anyway. */
-MUST_USE bool exec_may_delete_receipts(const struct exec *exec, uint32_t shard, bool *has_entry);
+/* Returns whether effects_delete_receipts may be called now. *has_entry: the shard has an open
+ * entry that is proposed anyway. */
+MUST_USE bool effects_may_delete_receipts(const struct exec *exec, uint32_t shard, bool *has_entry);
 /* Adds S rows that delete receipts to the open entry, or to a new one. */
-void exec_delete_receipts(struct exec *exec, uint32_t shard, struct bytes rows);
+void effects_delete_receipts(struct exec *exec, uint32_t shard, struct bytes rows);

@@ -17,7 +17,7 @@ struct waiting_event {
 /* In waiting_event.event: the name of the event is its text, with a null byte at the end. */
 static const char NAME_IN_TEXT[] = "";
 
-bool exec_is_event_class_enabled(const struct exec *exec, char event_class)
+bool events_is_class_enabled(const struct exec *exec, char event_class)
 {
     ASSERT(event_class != 0); /* strchr would find the end of the string. */
     const char *wanted = exec->limits.events;
@@ -57,7 +57,7 @@ static bool has_queued_events(const struct exec_shard *es)
            es->events.newest_term == es->leadership.term;
 }
 
-uint64_t exec_gate_of_queued_events(const struct exec_shard *es)
+uint64_t events_gate_of_queued(const struct exec_shard *es)
 {
     return has_queued_events(es) ? es->events.newest_index : 0;
 }
@@ -65,9 +65,9 @@ uint64_t exec_gate_of_queued_events(const struct exec_shard *es)
 /* A missing key may have been deleted by an entry that is not applied yet, and a message must
  * follow the earlier writes of its client. To keep the queue in log order, both also wait for all
  * events before them. */
-uint64_t exec_gate_of_next_event(const struct exec_shard *es)
+uint64_t events_gate_of_next(const struct exec_shard *es)
 {
-    uint64_t changed = hot_last_change_index(es->hot), queued = exec_gate_of_queued_events(es);
+    uint64_t changed = hot_last_change_index(es->hot), queued = events_gate_of_queued(es);
     return queued > changed ? queued : changed;
 }
 
@@ -80,12 +80,12 @@ static void enqueue_event(struct exec_shard *es, struct waiting_event waiting, u
     buf_append(&es->events.queue, bytes_of(&waiting, sizeof(waiting)));
 }
 
-uint64_t exec_record_event(struct exec_shard *es, int database, char event_class, const char *event,
-                           struct bytes key)
+uint64_t events_record(struct exec_shard *es, int database, char event_class, const char *event,
+                       struct bytes key)
 {
     ASSERT(event != NULL && key.size <= OBJECT_KEY_MAX);
     /* Internal keyspaces have no keys of clients. */
-    if (database >= DATABASE_COUNT || !exec_is_event_class_enabled(es->exec, event_class))
+    if (database >= DATABASE_COUNT || !events_is_class_enabled(es->exec, event_class))
         return 0;
     ASSERT(database >= 0 && database < DATABASE_COUNT && (event_class == 'm' || es->hot->is_open));
     struct waiting_event waiting = {.event = event, .name_size = key.size, .database = database};
@@ -94,7 +94,7 @@ uint64_t exec_record_event(struct exec_shard *es, int database, char event_class
         buf_append(es->events.held, key);
         return 0;
     }
-    uint64_t index = event_class == 'm' ? exec_gate_of_next_event(es) : es->hot->open_index;
+    uint64_t index = event_class == 'm' ? events_gate_of_next(es) : es->hot->open_index;
     if (index == 0) { /* The event depends on no uncommitted change. */
         publish_event(es->exec, &waiting, key.data);
         return 0;
@@ -111,7 +111,7 @@ static struct waiting_event describe_message(const struct exec_message *message)
                                   .database = message->kind};
 }
 
-void exec_store_message(struct request *request, const struct exec_message *message)
+void events_store_message(struct request *request, const struct exec_message *message)
 {
     struct waiting_event waiting = describe_message(message);
     ASSERT(request->wait.run != NULL);
@@ -120,7 +120,7 @@ void exec_store_message(struct request *request, const struct exec_message *mess
     buf_append(&request->result.unpublished, message->text);
 }
 
-void exec_store_event(struct request *request, int database, struct bytes name, struct bytes key)
+void events_store(struct request *request, int database, struct bytes name, struct bytes key)
 {
     struct buf *events = &request->result.unpublished;
     struct waiting_event waiting = {.event = NAME_IN_TEXT,
@@ -133,7 +133,7 @@ void exec_store_event(struct request *request, int database, struct bytes name, 
     buf_append_u8(events, 0);
 }
 
-bool exec_can_queue_message(const struct exec *exec, struct exec_gate gate)
+bool events_can_queue_message(const struct exec *exec, struct exec_gate gate)
 {
     const struct exec_shard *es = &exec->shards[gate.shard];
     return es->holder == NULL && gate.term == es->leadership.term &&
@@ -141,17 +141,17 @@ bool exec_can_queue_message(const struct exec *exec, struct exec_gate gate)
            (!has_queued_events(es) || gate.index >= es->events.newest_index);
 }
 
-void exec_queue_message(struct exec *exec, struct exec_gate gate,
-                        const struct exec_message *message)
+void events_queue_message(struct exec *exec, struct exec_gate gate,
+                          const struct exec_message *message)
 {
     struct exec_shard *es = &exec->shards[gate.shard];
-    ASSERT(exec_can_queue_message(exec, gate));
+    ASSERT(events_can_queue_message(exec, gate));
     enqueue_event(es, describe_message(message), gate.index);
     buf_append(&es->events.queue, message->channel);
     buf_append(&es->events.queue, message->text);
 }
 
-void exec_publish_messages(struct exec *exec, struct request *request)
+void events_publish_stored(struct exec *exec, struct request *request)
 {
     const struct buf *events = &request->result.unpublished;
     for (size_t at = 0; at < events->size;) {
@@ -162,12 +162,12 @@ void exec_publish_messages(struct exec *exec, struct request *request)
     buf_free(&request->result.unpublished);
 }
 
-void exec_hold_events(struct exec_shard *es, struct request *request)
+void events_hold(struct exec_shard *es, struct request *request)
 {
     es->events.held = request == NULL ? NULL : &request->result.unpublished;
 }
 
-void exec_queue_held_events(struct exec_shard *es, struct request *request, uint64_t index)
+void events_queue_held(struct exec_shard *es, struct request *request, uint64_t index)
 {
     struct buf *events = &request->result.unpublished;
     for (size_t at = 0; at < events->size;) {
@@ -180,7 +180,7 @@ void exec_queue_held_events(struct exec_shard *es, struct request *request, uint
     buf_free(events);
 }
 
-void exec_encode_held_events(const struct request *request, struct buf *out)
+void events_encode_held(const struct request *request, struct buf *out)
 {
     const struct buf *events = &request->result.unpublished;
     for (size_t at = 0; at < events->size;) {
@@ -193,7 +193,7 @@ void exec_encode_held_events(const struct request *request, struct buf *out)
     }
 }
 
-void exec_drop_held_events(struct request *request)
+void events_drop_held(struct request *request)
 {
     buf_free(&request->result.unpublished);
 }
@@ -212,7 +212,7 @@ static void remove_published_events(struct exec_shard *es)
 /* Publishes the events of the applied entry, and drops the events of replaced entries. Terms never
  * decrease along the log. So an event with an earlier term belongs to an entry that was replaced,
  * and an event with a later term or index belongs to a later entry. */
-void exec_publish_events(struct exec_shard *es, const struct entry *entry)
+void events_publish_applied(struct exec_shard *es, const struct entry *entry)
 {
     while (es->events.published < es->events.queue.size) {
         size_t at = es->events.published;
@@ -230,12 +230,12 @@ void exec_publish_events(struct exec_shard *es, const struct entry *entry)
 
 /* ---- changed keys ---- */
 
-void exec_track_changes(struct exec *exec, bool is_on)
+void events_track_changes(struct exec *exec, bool is_on)
 {
     exec->tracks_changes = is_on;
 }
 
-uint64_t exec_reported_index(const struct exec *exec, uint32_t shard)
+uint64_t events_reported_index(const struct exec *exec, uint32_t shard)
 {
     const struct exec_shard *es = &exec->shards[shard];
     const struct entry *large = es->large.entry; /* A follower reports its keys in later turns. */
@@ -243,20 +243,20 @@ uint64_t exec_reported_index(const struct exec *exec, uint32_t shard)
     return large != NULL && large->index == applied ? applied - 1 : applied;
 }
 
-void exec_report_any_change(struct exec *exec, uint32_t shard, uint64_t index)
+void events_report_any_change(struct exec *exec, uint32_t shard, uint64_t index)
 {
     outbox_add(&exec->outbox, (struct outbox_item){.kind = OUTBOX_ALL_CHANGED,
                                                    .gate = {.shard = shard, .index = index}});
 }
 
-void exec_report_all_keys_changed(const struct exec_shard *es)
+void events_report_all_keys(const struct exec_shard *es)
 {
     ASSERT(!exec_leads(es)); /* A leader knows its changes. */
     if (es->exec->tracks_changes)
-        exec_report_any_change(es->exec, es->id, shard_applied_index(es->shard));
+        events_report_any_change(es->exec, es->id, shard_applied_index(es->shard));
 }
 
-bool exec_rows_change_databases(struct bytes rows)
+bool events_rows_change_databases(struct bytes rows)
 {
     struct row_key key;
     for (struct row row; rows_next(&rows, &row) == ROWS_OK;) {
@@ -280,7 +280,7 @@ static void report_row(const struct exec_shard *es, uint64_t index, struct bytes
 
 /* The keys of a P row are reported, because a client may read another part of the transaction
  * before this shard has applied the finish (L15). */
-void exec_report_changes(const struct exec_shard *es, uint64_t index, struct bytes rows)
+void events_report_changes(const struct exec_shard *es, uint64_t index, struct bytes rows)
 {
     ASSERT(es->exec->tracks_changes);
     struct txn_prepared part;
@@ -294,7 +294,7 @@ void exec_report_changes(const struct exec_shard *es, uint64_t index, struct byt
     }
 }
 
-void exec_free_events(struct exec_shard *es)
+void events_free_queue(struct exec_shard *es)
 {
     buf_free(&es->events.queue);
 }

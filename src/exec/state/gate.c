@@ -1,7 +1,7 @@
 #include "exec/state/gate.h"
 
 #include "base/util/mutants.h"
-#include "exec/state/entry.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/state.h"
 
 enum { OUTCOME_WAIT_US = 5000000 }; /* the default of exec_limits.outcome_wait_us */
@@ -12,18 +12,17 @@ static void assert_entry_has_content(const struct exec *exec, const struct exec_
 {
     ASSERT(gate->shard < exec->shard_count && gate->index > 0 && gate->term > 0);
     const struct exec_shard *es = &exec->shards[gate->shard];
-    bool is_open = exec_is_entry_open(es, gate->index);
-    ASSERT(!is_open || gate->term != es->leadership.term || exec_entry_has_content(es, es->hot));
+    bool is_open = open_entry_exists(es, gate->index);
+    ASSERT(!is_open || gate->term != es->leadership.term || open_entry_has_content(es, es->hot));
 }
 
-enum exec_result exec_complete_request(struct exec *exec, struct request *request, int gate_count)
+enum exec_result gate_complete_request(struct exec *exec, struct request *request, int gate_count)
 {
     ASSERT(gate_count >= 0 && (uint32_t)gate_count <= exec->shard_count);
     ASSERT(gate_count == 0 || request->result.redirect.reason == EXEC_REDIRECT_NONE);
     ASSERT(request->wait.run == NULL);
     /* Messages are published if the entry is committed, so they count as changes (L8). */
-    bool is_read =
-        gate_count > 0 && !exec_request_may_write(request) && !request->result.has_published;
+    bool is_read = gate_count > 0 && !request_may_write(request) && !request->result.has_published;
     for (int i = 0; i < gate_count; i++) {
         assert_entry_has_content(exec, &exec->gates[i]);
         exec->gates[i].is_read = is_read;
@@ -34,15 +33,14 @@ enum exec_result exec_complete_request(struct exec *exec, struct request *reques
     return EXEC_DONE;
 }
 
-enum exec_result exec_complete_with_gate(struct exec_shard *es, struct request *request,
-                                         uint64_t index)
+enum exec_result gate_complete_at(struct exec_shard *es, struct request *request, uint64_t index)
 {
     es->exec->gates[0] =
         (struct exec_gate){.shard = es->id, .term = es->leadership.term, .index = index};
-    return exec_complete_request(es->exec, request, index == 0 ? 0 : 1);
+    return gate_complete_request(es->exec, request, index == 0 ? 0 : 1);
 }
 
-int exec_store_gates(struct exec *exec, const struct exec_gate *by_shard)
+int gate_store_all(struct exec *exec, const struct exec_gate *by_shard)
 {
     int count = 0;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
@@ -56,7 +54,7 @@ int exec_store_gates(struct exec *exec, const struct exec_gate *by_shard)
 
 /* ---- finding out what happened to an entry ---- */
 
-void exec_record_applied_term(struct exec_shard *es, const struct entry *entry)
+void gate_record_applied_term(struct exec_shard *es, const struct entry *entry)
 {
     struct term_range *last =
         &es->history.terms[es->history.count == 0 ? 0 : es->history.count - 1];
@@ -72,7 +70,7 @@ void exec_record_applied_term(struct exec_shard *es, const struct entry *entry)
         (struct term_range){.term = entry->term, .first = entry->index};
 }
 
-void exec_forget_applied_terms(struct exec_shard *es)
+void gate_forget_applied_terms(struct exec_shard *es)
 {
     es->history.count = 0;
 }
@@ -106,7 +104,7 @@ static bool is_stalled(const struct exec_shard *es, struct exec_gate gate)
     return es->stall.is_commit && gate.index > shard_commit_index(es->shard);
 }
 
-enum exec_gate_state exec_gate_state(const struct exec *exec, struct exec_gate gate)
+enum exec_gate_state gate_get_state(const struct exec *exec, struct exec_gate gate)
 {
     ASSERT(gate.shard < exec->shard_count);
     const struct exec_shard *es = &exec->shards[gate.shard];
@@ -128,14 +126,14 @@ enum exec_gate_state exec_gate_state(const struct exec *exec, struct exec_gate g
     return is_late ? EXEC_GATE_UNKNOWN : EXEC_GATE_CLOSED;
 }
 
-void exec_set_stall(struct exec *exec, uint32_t shard, struct exec_stall stall)
+void gate_set_stall(struct exec *exec, uint32_t shard, struct exec_stall stall)
 {
     ASSERT(shard < exec->shard_count && (stall.reason != NULL || !stall.is_commit));
     ASSERT(stall.is_commit || !stall.is_cut_off);
     exec->shards[shard].stall = stall;
 }
 
-bool exec_append_stall_error(const struct exec *exec, struct exec_gate gate, struct buf *out)
+bool gate_append_stall_error(const struct exec *exec, struct exec_gate gate, struct buf *out)
 {
     ASSERT(gate.shard < exec->shard_count);
     const struct exec_shard *es = &exec->shards[gate.shard];

@@ -4,7 +4,7 @@
 #include "exec/state/events.h"
 #include "exec/state/state.h"
 
-struct bytes exec_rows_for_memory(const struct entry *entry, struct buf *copy)
+struct bytes large_entry_rows_for_memory(const struct entry *entry, struct buf *copy)
 {
     size_t end = entry->keys_from > 0 ? entry->keys_from : entry->size;
     if (entry->kind != ENTRY_ROWS)
@@ -18,7 +18,7 @@ struct bytes exec_rows_for_memory(const struct entry *entry, struct buf *copy)
     return buf_bytes(copy);
 }
 
-struct bytes exec_separate_key_rows(const struct entry *entry)
+struct bytes large_entry_key_rows(const struct entry *entry)
 {
     if (entry->keys_from == 0)
         return bytes_of(NULL, 0);
@@ -39,12 +39,12 @@ static bool process_key_rows(struct exec_shard *es, enum row_op op)
     bool is_early =
         shard_has_executed(es->shard, entry) && !NODE_MUTANT(large_entries_invalidate_late);
     if (op == (is_early ? ROW_PUT_NEW : ROW_DELETE) && es->exec->tracks_changes)
-        exec_report_changes(es, entry->index, bytes_of(from, (size_t)(rest.data - from)));
+        events_report_changes(es, entry->index, bytes_of(from, (size_t)(rest.data - from)));
     large->at = is_done ? entry->keys_from : entry->size - rest.size;
     return is_done;
 }
 
-bool exec_add_new_keys(struct exec_shard *es, struct entry *entry)
+bool large_entry_add_new_keys(struct exec_shard *es, struct entry *entry)
 {
     if (entry->keys_from == 0)
         return true;
@@ -55,17 +55,17 @@ bool exec_add_new_keys(struct exec_shard *es, struct entry *entry)
     return process_key_rows(es, ROW_PUT_NEW);
 }
 
-bool exec_remove_deleted_keys(struct exec_shard *es)
+bool large_entry_remove_deleted_keys(struct exec_shard *es)
 {
     if (es->large.entry == NULL || es->large.entry->index > es->hot->released)
         return true;
     if (!process_key_rows(es, ROW_DELETE))
         return false;
-    exec_forget_large_entry(es);
+    large_entry_forget(es);
     return true;
 }
 
-void exec_forget_large_entry(struct exec_shard *es)
+void large_entry_forget(struct exec_shard *es)
 {
     if (es->large.entry == NULL)
         return;

@@ -22,18 +22,18 @@ struct large_entry {
 
 /* To be called before the entry is applied. Returns false if the entry must wait for the next turn.
  * Returns true at once for all other entries. */
-bool exec_add_new_keys(struct exec_shard *es, struct entry *entry);
+bool large_entry_add_new_keys(struct exec_shard *es, struct entry *entry);
 
 /* To be called after an entry was applied, and in each turn before the next one is applied. Returns
  * false if the next entry must wait for the next turn. */
-bool exec_remove_deleted_keys(struct exec_shard *es);
+bool large_entry_remove_deleted_keys(struct exec_shard *es);
 
 /* Returns the rows that hot memory needs when the entry is applied. *copy is empty, or has a copy
  * of the rows, which the caller frees. */
-struct bytes exec_rows_for_memory(const struct entry *entry, struct buf *copy);
+struct bytes large_entry_rows_for_memory(const struct entry *entry, struct buf *copy);
 
 /* Returns the K rows that only the functions above process; empty for all other entries. */
-struct bytes exec_separate_key_rows(const struct entry *entry);
+struct bytes large_entry_key_rows(const struct entry *entry);
 
 /* Forgets the entry, because a snapshot has replaced the rows, or because the process ends. */
-void exec_forget_large_entry(struct exec_shard *es);
+void large_entry_forget(struct exec_shard *es);

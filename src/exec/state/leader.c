@@ -21,12 +21,12 @@ static bool is_only_member(const struct exec_shard *es)
     return members->count == 1 && members->at[0].node == shard_own_node_id(es->shard);
 }
 
-bool exec_is_single_node(const struct exec *exec)
+bool leader_is_single_node(const struct exec *exec)
 {
     return is_only_member(&exec->shards[0]);
 }
 
-bool exec_leads_no_shard(const struct exec *exec)
+bool leader_of_no_shard(const struct exec *exec)
 {
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         if (exec_leads(&exec->shards[id]))
@@ -37,7 +37,7 @@ bool exec_leads_no_shard(const struct exec *exec)
 
 /* The first call without a leader sets leaderless_since_us. Later calls without a leader do not
  * change it. */
-void exec_set_leader(struct exec *exec, uint32_t shard, const char *address)
+void leader_set_address(struct exec *exec, uint32_t shard, const char *address)
 {
     ASSERT(shard < exec->shard_count);
     struct exec_shard *es = &exec->shards[shard];
@@ -51,7 +51,7 @@ void exec_set_leader(struct exec *exec, uint32_t shard, const char *address)
         es->leadership.leaderless_since_us = exec->now.boot_us;
 }
 
-void exec_enable_forwarding(struct exec *exec)
+void leader_enable_forwarding(struct exec *exec)
 {
     exec->has_forwarding = true;
 }
@@ -66,13 +66,13 @@ uint32_t exec_find_shard_of_key(const struct exec *exec, struct bytes key)
     return exec_shard_of_key(exec, key);
 }
 
-bool exec_leads_shard(const struct exec *exec, uint32_t shard)
+bool leader_is_here(const struct exec *exec, uint32_t shard)
 {
     ASSERT(shard < exec->shard_count);
     return exec_leads(&exec->shards[shard]);
 }
 
-uint64_t exec_lost_leaderships(const struct exec *exec)
+uint64_t leader_count_losses(const struct exec *exec)
 {
     return exec->lost_leaderships;
 }
@@ -94,13 +94,13 @@ static int count_good_replicas(const struct exec_shard *es)
     return good;
 }
 
-bool exec_lacks_replicas(const struct exec_shard *es)
+bool leader_lacks_replicas(const struct exec_shard *es)
 {
     int needed = es->exec->limits.replicas_min;
     return needed > 0 && exec_leads(es) && count_good_replicas(es) < needed;
 }
 
-int exec_count_good_replicas(const struct exec *exec)
+int leader_count_good_replicas(const struct exec *exec)
 {
     int fewest = -1;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
@@ -111,7 +111,7 @@ int exec_count_good_replicas(const struct exec *exec)
     return fewest;
 }
 
-bool exec_waits_for_leader(const struct exec_shard *es)
+bool leader_is_awaited(const struct exec_shard *es)
 {
     if (exec_leads(es) || es->leadership.leader[0] != 0)
         return false;
@@ -123,13 +123,13 @@ bool exec_waits_for_leader(const struct exec_shard *es)
            es->exec->now.boot_us - es->leadership.leaderless_since_us < wait_us;
 }
 
-bool exec_shard_waits_for_leader(const struct exec *exec, uint32_t shard)
+bool leader_is_awaited_for(const struct exec *exec, uint32_t shard)
 {
     ASSERT(shard < exec->shard_count);
-    return exec_waits_for_leader(&exec->shards[shard]);
+    return leader_is_awaited(&exec->shards[shard]);
 }
 
-struct exec_redirect exec_get_leader_redirect(const struct exec_shard *es, int slot)
+struct exec_redirect leader_get_redirect(const struct exec_shard *es, int slot)
 {
     ASSERT(slot < SLOT_COUNT);
     uint16_t first = slot_map_range(es->exec->slot_map, es->id).first;
@@ -139,17 +139,17 @@ struct exec_redirect exec_get_leader_redirect(const struct exec_shard *es, int s
                                   .leader = es->leadership.leader};
 }
 
-bool exec_can_forward(const struct exec *exec, const struct request *request)
+bool leader_can_forward(const struct exec *exec, const struct request *request)
 {
     return exec->has_forwarding || request->can_be_forwarded;
 }
 
-struct exec_redirect exec_get_redirect_to_all(const struct exec_shard *es,
-                                              const struct request *request)
+struct exec_redirect leader_get_redirect_to_all(const struct exec_shard *es,
+                                                const struct request *request)
 {
     const struct exec *exec = es->exec;
-    struct exec_redirect to = exec_get_leader_redirect(es, -1);
-    if (exec_can_forward(exec, request) && request_only_shard(request) == SHARD_ALL &&
+    struct exec_redirect to = leader_get_redirect(es, -1);
+    if (leader_can_forward(exec, request) && request_only_shard(request) == SHARD_ALL &&
         exec->shard_count > 1)
         to.shard = SHARD_ALL;
     return to;
@@ -157,33 +157,33 @@ struct exec_redirect exec_get_redirect_to_all(const struct exec_shard *es,
 
 /* ---- changes of the leadership ---- */
 
-void exec_note_lost_leadership(struct exec_shard *es)
+void leader_note_loss(struct exec_shard *es)
 {
     ASSERT(es->leadership.term != 0 && !exec_leads(es));
     es->leadership.is_loss_noted = true;
     es->leadership.lost_at_us = es->exec->now.boot_us;
     es->exec->lost_leaderships++;
-    exec_report_all_keys_changed(es);
+    events_report_all_keys(es);
 }
 
-void exec_set_lead_term(struct exec_shard *es, uint64_t term)
+void leader_set_term(struct exec_shard *es, uint64_t term)
 {
     es->leadership.term = term;
     es->leadership.is_loss_noted = false;
-    exec_forget_lease(es);
+    leader_forget_lease(es);
 }
 
 /* ---- leases and heartbeat rounds ---- */
 
 /* Returns whether commands may change the shard now. A leader that is transferring its leadership
  * must not propose entries, because the next leader would not have them. */
-bool exec_may_change_shard(const struct exec_shard *es)
+bool leader_may_change_shard(const struct exec_shard *es)
 {
     ASSERT(exec_is_lent(es) || !exec_leads(es) || !es->hot->is_replica);
-    return (es->holder == NULL || NODE_MUTANT(holder_is_ignored)) && exec_may_propose(es);
+    return (es->holder == NULL || NODE_MUTANT(holder_is_ignored)) && leader_may_propose(es);
 }
 
-bool exec_may_propose(const struct exec_shard *es)
+bool leader_may_propose(const struct exec_shard *es)
 {
     return exec_leads(es) && !es->exec->clock_unknown && shard_may_execute(es->shard) &&
            !shard_is_transferring(es->shard);
@@ -220,30 +220,30 @@ static bool has_quorum_confirmed_leadership(const struct exec_shard *es, struct 
 
 /* If the node is the only voter, its lease is always valid once the first entry of its term is
  * applied. */
-bool exec_confirm_leadership(struct exec_shard *es, struct read_round *round)
+bool leader_confirm(struct exec_shard *es, struct read_round *round)
 {
     ASSERT(shard_may_execute(es->shard));
     bool uses_lease = !es->exec->limits.reads_need_quorum;
     return (uses_lease && has_lease(es)) || has_quorum_confirmed_leadership(es, round);
 }
 
-bool exec_confirm_read(struct exec_shard *es, struct request *request)
+bool leader_confirm_read(struct exec_shard *es, struct request *request)
 {
-    return exec_confirm_leadership(es, &request->wait.read_round);
+    return leader_confirm(es, &request->wait.read_round);
 }
 
-bool exec_confirm_read_of_next_shard(struct exec_shard *es, struct request *request)
+bool leader_confirm_read_of_next_shard(struct exec_shard *es, struct request *request)
 {
     if (es->id < request->wait.confirmed_shards)
         return true;
-    if (!exec_confirm_read(es, request))
+    if (!leader_confirm_read(es, request))
         return false;
     request->wait.confirmed_shards = es->id + 1;
     request->wait.read_round.number = 0;
     return true;
 }
 
-bool exec_may_confirm_reads(struct exec_shard *es)
+bool leader_may_confirm_reads(struct exec_shard *es)
 {
     uint64_t confirmed = shard_confirmed_read_round(es->shard);
     bool is_round_over = confirmed != es->leadership.round_seen;
@@ -251,14 +251,14 @@ bool exec_may_confirm_reads(struct exec_shard *es)
     return is_round_over || has_lease(es);
 }
 
-void exec_forget_lease(struct exec_shard *es)
+void leader_forget_lease(struct exec_shard *es)
 {
     es->leadership.is_lease_checked = false;
 }
 
 /* Starts a heartbeat round, although no read needs it: heartbeats send the commit index to the
  * other nodes. */
-void exec_announce_commit(struct exec *exec, uint32_t shard)
+void leader_announce_commit(struct exec *exec, uint32_t shard)
 {
     ASSERT(shard < exec->shard_count);
     const struct exec_shard *es = &exec->shards[shard];

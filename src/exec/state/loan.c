@@ -1,8 +1,8 @@
 #include "exec/state/loan.h"
 
 #include "base/util/mem.h"
-#include "exec/state/entry.h"
-#include "exec/state/queue.h"
+#include "exec/state/open_entry.h"
+#include "exec/state/schedule.h"
 #include "exec/state/state.h"
 #include "data/keyspace/hot_pages.h"
 
@@ -25,7 +25,7 @@ struct loan {
     struct exec_database_counts databases[DATABASE_COUNT];
 };
 
-void exec_lend_shard(struct exec_shard *es, struct job *job, struct request *request)
+void loan_begin(struct exec_shard *es, struct job *job, struct request *request)
 {
     ASSERT(!exec_is_lent(es) && es->holder == request->wait.run);
     struct loan *loan = mem_alloc(sizeof(*loan));
@@ -33,15 +33,15 @@ void exec_lend_shard(struct exec_shard *es, struct job *job, struct request *req
         .hot = es->hot,
         .job = job,
         .request = request,
-        .memory = exec_memory_of_shard(es),
-        .data_size = exec_data_size_of_shard(es),
-        .garbage_count = exec_garbage_count_of_shard(es),
-        .last_change_index = exec_last_change_index(es),
-        .filters = exec_filters_of_shard(es),
-        .paged = exec_paged_totals_of_shard(es),
+        .memory = loan_shard_memory(es),
+        .data_size = loan_shard_data_size(es),
+        .garbage_count = loan_shard_garbage_count(es),
+        .last_change_index = loan_last_change_index(es),
+        .filters = loan_shard_filters(es),
+        .paged = loan_shard_paged_totals(es),
     };
     for (int i = 0; i < DATABASE_COUNT; i++)
-        loan->databases[i] = exec_database_counts_of_shard(es, i);
+        loan->databases[i] = loan_shard_database_counts(es, i);
     signals_hold(&es->hot->signals);
     es->loan = loan;
     es->hot = NULL;
@@ -60,7 +60,7 @@ static struct buf return_hot_memory(struct exec_shard *es)
     return held_jobs;
 }
 
-void exec_end_loan(struct exec_shard *es)
+void loan_end(struct exec_shard *es)
 {
     struct request *request = es->loan->request;
     struct buf held_jobs = return_hot_memory(es);
@@ -70,29 +70,29 @@ void exec_end_loan(struct exec_shard *es)
         held.done(held.job);
     }
     buf_free(&held_jobs);
-    exec_wake_now(es->exec); /* Deferred loads may have waited for the shard. */
-    /* After a loss, the next exec_update_leadership aborts the run before it can continue. */
+    schedule_turn_now(es->exec); /* Deferred loads may have waited for the shard. */
+    /* After a loss, the next leadership_update aborts the run before it can continue. */
     if (exec_has_unprocessed_loss(es))
-        exec_continue_in_next_turn(es->exec, request);
+        schedule_next_turn(es->exec, request);
     else
-        exec_make_request_ready(es->exec, request);
+        schedule_ready(es->exec, request);
 }
 
-void exec_take_shard_back(struct exec_shard *es)
+void loan_take_back(struct exec_shard *es)
 {
     if (!exec_is_lent(es))
         return;
     worker_take_job(es->exec->readers, es->loan->job);
-    exec_end_loan(es);
+    loan_end(es);
 }
 
-void exec_abandon_loan(struct exec_shard *es)
+void loan_abandon(struct exec_shard *es)
 {
     struct buf held_jobs = return_hot_memory(es);
     buf_free(&held_jobs);
 }
 
-bool exec_hold_job_if_lent(struct exec_shard *es, struct job *job, job_fn *done)
+bool loan_hold_job(struct exec_shard *es, struct job *job, job_fn *done)
 {
     if (!exec_is_lent(es))
         return false;
@@ -103,34 +103,34 @@ bool exec_hold_job_if_lent(struct exec_shard *es, struct job *job, job_fn *done)
 
 /* ---- measuring a shard ---- */
 
-struct shard_memory exec_memory_of_shard(const struct exec_shard *es)
+struct shard_memory loan_shard_memory(const struct exec_shard *es)
 {
     if (exec_is_lent(es))
         return es->loan->memory;
     return (struct shard_memory){hot_memory(es->hot), hot_token_memory(es->hot)};
 }
 
-uint64_t exec_data_size_of_shard(const struct exec_shard *es)
+uint64_t loan_shard_data_size(const struct exec_shard *es)
 {
     return exec_is_lent(es) ? es->loan->data_size : hot_data_size(es->hot);
 }
 
-uint64_t exec_garbage_count_of_shard(const struct exec_shard *es)
+uint64_t loan_shard_garbage_count(const struct exec_shard *es)
 {
     return exec_is_lent(es) ? es->loan->garbage_count : garbage_count(&es->hot->garbage);
 }
 
-struct hot_filters exec_filters_of_shard(const struct exec_shard *es)
+struct hot_filters loan_shard_filters(const struct exec_shard *es)
 {
     return exec_is_lent(es) ? es->loan->filters : hot_filter_statistics(es->hot);
 }
 
-struct paged_totals exec_paged_totals_of_shard(const struct exec_shard *es)
+struct paged_totals loan_shard_paged_totals(const struct exec_shard *es)
 {
     return exec_is_lent(es) ? es->loan->paged : hot_paged_totals(es->hot);
 }
 
-struct exec_database_counts exec_database_counts_of_shard(const struct exec_shard *es, int database)
+struct exec_database_counts loan_shard_database_counts(const struct exec_shard *es, int database)
 {
     ASSERT(database >= 0 && database < DATABASE_COUNT);
     if (exec_is_lent(es))
@@ -145,15 +145,15 @@ struct exec_database_counts exec_database_counts_of_shard(const struct exec_shar
     };
 }
 
-uint64_t exec_last_change_index(const struct exec_shard *es)
+uint64_t loan_last_change_index(const struct exec_shard *es)
 {
     if (exec_is_lent(es))
         return es->loan->last_change_index;
-    return exec_entry_has_content(es, es->hot) ? es->hot->open_index
+    return open_entry_has_content(es, es->hot) ? es->hot->open_index
                                                : hot_last_change_index(es->hot);
 }
 
-bool exec_newest_executed_index(const struct exec *exec, uint32_t shard, uint64_t since_us,
+bool loan_newest_executed_index(const struct exec *exec, uint32_t shard, uint64_t since_us,
                                 uint64_t *index)
 {
     ASSERT(shard < exec->shard_count);
@@ -163,7 +163,7 @@ bool exec_newest_executed_index(const struct exec *exec, uint32_t shard, uint64_
         return es->leadership.lost_at_us > since_us;
     /* The newest entry may be open. Or a helper thread encodes it, or has encoded it, and its run
      * still has to propose it. It may also contain changes of earlier requests. */
-    uint64_t changed = exec_last_change_index(es), last = shard_last_index(es->shard);
+    uint64_t changed = loan_last_change_index(es), last = shard_last_index(es->shard);
     *index = changed > last ? changed : last;
     return true;
 }

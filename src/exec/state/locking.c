@@ -13,20 +13,20 @@ enum {
     SCRATCH_KEPT_MAX = 64 << 10,
 };
 
-void exec_init_locks(struct exec_shard *es)
+void locking_init(struct exec_shard *es)
 {
     es->locks = (struct shard_locks){.table = locks_new(es->exec->hash_seed)};
     list_init(&es->locks.prepared);
 }
 
-void exec_free_locks(struct exec_shard *es)
+void locking_free(struct exec_shard *es)
 {
     locks_free(es->locks.table);
 }
 
 /* ---- the locks of keys and commands ---- */
 
-struct txn_lock exec_lock_of_key(int keyspace, struct bytes key, bool is_exclusive)
+struct txn_lock locking_lock_of_key(int keyspace, struct bytes key, bool is_exclusive)
 {
     return (struct txn_lock){
         .keyspace = keyspace < DATABASE_COUNT ? 0 : (uint8_t)keyspace,
@@ -34,16 +34,16 @@ struct txn_lock exec_lock_of_key(int keyspace, struct bytes key, bool is_exclusi
         .key = keyspace_is_of_service(keyspace) ? service_subject_of_key(keyspace, key) : key};
 }
 
-void exec_append_locks(struct buf *out, const struct queued *command, bool is_exclusive)
+void locking_append(struct buf *out, const struct queued *command, bool is_exclusive)
 {
     if (command_is_service(command->command)) {
         struct command_key key;
         bool has_key =
             command_find_keys(command->command, command->argv, command->argc, &key, 1) > 0;
         /* Even a read may remove expired elements. */
-        txn_lock_append(
-            out, exec_lock_of_key(command->command->service->keyspace,
-                                  has_key ? command->argv[key.position] : BYTES_LITERAL(""), true));
+        txn_lock_append(out, locking_lock_of_key(
+                                 command->command->service->keyspace,
+                                 has_key ? command->argv[key.position] : BYTES_LITERAL(""), true));
         return;
     }
     struct command_key_list list;
@@ -51,14 +51,14 @@ void exec_append_locks(struct buf *out, const struct queued *command, bool is_ex
     for (int i = 0; i < list.count; i++) {
         if ((list.keys[i].flags & KEY_NOT_KEY) == 0)
             txn_lock_append(
-                out, exec_lock_of_key(0, command->argv[list.keys[i].position], is_exclusive));
+                out, locking_lock_of_key(0, command->argv[list.keys[i].position], is_exclusive));
     }
     command_key_list_fini(&list);
 }
 
 static void append_watched_key(void *context, int database, struct bytes key)
 {
-    txn_lock_append(context, exec_lock_of_key(database, key, false));
+    txn_lock_append(context, locking_lock_of_key(database, key, false));
 }
 
 /* The result is valid until the next call. */
@@ -69,14 +69,14 @@ static struct bytes list_locks(struct exec *exec, const struct request *request,
         buf_free(out);
     buf_clear(out);
     if (request->queue == NULL)
-        exec_append_locks(out, &(struct queued){request->command, request->argv, request->argc},
-                          may_write);
+        locking_append(out, &(struct queued){request->command, request->argv, request->argc},
+                       may_write);
     for (int i = 0; request->queue != NULL && i < request->queue_count; i++)
-        exec_append_locks(out, &request->queue[i], may_write);
+        locking_append(out, &request->queue[i], may_write);
     if (request->watches != NULL)
         watch_visit_keys(&request->watches->watches, append_watched_key, out);
     if (request->token != NULL)
-        txn_lock_append(out, exec_lock_of_key(KEYSPACE_TOKENS, *request->token, true));
+        txn_lock_append(out, locking_lock_of_key(KEYSPACE_TOKENS, *request->token, true));
     return buf_bytes(out);
 }
 
@@ -92,7 +92,7 @@ void lock_user_init(struct lock_user *user, struct exec_shard *es, struct txn_ag
 static void wake_user(struct lock_user *user)
 {
     if (user->waiting != NULL)
-        exec_make_request_ready(user->es->exec, user->waiting);
+        schedule_ready(user->es->exec, user->waiting);
     user->waiting = NULL;
 }
 
@@ -111,8 +111,8 @@ static struct lock_user *user_of_waiting(const struct list *link)
     return CONTAINER_OF(link, struct request, wait.link)->wait.lock_user;
 }
 
-enum lock_verdict exec_acquire_locks(struct lock_user *user, const struct lock_request *request,
-                                     struct txn_lock *conflict)
+enum lock_verdict locking_acquire(struct lock_user *user, const struct lock_request *request,
+                                  struct txn_lock *conflict)
 {
     struct locks *table = user->es->locks.table;
     uint64_t count = locks_count(table);
@@ -125,7 +125,7 @@ enum lock_verdict exec_acquire_locks(struct lock_user *user, const struct lock_r
     return verdict;
 }
 
-void exec_set_locks_prepared(struct lock_user *user)
+void locking_set_prepared(struct lock_user *user)
 {
     struct locking *locking = &user->es->exec->locking;
     locks_set_prepared(&user->owner);
@@ -134,7 +134,7 @@ void exec_set_locks_prepared(struct lock_user *user)
     locking->prepared_count++;
 }
 
-void exec_release_locks(struct lock_user *user)
+void locking_release(struct lock_user *user)
 {
     struct exec_shard *es = user->es;
     uint64_t count = locks_count(es->locks.table);
@@ -142,22 +142,22 @@ void exec_release_locks(struct lock_user *user)
     if (!list_is_empty(&user->prepared_link)) {
         list_remove(&user->prepared_link);
         es->exec->locking.prepared_count--;
-        exec_wake_queued_requests(es); /* Requests that list keys wait there. */
+        schedule_wake_shard_queue(es); /* Requests that list keys wait there. */
     }
     locks_release(es->locks.table, &user->owner);
     wake_user(user);
     wake_ready_users(es, count);
     if (locks_count(es->locks.table) < count || was_whole)
-        exec_repeat_postponed_wakes(es);
+        block_repeat_postponed_wakes(es);
 }
 
-enum exec_result exec_wait_for_locks(struct lock_user *user, struct request *request)
+enum exec_result locking_wait(struct lock_user *user, struct request *request)
 {
     struct exec *exec = user->es->exec;
     if (user->since_us == 0)
         user->since_us = exec->now.boot_us + 1;
     if (list_is_empty(&user->owner.awaited))
-        return exec_wait_in_queue(user->es, request);
+        return schedule_in_shard_queue(user->es, request);
     ASSERT(request->wait.run == NULL && list_is_empty(&request->wait.link));
     user->waiting = request;
     request->wait.lock_user = user;
@@ -166,7 +166,7 @@ enum exec_result exec_wait_for_locks(struct lock_user *user, struct request *req
     return EXEC_WAITING;
 }
 
-void exec_note_lock_progress(const struct lock_user *user)
+void locking_note_progress(const struct lock_user *user)
 {
     struct shard_locks *locks = &user->es->locks;
     if (list_is_empty(&user->es->exec->locking.waiting))
@@ -182,7 +182,7 @@ static bool has_advanced(const struct lock_user *user)
     return locks->has_progress && txn_is_older(locks->progress, user->owner.age);
 }
 
-bool exec_is_lock_wait_late(const struct lock_user *user)
+bool locking_is_wait_late(const struct lock_user *user)
 {
     const struct exec *exec = user->es->exec;
     uint64_t wait_us = exec->limits.outcome_wait_us;
@@ -190,14 +190,14 @@ bool exec_is_lock_wait_late(const struct lock_user *user)
            exec->now.boot_us >= user->since_us + (wait_us != 0 ? wait_us : WAIT_US);
 }
 
-const char *exec_get_lock_wait_error(const struct lock_user *user)
+const char *locking_wait_error(const struct lock_user *user)
 {
     if (user->busy_error != NULL)
         return user->busy_error;
-    return exec_is_lock_wait_late(user) ? EXEC_LOCKED_TOO_LONG : NULL;
+    return locking_is_wait_late(user) ? EXEC_LOCKED_TOO_LONG : NULL;
 }
 
-void exec_refuse_lock_waiters(const struct lock_user *holder, const char *busy_error)
+void locking_refuse_waiters(const struct lock_user *holder, const char *busy_error)
 {
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &holder->es->exec->locking.waiting)
@@ -211,7 +211,7 @@ void exec_refuse_lock_waiters(const struct lock_user *holder, const char *busy_e
     }
 }
 
-void exec_wake_late_lock_users(struct exec *exec)
+void locking_wake_late_users(struct exec *exec)
 {
     if (exec->now.boot_us < exec->locking.check_us)
         return;
@@ -222,14 +222,14 @@ void exec_wake_late_lock_users(struct exec *exec)
         struct lock_user *user = user_of_waiting(at);
         if (has_advanced(user))
             user->since_us = exec->now.boot_us;
-        if (exec_is_lock_wait_late(user) || user->waiting->wait.block.is_timed_out)
+        if (locking_is_wait_late(user) || user->waiting->wait.block.is_timed_out)
             wake_user(user);
     }
     for (uint32_t id = 0; id < exec->shard_count; id++)
         exec->shards[id].locks.has_progress = false;
 }
 
-void exec_wake_lock_users(struct exec_shard *es)
+void locking_wake_users(struct exec_shard *es)
 {
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &es->exec->locking.waiting)
@@ -241,14 +241,14 @@ void exec_wake_lock_users(struct exec_shard *es)
 
 /* ---- requests that take no locks ---- */
 
-void exec_leave_lock_queues(struct request *request)
+void locking_leave(struct request *request)
 {
     struct lock_user *user = request->wait.lock_user;
     request->wait.lock_user = NULL;
     if (user == NULL || request->step != NULL) /* The user of a step is its part. */
         return;
     user->waiting = NULL;
-    exec_release_locks(user);
+    locking_release(user);
     mem_free(user);
 }
 
@@ -258,7 +258,7 @@ static struct lock_user *get_user(struct exec_shard *es, struct request *request
     struct exec *exec = es->exec;
     struct lock_user *user = request->wait.lock_user;
     if (user != NULL && user->es != es) {
-        exec_release_locks(user);
+        locking_release(user);
         user->es = es;
     }
     if (user != NULL)
@@ -281,10 +281,10 @@ static bool passes(struct exec_shard *es, struct request *request, const struct 
 static enum lock_passage conclude(struct request *request, bool has_passed)
 {
     if (has_passed) {
-        exec_leave_lock_queues(request);
+        locking_leave(request);
         return LOCKS_PASSED;
     }
-    bool is_late = exec_get_lock_wait_error(request->wait.lock_user) != NULL;
+    bool is_late = locking_wait_error(request->wait.lock_user) != NULL;
     return is_late && !request->wait.block.is_waiting ? LOCKS_LATE : LOCKS_AWAITED;
 }
 
@@ -294,7 +294,7 @@ static bool would_expire_data(const struct exec_shard *es, int database, struct 
     const struct keyspace *keyspace = es->hot->databases[database];
     struct txn_lock lock;
     while (txn_lock_next(&locks, &lock)) {
-        if (!exec_is_key_locked(es, keyspace, lock.key))
+        if (!locking_is_key_locked(es, keyspace, lock.key))
             continue;
         const struct object *object =
             table_find(&keyspace->table, hot_order_of_key(es->hot, lock.key), lock.key);
@@ -305,13 +305,13 @@ static bool would_expire_data(const struct exec_shard *es, int database, struct 
     return false;
 }
 
-enum lock_passage exec_pass_locks(struct exec_shard *es, struct request *request)
+enum lock_passage locking_pass(struct exec_shard *es, struct request *request)
 {
     /* Held objects and whole parts have further guards, which would hide the planted bug. */
     if (NODE_MUTANT(txn_commands_ignore_locks) && es->hot->held.count == 0 &&
-        !exec_is_whole_shard_locked(es))
+        !locking_is_whole_shard_locked(es))
         return LOCKS_PASSED;
-    bool may_write = exec_request_may_write(request);
+    bool may_write = request_may_write(request);
     struct lock_request locks = {.keys = list_locks(es->exec, request, may_write)};
     if (!may_write && would_expire_data(es, request->database, locks.keys))
         locks.keys = list_locks(es->exec, request, true);
@@ -330,9 +330,9 @@ static bool passes_prepared_parts(struct exec_shard *es, struct request *request
 }
 
 /* The commands of administrators use the objects of any keys. */
-enum lock_passage exec_pass_locks_of_all(struct exec *exec, struct request *request)
+enum lock_passage locking_pass_all(struct exec *exec, struct request *request)
 {
-    bool writes = exec_request_may_write(request);
+    bool writes = request_may_write(request);
     bool uses_objects = writes || (request->command->flags & CMD_ADMIN) != 0;
     const struct lock_request locks = {.scope = writes ? LOCK_WHOLE_SHARD : LOCK_READ_SHARD};
     bool has_passed = true;
@@ -345,12 +345,12 @@ enum lock_passage exec_pass_locks_of_all(struct exec *exec, struct request *requ
     return conclude(request, has_passed);
 }
 
-bool exec_reads_locked_key(struct exec_shard *es, const struct request *request)
+bool locking_reads_locked_key(struct exec_shard *es, const struct request *request)
 {
     if (list_is_empty(&es->locks.prepared))
         return false;
     struct bytes locks = list_locks(es->exec, request, false);
-    if (locks.size == 0 || exec_request_lists_keys(request))
+    if (locks.size == 0 || request_lists_keys(request))
         return true;
     struct txn_lock lock;
     while (txn_lock_next(&locks, &lock)) {
@@ -370,28 +370,28 @@ static const struct lock_owner *find_unstarted_whole_part(const struct exec_shar
     return owner == NULL || owner->is_prepared || es->holder != NULL ? NULL : owner;
 }
 
-bool exec_is_key_locked(const struct exec_shard *es, const struct keyspace *keyspace,
-                        struct bytes key)
+bool locking_is_key_locked(const struct exec_shard *es, const struct keyspace *keyspace,
+                           struct bytes key)
 {
     return es->locks.is_used && locks_conflict(es->locks.table, find_unstarted_whole_part(es),
-                                               exec_lock_of_key(keyspace->database, key, true));
+                                               locking_lock_of_key(keyspace->database, key, true));
 }
 
-bool exec_is_key_locked_for_change(const struct exec_shard *es, int keyspace, struct bytes key)
+bool locking_is_key_locked_for_change(const struct exec_shard *es, int keyspace, struct bytes key)
 {
     return es->locks.is_used &&
-           locks_conflict(es->locks.table, NULL, exec_lock_of_key(keyspace, key, false));
+           locks_conflict(es->locks.table, NULL, locking_lock_of_key(keyspace, key, false));
 }
 
-bool exec_is_key_prepared(const struct exec_shard *es, const struct keyspace *keyspace,
-                          struct bytes key)
+bool locking_is_key_prepared(const struct exec_shard *es, const struct keyspace *keyspace,
+                             struct bytes key)
 {
     return !list_is_empty(&es->locks.prepared) &&
            locks_has_prepared_holder(es->locks.table,
-                                     exec_lock_of_key(keyspace->database, key, true));
+                                     locking_lock_of_key(keyspace->database, key, true));
 }
 
-bool exec_is_whole_shard_locked(const struct exec_shard *es)
+bool locking_is_whole_shard_locked(const struct exec_shard *es)
 {
     return es->locks.is_used &&
            locks_whole_holder(es->locks.table) != find_unstarted_whole_part(es);

@@ -9,7 +9,7 @@
  * checks the locks of its further keys while it runs. */
 #pragma once
 
-#include "exec/exec.h"
+#include "exec/state/request.h"
 #include "exec/txn/locks.h"
 
 struct exec_shard;
@@ -34,7 +34,7 @@ struct shard_locks {
     struct locks *table;
     bool is_used;         /* Somebody holds or awaits a lock. */
     struct list prepared; /* struct lock_user, by ticket */
-    /* The oldest transaction that has succeeded here since exec_wake_late_lock_users last
+    /* The oldest transaction that has succeeded here since locking_wake_late_users last
      * looked. */
     bool has_progress;
     struct txn_age progress;
@@ -45,87 +45,87 @@ struct locking {
     uint64_t prepared_count, newest_ticket;
     uint64_t lock_count; /* key locks that are held in all shards */
     uint64_t waits;      /* how many requests have begun to wait */
-    uint64_t check_us;   /* when exec_wake_late_lock_users looks at the list again */
+    uint64_t check_us;   /* when locking_wake_late_users looks at the list again */
     struct buf scratch;
 };
 
-void exec_init_locks(struct exec_shard *es);
-void exec_free_locks(struct exec_shard *es);
+void locking_init(struct exec_shard *es);
+void locking_free(struct exec_shard *es);
 
 /* Returns the lock that protects the key. `keyspace` is a position in hot->databases. */
-struct txn_lock exec_lock_of_key(int keyspace, struct bytes key, bool is_exclusive);
+struct txn_lock locking_lock_of_key(int keyspace, struct bytes key, bool is_exclusive);
 
 /* Appends the locks of the declared keys of the command. */
-void exec_append_locks(struct buf *out, const struct queued *command, bool is_exclusive);
+void locking_append(struct buf *out, const struct queued *command, bool is_exclusive);
 
 /* ---- parts ---- */
 
 void lock_user_init(struct lock_user *user, struct exec_shard *es, struct txn_age age);
 
 /* These functions are those of exec/txn/locks.h, and also wake the requests that may continue. */
-MUST_USE enum lock_verdict exec_acquire_locks(struct lock_user *user,
-                                              const struct lock_request *request,
-                                              struct txn_lock *conflict);
-void exec_set_locks_prepared(struct lock_user *user);
-void exec_release_locks(struct lock_user *user);
+MUST_USE enum lock_verdict locking_acquire(struct lock_user *user,
+                                           const struct lock_request *request,
+                                           struct txn_lock *conflict);
+void locking_set_prepared(struct lock_user *user);
+void locking_release(struct lock_user *user);
 
 /* After LOCK_WAITS or LOCKS_AWAITED: the request is admitted again when the verdict may have
- * changed, when the wait has become late, and after exec_release_locks. */
-enum exec_result exec_wait_for_locks(struct lock_user *user, struct request *request);
+ * changed, when the wait has become late, and after locking_release. */
+enum exec_result locking_wait(struct lock_user *user, struct request *request);
 
 /* Records that the transaction of a part has succeeded. The younger users of its shard may have
  * waited behind it, so their waits begin anew: a long queue is no failure. Each user has only a
  * limited number of older ones. */
-void exec_note_lock_progress(const struct lock_user *user);
+void locking_note_progress(const struct lock_user *user);
 
 /* Returns whether the user has waited for longer than forward-timeout without such progress. */
-bool exec_is_lock_wait_late(const struct lock_user *user);
+bool locking_is_wait_late(const struct lock_user *user);
 
 /* Returns the error that ends the wait of the user, or NULL if the wait may continue. */
-const char *exec_get_lock_wait_error(const struct lock_user *user);
+const char *locking_wait_error(const struct lock_user *user);
 
 /* Makes the requests that now wait for a lock of `holder` fail with this error, unless the lock is
  * free when they are admitted again. */
-void exec_refuse_lock_waiters(const struct lock_user *holder, const char *busy_error);
+void locking_refuse_waiters(const struct lock_user *holder, const char *busy_error);
 
 /* ---- other requests ---- */
 
 enum lock_passage {
     LOCKS_PASSED,
-    LOCKS_AWAITED, /* The caller calls exec_wait_for_locks with request->wait.lock_user. */
-    LOCKS_LATE,    /* The request must be refused with exec_get_lock_wait_error. */
+    LOCKS_AWAITED, /* The caller calls locking_wait with request->wait.lock_user. */
+    LOCKS_LATE,    /* The request must be refused with locking_wait_error. */
 };
 
 /* For a request of a shard that this node leads and may change. */
-enum lock_passage exec_pass_locks(struct exec_shard *es, struct request *request);
+enum lock_passage locking_pass(struct exec_shard *es, struct request *request);
 
 /* The same for a request that uses all shards which this node leads. Listing or counting keys waits
  * only for the parts that were prepared when the request arrived: other held changes are invisible,
  * and no client has seen their transaction. */
-enum lock_passage exec_pass_locks_of_all(struct exec *exec, struct request *request);
+enum lock_passage locking_pass_all(struct exec *exec, struct request *request);
 
 /* Ends the wait of such a request. Legal if it has none. */
-void exec_leave_lock_queues(struct request *request);
+void locking_leave(struct request *request);
 
 /* For a replica read: returns whether a part locks a key that the request reads. */
-bool exec_reads_locked_key(struct exec_shard *es, const struct request *request);
+bool locking_reads_locked_key(struct exec_shard *es, const struct request *request);
 
 /* To be called in each turn, and with the shard whose leadership is lost. */
-void exec_wake_late_lock_users(struct exec *exec);
-void exec_wake_lock_users(struct exec_shard *es);
+void locking_wake_late_users(struct exec *exec);
+void locking_wake_users(struct exec_shard *es);
 
 /* ---- background work ---- */
 
 /* Returns whether a part locks the key, so that it must not expire or be evicted. A part that has
  * locked the whole shard counts only after it has begun to use it, also for the last function. */
-bool exec_is_key_locked(const struct exec_shard *es, const struct keyspace *keyspace,
-                        struct bytes key);
+bool locking_is_key_locked(const struct exec_shard *es, const struct keyspace *keyspace,
+                           struct bytes key);
 
 /* The same, but only for an exclusive lock. `keyspace` is a position in hot->databases. */
-bool exec_is_key_locked_for_change(const struct exec_shard *es, int keyspace, struct bytes key);
+bool locking_is_key_locked_for_change(const struct exec_shard *es, int keyspace, struct bytes key);
 
 /* Returns whether a P row may have the K row of the key, or may replace all databases. */
-bool exec_is_key_prepared(const struct exec_shard *es, const struct keyspace *keyspace,
-                          struct bytes key);
+bool locking_is_key_prepared(const struct exec_shard *es, const struct keyspace *keyspace,
+                             struct bytes key);
 
-bool exec_is_whole_shard_locked(const struct exec_shard *es);
+bool locking_is_whole_shard_locked(const struct exec_shard *es);

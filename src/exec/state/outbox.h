@@ -1,15 +1,15 @@
 /* What exec has to pass to server/ besides the results of requests, in the order in which it has
  * happened. The server empties the outbox after each call that may fill it, before it writes or
- * executes anything else: after exec_run, exec_next_finished_request and exec_publish_messages, and
- * after a change of the leadership, applied entries and a snapshot. */
+ * executes anything else: after dispatch_request, dispatch_next_finished and events_publish_stored,
+ * and after a change of the leadership, applied entries and a snapshot. */
 #pragma once
 
 #include "exec/state/request.h"
 
 enum outbox_kind {
     OUTBOX_EVENT,   /* a keyspace event whose change is committed */
-    OUTBOX_MESSAGE, /* a message of exec_store_message or exec_queue_message */
-    /* After exec_track_changes: the entry at `gate` has changed the key; or this entry or an
+    OUTBOX_MESSAGE, /* a message of events_store_message or events_queue_message */
+    /* After events_track_changes: the entry at `gate` has changed the key; or this entry or an
      * earlier one may have changed any key. */
     OUTBOX_KEY_CHANGED,
     OUTBOX_ALL_CHANGED,

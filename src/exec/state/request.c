@@ -42,7 +42,7 @@ static bool uses_shards(const struct command *command)
 }
 
 /* A request with a token always writes its reply. */
-bool exec_has_write_command(const struct request *request)
+bool request_has_write_command(const struct request *request)
 {
     return request->token != NULL || has_matching_command(request, is_write_command) ||
            (request->step != NULL && request->step->writes);
@@ -53,7 +53,7 @@ static bool has_write_flag(const struct command *command)
     return (command->flags & CMD_WRITE) != 0;
 }
 
-bool exec_has_flagged_write(const struct request *request)
+bool request_has_flagged_write(const struct request *request)
 {
     return has_matching_command(request, has_write_flag);
 }
@@ -63,18 +63,18 @@ static bool adds_data(const struct command *command)
     return (command->flags & CMD_DENYOOM) != 0;
 }
 
-bool exec_request_adds_data(const struct request *request)
+bool request_adds_data(const struct request *request)
 {
     return has_matching_command(request, adds_data) &&
            (request->step == NULL || request->step->adds_data);
 }
 
-bool exec_request_lists_keys(const struct request *request)
+bool request_lists_keys(const struct request *request)
 {
     return has_matching_command(request, spans_shards);
 }
 
-bool exec_request_may_write(const struct request *request)
+bool request_may_write(const struct request *request)
 {
     return request->token != NULL || has_matching_command(request, may_command_write);
 }
@@ -84,7 +84,7 @@ static bool changes_records(const struct command *command)
     return (command->runs & RUN_CHANGES_RECORDS) != 0;
 }
 
-bool exec_request_changes_records(const struct request *request)
+bool request_changes_records(const struct request *request)
 {
     return has_matching_command(request, changes_records);
 }
@@ -96,28 +96,28 @@ static bool runs_lua(const struct command *command)
            ((command->runs & RUN_CHANGES_RECORDS) != 0 && (command->runs & RUN_SUSPENDS) != 0);
 }
 
-bool exec_request_runs_scripts(const struct request *request)
+bool request_runs_scripts(const struct request *request)
 {
     return request->step != NULL ? request->step->is_whole
                                  : has_matching_command(request, runs_lua);
 }
 
-bool exec_request_uses_services(const struct request *request)
+bool request_uses_services(const struct request *request)
 {
     return has_matching_command(request, command_is_service);
 }
 
-bool exec_request_uses_shards(const struct request *request)
+bool request_uses_shards(const struct request *request)
 {
     return has_matching_command(request, uses_shards);
 }
 
-bool exec_command_writes(const struct command *command)
+bool request_command_writes(const struct command *command)
 {
     return is_write_command(command);
 }
 
-void exec_unwatch_all(struct exec *exec, struct watch_set *set)
+void watch_set_clear(struct exec *exec, struct watch_set *set)
 {
     (void)exec;
     watch_remove_all(&set->watches);

@@ -11,6 +11,7 @@
 #include "data/keyspace/waiters.h"
 
 struct exec;
+struct exec_shard;
 struct lock_user;
 struct session;
 struct report_writer;
@@ -42,6 +43,9 @@ struct watch_set {
     bool is_dirty; /* A watched key has changed, so EXEC will fail. */
     uint64_t name; /* under which the parts of a transaction find the watches; 0: none */
 };
+
+/* Empties the set, and clears is_dirty. */
+void watch_set_clear(struct exec *exec, struct watch_set *set);
 
 /* State of a request that waits until a key changes (exec/state/block.h). */
 struct request_block {
@@ -124,10 +128,10 @@ struct exec_redirect {
     enum exec_redirect_reason reason;
     uint16_t slot; /* slot of the requested key */
     /* SHARD_ALL: the command uses several shards, of which this node does not lead all. Only with
-     * exec_enable_forwarding or can_be_forwarded. */
+     * leader_enable_forwarding or can_be_forwarded. */
     uint32_t shard;
     /* "host:port" of the shard's leader, or "" if none is known. Borrowed from exec:
-     * exec_set_leader changes the text. NULL unless the reason is EXEC_REDIRECT_LEADER. */
+     * leader_set_address changes the text. NULL unless the reason is EXEC_REDIRECT_LEADER. */
     const char *leader;
 };
 
@@ -149,7 +153,7 @@ struct exec_origin {
 };
 
 /* A key of a request, with its position in the order of K rows (data/keyspace/hot.h). Plain data:
- * exec_prefetch_table fills it in. */
+ * prefetch_table fills it in. */
 struct exec_hashed_key {
     struct bytes key; /* data NULL: no key was hashed */
     uint64_t order;
@@ -165,8 +169,8 @@ struct request_step {
 
 /* What a request has done. Valid when the request is complete. */
 struct request_result {
-    /* Log entries for which the reply waits; valid until the next exec_run or
-     * exec_next_finished_request. */
+    /* Log entries for which the reply waits; valid until the next dispatch_request or
+     * dispatch_next_finished. */
     const struct exec_gate *gates;
     int gate_count;                /* 0: the reply may be sent at once */
     struct exec_gate own_gate;     /* memory for request_set_gate */
@@ -192,7 +196,7 @@ struct request_result {
     uint64_t changes; /* number of changed keys */
     uint64_t busy_us; /* time that the loop spent on the request, without its waits */
     /* The events and messages of a run, until it ends (exec/state/events.h). If some remain when
-     * the request is complete, they wait for no log entry: the caller calls exec_publish_messages.
+     * the request is complete, they wait for no log entry: the caller calls events_publish_stored.
      */
     struct buf unpublished;
 };
@@ -211,7 +215,7 @@ struct request {
     /* The watched keys of an EXEC: if one of them has changed, EXEC fails; NULL: none. */
     struct watch_set *watches;
     bool accepts_stale; /* The client has sent READONLY, so a replica may answer reads. */
-    /* The caller forwards this request even without exec_enable_forwarding. So a command for all
+    /* The caller forwards this request even without leader_enable_forwarding. So a command for all
      * shards is not limited to those that this node leads. */
     bool can_be_forwarded;
     bool has_cache;                   /* The client receives invalidations (CLIENT TRACKING). */
@@ -223,7 +227,7 @@ struct request {
     /* When the client last received a reply of another node, in microseconds since boot; 0: never.
      * A replica may answer only if it has everything that was committed before. */
     uint64_t leader_reply_us;
-    struct exec_hashed_key hashed; /* the result of exec_prefetch_table for a key in argv */
+    struct exec_hashed_key hashed; /* the result of prefetch_table for a key in argv */
     /* ONCE: the token, an argument of the client (exec/request/once.h). command and argv are those
      * of the inner command. NULL: the request has no token. */
     const struct bytes *token;
@@ -231,7 +235,7 @@ struct request {
      * meant. exec sets the state when the request is blocked. If the leadership is lost, the
      * request must be executed again with the same state. So the caller keeps the state, passes it
      * on, and frees it at last. When exec returns the request, the state depends only on committed
-     * changes. Empty: none. EXEC never blocks: its state is that of exec_list_watched_keys. */
+     * changes. Empty: none. EXEC never blocks: its state is that of watched_keys_list. */
     struct buf block_state;
 
     struct request_result result;
@@ -272,6 +276,24 @@ static inline uint32_t request_only_shard(const struct request *request)
     return request->origin == NULL ? SHARD_ALL : request->origin->only_shard;
 }
 
+enum exec_result {
+    EXEC_DONE, /* The reply is complete, or request->result.redirect names another node. */
+    /* The request is not complete. exec keeps it until dispatch_next_finished returns it or
+     * dispatch_cancel drops it. */
+    EXEC_WAITING,
+};
+
+/* Returns whether the request, or a command of its transaction, changes records of the cluster. */
+bool request_changes_records(const struct request *request);
+
+#define EXEC_BUSY_SCRIPT                                                                           \
+    "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
+#define EXEC_BUSY_FUNCTION                                                                         \
+    "BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE."
+
+/* The beginning of the error of an EXEC that has had no effect. The reason follows. */
+#define EXEC_DISCARDED "EXECABORT Transaction discarded because of: "
+
 /* ---- for exec/: kinds of requests. EXEC is classified by its queued commands. ---- */
 
 /* Returns whether a command for all shards uses this one. */
@@ -281,30 +303,30 @@ static inline bool request_includes_shard(const struct request *request, uint32_
 }
 
 /* Returns whether the command writes keys or records. Scripts do not count. */
-bool exec_command_writes(const struct command *command);
+bool request_command_writes(const struct command *command);
 
 /* Returns whether a command of the request is not RUN_LOCAL. */
-bool exec_request_uses_shards(const struct request *request);
+bool request_uses_shards(const struct request *request);
 
 /* Returns whether a command of the request writes. Scripts do not count. */
-bool exec_has_write_command(const struct request *request);
+bool request_has_write_command(const struct request *request);
 
-/* Like exec_has_write_command, but only for commands with the flag "write" of Redis. ACL SETUSER
+/* Like request_has_write_command, but only for commands with the flag "write" of Redis. ACL SETUSER
  * and the token of ONCE do not count. */
-bool exec_has_flagged_write(const struct request *request);
+bool request_has_flagged_write(const struct request *request);
 
 /* Returns whether a command or a script of the request may write. */
-bool exec_request_may_write(const struct request *request);
+bool request_may_write(const struct request *request);
 
 /* Returns whether a command of the request may need more memory. Scripts do not count. */
-bool exec_request_adds_data(const struct request *request);
+bool request_adds_data(const struct request *request);
 
 /* Returns whether a command of the request uses all keys, like KEYS. */
-bool exec_request_lists_keys(const struct request *request);
+bool request_lists_keys(const struct request *request);
 
 /* Returns whether a command of the request runs a script. Its fiber then needs a larger stack. */
-bool exec_request_runs_scripts(const struct request *request);
-bool exec_request_uses_services(const struct request *request);
+bool request_runs_scripts(const struct request *request);
+bool request_uses_services(const struct request *request);
 
 /* ---- for exec/: the result and the wait state ---- */
 

@@ -2,20 +2,26 @@
  * with its header. */
 #pragma once
 
+#include "base/os/worker.h"
 #include "base/util/histogram.h"
 #include "base/util/log.h"
 #include "base/util/prng.h"
-#include "exec/executor.h"
+#include "base/util/turn_time.h"
+#include "data/keyspace/hot.h"
 #include "exec/state/activity.h"
 #include "exec/state/block.h"
 #include "exec/state/change_stream.h"
+#include "exec/state/counters.h"
 #include "exec/state/effects.h"
 #include "exec/state/events.h"
 #include "exec/state/gate.h"
 #include "exec/state/large_entry.h"
 #include "exec/state/leader.h"
 #include "exec/state/locking.h"
-#include "exec/state/queue.h"
+#include "exec/state/outbox.h"
+#include "exec/state/schedule.h"
+#include "exec/state/sessions.h"
+#include "exec/state/settings.h"
 #include "router/slots/router.h"
 #include "raft/group/agenda.h"
 
@@ -100,7 +106,7 @@ struct exec {
     /* Settings. */
     struct exec_limits limits;
     struct write_refusal refusal;
-    struct change_stream_setting change_stream; /* the newest one of exec_set_change_stream */
+    struct change_stream_setting change_stream; /* the newest one of change_stream_set */
     /* The outbox gets each changed key. A helper thread that encodes an entry
      * reads this field. If it changes meanwhile, both values are right: no client can have read a
      * key of the lent shard since then. */
@@ -132,16 +138,6 @@ struct exec {
 struct exec *exec_state_new(const struct exec_options *options, struct call_env env);
 void exec_state_free(struct exec *exec);
 
-/* The part of exec_set_home that passes the applied entries to the home. */
-void exec_pass_entries_to(struct exec *exec, struct home *home);
-
-/* Sets the time of the turn, which never decreases. */
-void exec_set_time(struct exec *exec, struct turn_time now);
-
-/* While writes are refused: returns whether a command may use this many bytes of log for deletes,
- * and counts them. */
-MUST_USE bool exec_take_room_for_deletes(struct exec *exec, size_t size);
-
 /* Returns the shard of a key of a database that clients can select. */
 static inline uint32_t exec_shard_of_key(const struct exec *exec, struct bytes key)
 {
@@ -157,7 +153,7 @@ static inline struct exec_shard *exec_shard_of_slot(const struct exec *exec, uin
 static inline void exec_activate(struct exec_shard *es)
 {
     if (es->activity.turn != es->exec->activity.turn)
-        exec_begin_visit(es);
+        activity_begin_visit(es);
 }
 
 /* Returns the first active shard from `id` on, with the time of the turn; NULL: there is none. */
@@ -179,7 +175,7 @@ static inline bool exec_leads(const struct exec_shard *es)
     return es->leadership.term != 0 && shard_lead_term(es->shard) == es->leadership.term;
 }
 
-/* Returns whether the leadership was lost, but exec_update_leadership has not processed this yet.
+/* Returns whether the leadership was lost, but leadership_update has not processed this yet.
  * Until then, the hot memory has changes that another leader may have replaced. */
 static inline bool exec_has_unprocessed_loss(const struct exec_shard *es)
 {

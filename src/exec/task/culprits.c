@@ -7,10 +7,10 @@
  * frozen. */
 enum { TURN_COUNTED_MAX_US = 250000 };
 
-void exec_set_notice_sender(struct exec *exec,
-                            void (*notify)(void *ctx, const struct exec_origin *origin,
-                                           enum forward_notice notice),
-                            void *ctx)
+void culprits_set_notice_sender(struct exec *exec,
+                                void (*notify)(void *ctx, const struct exec_origin *origin,
+                                               enum forward_notice notice),
+                                void *ctx)
 {
     exec->runs->culprits.notify = notify;
     exec->runs->culprits.notify_ctx = ctx;
@@ -55,7 +55,7 @@ static void report_suspect(const struct culprits *culprits, struct request *requ
         send_notice(culprits, request, is_running ? FORWARD_NOTICE_BEGUN : FORWARD_NOTICE_ENDED);
 }
 
-struct request *exec_begin_step(struct culprits *culprits, struct request *request)
+struct request *culprits_begin_step(struct culprits *culprits, struct request *request)
 {
     struct request *outer = culprits->running;
     if (request->origin != NULL && request->origin->is_suspect)
@@ -73,7 +73,7 @@ static bool is_computing(const struct run *run)
            !run->suspicion.awaits_log;
 }
 
-void exec_end_step(struct culprits *culprits, struct request *outer)
+void culprits_end_step(struct culprits *culprits, struct request *outer)
 {
     struct request *request = culprits->running;
     uint64_t overdue = atomic_load_explicit(&culprits->overdue_step, memory_order_relaxed);
@@ -87,7 +87,7 @@ void exec_end_step(struct culprits *culprits, struct request *outer)
     publish_step(culprits, outer);
 }
 
-struct exec_step exec_inspect_step(const struct exec *exec)
+struct exec_step culprits_inspect_step(const struct exec *exec)
 {
     const struct culprits *culprits = &exec->runs->culprits;
     struct exec_step step = {.id = atomic_load(&culprits->step)};
@@ -98,7 +98,7 @@ struct exec_step exec_inspect_step(const struct exec *exec)
     return atomic_load(&culprits->step) == step.id ? step : (struct exec_step){0};
 }
 
-void exec_blame_step(struct exec *exec, uint64_t id)
+void culprits_blame_step(struct exec *exec, uint64_t id)
 {
     ASSERT(id != 0);
     atomic_store(&exec->runs->culprits.overdue_step, id);
@@ -116,7 +116,7 @@ static uint64_t time_limit_us(const struct run *run)
     return threshold_us;
 }
 
-void exec_count_time_of_runs(struct exec *exec)
+void culprits_count_time(struct exec *exec)
 {
     struct culprits *culprits = &exec->runs->culprits;
     uint64_t passed_us = exec->now.boot_us - culprits->counted_us;
@@ -129,11 +129,11 @@ void exec_count_time_of_runs(struct exec *exec)
             continue;
         run->suspicion.busy_us += passed_us < TURN_COUNTED_MAX_US ? passed_us : TURN_COUNTED_MAX_US;
         if (run->suspicion.busy_us >= time_limit_us(run))
-            exec_blame_run(run, run->suspicion.busy_us);
+            culprits_blame_task(run, run->suspicion.busy_us);
     }
 }
 
-void exec_blame_run(struct run *run, uint64_t took_us)
+void culprits_blame_task(struct run *run, uint64_t took_us)
 {
     if (run->request->result.is_culprit)
         return;
@@ -144,7 +144,7 @@ void exec_blame_run(struct run *run, uint64_t took_us)
     blame_request(&run->exec->runs->culprits, run->request);
 }
 
-void exec_begin_stopping(struct exec *exec)
+void culprits_begin_stopping(struct exec *exec)
 {
     exec->runs->culprits.is_stopping = true;
     struct list *at, *after;
@@ -154,7 +154,7 @@ void exec_begin_stopping(struct exec *exec)
     }
 }
 
-bool exec_delays_stop(const struct exec *exec, uint32_t shard)
+bool culprits_delay_stop(const struct exec *exec, uint32_t shard)
 {
     ASSERT(shard < exec->shard_count);
     const struct exec_shard *es = &exec->shards[shard];
@@ -162,7 +162,7 @@ bool exec_delays_stop(const struct exec *exec, uint32_t shard)
     LIST_FOR_EACH(at, after, &exec->runs->all)
     {
         const struct run *run = CONTAINER_OF(at, struct run, link);
-        bool uses_shard = run == es->holder || (run->shard == es && exec_txn_of_run(run) != NULL);
+        bool uses_shard = run == es->holder || (run->shard == es && task_txn(run) != NULL);
         if (uses_shard && run->suspicion.delays_stop && !run->request->result.is_culprit &&
             is_computing(run))
             return true;
@@ -170,7 +170,7 @@ bool exec_delays_stop(const struct exec *exec, uint32_t shard)
     return false;
 }
 
-bool exec_has_lent_culprit(const struct exec *exec)
+bool culprits_include_lent(const struct exec *exec)
 {
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         if (exec_is_lent(&exec->shards[id]) && exec->shards[id].holder->request->result.is_culprit)

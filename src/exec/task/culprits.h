@@ -1,8 +1,8 @@
 /* Finds the requests that must not be repeated by another leader, because they have occupied
  * this node for too long (router/forward/notice.h). A request can occupy a node in three ways:
  *
- *   - A *step*, which is one call of exec_start_or_resume, blocks the event loop. Only another
- *     thread can notice this. It calls exec_inspect_step.
+ *   - A *step*, which is one call of dispatch_start_or_resume, blocks the event loop. Only another
+ *     thread can notice this. It calls culprits_inspect_step.
  *   - A script runs in slices, and holds its shard.
  *   - A long command runs on a helper thread, to which its shard is lent.
  *
@@ -12,7 +12,7 @@
 
 #include <stdatomic.h>
 
-#include "exec/exec.h"
+#include "exec/state/request.h"
 #include "router/forward/notice.h"
 
 /* A request may use the event loop or a helper thread for this long. For scripts, the limit is
@@ -42,25 +42,25 @@ struct run_suspicion {
 /* ---- for exec/ ---- */
 
 /* Begins a step, and returns the request whose step is interrupted by it, or NULL. */
-struct request *exec_begin_step(struct culprits *culprits, struct request *request);
+struct request *culprits_begin_step(struct culprits *culprits, struct request *request);
 /* Ends the current step, and continues the step of `outer`. */
-void exec_end_step(struct culprits *culprits, struct request *outer);
+void culprits_end_step(struct culprits *culprits, struct request *outer);
 
 /* Adds the time since the last turn to scripts and lent commands. To be called in each turn. */
-void exec_count_time_of_runs(struct exec *exec);
+void culprits_count_time(struct exec *exec);
 
 /* Makes the request of a run a culprit, unless it is one already. For a script over several shards,
  * which may spend nearly all its time waiting for them. */
 struct run;
-void exec_blame_run(struct run *run, uint64_t took_us);
+void culprits_blame_task(struct run *run, uint64_t took_us);
 
 /* ---- for node/ ---- */
 
 /* Registers the function that sends a notice about a forwarded request to its home. */
-void exec_set_notice_sender(struct exec *exec,
-                            void (*notify)(void *ctx, const struct exec_origin *origin,
-                                           enum forward_notice notice),
-                            void *ctx);
+void culprits_set_notice_sender(struct exec *exec,
+                                void (*notify)(void *ctx, const struct exec_origin *origin,
+                                               enum forward_notice notice),
+                                void *ctx);
 
 struct exec_step {
     uint64_t id; /* differs for each step; 0: the event loop executes no request */
@@ -69,17 +69,17 @@ struct exec_step {
     const char *command; /* the name of the command */
 };
 
-/* Any thread may call these two functions. exec_inspect_step returns the current step.
- * exec_blame_step makes its request a culprit, unless the step has ended meanwhile. */
-struct exec_step exec_inspect_step(const struct exec *exec);
-void exec_blame_step(struct exec *exec, uint64_t id);
+/* Any thread may call these two functions. culprits_inspect_step returns the current step.
+ * culprits_blame_step makes its request a culprit, unless the step has ended meanwhile. */
+struct exec_step culprits_inspect_step(const struct exec *exec);
+void culprits_blame_step(struct exec *exec, uint64_t id);
 
 /* To be called once when the node begins to stop. A script that is running now may never end. So
- * the node keeps the leadership of its shard while exec_delays_stop returns true: until the script
- * has ended or is a culprit, which takes at most EXEC_CULPRIT_US. The same holds for a lent
+ * the node keeps the leadership of its shard while culprits_delay_stop returns true: until the
+ * script has ended or is a culprit, which takes at most EXEC_CULPRIT_US. The same holds for a lent
  * shard. */
-void exec_begin_stopping(struct exec *exec);
-bool exec_delays_stop(const struct exec *exec, uint32_t shard);
+void culprits_begin_stopping(struct exec *exec);
+bool culprits_delay_stop(const struct exec *exec, uint32_t shard);
 
 /* Returns whether a helper thread executes a culprit, so that this thread may never end. */
-bool exec_has_lent_culprit(const struct exec *exec);
+bool culprits_include_lent(const struct exec *exec);

@@ -5,7 +5,7 @@
 #include "exec/load/load.h"
 #include "exec/paging/paging.h"
 #include "exec/task/suspend.h"
-#include "exec/state/counters.h"
+#include "exec/state/state.h"
 #include "data/keyspace/hot_pages.h"
 #include "router/slots/router.h"
 
@@ -28,14 +28,14 @@ static struct exec_shard *shard_of_pages(const struct call *c)
     return exec_shard_of_slot(exec, c->pages.hot->first_slot);
 }
 
-void exec_report_damaged_pages(struct call *c)
+void faults_report_damaged_pages(struct call *c)
 {
     struct exec_shard *es = shard_of_pages(c);
     struct run *run = run_of(c);
     es->exec->counters.load_errors++;
-    exec_log_damaged_pages(es);
+    loader_log_damaged_pages(es);
     if (run != NULL && run->is_replica && !run->is_aborted)
-        exec_redirect_run(run);
+        task_redirect(run);
 }
 
 /* A replica drops the pages of a value with each change, so its reads give up earlier. */
@@ -45,12 +45,12 @@ static bool has_restarts_left(const struct request *request)
            (request->wait.reads_replica ? LOAD_ROUNDS_MAX : (uint32_t)RESTARTS_MAX);
 }
 
-bool exec_may_restart_run(const struct run *run)
+bool faults_may_restart_task(const struct run *run)
 {
     const uint32_t never = RUN_ALL_SHARDS | RUN_EXTERNAL;
     return run->shard != NULL && run->request->step == NULL && !run->call.in_transaction &&
            run->lend == NULL && (run->request->command->runs & never) == 0 &&
-           !exec_run_has_changes(run);
+           !task_has_changes(run);
 }
 
 /* Returns whether the command has exceeded its memory. A command that deletes many elements frees
@@ -66,16 +66,16 @@ static bool uses_too_much_memory(const struct exec_shard *es, const struct call 
     return pager->pinned_size + pager->deleted_count * DELETION_SIZE > pinned_max ||
            (edit != NULL && edit->rows != NULL &&
             edit->rows->size - edit->rows_before > pinned_max) ||
-           c->reply.out->size > c->pages.reply_begin + exec_large_value_max(es->exec) ||
+           c->reply.out->size > c->pages.reply_begin + paging_large_value_max(es->exec) ||
            (c->pages.memory_before != 0 && c->changes > 0 &&
             hot_paged_totals(es->hot).memory > c->pages.memory_before + pinned_max &&
-            exec_hot_memory(es->exec) > memory_max);
+            counters_object_memory(es->exec) > memory_max);
 }
 
 /* While a run keeps objects, nothing else frees memory of its shard. */
 static void make_room_for_pages(struct exec_shard *es)
 {
-    uint64_t memory = exec_hot_memory(es->exec), memory_max = es->exec->limits.memory_max;
+    uint64_t memory = counters_object_memory(es->exec), memory_max = es->exec->limits.memory_max;
     if (memory > memory_max)
         (void)hot_drop_pages(es->hot, memory - memory_max);
 }
@@ -93,7 +93,7 @@ static enum call_page_result choose_reaction(struct exec_shard *es, const struct
                                                             : CALL_PAGES_NEED_FIBER;
     }
     ASSERT(es->holder == run || NODE_MUTANT(holder_is_ignored));
-    if (exec_may_restart_run(run) && has_restarts_left(run->request))
+    if (faults_may_restart_task(run) && has_restarts_left(run->request))
         return CALL_PAGES_AWAITED;
     make_room_for_pages(es);
     /* An import cannot continue after a failed command. */
@@ -104,14 +104,14 @@ static enum call_page_result choose_reaction(struct exec_shard *es, const struct
 
 static enum call_page_result wait_for_pages(struct run *run)
 {
-    enum run_wake wake = exec_wait_for_loads(run, RUN_KEEPS_OBJECTS);
+    enum run_wake wake = task_wait_for_loads(run, RUN_KEEPS_OBJECTS);
     if (wake == RUN_FAILED && run->is_replica)
-        exec_redirect_run(run); /* The leader may be able to read the pages. */
+        task_redirect(run); /* The leader may be able to read the pages. */
     return wake == RUN_WOKEN ? CALL_PAGES_LOADED : CALL_PAGES_UNREADABLE;
 }
 
-enum call_page_result exec_load_pages(struct call *c, struct paged *paged, struct page_read **reads,
-                                      size_t count)
+enum call_page_result faults_load_pages(struct call *c, struct paged *paged,
+                                        struct page_read **reads, size_t count)
 {
     struct exec_shard *es = shard_of_pages(c);
     struct run *run = run_of(c);
@@ -124,7 +124,7 @@ enum call_page_result exec_load_pages(struct call *c, struct paged *paged, struc
     es->exec->counters.page_faults++;
     struct keyspace *keyspace = hot_find_keyspace_of_paged(es->hot, paged);
     for (size_t i = 0; i < count; i++)
-        exec_join_load(exec_load_page(es, keyspace, paged, reads[i]),
-                       run != NULL ? run->request : es->exec->loader->request);
+        loader_join(loader_load_page(es, keyspace, paged, reads[i]),
+                    run != NULL ? run->request : es->exec->loader->request);
     return reaction == CALL_PAGES_AWAITED ? reaction : wait_for_pages(run);
 }

@@ -8,9 +8,9 @@
 #include "exec/task/run.h"
 
 /* These functions implement call_env.load_pages and call_env.report_damaged_pages. */
-enum call_page_result exec_load_pages(struct call *c, struct paged *paged, struct page_read **reads,
-                                      size_t count);
-void exec_report_damaged_pages(struct call *c);
+enum call_page_result faults_load_pages(struct call *c, struct paged *paged,
+                                        struct page_read **reads, size_t count);
+void faults_report_damaged_pages(struct call *c);
 
 /* Returns whether the run may end now without a reply, to start again after a load. */
-bool exec_may_restart_run(const struct run *run);
+bool faults_may_restart_task(const struct run *run);

@@ -158,13 +158,13 @@ static void set_read_range(struct buf *from, struct buf *to, uint32_t ksid, uint
 static bool wait_for_other_runs(struct run *run, const struct exec_shard *es)
 {
     while (es->holder != NULL && es->holder != run) {
-        if (exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED)
+        if (task_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED)
             return false;
     }
     return true;
 }
 
-/* Starts to read the K rows of the database. exec_start_row_read may wait for the shard. If FLUSHDB
+/* Starts to read the K rows of the database. walk_start_read may wait for the shard. If FLUSHDB
  * or SWAPDB gives the database another keyspace in the meantime, the read starts again with the new
  * keyspace. Returns false if the rows cannot be read. Another run may then have locked the
  * shard. */
@@ -177,13 +177,13 @@ static bool begin_database_walk(struct walk *walk, struct run *run, struct exec_
         buf_clear(low);
         buf_clear(high);
         set_read_range(low, high, ksid, from);
-        exec_start_row_read(walk, run, es, buf_bytes(low), buf_bytes(high), keys_max);
+        walk_start_read(walk, run, es, buf_bytes(low), buf_bytes(high), keys_max);
         if (walk->is_lost)
             return false;
         if (es->hot->databases[database]->id == ksid)
             return true;
         struct walk_rows outdated;
-        if (exec_finish_row_read(walk, &outdated))
+        if (walk_finish_read(walk, &outdated))
             walk_rows_free(&outdated);
     }
 }
@@ -210,7 +210,7 @@ static void set_slice_end(struct key_slice *slice, const struct ahead_keys *ahea
 /* Also waits for the next turn before a large slice, so that KEYS does not block the loop. */
 static bool wait_for_objects(struct run *run, const struct exec_shard *es, size_t keys_max)
 {
-    if (keys_max >= LARGE_SLICE && exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED)
+    if (keys_max >= LARGE_SLICE && task_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED)
         return false;
     return wait_for_other_runs(run, es);
 }
@@ -257,7 +257,7 @@ static bool read_slice_of_objects(struct run *run, struct exec_shard *es, int da
     slice->next = slot_bits | cursor;
     copy_objects(slice, &objects);
     buf_free(&objects);
-    exec_add_gate(run, es, hot_last_change_index(es->hot));
+    outcome_add_gate(run, es, hot_last_change_index(es->hot));
     return true;
 }
 
@@ -283,10 +283,10 @@ bool key_slice_read(struct run *run, struct exec_shard *es, int database, uint64
     uint64_t term = es->leadership.term;
     struct ahead_keys ahead =
         copy_changed_keys(es, hot->databases[database]->id, from, keys_max, &slice->names);
-    exec_add_gate(run, es, hot_last_change_index(hot));
-    bool is_ok = exec_finish_row_read(&walk, &slice->rows);
+    outcome_add_gate(run, es, hot_last_change_index(hot));
+    bool is_ok = walk_finish_read(&walk, &slice->rows);
     /* If the leadership was lost during the read, the rows may be old (L9). */
-    is_ok = is_ok && es->leadership.term == term && exec_run_may_read_shard(run, es);
+    is_ok = is_ok && es->leadership.term == term && task_may_read_shard(run, es);
     buf_free(&low);
     buf_free(&high);
     if (is_ok) {
@@ -313,7 +313,7 @@ void key_slice_free(struct key_slice *slice)
 
 void key_slice_reply_error(struct call *c, const struct exec_shard *es)
 {
-    if (exec_run_may_read_shard(run_of(c), es))
+    if (task_may_read_shard(run_of(c), es))
         call_error_and_fail_run(c, "IOERR keys could not be read from disk; see the log");
     else
         call_error(c, "TRYAGAIN This node lost the leadership of a shard while it read the keys");

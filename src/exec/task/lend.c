@@ -8,9 +8,8 @@
 #include "exec/task/outcome.h"
 #include "exec/task/run.h"
 #include "exec/task/suspend.h"
-#include "exec/state/counters.h"
 #include "exec/state/effects.h"
-#include "exec/state/entry.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/events.h"
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
@@ -55,7 +54,7 @@ static void run_lend_job(struct job *job)
 
 static void end_lend_job(struct job *job)
 {
-    exec_end_loan(CONTAINER_OF(job, struct lend, job)->es);
+    loan_end(CONTAINER_OF(job, struct lend, job)->es);
 }
 
 static struct lend *lend_new(struct run *run)
@@ -78,27 +77,27 @@ static void lend_free(struct lend *lend)
     mem_free(lend);
 }
 
-void exec_continue_on_helper(struct run *run)
+void lend_continue_on_helper(struct run *run)
 {
     ASSERT(run->wants_helper && run->shard->holder == run);
     run->wants_helper = false;
     run->keeps_objects = true; /* until the fiber runs on the loop again */
     run->exec->counters.suspensions++;
-    exec_lend_shard(run->shard, &run->lend->job, run->request);
+    loan_begin(run->shard, &run->lend->job, run->request);
 }
 
-void exec_abandon_lend(struct exec_shard *es)
+void lend_abandon(struct exec_shard *es)
 {
     if (!exec_is_lent(es))
         return;
-    exec_abandon_loan(es);
+    loan_abandon(es);
     buf_free(&es->holder->lend->reply);
     lend_free(es->holder->lend);
 }
 
 /* ---- on the fiber: moving to the helper thread and back ---- */
 
-/* Suspends the fiber; exec_resume_run then calls exec_continue_on_helper. Returns true on the
+/* Suspends the fiber; task_resume then calls lend_continue_on_helper. Returns true on the
  * helper thread, or false on the event loop if the job queue is full. In both cases, the objects
  * that the command has found are valid: no entry of the shard is applied in between. */
 static bool move_to_helper(struct run *run)
@@ -106,7 +105,7 @@ static bool move_to_helper(struct run *run)
     ASSERT(run->exec->env.context == run && !exec_is_lent(run->shard));
     if (worker_is_full(run->exec->readers))
         return false;
-    exec_separate_earlier_changes(run);
+    task_separate_earlier_changes(run);
     run->wants_helper = true;
     fiber_yield(run->fiber);
     return true;
@@ -131,7 +130,7 @@ static bool load_cold_key_from_helper(struct call *c, uint64_t order, struct byt
     return_to_loop(run);
     c->env = lend->loop_env;
     /* If the key cannot be loaded, the command changes nothing more and ends soon. */
-    if (run->is_aborted || !exec_load_cold_key(c, order, key, needs_value))
+    if (run->is_aborted || !task_load_cold_key(c, order, key, needs_value))
         return false;
     if (move_to_helper(run))
         c->env = &lend->env;
@@ -145,7 +144,7 @@ static enum call_page_result load_pages_from_helper(struct call *c, struct paged
     struct run *run = run_of(c);
     return_to_loop(run);
     c->env = run->lend->loop_env;
-    enum call_page_result result = exec_load_pages(c, paged, reads, count);
+    enum call_page_result result = faults_load_pages(c, paged, reads, count);
     if (result == CALL_PAGES_LOADED && move_to_helper(run))
         c->env = &run->lend->env;
     return result;
@@ -169,8 +168,8 @@ static void record_held_events(struct lend *lend)
         struct held_event held;
         memcpy(&held, lend->events.data + at, sizeof(held));
         at += sizeof(held);
-        (void)exec_record_event(lend->es, held.database, held.event_class, held.event,
-                                bytes_of(lend->events.data + at, held.key_size));
+        (void)events_record(lend->es, held.database, held.event_class, held.event,
+                            bytes_of(lend->events.data + at, held.key_size));
         at += held.key_size;
     }
     ASSERT(at == lend->events.size);
@@ -205,7 +204,7 @@ static void use_lent_call(struct lend *lend, struct call *c)
  * (run_without_fiber). Three kinds of commands stay on the event loop: those that may wait for a
  * key, because their work is seldom long, commands inside a run that uses all shards, and actions
  * of services. These read permissions and locks while they run, which belong to the loop. */
-enum call_thread exec_move_command_to_helper(struct call *c)
+enum call_thread lend_move_to_helper(struct call *c)
 {
     struct run *run = run_of(c);
     if (command_is_service(c->command))
@@ -226,7 +225,7 @@ enum call_thread exec_move_command_to_helper(struct call *c)
     return CALL_HELPER_THREAD;
 }
 
-void exec_return_command_to_loop(struct call *c)
+void lend_return_to_loop(struct call *c)
 {
     struct run *run = run_of(c);
     struct lend *lend = run->lend;
@@ -248,7 +247,7 @@ void exec_return_command_to_loop(struct call *c)
  * call_expect_work. */
 enum { ENTRY_BYTES_PER_WORK = 512 };
 
-void exec_close_entry_of_run(struct run *run)
+void lend_close_entry(struct run *run)
 {
     struct exec_shard *es = run->shard;
     /* An open entry of a run that does not hold its shard belongs to other requests, and so does
@@ -256,31 +255,31 @@ void exec_close_entry_of_run(struct run *run)
     bool has_entry = es != NULL && run->is_exclusive && !run->is_replica && !run->is_aborted;
     if (!has_entry || run->request->step != NULL)
         return;
-    bool is_large = es->hot->is_open && exec_run_has_changes(run) && !run->call.block.is_blocked &&
+    bool is_large = es->hot->is_open && task_has_changes(run) && !run->call.block.is_blocked &&
                     es->hot->open_size / ENTRY_BYTES_PER_WORK >= run->exec->env.long_work_min;
     /* The writes of earlier requests must be proposed in this turn (server/request/order.h). */
     if (is_large && !NODE_MUTANT(runs_delay_earlier_writes))
-        exec_separate_earlier_changes(run);
+        task_separate_earlier_changes(run);
     hot_clear_savepoint(es->hot);
     if (!is_large)
         return;
-    exec_record_effect_of_run(run);
+    outcome_record_effect(run);
     struct lend *lend = lend_new(run);
     struct buf payload = {0};
     bool has_moved = move_to_helper(run);
-    exec_encode_entry(es, lend->hot, &payload);
+    open_entry_encode(es, lend->hot, &payload);
     if (has_moved)
         return_to_loop(run);
     lend_free(lend);
     if (!run->is_aborted) {
-        exec_propose_entry(es, &payload);
+        open_entry_propose(es, &payload);
         return;
     }
     buf_free(&payload); /* hot_drop_unapplied_changes drops the changes. */
     run->request->result.is_recorded = false;
 }
 
-bool exec_has_open_entry(const struct exec *exec, uint32_t shard)
+bool lend_has_open_entry(const struct exec *exec, uint32_t shard)
 {
     ASSERT(shard < exec->shard_count);
     const struct exec_shard *es = &exec->shards[shard];

@@ -4,8 +4,7 @@
 #include "base/util/mutants.h"
 #include "exec/task/run.h"
 #include "exec/task/suspend.h"
-#include "exec/state/counters.h"
-#include "exec/state/queue.h"
+#include "exec/state/schedule.h"
 #include "exec/state/state.h"
 #include "base/os/crash.h"
 
@@ -62,7 +61,7 @@ static enum run_wake submit_offload(struct run *run, struct worker *worker, stru
     ASSERT(run->exec->env.context == run);
     ASSERT(!run->is_aborted);
     while (!worker_submit(worker, &offload->job)) {
-        if (exec_wait_for_next_turn(run, RUN_KEEPS_OBJECTS) == RUN_ABORTED)
+        if (task_wait_for_next_turn(run, RUN_KEEPS_OBJECTS) == RUN_ABORTED)
             return RUN_ABORTED;
     }
     list_push_back(&run->exec->runs->offloads, &offload->link);
@@ -101,14 +100,14 @@ static void abandon_offload(struct offload *offload, const struct call *c)
     remove_keys_from_memory(c);
 }
 
-bool exec_offload_work(struct run *run, struct worker *worker, struct offload_work *work)
+bool offload_run(struct run *run, struct worker *worker, struct offload_work *work)
 {
     ASSERT(run->exec->env.context == run);
     struct offload *offload = offload_new(run, work);
     ASSERT(run->shard->holder == run || NODE_MUTANT(holder_is_ignored));
     enum run_wake wake = submit_offload(run, worker, offload);
     while (wake == RUN_WOKEN && !offload->is_done)
-        wake = exec_suspend(run, RUN_KEEPS_OBJECTS);
+        wake = task_suspend(run, RUN_KEEPS_OBJECTS);
     if (wake == RUN_ABORTED) {
         abandon_offload(offload, &run->call);
         return false;
@@ -128,12 +127,12 @@ static void end_offload_job(struct job *job)
     if (offload->run == NULL)
         offload_discard(offload);
     else
-        exec_make_request_ready(offload->es->exec, offload->run->request);
+        schedule_ready(offload->es->exec, offload->run->request);
 }
 
 /* Only signals the helper threads. The suspended runs continue and end when the threads have
  * returned. */
-void exec_cancel_offloads(struct exec *exec)
+void offload_cancel_all(struct exec *exec)
 {
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &exec->runs->offloads)
@@ -143,14 +142,14 @@ void exec_cancel_offloads(struct exec *exec)
     }
 }
 
-void exec_free_offloads(struct exec *exec)
+void offload_free_all(struct exec *exec)
 {
     ASSERT(list_is_empty(&exec->runs->all));
     while (!list_is_empty(&exec->runs->offloads))
         offload_discard(CONTAINER_OF(exec->runs->offloads.next, struct offload, link));
 }
 
-size_t exec_count_offloads(const struct exec_shard *es)
+size_t offload_count(const struct exec_shard *es)
 {
     const struct list *offloads = &es->exec->runs->offloads;
     size_t count = 0;

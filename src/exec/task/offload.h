@@ -12,19 +12,25 @@
 
 #include "exec/task/run.h"
 
+/* Requests the helper threads of offloads (exec/task/offload.h) to stop early. To be called when
+ * the process is about to end. */
+void offload_cancel_all(struct exec *exec);
+
+/* ---- for exec/ ---- */
+
 /* The work of an offload. It is embedded in a struct that contains its data. */
 struct offload_work {
     void (*run)(struct offload_work *work); /* called on the helper thread */
-    /* Frees the work. Called only if exec_offload_work returned false, perhaps much later. */
+    /* Frees the work. Called only if offload_run returned false, perhaps much later. */
     void (*free)(struct offload_work *work);
     atomic_bool is_given_up; /* true if the run was cancelled; long work should then stop */
 };
 
 /* Runs the work on a thread of the worker. Returns true when the work is done. Returns false if the
  * run was aborted; exec then frees the work. */
-MUST_USE bool exec_offload_work(struct run *run, struct worker *worker, struct offload_work *work);
+MUST_USE bool offload_run(struct run *run, struct worker *worker, struct offload_work *work);
 
-void exec_free_offloads(struct exec *exec); /* To be called after the workers were freed. */
+void offload_free_all(struct exec *exec); /* To be called after the workers were freed. */
 
 /* Returns the number of helper threads that may be reading values of the shard. */
-size_t exec_count_offloads(const struct exec_shard *es);
+size_t offload_count(const struct exec_shard *es);

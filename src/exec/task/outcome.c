@@ -3,9 +3,9 @@
 #include "base/util/mutants.h"
 #include "commands/core/call_run.h"
 #include "exec/task/run.h"
-#include "exec/state/counters.h"
+#include "exec/state/call_counts.h"
 #include "exec/state/effects.h"
-#include "exec/state/entry.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/events.h"
 #include "exec/state/gate.h"
 #include "exec/state/state.h"
@@ -13,14 +13,14 @@
 /* If the run already waits for an entry of an earlier term that is not applied, keeps that gate.
  * The shard serves no requests until it is known whether that entry was committed, so the run
  * cannot have read a newer entry. */
-void exec_add_gate(struct run *run, const struct exec_shard *es, uint64_t index)
+void outcome_add_gate(struct run *run, const struct exec_shard *es, uint64_t index)
 {
     ASSERT(index == 0 || es->leadership.term != 0); /* Replicas show only applied entries. */
     /* No reply waits for an entry that does not exist. */
     ASSERT(exec_is_lent(es) || index <= es->hot->open_index);
     struct exec_gate *gate = &run->gates[es->id];
     bool is_earlier = gate->index != 0 && gate->term != es->leadership.term;
-    if (index == 0 || (is_earlier && !exec_gate_is_open(run->exec, *gate)))
+    if (index == 0 || (is_earlier && !gate_is_open(run->exec, *gate)))
         return;
     if (is_earlier || index > gate->index)
         *gate = (struct exec_gate){.shard = es->id, .term = es->leadership.term, .index = index};
@@ -42,8 +42,7 @@ static bool sends_messages(const struct run *run)
 static bool shows_open_entries_of_other_shards(const struct exec_shard *es, const struct run *run)
 {
     for (uint32_t id = 0; id < es->exec->shard_count; id++) {
-        if (id != es->id && run->gates[id].index != 0 &&
-            !exec_gate_is_open(es->exec, run->gates[id]))
+        if (id != es->id && run->gates[id].index != 0 && !gate_is_open(es->exec, run->gates[id]))
             return true;
     }
     return false;
@@ -56,7 +55,7 @@ static void add_entry_for_messages(struct run *run)
 {
     if (!sends_messages(run) || run->request->result.is_recorded)
         return;
-    exec_open_entry(run->shard);
+    open_entry_begin(run->shard);
     run->call.shard.gate = run->shard->hot->open_index;
 }
 
@@ -68,28 +67,28 @@ static void queue_events_of_run(struct run *run)
     const struct buf *events = &run->request->result.unpublished;
     if (events->size == 0)
         return;
-    uint64_t index = es == NULL || run->is_replica ? 0 : exec_gate_of_next_event(es);
+    uint64_t index = es == NULL || run->is_replica ? 0 : events_gate_of_next(es);
     if (run->call.shard.gate > index || NODE_MUTANT(script_messages_overtake_writes))
         index = run->call.shard.gate;
     if (index == 0) {
         if (run->has_published) /* The reply comes first. */
             return;
-        exec_publish_messages(run->exec, run->request);
+        events_publish_stored(run->exec, run->request);
         run->request->result.has_ungated_events = true;
         return;
     }
     run->call.shard.gate = index;
-    exec_queue_held_events(es, run->request, index);
+    events_queue_held(es, run->request, index);
 }
 
-int exec_collect_outcome(struct run *run)
+int outcome_collect(struct run *run)
 {
     ASSERT(!run->is_aborted);
     add_entry_for_messages(run);
     queue_events_of_run(run);
     if (run->shard != NULL)
-        exec_add_gate(run, run->shard, run->call.shard.gate);
-    return exec_store_gates(run->exec, run->gates);
+        outcome_add_gate(run, run->shard, run->call.shard.gate);
+    return gate_store_all(run->exec, run->gates);
 }
 
 static struct effect_facts find_effect_facts(const struct exec_shard *es, const struct run *run)
@@ -110,18 +109,18 @@ static struct exec_shard *shard_of_effect(const struct run *run)
     return run->shard == NULL && only != SHARD_ALL ? &run->exec->shards[only] : run->shard;
 }
 
-void exec_record_effect_of_ended_run(struct run *run)
+void outcome_record_final_effect(struct run *run)
 {
     struct exec_shard *es = shard_of_effect(run);
     if (es != NULL)
-        exec_record_effect(es, run->request, run->gates[es->id].index, find_effect_facts(es, run));
+        effects_record(es, run->request, run->gates[es->id].index, find_effect_facts(es, run));
 }
 
-void exec_record_effect_of_run(struct run *run)
+void outcome_record_effect(struct run *run)
 {
     struct exec_shard *es = run->shard;
     ASSERT(es->hot->is_open && !run->is_aborted);
     request_note_call(run->request, &run->call);
-    exec_collect_counts(run->exec, run->request, &run->call);
-    exec_add_effect(es, run->request, es->hot->open_index, find_effect_facts(es, run));
+    counters_add_call(run->exec, run->request, &run->call);
+    effects_add(es, run->request, es->hot->open_index, find_effect_facts(es, run));
 }

@@ -6,14 +6,14 @@
 
 /* Makes the reply of the run wait for the entry at `index`, because the reply shows changes of that
  * entry. Does nothing if index is 0. */
-void exec_add_gate(struct run *run, const struct exec_shard *es, uint64_t index);
+void outcome_add_gate(struct run *run, const struct exec_shard *es, uint64_t index);
 
 /* To be called at the end of a run that was not aborted. Queues its events and messages, copies its
  * gates to exec->gates, and returns their number. */
-int exec_collect_outcome(struct run *run);
+int outcome_collect(struct run *run);
 
-/* Calls exec_record_effect for a run that has ended, and was neither aborted nor undone. */
-void exec_record_effect_of_ended_run(struct run *run);
+/* Calls effects_record for a run that has ended, and was neither aborted nor undone. */
+void outcome_record_final_effect(struct run *run);
 
 /* The same for a run whose reply is complete and whose entry closes before the run ends. */
-void exec_record_effect_of_run(struct run *run);
+void outcome_record_effect(struct run *run);

@@ -24,7 +24,7 @@ static void send_report(const struct exec_sessions *sessions, enum inner_report 
         sessions->report(kind == INNER_SCRIPT ? EXEC_BEFORE_SCRIPT : EXEC_AFTER_COMMAND, inner);
 }
 
-void exec_report_inner(struct run *run, enum inner_report kind, const struct exec_inner *inner)
+void reports_add(struct run *run, enum inner_report kind, const struct exec_inner *inner)
 {
     if (!run->undo.may_start_again) {
         send_report(&run->exec->sessions, kind, inner);
@@ -43,7 +43,7 @@ void exec_report_inner(struct run *run, enum inner_report kind, const struct exe
         buf_append(&run->reports, inner->argv[i]);
     }
     if (run->reports.size > HELD_REPORTS_MAX)
-        exec_send_held_reports(run);
+        reports_send_held(run);
 }
 
 /* The arguments of a script's command are stored in *arguments. */
@@ -79,8 +79,8 @@ static bool find_deferred_report(const struct run *run, size_t *cursor, struct h
     return *cursor < run->reports.size;
 }
 
-void exec_complete_report(struct run *run, size_t *cursor, const struct bytes *argv,
-                          const struct exec_inner *outcome)
+void reports_complete(struct run *run, size_t *cursor, const struct bytes *argv,
+                      const struct exec_inner *outcome)
 {
     struct held_report held;
     if (!find_deferred_report(run, cursor, &held) || held.inner.argv != argv)
@@ -99,7 +99,7 @@ void exec_complete_report(struct run *run, size_t *cursor, const struct bytes *a
     memcpy(at, &held, sizeof(held));
 }
 
-void exec_send_held_reports(struct run *run)
+void reports_send_held(struct run *run)
 {
     struct buf arguments = {0};
     for (struct fields fields = fields_of(buf_bytes(&run->reports)); fields.rest.size > 0;) {
@@ -112,10 +112,10 @@ void exec_send_held_reports(struct run *run)
         send_report(&run->exec->sessions, held.kind, &held.inner);
     }
     buf_free(&arguments);
-    exec_drop_held_reports(run);
+    reports_drop_held(run);
 }
 
-void exec_drop_held_reports(struct run *run)
+void reports_drop_held(struct run *run)
 {
     buf_free(&run->reports);
 }

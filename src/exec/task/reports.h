@@ -3,7 +3,7 @@
  * is reported once. Beyond HELD_REPORTS_MAX bytes, they are sent early. */
 #pragma once
 
-#include "exec/exec.h"
+#include "exec/state/sessions.h"
 
 struct run;
 
@@ -18,14 +18,14 @@ enum inner_report {
     INNER_DEFERRED,
 };
 
-void exec_report_inner(struct run *run, enum inner_report kind, const struct exec_inner *inner);
+void reports_add(struct run *run, enum inner_report kind, const struct exec_inner *inner);
 
 /* Adds busy_us, has_failed and error of `outcome` to the report of the deferred command with these
  * arguments, unless it was sent early. NULL drops the report. To be called for each such command in
  * their order, with the same *cursor, which is 0 at first. */
-void exec_complete_report(struct run *run, size_t *cursor, const struct bytes *argv,
-                          const struct exec_inner *outcome);
+void reports_complete(struct run *run, size_t *cursor, const struct bytes *argv,
+                      const struct exec_inner *outcome);
 
 /* One of these functions is called at the end of a run, or of an attempt. */
-void exec_send_held_reports(struct run *run);
-void exec_drop_held_reports(struct run *run);
+void reports_send_held(struct run *run);
+void reports_drop_held(struct run *run);

@@ -1,6 +1,6 @@
 /* A run executes one request on its own fiber, until the reply is complete.
  *
- *   exec_create_run -> exec_resume_run -> (suspended) -> exec_resume_run -> ... -> request complete
+ *   task_new -> task_resume -> (suspended) -> task_resume -> ... -> request complete
  *
  * The other files of this folder are the ways in which a run is suspended, undone or aborted. */
 #pragma once
@@ -8,6 +8,15 @@
 #include "exec/task/culprits.h"
 #include "exec/task/fiber.h"
 #include "exec/state/state.h"
+
+/* Finds the command that a transaction or script is executing now. Returns false if there is none.
+ * For the report of a crash: any thread that executes the request may call this function. */
+bool task_find_inner_command(const struct request *request, struct queued *inner);
+
+/* Frees all suspended runs when the process ends. Their requests get no reply. */
+void tasks_abandon(struct exec *exec);
+
+/* ---- for exec/ ---- */
 
 enum { EXEC_REFUSAL_SIZE = 256 };
 
@@ -29,7 +38,7 @@ struct run {
     void (*execute)(struct run *run);
     struct call call;
     struct run_suspicion suspicion;
-    bool has_scripts; /* exec_request_runs_scripts, which is O(queued commands) */
+    bool has_scripts; /* request_runs_scripts, which is O(queued commands) */
 
     /* If this node loses the leadership of one of these shards, the run is aborted. */
     struct shard_set shards;
@@ -76,21 +85,21 @@ struct runs {
     struct fiber_pool *script_fibers; /* fibers with a larger stack, for scripts */
     struct list offloads;             /* active offloads, including those of aborted runs */
     struct culprits culprits;
-    bool wants_flush; /* A run waits in exec_wait_until_flushed. */
+    bool wants_flush; /* A run waits in task_wait_until_flushed. */
 };
 
 struct runs *runs_new(void);
-void exec_free_runs(struct exec *exec); /* No run may exist, and the workers must be freed. */
+void tasks_free(struct exec *exec); /* No run may exist, and the workers must be freed. */
 
 /* Creates the run of an admitted request, and locks its shards. `shard` has the keys of the
  * request; NULL: the run uses all shards if uses_all_shards is true, and none otherwise. The caller
- * initializes run->call, and then calls exec_resume_run, which calls `execute` on the fiber. */
-struct run *exec_create_run(struct exec *exec, struct request *request, struct exec_shard *shard,
-                            bool uses_all_shards, void (*execute)(struct run *run));
+ * initializes run->call, and then calls task_resume, which calls `execute` on the fiber. */
+struct run *task_new(struct exec *exec, struct request *request, struct exec_shard *shard,
+                     bool uses_all_shards, void (*execute)(struct run *run));
 
 /* Starts or continues a run, either because its wait has ended or because it was aborted. Returns
  * EXEC_DONE if the run has ended and was freed. */
-enum exec_result exec_resume_run(struct run *run);
+enum exec_result task_resume(struct run *run);
 
 /* Returns the run to which the call belongs, or NULL if the command runs without a fiber. */
 static inline struct run *run_of(const struct call *c)
@@ -100,29 +109,29 @@ static inline struct run *run_of(const struct call *c)
 
 /* Returns the transaction that the run coordinates, or NULL. Such a run holds no shard, and its
  * call has none. run->shard is its first shard. */
-static inline struct txn *exec_txn_of_run(const struct run *run)
+static inline struct txn *task_txn(const struct run *run)
 {
     return run->request->wait.txn;
 }
 
 /* Makes the open entry of the first shard the gate and the effect of a coordinator's run. */
-void exec_note_decision(struct run *run);
+void task_note_decision(struct run *run);
 
 /* Returns whether a suspended run still has pointers to objects of the shard. Meanwhile no object
  * may be paged out. */
-static inline bool exec_has_objects_in_use(const struct exec_shard *es)
+static inline bool tasks_use_objects(const struct exec_shard *es)
 {
     ASSERT(es->holder == NULL || es->holder->is_exclusive);
     return es->holder != NULL && es->holder->keeps_objects;
 }
 
 /* Returns whether a suspended run is reading the replica of the shard. */
-static inline bool exec_has_replica_reader(const struct exec_shard *es)
+static inline bool tasks_read_replica(const struct exec_shard *es)
 {
     return es->holder != NULL && es->holder->is_replica && !es->holder->is_aborted;
 }
 
-static inline bool exec_run_has_failed(const struct run *run)
+static inline bool task_has_failed(const struct run *run)
 {
     return run->undo.error.size > 0;
 }
@@ -131,11 +140,11 @@ static inline bool exec_run_has_failed(const struct run *run)
 
 /* Returns the error for a write command of a script, or NULL if the script may write. The first
  * write of the run decides for all later ones. */
-const char *exec_get_script_write_error(struct run *run);
+const char *task_script_write_error(struct run *run);
 
 /* From now on, other requests for the shard of the run get this error instead of waiting. */
-void exec_refuse_waiting_requests(struct run *run, const char *busy_error);
+void task_refuse_waiting_requests(struct run *run, const char *busy_error);
 
 /* Records that a script of the run is killed. If the run is aborted before it ends, its request
  * gets this error, and is not executed again. */
-void exec_note_killed_script(struct run *run, const char *error);
+void task_note_killed_script(struct run *run, const char *error);

@@ -6,14 +6,13 @@
 #include "exec/task/faults.h"
 #include "exec/task/fiber.h"
 #include "exec/task/run.h"
-#include "exec/state/counters.h"
-#include "exec/state/entry.h"
-#include "exec/state/queue.h"
+#include "exec/state/open_entry.h"
+#include "exec/state/schedule.h"
 #include "exec/state/state.h"
 #include "data/keyspace/hot_held.h"
 #include "data/keyspace/hot_pages.h"
 
-bool exec_run_has_changes(const struct run *run)
+bool task_has_changes(const struct run *run)
 {
     const struct hot *hot = run->shard->hot;
     /* The ahead ring does not show every change by a new position. If an earlier request has
@@ -29,29 +28,29 @@ static void divide_entry(struct run *run)
 {
     const struct hot *hot = run->shard->hot;
     if (hot_diverts_changes(hot))
-        exec_close_entry(run->shard);
+        open_entry_close(run->shard);
     if (!hot_has_savepoint(hot))
         return;
-    exec_propose_earlier_changes(run->shard);
+    open_entry_propose_earlier_changes(run->shard);
     if (hot_has_changes(hot))
         run->call.shard.gate = hot->open_index;
 }
 
-void exec_separate_earlier_changes(struct run *run)
+void task_separate_earlier_changes(struct run *run)
 {
     ASSERT(run->is_exclusive && run->shard != NULL);
     if (run->is_aborted || run->is_replica)
         return;
-    if (exec_run_has_changes(run)) {
+    if (task_has_changes(run)) {
         divide_entry(run);
         return;
     }
-    exec_close_entry(run->shard);
-    exec_open_entry(run->shard);
+    open_entry_close(run->shard);
+    open_entry_begin(run->shard);
     run->changes_from = run->shard->hot->tail;
 }
 
-enum run_wake exec_suspend(struct run *run, enum run_keeps keeps)
+enum run_wake task_suspend(struct run *run, enum run_keeps keeps)
 {
     struct exec *exec = run->exec;
     struct exec_shard *held = run->is_exclusive ? run->shard : NULL;
@@ -60,9 +59,9 @@ enum run_wake exec_suspend(struct run *run, enum run_keeps keeps)
     /* If the run has changed nothing yet, the open entry contains only changes of earlier requests.
      * It is closed, so that their replies need not wait for this run. Otherwise the changes of the
      * run remain in the open entry, because they must all be in one entry. */
-    bool is_unchanged = held != NULL && !run->is_aborted && !exec_run_has_changes(run);
+    bool is_unchanged = held != NULL && !run->is_aborted && !task_has_changes(run);
     if (is_unchanged)
-        exec_close_entry(held);
+        open_entry_close(held);
     else if (held != NULL && !run->is_aborted)
         divide_entry(run);
     /* The objects that the command has found may be freed when the entry is applied. */
@@ -74,11 +73,11 @@ enum run_wake exec_suspend(struct run *run, enum run_keeps keeps)
     exec->env.context = run;
     run->keeps_objects = false;
     ASSERT(held == NULL || held->holder == run || NODE_MUTANT(holder_is_ignored));
-    exec_leave_loads(run->request);
+    loader_leave(run->request);
     if (run->is_aborted)
         return RUN_ABORTED;
     if (held != NULL)
-        exec_open_entry(held);
+        open_entry_begin(held);
     else if (run->shard != NULL)
         exec_activate(run->shard);
     if (is_unchanged)
@@ -86,79 +85,79 @@ enum run_wake exec_suspend(struct run *run, enum run_keeps keeps)
     return RUN_WOKEN;
 }
 
-enum run_wake exec_wait_for_next_turn(struct run *run, enum run_keeps keeps)
+enum run_wake task_wait_for_next_turn(struct run *run, enum run_keeps keeps)
 {
     ASSERT(run->exec->env.context == run);
-    exec_continue_in_next_turn(run->exec, run->request);
-    return exec_suspend(run, keeps);
+    schedule_next_turn(run->exec, run->request);
+    return task_suspend(run, keeps);
 }
 
-enum run_wake exec_wait_for_log(struct run *run)
+enum run_wake task_wait_for_log(struct run *run)
 {
     run->suspicion.awaits_log = true;
-    enum run_wake wake = exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING);
+    enum run_wake wake = task_wait_for_next_turn(run, RUN_KEEPS_NOTHING);
     run->suspicion.awaits_log = false;
     return wake;
 }
 
-enum run_wake exec_wait_for_other_shards(struct run *run)
+enum run_wake task_wait_for_other_shards(struct run *run)
 {
-    ASSERT(exec_txn_of_run(run) != NULL);
+    ASSERT(task_txn(run) != NULL);
     run->awaits_shards = true;
-    enum run_wake wake = exec_suspend(run, RUN_KEEPS_NOTHING);
+    enum run_wake wake = task_suspend(run, RUN_KEEPS_NOTHING);
     run->awaits_shards = false;
     return wake;
 }
 
 /* A run that only tried in each turn might never find the shard without a holder. */
-enum run_wake exec_wait_for_own_shard(struct run *run, bool awaits_holder)
+enum run_wake task_wait_for_own_shard(struct run *run, bool awaits_holder)
 {
     if (awaits_holder)
-        exec_continue_before_queue(run->shard, run->request);
+        schedule_before_queue(run->shard, run->request);
     else
-        exec_continue_in_next_turn(run->exec, run->request);
-    return exec_wait_for_other_shards(run);
+        schedule_next_turn(run->exec, run->request);
+    return task_wait_for_other_shards(run);
 }
 
-enum run_wake exec_wait_for_loads(struct run *run, enum run_keeps keeps)
+enum run_wake task_wait_for_loads(struct run *run, enum run_keeps keeps)
 {
     ASSERT(run->exec->env.context == run);
     ASSERT(run->request->wait.run == run);
     if (list_is_empty(&run->request->wait.loads))
         return RUN_WOKEN;
-    enum run_wake wake = exec_suspend(run, keeps);
+    enum run_wake wake = task_suspend(run, keeps);
     return request_take_load_failure(run->request) && wake == RUN_WOKEN ? RUN_FAILED : wake;
 }
 
-enum run_wake exec_load_key_and_wait(struct run *run, struct exec_shard *es,
+enum run_wake task_load_key_and_wait(struct run *run, struct exec_shard *es,
                                      struct keyspace *keyspace, uint64_t order, struct bytes key,
                                      struct object *object, bool needs_value)
 {
     ASSERT(run->exec->env.context == run);
     ASSERT(es != NULL && keyspace != NULL && !run->is_aborted);
     uint64_t errors = run->exec->counters.load_errors;
-    struct load *load = exec_load_key(es, keyspace, order, key, object, needs_value);
+    struct load *load = loader_load_key(es, keyspace, order, key, object, needs_value);
     if (load == NULL) /* The key was in the row buffer. */
         return run->exec->counters.load_errors == errors ? RUN_WOKEN : RUN_FAILED;
-    exec_join_load(load, run->request);
-    return exec_wait_for_loads(run, RUN_KEEPS_OBJECTS);
+    loader_join(load, run->request);
+    return task_wait_for_loads(run, RUN_KEEPS_OBJECTS);
 }
 
-enum run_wake exec_wait_until_committed(struct run *run)
+enum run_wake task_wait_until_committed(struct run *run)
 {
     ASSERT(run->exec->env.context == run);
     struct exec_shard *es = run->shard;
     ASSERT(es != NULL && run->is_exclusive && run->call.changes == 0);
     call_clear_lookups(&run->call);
-    exec_close_entry(es);
+    open_entry_close(es);
     run->changes_from = es->hot->tail;
     /* The wait for an entry that is not proposed would not end. */
     ASSERT(run->call.shard.gate <= shard_last_index(es->shard));
     while (shard_applied_index(es->shard) < run->call.shard.gate && !es->stall.is_commit) {
-        if (exec_wait_for_log(run) == RUN_ABORTED)
+        if (task_wait_for_log(run) == RUN_ABORTED)
             return RUN_ABORTED;
     }
-    exec_open_entry(es);
+    open_entry_begin(es);
     return RUN_WOKEN;
 }
 
@@ -178,17 +177,17 @@ static bool is_everything_flushed(const struct run *run)
     return true;
 }
 
-enum run_wake exec_wait_until_flushed(struct run *run)
+enum run_wake task_wait_until_flushed(struct run *run)
 {
     enum run_wake wake = RUN_WOKEN;
     run->exec->runs->wants_flush = true;
     while (wake == RUN_WOKEN && !is_everything_flushed(run))
-        wake = exec_wait_for_log(run);
+        wake = task_wait_for_log(run);
     run->exec->runs->wants_flush = false;
     return wake;
 }
 
-bool exec_load_cold_key(struct call *c, uint64_t order, struct bytes key, bool needs_value)
+bool task_load_cold_key(struct call *c, uint64_t order, struct bytes key, bool needs_value)
 {
     struct run *run = run_of(c);
     /* The keys of a command without a fiber were loaded before it ran. If a key is cold now, its
@@ -202,19 +201,20 @@ bool exec_load_cold_key(struct call *c, uint64_t order, struct bytes key, bool n
     }
     ASSERT(c == &run->call && !run->is_aborted);
     struct object *object = table_find(&c->shard.keyspace->table, order, key);
-    if (exec_request_index(run->shard, c->shard.keyspace, object) && exec_may_restart_run(run)) {
-        exec_join_load(exec_await_conversion(run->shard), run->request);
+    if (loader_request_index(run->shard, c->shard.keyspace, object) &&
+        faults_may_restart_task(run)) {
+        loader_join(loader_await_conversion(run->shard), run->request);
         call_fail_pages(c, CALL_PAGES_AWAITED);
         return false;
     }
     enum run_wake wake =
-        exec_load_key_and_wait(run, run->shard, c->shard.keyspace, order, key, object, needs_value);
+        task_load_key_and_wait(run, run->shard, c->shard.keyspace, order, key, object, needs_value);
     if (wake == RUN_FAILED && run->is_replica)
-        exec_redirect_run(run); /* The leader may be able to read the key. */
+        task_redirect(run); /* The leader may be able to read the key. */
     return wake == RUN_WOKEN;
 }
 
-void exec_abort_run(struct run *run, struct exec_shard *lost)
+void task_abort(struct run *run, struct exec_shard *lost)
 {
     ASSERT(!run->is_aborted && lost != NULL);
     ASSERT(shard_set_has(&run->shards, lost->id));
@@ -223,20 +223,20 @@ void exec_abort_run(struct run *run, struct exec_shard *lost)
     run->lost = lost;
 }
 
-void exec_redirect_run(struct run *run)
+void task_redirect(struct run *run)
 {
     ASSERT(run->is_replica);
     run->is_redirected = true;
-    exec_abort_run(run, run->shard != NULL ? run->shard : &run->exec->shards[0]);
+    task_abort(run, run->shard != NULL ? run->shard : &run->exec->shards[0]);
 }
 
-void exec_note_cancelled_run(struct run *run)
+void task_note_cancelled(struct run *run)
 {
     run->is_cancelled = true;
-    exec_forbid_restart(run);
+    task_forbid_restart(run);
 }
 
-void exec_forbid_restart(struct run *run)
+void task_forbid_restart(struct run *run)
 {
     run->is_redirected = true;
 }

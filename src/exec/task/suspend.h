@@ -1,6 +1,6 @@
 /* Suspends a run in the middle of a command.
  *
- * Every such wait uses exec_suspend. That function closes the open log entry before the wait and
+ * Every such wait uses task_suspend. That function closes the open log entry before the wait and
  * opens a new one afterwards, if the run has changed nothing. It also discards cached look-ups of
  * the command, and reports whether the run may continue. A command that waits through the functions
  * below cannot omit one of these steps. */
@@ -24,62 +24,62 @@ enum run_keeps {
     RUN_KEEPS_OBJECTS,
 };
 
-/* Suspends the run until exec_make_request_ready is called for its request. */
-MUST_USE enum run_wake exec_suspend(struct run *run, enum run_keeps keeps);
+/* Suspends the run until schedule_ready is called for its request. */
+MUST_USE enum run_wake task_suspend(struct run *run, enum run_keeps keeps);
 
 /* Suspends the run until the next turn. Used to wait for something that wakes no run: a full
  * job queue, or a LevelDB that is being reopened. */
-MUST_USE enum run_wake exec_wait_for_next_turn(struct run *run, enum run_keeps keeps);
+MUST_USE enum run_wake task_wait_for_next_turn(struct run *run, enum run_keeps keeps);
 
 /* The same for a run that waits until entries are committed or flushed. This time does not count as
  * the run's own, so a slow disk or network makes no culprit of it (culprits.h). */
-MUST_USE enum run_wake exec_wait_for_log(struct run *run);
+MUST_USE enum run_wake task_wait_for_log(struct run *run);
 
-/* For a coordinator. exec_wait_for_other_shards is exec_suspend for a time that does not count as
- * the run's own. exec_wait_for_own_shard returns when the holder of the first shard has ended,
+/* For a coordinator. task_wait_for_other_shards is task_suspend for a time that does not count as
+ * the run's own. task_wait_for_own_shard returns when the holder of the first shard has ended,
  * or else in the next turn. */
-MUST_USE enum run_wake exec_wait_for_other_shards(struct run *run);
-MUST_USE enum run_wake exec_wait_for_own_shard(struct run *run, bool awaits_holder);
+MUST_USE enum run_wake task_wait_for_other_shards(struct run *run);
+MUST_USE enum run_wake task_wait_for_own_shard(struct run *run, bool awaits_holder);
 
 /* Suspends the run until all loads that the request has joined are finished. */
-MUST_USE enum run_wake exec_wait_for_loads(struct run *run, enum run_keeps keeps);
+MUST_USE enum run_wake task_wait_for_loads(struct run *run, enum run_keeps keeps);
 
 /* Loads a cold key of the shard and waits for it. `object` is the key's object in memory, or
  * NULL. */
-MUST_USE enum run_wake exec_load_key_and_wait(struct run *run, struct exec_shard *es,
+MUST_USE enum run_wake task_load_key_and_wait(struct run *run, struct exec_shard *es,
                                               struct keyspace *keyspace, uint64_t order,
                                               struct bytes key, struct object *object,
                                               bool needs_value);
 
 /* Proposes the changes of earlier requests as an entry of their own, so that their replies need not
  * wait for the run. Has no effect if the run has changed data without a savepoint (undo.h). */
-void exec_separate_earlier_changes(struct run *run);
+void task_separate_earlier_changes(struct run *run);
 
 /* Returns whether the run, which has locked one shard, has changed data of this shard. */
-bool exec_run_has_changes(const struct run *run);
+bool task_has_changes(const struct run *run);
 
 /* Proposes the open entry of the run's shard, and waits until all entries are applied that the
  * command has read, or until no majority stores them (exec_stall.is_commit). The run must not have
  * changed anything except for deleting expired keys. */
-MUST_USE enum run_wake exec_wait_until_committed(struct run *run);
+MUST_USE enum run_wake task_wait_until_committed(struct run *run);
 
 /* Waits until all entries of the shards that the run holds are applied, and their rows are in
  * LevelDB. Their entries must be closed. */
-MUST_USE enum run_wake exec_wait_until_flushed(struct run *run);
+MUST_USE enum run_wake task_wait_until_flushed(struct run *run);
 
 /* Implements call_env.load_cold_key. */
-bool exec_load_cold_key(struct call *c, uint64_t order, struct bytes key, bool needs_value);
+bool task_load_cold_key(struct call *c, uint64_t order, struct bytes key, bool needs_value);
 
 /* Aborts the run: it changes nothing more, and its reply is discarded. The reason is the shard
  * `lost`, which this node no longer leads or whose replica it can no longer read. */
-void exec_abort_run(struct run *run, struct exec_shard *lost);
+void task_abort(struct run *run, struct exec_shard *lost);
 
-/* Aborts a run that reads a replica, and redirects its request to the leader. exec_abort_run would
+/* Aborts a run that reads a replica, and redirects its request to the leader. task_abort would
  * restart the request on this node instead. */
-void exec_redirect_run(struct run *run);
+void task_redirect(struct run *run);
 
 /* If this replica read is aborted, its request does not start again on this node. */
-void exec_forbid_restart(struct run *run);
+void task_forbid_restart(struct run *run);
 
 /* Records that the client has disconnected. The run continues. */
-void exec_note_cancelled_run(struct run *run);
+void task_note_cancelled(struct run *run);

@@ -16,23 +16,23 @@
 #include "exec/task/run.h"
 
 /* To be called before a transaction or script runs on a shard that this node leads. */
-void exec_set_savepoint(struct run *run);
+void undo_set_savepoint(struct run *run);
 
 /* Makes the run fail with this error, which has no '-' and no line end. Has no effect if the run
  * has failed or was aborted before, or if its changes cannot be undone. Copies the error. */
-void exec_fail_run(struct run *run, struct bytes error);
+void undo_fail_task(struct run *run, struct bytes error);
 /* The same with the error reply that begins at this position of the reply buffer. */
-void exec_fail_run_with_reply(struct run *run, size_t reply_begin);
+void undo_fail_task_with_reply(struct run *run, size_t reply_begin);
 /* Makes the run fail without a reply. After it is undone, its request is admitted again, as a
  * transaction over several shards. No effect if the run has failed or was aborted before. */
-void exec_start_run_again(struct run *run);
+void undo_start_task_again(struct run *run);
 /* For a coordinator, whose next attempt uses the same run. */
-void exec_clear_run_error(struct run *run);
-void exec_discard_messages_of_run(struct run *run);
+void undo_clear_error(struct run *run);
+void undo_discard_messages(struct run *run);
 /* Inserts a text before the error of a run that has failed. */
-void exec_prefix_run_error(struct run *run, struct bytes prefix);
+void undo_prefix_error(struct run *run, struct bytes prefix);
 
 /* To be called on the fiber of the run after its last command. If the run has failed, undoes it,
  * which may suspend it, and replaces the reply from `reply_begin` on. Otherwise notifies the
  * watches. */
-void exec_keep_or_undo_changes(struct run *run, size_t reply_begin);
+void undo_or_keep_changes(struct run *run, size_t reply_begin);

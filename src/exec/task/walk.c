@@ -2,7 +2,7 @@
 
 #include "exec/task/run.h"
 #include "exec/task/suspend.h"
-#include "exec/state/queue.h"
+#include "exec/state/schedule.h"
 #include "exec/load/row_scan.h"
 #include "exec/state/state.h"
 
@@ -28,14 +28,14 @@ static void keep_slice(struct row_scan *scan, enum store_err err)
                           "Shard %u: keys could not be read from LevelDB: %.*s", scan->es->id,
                           (int)scan->read.error.size, (const char *)scan->read.error.data);
     }
-    exec_make_request_ready(exec, walk->run->request);
+    schedule_ready(exec, walk->run->request);
 }
 
 static const struct row_scan_kind walked_rows = {
     .on_slice = keep_slice, .slice_size_max = WALK_SLICE_SIZE, .heads_only = true};
 
-void exec_start_row_read(struct walk *walk, struct run *run, struct exec_shard *es,
-                         struct bytes from, struct bytes to, size_t rows_max)
+void walk_start_read(struct walk *walk, struct run *run, struct exec_shard *es, struct bytes from,
+                     struct bytes to, size_t rows_max)
 {
     ASSERT(run->exec->env.context == run);
     ASSERT(bytes_compare(from, to) < 0 && rows_max > 0);
@@ -52,12 +52,12 @@ void exec_start_row_read(struct walk *walk, struct run *run, struct exec_shard *
             break;
         if (row_scan_read(&walk->scan, rows_max))
             return;
-    } while (exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_WOKEN);
+    } while (task_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_WOKEN);
     walk->is_lost = true;
     row_scan_fini(&walk->scan);
 }
 
-bool exec_finish_row_read(struct walk *walk, struct walk_rows *result)
+bool walk_finish_read(struct walk *walk, struct walk_rows *result)
 {
     ASSERT(walk->run->exec->env.context == walk->run);
     if (walk->is_lost)
@@ -65,7 +65,7 @@ bool exec_finish_row_read(struct walk *walk, struct walk_rows *result)
     /* Even an aborted run waits, because the reader thread writes to the stack of the run. */
     enum run_wake wake = RUN_WOKEN;
     while (walk->scan.is_running)
-        wake = exec_suspend(walk->run, RUN_KEEPS_NOTHING);
+        wake = task_suspend(walk->run, RUN_KEEPS_NOTHING);
     row_scan_fini(&walk->scan);
     if (wake != RUN_WOKEN || !walk->is_read) {
         walk_rows_free(&walk->result);

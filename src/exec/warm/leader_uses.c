@@ -19,7 +19,7 @@ struct pass {
     uint64_t drops;  /* and after shard_background.drops has changed. */
     uint64_t next_us;
     struct key_uses_cursor cursor;
-    /* When this pass began, and exec_use_stamp of the leader at that time. */
+    /* When this pass began, and background_use_stamp of the leader at that time. */
     uint64_t begin_us, stamp;
     uint64_t last_begin_us, last_stamp; /* the same for the last complete pass, if any */
     bool has_skipped;                   /* Some keys of this pass must be listed again. */
@@ -88,13 +88,13 @@ static enum rpc_outcome answer_request(void *ctx, const struct rpc_message *requ
     if (!exec_leads(es) || exec_is_lent(es))
         return RPC_ANSWERED;
     if (is_at_beginning(cursor) && filter.idle_max != UINT32_MAX &&
-        last_stamp == exec_use_stamp(es))
+        last_stamp == background_use_stamp(es))
         cursor.database = DATABASE_COUNT;
     struct buf uses = {0};
     uint32_t examined = key_uses_append_slice(es->hot, &cursor, filter, &uses);
     put_cursor(answer, cursor);
     put_u32(answer, examined);
-    put_u64(answer, exec_use_stamp(es));
+    put_u64(answer, background_use_stamp(es));
     put_u64(answer, shard_applied_index(es->shard));
     buf_append(answer, buf_bytes(&uses));
     buf_free(&uses);
@@ -212,7 +212,7 @@ static bool use_slice(struct leader_uses *uses, struct exec_shard *es)
     }
     if (slice->uses.size > 0) {
         exec_activate(es);
-        exec_note_uses(es);
+        background_note_uses(es);
     }
     pass->has_skipped |=
         !preloader_begin(uses->preloader, es, buf_bytes(&slice->uses), PRELOAD_REPLACING);

@@ -4,7 +4,7 @@
 
 #include "base/util/mem.h"
 #include "base/codec/slot.h"
-#include "exec/background/memory.h"
+#include "exec/background/budget.h"
 #include "exec/load/load.h"
 #include "exec/warm/key_uses.h"
 #include "router/forward/read_sample.h"
@@ -131,12 +131,12 @@ static int compare_wanted_keys(const void *left, const void *right)
 static bool choose_replacing_keys(struct preloader *preloader)
 {
     struct exec *exec = preloader->exec;
-    if (!exec_may_replace_followed_objects(exec))
+    if (!budget_may_replace_followed_objects(exec))
         return true;
     uint64_t score_max = key_uses_estimate(preloader->es->hot, KEPT_SHARE, &exec->prng).score;
     for (size_t i = 0; i < preloader->wanted_count && preloader->wanted[i].score < score_max; i++) {
         if (i == REPLACING_MAX)
-            return exec_free_object_memory(exec) >= (preloader->wanted_count - i) * HEAD_SIZE_MAX;
+            return budget_free_for_objects(exec) >= (preloader->wanted_count - i) * HEAD_SIZE_MAX;
         preloader->wanted[i].may_replace = true;
     }
     return true;
@@ -189,7 +189,7 @@ static bool start_load(struct preloader *preloader, struct wanted_key *key, stru
     key->is_loading_value = head != NULL;
     if (head != NULL)
         key->access = hot_access(es->hot, head);
-    (void)exec_load_key(es, keyspace, key->order, key->use.key, head, head != NULL);
+    (void)loader_load_key(es, keyspace, key->order, key->use.key, head, head != NULL);
     /* The load has marked the object as used now. */
     struct object *object = table_find(&keyspace->table, key->order, key->use.key);
     if (object != NULL)
@@ -230,7 +230,7 @@ static void start_next_keys(struct preloader *preloader)
 
 static uint64_t measure_room(const struct preloader *preloader)
 {
-    uint64_t room = exec_free_object_memory(preloader->exec), reserved = 0;
+    uint64_t room = budget_free_for_objects(preloader->exec), reserved = 0;
     for (size_t i = 0; i < preloader->active_count; i++)
         reserved += preloader->active[i]->reserved;
     return room > reserved ? room - reserved : 0;
@@ -256,7 +256,7 @@ uint32_t preloader_continue(struct preloader *preloader)
     start_next_keys(preloader);
     /* No reader wakes the loop for loads that have ended at once. */
     if (preloader->active_count > kept && preloader->exec->loader->reads_in_progress == 0)
-        exec_wake_now(preloader->exec);
+        schedule_turn_now(preloader->exec);
     if (preloader->active_count == 0 && preloader->next == preloader->wanted_count)
         forget_list(preloader);
     return loaded;

@@ -18,7 +18,7 @@ enum saved_state { SAVED_LOADING, SAVED_WAITING, SAVED_SAVING };
 
 /* The state of the memory, to decide whether the file is out of date. */
 struct memory_summary {
-    uint64_t stamp; /* the sum of exec_use_stamp */
+    uint64_t stamp; /* the sum of background_use_stamp */
     uint64_t objects;
 };
 
@@ -54,7 +54,7 @@ static uint64_t count_objects(const struct exec_shard *es)
 
 static struct memory_summary summarize_memory(const struct exec *exec)
 {
-    return (struct memory_summary){.stamp = exec_sum_of_shards(exec, exec_use_stamp),
+    return (struct memory_summary){.stamp = exec_sum_of_shards(exec, background_use_stamp),
                                    .objects = exec_sum_of_shards(exec, count_objects)};
 }
 

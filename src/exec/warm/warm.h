@@ -2,8 +2,8 @@
  * the leader uses, and after a start those that were in memory before (README.md). */
 #pragma once
 
-#include "exec/executor.h"
 #include "base/metrics/metrics.h"
+#include "exec/state/settings.h"
 
 struct warm;
 

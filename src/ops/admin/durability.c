@@ -1,7 +1,8 @@
 #include "ops/admin/durability.h"
 
 #include "base/util/mem.h"
-#include "exec/executor.h"
+#include "exec/state/leader.h"
+#include "exec/state/loan.h"
 
 /* For each shard, the position is the newest entry that this node has executed, which includes all
  * earlier writes. */
@@ -12,7 +13,7 @@ void durability_capture(const struct cluster_state *cluster, uint64_t since_us, 
     for (uint32_t id = 0; id < cluster->shard_count; id++) {
         bool is_written = (written >> (id % 64) & 1) != 0;
         if (!is_written ||
-            !exec_newest_executed_index(cluster->exec, id, since_us, &out->indexes[id]))
+            !loan_newest_executed_index(cluster->exec, id, since_us, &out->indexes[id]))
             out->indexes[id] = DURABLE_UNTOUCHED;
     }
 }
@@ -42,8 +43,7 @@ static bool are_writes_applied(const struct cluster_state *cluster,
 /* True if another node leads the shard. False during an election, because this node may win it. */
 static bool has_other_leader_now(const struct cluster_state *cluster, uint32_t id)
 {
-    return shard_lead_term(cluster->shards[id]) == 0 &&
-           !exec_shard_waits_for_leader(cluster->exec, id);
+    return shard_lead_term(cluster->shards[id]) == 0 && !leader_is_awaited_for(cluster->exec, id);
 }
 
 /* True if another node leads a shard that the connection wrote to. If the connection wrote nothing,

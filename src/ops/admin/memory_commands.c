@@ -3,12 +3,13 @@
 
 #include <stdio.h>
 
+#include "exec/commands/eval.h"
+#include "exec/state/counters.h"
 #include "ops/admin/memory_report.h"
 #include "commands/core/call.h"
 #include "commands/core/command_rows.h"
 #include "commands/generic/generic_commands.h"
 #include "commands/core/help.h"
-#include "exec/exec.h"
 #include "data/keyspace/hot.h"
 #include "commands/lua/engine.h"
 #include "server/server.h"
@@ -56,7 +57,7 @@ static uint64_t add_databases(struct fields *fields, const struct exec *exec, ui
     uint64_t in_memory = 0;
     *keys = 0;
     for (int i = 0; i < DATABASE_COUNT; i++) {
-        struct exec_database_counts counts = exec_database_counts(exec, i);
+        struct exec_database_counts counts = counters_of_database(exec, i);
         char name[16];
         if (counts.keys == 0)
             continue;
@@ -104,7 +105,7 @@ static void memory_stats(struct call *c)
     add_number(&fields, "cluster.links", 0);
     add_number(&fields, "aof.buffer", 0);
     add_number(&fields, "lua.caches",
-               script_engine_memory(exec_script_engine(report->cluster->exec)));
+               script_engine_memory(eval_script_engine(report->cluster->exec)));
     add_number(&fields, "functions.caches", 0);
     uint64_t in_memory = add_databases(&fields, report->cluster->exec, &keys);
     add_number(&fields, "overhead.total", figures.used - figures.dataset);

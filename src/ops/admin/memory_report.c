@@ -1,8 +1,10 @@
 #include "ops/admin/memory_report.h"
 
-#include "exec/exec.h"
 #include "exec/catalog/stored_scripts.h"
 #include "commands/lua/engine.h"
+#include "exec/commands/eval.h"
+#include "exec/exec.h"
+#include "exec/state/counters.h"
 #include "server/commands/function_commands.h"
 
 static uint64_t min(uint64_t a, uint64_t b)
@@ -38,7 +40,7 @@ struct memory_figures memory_report_measure(struct memory_report *report)
         report->peak = figures.used;
     figures.peak = report->peak;
     figures.startup = min(report->startup, figures.used);
-    figures.dataset = min(exec_hot_memory(report->cluster->exec), figures.used);
+    figures.dataset = min(counters_object_memory(report->cluster->exec), figures.used);
     return figures;
 }
 
@@ -190,7 +192,7 @@ static void collect_scripts(void *context, struct metric_output *out)
     const struct memory_report *report = context;
     struct exec *exec = report->cluster->exec;
     metrics_put(out,
-                &(struct script_values){.memory = script_engine_memory(exec_script_engine(exec)),
+                &(struct script_values){.memory = script_engine_memory(eval_script_engine(exec)),
                                         .scripts = stored_scripts_count(exec_stored_scripts(exec)),
                                         .counts = function_count_all(report->cluster->exec)});
 }

@@ -2,7 +2,7 @@
  * tools use the fields aof_* of Redis, which describe the write-ahead log here. */
 #include "ops/admin/storage_metrics.h"
 
-#include "exec/exec.h"
+#include "exec/catalog/upstream_records.h"
 #include "fsm/store/store_metrics.h"
 
 /* ---- the log ---- */
@@ -81,7 +81,7 @@ static void collect_log(void *context, struct metric_output *out)
         .sync_mode = sync_mode_name(wal_sync_mode(cluster->wal)),
         .weakest_sync_mode = sync_mode_name(membership_weakest_sync(cluster->membership)),
         .write_status = refuses_writes ? "err" : "ok",
-        .is_loading = exec_is_loading(cluster->exec),
+        .is_loading = following_is_loading(cluster->exec),
         .is_memory_only = is_memory_only,
         .is_durable = !is_memory_only,
         .is_full = wal_is_full(cluster->wal),

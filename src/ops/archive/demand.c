@@ -8,9 +8,9 @@
  *
  * Without these rules, this node would compact entries that a reader needs. The reader would get
  * an error and not wrong data, so the rules need not cover every case. */
+#include "exec/exec.h"
 #include "ops/archive/internal.h"
 #include "base/codec/changes.h"
-#include "exec/exec.h"
 #include "exec/catalog/owner.h"
 #include "exec/state/change_stream.h"
 #include "raft/group/agenda.h"
@@ -40,9 +40,9 @@ static void apply_record(void *context, const struct record *record)
     }
     const struct reader_record *stream = &archive->demand.records[ARCHIVE_FOR_STREAM];
     if (stream->written_us != 0)
-        exec_set_change_stream(archive->options.exec,
-                               (struct change_stream_setting){.version = stream->written_us,
-                                                              .until_us = stream->until_us});
+        change_stream_set(archive->options.exec,
+                          (struct change_stream_setting){.version = stream->written_us,
+                                                         .until_us = stream->until_us});
 }
 
 void archive_open_demand(struct archive *archive)

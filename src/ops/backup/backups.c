@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "exec/exec.h"
 #include "ops/backup/export.h"
 #include "ops/archive/archive.h"
 #include "base/util/endian.h"

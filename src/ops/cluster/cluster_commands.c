@@ -3,10 +3,11 @@
  * Raft, and the error names the RAFT command to use. */
 #include "ops/cluster/cluster_commands.h"
 
+#include "exec/commands/slot_stats.h"
+#include "exec/commands/slots.h"
 #include "ops/cluster/cluster_replies.h"
 #include "base/codec/slot.h"
 #include "commands/core/help.h"
-#include "exec/exec.h"
 #include "server/request/redirect.h"
 
 /* ---- the keys of a slot ---- */
@@ -21,12 +22,12 @@ static void reply_redirect_if_any(struct call *c, struct exec_redirect redirect)
 
 static void cluster_count_keys(struct call *c)
 {
-    reply_redirect_if_any(c, exec_count_keys_in_slot(c));
+    reply_redirect_if_any(c, slots_count_keys(c));
 }
 
 static void cluster_get_keys(struct call *c)
 {
-    reply_redirect_if_any(c, exec_get_keys_in_slot(c));
+    reply_redirect_if_any(c, slots_get_keys(c));
 }
 
 /* ---- subcommands that need no state ---- */
@@ -460,7 +461,7 @@ static const struct command cluster_subcommands[] = {
         .arity = -4,
         .flags = CMD_LOADING | CMD_STALE,
         .runs = KEYS_HERE | RUN_INTERLEAVED,
-        .function = exec_reply_slot_stats,
+        .function = slot_stats_reply,
         .syntax = "<SLOTSRANGE start-slot:integer end-slot:integer | "
                   "ORDERBY <metric [LIMIT limit] [ASC | DESC]>>",
         .tips = stats_tips,

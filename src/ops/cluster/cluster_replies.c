@@ -8,9 +8,9 @@
  * leader. */
 #include "ops/cluster/cluster_replies.h"
 
+#include "exec/state/leader.h"
 #include "ops/cluster/cluster_state.h"
 #include "base/codec/slot.h"
-#include "exec/exec.h"
 #include "router/slots/slot_map.h"
 #include "server/session/session.h"
 
@@ -63,7 +63,7 @@ static uint64_t master_of_shard(const struct cluster_state *cluster, uint32_t sh
         return 0;
     if (has_known_leader(cluster, shard))
         return shard_leader(cluster->shards[shard]);
-    if (last != 0 && !exec_shard_waits_for_leader(cluster->exec, shard) &&
+    if (last != 0 && !leader_is_awaited_for(cluster->exec, shard) &&
         is_member_of_shard(cluster, shard, last))
         return last;
     return is_member_of_shard(cluster, shard, own) ? own : members->at[0].node;

@@ -6,8 +6,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "exec/state/counters.h"
 #include "ops/cluster/cluster_metrics.h"
-#include "exec/exec.h"
 #include "router/forward/home.h"
 #include "raft/membership/upgrade.h"
 
@@ -292,7 +292,7 @@ static void collect_shards(void *context, struct metric_output *out)
             .writes = health_find_stall(cluster->health, id).reason != NULL ? "stalled" : "ok",
             .rows = rows_state_name(shard),
             .leader = shard_leader(shard),
-            .data_size = exec_shard_data_size(cluster->exec, id),
+            .data_size = counters_shard_data_size(cluster->exec, id),
             .has_lease = shard_has_lease(shard, cluster->now->boot_us),
         };
         values.role = values.status.is_leader ? "leader" : "follower";

@@ -20,7 +20,8 @@
 #include <stdio.h>
 
 #include "base/codec/upstream.h"
-#include "exec/exec.h"
+#include "exec/catalog/upstream_records.h"
+#include "exec/state/leader.h"
 
 enum { CUT_OFF_US = 5000000 }; /* as long as a node without a leader remains a master */
 
@@ -54,7 +55,7 @@ static bool forwards_all_requests(const struct cluster_state *cluster)
         return false;
     for (uint32_t id = 0; id < cluster->shard_count; id++) {
         uint64_t leader = shard_leader(cluster->shards[id]);
-        if (leader == 0 ? !exec_shard_waits_for_leader(cluster->exec, id)
+        if (leader == 0 ? !leader_is_awaited_for(cluster->exec, id)
                         : stays_dead(cluster, leader, PEERS_FORWARD))
             return false;
     }
@@ -225,7 +226,7 @@ static void describe_named_master(const struct cluster_state *cluster, struct re
 bool role_has_upstream(const struct cluster_state *cluster)
 {
     struct upstream_target target;
-    exec_get_upstream_target(cluster->exec, &target);
+    following_get_target(cluster->exec, &target);
     return target.kind == UPSTREAM_SERVER;
 }
 
@@ -236,7 +237,7 @@ static void describe_upstream(const struct cluster_state *cluster, struct replic
     struct upstream_target target;
     struct upstream_position position;
     uint64_t newest_us = 0, now_us = cluster->now->wall_us;
-    exec_get_upstream_target(cluster->exec, &target);
+    following_get_target(cluster->exec, &target);
     memcpy(out->master.host, target.text.data, target.text.size);
     out->master.port = target.port;
     out->is_replica = out->has_upstream = true;
@@ -244,7 +245,7 @@ static void describe_upstream(const struct cluster_state *cluster, struct replic
     out->master.is_linked = health_write_error(cluster->health) == NULL;
     out->offset = UINT64_MAX;
     for (uint32_t id = 0; id < cluster->shard_count; id++) {
-        exec_get_upstream_position(cluster->exec, id, &position);
+        following_get_position(cluster->exec, id, &position);
         out->master.is_linked &= position.link == UPSTREAM_UP && position.epoch == target.epoch &&
                                  shard_leader(cluster->shards[id]) != 0;
         out->is_installing |= position.link == UPSTREAM_SYNCING;

@@ -2,10 +2,11 @@
  * Redis. */
 #include <math.h>
 
+#include "exec/catalog/upstream_records.h"
+#include "exec/state/leader.h"
 #include "ops/cluster/cluster_metrics.h"
 #include "ops/cluster/role.h"
 #include "base/codec/upstream.h"
-#include "exec/exec.h"
 
 /* ---- the role ---- */
 
@@ -41,7 +42,7 @@ static double count_good_replicas(const struct cluster_state *cluster,
     uint64_t lag_max_s = (uint64_t)cluster->config->min_replicas_max_lag_s;
     if (cluster->config->min_replicas_to_write == 0 || lag_max_s == 0)
         return NAN;
-    int responding = 0, good = exec_count_good_replicas(cluster->exec);
+    int responding = 0, good = leader_count_good_replicas(cluster->exec);
     for (uint32_t i = 0; i < replication->member_count; i++)
         responding += replication->replicas[i].last_message_s <= lag_max_s;
     return good >= 0 ? good : responding;
@@ -138,7 +139,7 @@ static void collect_import(void *context, struct metric_output *out)
 {
     const struct cluster_state *cluster = context;
     struct upstream_position position;
-    exec_get_upstream_position(cluster->exec, 0, &position);
+    following_get_position(cluster->exec, 0, &position);
     const char *refusal =
         health_write_error(cluster->health); /* No shard can store this problem. */
     if (refusal != NULL &&

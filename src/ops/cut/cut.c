@@ -17,9 +17,9 @@
 #include "base/util/list.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
-#include "exec/exec.h"
-#include "exec/executor.h"
 #include "base/os/pace.h"
+#include "exec/catalog/upstream_records.h"
+#include "exec/replica/freshness.h"
 #include "raft/group/agenda.h"
 #include "fsm/store/view.h"
 
@@ -201,8 +201,8 @@ static bool has_caught_up(struct cut *cut, uint32_t id)
         own->has_commit = is_leadership_confirmed(cut, id);
         own->commit = shard_commit_index(shard);
     } else if (!own->has_commit) {
-        cut->cuts->needs_turn |= exec_request_replica_time(options->exec, id, cut->begun_us);
-        own->has_commit = exec_replica_time_us(options->exec, id) >= cut->begun_us;
+        cut->cuts->needs_turn |= freshness_request_time(options->exec, id, cut->begun_us);
+        own->has_commit = freshness_time_us(options->exec, id) >= cut->begun_us;
         own->commit = shard_applied_index(shard);
     }
     return own->has_commit && shard_applied_index(shard) >= own->commit;
@@ -299,7 +299,7 @@ static void continue_waiting(struct cut *cut)
         begin_waiting(cut);
     if (!cut->has_time)
         choose_time(cut);
-    if (cut->has_time && exec_is_loading(cut->cuts->options.exec)) {
+    if (cut->has_time && following_is_loading(cut->cuts->options.exec)) {
         fail(cut, "an import from Redis is not complete");
         free_views(cut);
     } else if (cut->has_time) {

@@ -2,7 +2,7 @@
 
 #include "base/util/mem.h"
 #include "base/codec/fields.h"
-#include "exec/executor.h"
+#include "exec/turn.h"
 
 /* A leader that cannot propose now, for example during a long script, tries again this soon. */
 enum { RETRY_US = 10 * 1000 };

@@ -45,7 +45,7 @@ struct watermarks *watermarks_new(const struct watermarks_options *options);
 void watermarks_free(struct watermarks *marks); /* NULL is legal */
 
 /* Sends the requests that are due, and proposes the empty entries. Call this in each turn, after
- * exec_propose_entries. */
+ * open_entry_propose_all. */
 void watermarks_update(struct watermarks *marks);
 
 /* Returns when watermarks_update has work, in microseconds since boot; UINT64_MAX: never. */

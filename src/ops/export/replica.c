@@ -5,7 +5,7 @@
 
 #include "base/util/mem.h"
 #include "base/codec/upstream.h"
-#include "exec/exec.h"
+#include "exec/catalog/upstream_records.h"
 #include "ops/export/internal.h"
 
 enum {
@@ -504,7 +504,7 @@ static bool must_wait_for_master(const struct replica *replica)
         replica->state == REPLICA_LOADING)
         return false;
     struct upstream_position position;
-    exec_get_upstream_position(sessions_of(replica)->exec, 0, &position);
+    following_get_position(sessions_of(replica)->exec, 0, &position);
     return position.mode != UPSTREAM_OFF && position.link != UPSTREAM_UP;
 }
 

@@ -2,10 +2,10 @@
 
 #include <stdio.h>
 
+#include "exec/catalog/upstream_records.h"
 #include "ops/archive/archive.h"
 #include "base/util/mem.h"
 #include "base/util/number.h"
-#include "exec/exec.h"
 #include "ops/export/dump.h"
 #include "ops/export/save_file.h"
 
@@ -255,7 +255,7 @@ static bool is_save_due(struct saves *saves)
         (saves->error[0] != 0 && now_us - saves->ended_us < RETRY_US))
         return false;
     saves->checked_us = now_us;
-    if (exec_is_loading(saves->options.exec))
+    if (following_is_loading(saves->options.exec))
         return false;
     uint64_t unsaved = count_unsaved_changes(saves);
     for (size_t i = 0; i + 1 < config->save.count; i += 2) {

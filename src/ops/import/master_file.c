@@ -74,7 +74,7 @@ static void add_piece(struct load *load, const struct rdb_item *item)
     load->piece_count = item->is_first ? 1 : load->piece_count + 1;
 }
 
-/* A node keeps only one large value in memory between batches (exec/background/memory.h). So such a
+/* A node keeps only one large value in memory between batches (exec/background/budget.h). So such a
  * value is completed before the next one begins in another shard. */
 static bool ends_large_value(const struct load *load, const struct rdb_item *item)
 {

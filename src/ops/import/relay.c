@@ -3,6 +3,7 @@
 #include "base/util/mem.h"
 #include "base/codec/upstream.h"
 #include "exec/catalog/writer.h"
+#include "exec/state/gate.h"
 #include "router/forward/home.h"
 #include "server/request/lifetime.h"
 #include "server/request/run.h"
@@ -109,7 +110,7 @@ void relay_receive(struct relay *relay)
             continue;
         enum exec_gate_state state =
             route->gate.index == 0 ? EXEC_GATE_OPEN
-                                   : exec_gate_state(relay->requests->sessions->exec, route->gate);
+                                   : gate_get_state(relay->requests->sessions->exec, route->gate);
         if (state == EXEC_GATE_CLOSED)
             continue;
         mailbox_answer(relay->mailbox, shard,

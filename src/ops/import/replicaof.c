@@ -2,6 +2,9 @@
  * the next write of the client is refused or accepted accordingly. */
 #include "ops/import/replicaof.h"
 
+#include "exec/catalog/upstream_records.h"
+#include "exec/exec.h"
+#include "exec/state/leader.h"
 #include "ops/cluster/role.h"
 #include "exec/catalog/changes.h"
 #include "exec/catalog/owner.h"
@@ -17,9 +20,9 @@ static bool have_shards_changed(const struct exec *exec)
 {
     struct upstream_target target;
     struct upstream_position position;
-    exec_get_upstream_target(exec, &target);
+    following_get_target(exec, &target);
     for (uint32_t shard = 0; shard < exec_shard_count(exec); shard++) {
-        exec_get_upstream_position(exec, shard, &position);
+        following_get_position(exec, shard, &position);
         if (position.epoch < target.epoch)
             return false;
     }
@@ -46,7 +49,7 @@ static void reply_result(struct session *session, void *state)
     struct record_write *write = state;
     struct upstream_target target;
     struct reply reply = session_begin_reply(session);
-    exec_get_upstream_target(exec, &target);
+    following_get_target(exec, &target);
     if (write->state == RECORD_WRITE_QUEUED)
         record_writer_cancel(record_owner_writer(exec_record_owner(exec)), write,
                              "CLUSTERDOWN Shard 0 has no leader; nothing was changed");
@@ -54,8 +57,8 @@ static void reply_result(struct session *session, void *state)
         reply_error(&reply, "%s", (const char *)write->error.data);
     else if (!is_over(session, state))
         reply_error(&reply, "INDETERMINATE Not all shards have confirmed REPLICAOF in time");
-    else if (target.kind == UPSTREAM_NONE && exec_is_loading(exec))
-        reply_error(&reply, "%s", exec_get_loading_error(exec));
+    else if (target.kind == UPSTREAM_NONE && following_is_loading(exec))
+        reply_error(&reply, "%s", following_loading_error(exec));
     else
         reply_ok(&reply);
     record_write_release(write);
@@ -92,15 +95,15 @@ static void end_following(struct call *c)
 {
     const struct cluster_state *cluster = call_context(c);
     struct upstream_target target;
-    exec_get_upstream_target(cluster->exec, &target);
-    bool has_target = target.kind == UPSTREAM_SERVER || exec_is_loading(cluster->exec) ||
+    following_get_target(cluster->exec, &target);
+    bool has_target = target.kind == UPSTREAM_SERVER || following_is_loading(cluster->exec) ||
                       !have_shards_changed(cluster->exec);
     if (!has_target && cluster->config->cluster_enabled)
         call_error(c, "ERR REPLICAOF not allowed in cluster mode.");
     else if (!has_target && role_is_replica(cluster))
         call_error(c, "ERR this node follows the leader of its cluster: send FAILOVER or RAFT "
                       "TRANSFER to the leader");
-    else if (!has_target && (c->in_transaction || exec_is_single_node(cluster->exec)))
+    else if (!has_target && (c->in_transaction || leader_is_single_node(cluster->exec)))
         reply_ok(&c->reply);
     else
         change_target(c, &(struct upstream_target){.kind = UPSTREAM_NONE});

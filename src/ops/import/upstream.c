@@ -8,6 +8,8 @@
 #include "exec/catalog/following.h"
 #include "exec/catalog/owner.h"
 #include "base/os/worker.h"
+#include "exec/catalog/upstream_records.h"
+#include "exec/exec.h"
 #include "server/resp/tls_settings.h"
 #include "server/server.h"
 #include "ops/import/follow.h"
@@ -165,15 +167,15 @@ static bool is_responsible(const struct upstream *upstream, const struct upstrea
 {
     const struct cluster_state *cluster = &upstream->cluster;
     if (target->kind == UPSTREAM_FILES)
-        return target->node == cluster->identity->node_id || exec_is_single_node(cluster->exec);
-    return exec_leads_shard(cluster->exec, 0) && shard_may_execute(cluster->shards[0]);
+        return target->node == cluster->identity->node_id || leader_is_single_node(cluster->exec);
+    return leader_is_here(cluster->exec, 0) && shard_may_execute(cluster->shards[0]);
 }
 
 static bool is_finished(const struct upstream *upstream, const struct upstream_target *target)
 {
     struct upstream_position position;
     for (uint32_t shard = 0; shard < upstream->cluster.shard_count; shard++) {
-        exec_get_upstream_position(upstream->cluster.exec, shard, &position);
+        following_get_position(upstream->cluster.exec, shard, &position);
         if (position.epoch < target->epoch || position.mode == UPSTREAM_LOADING)
             return false;
     }
@@ -225,7 +227,7 @@ static void apply_directive(struct upstream *upstream)
     struct upstream_position position;
     upstream->awaits_directive = false;
     for (uint32_t shard = 0; shard < cluster->shard_count; shard++) {
-        exec_get_upstream_position(cluster->exec, shard, &position);
+        following_get_position(cluster->exec, shard, &position);
         upstream->awaits_directive |= position.epoch == 0;
     }
     struct record_writer *writer = record_owner_writer(exec_record_owner(cluster->exec));
@@ -254,7 +256,7 @@ static bool check_directive(struct upstream *upstream, struct buf *error)
                    config->memory_only ? REPLICAOF_NEEDS_ROWS : REPLICAOF_NAMES_MEMBER);
         return false;
     }
-    exec_get_upstream_target(upstream->cluster.exec, &stored);
+    following_get_target(upstream->cluster.exec, &stored);
     if (stored.epoch != 0 && (stored.port != target.port || !bytes_equal(stored.text, target.text)))
         log_write(upstream->cluster.log, LOG_LEVEL_WARNING,
                   "The directive replicaof is ignored after an earlier import or REPLICAOF. To "
@@ -269,11 +271,11 @@ static bool check_directive(struct upstream *upstream, struct buf *error)
 static void update_loading_error(struct upstream *upstream)
 {
     if (!upstream->awaits_directive && upstream->requests->loading_error == NULL &&
-        !exec_active_shard_has_upstream(upstream->cluster.exec))
+        !following_in_active_shard(upstream->cluster.exec))
         return;
     upstream->requests->loading_error = upstream->awaits_directive
                                             ? EXEC_LOADING
-                                            : exec_get_early_loading_error(upstream->cluster.exec);
+                                            : following_early_loading_error(upstream->cluster.exec);
 }
 
 struct upstream *upstream_new(struct command_table *table)
@@ -324,7 +326,7 @@ void upstream_execute(struct upstream *upstream, bool is_stopping)
     if (upstream->wake_fd < 0)
         return;
     struct upstream_target target;
-    exec_get_upstream_target(upstream->cluster.exec, &target);
+    following_get_target(upstream->cluster.exec, &target);
     upstream->epoch = target.epoch;
     if (upstream->awaits_directive)
         apply_directive(upstream);

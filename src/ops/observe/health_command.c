@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "exec/exec.h"
+#include "exec/catalog/upstream_records.h"
 #include "ops/observe/findings.h"
 #include "ops/observe/internal.h"
 #include "ops/observe/reply_fields.h"
@@ -122,7 +122,7 @@ static void reply_import(struct reply *reply, const struct cluster_state *cluste
         [UPSTREAM_DOWN] = "down", [UPSTREAM_SYNCING] = "syncing", [UPSTREAM_UP] = "up"};
     const struct upstream_position *position = &survey->import;
     struct upstream_target target;
-    exec_get_upstream_target(cluster->exec, &target);
+    following_get_target(cluster->exec, &target);
     bool is_loading = survey->self->info.loading != 0;
     if (target.kind == UPSTREAM_NONE && !is_loading) {
         field_null(reply, "import");

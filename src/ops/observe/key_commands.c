@@ -2,6 +2,7 @@
 
 #include "commands/core/call.h"
 #include "exec/background/big_keys.h"
+#include "exec/state/leader.h"
 #include "ops/observe/internal.h"
 #include "ops/observe/reply_fields.h"
 #include "server/access/key_names.h"
@@ -89,7 +90,7 @@ void observe_keyshard_command(struct call *c)
 void observe_bigkeys_command(struct call *c)
 {
     const struct observe *observe = call_context(c);
-    const struct big_key_list *list = exec_request_big_keys(observe->cluster.exec);
+    const struct big_key_list *list = big_keys_request(observe->cluster.exec);
     struct reply *reply = &c->reply;
     reply_map(reply, 4);
     field_number(reply, "node", observe->cluster.identity->node_id);

@@ -1,7 +1,7 @@
 #include "ops/observe/survey.h"
 
 #include "base/util/mem.h"
-#include "exec/exec.h"
+#include "exec/catalog/upstream_records.h"
 #include "ops/observe/queries.h"
 
 enum { SILENT_MS = 2000 }; /* a member without a message for this long is down */
@@ -48,7 +48,7 @@ struct survey *survey_new(const struct cluster_state *cluster, const struct quer
     self->state = SURVEY_UP;
     node_info_parse(&self->info, own_info, cluster->shard_count);
     survey->self = self;
-    exec_get_upstream_position(cluster->exec, 0, &survey->import);
+    following_get_position(cluster->exec, 0, &survey->import);
     return survey;
 }
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/codec/upstream.h"
-#include "exec/exec.h"
+#include "exec/catalog/upstream_records.h"
 #include "server/push/pubsub.h"
 
 static const struct topology_node *find_node(const struct topology *topology, uint64_t node)
@@ -40,7 +40,7 @@ static void list_nodes(struct topology *topology, const struct monitor *monitor)
 static bool name_upstream(struct topology *topology, const struct monitor *monitor)
 {
     struct upstream_target target;
-    exec_get_upstream_target(monitor->cluster->exec, &target);
+    following_get_target(monitor->cluster->exec, &target);
     if (target.kind != UPSTREAM_SERVER)
         return false;
     struct topology_node *master = &topology->master;

@@ -40,6 +40,7 @@
 #include "base/codec/members.h"
 #include "base/net/loop.h"
 #include "base/net/tls.h"
+#include "exec/state/request.h"
 #include "raft/core/raft.h"
 #include "raft/rpc/rpc.h"
 

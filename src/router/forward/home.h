@@ -109,7 +109,7 @@ bool home_has_answers(const struct home *home);
 void home_forget_client(struct home *home, uint64_t client);
 
 /* CLIENT UNBLOCK: ends the wait of the client's oldest request at the leader, as
- * exec_unblock_request does. The request is then answered like any other. Returns whether
+ * block_end_wait does. The request is then answered like any other. Returns whether
  * there is such a request, and it may block. */
 bool home_unblock(struct home *home, uint64_t client, bool with_error);
 

@@ -68,7 +68,7 @@ struct forward_request {
     struct bytes address; /* "host:port" of the client */
     struct bytes name;    /* CLIENT SETNAME; empty: none */
     /* The state of a blocked command that this node has executed as the leader
-     * (request.block_state of exec/exec.h). Empty: none. */
+     * (request.block_state of exec/state/request.h). Empty: none. */
     struct bytes block_state;
     /* ONCE: the token of the command, or of EXEC (exec/request/once.h). Empty: none. */
     struct bytes token;

@@ -37,9 +37,9 @@ MUST_USE bool transport_open_link(struct transport *transport, uint64_t node);
 void transport_close_link(struct transport *transport, uint64_t node);
 bool transport_has_link(const struct transport *transport, uint64_t node);
 
-/* Raises the causal time (exec/executor.h) to time_us, and returns it. A batch begins with this
- * time if it has changed, and a received batch raises it. So the receiver of a request or a result
- * has at least the time that its sender had. */
+/* Raises the causal time (exec/state/settings.h) to time_us, and returns it. A batch begins with
+ * this time if it has changed, and a received batch raises it. So the receiver of a request or a
+ * result has at least the time that its sender had. */
 uint64_t transport_exchange_time(struct transport *transport, uint64_t time_us);
 
 /* Queues a message, and copies its payload. It follows all earlier messages for this node with the

@@ -1,7 +1,6 @@
 #include "server/access/denials.h"
 
 #include "commands/acl/log.h"
-#include "exec/exec.h"
 #include "server/access/client_line.h"
 #include "server/session/session.h"
 

@@ -2,6 +2,7 @@
 
 #include "base/codec/hmac.h"
 #include "exec/catalog/owner.h"
+#include "exec/exec.h"
 #include "server/access/protected_mode.h"
 #include "server/push/monitor.h"
 #include "server/push/pubsub.h"
@@ -122,7 +123,7 @@ static void end_connection(struct session *session)
 {
     bool awaits_change =
         session->request_state == REQUEST_WAITING &&
-        (session->wait.kind->outlives_user || exec_request_changes_records(session->request));
+        (session->wait.kind->outlives_user || request_changes_records(session->request));
     if (awaits_change)
         session_close_after_output(session);
     else

@@ -2,6 +2,9 @@
 
 #include "base/util/mutants.h"
 #include "data/keyspace/records.h"
+#include "exec/exec.h"
+#include "exec/request/route.h"
+#include "exec/state/leader.h"
 #include "server/access/login.h"
 #include "server/session/session.h"
 
@@ -221,7 +224,7 @@ static bool are_local_commands_harmless(const struct sessions *sessions,
 static bool leads_any_shard(const struct exec *exec)
 {
     for (uint32_t shard = 0; shard < exec_shard_count(exec); shard++) {
-        if (exec_leads_shard(exec, shard))
+        if (leader_is_here(exec, shard))
             return true;
     }
     return false;
@@ -244,11 +247,11 @@ static bool is_for_other_node(const struct session *session, const struct comman
     if ((command->runs & RUN_LOCAL) != 0 ||
         !are_local_commands_harmless(session->sessions, &request))
         return false;
-    if (!exec_find_shard(sessions->exec, &request, &shard))
+    if (!route_find_shard(sessions->exec, &request, &shard))
         return (command->runs & RUN_ALL_SHARDS) != 0 && session_is_forwarded(session) &&
                !leads_any_shard(sessions->exec);
-    return !exec_leads_shard(sessions->exec, shard) &&
-           (session_is_forwarded(session) || !exec_shard_waits_for_leader(sessions->exec, shard));
+    return !leader_is_here(sessions->exec, shard) &&
+           (session_is_forwarded(session) || !leader_is_awaited_for(sessions->exec, shard));
 }
 
 /* Returns whether the command is queued, or is an EXEC that only returns an error. */
@@ -303,7 +306,7 @@ bool stale_users_delay_request(const struct logins *logins, struct session *sess
 {
     /* A single node only has to replay its log, and requests for keys always wait for this. */
     bool waits_for_replay = (session->last_command->runs & RUN_LOCAL) == 0 &&
-                            exec_is_single_node(logins->sessions->exec);
+                            leader_is_single_node(logins->sessions->exec);
     if (!may_wait(logins, session) && !waits_for_replay)
         return false;
     session_delay(session, &users_wait, WAIT_NO_DEADLINE);

@@ -20,6 +20,7 @@
 #include "server/session/session.h"
 
 struct logins;
+struct records;
 
 #define STALE_USERS_ERROR                                                                          \
     "CLUSTERDOWN This node cannot confirm with a leader that its users are up to date"

@@ -4,6 +4,7 @@
 #include "commands/core/call.h"
 #include "commands/core/help.h"
 #include "base/os/random.h"
+#include "exec/state/settings.h"
 #include "server/access/access_keys.h"
 #include "server/commands/acl_commands.h"
 #include "server/session/session.h"

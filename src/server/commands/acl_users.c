@@ -7,6 +7,7 @@
 #include "commands/core/call.h"
 #include "data/keyspace/records.h"
 #include "base/os/text_file.h"
+#include "exec/state/settings.h"
 #include "server/commands/acl_commands.h"
 #include "server/request/once.h"
 #include "server/session/session.h"

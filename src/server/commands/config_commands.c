@@ -8,6 +8,7 @@
 #include "commands/core/call.h"
 #include "commands/core/help.h"
 #include "base/metrics/metrics.h"
+#include "exec/state/leader.h"
 #include "server/commands/settings.h"
 #include "server/request/record_wait.h"
 #include "server/resp/accept.h"
@@ -245,7 +246,7 @@ static void config_set_pairs(struct call *c)
     if (c->argc % 2 != 0)
         call_error_syntax(c);
     else if (settings_need_records(context->settings, all.pairs, all.count,
-                                   exec_is_single_node(context->sessions->exec)))
+                                   leader_is_single_node(context->sessions->exec)))
         change_cluster(c, &all, &error);
     else if (change_this_node(&all, &error))
         reply_ok(&c->reply);

@@ -14,6 +14,9 @@
 #include "data/keyspace/records.h"
 #include "data/rdb/rdb.h"
 #include "commands/lua/library.h"
+#include "exec/commands/check_library.h"
+#include "exec/commands/eval.h"
+#include "exec/state/settings.h"
 #include "server/request/requests.h"
 #include "server/session/session.h"
 
@@ -106,7 +109,7 @@ static bool compile_addition(struct call *c, const struct additions *additions, 
                    (int)name.size, (const char *)name.data);
         is_valid = false;
     }
-    is_valid = is_valid && exec_check_library(exec_of(c), code, &addition->data, &error);
+    is_valid = is_valid && library_check_code(exec_of(c), code, &addition->data, &error);
     if (!is_valid)
         call_error(c, "ERR %.*s", (int)error.size, (const char *)error.data);
     else
@@ -123,7 +126,7 @@ static bool is_function_in_other_library(const struct call *c, const struct addi
 {
     struct bytes library;
     return additions->policy != POLICY_FLUSH &&
-           exec_find_library_of_function(exec_of(c), name, &library) &&
+           library_find_by_function(exec_of(c), name, &library) &&
            find_addition(additions, library) == NULL;
 }
 
@@ -414,7 +417,7 @@ static void function_list(struct call *c)
 static void reply_running_function(struct call *c)
 {
     struct exec_running_function running;
-    if (!exec_get_running_function(exec_of(c), &running)) {
+    if (!eval_get_running_function(exec_of(c), &running)) {
         reply_null(&c->reply);
         return;
     }

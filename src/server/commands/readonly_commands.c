@@ -1,5 +1,6 @@
 /* READONLY, READWRITE and ASKING, with which clients of Redis Cluster configure their
  * connection. */
+#include "exec/state/leader.h"
 #include "server/commands/register.h"
 
 #include "commands/core/call.h"
@@ -12,7 +13,7 @@
 static void set_readonly(struct call *c, bool is_readonly)
 {
     const struct sessions *sessions = c->session->sessions;
-    if (!sessions->config->cluster_enabled && exec_is_single_node(sessions->exec)) {
+    if (!sessions->config->cluster_enabled && leader_is_single_node(sessions->exec)) {
         call_error(c, "ERR This instance has cluster support disabled");
         return;
     }

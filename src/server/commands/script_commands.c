@@ -1,6 +1,8 @@
 /* The command SCRIPT. Scripts belong to the whole cluster (exec/catalog/stored_scripts.h). Clients
  * may send SCRIPT LOAD and SCRIPT FLUSH to any node. In a transaction, these commands reply before
  * the other nodes have received the change. */
+#include "exec/commands/eval.h"
+#include "exec/exec.h"
 #include "server/commands/register.h"
 
 #include "commands/core/call.h"
@@ -36,7 +38,7 @@ static void script_load(struct call *c)
     struct stored_scripts *scripts = scripts_of(c->session);
     struct record_author author = record_wait_get_author(c, "script");
     const struct script *script =
-        script_find_or_compile(exec_script_engine(c->session->sessions->exec), c->argv[2], &error);
+        script_find_or_compile(eval_script_engine(c->session->sessions->exec), c->argv[2], &error);
     if (script == NULL)
         call_error(c, "ERR %.*s", (int)error.size, (const char *)error.data);
     else if (stored_scripts_is_loaded(scripts, bytes_of_string(script_sha(script))))

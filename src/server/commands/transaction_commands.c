@@ -1,5 +1,9 @@
 /* The commands that begin and end a transaction. run.c executes a valid EXEC, so transaction_exec
  * only returns errors. */
+#include "exec/request/admit.h"
+#include "exec/request/watched_keys.h"
+#include "exec/state/leader.h"
+#include "exec/state/settings.h"
 #include "server/commands/register.h"
 
 #include "commands/core/call.h"
@@ -80,7 +84,7 @@ static void transaction_watch(struct call *c)
     bool accepts_replica =
         session_has_option(session, SESSION_READONLY) && !session_is_forwarded(session);
     struct exec_redirect redirect =
-        exec_find_redirect(session->sessions->exec, c->command, c->argv, c->argc, accepts_replica);
+        admit_find_redirect(session->sessions->exec, c->command, c->argv, c->argc, accepts_replica);
     bool is_forwarded =
         redirect.reason != EXEC_REDIRECT_NONE && forwarding_applies(session, &redirect);
     if (is_forwarded || pipeline_watches_at_leader(session)) {
@@ -93,7 +97,7 @@ static void transaction_watch(struct call *c)
         return;
     }
     for (int i = 1; i < c->argc; i++)
-        exec_watch_key(session->sessions->exec, &session->watches, c->database, c->argv[i]);
+        watched_keys_add(session->sessions->exec, &session->watches, c->database, c->argv[i]);
     reply_ok(&c->reply);
 }
 
@@ -102,7 +106,7 @@ static void transaction_watch(struct call *c)
 static void transaction_unwatch(struct call *c)
 {
     if (!c->in_transaction) {
-        exec_unwatch_all(c->session->sessions->exec, &c->session->watches);
+        watch_set_clear(c->session->sessions->exec, &c->session->watches);
         forwarding_end_watches(c->session);
     }
     reply_ok(&c->reply);

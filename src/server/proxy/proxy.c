@@ -4,6 +4,7 @@
 #include "base/util/mutants.h"
 #include "exec/catalog/writer.h"
 #include "exec/state/effects.h"
+#include "exec/state/gate.h"
 #include "router/forward/home.h"
 #include "router/forward/serving.h"
 #include "server/request/lifetime.h"
@@ -399,7 +400,7 @@ static void report_blocked_requests(struct proxies *proxies)
     {
         struct proxy *proxy = CONTAINER_OF(at, struct proxy, blocked_link);
         if (proxy->block_gate.index != 0 &&
-            !exec_gate_is_open(proxies->sessions->exec, proxy->block_gate))
+            !gate_is_open(proxies->sessions->exec, proxy->block_gate))
             continue;
         /* Without a state, the request is complete already. */
         struct bytes state = buf_bytes(&proxy->session->request->block_state);
@@ -452,7 +453,7 @@ static void end_request(struct session *session, const struct exec_gate *gates, 
     list_remove(&proxy->blocked_link);
     note_recorded_request(proxy);
     if (report_needs_positions(&proxy->report))
-        exec_report_positions(session->sessions->exec, &proxy->origin, gates, gate_count);
+        effects_report_positions(session->sessions->exec, &proxy->origin, gates, gate_count);
     struct serving_result result = {
         .reply = reply,
         .report = report_writer_finish(&proxy->report),
@@ -503,7 +504,7 @@ static void note_sent_messages(const struct proxies *proxies, struct proxy *prox
         if (gated->message_epoch != 0)
             continue;
         for (int i = 0; i < gated->gate_count; i++) {
-            if (exec_gate_state(proxies->sessions->exec, gated->gates[i]) == EXEC_GATE_CLOSED)
+            if (gate_get_state(proxies->sessions->exec, gated->gates[i]) == EXEC_GATE_CLOSED)
                 return;
         }
         gated->message_epoch = proxies->requests->pubsub->exchange.epoch;
@@ -516,7 +517,7 @@ static bool replace_stalled_result(const struct proxies *proxies, struct gated_r
                                    struct exec_gate gate)
 {
     struct buf error = {0};
-    if (!exec_append_stall_error(proxies->sessions->exec, gate, &error))
+    if (!gate_append_stall_error(proxies->sessions->exec, gate, &error))
         return false;
     buf_free(&gated->reply);
     gated->reply = error;
@@ -534,7 +535,7 @@ static bool send_first_result(struct proxies *proxies, struct proxy *proxy)
     struct gated_result *first = CONTAINER_OF(proxy->results.next, struct gated_result, link);
     const char *error = NULL;
     for (int i = 0; i < first->gate_count; i++) {
-        enum exec_gate_state state = exec_gate_state(proxies->sessions->exec, first->gates[i]);
+        enum exec_gate_state state = gate_get_state(proxies->sessions->exec, first->gates[i]);
         bool is_own = first->gates[i].shard == serving_identity(proxy->served).shard;
         if (NODE_MUTANT(forwarded_results_ignore_gates))
             continue;

@@ -2,6 +2,7 @@
 
 #include "base/util/hash.h"
 #include "base/util/mem.h"
+#include "exec/state/gate.h"
 
 struct write {
     struct hash_node by_key;
@@ -80,7 +81,7 @@ void key_writers_free_completed(struct key_writers *writers, const struct exec *
     writers->new_count = 0;
     for (; left > 0 && !list_is_empty(&writers->all); left--) {
         struct write *write = CONTAINER_OF(writers->all.next, struct write, link);
-        if (exec_gate_state(exec, write->gate) != EXEC_GATE_CLOSED) {
+        if (gate_get_state(exec, write->gate) != EXEC_GATE_CLOSED) {
             free_write(writers, write);
             continue;
         }

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/util/hash_index.h"
-#include "exec/exec.h"
+#include "exec/state/request.h"
 
 struct key_writers {
     struct hash_index by_key;

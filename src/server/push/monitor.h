@@ -2,6 +2,7 @@
  * transactions and scripts are shown one by one. */
 #pragma once
 
+#include "exec/state/sessions.h"
 #include "server/session/session.h"
 
 struct monitors {

@@ -4,7 +4,7 @@
 
 #include "base/util/hash.h"
 #include "base/util/mem.h"
-#include "exec/executor.h"
+#include "exec/replica/freshness.h"
 #include "exec/replica/txn_positions.h"
 #include "router/forward/home.h"
 #include "server/push/client_ids.h"
@@ -271,7 +271,7 @@ static bool may_have_changed(const struct session *session, struct bytes key, ui
 {
     const struct tracking *tracking = session->tracking->table;
     uint64_t ignored = session->tracking->is_noloop ? session->id : 0;
-    return seen == 0 || seen < exec_reported_flush_index(session->sessions->exec, shard) ||
+    return seen == 0 || seen < txn_positions_flush_index(session->sessions->exec, shard) ||
            recent_changes_contain(&tracking->shards[shard].recent, hash_bytes(key, tracking->seed),
                                   seen, ignored);
 }
@@ -378,7 +378,7 @@ static void invalidate_all_if_lagging(struct tracking *tracking)
         return;
     uint64_t applied_us = now_us;
     for (uint32_t id = 0; id < tracking->shard_count; id++) {
-        uint64_t time_us = exec_replica_time_us(sessions->exec, id);
+        uint64_t time_us = freshness_time_us(sessions->exec, id);
         applied_us = time_us < applied_us ? time_us : applied_us;
     }
     bool lags = now_us - applied_us >= lag_max_us;
@@ -616,7 +616,7 @@ void tracking_stop(struct session *session)
     if (tracking->clients > 0)
         return;
     tracking->epoch++; /* No client needs the recorded keys any more. */
-    exec_track_changes(session->sessions->exec, false);
+    events_track_changes(session->sessions->exec, false);
 }
 
 static void begin_with_first_client(struct tracking *tracking)
@@ -625,7 +625,7 @@ static void begin_with_first_client(struct tracking *tracking)
     tracking->complete_us = tracking->sessions->now.boot_us;
     for (uint32_t id = 0; id < tracking->shard_count; id++)
         tracking->shards[id].answered_index = home_answered_index(tracking->home, id);
-    exec_track_changes(tracking->sessions->exec, true);
+    events_track_changes(tracking->sessions->exec, true);
 }
 
 void tracking_start(struct tracking *tracking, struct session *session,

@@ -23,6 +23,7 @@
 
 #include "base/util/hash_index.h"
 #include "commands/core/command.h"
+#include "exec/state/sessions.h"
 #include "server/push/key_writers.h"
 #include "server/session/session.h"
 

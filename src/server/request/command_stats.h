@@ -9,6 +9,8 @@
 #pragma once
 
 #include "commands/core/command.h"
+#include "exec/state/request.h"
+#include "exec/state/sessions.h"
 
 struct command_stats;
 struct exec_inner;

@@ -2,7 +2,7 @@
  * for its gates. */
 #pragma once
 
-#include "exec/exec.h"
+#include "exec/state/request.h"
 
 /* Completes the request, whose reply is open. The reply is sent when the gates are open. */
 void session_finish_request(struct session *session, const struct exec_gate *gates, int gate_count);

@@ -3,6 +3,11 @@
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
 #include "exec/catalog/owner.h"
+#include "exec/exec.h"
+#include "exec/request/gather_plan.h"
+#include "exec/request/prefetch.h"
+#include "exec/request/route.h"
+#include "exec/state/leader.h"
 #include "router/forward/home.h"
 #include "server/request/command_stats.h"
 #include "server/request/finish.h"
@@ -38,7 +43,7 @@ void forwarding_set_home(struct requests *requests, struct home *home)
     requests->forwarding.home = home;
     requests->forwarding.has_many_shards = exec_shard_count(requests->sessions->exec) > 1;
     if (!requests->sessions->config->cluster_enabled) /* Clients of Redis Cluster are redirected. */
-        exec_enable_forwarding(requests->sessions->exec);
+        leader_enable_forwarding(requests->sessions->exec);
 }
 
 void forwarding_set_upstream(struct requests *requests, forwarding_answer_fn *handle, void *context)
@@ -117,7 +122,7 @@ static bool can_follow(const struct session *session, const struct command *comm
     request.command = command;
     return command != NULL && forwarding_is_independent(session, command) &&
            !refusal_is_needed(&refusal, session) &&
-           exec_find_shard(session->sessions->exec, &request, &shard) &&
+           route_find_shard(session->sessions->exec, &request, &shard) &&
            forwarded->count < forwarded->window && home_accepts(forwarded->home, session->id);
 }
 
@@ -282,7 +287,7 @@ static uint64_t send_request(struct session *session, uint32_t shard)
     int count = 1;
     struct forward_command *commands = is_transaction ? describe_queue(request, &count) : &only;
     bool only_reads = (request->command->runs & RUN_LOCAL) == 0 &&
-                      exec_request_only_reads(session->sessions->exec, request);
+                      route_request_only_reads(session->sessions->exec, request);
     uint64_t output_max = session_output_limit(session)->hard;
     struct forward_request out = {
         .flags = (uint8_t)((only_reads ? FORWARD_IS_READ : 0) |
@@ -403,9 +408,9 @@ static bool begins_parallel_requests(const struct session *session, uint32_t *sh
     return is_order_per_shard(session) && !pipeline_has_pending_replies(session) &&
            session_peek_request(session, 1, &next) && next.parsed->hashed.key.data != NULL &&
            request->queue == NULL && forwarding_is_independent(session, request->command) &&
-           !session_has_option(session, SESSION_FOLLOWS_REDIRECTS) && !exec_is_single_node(exec) &&
-           exec_find_shard(exec, request, shard) &&
-           exec_shard_of_hashed_key(exec, &next.parsed->hashed) != *shard;
+           !session_has_option(session, SESSION_FOLLOWS_REDIRECTS) &&
+           !leader_is_single_node(exec) && route_find_shard(exec, request, shard) &&
+           prefetch_shard_of_key(exec, &next.parsed->hashed) != *shard;
 }
 
 bool forwarding_takes_pipelined_request(struct session *session)
@@ -425,7 +430,7 @@ bool forwarding_takes_pipelined_request(struct session *session)
 void forwarding_send_next(struct session *session)
 {
     uint32_t shard;
-    bool has_shard = exec_find_shard(session->sessions->exec, session->request, &shard);
+    bool has_shard = route_find_shard(session->sessions->exec, session->request, &shard);
     ASSERT(has_shard && forwarded_of(session)->count > 0);
     send_without_waiting(session, shard);
 }
@@ -435,7 +440,7 @@ void forwarding_send_next(struct session *session)
 static void begin_gathering(struct session *session)
 {
     const struct request *request = session->request;
-    struct gather_plan plan = exec_plan_gather(
+    struct gather_plan plan = gather_plan_make(
         session->sessions->exec, &(struct queued){request->command, request->argv, request->argc});
     forwarded_of(session)->gather = (struct gather){.plan = plan};
     send_and_wait(session, plan.first);
@@ -487,7 +492,7 @@ static bool has_one_shard(const struct session *session)
 {
     const struct exec *exec = session->sessions->exec;
     uint32_t shard;
-    return !exec_has_transactions(exec) || exec_find_shard(exec, session->request, &shard);
+    return !exec_has_transactions(exec) || route_find_shard(exec, session->request, &shard);
 }
 
 void forwarding_send_returned(struct session *session)
@@ -552,11 +557,11 @@ bool forwarding_has_written_elsewhere(const struct session *session)
 {
     const struct exec *exec = session->sessions->exec;
     for (uint32_t shard = 0; shard < exec_shard_count(exec); shard++) {
-        if (has_written(session, shard) && !exec_leads_shard(exec, shard) &&
+        if (has_written(session, shard) && !leader_is_here(exec, shard) &&
             !NODE_MUTANT(waits_ignore_written_shards))
             return true;
     }
-    return session->written_shards == 0 && !exec_leads_shard(exec, 0);
+    return session->written_shards == 0 && !leader_is_here(exec, 0);
 }
 
 /* The plan reaches from the first written shard to the last one. */

@@ -1,6 +1,8 @@
 #include "server/request/lookup.h"
 
 #include "data/keyspace/object.h"
+#include "exec/commands/record_writes.h"
+#include "exec/request/prefetch.h"
 #include "server/request/requests.h"
 
 void parsed_request_init(struct parsed_request *parsed, const struct bytes *argv, int argc,
@@ -43,7 +45,7 @@ void lookup_command(struct session *session, const struct bytes *argv, int argc,
 void lookup_record_write(struct bytes name, struct parsed_request *parsed)
 {
     parsed->is_looked_up = true;
-    parsed->command = exec_find_record_write_command(name);
+    parsed->command = record_writes_find_command(name);
     parsed->container = NULL;
     parsed->stats = NULL;
 }
@@ -69,7 +71,7 @@ void lookup_request(struct session *session, const struct bytes *argv, int argc,
     lookup_command(session, argv, argc, parsed);
     const struct bytes *key = find_first_key(parsed, argv, argc);
     if (key != NULL)
-        exec_prefetch_table(session->sessions->exec, session->database, *key, &parsed->hashed);
+        prefetch_table(session->sessions->exec, session->database, *key, &parsed->hashed);
 }
 
 const struct object *lookup_fetch_object(const struct session *session,
@@ -77,7 +79,7 @@ const struct object *lookup_fetch_object(const struct session *session,
 {
     if (parsed->hashed.key.data == NULL)
         return NULL;
-    return exec_prefetch_object(session->sessions->exec, session->database, &parsed->hashed);
+    return prefetch_object(session->sessions->exec, session->database, &parsed->hashed);
 }
 
 bool lookup_awaits_load(const struct session *session)
@@ -91,5 +93,5 @@ void lookup_load_ahead(const struct session *session, const struct bytes *argv, 
     const struct queued command = {parsed->command, argv, argc};
     if (parsed->is_looked_up && parsed->hashed.key.data != NULL &&
         command_arity_fits(parsed->command, argc))
-        exec_load_ahead(session->sessions->exec, session->database, &command, &parsed->hashed);
+        prefetch_from_disk(session->sessions->exec, session->database, &command, &parsed->hashed);
 }

@@ -3,7 +3,7 @@
  * have no effect on the result: when a request is executed, it looks up its key as usual. */
 #pragma once
 
-#include "exec/exec.h"
+#include "exec/state/request.h"
 
 struct command_stats;
 
@@ -35,7 +35,7 @@ void parsed_request_init(struct parsed_request *parsed, const struct bytes *argv
 
 /* lookup_request finds the command, and begins to fetch the place of the first key in the hash
  * table. lookup_fetch_object is called some time later, and fetches the object of the key. Its
- * result is that of exec_prefetch_object. */
+ * result is that of prefetch_object. */
 void lookup_request(struct session *session, const struct bytes *argv, int argc,
                     struct parsed_request *parsed);
 const struct object *lookup_fetch_object(const struct session *session,

@@ -1,6 +1,8 @@
 #include "server/request/order.h"
 
 #include "base/util/mutants.h"
+#include "exec/request/route.h"
+#include "exec/state/leader.h"
 #include "router/forward/home.h"
 #include "server/request/requests.h"
 
@@ -51,8 +53,8 @@ static bool can_queue_message(const struct session *session)
 {
     const struct order *order = order_of(session);
     const struct exec *exec = session->sessions->exec;
-    return order->newest.index != 0 && !order->has_other_shards && exec_is_single_node(exec) &&
-           exec_can_queue_message(exec, order->newest);
+    return order->newest.index != 0 && !order->has_other_shards && leader_is_single_node(exec) &&
+           events_can_queue_message(exec, order->newest);
 }
 
 bool order_holds_local_command(const struct session *session, const struct command *command)
@@ -74,7 +76,7 @@ static bool could_reorder_messages(const struct session *session)
 /* Without forwarding nothing is executed again: the client gets an error for a lost write. */
 static bool could_repeat_requests(const struct session *session)
 {
-    return session_is_forwarded(session) && !exec_is_single_node(session->sessions->exec) &&
+    return session_is_forwarded(session) && !leader_is_single_node(session->sessions->exec) &&
            !NODE_MUTANT(shards_reorder_writes);
 }
 
@@ -90,7 +92,7 @@ bool order_holds_request(const struct session *session)
         return true;
     if (!could_repeat_requests(session) && !could_reorder_messages(session))
         return false;
-    return order->has_other_shards || !exec_find_shard(exec, session->request, &shard) ||
+    return order->has_other_shards || !route_find_shard(exec, session->request, &shard) ||
            shard != order->newest.shard;
 }
 
@@ -225,9 +227,9 @@ int64_t order_publish(struct session *session, const struct exec_message *messag
     if (count == 0)
         return 0;
     if (in_transaction)
-        exec_store_message(session->request, message);
+        events_store_message(session->request, message);
     else
-        exec_queue_message(session->sessions->exec, order_of(session)->newest, message);
+        events_queue_message(session->sessions->exec, order_of(session)->newest, message);
     return count;
 }
 

@@ -22,7 +22,7 @@
  * server/proxy/proxy.c delays the result of a forwarded request in the same way. */
 #pragma once
 
-#include "exec/exec.h"
+#include "exec/state/events.h"
 
 /* The state of one client. All zero is valid. */
 struct order {

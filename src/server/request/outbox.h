@@ -1,6 +1,7 @@
 /* Passes the items in the outbox of exec (exec/state/outbox.h) to the components of the server. */
 #pragma once
 
+#include "exec/state/outbox.h"
 #include "server/request/requests.h"
 
 /* Like requests_empty_outbox, without its shortcut. */

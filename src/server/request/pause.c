@@ -2,6 +2,9 @@
  * data. */
 #include "server/request/pause.h"
 
+#include "exec/exec.h"
+#include "exec/request/route.h"
+#include "exec/state/leader.h"
 #include "server/request/record_wait.h"
 #include "server/session/session.h"
 
@@ -12,7 +15,7 @@ static bool may_change_data(struct exec *exec, const struct command *command,
 {
     if ((command->flags & (CMD_WRITE | CMD_MAY_REPLICATE)) == 0)
         return false;
-    return (command->runs & RUN_SCRIPT) == 0 || !exec_script_is_readonly(exec, command, argv);
+    return (command->runs & RUN_SCRIPT) == 0 || !route_script_is_readonly(exec, command, argv);
 }
 
 static bool transaction_may_change_data(struct exec *exec, struct transaction *transaction)
@@ -127,7 +130,7 @@ void pause_update(struct pause *pause, struct turn_time now, bool are_records_st
         use_record(pause, now);
     if (pause_is_active(pause) && now.boot_us >= pause->until_us)
         end_pause(pause);
-    if (pause_is_active(pause) && !pause->is_of_cluster && !exec_is_single_node(pause->exec))
+    if (pause_is_active(pause) && !pause->is_of_cluster && !leader_is_single_node(pause->exec))
         share_pause(pause, now.boot_us);
     keep_keys(pause, pause_is_active(pause) || are_records_stale);
 }
@@ -137,7 +140,7 @@ void pause_update(struct pause *pause, struct turn_time now, bool are_records_st
 /* The other members may have been removed during a pause. */
 static bool needs_record(const struct pause *pause)
 {
-    return pause->is_of_cluster || !exec_is_single_node(pause->exec);
+    return pause->is_of_cluster || !leader_is_single_node(pause->exec);
 }
 
 /* Frees the argument. */

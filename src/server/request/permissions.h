@@ -6,7 +6,8 @@
  * same user. */
 #pragma once
 
-#include "exec/exec.h"
+#include "exec/state/request.h"
+#include "exec/state/sessions.h"
 
 extern const struct exec_permissions permissions_for_exec;
 

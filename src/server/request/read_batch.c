@@ -8,6 +8,10 @@
  * The batch only fetches the replies. Each request then passes all checks as usual, and takes its
  * reply. If the transaction fails for any reason, the reads are executed one by one. */
 #include "base/resp/resp_size.h"
+#include "exec/request/prefetch.h"
+#include "exec/state/counters.h"
+#include "exec/state/leader.h"
+#include "exec/state/settings.h"
 #include "router/forward/home.h"
 #include "server/request/command_stats.h"
 #include "server/request/finish.h"
@@ -53,10 +57,10 @@ static void find_reads(const struct session *session, struct reads *reads)
     reads->count = reads->round_trips = 0;
     while (reads->count < READ_BATCH_MAX && session_peek_request(session, reads->count, &next) &&
            is_plain_read(session, &next) && (size += next.parsed->size) <= HOME_CLIENT_SIZE_MAX) {
-        uint32_t shard = exec_shard_of_hashed_key(exec, &next.parsed->hashed);
+        uint32_t shard = prefetch_shard_of_key(exec, &next.parsed->hashed);
         if (reads->count == 0)
             reads->first_shard = shard;
-        reads->round_trips += shard != last_shard && !exec_leads_shard(exec, shard);
+        reads->round_trips += shard != last_shard && !leader_is_here(exec, shard);
         last_shard = shard;
         reads->commands[reads->count++] = (struct forward_command){next.argv, next.argc};
     }
@@ -119,7 +123,7 @@ void read_batch_handle_answer(struct session *session, const struct home_answer 
     } else {
         buf_append(&batch->replies, answer->reply);
         batch->busy_us = answer->report.busy_us / batch->count;
-        exec_count_lookups(session->sessions->exec, answer->report.hits, answer->report.misses);
+        counters_add_lookups(session->sessions->exec, answer->report.hits, answer->report.misses);
     }
     forwarding_release(session);
 }

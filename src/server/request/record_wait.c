@@ -4,6 +4,8 @@
 
 #include "base/util/mem.h"
 #include "exec/catalog/owner.h"
+#include "exec/exec.h"
+#include "exec/state/gate.h"
 #include "server/request/finish.h"
 #include "server/request/requests.h"
 
@@ -47,7 +49,7 @@ static bool free_state(struct session *session, void *state)
 static bool is_entry_confirmed(struct session *session, void *state)
 {
     const struct exec_gate *gate = state;
-    return exec_gate_is_open(session->sessions->exec, *gate) &&
+    return gate_is_open(session->sessions->exec, *gate) &&
            (record_owner_is_unchanged_since(owner_of(session), gate->index) ||
             record_confirmation_is_applied(confirmation_of(session), gate->index, false));
 }

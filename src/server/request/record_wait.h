@@ -4,8 +4,8 @@
 #pragma once
 
 #include "commands/core/call.h"
-#include "exec/exec.h"
 #include "exec/catalog/writer.h"
+#include "exec/state/request.h"
 
 /* For a request that exec has executed, such as ACL SETUSER. `gate` is its log entry. The request
  * is then completed with the reply that it already has. */

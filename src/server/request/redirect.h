@@ -5,7 +5,7 @@
 #pragma once
 
 #include "base/resp/resp_reply.h"
-#include "exec/exec.h"
+#include "exec/state/request.h"
 
 struct session;
 

@@ -4,6 +4,8 @@
 #include <ctype.h>
 
 #include "commands/core/call_run.h"
+#include "exec/background/evict.h"
+#include "exec/request/admit.h"
 #include "exec/request/once.h"
 #include "data/keyspace/object.h"
 #include "server/access/denials.h"
@@ -114,7 +116,7 @@ static enum refusal_reason find_once_refusal(const struct command *command,
 static bool uses_keyspace(const struct session *session, const struct command *command)
 {
     if ((command->runs & RUN_SCRIPT) != 0 && (command->flags & CMD_READONLY) == 0)
-        return !exec_script_is_readonly(session->sessions->exec, command, session->request->argv);
+        return !route_script_is_readonly(session->sessions->exec, command, session->request->argv);
     return (command->flags & (CMD_WRITE | CMD_READONLY | CMD_MAY_REPLICATE)) != 0;
 }
 
@@ -125,7 +127,7 @@ static bool lacks_replicas(const struct session *session, const struct command *
     if (config->min_replicas_to_write == 0 || config->min_replicas_max_lag_s == 0 ||
         (command->flags & CMD_WRITE) == 0 || (command->runs & RUN_UNQUEUED) != 0)
         return false;
-    int count = exec_count_good_replicas(session->sessions->exec);
+    int count = leader_count_good_replicas(session->sessions->exec);
     return count >= 0 && count < config->min_replicas_to_write;
 }
 
@@ -140,7 +142,7 @@ static bool is_blocked_by_script(const struct refusal *refusal, const struct ses
         return false;
     /* Of ONCE, only the inner command is refused: if that is EXEC, the transaction must end. */
     if ((command->flags & CMD_ALLOW_BUSY) != 0 || (command->runs & RUN_WRAPS) != 0 ||
-        exec_get_busy_error(session->sessions->exec) == NULL)
+        admit_busy_error(session->sessions->exec) == NULL)
         return false;
     return session->transaction != NULL || command->group == GROUP_SCRIPTING ||
            command_publishes(command) || command_has_trait(command, TRAIT_PROBES);
@@ -197,7 +199,7 @@ static enum refusal_reason find_refusal_reason(struct refusal *refusal,
     if (requests_of(session)->loading_error != NULL && !is_permitted_while_loading(command))
         return REFUSAL_LOADING;
     if (session->transaction != NULL && (command->flags & CMD_DENYOOM) != 0 &&
-        exec_is_full(session->sessions->exec))
+        evict_is_full(session->sessions->exec))
         return REFUSAL_MEMORY;
     if (session->transaction != NULL && lacks_replicas(session, command))
         return REFUSAL_REPLICAS;
@@ -364,7 +366,7 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
         append_error_with_code(out, EXEC_NO_REPLICAS, code);
         break;
     case REFUSAL_BUSY:
-        append_error_with_code(out, exec_get_busy_error(session->sessions->exec), code);
+        append_error_with_code(out, admit_busy_error(session->sessions->exec), code);
         break;
     case REFUSAL_SUBSCRIBED:
         buf_append_string(out, "Can't execute '");

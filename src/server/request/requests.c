@@ -1,6 +1,7 @@
 #include "server/request/requests.h"
 
 #include "data/keyspace/watch.h"
+#include "exec/request/dispatch.h"
 #include "server/request/command_stats.h"
 #include "server/request/outbox.h"
 #include "server/request/permissions.h"
@@ -86,7 +87,7 @@ void requests_begin_turn(struct requests *requests)
 void requests_complete_finished(struct requests *requests)
 {
     struct request *request;
-    while ((request = exec_next_finished_request(requests->sessions->exec)) != NULL) {
+    while ((request = dispatch_next_finished(requests->sessions->exec)) != NULL) {
         requests_empty_outbox(requests);
         session_complete_request(request->session);
     }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/util/stopwatch.h"
+#include "exec/state/outbox.h"
 #include "server/access/login.h"
 #include "server/push/monitor.h"
 #include "server/push/pubsub.h"

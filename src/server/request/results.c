@@ -5,6 +5,10 @@
 #include "base/resp/resp_size.h"
 #include "commands/core/call_run.h"
 #include "commands/core/hello.h"
+#include "exec/request/route.h"
+#include "exec/state/counters.h"
+#include "exec/state/leader.h"
+#include "exec/state/settings.h"
 #include "server/request/command_stats.h"
 #include "server/request/permissions.h"
 #include "server/request/requests.h"
@@ -75,7 +79,8 @@ static bool records_reads_early(const struct session *session)
     const struct request *request = session->request;
     uint32_t shard;
     return exec_has_transactions(exec) && (request->command->runs & RUN_LOCAL) == 0 &&
-           (request->command->flags & CMD_BLOCKING) == 0 && !exec_find_shard(exec, request, &shard);
+           (request->command->flags & CMD_BLOCKING) == 0 &&
+           !route_find_shard(exec, request, &shard);
 }
 
 static void record_declared_reads(struct session *session)
@@ -191,7 +196,7 @@ static struct replay begin_replay(struct session *session, const struct home_ans
 {
     const struct forward_report *report = &answer->report;
     if ((report->hits | report->misses) != 0)
-        exec_count_lookups(session->sessions->exec, report->hits, report->misses);
+        counters_add_lookups(session->sessions->exec, report->hits, report->misses);
     return (struct replay){.session = session,
                            .answer = answer,
                            .rest = report->commands,
@@ -274,7 +279,7 @@ static bool may_be_ahead(const struct exec *exec, const struct home_answer *answ
     if (rest.size == 0)
         return answer->result == HOME_ANSWERED && (answer->report.flags & REPORT_IS_REFUSED) == 0;
     for (struct txn_position at; txn_position_next(&rest, &at);) {
-        if (at.shard >= exec_shard_count(exec) || at.index > exec_reported_index(exec, at.shard))
+        if (at.shard >= exec_shard_count(exec) || at.index > events_reported_index(exec, at.shard))
             return true;
     }
     return false;
@@ -294,7 +299,7 @@ static bool may_miss_invalidations(const struct replay *replay)
     const struct exec *exec = session->sessions->exec;
     if (replay->needs_positions && may_be_ahead(exec, answer))
         return true;
-    return answer->index > exec_reported_index(exec, answer->shard) &&
+    return answer->index > events_reported_index(exec, answer->shard) &&
            !NODE_MUTANT(forwarded_writes_invalidate_late);
 }
 

@@ -7,6 +7,7 @@
  * the first time. A request whose client disconnects before the answer is not recorded. */
 #pragma once
 
+#include "exec/state/request.h"
 #include "router/forward/home.h"
 
 struct command;

@@ -12,6 +12,11 @@
 #include "commands/core/call_run.h"
 #include "data/keyspace/object.h"
 #include "base/os/crash.h"
+#include "exec/request/admit.h"
+#include "exec/request/dispatch.h"
+#include "exec/state/block.h"
+#include "exec/state/leader.h"
+#include "exec/state/settings.h"
 #include "server/request/command_stats.h"
 #include "server/request/finish.h"
 #include "server/request/once.h"
@@ -50,12 +55,12 @@ static bool local_reply_may_miss_invalidations(struct session *session)
     if (session->tracking->is_broadcast && output_take_overflow(&session->output))
         return true;
     return session->request->result.is_culprit && exec_has_transactions(exec) &&
-           !exec_is_single_node(exec);
+           !leader_is_single_node(exec);
 }
 
 static void publish_messages(struct session *session)
 {
-    exec_publish_messages(session->sessions->exec, session->request);
+    events_publish_stored(session->sessions->exec, session->request);
     requests_empty_outbox(requests_of(session));
 }
 
@@ -72,7 +77,7 @@ static void finish_exec_request(struct session *session)
     }
     if (NODE_MUTANT(local_replies_count_as_newest))
         request->leader_reply_us = 0;
-    bool changes_records = exec_request_changes_records(request);
+    bool changes_records = request_changes_records(request);
     bool is_redirected = request->result.redirect.reason != EXEC_REDIRECT_NONE;
     if (is_redirected) {
         if (request->result.is_culprit)
@@ -126,18 +131,18 @@ static bool may_read_replicas(const struct session *session)
 static bool cancel_in_exec(struct session *session, void *state)
 {
     (void)state;
-    return exec_cancel_request(session->sessions->exec, session->request);
+    return dispatch_cancel(session->sessions->exec, session->request);
 }
 
 static bool is_blocked_in_exec(const struct session *session)
 {
-    return exec_is_blocked(session->request);
+    return block_is_waiting(session->request);
 }
 
 static bool unblock_in_exec(struct session *session, void *state, const char *error)
 {
     (void)state;
-    return exec_unblock_request(session->sessions->exec, session->request, error);
+    return block_end_wait(session->sessions->exec, session->request, error);
 }
 
 /* The wait of a request that exec has: for a cold key, for its shard, or as BLPOP does. */
@@ -155,7 +160,7 @@ static void pass_to_exec(struct session *session, const struct command *command)
     request->command = command;
     /* Only the coordinator learns which shards it changes, so a later WAIT covers all of them. */
     if (requests_of(session)->forwarding.has_many_shards && session->written_shards != UINT64_MAX &&
-        exec_may_write_several_shards(session->sessions->exec, request))
+        route_may_write_several_shards(session->sessions->exec, request))
         session_note_write(session, SHARD_ALL);
     if (pipeline_crosses_shards(session) && forwarding_takes_pipelined_request(session))
         return;
@@ -174,7 +179,7 @@ static void pass_to_exec(struct session *session, const struct command *command)
     request->has_cache = session->tracking != NULL;
     request->reply = session_begin_reply(session);
     session_wait_for(session, &exec_wait);
-    enum exec_result result = exec_run(session->sessions->exec, request);
+    enum exec_result result = dispatch_request(session->sessions->exec, request);
     requests_empty_outbox(requests_of(session));
     request->result.busy_us += stopwatch_lap_us(&requests_of(session)->stopwatch);
     if (result != EXEC_DONE)
@@ -204,8 +209,9 @@ static void queue_request(struct session *session, const struct command *command
     struct reply reply = session_begin_reply(session);
     struct exec_redirect redirect = {.reason = EXEC_REDIRECT_NONE};
     if ((command->runs & RUN_LOCAL) == 0)
-        redirect = exec_find_redirect(session->sessions->exec, command, request->argv,
-                                      request->argc, session_has_option(session, SESSION_READONLY));
+        redirect =
+            admit_find_redirect(session->sessions->exec, command, request->argv, request->argc,
+                                session_has_option(session, SESSION_READONLY));
     if (redirect.reason != EXEC_REDIRECT_NONE && !forwarding_applies(session, &redirect)) {
         redirect_write_error(&redirect, session, &reply);
         transaction_abort(session->transaction);

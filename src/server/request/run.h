@@ -31,6 +31,6 @@ void session_set_no_touch(struct session *session, bool is_on);
 void session_queue_command(struct session *session, const struct bytes *argv, int argc,
                            const struct parsed_request *parsed);
 
-/* Completes a request that exec_next_finished_request has returned. Its reply is in the output
+/* Completes a request that dispatch_next_finished has returned. Its reply is in the output
  * buffer. */
 void session_complete_request(struct session *session);

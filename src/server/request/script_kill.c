@@ -2,6 +2,7 @@
 
 #include "base/util/mem.h"
 #include "base/codec/fields.h"
+#include "exec/commands/eval.h"
 #include "router/forward/home.h"
 #include "server/request/finish.h"
 #include "server/session/session.h"
@@ -28,7 +29,7 @@ static enum exec_kill kill_on_this_node(struct script_kills *kills, bool is_func
 {
     if (kills->home != NULL)
         home_stop_repeating_scripts(kills->home);
-    return exec_kill_script(kills->exec, is_function);
+    return eval_kill(kills->exec, is_function);
 }
 
 static void send_to_nodes(struct script_kill *kill)

@@ -1,7 +1,8 @@
 #include "server/request/watches.h"
 
-#include "exec/exec.h"
 #include "data/keyspace/watch.h"
+#include "exec/request/watched_keys.h"
+#include "exec/state/leader.h"
 
 /* Stands for this node where an epoch is expected. */
 #define HERE UINT64_MAX
@@ -55,11 +56,11 @@ bool watches_add(struct watches *watches, struct session *session, struct watch_
     bool is_complete = true;
     if (watches->shards.size == 0)
         list_init(&watches->keys);
-    (void)exec_name_watches(exec, &session->watches);
+    (void)watched_keys_name(exec, &session->watches);
     for (int i = 0; i < count; i++) {
         uint32_t shard = exec_find_shard_of_key(exec, keys[i]);
         struct watched_shard *watched = find_or_add_shard(watches, shard);
-        watched->is_pending = session_is_forwarded(session) && !exec_leads_shard(exec, shard);
+        watched->is_pending = session_is_forwarded(session) && !leader_is_here(exec, shard);
         if (watched->is_pending) {
             watch_add(table, &watches->keys, &watches->has_other_nodes, session->database, keys[i],
                       false);
@@ -67,7 +68,7 @@ bool watches_add(struct watches *watches, struct session *session, struct watch_
             is_complete = false;
         } else {
             set_epoch(session, watched, HERE);
-            exec_watch_key(exec, &session->watches, session->database, keys[i]);
+            watched_keys_add(exec, &session->watches, session->database, keys[i]);
         }
     }
     return is_complete;
@@ -78,12 +79,12 @@ void watches_add_for_home(struct session *proxy, const struct bytes *keys, int c
     struct exec *exec = proxy->sessions->exec;
     const struct exec_origin *origin = proxy->request->origin;
     if (proxy->watches.name != origin->watch_name) {
-        exec_unwatch_all(exec, &proxy->watches);
+        watch_set_clear(exec, &proxy->watches);
         proxy->watches.name = origin->watch_name;
     }
     for (int i = 0; i < count; i++) {
         if (exec_find_shard_of_key(exec, keys[i]) == origin->only_shard)
-            exec_watch_key(exec, &proxy->watches, proxy->database, keys[i]);
+            watched_keys_add(exec, &proxy->watches, proxy->database, keys[i]);
     }
 }
 
@@ -127,8 +128,8 @@ bool watches_are_only_at(const struct watches *watches, const struct session *se
 void watches_attach_list(struct watches *watches, struct session *session)
 {
     struct request *request = session->request;
-    exec_list_watched_keys(&session->watches, watches->has_other_nodes ? &watches->keys : NULL,
-                           &request->block_state);
+    watched_keys_list(&session->watches, watches->has_other_nodes ? &watches->keys : NULL,
+                      &request->block_state);
     request->watches = NULL;
 }
 

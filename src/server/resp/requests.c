@@ -1,5 +1,7 @@
 #include "server/resp/requests.h"
 
+#include "exec/request/prefetch.h"
+#include "exec/state/leader.h"
 #include "server/request/requests.h"
 #include "server/request/run.h"
 #include "server/resp/connection.h"
@@ -62,7 +64,7 @@ static void fetch_places(const struct connection *connection)
     for (uint32_t i = input->next; i < input->count; i++) {
         const struct parsed_request *parsed = &input->requests[i].parsed;
         if (parsed->is_looked_up && parsed->hashed.key.data != NULL)
-            exec_prefetch_place(session->sessions->exec, session->database, &parsed->hashed);
+            prefetch_place(session->sessions->exec, session->database, &parsed->hashed);
     }
 }
 
@@ -86,7 +88,7 @@ static void fetch_objects_and_values(const struct connection *connection)
     fetched.count = 0;
     fetch_places(connection);
     fetch_objects(connection, &fetched);
-    exec_prefetch_values(fetched.objects, fetched.count);
+    prefetch_values(fetched.objects, fetched.count);
 }
 
 /* The current request waits for a cold key. Without this, each cold key of a pipeline would be read
@@ -122,7 +124,7 @@ static size_t parse_ahead(struct list *sessions)
     for (struct list *at = sessions->next; at != end && request_count > 1; at = at->next)
         fetch_objects(connection_of(CONTAINER_OF(at, struct session, run_link)), &fetched);
     if (fetched.count > 1)
-        exec_prefetch_values(fetched.objects, fetched.count);
+        prefetch_values(fetched.objects, fetched.count);
     return session_count;
 }
 

@@ -5,8 +5,8 @@
 #pragma once
 
 #include "base/util/list.h"
-#include "exec/exec.h"
 #include "base/net/address.h"
+#include "exec/state/request.h"
 
 struct config_output_limit;
 struct parsed_request;

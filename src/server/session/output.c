@@ -7,6 +7,7 @@
 
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
+#include "exec/state/gate.h"
 
 enum { BARRIERS_MIN = 8 };
 
@@ -404,7 +405,7 @@ static bool replace_items_by_stall_error(struct output *output, const struct exe
 {
     const struct output_barrier *barrier = barrier_at(output, 0);
     struct buf error = {0};
-    if (barrier->is_push || !exec_append_stall_error(exec, barrier->gate, &error))
+    if (barrier->is_push || !gate_append_stall_error(exec, barrier->gate, &error))
         return false;
     buf_append_u8(&error, 0);
     replace_items_by_error(output, (const char *)error.data);
@@ -446,7 +447,7 @@ static enum exec_gate_state gate_state_of_barrier(const struct output_barrier *b
         return EXEC_GATE_OPEN;
     if (barrier->is_unknown)
         return EXEC_GATE_UNKNOWN;
-    enum exec_gate_state state = exec_gate_state(exec, barrier->gate);
+    enum exec_gate_state state = gate_get_state(exec, barrier->gate);
     bool is_half = state == EXEC_GATE_REPLACED && barrier->is_half_opened;
     return is_half ? EXEC_GATE_UNKNOWN : state;
 }
@@ -466,7 +467,7 @@ static bool has_later_write(const struct output *output)
 static bool is_stalled(const struct exec *exec, struct exec_gate gate)
 {
     struct buf error = {0};
-    bool has_error = exec_append_stall_error(exec, gate, &error);
+    bool has_error = gate_append_stall_error(exec, gate, &error);
     buf_free(&error);
     return has_error;
 }

@@ -30,7 +30,6 @@
 
 #include "base/util/buf.h"
 #include "base/resp/resp_reply.h"
-#include "exec/exec.h"
 #include "server/session/buf_pool.h"
 #include "server/session/kept_requests.h"
 
@@ -198,7 +197,7 @@ bool output_take_overflow(struct output *output);
  * gets the error CLUSTERDOWN, if a later write of the client may have taken effect.
  *
  * If this node still leads, but no majority stores the entry, nothing is repeated. The replies are
- * replaced by the error of exec_append_stall_error.
+ * replaced by the error of gate_append_stall_error.
  *
  * Replies without a gate are not replaced. They follow no lost write of their shard
  * (repeatable_order_after_writes), and the state of the connection that they report (MULTI,

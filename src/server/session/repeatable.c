@@ -1,7 +1,8 @@
 #include "server/session/repeatable.h"
 
 #include "base/util/mutants.h"
-#include "exec/exec.h"
+#include "exec/request/route.h"
+#include "exec/state/leader.h"
 
 /* Arguments of at least this size are not copied when the request is kept. */
 enum { COPIED_MAX = 256 * 1024 };
@@ -14,7 +15,7 @@ void repeatable_order_after_writes(struct session *session)
         request->result.gate_count == 0 ? NULL : &request->result.gates[0];
     uint32_t shard = own == NULL ? 0 : own->shard;
     if (!output_is_gated(&session->output) || request->result.gate_count > 1 ||
-        (own == NULL && !exec_find_shard(session->sessions->exec, request, &shard)) ||
+        (own == NULL && !route_find_shard(session->sessions->exec, request, &shard)) ||
         !output_find_gate(&session->output, shard, &gate))
         return;
     if (own != NULL && (own->term != gate.term || own->index >= gate.index))
@@ -61,8 +62,8 @@ void repeatable_keep_request(struct repeatable *repeatable, struct session *sess
                        !NODE_MUTANT(lost_transactions_ignore_watches);
     /* A write that has changed nothing can have an effect when it is executed again. */
     bool is_sent_once = has_changed_this_node(request);
-    bool only_reads =
-        gate->is_read && !is_sent_once && exec_request_only_reads(session->sessions->exec, request);
+    bool only_reads = gate->is_read && !is_sent_once &&
+                      route_request_only_reads(session->sessions->exec, request);
     uint8_t flags = (uint8_t)((only_reads ? FORWARD_IS_READ : 0) |
                               (request->queue != NULL ? FORWARD_IS_TRANSACTION : 0) |
                               (request->keeps_access ? FORWARD_KEEPS_ACCESS : 0) |
@@ -80,11 +81,11 @@ void repeatable_keep_request(struct repeatable *repeatable, struct session *sess
     output_separate_next_reply(&session->output, (request->command->flags & CMD_BLOCKING) != 0);
     /* A request may end after a loss. The earlier replies must then still hold later requests. */
     if (!output_is_gated(&session->output))
-        repeatable->lost_leaderships = exec_lost_leaderships(session->sessions->exec);
+        repeatable->lost_leaderships = leader_count_losses(session->sessions->exec);
 }
 
 bool repeatable_has_lost_leadership(const struct repeatable *repeatable,
                                     const struct session *session)
 {
-    return repeatable->lost_leaderships != exec_lost_leaderships(session->sessions->exec);
+    return repeatable->lost_leaderships != leader_count_losses(session->sessions->exec);
 }

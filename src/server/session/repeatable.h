@@ -11,7 +11,7 @@
 
 /* The state of one client. All zero is valid. */
 struct repeatable {
-    /* exec_lost_leaderships when the last reply with a gate followed no waiting reply. */
+    /* leader_count_losses when the last reply with a gate followed no waiting reply. */
     uint64_t lost_leaderships;
 };
 

@@ -243,7 +243,7 @@ void session_discard_transaction(struct session *session)
     session->transaction = NULL;
     if (!list_is_empty(&session->watches.watches) || session->watches.is_dirty ||
         session->watches.name != 0)
-        exec_unwatch_all(session->sessions->exec, &session->watches);
+        watch_set_clear(session->sessions->exec, &session->watches);
 }
 
 /* Returns the memory of the subscriptions, and of the messages of a running transaction. */

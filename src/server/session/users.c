@@ -8,6 +8,7 @@
 #include "base/util/mem.h"
 #include "data/keyspace/records.h"
 #include "base/os/text_file.h"
+#include "exec/state/settings.h"
 #include "server/session/session.h"
 
 const char users_deleted[] = "deleted";

@@ -9,7 +9,7 @@
 #include "commands/acl/user.h"
 #include "base/util/log.h"
 #include "base/config/config.h"
-#include "exec/exec.h"
+#include "exec/state/request.h"
 
 struct acl_event;
 struct acl_log;

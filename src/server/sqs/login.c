@@ -1,5 +1,6 @@
 /* Decides as which user a request is executed. This is done for each request, so a deleted key and
  * a disabled user lose their access at once. */
+#include "exec/state/settings.h"
 #include "server/access/access_keys.h"
 #include "server/access/denials.h"
 #include "server/access/protected_mode.h"

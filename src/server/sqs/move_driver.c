@@ -39,7 +39,7 @@ static struct request *begin_step(struct service_job *job, struct exec *exec)
         catalog_decode_page(answer, &driver->sources);
     bool has_next = driver->next < driver->sources.count;
     if (result == SERVICE_JOB_PENDING || (!has_next && exec->now.boot_us < driver->due_us) ||
-        is_paused || !exec_may_change_shard(es))
+        is_paused || !leader_may_change_shard(es))
         return NULL;
     if (has_next) {
         const uint8_t count = (uint8_t)driver->sources.count;
@@ -63,5 +63,5 @@ void sqs_add_move_driver(struct exec *exec)
 {
     static const struct service_job_kind kind = {&sqs_service, begin_step, free_driver};
     struct move_driver *driver = mem_zero(sizeof(*driver));
-    exec_add_service_job(exec, &driver->job, &kind);
+    service_job_add(exec, &driver->job, &kind);
 }

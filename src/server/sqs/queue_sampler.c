@@ -107,7 +107,7 @@ static struct request *begin_step(struct service_job *job, struct exec *exec)
         use_names(sampler, result == SERVICE_JOB_ANSWERED ? &answer : NULL, now_us);
     else if (result != SERVICE_JOB_NONE)
         use_depths(sampler, result == SERVICE_JOB_ANSWERED ? &answer : NULL, now_us);
-    if (now_us < sampler->due_us || (exec_leads(es) && !exec_may_change_shard(es)))
+    if (now_us < sampler->due_us || (exec_leads(es) && !leader_may_change_shard(es)))
         return NULL;
     if (!exec_leads(es) ||
         (es->hot->databases[KEYSPACE_QUEUES]->keys == 0 && sampler->shown.count == 0)) {
@@ -159,6 +159,6 @@ void sqs_add_queue_sampler(struct exec *exec, struct metrics *metrics)
         .labels = {{.name = "queue", .prefix = "queue_", .is_protected = true}}};
     struct queue_sampler *sampler = mem_zero(sizeof(*sampler));
     sampler->exec = exec;
-    exec_add_service_job(exec, &sampler->job, &kind);
+    service_job_add(exec, &sampler->job, &kind);
     metrics_add(metrics, &table, sampler);
 }

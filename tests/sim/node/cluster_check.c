@@ -285,7 +285,7 @@ uint64_t cluster_blocked_requests(const struct cluster *cluster)
     uint64_t count = 0;
     for (int i = 0; i < cluster->node_count; i++) {
         const struct cluster_node *n = &cluster->nodes[i];
-        count += n->is_running ? exec_blocked_count(n->world.node->exec) : 0;
+        count += n->is_running ? block_count_waiting(n->world.node->exec) : 0;
     }
     return count;
 }

@@ -51,7 +51,7 @@ void historian_step(const struct historian *historian, struct cluster *cluster)
     const struct change_stream_setting for_ever = {.version = 1, .until_us = INT64_MAX};
     for (int i = 0; historian->has_stream && i < cluster->node_count; i++) {
         if (cluster->nodes[i].is_running)
-            exec_set_change_stream(cluster->nodes[i].world.node->exec, for_ever);
+            change_stream_set(cluster->nodes[i].world.node->exec, for_ever);
     }
 }
 

@@ -1,3 +1,5 @@
+#include "exec/state/block.h"
+#include "exec/state/gate.h"
 #include "listener.h"
 
 #include "base/util/mem.h"
@@ -88,8 +90,8 @@ static bool is_blocked(const struct node *node, const struct session *client)
                request.block_state.size > 0;
     }
     const struct exec_gate *gate = &client->request->wait.block.state_gate;
-    return client->request_state == REQUEST_WAITING && exec_is_blocked(client->request) &&
-           (gate->index == 0 || exec_gate_is_open(node->exec, *gate));
+    return client->request_state == REQUEST_WAITING && block_is_waiting(client->request) &&
+           (gate->index == 0 || gate_is_open(node->exec, *gate));
 }
 
 static bool is_lower(struct listener_id a, struct listener_id b)

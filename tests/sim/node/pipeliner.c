@@ -298,7 +298,7 @@ static void begin_round(struct cluster *cluster, int at)
     *round = (struct pipeline_round){.first = pipeliners->effect_count,
                                      .begin_step = cluster->steps,
                                      .forwards = prng_chance(prng, MILLION / 4 * 3),
-                                     .is_single = exec_is_single_node(node->exec)};
+                                     .is_single = leader_is_single_node(node->exec)};
     pipeliner->round = round;
     pipeliner->due_count = pipeliner->reply_count = 0;
     pipeliner->client = server_client_new(node_server(node));
@@ -507,7 +507,7 @@ static void step_pipeliner(struct cluster *cluster, int node)
     }
     step_subscriber(cluster, node);
     if (pipeliner->client != NULL)
-        pipeliner->round->is_single |= exec_is_single_node(cluster->nodes[node].world.node->exec);
+        pipeliner->round->is_single |= leader_is_single_node(cluster->nodes[node].world.node->exec);
     if (pipeliner->client != NULL)
         read_replies(cluster, pipeliner);
     else if (pipeliner->is_subscribed &&

@@ -114,10 +114,10 @@ static struct repeater_view look_at_node(const struct world *world)
     bool is_free = exec->shard_count == 1 && first->holder == NULL &&
                    shard_may_execute(first->shard) && exec->refusal.error == NULL;
     return (struct repeater_view){.opens = world->opens,
-                                  .evicted = exec_counters(exec).evicted_keys,
+                                  .evicted = counters_get(exec).evicted_keys,
                                   .key_memory_max = measure_key_memory(exec),
                                   .term = is_free ? first->leadership.term : 0,
-                                  .data = exec_data_size(exec)};
+                                  .data = counters_data_size(exec)};
 }
 
 static void check_node(struct repeater_view *last, struct cluster *cluster, int node)

@@ -77,7 +77,7 @@ static bool is_answered(struct fixture *f)
     const struct box_client *client = &f->client;
     bool is_open = client->is_done;
     for (int i = 0; is_open && i < client->request.result.gate_count; i++)
-        is_open = exec_gate_is_open(f->box.exec, client->gates[i]);
+        is_open = gate_is_open(f->box.exec, client->gates[i]);
     return is_open;
 }
 

@@ -49,7 +49,7 @@ static void what_was_not_even_proposed_is_gone(void **state)
     box_send(&f->box, &f->a, "SET k new");
     rival_leads(f, 0);
     box_collect(&f->box, 0);
-    exec_update_leadership(f->box.exec, f->box.now);
+    leadership_update(f->box.exec, f->box.now);
     box_end(&f->box);
     assert_int_equal(shard_last_index(shard_of(f, 0)), last);
     win(f);
@@ -174,8 +174,8 @@ static void a_gate_below_an_install_is_unknown(void **state)
     rival_commits(f, 0);
     box_turns(&f->box, 2);
     assert_int_equal(gate_of(f, &f->a), EXEC_GATE_OPEN);
-    exec_handle_installed_snapshot(f->box.exec, 0, shard_applied_index(shard_of(f, 0)),
-                                   bytes_of(NULL, 0));
+    leadership_handle_snapshot(f->box.exec, 0, shard_applied_index(shard_of(f, 0)),
+                               bytes_of(NULL, 0));
     assert_int_equal(gate_of(f, &f->a), EXEC_GATE_UNKNOWN);
     fixture_free(f);
 }
@@ -187,14 +187,14 @@ static void a_blocked_request_is_sent_away_when_a_leader_is_known(void **state)
     (void)state;
     struct fixture *f = fixture_new(1);
     send(f, &f->a, "BLPOP l 0");
-    assert_int_equal(exec_blocked_count(f->box.exec), 1);
+    assert_int_equal(block_count_waiting(f->box.exec), 1);
     lose(f, 0);
     box_turns(&f->box, 3);
     assert_false(f->a.is_done);
-    exec_set_leader(f->box.exec, 0, "host:7003");
+    leader_set_address(f->box.exec, 0, "host:7003");
     box_turns(&f->box, 2);
     assert_non_null(strstr(box_reply(&f->a), "MOVED"));
-    assert_int_equal(exec_blocked_count(f->box.exec), 0);
+    assert_int_equal(block_count_waiting(f->box.exec), 0);
     fixture_free(f);
 }
 
@@ -207,7 +207,7 @@ static void a_blocked_request_goes_on_waiting_when_the_lead_is_won_again(void **
     win(f);
     box_turns(&f->box, 3);
     assert_false(f->a.is_done);
-    assert_int_equal(exec_blocked_count(f->box.exec), 1);
+    assert_int_equal(block_count_waiting(f->box.exec), 1);
     call(f, &f->b, "RPUSH l x");
     box_wait(&f->box, &f->a);
     assert_string_equal(box_reply(&f->a), "*2\r\n$1\r\nl\r\n$1\r\nx\r\n");
@@ -244,11 +244,11 @@ static void a_request_that_waits_for_a_read_is_sent_away_at_once(void **state)
     send(f, &f->a, "MGET cold cool");
     send(f, &f->b, "APPEND cold w");
     assert_false(f->a.is_done || f->b.is_done);
-    exec_set_leader(f->box.exec, 0, "host:7003");
+    leader_set_address(f->box.exec, 0, "host:7003");
     lose(f, 0);
     assert_non_null(strstr(box_reply(&f->a), "MOVED"));
     assert_non_null(strstr(box_reply(&f->b), "MOVED"));
-    exec_set_leader(f->box.exec, 0, "");
+    leader_set_address(f->box.exec, 0, "");
     win(f);
     send(f, &f->a, "GET cold");
     f->box.holds_readers = false;
@@ -263,7 +263,7 @@ static void requests_wait_for_a_leader_and_are_refused_when_none_comes(void **st
     struct fixture *f = fixture_new(1);
     f->box.puppets[0].is_silent = true;
     lose(f, 0);
-    exec_set_leader(f->box.exec, 0, "");
+    leader_set_address(f->box.exec, 0, "");
     uint64_t since = f->box.now.boot_us;
     send(f, &f->a, "GET k");
     assert_false(f->a.is_done);
@@ -274,7 +274,7 @@ static void requests_wait_for_a_leader_and_are_refused_when_none_comes(void **st
     assert_string_equal(box_reply(&f->a), "-CLUSTERDOWN The shard of slot 7629 has no leader\r\n");
     send(f, &f->b, "SET k v"); /* Later requests are refused without waiting. */
     assert_non_null(strstr(box_reply(&f->b), "CLUSTERDOWN"));
-    exec_set_leader(f->box.exec, 0, "host:7003");
+    leader_set_address(f->box.exec, 0, "host:7003");
     send(f, &f->b, "SET k v");
     assert_string_equal(box_reply(&f->b), "-MOVED 7629 host:7003\r\n");
     assert_true(f->b.request.result.has_failed);
@@ -286,7 +286,7 @@ static void requests_that_wait_are_run_when_the_lead_is_won(void **state)
     (void)state;
     struct fixture *f = fixture_new(1);
     lose(f, 0);
-    exec_set_leader(f->box.exec, 0, "");
+    leader_set_address(f->box.exec, 0, "");
     send(f, &f->a, "SET k v");
     send(f, &f->b, "GET k");
     assert_false(f->a.is_done || f->b.is_done);
@@ -303,7 +303,7 @@ static void a_transaction_is_sent_where_its_first_key_is(void **state)
     (void)state;
     struct fixture *f = fixture_new(1);
     lose(f, 0);
-    exec_set_leader(f->box.exec, 0, "[::1]:7003");
+    leader_set_address(f->box.exec, 0, "[::1]:7003");
     box_begin(&f->box);
     box_exec(&f->box, &f->a, "SELECT 0\nSET k v");
     assert_string_equal(box_reply(&f->a), "-MOVED 7629 [::1]:7003\r\n");
@@ -322,7 +322,7 @@ static void a_watch_does_not_survive_a_change_of_leader(void **state)
     assert_false(f->a.watches.is_dirty);
     lose(f, 0);
     assert_true(f->a.watches.is_dirty);
-    exec_unwatch_all(f->box.exec, &f->a.watches);
+    watch_set_clear(f->box.exec, &f->a.watches);
     /* At this moment no leader is known, and changes of other leaders cannot be detected. */
     box_watch(&f->box, &f->a, "k");
     win(f);
@@ -424,7 +424,7 @@ static void a_read_that_waited_for_a_round_is_not_answered_by_the_next_term(void
     f->box.puppets[0].is_silent = true;
     send(f, &f->a, "GET k");
     assert_false(f->a.is_done);
-    exec_set_leader(f->box.exec, 0, "host:7003");
+    leader_set_address(f->box.exec, 0, "host:7003");
     lose(f, 0);
     box_turns(&f->box, 2);
     assert_string_equal(box_reply(&f->a), "-MOVED 7629 host:7003\r\n");
@@ -477,7 +477,7 @@ static void commands_over_all_shards_are_sent_away_when_none_is_led_here(void **
     struct fixture *f = fixture_new(2);
     for (uint32_t id = 0; id < 2; id++) {
         lose(f, id);
-        exec_set_leader(f->box.exec, id, id == 0 ? "host:7002" : "host:7003");
+        leader_set_address(f->box.exec, id, id == 0 ? "host:7002" : "host:7003");
     }
     send(f, &f->a, "FLUSHALL");
     assert_string_equal(box_reply(&f->a), "-MOVED 0 host:7002\r\n");
@@ -498,8 +498,8 @@ static void a_flush_of_all_shards_waits_at_a_gate_in_each(void **state)
     f->box.puppets[0].stores_none = false;
     rival_replaces(f, 1, applied);
     box_turns(&f->box, 200);
-    assert_int_equal(exec_gate_state(f->box.exec, f->a.gates[0]), EXEC_GATE_OPEN);
-    assert_int_equal(exec_gate_state(f->box.exec, f->a.gates[1]), EXEC_GATE_REPLACED);
+    assert_int_equal(gate_get_state(f->box.exec, f->a.gates[0]), EXEC_GATE_OPEN);
+    assert_int_equal(gate_get_state(f->box.exec, f->a.gates[1]), EXEC_GATE_REPLACED);
     f->box.puppets[1].stores_none = false;
     win(f);
     assert_string_equal(call(f, &f->b, "GET {a}k"), "$1\r\nv\r\n");

@@ -11,6 +11,7 @@
 
 #include <cmocka.h>
 
+#include "exec/commands/register.h"
 #include "ops/admin/admin.h"
 #include "base/util/assert.h"
 #include "commands/core/acl_category.h"
@@ -18,7 +19,6 @@
 #include "commands/core/command.h"
 #include "commands/core/command_reply.h"
 #include "commands/core/syntax.h"
-#include "exec/exec.h"
 #include "ops/observe/observe.h"
 #include "server/server.h"
 

@@ -185,9 +185,9 @@ static void a_receive_that_is_cancelled_while_it_is_suspended_does_not_wait(void
     send(f, &f->b, "SQS ReceiveMessage jobs0 WaitTimeSeconds 20");
     for (int i = 0; i < 100 && f->b.request.wait.run == NULL; i++)
         box_turn(&f->box);
-    assert_false(exec_cancel_request(f->box.exec, &f->b.request));
+    assert_false(dispatch_cancel(f->box.exec, &f->b.request));
     box_turns(&f->box, 100);
-    assert_int_equal(exec_blocked_count(f->box.exec), 0);
+    assert_int_equal(block_count_waiting(f->box.exec), 0);
     box_wait(&f->box, &f->b);
     expect_success(ask(f, "SQS SendMessage jobs0 MessageBody new"));
     assert_int_equal(depth_of(f, "jobs0"), 1);

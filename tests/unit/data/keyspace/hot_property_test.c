@@ -15,6 +15,7 @@
 #include "base/util/prng.h"
 #include "base/codec/row_key.h"
 #include "base/codec/slot.h"
+#include "exec/state/request.h"
 #include "hot_box.h"
 #include "data/keyspace/hot_held.h"
 

@@ -64,7 +64,7 @@ static int count(struct fixture *f, const char *prefix, int to)
 
 static uint64_t evicted(const struct fixture *f)
 {
-    return exec_counters(f->box.exec).evicted_keys;
+    return counters_get(f->box.exec).evicted_keys;
 }
 
 static void wait_a_second(struct fixture *f)
@@ -84,13 +84,13 @@ static void keys_that_are_used_survive_in_memory(void **state)
             wait_a_second(f);
         assert_string_equal(set(f, "k", i, ""), "+OK\r\n");
         call(f, &f->b, "MGET used0 used1 used2 used3 used4 used5 used6 used7 used8 used9");
-        assert_true(exec_hot_memory(f->box.exec) <= LIMIT + 2000);
+        assert_true(counters_object_memory(f->box.exec) <= LIMIT + 2000);
     }
     assert_int_equal(count(f, "used", 10), 10);
     int left = count(f, "k", 1000);
     assert_in_range(left, 60, 180);
     assert_int_equal(evicted(f), 1000 - left);
-    assert_int_equal(exec_counters(f->box.exec).paged_out, 0);
+    assert_int_equal(counters_get(f->box.exec).paged_out, 0);
     box_restart(&f->box); /* Each eviction was a delete in the log. */
     assert_int_equal(count(f, "k", 1000), left);
     fixture_free(f);
@@ -104,9 +104,9 @@ static void keys_that_left_memory_are_evicted_too(void **state)
     limit_data(f, HOT_ORDER_RECENCY, false);
     for (int i = 0; i < 1000; i++) {
         assert_string_equal(set(f, "k", i, ""), "+OK\r\n");
-        assert_true(exec_data_size(f->box.exec) <= LIMIT + 2000);
+        assert_true(counters_data_size(f->box.exec) <= LIMIT + 2000);
     }
-    assert_true(exec_counters(f->box.exec).paged_out > 500);
+    assert_true(counters_get(f->box.exec).paged_out > 500);
     assert_in_range(count(f, "k", 1000), 120, LIMIT / VALUE);
     int old = count(f, "k", 500);
     assert_true(old < 20); /* Most of the evicted keys are old. */
@@ -156,13 +156,13 @@ static void the_data_of_a_former_life_are_evicted(void **state)
     (void)state;
     struct fixture *f = fixture_new(1);
     set_all(f, "old", 0, 300, "");
-    uint64_t size = exec_data_size(f->box.exec);
+    uint64_t size = counters_data_size(f->box.exec);
     box_restart(&f->box);
-    assert_int_equal(exec_data_size(f->box.exec), size);
+    assert_int_equal(counters_data_size(f->box.exec), size);
     limit_memory(f, HOT_ORDER_RECENCY, false);
     set_all(f, "new", 0, 50, "");
     box_turns(&f->box, 50);
-    assert_true(exec_data_size(f->box.exec) <= LIMIT);
+    assert_true(counters_data_size(f->box.exec) <= LIMIT);
     assert_int_equal(count(f, "new", 50), 50);
     assert_in_range(count(f, "old", 300), 50, 150);
     fixture_free(f);
@@ -178,7 +178,7 @@ static void without_eviction_writes_are_refused_at_the_limit(void **state)
     while (strcmp(set(f, "k", keys, ""), OOM) != 0)
         keys++;
     assert_in_range(keys, 150, 200);
-    assert_true(exec_is_full(f->box.exec));
+    assert_true(evict_is_full(f->box.exec));
     assert_string_equal(call(f, &f->a, "STRLEN k5"), ":500\r\n");
     assert_string_equal(call(f, &f->a, "EXPIRE k5 100"), ":1\r\n");
     assert_string_equal(box_transact(&f->box, &f->a, "GET none\nAPPEND k5 more"),
@@ -232,7 +232,7 @@ static void a_huge_value_is_evicted_like_any_other(void **state)
     box_set_big(&f->box, &f->a, "huge", 3 * LIMIT);
     assert_string_equal(set(f, "next", 1, ""), "+OK\r\n");
     box_turns(&f->box, 20);
-    assert_true(exec_hot_memory(f->box.exec) <= LIMIT);
+    assert_true(counters_object_memory(f->box.exec) <= LIMIT);
     assert_string_equal(call(f, &f->a, "EXISTS huge"), ":0\r\n");
     fixture_free(f);
 }
@@ -243,7 +243,7 @@ static void the_size_is_right_when_all_values_are_deleted(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(1);
-    assert_int_equal(exec_data_size(f->box.exec), 0);
+    assert_int_equal(counters_data_size(f->box.exec), 0);
     call(f, &f->a, "SET number 12345");
     call(f, &f->a, "SET text abc EX 1000");
     call(f, &f->a, "APPEND text defghijklmnopqrstuvwxyz");
@@ -251,7 +251,7 @@ static void the_size_is_right_when_all_values_are_deleted(void **state)
     box_set_big(&f->box, &f->a, "chunked", 70000);
     call(f, &f->a, "SETRANGE chunked 80000 end");
     call(f, &f->a, "RENAME inline renamed");
-    assert_true(exec_data_size(f->box.exec) > 81500);
+    assert_true(counters_data_size(f->box.exec) > 81500);
     call(f, &f->a, "RPUSH small a b c");
     for (int i = 0; i < 300; i++) {
         char line[200];
@@ -261,14 +261,14 @@ static void the_size_is_right_when_all_values_are_deleted(void **state)
         call(f, &f->a, line);
     }
     call(f, &f->a, "HDEL hash field7 field8");
-    uint64_t size = exec_data_size(f->box.exec);
+    uint64_t size = counters_data_size(f->box.exec);
     box_restart(&f->box);
-    assert_int_equal(exec_data_size(f->box.exec), size);
+    assert_int_equal(counters_data_size(f->box.exec), size);
     assert_string_equal(call(f, &f->a, "RENAME chunked moved"), "+OK\r\n");
     assert_string_equal(call(f, &f->a, "HLEN hash"), ":298\r\n");
     assert_string_equal(call(f, &f->a, "EXPIRE zset 100"), ":1\r\n");
     assert_string_equal(call(f, &f->a, "DEL number text renamed moved small hash zset"), ":7\r\n");
-    assert_int_equal(exec_data_size(f->box.exec), 0);
+    assert_int_equal(counters_data_size(f->box.exec), 0);
     fixture_free(f);
 }
 
@@ -281,7 +281,7 @@ static void a_follower_evicts_nothing(void **state)
     limit_memory(f, HOT_ORDER_RECENCY, false);
     box_turns(&f->box, 50);
     assert_int_equal(evicted(f), 0);
-    assert_true(exec_data_size(f->box.exec) > LIMIT);
+    assert_true(counters_data_size(f->box.exec) > LIMIT);
     fixture_free(f);
 }
 
@@ -437,9 +437,9 @@ static void lost_evictions_are_forgotten(void **state)
     f->box.limits.memory_max -= 10000;
     exec_set_limits(f->box.exec, f->box.limits);
     write_ahead(f, &f->a, "SET new 1");
-    assert_true(exec_memory_after_evictions(f->box.exec) < exec_hot_memory(f->box.exec));
+    assert_true(evict_remaining_memory(f->box.exec) < counters_object_memory(f->box.exec));
     lose(f, 0);
-    assert_int_equal(exec_memory_after_evictions(f->box.exec), exec_hot_memory(f->box.exec));
+    assert_int_equal(evict_remaining_memory(f->box.exec), counters_object_memory(f->box.exec));
     fixture_free(f);
 }
 
@@ -476,7 +476,7 @@ static void check_room_for_new_keys(bool uses_old_keys, int new_min, int new_max
         }
     }
     assert_in_range(count(f, "{b}", 400), new_min, new_max);
-    assert_true(exec_hot_memory(f->box.exec) <= LIMIT + 2000);
+    assert_true(counters_object_memory(f->box.exec) <= LIMIT + 2000);
     fixture_free(f);
 }
 
@@ -505,7 +505,7 @@ static void few_keys_with_an_expiry_are_found_quickly(void **state)
     box_restart(&f->box);
     f->box.limits.memory_max = LIMIT;
     limit_data(f, HOT_ORDER_RECENCY, true);
-    f->box.limits.data_max = exec_data_size(f->box.exec) - 10;
+    f->box.limits.data_max = counters_data_size(f->box.exec) - 10;
     exec_set_limits(f->box.exec, f->box.limits);
     int turns = 0;
     for (; evicted(f) == 0; turns++)

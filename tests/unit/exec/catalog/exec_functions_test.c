@@ -1,5 +1,7 @@
 /* FCALL and the libraries that it uses. FUNCTION LOAD itself is in server/; two commands of this
  * test change the records instead. */
+#include "exec/commands/check_library.h"
+#include "exec/commands/eval.h"
 #include "exec_rival.h"
 
 #include "base/codec/fields.h"
@@ -12,7 +14,7 @@ static void put_library(struct call *c)
     struct buf code = {0}, data = {0}, error = {0};
     buf_printf(&code, "#!lua name=%.*s\n", (int)c->argv[1].size, (const char *)c->argv[1].data);
     buf_append(&code, c->argv[2]);
-    if (!exec_check_library(run_of(c)->exec, buf_bytes(&code), &data, &error))
+    if (!library_check_code(run_of(c)->exec, buf_bytes(&code), &data, &error))
         call_error(c, "ERR %.*s", (int)error.size, (const char *)error.data);
     else if (call_put_library(c, c->argv[1], buf_bytes(&data), buf_bytes(&code)))
         reply_ok(&c->reply);
@@ -74,11 +76,11 @@ static void functions_follow_the_records(void **state)
     assert_string_equal(call(f, &f->a, "FCALL f 0"), NOT_FOUND);
     assert_string_equal(call(f, &f->a, "FCALL g 0"), ":7\r\n");
     struct bytes library;
-    assert_true(exec_find_library_of_function(f->box.exec, BYTES_LITERAL("g"), &library));
+    assert_true(library_find_by_function(f->box.exec, BYTES_LITERAL("g"), &library));
     assert_true(bytes_equal(library, BYTES_LITERAL("l")));
     assert_string_equal(call(f, &f->a, "NOLIBRARY l"), "+OK\r\n");
     assert_string_equal(call(f, &f->a, "FCALL g 0"), NOT_FOUND);
-    assert_false(exec_find_library_of_function(f->box.exec, BYTES_LITERAL("g"), &library));
+    assert_false(library_find_by_function(f->box.exec, BYTES_LITERAL("g"), &library));
     fixture_free(f);
 }
 
@@ -147,14 +149,14 @@ static void a_running_function_is_reported_and_killed_as_such(void **state)
     struct exec_running_function running;
     assert_string_equal(
         call(f, &f->a, REGISTER "('f',function()while(true)do(pcall)(error)end;end)"), "+OK\r\n");
-    assert_false(exec_get_running_function(f->box.exec, &running));
+    assert_false(eval_get_running_function(f->box.exec, &running));
     f->box.exec->measure_us = measure_slices_us;
     send(f, &f->a, "FCALL f 1 k");
     box_turns(&f->box, 3);
-    assert_true(exec_get_running_function(f->box.exec, &running));
+    assert_true(eval_get_running_function(f->box.exec, &running));
     assert_true(running.argc == 4 && running.busy_us > 0);
-    assert_int_equal(exec_kill_script(f->box.exec, false), EXEC_KILL_OTHER);
-    assert_int_equal(exec_kill_script(f->box.exec, true), EXEC_KILL_DONE);
+    assert_int_equal(eval_kill(f->box.exec, false), EXEC_KILL_OTHER);
+    assert_int_equal(eval_kill(f->box.exec, true), EXEC_KILL_DONE);
     box_wait(&f->box, &f->a);
     assert_non_null(strstr(box_reply(&f->a), "Script killed by user"));
     fixture_free(f);

@@ -1,5 +1,6 @@
 /* Scripts that are stored for all nodes: who writes them, and the limits. The node has no home, so
  * it executes its own record writes. record_writer_test.c tests those that are forwarded. */
+#include "exec/commands/eval.h"
 #include "exec_rival.h"
 
 #include "base/codec/fields.h"
@@ -31,7 +32,7 @@ static const struct script *compile(struct fixture *f, struct bytes text)
 {
     struct buf error = {0};
     const struct script *script =
-        script_find_or_compile(exec_script_engine(f->box.exec), text, &error);
+        script_find_or_compile(eval_script_engine(f->box.exec), text, &error);
     assert_non_null(script);
     return script;
 }
@@ -123,7 +124,7 @@ static void a_restarted_node_compiles_stored_scripts(void **state)
     struct fixture *f = fixture_new(1);
     load(f, TEXT);
     box_restart(&f->box);
-    assert_null(script_find(exec_script_engine(f->box.exec), SHA));
+    assert_null(script_find(eval_script_engine(f->box.exec), SHA));
     assert_string_equal(call(f, &f->a, "EVALSHA 50C0BF1CBE43E6340EAC04CC7DE7430AD4234B17 0"),
                         "*1\r\n:7\r\n");
     fixture_free(f);
@@ -176,7 +177,7 @@ static void a_pending_flush_hides_only_the_earlier_scripts(void **state)
     assert_false(stored_scripts_exists(scripts_of(f), SHA));
     assert_null(stored_scripts_find(scripts_of(f), SHA));
     evaluate(f, TEXT);
-    script_remove_all(exec_script_engine(f->box.exec));
+    script_remove_all(eval_script_engine(f->box.exec));
     assert_true(stored_scripts_exists(scripts_of(f), SHA));
     assert_non_null(stored_scripts_find(scripts_of(f), SHA));
     run_turns(f);

@@ -1,5 +1,7 @@
 /* SCAN, RANDOMKEY, FLUSHDB and SWAPDB: arguments and results; and the figures that exec provides
  * for INFO and for the decisions of server/. */
+#include "exec/request/admit.h"
+#include "exec/state/loan.h"
 #include "exec_rival.h"
 
 #include "base/codec/row_key.h"
@@ -130,7 +132,7 @@ static bool touches(struct fixture *f, const char *key, const char *line)
     box_watch(&f->box, &f->a, key);
     call(f, &f->b, line);
     bool is_dirty = f->a.watches.is_dirty;
-    exec_unwatch_all(f->box.exec, &f->a.watches);
+    watch_set_clear(f->box.exec, &f->a.watches);
     return is_dirty;
 }
 
@@ -167,20 +169,20 @@ static void databases_are_counted_where_they_are_led(void **state)
     call(f, &f->a, "SET {a}1 v PX 100000");
     call(f, &f->a, "SET {b}1 v PX 300000");
     call(f, &f->a, "SET {b}2 v");
-    struct exec_database_counts counts = exec_database_counts(f->box.exec, 0);
+    struct exec_database_counts counts = counters_of_database(f->box.exec, 0);
     assert_int_equal(counts.keys, 3);
     assert_int_equal(counts.expiring, 2);
     assert_int_equal(counts.in_memory, 3);
     assert_in_range(counts.ttl_ms, 99000, 300000);
     lose(f, 1);
-    counts = exec_database_counts(f->box.exec, 0);
+    counts = counters_of_database(f->box.exec, 0);
     assert_int_equal(counts.keys, 2);
     assert_int_equal(counts.expiring, 1);
     assert_in_range(counts.ttl_ms, 299000, 300000);
-    assert_int_equal(exec_database_counts(f->box.exec, 1).ttl_ms, 0);
+    assert_int_equal(counters_of_database(f->box.exec, 1).ttl_ms, 0);
     win(f);
     box_restart(&f->box); /* no key is in memory, so there is none whose time is known */
-    counts = exec_database_counts(f->box.exec, 0);
+    counts = counters_of_database(f->box.exec, 0);
     assert_int_equal(counts.expiring, 2);
     assert_int_equal(counts.in_memory + counts.ttl_ms, 0);
     fixture_free(f);
@@ -193,12 +195,12 @@ static void counters_begin_anew_after_a_reset(void **state)
     call(f, &f->a, "SET k v");
     call(f, &f->a, "GET k");
     call(f, &f->a, "GET missing");
-    struct exec_counters counters = exec_counters(f->box.exec);
+    struct exec_counters counters = counters_get(f->box.exec);
     assert_int_equal(counters.keyspace_hits, 1);
     assert_int_equal(counters.keyspace_misses, 1);
     assert_int_equal(counters.changes, 1);
-    exec_reset_counters(f->box.exec);
-    counters = exec_counters(f->box.exec);
+    counters_reset(f->box.exec);
+    counters = counters_get(f->box.exec);
     assert_int_equal(counters.keyspace_hits + counters.keyspace_misses + counters.changes, 0);
     fixture_free(f);
 }
@@ -211,17 +213,17 @@ static void the_newest_index_includes_the_open_entry(void **state)
     uint64_t index, since_us = f->box.now.boot_us;
     call(f, &f->a, "SET k v");
     uint64_t last = shard_last_index(shard_of(f, 0));
-    assert_true(exec_newest_executed_index(f->box.exec, 0, since_us, &index));
+    assert_true(loan_newest_executed_index(f->box.exec, 0, since_us, &index));
     assert_int_equal(index, last);
     box_begin(&f->box);
     box_send(&f->box, &f->a, "SET k w");
-    assert_true(exec_newest_executed_index(f->box.exec, 0, since_us, &index));
+    assert_true(loan_newest_executed_index(f->box.exec, 0, since_us, &index));
     assert_int_equal(index, last + 1);
     box_end(&f->box);
     lose(f, 0);
-    assert_true(exec_newest_executed_index(f->box.exec, 0, since_us, &index));
+    assert_true(loan_newest_executed_index(f->box.exec, 0, since_us, &index));
     assert_int_equal(index, 0);
-    assert_false(exec_newest_executed_index(f->box.exec, 0, f->box.now.boot_us, &index));
+    assert_false(loan_newest_executed_index(f->box.exec, 0, f->box.now.boot_us, &index));
     fixture_free(f);
 }
 
@@ -234,7 +236,7 @@ static struct exec_redirect check_redirect(struct fixture *f, const char *line, 
     box_client_init(&client);
     box_keep_text(&client, line);
     int argc = box_split(&client, (char *)client.text.data, &used);
-    struct exec_redirect redirect = exec_find_redirect(
+    struct exec_redirect redirect = admit_find_redirect(
         f->box.exec, box_command(&f->box, client.argv[0]), client.argv, argc, accepts_stale);
     box_client_fini(&f->box, &client);
     return redirect;
@@ -250,9 +252,9 @@ static void a_queued_command_is_redirected_by_what_is_known_now(void **state)
     assert_int_equal(check_redirect(f, "MGET {a}k {b}k", false).reason, EXEC_REDIRECT_CROSS_SLOT);
     lose(f, 1);
     assert_int_equal(check_redirect(f, "GET {a}k", false).reason, EXEC_REDIRECT_NONE);
-    assert_true(exec_shard_waits_for_leader(f->box.exec, 1));
-    exec_set_leader(f->box.exec, 1, "host:7003");
-    assert_false(exec_shard_waits_for_leader(f->box.exec, 1));
+    assert_true(leader_is_awaited_for(f->box.exec, 1));
+    leader_set_address(f->box.exec, 1, "host:7003");
+    assert_false(leader_is_awaited_for(f->box.exec, 1));
     struct exec_redirect redirect = check_redirect(f, "GET {a}k", false);
     assert_int_equal(redirect.reason, EXEC_REDIRECT_LEADER);
     assert_string_equal(redirect.leader, "host:7003");

@@ -109,16 +109,16 @@ static void reload_brings_every_key_back_from_leveldb(void **state)
     box_set_big(&f->box, &f->a, "{b}big", 10000);
     f->a.database = 3;
     call(f, &f->a, "SET {a}1 three");
-    uint64_t loads = exec_counters(f->box.exec).loads;
+    uint64_t loads = counters_get(f->box.exec).loads;
     assert_string_equal(call(f, &f->a, "DEBUG RELOAD"), "+OK\r\n");
-    assert_int_equal(exec_counters(f->box.exec).loads - loads, 4);
+    assert_int_equal(counters_get(f->box.exec).loads - loads, 4);
     assert_false(exec_wants_flush(f->box.exec));
     assert_string_equal(call(f, &f->a, "GET {a}1"), "$5\r\nthree\r\n");
     f->a.database = 0;
     assert_string_equal(call(f, &f->a, "GET {a}1"), "$3\r\none\r\n");
     assert_string_equal(call(f, &f->a, "LRANGE {b}1 0 -1"), "*2\r\n$1\r\nx\r\n$1\r\ny\r\n");
     assert_string_equal(call(f, &f->a, "STRLEN {b}big"), ":10000\r\n");
-    assert_int_equal(exec_counters(f->box.exec).loads - loads, 4);
+    assert_int_equal(counters_get(f->box.exec).loads - loads, 4);
     fixture_free(f);
 }
 
@@ -135,10 +135,10 @@ static void reload_brings_back_a_full_slice_and_no_more(void **state)
         box_send(&f->box, &f->a, line);
     }
     box_end(&f->box);
-    uint64_t loads = exec_counters(f->box.exec).loads;
+    uint64_t loads = counters_get(f->box.exec).loads;
     assert_string_equal(call(f, &f->a, "DEBUG RELOAD"), "+OK\r\n");
-    assert_int_equal(exec_counters(f->box.exec).loads - loads, SLICE);
-    assert_int_equal(exec_database_counts(f->box.exec, 0).in_memory, SLICE);
+    assert_int_equal(counters_get(f->box.exec).loads - loads, SLICE);
+    assert_int_equal(counters_of_database(f->box.exec, 0).in_memory, SLICE);
     fixture_free(f);
 }
 
@@ -173,10 +173,10 @@ static void reload_leaves_out_a_shard_that_another_node_leads(void **state)
     call(f, &f->a, "SET {a}1 v"); /* in shard 1 */
     call(f, &f->a, "SET {b}1 v"); /* in shard 0 */
     lose(f, 1);
-    exec_set_leader(f->box.exec, 1, "host:7003");
-    uint64_t loads = exec_counters(f->box.exec).loads;
+    leader_set_address(f->box.exec, 1, "host:7003");
+    uint64_t loads = counters_get(f->box.exec).loads;
     assert_string_equal(call(f, &f->a, "DEBUG RELOAD"), "+OK\r\n");
-    assert_int_equal(exec_counters(f->box.exec).loads - loads, 1);
+    assert_int_equal(counters_get(f->box.exec).loads - loads, 1);
     fixture_free(f);
 }
 
@@ -188,7 +188,7 @@ static void reload_ends_when_leadership_is_lost(void **state)
     send(f, &f->a, "DEBUG RELOAD");
     box_turns(&f->box, 5);
     assert_false(f->a.is_done); /* the change is not committed */
-    exec_set_leader(f->box.exec, 0, "host:7003");
+    leader_set_address(f->box.exec, 0, "host:7003");
     lose(f, 0);
     box_turns(&f->box, 3);
     assert_non_null(strstr(box_reply(&f->a), "MOVED"));
@@ -206,11 +206,11 @@ static void reload_of_two_databases_ends_when_leadership_is_lost(void **state)
     call(f, &f->a, "SET k v");
     call(f, &f->b, "SET k v");
     send(f, &f->a, "DEBUG RELOAD");
-    for (int i = 0; i < 100 && !exec_has_loads(&f->box.exec->shards[0]); i++)
+    for (int i = 0; i < 100 && !loader_has_loads(&f->box.exec->shards[0]); i++)
         box_turn(&f->box);
-    assert_true(exec_has_loads(&f->box.exec->shards[0]));
+    assert_true(loader_has_loads(&f->box.exec->shards[0]));
     f->box.holds_readers = true;
-    exec_set_leader(f->box.exec, 0, "host:7003");
+    leader_set_address(f->box.exec, 0, "host:7003");
     lose(f, 0);
     f->box.holds_readers = false;
     box_turns(&f->box, 3);
@@ -229,8 +229,8 @@ static void digest_of_two_cold_keys_ends_when_leadership_is_lost(void **state)
     box_turns(&f->box, 10);
     f->box.holds_readers = true;
     send(f, &f->a, "DEBUG DIGEST-VALUE k l");
-    assert_true(exec_has_loads(&f->box.exec->shards[0]));
-    exec_set_leader(f->box.exec, 0, "host:7003");
+    assert_true(loader_has_loads(&f->box.exec->shards[0]));
+    leader_set_address(f->box.exec, 0, "host:7003");
     lose(f, 0);
     f->box.holds_readers = false;
     box_turns(&f->box, 3);

@@ -252,14 +252,14 @@ static void cold_keys_expire_by_their_hints_without_anyone_asking(void **state)
     fill(f, 100, 200);
     box_restart(&f->box);
     box_turns(&f->box, 10);
-    uint64_t loads = exec_counters(f->box.exec).loads;
+    uint64_t loads = counters_get(f->box.exec).loads;
     assert_int_equal(hints(f), 20);
     f->box.now.wall_us += 6000000;
     box_turns(&f->box, 500);
     assert_int_equal(hints(f), 5);
     assert_string_equal(call(f, &f->a, "DBSIZE"), ":105\r\n");
-    assert_int_equal(exec_counters(f->box.exec).expired_keys, 15);
-    assert_int_equal(exec_counters(f->box.exec).loads - loads, 15); /* No other key was loaded. */
+    assert_int_equal(counters_get(f->box.exec).expired_keys, 15);
+    assert_int_equal(counters_get(f->box.exec).loads - loads, 15); /* No other key was loaded. */
     box_restart(&f->box);
     assert_string_equal(call(f, &f->a, "DBSIZE"), ":105\r\n");
     fixture_free(f);
@@ -287,7 +287,7 @@ static void no_hints_are_read_until_one_is_due(void **state)
     call(f, &f->a, "SET soon v PX 1000");
     assert_int_equal(count_reads_while_writing(f, 500, "SET b v"), 0);
     box_turns(&f->box, 700);
-    assert_int_equal(exec_counters(f->box.exec).expired_keys, 1);
+    assert_int_equal(counters_get(f->box.exec).expired_keys, 1);
     box_turns(&f->box, 200);
     assert_int_equal(count_reads_while_writing(f, 1000, "SET b v"), 0);
     fixture_free(f);
@@ -306,7 +306,7 @@ static void each_pass_finds_the_next_hint_in_memory_or_on_disk(void **state)
     for (uint64_t expired = 1; expired <= 3; expired++) {
         f->box.now.wall_us += 100000000;
         box_turns(&f->box, 500);
-        assert_int_equal(exec_counters(f->box.exec).expired_keys, expired);
+        assert_int_equal(counters_get(f->box.exec).expired_keys, expired);
     }
     fixture_free(f);
 }
@@ -335,7 +335,7 @@ static void a_cold_key_is_deleted_soon_after_a_long_time_without_passes(void **s
     box_turns(&f->box, 500);
     f->box.now.wall_us += 60000000;
     box_turns(&f->box, 500);
-    assert_int_equal(exec_counters(f->box.exec).expired_keys, 1);
+    assert_int_equal(counters_get(f->box.exec).expired_keys, 1);
     fixture_free(f);
 }
 
@@ -350,11 +350,11 @@ static void a_hint_that_is_applied_long_after_its_time_is_read_soon(void **state
     send(f, &f->a, "SET late v PX 100");
     f->box.now.wall_us += 60000000;
     box_turns(&f->box, 500);
-    assert_int_equal(exec_counters(f->box.exec).expired_keys, 1);
+    assert_int_equal(counters_get(f->box.exec).expired_keys, 1);
     f->box.holds_wal = false;
     box_wait(&f->box, &f->a);
     box_turns(&f->box, 500);
-    assert_int_equal(exec_counters(f->box.exec).expired_keys, 2);
+    assert_int_equal(counters_get(f->box.exec).expired_keys, 2);
     fixture_free(f);
 }
 
@@ -369,7 +369,7 @@ static void a_reply_that_finds_a_key_expired_waits_for_its_deletion(void **state
     send(f, &f->a, "GET k");
     assert_string_equal(box_reply(&f->a), "$-1\r\n");
     assert_int_equal(gate_of(&f->a), shard_last_index(f->box.shards[0]));
-    assert_false(exec_gate_is_open(f->box.exec, f->a.gates[0]));
+    assert_false(gate_is_open(f->box.exec, f->a.gates[0]));
     f->box.holds_wal = false;
     box_wait(&f->box, &f->a);
     assert_int_equal(hints(f), 0);

@@ -1,5 +1,6 @@
 /* MIGRATE and a target server on a thread: what the target receives, what it may reply, and which
  * keys are deleted here. */
+#include "exec/task/offload.h"
 #include "exec_box.h"
 
 #include <arpa/inet.h>
@@ -410,7 +411,7 @@ static void lose_leadership(struct fixture *f)
 {
     f->box.exec->shards[0].leadership.term = UINT64_MAX;
     f->box.exec->shards[0].hot->last_object_id = 0; /* the same term begins again */
-    exec_update_leadership(f->box.exec, f->box.now);
+    leadership_update(f->box.exec, f->box.now);
 }
 
 static void a_lost_leadership_ends_it_and_deletes_nothing(void **state)
@@ -449,9 +450,9 @@ static void a_lost_leadership_takes_the_keys_out_of_memory(void **state)
     f->box.wants_flush = true;
     box_turns(&f->box, 10);
     migrate_begin(f, (const char *)arguments.data);
-    assert_int_equal(exec_database_counts(f->box.exec, 0).in_memory, KEYS);
+    assert_int_equal(counters_of_database(f->box.exec, 0).in_memory, KEYS);
     lose_leadership(f);
-    assert_int_equal(exec_database_counts(f->box.exec, 0).in_memory, 0);
+    assert_int_equal(counters_of_database(f->box.exec, 0).in_memory, 0);
     box_turns(&f->box, 2);
     assert_string_equal(call(f, "DBSIZE"), ":50\r\n");
     assert_string_equal(call(f, "APPEND k49 w"), ":2\r\n");
@@ -482,7 +483,7 @@ static void the_end_of_the_process_ends_the_exchange(void **state)
     struct fixture *f = fixture_new(NULL, false);
     call(f, "SET k v");
     migrate_begin(f, "k 0 3600000");
-    exec_cancel_offloads(f->box.exec);
+    offload_cancel_all(f->box.exec);
     box_wait(&f->box, &f->a);
     assert_string_equal(box_reply(&f->a), CONNECTING);
     assert_string_equal(call(f, "GET k"), "$1\r\nv\r\n");

@@ -1,5 +1,7 @@
 /* CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT: the keys of a slot in every state that a key can
  * have. */
+#include "exec/commands/slot_stats.h"
+#include "exec/commands/slots.h"
 #include "exec_rival.h"
 
 #include "base/codec/slot.h"
@@ -8,12 +10,11 @@
 static void cluster_command(struct call *c)
 {
     if (call_is_word(c, 1, "slot-stats")) {
-        exec_reply_slot_stats(c);
+        slot_stats_reply(c);
         return;
     }
-    struct exec_redirect redirect = call_is_word(c, 1, "countkeysinslot")
-                                        ? exec_count_keys_in_slot(c)
-                                        : exec_get_keys_in_slot(c);
+    struct exec_redirect redirect =
+        call_is_word(c, 1, "countkeysinslot") ? slots_count_keys(c) : slots_get_keys(c);
     if (redirect.reason != EXEC_REDIRECT_NONE)
         redirect_write_error(&redirect, NULL, &c->reply);
 }
@@ -137,7 +138,7 @@ static void a_slot_of_another_leader_is_redirected(void **state)
     call(f, &f->b, "SET {b}1 v");
     call(f, &f->b, "SET {a}1 v");
     lose(f, 1);
-    exec_set_leader(f->box.exec, 1, "host:7003");
+    leader_set_address(f->box.exec, 1, "host:7003");
     assert_string_equal(count(f, "{b}"), ":1\r\n");
     assert_string_equal(count(f, "{a}"), "-MOVED 15495 host:7003\r\n");
     assert_string_equal(get(f, "{a}", 1), "-MOVED 15495 host:7003\r\n");
@@ -173,7 +174,7 @@ a_slot_that_is_lost_while_a_transaction_reads_it_gets_an_error_in_its_place(void
     box_end(&f->box);
     box_turn(&f->box);
     assert_false(f->a.is_done);
-    exec_set_leader(f->box.exec, 1, "host:7003");
+    leader_set_address(f->box.exec, 1, "host:7003");
     lose(f, 1);
     f->box.holds_readers = false;
     box_wait(&f->box, &f->a);

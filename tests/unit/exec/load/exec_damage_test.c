@@ -62,10 +62,10 @@ static void damage_element(struct fixture *f, const char *name, struct bytes ele
 
 static void check_unreadable(struct fixture *f, const char *line)
 {
-    uint64_t errors = exec_counters(f->box.exec).load_errors;
+    uint64_t errors = counters_get(f->box.exec).load_errors;
     assert_string_equal(call(f, &f->a, line),
                         "-IOERR a value could not be read from disk; see the log\r\n");
-    assert_int_equal(exec_counters(f->box.exec).load_errors, errors + 1);
+    assert_int_equal(counters_get(f->box.exec).load_errors, errors + 1);
 }
 
 static void a_script_or_transaction_that_meets_a_damaged_key_is_undone(void **state)
@@ -141,16 +141,16 @@ static void a_database_with_a_damaged_block_has_no_complete_filter(void **state)
     (void)state;
     struct fixture *f = fixture_new(1);
     call(f, &f->a, "SET k v");
-    assert_int_equal(exec_key_filter_state(f->box.exec).incomplete, 0);
+    assert_int_equal(counters_key_filters(f->box.exec).incomplete, 0);
     box_restart(&f->box);
-    assert_int_equal(exec_key_filter_state(f->box.exec).incomplete, 0);
+    assert_int_equal(counters_key_filters(f->box.exec).incomplete, 0);
     box_reopen(&f->box);
     kv_memory_fail(f->box.kv, KV_MEMORY_FAULT_READ_DAMAGED, true);
     box_serve(&f->box);
     box_turns(&f->box, 10);
     kv_memory_fail(f->box.kv, KV_MEMORY_FAULT_NONE, false);
     box_turns(&f->box, 10);
-    assert_int_equal(exec_key_filter_state(f->box.exec).incomplete, 1);
+    assert_int_equal(counters_key_filters(f->box.exec).incomplete, 1);
     assert_string_equal(call(f, &f->a, "GET k"), "$1\r\nv\r\n");
     fixture_free(f);
 }
@@ -164,14 +164,14 @@ static void a_filter_is_complete_after_a_read_that_has_failed(void **state)
     box_reopen(&f->box);
     f->box.holds_readers = true;
     box_turns(&f->box, 3);
-    assert_int_equal(exec_key_filter_state(f->box.exec).incomplete, 1);
+    assert_int_equal(counters_key_filters(f->box.exec).incomplete, 1);
     kv_memory_fail(f->box.kv, KV_MEMORY_FAULT_READ_IO, true);
     f->box.holds_readers = false;
     box_turns(&f->box, 3);
-    assert_int_equal(exec_key_filter_state(f->box.exec).incomplete, 1);
+    assert_int_equal(counters_key_filters(f->box.exec).incomplete, 1);
     kv_memory_fail(f->box.kv, KV_MEMORY_FAULT_NONE, false);
     box_turns(&f->box, 2000); /* LevelDB is opened again */
-    assert_int_equal(exec_key_filter_state(f->box.exec).incomplete, 0);
+    assert_int_equal(counters_key_filters(f->box.exec).incomplete, 0);
     fixture_free(f);
 }
 

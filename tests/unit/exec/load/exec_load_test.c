@@ -59,8 +59,8 @@ static void cold_values_of_every_form_come_back(void **state)
     assert_int_equal(f->a.out.size, 2049 + 9);
     box_call(&f->box, &f->a, "GET long");
     assert_int_equal(f->a.out.size, 5000000 + 12);
-    assert_int_equal(exec_counters(f->box.exec).loads, 5);
-    assert_int_equal(exec_counters(f->box.exec).load_errors, 0);
+    assert_int_equal(counters_get(f->box.exec).loads, 5);
+    assert_int_equal(counters_get(f->box.exec).load_errors, 0);
     fixture_free(f);
 }
 
@@ -81,7 +81,7 @@ static void two_requests_wait_for_one_load(void **state)
     box_wait(&f->box, &f->c);
     assert_string_equal(box_reply(&f->a), "$3\r\nxxx\r\n");
     assert_string_equal(box_reply(&f->b), "$3\r\nxxx\r\n");
-    assert_int_equal(exec_counters(f->box.exec).loads, 1);
+    assert_int_equal(counters_get(f->box.exec).loads, 1);
     fixture_free(f);
 }
 
@@ -94,7 +94,7 @@ static void a_cancelled_request_leaves_the_load_to_others(void **state)
     f->box.holds_readers = true;
     send(f, &f->a, "GET k");
     send(f, &f->b, "GET k");
-    assert_true(exec_cancel_request(f->box.exec, &f->a.request));
+    assert_true(dispatch_cancel(f->box.exec, &f->a.request));
     f->a.is_done = true;
     f->box.holds_readers = false;
     box_wait(&f->box, &f->b);
@@ -112,12 +112,12 @@ static void the_last_who_waited_may_go(void **state)
     box_restart(&f->box);
     f->box.holds_readers = true;
     send(f, &f->a, "GET k");
-    assert_true(exec_cancel_request(f->box.exec, &f->a.request));
+    assert_true(dispatch_cancel(f->box.exec, &f->a.request));
     f->a.is_done = true;
     f->box.holds_readers = false;
     box_turns(&f->box, 3);
     assert_string_equal(box_call(&f->box, &f->a, "GET k"), "$1\r\nv\r\n");
-    assert_int_equal(exec_counters(f->box.exec).loads, 1);
+    assert_int_equal(counters_get(f->box.exec).loads, 1);
     fixture_free(f);
 }
 
@@ -206,9 +206,9 @@ static void keys_larger_than_the_budget_are_pinned_for_their_command(void **stat
     box_restart(&f->box);
     box_call(&f->box, &f->a, "MGET one two");
     assert_int_equal(f->a.out.size, 4 + 300000 + 11 + 400000 + 11);
-    assert_int_equal(exec_counters(f->box.exec).loads, 4); /* each head, and then its chunks */
+    assert_int_equal(counters_get(f->box.exec).loads, 4); /* each head, and then its chunks */
     box_turns(&f->box, 20);
-    assert_true(exec_hot_memory(f->box.exec) < 300000);
+    assert_true(counters_object_memory(f->box.exec) < 300000);
     fixture_free(f);
 }
 
@@ -238,7 +238,8 @@ static void a_part_of_a_long_string_is_read_without_the_rest(void **state)
     assert_string_equal(box_call(&f->box, &f->a, "GETBIT k 3997694"), ":0\r\n");
     assert_string_equal(box_call(&f->box, &f->a, "GETBIT k 8000000"), ":0\r\n");
     assert_string_equal(box_call(&f->box, &f->a, "STRLEN k"), ":1000000\r\n");
-    assert_true(exec_hot_memory(f->box.exec) < 3 * 4096 + 10000); /* The three chunks stay. */
+    assert_true(counters_object_memory(f->box.exec) <
+                3 * 4096 + 10000); /* The three chunks stay. */
     box_exec(&f->box, &f->a, "GETRANGE k 499711 499713\nGETBIT k 3997695");
     box_wait(&f->box, &f->a);
     assert_string_equal(box_reply(&f->a), "*2\r\n$3\r\nabc\r\n:1\r\n");
@@ -252,9 +253,9 @@ static void a_part_is_what_was_written_last_though_not_flushed(void **state)
     box_call(&f->box, &f->a, "SETRANGE k 499712 XYZ");
     box_turns(&f->box, 20);
     assert_true(hot_page_out_all(f->box.exec->shards[0].hot) > 0);
-    assert_true(exec_hot_memory(f->box.exec) < 10000);
+    assert_true(counters_object_memory(f->box.exec) < 10000);
     assert_string_equal(box_call(&f->box, &f->a, "GETRANGE k 499710 499715"), "$6\r\nxaXYZx\r\n");
-    assert_true(exec_hot_memory(f->box.exec) < 2 * 4096 + 10000);
+    assert_true(counters_object_memory(f->box.exec) < 2 * 4096 + 10000);
     fixture_free(f);
 }
 
@@ -271,7 +272,7 @@ static void a_part_of_what_was_replaced_meanwhile_is_not_shown(void **state)
     send(f, &f->b, "GETRANGE k 0 2");
     box_turns(&f->box, 2);
     assert_false(f->a.is_done || f->b.is_done);
-    assert_true(exec_cancel_request(f->box.exec, &f->b.request));
+    assert_true(dispatch_cancel(f->box.exec, &f->b.request));
     f->b.is_done = true;
     assert_string_equal(box_call(&f->box, &f->c, "SET k new!"), "+OK\r\n");
     f->box.holds_readers = false;
@@ -313,7 +314,7 @@ static void a_part_is_read_even_if_the_key_changes_during_each_load(void **state
         box_wait(&f->box, &f->c);
     }
     assert_string_equal(box_reply(&f->a), "$5\r\nxabcx\r\n");
-    assert_int_equal(exec_counters(f->box.exec).page_loads, 1);
+    assert_int_equal(counters_get(f->box.exec).page_loads, 1);
     f->box.holds_readers = false;
     fixture_free(f);
 }
@@ -332,7 +333,7 @@ static void a_long_string_is_loaded_with_the_changes_that_are_not_applied(void *
     send(f, &f->b, "GET k");
     box_turns(&f->box, 20);
     assert_int_equal(hot->released, applied);
-    assert_true(exec_hot_memory(f->box.exec) > LONG);
+    assert_true(counters_object_memory(f->box.exec) > LONG);
     f->box.holds_wal = false;
     box_wait(&f->box, &f->b);
     assert_int_equal(f->b.out.size, strlen("$1000003\r\n") + LONG + 5);
@@ -383,7 +384,7 @@ static void a_read_that_fails_is_an_error_and_not_a_missing_key(void **state)
     box_turns(&f->box, 10); /* The key filter is complete. */
     kv_memory_fail(f->box.kv, KV_MEMORY_FAULT_READ_IO, false);
     assert_memory_equal(box_call(&f->box, &f->a, "GET k"), "-IOERR", 6);
-    assert_true(exec_counters(f->box.exec).load_errors > 0);
+    assert_true(counters_get(f->box.exec).load_errors > 0);
     box_turns(&f->box, 2000); /* LevelDB is opened again. */
     assert_string_equal(box_call(&f->box, &f->a, "GET k"), "$1\r\nv\r\n");
     fixture_free(f);
@@ -447,7 +448,7 @@ static void loads_that_find_no_reader_are_not_tried_in_every_turn(void **state)
     f->box.holds_readers = false;
     box_wait(&f->box, &f->a);
     assert_memory_equal(box_reply(&f->a), "*200\r\n$1\r\nv\r\n", 13);
-    assert_int_equal(exec_counters(f->box.exec).loads, KEYS);
+    assert_int_equal(counters_get(f->box.exec).loads, KEYS);
     buf_free(&line);
     fixture_free(f);
 }
@@ -507,8 +508,8 @@ static void who_waits_behind_a_request_that_leaves_while_it_loads_is_served(void
     box_call(&f->box, &f->c, "TTL cold"); /* Loads only the head. */
     f->box.holds_readers = true;
     box_call(&f->box, &f->c, "RENAME cold k");
-    assert_false(exec_is_blocked(&f->a.request) || f->a.is_done || f->b.is_done);
-    assert_true(exec_cancel_request(f->box.exec, &f->a.request));
+    assert_false(block_is_waiting(&f->a.request) || f->a.is_done || f->b.is_done);
+    assert_true(dispatch_cancel(f->box.exec, &f->a.request));
     f->a.is_done = true;
     f->box.holds_readers = false;
     box_wait(&f->box, &f->b);
@@ -567,10 +568,10 @@ static void a_helper_thread_frees_the_elements_of_an_abandoned_load(void **state
     box_wait(&f->box, &f->a);
     assert_string_equal(box_reply(&f->a), "*0\r\n");
     box_turns(&f->box, 3);
-    uint64_t freed = exec_counters(f->box.exec).freed;
+    uint64_t freed = counters_get(f->box.exec).freed;
     f->box.holds_readers = false;
     box_turns(&f->box, 3);
-    assert_int_equal(exec_counters(f->box.exec).freed, freed + 1);
+    assert_int_equal(counters_get(f->box.exec).freed, freed + 1);
     fixture_free(f);
 }
 
@@ -611,7 +612,7 @@ static void send_many_keys(struct fixture *f, const struct many_keys *many)
 
 static void turn_until_loaded(struct fixture *f, uint64_t count)
 {
-    while (exec_counters(f->box.exec).loads < count)
+    while (counters_get(f->box.exec).loads < count)
         box_turn(&f->box);
     assert_false(f->a.is_done);
 }
@@ -627,9 +628,9 @@ static void many_keys_are_loaded_once_in_a_full_memory_while_runs_hold_the_shard
     while (!f->a.is_done)
         assert_string_equal(box_call(&f->box, &f->b, "KEYS none*"), "*0\r\n");
     assert_int_equal(strtol(box_reply(&f->a) + 1, NULL, 10), MANY);
-    assert_int_equal(exec_counters(f->box.exec).loads, MANY);
+    assert_int_equal(counters_get(f->box.exec).loads, MANY);
     box_turns(&f->box, 50);
-    assert_false(exec_has_loads(&f->box.exec->shards[0]));
+    assert_false(loader_has_loads(&f->box.exec->shards[0]));
     mem_free(many);
     fixture_free(f);
 }
@@ -662,13 +663,13 @@ static void the_loads_of_a_cancelled_bulk_load_are_freed_in_later_turns(void **s
     struct many_keys *many = add_many_cold_keys(f);
     send_many_keys(f, many);
     turn_until_loaded(f, BULK_LOAD_KEYS_MIN + 1);
-    assert_true(exec_cancel_request(f->box.exec, &f->a.request));
+    assert_true(dispatch_cancel(f->box.exec, &f->a.request));
     f->a.is_done = true;
     mem_free(many);
     assert_false(list_is_empty(&f->box.exec->loader->left));
     assert_true(exec_has_work(f->box.exec));
     box_turns(&f->box, 50);
-    assert_false(exec_has_loads(&f->box.exec->shards[0]));
+    assert_false(loader_has_loads(&f->box.exec->shards[0]));
     fixture_free(f);
 }
 

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "commands/registry/register.h"
-#include "exec/exec.h"
+#include "exec/commands/register.h"
 #include "exec/multikey/excerpt.h"
 #include "exec/multikey/spread.h"
 #include "server/server.h"

@@ -124,7 +124,7 @@ static void add_numbers(struct fixture *f, const char *command, int first, int t
 
 static void fill(struct fixture *f)
 {
-    uint64_t builds = exec_counters(f->box.exec).index_builds;
+    uint64_t builds = counters_get(f->box.exec).index_builds;
     call(f, &f->a, "DEL l k s t h z d");
     add_numbers(f, "RPUSH l", 0, 1);
     add_numbers(f, "RPUSH k", 0, 1);
@@ -133,7 +133,7 @@ static void fill(struct fixture *f)
     add_numbers(f, "HSET h", 0, 2);
     add_numbers(f, "ZADD z", 0, 2);
     call(f, &f->a, "HEXPIRE h 100000 FIELDS 6 2 3 4 5 6 7");
-    for (int turns = 0; exec_counters(f->box.exec).index_builds < builds + 6; turns++) {
+    for (int turns = 0; counters_get(f->box.exec).index_builds < builds + 6; turns++) {
         assert_true(turns < 5000);
         box_turn(&f->box);
     }

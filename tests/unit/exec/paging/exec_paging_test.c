@@ -1,10 +1,11 @@
 /* Commands on paged values, their page faults, and the conversions that build and remove page
  * indexes (exec/paging/README.md). Pages have four elements, so small values have deep trees. */
+#include "exec/replica/freshness.h"
 #include "exec_rival.h"
 
 #include "base/util/prng.h"
 #include "base/codec/row_key.h"
-#include "exec/state/entry.h"
+#include "exec/state/open_entry.h"
 #include "data/keyspace/hot_pages.h"
 #include "soak.h"
 
@@ -214,7 +215,7 @@ static uint64_t compare_with_model(uint64_t seed)
     }
     box_end(&f->box);
     f->box.holds_wal = false;
-    uint64_t faults = exec_counters(f->box.exec).page_faults;
+    uint64_t faults = counters_get(f->box.exec).page_faults;
     assert_same_data(f, model);
     box_restart(&f->box);
     assert_same_data(f, model);
@@ -245,10 +246,10 @@ static void a_command_loads_only_the_pages_on_its_path(void **state)
     struct fixture *f = new_fixture_with_hash();
     box_restart(&f->box);
     assert_string_equal(call(f, &f->a, "HLEN h"), ":60\r\n");
-    assert_int_equal(exec_counters(f->box.exec).page_loads, 0);
+    assert_int_equal(counters_get(f->box.exec).page_loads, 0);
     assert_memory_equal(call(f, &f->a, "HGET h 7"), "$32\r\ne07", 8);
-    assert_in_range(exec_counters(f->box.exec).page_loads, 1, 4);
-    assert_int_equal(exec_counters(f->box.exec).keyspace_hits, 2);
+    assert_in_range(counters_get(f->box.exec).page_loads, 1, 4);
+    assert_int_equal(counters_get(f->box.exec).keyspace_hits, 2);
     fixture_free(f);
 }
 
@@ -319,7 +320,7 @@ static void damage_field(struct fixture *f, const char *field)
                            bytes_of("\0\0", 2));
     buf_append_string(&row, field);
     box_begin(&f->box);
-    exec_open_entry(es_of(f));
+    open_entry_begin(es_of(f));
     hot_delete_row(hot, buf_bytes(&row));
     box_end(&f->box);
     box_turns(&f->box, 5);
@@ -350,7 +351,7 @@ static void a_blocked_request_is_served_from_and_to_paged_values(void **state)
     send(f, &f->b, "BLMOVE from to LEFT LEFT 0");
     send(f, &f->c, "XREAD BLOCK 0 STREAMS x $");
     box_turns(&f->box, SETTLE_TURNS);
-    assert_true(exec_is_blocked(&f->b.request) && exec_is_blocked(&f->c.request));
+    assert_true(block_is_waiting(&f->b.request) && block_is_waiting(&f->c.request));
     call(f, &f->a, "RPUSH from moved");
     call(f, &f->a, "XADD x 2-1 f v");
     box_wait(&f->box, &f->b);
@@ -368,7 +369,7 @@ static void a_command_with_a_token_takes_effect_once_despite_faults(void **state
     const struct bytes token = BYTES_LITERAL("token");
     f->a.token = &token;
     assert_string_equal(call(f, &f->a, "HINCRBY h n 1"), ":1\r\n");
-    assert_true(exec_counters(f->box.exec).page_faults > 0);
+    assert_true(counters_get(f->box.exec).page_faults > 0);
     assert_string_equal(call(f, &f->a, "HINCRBY h n 1"), ":1\r\n");
     assert_string_equal(call(f, &f->b, "HGET h n"), "$1\r\n1\r\n");
     fixture_free(f);
@@ -396,10 +397,10 @@ static void expired_fields_of_a_paged_hash_are_deleted_without_a_request(void **
     struct fixture *f = new_fixture_with_hash();
     call(f, &f->a, "HPEXPIRE h 5000 FIELDS 3 1 30 59");
     box_restart(&f->box);
-    for (int i = 0; i < 10000 && exec_counters(f->box.exec).expired_subkeys < 3; i++)
+    for (int i = 0; i < 10000 && counters_get(f->box.exec).expired_subkeys < 3; i++)
         box_turn(&f->box);
-    assert_int_equal(exec_counters(f->box.exec).expired_subkeys, 3);
-    assert_true(exec_counters(f->box.exec).page_faults > 0);
+    assert_int_equal(counters_get(f->box.exec).expired_subkeys, 3);
+    assert_true(counters_get(f->box.exec).page_faults > 0);
     assert_string_equal(call(f, &f->a, "HLEN h"), ":57\r\n");
     fixture_free(f);
 }
@@ -416,7 +417,7 @@ static void a_replica_reads_pages_and_hides_expired_fields(void **state)
     f->box.now.wall_us += SECOND_US;
     f->b.is_readonly = true;
     f->box.exec->shards[0].leadership.lost_at_us = 0;
-    exec_end_read_index(f->box.exec, 0, f->box.now.boot_us, 0);
+    freshness_end_round(f->box.exec, 0, f->box.now.boot_us, 0);
     assert_string_equal(call(f, &f->b, "HEXISTS h 30"), ":0\r\n");
     assert_string_equal(call(f, &f->b, "HEXISTS h 31"), ":1\r\n");
     assert_string_equal(call(f, &f->b, "HLEN h"), ":59\r\n");
@@ -449,7 +450,7 @@ static void only_changes_of_its_elements_wait_for_a_conversion(void **state)
     assert_string_equal(call(f, &f->b, "EXPIRE z 1000"), ":1\r\n");
     f->box.holds_readers = false;
     box_wait(&f->box, &f->a);
-    assert_int_equal(exec_counters(f->box.exec).index_builds, 1);
+    assert_int_equal(counters_get(f->box.exec).index_builds, 1);
     assert_string_equal(call(f, &f->b, "ZRANK z new"), ":60\r\n");
     assert_string_equal(call(f, &f->b, "PERSIST z"), ":1\r\n");
     fixture_free(f);
@@ -491,7 +492,7 @@ static void values_are_converted_in_the_background_when_the_limit_has_fallen(voi
     assert_int_equal(count_element_rows_after_sweeps(f), ELEMENTS);
     set_paged_size(f, PAGED_SIZE);
     box_turns(&f->box, 300);
-    assert_int_equal(exec_counters(f->box.exec).index_builds, 1);
+    assert_int_equal(counters_get(f->box.exec).index_builds, 1);
     fixture_free(f);
 }
 
@@ -505,8 +506,8 @@ static void a_large_value_gets_its_index_instead_of_being_loaded(void **state)
     set_paged_size(f, PAGED_SIZE);
     box_turn(&f->box);
     assert_string_equal(call(f, &f->a, "HEXISTS h 7"), ":1\r\n");
-    assert_int_equal(exec_counters(f->box.exec).index_builds, 1);
-    assert_int_equal(exec_counters(f->box.exec).loads, 1); /* of the head */
+    assert_int_equal(counters_get(f->box.exec).index_builds, 1);
+    assert_int_equal(counters_get(f->box.exec).loads, 1); /* of the head */
     fixture_free(f);
 }
 
@@ -518,7 +519,7 @@ static void a_value_that_fits_again_loses_its_index(void **state)
     box_turn(&f->box);
     call(f, &f->a, "HSET h new 1");
     assert_int_equal(count_element_rows_after_sweeps(f), ELEMENTS + 1);
-    assert_int_equal(exec_counters(f->box.exec).index_removals, 1);
+    assert_int_equal(counters_get(f->box.exec).index_removals, 1);
     assert_string_equal(call(f, &f->a, "HGET h new"), "$1\r\n1\r\n");
     assert_int_equal(count_paged_values(f), 0);
     fixture_free(f);

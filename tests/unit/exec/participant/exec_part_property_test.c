@@ -267,8 +267,8 @@ static void assert_same_data(struct world *w)
     struct fixture *f = w->p->f, *model = w->model;
     assert_string_equal(call(f, &f->a, "DEBUG DIGEST"), call(model, &model->a, "DEBUG DIGEST"));
     for (int i = 0; i < 2; i++) {
-        struct exec_database_counts found = exec_database_counts(f->box.exec, i);
-        struct exec_database_counts expected = exec_database_counts(model->box.exec, i);
+        struct exec_database_counts found = counters_of_database(f->box.exec, i);
+        struct exec_database_counts expected = counters_of_database(model->box.exec, i);
         assert_true(found.keys == expected.keys && found.expiring == expected.expiring);
     }
 }

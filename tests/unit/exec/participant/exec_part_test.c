@@ -1,4 +1,6 @@
 /* The parts of transactions, with the test as their coordinator (exec/participant/README.md). */
+#include "exec/background/background.h"
+#include "exec/replica/freshness.h"
 #include "part_box.h"
 
 #include "base/codec/row_key.h"
@@ -260,7 +262,7 @@ static void a_cancelled_request_leaves_the_queue_of_the_lock(void **state)
     struct part_box *p = *state;
     struct attempt *attempt = change_key(p);
     send_and_see_it_wait(p, &p->f->b, "DEL {a}k");
-    assert_true(exec_cancel_request(p->f->box.exec, &p->f->b.request));
+    assert_true(dispatch_cancel(p->f->box.exec, &p->f->b.request));
     abort_attempt(p, attempt);
     settle(p);
     assert_false(p->f->box.exec->shards[OTHER].locks.is_used);
@@ -324,7 +326,7 @@ static void a_locked_key_does_not_expire_for_its_transaction(void **state)
 static void a_read_hides_an_expired_key_and_locks_expired_fields_to_delete_them(void **state)
 {
     struct part_box *p = *state;
-    exec_set_active_expiry(p->f->box.exec, false);
+    background_set_active_expiry(p->f->box.exec, false);
     (void)box_transact(&p->f->box, &p->f->a,
                        "PEXPIRE {a}k 5\nHSET {a}h f 1 g 2\nHPEXPIRE {a}h 5 FIELDS 1 f");
     box_turns(&p->f->box, 10);
@@ -505,13 +507,13 @@ static void a_replica_does_not_read_a_key_of_a_prepared_part(void **state)
     struct part_box *p = *state;
     (void)prepare_change(p);
     lose(p->f, OTHER);
-    exec_set_leader(p->f->box.exec, OTHER, "host:7003");
+    leader_set_address(p->f->box.exec, OTHER, "host:7003");
     rival_commits(p->f, OTHER);
     box_turns(&p->f->box, 3);
     p->f->b.is_readonly = true;
     send(p->f, &p->f->b, "GET {a}other");
-    uint64_t round_us = exec_begin_read_index(p->f->box.exec, OTHER, PUPPET_RIVAL);
-    exec_end_read_index(p->f->box.exec, OTHER, round_us,
+    uint64_t round_us = freshness_begin_round(p->f->box.exec, OTHER, PUPPET_RIVAL);
+    freshness_end_round(p->f->box.exec, OTHER, round_us,
                         shard_applied_index(shard_of(p->f, OTHER)));
     assert_string_equal(await_reply(p, &p->f->b), "$-1\r\n");
     send(p->f, &p->f->b, "GET {a}k");

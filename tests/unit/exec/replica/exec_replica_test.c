@@ -1,5 +1,6 @@
 /* Tests for replica reads. They return the rows that the replica has applied, even if entries or
  * snapshots arrive or another leader is elected while they wait. */
+#include "exec/replica/freshness.h"
 #include "exec_pair.h"
 
 enum { SECOND_US = 1000000 };
@@ -9,7 +10,7 @@ enum { SECOND_US = 1000000 };
 static struct pair *new_pair(void)
 {
     struct pair *p = pair_new();
-    exec_set_leader(p->replica.exec, 0, "leader:1");
+    leader_set_address(p->replica.exec, 0, "leader:1");
     return p;
 }
 
@@ -94,7 +95,7 @@ static void after_a_restart_a_replica_waits_until_it_shows_no_less_than_before(v
     box_close(&p->replica);
     kv_memory_crash(p->replica.kv);
     box_open(&p->replica);
-    exec_set_leader(p->replica.exec, 0, "leader:1");
+    leader_set_address(p->replica.exec, 0, "leader:1");
     assert_string_equal(pair_read(p, "GET k"), "-MOVED 7629 leader:1\r\n");
     uint64_t last = shard_last_index(p->replica.shards[0]);
     pair_append(p, last + 1, 0, last);
@@ -108,7 +109,7 @@ static void without_a_leader_a_replica_goes_on_to_answer(void **state)
     (void)state;
     struct pair *p = new_pair();
     pair_write_both(p, "SET k v");
-    exec_set_leader(p->replica.exec, 0, "");
+    leader_set_address(p->replica.exec, 0, "");
     p->replica.now.boot_us += 60 * (uint64_t)SECOND_US;
     assert_string_equal(pair_read(p, "GET k"), "$1\r\nv\r\n");
     pair_free(p);
@@ -327,8 +328,8 @@ static void a_read_that_waits_while_other_rows_are_installed_shows_those(void **
         pair_page_out(p);
         begin_read(p, LINES[i]);
         uint64_t applied = shard_applied_index(p->replica.shards[0]);
-        exec_handle_installed_snapshot(p->replica.exec, 0, applied,
-                                       bytes_of(NULL, 0)); /* the rows of an empty shard */
+        leadership_handle_snapshot(p->replica.exec, 0, applied,
+                                   bytes_of(NULL, 0)); /* the rows of an empty shard */
         assert_string_equal(end_read(p), "$-1\r\n");
         pair_free(p);
     }
@@ -345,9 +346,9 @@ static void a_read_whose_client_is_gone_is_not_started_over(void **state)
     box_turns(&p->replica, 10);
     pair_page_out(p);
     begin_read(p, "EVAL_RO return(redis.call('get','k')) 0");
-    assert_false(exec_cancel_request(p->replica.exec, &p->reader.request));
+    assert_false(dispatch_cancel(p->replica.exec, &p->reader.request));
     uint64_t applied = shard_applied_index(p->replica.shards[0]);
-    exec_handle_installed_snapshot(p->replica.exec, 0, applied, bytes_of(NULL, 0));
+    leadership_handle_snapshot(p->replica.exec, 0, applied, bytes_of(NULL, 0));
     assert_string_equal(end_read(p), MOVED);
     pair_free(p);
 }
@@ -381,7 +382,7 @@ static void a_watch_at_a_replica_notices_what_is_applied(void **state)
         if (i == 1)
             pair_write_both(p, "SET k 2");
         assert_int_equal(p->reader.watches.is_dirty, i == 1);
-        exec_unwatch_all(p->replica.exec, &p->reader.watches);
+        watch_set_clear(p->replica.exec, &p->reader.watches);
     }
     box_watch(&p->replica, &p->reader, "none");
     pair_write_both(p, "FLUSHALL");
@@ -395,8 +396,8 @@ static void a_watch_at_a_replica_notices_a_received_snapshot(void **state)
     struct pair *p = new_pair();
     pair_write_both(p, "SET k 1");
     box_watch(&p->replica, &p->reader, "k");
-    exec_handle_installed_snapshot(p->replica.exec, 0, shard_applied_index(p->replica.shards[0]),
-                                   bytes_of(NULL, 0));
+    leadership_handle_snapshot(p->replica.exec, 0, shard_applied_index(p->replica.shards[0]),
+                               bytes_of(NULL, 0));
     assert_true(p->reader.watches.is_dirty);
     pair_free(p);
 }
@@ -416,14 +417,14 @@ static struct pair *new_pair_with_age_limit(void)
 
 static uint64_t begin_round(struct pair *p)
 {
-    uint64_t round_us = exec_begin_read_index(p->replica.exec, 0, PUPPET_RIVAL);
+    uint64_t round_us = freshness_begin_round(p->replica.exec, 0, PUPPET_RIVAL);
     assert_true(round_us != 0);
     return round_us;
 }
 
 static void end_round(struct pair *p, uint64_t round_us)
 {
-    exec_end_read_index(p->replica.exec, 0, round_us, shard_commit_index(p->leader.shards[0]));
+    freshness_end_round(p->replica.exec, 0, round_us, shard_commit_index(p->leader.shards[0]));
 }
 
 static void assert_read_waits(struct pair *p)
@@ -465,7 +466,7 @@ static void unanswered_rounds_are_at_most_four_seconds_apart(void **state)
         box_turn(&p->replica);
         if (p->replica.now.boot_us - last_us > longest_us)
             longest_us = p->replica.now.boot_us - last_us;
-        if (exec_begin_read_index(p->replica.exec, 0, PUPPET_RIVAL) != 0)
+        if (freshness_begin_round(p->replica.exec, 0, PUPPET_RIVAL) != 0)
             last_us = p->replica.now.boot_us;
     }
     assert_in_range(longest_us, 3 * SECOND_US, 4 * SECOND_US + SECOND_US / 10);
@@ -497,7 +498,7 @@ static void steady_reads_begin_a_round_before_the_rows_are_too_old(void **state)
     struct pair *p = new_pair_with_age_limit();
     end_round(p, begin_round(p));
     assert_string_equal(pair_read(p, "GET k"), "$3\r\nold\r\n");
-    assert_int_equal(exec_begin_read_index(p->replica.exec, 0, PUPPET_RIVAL), 0);
+    assert_int_equal(freshness_begin_round(p->replica.exec, 0, PUPPET_RIVAL), 0);
     p->replica.now.boot_us += AGE_MAX_US / 2;
     assert_string_equal(pair_read(p, "GET k"), "$3\r\nold\r\n");
     (void)begin_round(p);

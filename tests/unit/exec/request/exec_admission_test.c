@@ -1,5 +1,6 @@
 /* What admission lets wait, refuses or redirects: a full backlog, long scripts on a replica, and
  * transactions that change records of the cluster. */
+#include "exec/commands/eval.h"
 #include "exec_pair.h"
 #include "exec_rival.h"
 
@@ -49,10 +50,10 @@ static void a_repeated_token_gets_clusterdown_while_its_shard_is_stalled(void **
     f->a.token = &token;
     assert_string_equal(call(f, &f->a, "INCR n"), ":1\r\n");
     exec_refuse_writes(f->box.exec, "MISCONF full", 0);
-    exec_set_stall(f->box.exec, 0, (struct exec_stall){.reason = "stalled", .is_commit = true});
+    gate_set_stall(f->box.exec, 0, (struct exec_stall){.reason = "stalled", .is_commit = true});
     assert_string_equal(call(f, &f->a, "INCR n"), "-CLUSTERDOWN stalled\r\n");
     assert_string_equal(call(f, &f->b, "INCR n"), "-MISCONF full\r\n");
-    exec_set_stall(f->box.exec, 0, (struct exec_stall){0});
+    gate_set_stall(f->box.exec, 0, (struct exec_stall){0});
     assert_string_equal(call(f, &f->a, "INCR n"), ":1\r\n");
     fixture_free(f);
 }
@@ -63,15 +64,15 @@ static void a_leader_that_is_cut_off_refuses_reads_and_keeps_blocked_clients(voi
     struct fixture *f = fixture_new(1);
     struct exec_stall stall = {.reason = "stalled", .is_commit = true};
     send(f, &f->b, "BLPOP l 0.05");
-    exec_set_stall(f->box.exec, 0, stall);
+    gate_set_stall(f->box.exec, 0, stall);
     assert_string_equal(call(f, &f->a, "GET k"), "$-1\r\n");
     stall.is_cut_off = true;
-    exec_set_stall(f->box.exec, 0, stall);
+    gate_set_stall(f->box.exec, 0, stall);
     assert_string_equal(call(f, &f->a, "GET k"), "-CLUSTERDOWN stalled\r\n");
     assert_string_equal(call(f, &f->a, "KEYS *"), "-CLUSTERDOWN stalled\r\n");
     box_turns(&f->box, 100); /* longer than the timeout of BLPOP */
     assert_false(f->b.is_done);
-    exec_set_stall(f->box.exec, 0, (struct exec_stall){0});
+    gate_set_stall(f->box.exec, 0, (struct exec_stall){0});
     box_wait(&f->box, &f->b);
     assert_string_equal(box_reply(&f->b), "*-1\r\n");
     fixture_free(f);
@@ -89,7 +90,7 @@ static uint64_t measure_slices_us(void)
 static struct pair *new_pair(void)
 {
     struct pair *p = pair_new();
-    exec_set_leader(p->replica.exec, 0, "leader:1");
+    leader_set_address(p->replica.exec, 0, "leader:1");
     pair_write_both(p, "SET k v");
     return p;
 }
@@ -119,7 +120,7 @@ static void a_long_script_on_a_replica_makes_other_reads_busy(void **state)
     box_wait(&p->replica, &p->other);
     assert_memory_equal(box_reply(&p->other), "-BUSY ", 6);
     assert_memory_equal(read_other(p, "KEYS *"), "-BUSY ", 6);
-    assert_int_equal(exec_kill_script(p->replica.exec, false), EXEC_KILL_DONE);
+    assert_int_equal(eval_kill(p->replica.exec, false), EXEC_KILL_DONE);
     box_wait(&p->replica, &p->reader);
     assert_string_equal(read_other(p, "GET k"), "$1\r\nv\r\n");
     pair_free(p);
@@ -136,7 +137,7 @@ static void a_walk_over_a_replica_waits_for_the_run_that_holds_it(void **state)
     box_end(&p->replica);
     box_turns(&p->replica, 50);
     assert_false(p->other.is_done);
-    assert_int_equal(exec_kill_script(p->replica.exec, false), EXEC_KILL_DONE);
+    assert_int_equal(eval_kill(p->replica.exec, false), EXEC_KILL_DONE);
     box_wait(&p->replica, &p->other);
     assert_string_equal(box_reply(&p->other), "*1\r\n$1\r\nk\r\n");
     pair_free(p);
@@ -173,7 +174,7 @@ static struct fixture *one_replica_new(void)
     call(f, &f->c, "SET {c}k v");
     box_enable_cluster_mode(&f->box);
     lose(f, 2);
-    exec_set_leader(f->box.exec, 2, "host:7003");
+    leader_set_address(f->box.exec, 2, "host:7003");
     rival_commits(f, 2);
     box_turns(&f->box, 2);
     return f;

@@ -2,7 +2,7 @@
  * and routing. */
 #include "exec_box.h"
 
-#include "exec/state/entry.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/state.h"
 
 #include "base/util/mem.h"
@@ -60,7 +60,7 @@ static void a_shard_whose_transaction_waits_executes_nothing_else(void **state)
     box_exec(&f->box, &f->a, "INCR {b}n\nSELECT 1\nGET {b}cold\nSELECT 0\nINCR {b}n");
     box_end(&f->box);
     assert_false(f->a.is_done);
-    assert_int_equal(exec_counters(f->box.exec).suspensions, 1);
+    assert_int_equal(counters_get(f->box.exec).suspensions, 1);
     send(f, &f->b, "GET {b}n");
     box_turns(&f->box, 5);
     assert_false(f->b.is_done);
@@ -195,7 +195,7 @@ static void a_run_that_has_begun_cannot_be_cancelled(void **state)
     box_begin(&f->box);
     box_exec(&f->box, &f->a, "SET n 1\nSELECT 1\nGET cold\nSELECT 0\nSET m 2");
     box_end(&f->box);
-    assert_false(exec_cancel_request(f->box.exec, &f->a.request));
+    assert_false(dispatch_cancel(f->box.exec, &f->a.request));
     f->box.holds_readers = false;
     box_wait(&f->box, &f->a);
     assert_string_equal(call(f, &f->b, "MGET n m"), "*2\r\n$1\r\n1\r\n$1\r\n2\r\n");
@@ -260,7 +260,7 @@ static void a_nil_exec_waits_for_what_it_saw(void **state)
     assert_string_equal(box_reply(&f->a), "*-1\r\n");
     assert_int_equal(f->a.request.result.gate_count, 1);
     assert_int_equal(f->a.gates[0].index, f->b.gates[0].index);
-    assert_false(exec_gate_is_open(f->box.exec, f->a.gates[0]));
+    assert_false(gate_is_open(f->box.exec, f->a.gates[0]));
     f->box.holds_wal = false;
     box_wait(&f->box, &f->a);
     fixture_free(f);
@@ -348,7 +348,7 @@ static void keys_of_two_shards_in_one_request_are_refused(void **state)
     assert_string_equal(box_transact(&f->box, &f->a, "SET {a}1 2\nFLUSHALL"), CROSS);
     box_watch(&f->box, &f->a, "{b}w");
     assert_string_equal(box_transact(&f->box, &f->a, "SET {a}1 3"), CROSS);
-    exec_unwatch_all(f->box.exec, &f->a.watches);
+    watch_set_clear(f->box.exec, &f->a.watches);
     assert_string_equal(call(f, &f->a, "MGET {a}1 {a}2"), "*2\r\n$1\r\n1\r\n$1\r\n1\r\n");
     fixture_free(f);
 }
@@ -393,7 +393,7 @@ static void a_read_that_fails_once_in_a_transaction_is_tried_again(void **state)
     box_end(&f->box);
     assert_false(f->a.is_done);
     box_turns(&f->box, 3000); /* LevelDB is opened again. */
-    assert_true(exec_counters(f->box.exec).load_errors > 0);
+    assert_true(counters_get(f->box.exec).load_errors > 0);
     box_wait(&f->box, &f->a);
     assert_string_equal(box_reply(&f->a), "*4\r\n+OK\r\n+OK\r\n:2\r\n+OK\r\n");
     fixture_free(f);

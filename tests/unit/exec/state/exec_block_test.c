@@ -14,14 +14,14 @@ static void a_request_ends_when_its_timeout_is_over_and_not_earlier(void **state
     (void)state;
     struct fixture *f = fixture_new(1);
     send(f, &f->a, "BLPOP l 0.05");
-    assert_true(exec_is_blocked(&f->a.request) && exec_has_deadline(&f->a.request));
-    assert_int_equal(exec_next_deadline_us(f->box.exec), f->box.now.boot_us + 50000);
+    assert_true(block_is_waiting(&f->a.request) && block_has_deadline(&f->a.request));
+    assert_int_equal(block_next_deadline_us(f->box.exec), f->box.now.boot_us + 50000);
     box_turns(&f->box, 49);
     assert_false(f->a.is_done);
     box_turn(&f->box);
     assert_string_equal(box_reply(&f->a), NIL);
-    assert_int_equal(exec_next_deadline_us(f->box.exec), UINT64_MAX);
-    assert_int_equal(exec_blocked_count(f->box.exec), 0);
+    assert_int_equal(block_next_deadline_us(f->box.exec), UINT64_MAX);
+    assert_int_equal(block_count_waiting(f->box.exec), 0);
     fixture_free(f);
 }
 
@@ -32,9 +32,9 @@ static void without_a_timeout_a_request_waits_for_ever(void **state)
     struct fixture *f = fixture_new(1);
     for (size_t i = 0; i < sizeof(LINES) / sizeof(LINES[0]); i++) {
         send(f, &f->a, LINES[i]);
-        assert_true(exec_is_blocked(&f->a.request));
-        assert_false(exec_has_deadline(&f->a.request));
-        assert_int_equal(exec_next_deadline_us(f->box.exec), UINT64_MAX);
+        assert_true(block_is_waiting(&f->a.request));
+        assert_false(block_has_deadline(&f->a.request));
+        assert_int_equal(block_next_deadline_us(f->box.exec), UINT64_MAX);
         call(f, &f->b, "RPUSH l x");
         box_wait(&f->box, &f->a);
         assert_string_equal(box_reply(&f->a), "*2\r\n$1\r\nl\r\n$1\r\nx\r\n");
@@ -92,7 +92,7 @@ static void crowd_end_one(struct crowd *crowd)
         return;
     crowd->deadline_us[at] = UINT64_MAX;
     if (prng_below(&crowd->prng, 2) == 0) {
-        assert_true(exec_cancel_request(crowd->f->box.exec, &client->request));
+        assert_true(dispatch_cancel(crowd->f->box.exec, &client->request));
         client->is_done = true;
         return;
     }
@@ -111,7 +111,7 @@ static void crowd_check(const struct crowd *crowd)
         if (deadline_us > now_us && deadline_us < next_us)
             next_us = deadline_us;
     }
-    assert_int_equal(exec_next_deadline_us(crowd->f->box.exec), next_us);
+    assert_int_equal(block_next_deadline_us(crowd->f->box.exec), next_us);
 }
 
 static void many_timeouts_end_in_their_order_while_other_requests_leave(void **state)
@@ -127,7 +127,7 @@ static void many_timeouts_end_in_their_order_while_other_requests_leave(void **s
             box_end(&crowd->f->box);
         }
         box_turns(&crowd->f->box, 3);
-        assert_int_equal(exec_blocked_count(crowd->f->box.exec), 0);
+        assert_int_equal(block_count_waiting(crowd->f->box.exec), 0);
         crowd_free(crowd);
     }
 }
@@ -140,13 +140,13 @@ static void an_unblocked_request_replies_as_after_its_timeout_or_with_the_error(
     struct fixture *f = fixture_new(1);
     send(f, &f->a, "BLPOP l 100");
     send(f, &f->b, "BLPOP l 0");
-    assert_true(exec_unblock_request(f->box.exec, &f->a.request, NULL));
-    assert_true(exec_unblock_request(f->box.exec, &f->b.request, UNBLOCKED));
+    assert_true(block_end_wait(f->box.exec, &f->a.request, NULL));
+    assert_true(block_end_wait(f->box.exec, &f->b.request, UNBLOCKED));
     box_turn(&f->box);
     assert_string_equal(box_reply(&f->a), NIL);
     assert_string_equal(box_reply(&f->b), "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n");
     assert_true(f->b.request.result.has_failed);
-    assert_int_equal(exec_blocked_count(f->box.exec), 0);
+    assert_int_equal(block_count_waiting(f->box.exec), 0);
     assert_string_equal(call(f, &f->c, "RPUSH l x"), ":1\r\n");
     assert_string_equal(call(f, &f->c, "LLEN l"), ":1\r\n"); /* no request took the value */
     fixture_free(f);
@@ -160,7 +160,7 @@ static void a_request_that_does_not_wait_for_a_key_cannot_be_unblocked(void **st
     box_restart(&f->box);
     f->box.holds_readers = true;
     send(f, &f->a, "GET k");
-    assert_false(exec_unblock_request(f->box.exec, &f->a.request, UNBLOCKED));
+    assert_false(block_end_wait(f->box.exec, &f->a.request, UNBLOCKED));
     f->box.holds_readers = false;
     box_wait(&f->box, &f->a);
     assert_string_equal(box_reply(&f->a), "$1\r\nv\r\n");
@@ -178,13 +178,13 @@ static void a_key_of_another_type_does_not_end_the_wait(void **state)
     call(f, &f->b, "DEL k");
     call(f, &f->b, "ZADD k 1 m");
     box_turns(&f->box, 3);
-    assert_true(exec_is_blocked(&f->a.request));
+    assert_true(block_is_waiting(&f->a.request));
     call(f, &f->b, "DEL k");
     box_begin(&f->box); /* the list is gone before the request could run */
     box_exec(&f->box, &f->b, "RPUSH k x\nDEL k");
     box_end(&f->box);
     box_turns(&f->box, 3);
-    assert_true(exec_is_blocked(&f->a.request));
+    assert_true(block_is_waiting(&f->a.request));
     call(f, &f->b, "RPUSH k y");
     box_wait(&f->box, &f->a);
     assert_string_equal(box_reply(&f->a), "*2\r\n$1\r\nk\r\n$1\r\ny\r\n");
@@ -213,7 +213,7 @@ static void a_push_to_the_target_of_blmove_does_not_end_the_wait(void **state)
     send(f, &f->a, "BLMOVE from to LEFT RIGHT 0");
     call(f, &f->b, "RPUSH to x");
     box_turns(&f->box, 3);
-    assert_true(exec_is_blocked(&f->a.request));
+    assert_true(block_is_waiting(&f->a.request));
     call(f, &f->b, "RPUSH from y");
     box_wait(&f->box, &f->a);
     assert_string_equal(box_reply(&f->a), "$1\r\ny\r\n");
@@ -228,11 +228,11 @@ static void a_reader_of_a_group_gets_an_error_when_the_group_is_destroyed(void *
     call(f, &f->b, "XGROUP CREATE s g $ MKSTREAM");
     send(f, &f->a, "XREADGROUP GROUP g me BLOCK 0 STREAMS s >");
     send(f, &f->c, "XREAD BLOCK 0 STREAMS s $");
-    assert_int_equal(exec_blocked_count(f->box.exec), 2);
+    assert_int_equal(block_count_waiting(f->box.exec), 2);
     call(f, &f->b, "XGROUP DESTROY s g");
     box_wait(&f->box, &f->a);
     assert_memory_equal(box_reply(&f->a), "-NOGROUP", 8);
-    assert_true(exec_is_blocked(&f->c.request));
+    assert_true(block_is_waiting(&f->c.request));
     call(f, &f->b, "XADD s 1-1 f v");
     box_wait(&f->box, &f->c);
     assert_memory_equal(box_reply(&f->c), "*1\r\n*2\r\n$1\r\ns\r\n", 15);
@@ -251,7 +251,7 @@ static void wake_with_cold_list(struct fixture *f, const char *line)
     call(f, &f->b, "TTL cold");
     f->box.holds_readers = true;
     call(f, &f->b, "RENAME cold k");
-    assert_false(exec_is_blocked(&f->a.request) || f->a.is_done);
+    assert_false(block_is_waiting(&f->a.request) || f->a.is_done);
 }
 
 /* A request that has timed out takes nothing. */
@@ -295,7 +295,7 @@ static void a_timeout_that_ends_without_a_leader_gets_its_nil_from_the_next_one(
     win(f);
     box_wait(&f->box, &f->a);
     assert_string_equal(box_reply(&f->a), NIL);
-    assert_int_equal(exec_blocked_count(f->box.exec), 0);
+    assert_int_equal(block_count_waiting(f->box.exec), 0);
     fixture_free(f);
 }
 
@@ -328,7 +328,7 @@ static void a_repeated_xread_returns_the_first_entry_since_it_was_blocked(void *
                                         "XREAD COUNT 1 BLOCK 0 STREAMS s +"};
     for (size_t i = 0; i < COUNT_OF(LINES); i++) {
         struct fixture *f = fixture_new(1);
-        exec_enable_forwarding(f->box.exec);
+        leader_enable_forwarding(f->box.exec);
         call(f, &f->a, "XADD s 1-0 f v");
         call(f, &f->a, i == 0 ? "EXISTS s" : "XDEL s 1-0");
         send(f, &f->b, LINES[i]);
@@ -352,7 +352,7 @@ static void a_state_of_another_request_is_ignored(void **state)
     call(f, &f->a, "XADD s 1-0 f v");
     buf_append_string(&f->b.request.block_state, "some bytes");
     repeat(f, &f->b, "XREAD BLOCK 0 STREAMS s $");
-    assert_true(exec_is_blocked(&f->b.request));
+    assert_true(block_is_waiting(&f->b.request));
     call(f, &f->a, "XADD s 2-0 f v");
     box_wait(&f->box, &f->b);
     assert_string_equal(box_reply(&f->b), ENTRY("2-0"));
@@ -367,12 +367,12 @@ static void an_xread_does_not_wait_behind_an_entry_that_was_lost(void **state)
     uint64_t applied = shard_applied_index(shard_of(f, 0));
     write_ahead(f, &f->a, "XADD s 9-0 f v");
     send(f, &f->b, "XREAD BLOCK 0 STREAMS s $");
-    assert_true(exec_is_blocked(&f->b.request));
+    assert_true(block_is_waiting(&f->b.request));
     rival_replaces(f, 0, applied);
     box_turn(&f->box);
     f->box.puppets[0].stores_none = false;
     win(f);
-    assert_true(exec_is_blocked(&f->b.request));
+    assert_true(block_is_waiting(&f->b.request));
     call(f, &f->a, "XADD s 2-0 f v");
     box_wait(&f->box, &f->b);
     assert_string_equal(box_reply(&f->b), ENTRY("2-0"));

@@ -1,6 +1,7 @@
 /* The C rows of the change stream (base/codec/changes.h) and their switch. A second server, the
  * consumer, executes the commands of each applied entry. Its clock is years late, so its keys never
  * expire by themselves, like those of a replica. */
+#include "exec/background/background.h"
 #include "exec_box.h"
 
 #include "base/util/mem.h"
@@ -28,8 +29,8 @@ struct world {
 
 static void switch_stream(struct world *w, uint64_t version, uint64_t duration_us)
 {
-    exec_set_change_stream(w->source.exec, (struct change_stream_setting){
-                                               version, w->source.now.wall_us + duration_us});
+    change_stream_set(w->source.exec,
+                      (struct change_stream_setting){version, w->source.now.wall_us + duration_us});
     box_turns(&w->source, 5);
 }
 
@@ -278,14 +279,14 @@ static void compare_data(struct world *w)
     limits.data_max = 0;
     limits.memory_max = 1 << 30;
     exec_set_limits(w->source.exec, limits);
-    exec_set_active_expiry(w->source.exec, false);
+    background_set_active_expiry(w->source.exec, false);
     box_turns(&w->source, 10);
     for (int database = 0; database < DATABASES; database++) {
         for (int number = 0; number < RANDOM_KEYS; number++)
             compare_key(w, database, random_key(number));
     }
     assert_int_equal(w->gaps, 0);
-    exec_set_active_expiry(w->source.exec, true);
+    background_set_active_expiry(w->source.exec, true);
     exec_set_limits(w->source.exec, w->source.limits);
 }
 
@@ -377,7 +378,7 @@ static void draw_limits(struct world *w, uint64_t seed)
 /* Eviction may add an entry in any turn, and flushed entries are not in the log after a start. */
 static void restart_source(struct world *w)
 {
-    exec_set_active_expiry(w->source.exec, false);
+    background_set_active_expiry(w->source.exec, false);
     box_turns(&w->source, 10);
     for (uint32_t id = 0; id < w->source.shard_count; id++)
         shard_keep_log_for_archive(w->source.shards[id], w->read_index[id]);
@@ -624,13 +625,13 @@ static void a_page_fault_inside_an_edit_keeps_the_description_complete(void **st
     }
     for (size_t i = 0; i < COUNT_OF(POPS); i++) {
         box_turns(box, 20);
-        uint64_t faults = exec_counters(box->exec).page_faults;
+        uint64_t faults = counters_get(box->exec).page_faults;
         box_begin(box);
         box_send(box, &w->writers[1], "SET earlier 1");
         box_exec(box, &w->writers[0], POPS[i]);
         box_end(box);
         box_wait(box, &w->writers[0]);
-        assert_true(exec_counters(box->exec).page_faults > faults);
+        assert_true(counters_get(box->exec).page_faults > faults);
         consume(w);
     }
     assert_string_equal(box_call(&w->consumer, &w->applier, "DEBUG DIGEST"),

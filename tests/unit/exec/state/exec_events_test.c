@@ -106,13 +106,13 @@ static void changed_keys_are_reported_and_a_flush_counts_for_all(void **state)
     struct listener *listener = listener_new("");
     struct fixture *f = listener->f;
     call(f, &f->a, "SET unseen v");
-    exec_track_changes(f->box.exec, true);
+    events_track_changes(f->box.exec, true);
     call(f, &f->a, "MSET a 1 b 2");
     call(f, &f->a, "FLUSHALL");
     check_seen(listener, "0:a 0:b 0:all ");
     lose(f, 0);
     check_seen(listener, "0:all "); /* the new leader may have changed any key */
-    exec_track_changes(f->box.exec, false);
+    events_track_changes(f->box.exec, false);
     listener_free(listener);
 }
 

@@ -1,5 +1,6 @@
 /* EVAL and EVALSHA: arguments, the commands that a script is refused, and scripts that take
  * long. */
+#include "exec/commands/eval.h"
 #include "exec_rival.h"
 
 #include <unistd.h>
@@ -39,7 +40,7 @@ static void arguments_are_checked_before_a_script_runs(void **state)
          "-ERR Can not execute a script with write flag using *_ro command.\r\n"},
     };
     struct fixture *f = fixture_new(1);
-    assert_null(script_find(exec_script_engine(f->box.exec),
+    assert_null(script_find(eval_script_engine(f->box.exec),
                             BYTES_LITERAL("50c0bf1cbe43e6340eac04cc7de7430ad4234b17")));
     CHECK_REPLIES(f, CASES);
     assert_memory_equal(call(f, &f->a, "EVAL return( 0"), "-ERR Error compiling script", 27);
@@ -167,14 +168,14 @@ static void an_endless_script_can_be_killed_also_after_it_has_written(void **sta
 {
     (void)state;
     struct fixture *f = fixture_new(1);
-    assert_int_equal(exec_kill_script(f->box.exec, false), EXEC_KILL_NONE);
+    assert_int_equal(eval_kill(f->box.exec, false), EXEC_KILL_NONE);
     begin_endless(f, "EVAL while(true)do(pcall)(redis.call,'get','k')end 0");
-    assert_int_equal(exec_kill_script(f->box.exec, false), EXEC_KILL_DONE);
+    assert_int_equal(eval_kill(f->box.exec, false), EXEC_KILL_DONE);
     box_wait(&f->box, &f->a);
     assert_non_null(strstr(box_reply(&f->a), "Script killed by user with SCRIPT KILL..."));
-    assert_int_equal(exec_kill_script(f->box.exec, false), EXEC_KILL_NONE);
+    assert_int_equal(eval_kill(f->box.exec, false), EXEC_KILL_NONE);
     begin_endless(f, "EVAL while(redis.call('incr','n')<100000)do(pcall)(error)end 0");
-    assert_int_equal(exec_kill_script(f->box.exec, false), EXEC_KILL_DONE);
+    assert_int_equal(eval_kill(f->box.exec, false), EXEC_KILL_DONE);
     box_wait(&f->box, &f->a);
     assert_string_equal(call(f, &f->a, "GET n"), "$-1\r\n");
     fixture_free(f);
@@ -194,7 +195,7 @@ static void other_requests_get_busy_once_a_script_has_run_for_the_threshold(void
     box_wait(&f->box, &f->b);
     assert_memory_equal(box_reply(&f->b), "-BUSY ", 6);
     assert_memory_equal(call(f, &f->b, "DBSIZE"), "-BUSY ", 6);
-    assert_int_equal(exec_kill_script(f->box.exec, false), EXEC_KILL_DONE);
+    assert_int_equal(eval_kill(f->box.exec, false), EXEC_KILL_DONE);
     box_wait(&f->box, &f->a);
     assert_string_equal(call(f, &f->b, "GET {a}k"), "$-1\r\n");
     fixture_free(f);

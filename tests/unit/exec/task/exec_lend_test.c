@@ -1,5 +1,8 @@
 /* Tests for long commands, which a helper thread executes with the hot memory of their shard. The
  * tests decide when the thread works: while the readers are held, it has not begun. */
+#include "exec/background/background.h"
+#include "exec/request/prefetch.h"
+#include "exec/task/lend.h"
 #include "exec_box.h"
 
 #include "base/util/mem.h"
@@ -89,15 +92,15 @@ static void a_long_command_counts_each_lookup_once(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new();
-    exec_set_active_expiry(f->box.exec, false);
+    background_set_active_expiry(f->box.exec, false);
     (void)box_call(&f->box, &f->a, "SET {1}expired v PX 1000");
     f->box.now.boot_us += 2000000;
     f->box.now.wall_us += 2000000;
     box_turns(&f->box, 5);
-    exec_reset_counters(f->box.exec);
+    counters_reset(f->box.exec);
     start(f, "ZUNION 3 {1}big {1}expired {1}missing");
     finish(f);
-    struct exec_counters counters = exec_counters(f->box.exec);
+    struct exec_counters counters = counters_get(f->box.exec);
     assert_int_equal(counters.keyspace_hits, 1);
     assert_int_equal(counters.keyspace_misses, 2);
     assert_int_equal(counters.expired_keys, 1);
@@ -163,14 +166,14 @@ static void statistics_do_not_wait_for_a_long_command(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new();
-    uint64_t memory = exec_hot_memory(f->box.exec);
+    uint64_t memory = counters_object_memory(f->box.exec);
     start(f, "COPY {1}big {1}copy");
-    assert_int_equal(exec_database_counts(f->box.exec, 0).keys, 1);
-    assert_int_equal(exec_hot_memory(f->box.exec), memory);
-    assert_true(exec_has_open_entry(f->box.exec, f->es->id));
+    assert_int_equal(counters_of_database(f->box.exec, 0).keys, 1);
+    assert_int_equal(counters_object_memory(f->box.exec), memory);
+    assert_true(lend_has_open_entry(f->box.exec, f->es->id));
     assert_true(exec_is_lent(f->es));
     finish(f);
-    assert_int_equal(exec_database_counts(f->box.exec, 0).keys, 2);
+    assert_int_equal(counters_of_database(f->box.exec, 0).keys, 2);
     fixture_free(f);
 }
 
@@ -179,13 +182,13 @@ static void a_lost_leadership_discards_a_long_command_when_it_ends(void **state)
     (void)state;
     struct fixture *f = fixture_new();
     start(f, "COPY {1}big {1}copy");
-    uint64_t lost = exec_lost_leaderships(f->box.exec);
+    uint64_t lost = leader_count_losses(f->box.exec);
     lose_the_lead(f);
     /* The event loop does not wait for the helper thread, and serves the other shard. */
     assert_true(exec_is_lent(f->es));
-    assert_int_equal(exec_lost_leaderships(f->box.exec), lost + 1);
+    assert_int_equal(leader_count_losses(f->box.exec), lost + 1);
     assert_string_equal(box_call(&f->box, &f->b, "SET {bar}other 1"), "+OK\r\n");
-    assert_int_equal(exec_lost_leaderships(f->box.exec), lost + 1);
+    assert_int_equal(leader_count_losses(f->box.exec), lost + 1);
     assert_true(exec_is_lent(f->es));
     assert_false(f->a.is_done);
     finish(f);
@@ -245,7 +248,7 @@ static void a_client_may_watch_and_leave_during_a_long_command(void **state)
     start(f, "COPY {1}big {1}copy");
     box_watch(&f->box, &watcher, "{1}big");
     box_client_fini(&f->box, &watcher);
-    assert_true(exec_cancel_request(f->box.exec, &f->b.request));
+    assert_true(dispatch_cancel(f->box.exec, &f->b.request));
     f->b.is_done = true;
     finish(f);
     fixture_free(f);
@@ -274,7 +277,7 @@ static void expect_no_pinned_object(struct fixture *f)
     const struct object *object =
         table_find(&hot->databases[0]->table, hot_order_of_key(hot, key), key);
     assert_int_equal(object->pins, 0);
-    assert_false(exec_has_loads(f->es));
+    assert_false(loader_has_loads(f->es));
 }
 
 /* A key that stays pinned can never be evicted, so writes could wait for room for ever. */
@@ -283,11 +286,11 @@ static void a_request_that_is_refused_during_a_long_command_unpins_its_keys(void
     (void)state;
     struct fixture *f = fixture_new();
     lend_after_load(f);
-    exec_set_stall(f->box.exec, 1, (struct exec_stall){.reason = "stalled", .is_commit = true});
+    gate_set_stall(f->box.exec, 1, (struct exec_stall){.reason = "stalled", .is_commit = true});
     box_turn(&f->box);
     assert_true(f->b.is_done);
     assert_string_equal(box_reply(&f->b), "-CLUSTERDOWN stalled\r\n");
-    exec_set_stall(f->box.exec, 1, (struct exec_stall){0});
+    gate_set_stall(f->box.exec, 1, (struct exec_stall){0});
     finish(f);
     expect_no_pinned_object(f);
     fixture_free(f);
@@ -298,7 +301,7 @@ static void a_client_with_a_loaded_key_leaves_without_waiting_for_a_long_command
     (void)state;
     struct fixture *f = fixture_new();
     lend_after_load(f);
-    assert_true(exec_cancel_request(f->box.exec, &f->b.request));
+    assert_true(dispatch_cancel(f->box.exec, &f->b.request));
     f->b.is_done = true;
     assert_true(exec_is_lent(f->es));
     finish(f);
@@ -315,7 +318,7 @@ static void a_long_command_that_may_wait_for_a_key_stays_on_the_loop(void **stat
     (void)box_call(&f->box, &f->a, "XGROUP CREATE {1}s g $ MKSTREAM");
     send(f, &f->b, "XREADGROUP GROUP g c BLOCK 0 STREAMS {1}s >");
     box_turns(&f->box, 3);
-    assert_true(exec_is_blocked(&f->b.request));
+    assert_true(block_is_waiting(&f->b.request));
     assert_string_equal(box_call(&f->box, &f->a, "XADD {1}s 1-1 a b"), "$3\r\n1-1\r\n");
     box_wait(&f->box, &f->b);
     assert_int_equal(box_reply(&f->b)[0], '*');
@@ -367,7 +370,7 @@ static void a_process_may_end_during_a_long_command(void **state)
     struct fixture *f = fixture_new();
     start(f, "COPY {1}big {1}copy");
     worker_free(f->box.readers);
-    exec_abandon_runs(f->box.exec);
+    tasks_abandon(f->box.exec);
     assert_false(exec_is_lent(f->es));
     f->box.exec->readers = f->box.readers = worker_new_manual(64);
     fixture_free(f);
@@ -384,12 +387,12 @@ static void values_of_each_type_are_prefetched(void **state)
                        "SET {1}s v\nRPUSH {1}l v\nHSET {1}h f v\nSADD {1}e v\nXADD {1}x * f v");
     for (size_t i = 0; i < COUNT_OF(KEYS); i++) {
         struct exec_hashed_key hashed;
-        exec_prefetch_table(f->box.exec, 0, bytes_of_string(KEYS[i]), &hashed);
-        objects[i] = exec_prefetch_object(f->box.exec, 0, &hashed);
+        prefetch_table(f->box.exec, 0, bytes_of_string(KEYS[i]), &hashed);
+        objects[i] = prefetch_object(f->box.exec, 0, &hashed);
         assert_non_null(objects[i]);
         assert_true(bytes_equal(object_key(objects[i]), hashed.key));
     }
-    exec_prefetch_values(objects, COUNT_OF(KEYS));
+    prefetch_values(objects, COUNT_OF(KEYS));
     fixture_free(f);
 }
 
@@ -400,20 +403,20 @@ static void the_loop_does_not_need_the_memory_of_a_lent_shard(void **state)
     struct fixture *f = fixture_new();
     struct exec *exec = f->box.exec;
     struct exec_hashed_key hashed;
-    uint32_t keys = (uint32_t)exec_key_filter_state(exec).keys;
+    uint32_t keys = (uint32_t)counters_key_filters(exec).keys;
     start(f, "COPY {1}big {1}copy");
     assert_null(f->es->hot);
-    exec_prefetch_table(exec, 0, BYTES_LITERAL("{1}big"), &hashed);
-    assert_null(exec_prefetch_object(exec, 0, &hashed));
-    assert_int_equal(exec_counters(exec).paged_out, 0);
-    assert_int_equal(exec_key_filter_state(exec).keys, keys);
+    prefetch_table(exec, 0, BYTES_LITERAL("{1}big"), &hashed);
+    assert_null(prefetch_object(exec, 0, &hashed));
+    assert_int_equal(counters_get(exec).paged_out, 0);
+    assert_int_equal(counters_key_filters(exec).keys, keys);
     assert_non_null(exec_records(exec));
     assert_string_equal(box_transact(&f->box, &f->b, "SET {bar}x 1\nGET {bar}x"),
                         "*2\r\n+OK\r\n$1\r\n1\r\n");
     assert_true(exec_is_lent(f->es));
     finish(f);
     start(f, "COPY {1}big {1}copy REPLACE");
-    exec_reset_counters(exec);
+    counters_reset(exec);
     f->box.holds_readers = false;
     box_wait(&f->box, &f->a);
     fixture_free(f);
@@ -462,10 +465,10 @@ static void an_encoded_entry_counts_as_executed(void **state)
     box_exec(&f->box, &f->a, (const char *)lines.data);
     box_end(&f->box);
     assert_true(exec_is_lent(f->es));
-    assert_true(exec_newest_executed_index(exec, f->es->id, 0, &index));
+    assert_true(loan_newest_executed_index(exec, f->es->id, 0, &index));
     assert_int_equal(index, last + 2); /* The earlier SET has an entry of its own. */
-    exec_take_shard_back(f->es);
-    assert_true(exec_newest_executed_index(exec, f->es->id, 0, &index));
+    loan_take_back(f->es);
+    assert_true(loan_newest_executed_index(exec, f->es->id, 0, &index));
     assert_int_equal(index, last + 2);
     finish(f);
     buf_free(&lines);

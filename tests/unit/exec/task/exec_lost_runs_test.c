@@ -1,12 +1,13 @@
 /* Tests for suspended runs when leadership is lost and another leader replaces their rows. No
  * partial change may be proposed, and no old value may be returned as the current one (L1, L7,
  * L9). */
+#include "exec/task/lend.h"
 #include "exec_rival.h"
 
 #include "base/codec/row_key.h"
 
 #include "exec/task/run.h"
-#include "exec/state/entry.h"
+#include "exec/state/open_entry.h"
 
 /* ---- runs that are suspended in the middle ---- */
 
@@ -35,7 +36,7 @@ static void a_suspended_transaction_ends_without_a_change_and_is_sent_away(void 
     suspend(f, "INCR n\nSELECT 1\nAPPEND cold x\nSELECT 0\nINCR n");
     uint64_t last = shard_last_index(shard_of(f, 0));
     /* The node may report the new leader before the Raft core steps down. */
-    exec_set_leader(f->box.exec, 0, "host:7003");
+    leader_set_address(f->box.exec, 0, "host:7003");
     lose(f, 0);
     assert_string_equal(box_reply(&f->a), MOVED_0);
     assert_int_equal(f->a.request.result.gate_count, 0);
@@ -44,7 +45,7 @@ static void a_suspended_transaction_ends_without_a_change_and_is_sent_away(void 
     assert_null(f->box.exec->shards[0].holder);
     assert_int_equal(shard_last_index(shard_of(f, 0)), last);
     f->box.holds_readers = false;
-    exec_set_leader(f->box.exec, 0, "");
+    leader_set_address(f->box.exec, 0, "");
     win(f);
     assert_string_equal(call(f, &f->a, "GET n"), "$1\r\n1\r\n");
     f->a.database = 1;
@@ -94,12 +95,12 @@ static void a_script_that_waits_for_a_key_changes_nothing_more(void **state)
     box_end(&f->box);
     assert_false(f->a.is_done);
     uint64_t last = shard_last_index(shard_of(f, 0));
-    exec_set_leader(f->box.exec, 0, "host:7003");
+    leader_set_address(f->box.exec, 0, "host:7003");
     lose(f, 0);
     assert_string_equal(box_reply(&f->a), MOVED_0);
     assert_int_equal(shard_last_index(shard_of(f, 0)), last);
     f->box.holds_readers = false;
-    exec_set_leader(f->box.exec, 0, "");
+    leader_set_address(f->box.exec, 0, "");
     win(f);
     assert_string_equal(call(f, &f->a, "GET n"), "$1\r\n1\r\n");
     fixture_free(f);
@@ -125,12 +126,12 @@ static void a_script_that_gave_way_changes_nothing_more(void **state)
     box_turns(&f->box, 3);
     assert_false(f->a.is_done);
     uint64_t last = shard_last_index(shard_of(f, 0));
-    exec_set_leader(f->box.exec, 0, "host:7003");
+    leader_set_address(f->box.exec, 0, "host:7003");
     lose(f, 0);
     box_wait(&f->box, &f->a);
     assert_string_equal(box_reply(&f->a), MOVED_0);
     assert_int_equal(shard_last_index(shard_of(f, 0)), last);
-    exec_set_leader(f->box.exec, 0, "");
+    leader_set_address(f->box.exec, 0, "");
     win(f);
     assert_string_equal(call(f, &f->a, "GET n"), "$1\r\n1\r\n");
     fixture_free(f);
@@ -274,7 +275,7 @@ static void walks_of_a_lost_shard_are_sent_away(void **state)
         send(f, &f->a, LINES[i]);
         box_turns(&f->box, 3);
         assert_false(f->a.is_done);
-        exec_set_leader(f->box.exec, 0, "host:7003");
+        leader_set_address(f->box.exec, 0, "host:7003");
         lose(f, 0);
         uint64_t last = shard_last_index(shard_of(f, 0));
         rival_commits(f, 0); /* Entries of other leaders are applied while the run waits. */
@@ -295,7 +296,7 @@ static void a_walk_over_several_shards_names_the_one_that_was_lost(void **state)
     f->box.holds_readers = true;
     send(f, &f->a, "KEYS *");
     assert_false(f->a.is_done);
-    exec_set_leader(f->box.exec, 1, "host:7003");
+    leader_set_address(f->box.exec, 1, "host:7003");
     lose(f, 1);
     f->box.holds_readers = false;
     box_turns(&f->box, 3);
@@ -311,7 +312,7 @@ static void a_walk_over_several_shards_is_forwarded_to_all_of_them(void **state)
     send(f, &f->a, "KEYS *");
     assert_false(f->a.is_done);
     /* Like a single node that has become a cluster. Later walks are forwarded from the start. */
-    exec_enable_forwarding(f->box.exec);
+    leader_enable_forwarding(f->box.exec);
     send(f, &f->b, "DBSIZE");
     lose(f, 1);
     f->box.holds_readers = false;
@@ -332,12 +333,12 @@ static void a_request_that_waits_for_a_key_is_sent_away_and_its_load_forgotten(v
     f->box.holds_readers = true;
     send(f, &f->a, "GET k");
     assert_false(f->a.is_done);
-    exec_set_leader(f->box.exec, 0, "host:7003");
+    leader_set_address(f->box.exec, 0, "host:7003");
     lose(f, 0);
     f->box.holds_readers = false;
     box_turns(&f->box, 3);
     assert_string_equal(box_reply(&f->a), "-MOVED 7629 host:7003\r\n");
-    exec_set_leader(f->box.exec, 0, "");
+    leader_set_address(f->box.exec, 0, "");
     win(f);
     assert_string_equal(call(f, &f->a, "GET k"), "$1\r\nv\r\n");
     fixture_free(f);
@@ -349,12 +350,12 @@ static void the_next_index_is_spoken_for_while_an_entry_is_open(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(1);
-    assert_false(exec_has_open_entry(f->box.exec, 0));
+    assert_false(lend_has_open_entry(f->box.exec, 0));
     suspend(f, "INCR n\nSELECT 1\nGET cold");
-    assert_true(exec_has_open_entry(f->box.exec, 0));
+    assert_true(lend_has_open_entry(f->box.exec, 0));
     f->box.holds_readers = false;
     box_wait(&f->box, &f->a);
-    assert_false(exec_has_open_entry(f->box.exec, 0));
+    assert_false(lend_has_open_entry(f->box.exec, 0));
     fixture_free(f);
 }
 
@@ -400,10 +401,10 @@ static void rows_from_others_replace_what_memory_knew(void **state)
     lose(f, 0);
     uint64_t applied = shard_applied_index(shard_of(f, 0));
     /* The snapshot contains the rows of an empty shard. */
-    exec_handle_installed_snapshot(f->box.exec, 0, applied, bytes_of(NULL, 0));
+    leadership_handle_snapshot(f->box.exec, 0, applied, bytes_of(NULL, 0));
     assert_int_equal(keyspace_of(f, 0)->keys, 0);
     assert_int_equal(keyspace_of(f, 3)->table.count, 0);
-    exec_handle_installed_snapshot(f->box.exec, 0, applied, buf_bytes(&rows));
+    leadership_handle_snapshot(f->box.exec, 0, applied, buf_bytes(&rows));
     assert_int_equal(keyspace_of(f, 0)->keys, 2);
     assert_int_equal(keyspace_of(f, 0)->table.count, 0);
     assert_int_equal(keyspace_of(f, 3)->keys, 1);
@@ -444,8 +445,8 @@ static void a_filter_that_was_being_filled_begins_again_after_an_install(void **
     assert_null(keyspace->filter.complete); /* The filter is not complete yet. */
     lose(f, 0);
     f->box.holds_readers = false;
-    exec_handle_installed_snapshot(f->box.exec, 0, shard_applied_index(shard_of(f, 0)),
-                                   buf_bytes(&rows));
+    leadership_handle_snapshot(f->box.exec, 0, shard_applied_index(shard_of(f, 0)),
+                               buf_bytes(&rows));
     win(f);
     box_turns(&f->box, 200);
     keyspace = f->box.exec->shards[0].hot->databases[0];
@@ -466,10 +467,10 @@ static void a_run_that_was_cut_ends_in_peace_after_an_install(void **state)
     box_restart(&f->box);
     f->box.holds_readers = true;
     send(f, &f->a, "KEYS *");
-    exec_set_leader(f->box.exec, 0, "host:7003");
+    leader_set_address(f->box.exec, 0, "host:7003");
     lose(f, 0);
-    exec_handle_installed_snapshot(f->box.exec, 0, shard_applied_index(shard_of(f, 0)),
-                                   bytes_of(NULL, 0));
+    leadership_handle_snapshot(f->box.exec, 0, shard_applied_index(shard_of(f, 0)),
+                               bytes_of(NULL, 0));
     box_turns(&f->box, 3); /* A helper thread frees the old objects. */
     f->box.holds_readers = false;
     box_turns(&f->box, 3);

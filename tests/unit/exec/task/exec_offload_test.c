@@ -46,7 +46,7 @@ static void start_offload(struct fixture *f)
     send(f, &f->a, "OFFLOAD big");
     box_turns(&f->box, 5);
     assert_false(f->a.is_done);
-    assert_int_equal(exec_count_offloads(&f->box.exec->shards[0]), 1);
+    assert_int_equal(offload_count(&f->box.exec->shards[0]), 1);
 }
 
 /* Simulates the end of a leadership: changes that are not applied are dropped, and runs are
@@ -135,11 +135,11 @@ static void an_offloaded_value_is_not_freed_when_leadership_is_lost(void **state
     assert_null(es->holder);
     assert_string_equal(box_call(&f->box, &f->b, "SET big other"), "+OK\r\n");
     box_turns(&f->box, 5);
-    assert_int_equal(exec_count_offloads(es), 1);
+    assert_int_equal(offload_count(es), 1);
     assert_true(es->hot->garbage.raws.size > 0);
     f->box.holds_readers = false; /* The helper thread now reads the value. */
     box_turns(&f->box, 5);
-    assert_int_equal(exec_count_offloads(es), 0);
+    assert_int_equal(offload_count(es), 0);
     assert_int_equal(es->hot->garbage.raws.size, 0);
     fixture_free(f);
 }
@@ -155,7 +155,7 @@ static void an_offloaded_key_leaves_memory_when_its_run_is_aborted(void **state)
     start_offload(f);
     assert_int_equal(hot->databases[0]->table.count, 1);
     lose_leadership(f);
-    assert_int_equal(exec_count_offloads(&f->box.exec->shards[0]), 1);
+    assert_int_equal(offload_count(&f->box.exec->shards[0]), 1);
     assert_int_equal(hot->databases[0]->table.count, 0);
     hot_check_invariants(hot);
     f->box.holds_readers = false;
@@ -175,15 +175,15 @@ static void an_offloaded_value_is_not_paged_out(void **state)
     struct exec_limits limits = f->box.limits;
     limits.memory_max = 1;
     exec_set_limits(f->box.exec, limits);
-    uint64_t before = exec_counters(f->box.exec).paged_out;
+    uint64_t before = counters_get(f->box.exec).paged_out;
     box_turns(&f->box, 5);
-    assert_int_equal(exec_counters(f->box.exec).paged_out, before);
+    assert_int_equal(counters_get(f->box.exec).paged_out, before);
     f->box.holds_readers = false;
     box_turns(&f->box, 5);
     assert_true(f->a.is_done);
     assert_true(f->a.out.size > BIG);
     box_turns(&f->box, 5);
-    assert_true(exec_counters(f->box.exec).paged_out > before);
+    assert_true(counters_get(f->box.exec).paged_out > before);
     fixture_free(f);
 }
 
@@ -194,7 +194,7 @@ static void finished_offloads_are_freed_when_the_process_ends(void **state)
     struct fixture *f = fixture_new();
     start_offload(f);
     worker_free(f->box.readers);
-    exec_abandon_runs(f->box.exec);
+    tasks_abandon(f->box.exec);
     assert_true(list_is_empty(&f->box.exec->runs->all));
     assert_false(list_is_empty(&f->box.exec->runs->offloads)); /* exec_free frees it */
     f->box.exec->readers = f->box.readers = worker_new_manual(64);

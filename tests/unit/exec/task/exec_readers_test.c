@@ -61,7 +61,7 @@ static void an_offload_waits_for_a_place(void **state)
     send(f, &f->b, "OFFLOAD big");
     box_turns(&f->box, 5);
     assert_false(f->b.is_done);
-    assert_int_equal(exec_count_offloads(&f->box.exec->shards[0]), 0);
+    assert_int_equal(offload_count(&f->box.exec->shards[0]), 0);
     let_go(f);
     box_wait(&f->box, &f->b);
     assert_int_equal(f->b.out.data[0], '$');
@@ -73,12 +73,12 @@ static void an_offload_that_waits_for_a_place_ends_with_the_leadership(void **st
     (void)state;
     struct fixture *f = crowded_new();
     send(f, &f->b, "OFFLOAD big");
-    exec_set_leader(f->box.exec, 0, "host:7003");
+    leader_set_address(f->box.exec, 0, "host:7003");
     lose(f, 0);
     assert_non_null(strstr(box_reply(&f->a), "MOVED"));
     assert_non_null(strstr(box_reply(&f->b), "MOVED"));
     assert_true(list_is_empty(&f->box.exec->runs->offloads));
-    exec_set_leader(f->box.exec, 0, "");
+    leader_set_address(f->box.exec, 0, "");
     win(f);
     f->box.holds_readers = false;
     assert_string_equal(call(f, &f->b, "STRLEN big"), ":3145728\r\n");
@@ -91,10 +91,10 @@ static void keys_expire_once_there_is_a_place(void **state)
     struct fixture *f = crowded_new();
     f->box.now.wall_us += 5002000000;
     box_turns(&f->box, 300);
-    assert_int_equal(exec_counters(f->box.exec).expired_keys, 0);
+    assert_int_equal(counters_get(f->box.exec).expired_keys, 0);
     let_go(f);
     box_turns(&f->box, 300);
-    assert_int_equal(exec_counters(f->box.exec).expired_keys, 1);
+    assert_int_equal(counters_get(f->box.exec).expired_keys, 1);
     fixture_free(f);
 }
 
@@ -150,11 +150,11 @@ static void a_filter_is_built_once_there_is_a_place(void **state)
     f->box.holds_readers = true;
     fill(&filler, f->box.readers);
     box_turns(&f->box, 5);
-    assert_int_equal(exec_key_filter_state(f->box.exec).incomplete, 1);
+    assert_int_equal(counters_key_filters(f->box.exec).incomplete, 1);
     empty(&filler);
     f->box.holds_readers = false;
     box_turns(&f->box, 5);
-    assert_int_equal(exec_key_filter_state(f->box.exec).incomplete, 0);
+    assert_int_equal(counters_key_filters(f->box.exec).incomplete, 0);
     fixture_free(f);
 }
 
@@ -170,7 +170,7 @@ static void the_filter_of_a_flushed_database_is_not_built(void **state)
     assert_string_equal(call(f, &f->a, "FLUSHALL"), "+OK\r\n");
     f->box.holds_readers = false;
     box_turns(&f->box, 5);
-    assert_int_equal(exec_key_filter_state(f->box.exec).incomplete, 0);
+    assert_int_equal(counters_key_filters(f->box.exec).incomplete, 0);
     assert_string_equal(call(f, &f->a, "SET k w NX"), "+OK\r\n");
     fixture_free(f);
 }
@@ -186,11 +186,11 @@ static void garbage_stays_in_memory_until_its_thread_has_a_place(void **state)
     box_send(&f->box, &f->a, "FLUSHALL");
     box_end(&f->box);
     empty(&filler);
-    assert_int_equal(exec_counters(f->box.exec).freeing, 2);
-    assert_int_equal(exec_counters(f->box.exec).freed, 0);
+    assert_int_equal(counters_get(f->box.exec).freeing, 2);
+    assert_int_equal(counters_get(f->box.exec).freed, 0);
     box_turns(&f->box, 3);
-    assert_int_equal(exec_counters(f->box.exec).freeing, 0);
-    assert_int_equal(exec_counters(f->box.exec).freed, 2);
+    assert_int_equal(counters_get(f->box.exec).freeing, 0);
+    assert_int_equal(counters_get(f->box.exec).freed, 2);
     fixture_free(f);
 }
 
@@ -229,7 +229,7 @@ static void more_due_keys_than_one_slice_has_expire_in_one_pass(void **state)
     f->box.now.wall_us += 2000000;
     box_turns(&f->box, 150);
     assert_string_equal(call(f, &f->a, "DBSIZE"), ":0\r\n");
-    assert_true(exec_counters(f->box.exec).expiry_cuts >= 2);
+    assert_true(counters_get(f->box.exec).expiry_cuts >= 2);
     assert_true(shard_last_index(shard_of(f, 0)) - last >= 5);
     fixture_free(f);
 }

@@ -41,7 +41,7 @@ static void begin_script(struct fixture *f)
     box_begin(&f->box);
     box_send(&f->box, &f->a, SCRIPT);
     box_end(&f->box);
-    while (exec_counters(f->box.exec).suspensions == 0) {
+    while (counters_get(f->box.exec).suspensions == 0) {
         assert_false(f->a.is_done);
         box_turns(&f->box, 1);
     }
@@ -91,7 +91,7 @@ static void scripts_of_one_transaction_write_all_or_none(void **state)
              "EVAL return{redis.pcall('set','k','1'),redis.pcall('select',1),"
              "redis.pcall('get','cold')} 0\nEVAL return{redis.pcall('set','l','2')} 0");
     box_end(&f->box);
-    while (exec_counters(f->box.exec).suspensions == 0) {
+    while (counters_get(f->box.exec).suspensions == 0) {
         assert_false(f->a.is_done);
         box_turns(&f->box, 1);
     }

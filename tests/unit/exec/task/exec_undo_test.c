@@ -1,5 +1,7 @@
 /* Transactions and scripts that are killed, or that cannot run to their end, have no effect, and
  * the changes of other requests in the same open entry are kept (exec/task/undo.h). */
+#include "exec/commands/eval.h"
+#include "exec/state/loan.h"
 #include "exec_rival.h"
 
 #include "base/util/prng.h"
@@ -33,7 +35,7 @@ static struct fixture *new_fixture(void)
 
 static void kill_script(struct fixture *f)
 {
-    assert_int_equal(exec_kill_script(f->box.exec, false), EXEC_KILL_DONE);
+    assert_int_equal(eval_kill(f->box.exec, false), EXEC_KILL_DONE);
 }
 
 /* ---- random requests ---- */
@@ -120,7 +122,7 @@ static void execute(struct fixture *f, const char *text, enum ending ending)
     for (int turns = 0; !f->a.is_done; turns++) {
         assert_true(turns < 1000);
         if (ending == IS_KILLED)
-            (void)exec_kill_script(f->box.exec, false);
+            (void)eval_kill(f->box.exec, false);
         box_end(&f->box);
         f->box.holds_wal &= turns < 3;
         box_begin(&f->box);
@@ -132,8 +134,8 @@ static void assert_same_data(struct fixture *f, struct fixture *model)
 {
     assert_string_equal(call(f, &f->a, "DEBUG DIGEST"), call(model, &model->a, "DEBUG DIGEST"));
     for (int i = 0; i < 2; i++) {
-        struct exec_database_counts found = exec_database_counts(f->box.exec, i);
-        struct exec_database_counts expected = exec_database_counts(model->box.exec, i);
+        struct exec_database_counts found = counters_of_database(f->box.exec, i);
+        struct exec_database_counts expected = counters_of_database(model->box.exec, i);
         assert_true(found.keys == expected.keys && found.expiring == expected.expiring);
     }
 }
@@ -174,7 +176,7 @@ static void assert_size_is_exact(struct fixture *f)
     for (f->a.database = 1; f->a.database >= 0; f->a.database--)
         call(f, &f->a, "DEL s0 s1 h0 h1 l0 l1 e0 e1 z0 z1 x0 x1");
     f->a.database = 0;
-    assert_int_equal(exec_data_size(f->box.exec), 0);
+    assert_int_equal(counters_data_size(f->box.exec), 0);
 }
 
 /* The model receives only the requests that succeed, each in an entry of its own. */
@@ -268,7 +270,7 @@ static void the_entry_that_wait_has_seen_is_committed_after_a_kill(void **state)
     struct fixture *f = new_fixture();
     uint64_t index;
     begin_endless_behind_write(f);
-    assert_true(exec_newest_executed_index(f->box.exec, 0, 0, &index));
+    assert_true(loan_newest_executed_index(f->box.exec, 0, 0, &index));
     kill_script(f);
     box_wait(&f->box, &f->a);
     box_turns(&f->box, 10);
@@ -358,7 +360,7 @@ static void a_command_that_is_aborted_while_it_loads_its_key_has_no_event(void *
     lose(f, 0);
     box_wait(&f->box, &f->a);
     assert_int_equal(f->a.request.result.redirect.reason, EXEC_REDIRECT_LEADER);
-    assert_true(take_events(f) == 0 && exec_counters(f->box.exec).keyspace_misses == 0);
+    assert_true(take_events(f) == 0 && counters_get(f->box.exec).keyspace_misses == 0);
     fixture_free(f);
 }
 

@@ -406,7 +406,7 @@ static void entries_with_changes_are_archived_before_the_record_of_their_reader(
 {
     struct fixture *f = *state;
     uint64_t until_us = f->now.wall_us + 100 * (uint64_t)SECOND_US;
-    exec_set_change_stream(f->node->exec, (struct change_stream_setting){1, until_us});
+    change_stream_set(f->node->exec, (struct change_stream_setting){1, until_us});
     pass(f, SECOND_US / 100);
     unsigned long long position = watermarks_highest_us(f->node->watermarks);
     write_values(f, 0, 10);

@@ -10,6 +10,7 @@
 
 #include "base/util/endian.h"
 #include "base/util/mem.h"
+#include "exec/state/request.h"
 #include "router/forward/effect.h"
 #include "router/forward/home.h"
 #include "router/forward/notice.h"

@@ -428,7 +428,7 @@ static void end_request_during_repeat(struct remote *r, size_t *from)
     box_turn(&r->box);
     expect_replies(r, "+OK\r\n");
     EXPECT_SENT(r, from, "SET d 1", "GET h");
-    assert_true(exec_unblock_request(r->box.exec, r->client->request, "ERR aborted"));
+    assert_true(block_end_wait(r->box.exec, r->client->request, "ERR aborted"));
     expect_replies(r, "");
 }
 

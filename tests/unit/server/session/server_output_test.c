@@ -700,7 +700,7 @@ static const char *fate_of(const struct exec_gate *gates, int count, const struc
 {
     bool is_lost = false, is_unknown = count > 1;
     for (int i = 0; i < count; i++) {
-        enum exec_gate_state gate = exec_gate_state(exec, gates[i]);
+        enum exec_gate_state gate = gate_get_state(exec, gates[i]);
         is_lost |= gate != EXEC_GATE_OPEN;
         is_unknown |= gate == EXEC_GATE_UNKNOWN;
     }
@@ -764,7 +764,7 @@ struct model {
 static bool reply_is_open(const struct model_reply *reply, const struct exec *exec)
 {
     for (int i = 0; i < reply->gate_count; i++) {
-        if (!exec_gate_is_open(exec, reply->gates[i]))
+        if (!gate_is_open(exec, reply->gates[i]))
             return false;
     }
     return true;

@@ -3,41 +3,46 @@
 
 #include "exec/state/state.h"
 
+/* A phase of the turn: closes the open entries and proposes them. */
+void open_entry_propose_all(struct exec *exec);
+
+/* ---- for exec/ ---- */
+
 /* An open entry that reaches this size is closed before the end of the turn. */
 enum { EXEC_ENTRY_CLOSE_SIZE = 1 << 20 };
 
 /* Opens a log entry for the next changes of the shard. Does nothing if an entry is open, or if this
  * node does not lead the shard. */
-void exec_open_entry(struct exec_shard *es);
+void open_entry_begin(struct exec_shard *es);
 
 /* Returns whether the entry at `index` is open, and the loop can add to it. */
-static inline bool exec_is_entry_open(const struct exec_shard *es, uint64_t index)
+static inline bool open_entry_exists(const struct exec_shard *es, uint64_t index)
 {
     return !exec_is_lent(es) && es->hot->is_open && es->hot->open_index == index;
 }
 
 /* Returns whether the open entry must be proposed, because it has changes, or results of forwarded
  * requests (effects.h). `hot` is the hot memory of the shard. */
-bool exec_entry_has_content(const struct exec_shard *es, const struct hot *hot);
+bool open_entry_has_content(const struct exec_shard *es, const struct hot *hot);
 
-/* These functions are the two steps of exec_close_entry. exec_encode_entry closes the open entry
+/* These functions are the two steps of open_entry_close. open_entry_encode closes the open entry
  * and appends its rows to `payload`; any thread that may use the hot memory of the shard can call
- * it. exec_propose_entry sets the time of the entry and proposes it. */
-void exec_encode_entry(struct exec_shard *es, struct hot *hot, struct buf *payload);
-void exec_propose_entry(struct exec_shard *es, struct buf *payload);
+ * it. open_entry_propose sets the time of the entry and proposes it. */
+void open_entry_encode(struct exec_shard *es, struct hot *hot, struct buf *payload);
+void open_entry_propose(struct exec_shard *es, struct buf *payload);
 
 /* Closes the open entry and proposes it to Raft. An entry without content is discarded. Does
  * nothing if no entry is open. While a part collects changes (data/keyspace/hot_held.h), only those
  * of other requests are proposed, and an entry is open afterwards. */
-void exec_close_entry(struct exec_shard *es);
+void open_entry_close(struct exec_shard *es);
 
 /* Does the same if the open entry has reached EXEC_ENTRY_CLOSE_SIZE. */
-void exec_close_full_entry(struct exec_shard *es);
+void open_entry_close_if_full(struct exec_shard *es);
 
 /* Proposes the changes before the savepoint of the open entry as an entry of their own, if there
  * are any. The later changes stay in the open entry, which then has the next index and no
  * savepoint. */
-void exec_propose_earlier_changes(struct exec_shard *es);
+void open_entry_propose_earlier_changes(struct exec_shard *es);
 
 /* Proposes an entry without changes. REQUIRES: no entry is open. */
-void exec_propose_empty_entry(struct exec_shard *es);
+void open_entry_propose_empty(struct exec_shard *es);

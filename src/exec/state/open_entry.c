@@ -1,4 +1,4 @@
-#include "exec/state/entry.h"
+#include "exec/state/open_entry.h"
 
 #include "base/util/endian.h"
 #include "base/util/mutants.h"
@@ -9,13 +9,13 @@
 
 enum { EFFECTS_KEPT_MAX = 64 << 10 }; /* a larger buffer is freed when the entry closes */
 
-void exec_open_entry(struct exec_shard *es)
+void open_entry_begin(struct exec_shard *es)
 {
     if (es->hot->is_open || es->hot->is_replica)
         return;
     ASSERT(exec_leads(es));
     exec_activate(es);
-    exec_update_change_stream(es);
+    change_stream_update(es);
     hot_open_entry(es->hot, shard_next_index(es->shard));
 }
 
@@ -26,7 +26,7 @@ static bool has_changes_or_effects(const struct exec_shard *es, const struct hot
 
 /* An event may belong to no change: SET with a time in the past creates no key. The entry is
  * proposed nevertheless, because the event and all later ones wait for it. */
-bool exec_entry_has_content(const struct exec_shard *es, const struct hot *hot)
+bool open_entry_has_content(const struct exec_shard *es, const struct hot *hot)
 {
     return has_changes_or_effects(es, hot) ||
            (hot->is_open && es->events.newest_index == hot->open_index &&
@@ -74,10 +74,10 @@ static uint64_t propose_payload(struct exec_shard *es, struct buf *payload)
     return shard_propose(es->shard, payload);
 }
 
-void exec_encode_entry(struct exec_shard *es, struct hot *hot, struct buf *payload)
+void open_entry_encode(struct exec_shard *es, struct hot *hot, struct buf *payload)
 {
     ASSERT(hot->is_open && payload->size == 0);
-    bool has_content = exec_entry_has_content(es, hot);
+    bool has_content = open_entry_has_content(es, hot);
     bool has_rows = has_changes_or_effects(es, hot) && !hot->is_only_copy;
     begin_payload(es, has_rows ? hot->open_size : 0, payload);
     hot->names_changed_keys = es->exec->tracks_changes;
@@ -91,7 +91,7 @@ void exec_encode_entry(struct exec_shard *es, struct hot *hot, struct buf *paylo
         buf_free(payload);
 }
 
-void exec_propose_entry(struct exec_shard *es, struct buf *payload)
+void open_entry_propose(struct exec_shard *es, struct buf *payload)
 {
     ASSERT(exec_leads(es) && es->hot->open_index == shard_next_index(es->shard));
     if (payload->size == 0)
@@ -100,7 +100,7 @@ void exec_propose_entry(struct exec_shard *es, struct buf *payload)
     ASSERT(index == es->hot->open_index);
 }
 
-void exec_propose_earlier_changes(struct exec_shard *es)
+void open_entry_propose_earlier_changes(struct exec_shard *es)
 {
     struct hot *hot = es->hot;
     ASSERT(hot->is_open && hot_has_savepoint(hot));
@@ -115,13 +115,13 @@ void exec_propose_earlier_changes(struct exec_shard *es)
     ASSERT(index + 1 == hot->open_index);
 }
 
-void exec_propose_empty_entry(struct exec_shard *es)
+void open_entry_propose_empty(struct exec_shard *es)
 {
     ASSERT(!es->hot->is_open && es->effects.rows.size == 0);
     struct buf payload = {0};
     exec_activate(es);
     begin_payload(es, 0, &payload);
-    exec_update_change_stream(es);
+    change_stream_update(es);
     if (hot_has_change_stream(es->hot))
         changes_append_row(&payload, bytes_of(NULL, 0));
     (void)propose_payload(es, &payload);
@@ -130,36 +130,36 @@ void exec_propose_empty_entry(struct exec_shard *es)
 static void close_open_entry(struct exec_shard *es)
 {
     struct buf payload = {0};
-    exec_encode_entry(es, es->hot, &payload);
-    exec_propose_entry(es, &payload);
+    open_entry_encode(es, es->hot, &payload);
+    open_entry_propose(es, &payload);
 }
 
-void exec_close_entry(struct exec_shard *es)
+void open_entry_close(struct exec_shard *es)
 {
     if (hot_diverts_changes(es->hot)) {
         struct held_changes *held = hot_end_holding(es->hot);
         close_open_entry(es);
-        exec_open_entry(es);
+        open_entry_begin(es);
         hot_begin_holding(es->hot, held);
     } else if (es->hot->is_open && !hot_is_holding(es->hot)) {
         close_open_entry(es);
     }
 }
 
-void exec_close_full_entry(struct exec_shard *es)
+void open_entry_close_if_full(struct exec_shard *es)
 {
     if (es->hot->open_size >= EXEC_ENTRY_CLOSE_SIZE)
-        exec_close_entry(es);
+        open_entry_close(es);
 }
 
-void exec_propose_entries(struct exec *exec)
+void open_entry_propose_all(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
     EXEC_FOR_EACH_ACTIVE(exec, es)
     {
         /* All changes of a suspended run must be in one entry, which closes when the run ends. */
         if (es->holder == NULL || NODE_MUTANT(close_in_suspended))
-            exec_close_entry(es);
+            open_entry_close(es);
         ASSERT(es->holder != NULL || !es->hot->is_open);
     }
 }

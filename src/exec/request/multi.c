@@ -1,4 +1,4 @@
-#include "exec/request/transaction.h"
+#include "exec/request/multi.h"
 
 #include "commands/core/call_run.h"
 #include "exec/request/over_shards.h"
@@ -7,8 +7,8 @@
 #include "exec/task/run.h"
 #include "exec/task/suspend.h"
 #include "exec/task/undo.h"
-#include "exec/state/entry.h"
-#include "exec/state/queue.h"
+#include "exec/state/open_entry.h"
+#include "exec/state/schedule.h"
 #include "exec/state/state.h"
 
 /* ---- commands inside a run ---- */
@@ -40,15 +40,15 @@ static void report_inner_command(struct run *run, enum inner_report kind,
             (struct exec_gate){.shard = run->shard->id, .term = run->shard->leadership.term};
         /* An entry without content is never proposed, so nothing may wait for it. */
         inner.gate.index =
-            hot->is_open && exec_entry_has_content(run->shard, hot) ? hot->open_index : 0;
+            hot->is_open && open_entry_has_content(run->shard, hot) ? hot->open_index : 0;
         inner.seen.index = hot_last_change_index(hot);
     }
     if (has_failed && !c->is_error_counted)
         inner.error = bytes_of(out->data + reply_begin + 1, out->size - reply_begin - 1);
-    exec_report_inner(run, kind, &inner);
+    reports_add(run, kind, &inner);
 }
 
-void exec_report_script(struct run *run)
+void multi_report_script(struct run *run)
 {
     const struct call *c = &run->call;
     if ((c->command->runs & RUN_SCRIPT) == 0)
@@ -58,20 +58,20 @@ void exec_report_script(struct run *run)
                                .argv = c->argv,
                                .argc = c->argc,
                                .database = c->database};
-    exec_report_inner(run, INNER_SCRIPT, &inner);
+    reports_add(run, INNER_SCRIPT, &inner);
 }
 
-bool exec_execute_inner_command(struct run *run)
+bool multi_execute_inner_command(struct run *run)
 {
     uint64_t random = prng_next(&run->exec->prng);
-    if (exec_txn_of_run(run) == NULL)
+    if (task_txn(run) == NULL)
         return call_run_inner(&run->call, random);
     call_begin_inner(&run->call, random);
-    exec_run_command_over_shards(run);
+    over_shards_run_command(run);
     return call_end_inner(&run->call);
 }
 
-void exec_run_inner_command(struct run *run, const struct command *container)
+void multi_run_inner_command(struct run *run, const struct command *container)
 {
     struct call *c = &run->call;
     uint64_t before_us = run->request->result.busy_us;
@@ -79,20 +79,20 @@ void exec_run_inner_command(struct run *run, const struct command *container)
     size_t reply_begin = c->reply.out->size;
     ASSERT(!run->is_aborted && !c->is_aborted);
     if (run->is_replica && command_is_service(c->command)) {
-        exec_redirect_run(run); /* Services are only read at the leader. */
+        task_redirect(run); /* Services are only read at the leader. */
         return;
     }
     if (c->in_script && run->is_exclusive && run->undo.may_start_again &&
-        !exec_check_shard_of_command(run))
+        !over_shards_check_command(run))
         return;
     if ((c->command->runs & RUN_LOCAL) != 0 && run->undo.may_start_again &&
-        !exec_prepare_local_command(run))
+        !local_commands_prepare(run))
         return;
-    exec_report_script(run);
-    bool may_continue = exec_execute_inner_command(run);
-    ASSERT(run_of(c) == run); /* exec_suspend restores the current run. */
-    if (!may_continue && (exec_request_may_write(run->request) || c->changes > 0))
-        exec_fail_run_with_reply(run, reply_begin);
+    multi_report_script(run);
+    bool may_continue = multi_execute_inner_command(run);
+    ASSERT(run_of(c) == run); /* task_suspend restores the current run. */
+    if (!may_continue && (request_may_write(run->request) || c->changes > 0))
+        undo_fail_task_with_reply(run, reply_begin);
     if (command_publishes(c->command))
         run->has_published = true;
     exec_add_busy_time(run->exec, run->request);
@@ -107,13 +107,13 @@ static void run_queued_command(struct run *run, const struct queued *queued)
 {
     ASSERT(run->call.in_transaction);
     call_set_command(&run->call, queued->command, queued->argv, queued->argc);
-    exec_run_inner_command(run, NULL);
+    multi_run_inner_command(run, NULL);
 }
 
 static void defer_queued_command(struct run *run, struct deferred_commands *deferred,
                                  const struct queued *queued)
 {
-    exec_defer_command(run, deferred, queued);
+    local_commands_defer(run, deferred, queued);
     call_set_command(&run->call, queued->command, queued->argv, queued->argc);
     report_inner_command(run, INNER_DEFERRED, NULL, run->call.reply.out->size, 0);
 }
@@ -129,13 +129,13 @@ static int run_next_commands(struct run *run, struct deferred_commands *deferred
                              int count)
 {
     const struct queued *queue = run->request->queue + done;
-    if (exec_must_defer(run, queue->command)) {
+    if (local_commands_must_defer(run, queue->command)) {
         defer_queued_command(run, deferred, queue);
         return 1;
     }
-    if (exec_txn_of_run(run) != NULL) {
+    if (task_txn(run) != NULL) {
         int slice = (int)run->exec->env.long_work_min, left = slice - done % slice;
-        count = exec_run_queued_steps(run, queue, count < left ? count : left, report_queued_step);
+        count = over_shards_run_queued(run, queue, count < left ? count : left, report_queued_step);
         if (count > 0)
             return count;
     }
@@ -149,12 +149,12 @@ static bool may_run_next_command(struct run *run, int done)
 {
     int slice = (int)run->exec->env.long_work_min;
     ASSERT(slice > 0 && done >= 0);
-    if (run->is_aborted || exec_run_has_failed(run))
+    if (run->is_aborted || task_has_failed(run))
         return false;
     if (done == 0 || done % slice != 0)
         return true;
-    exec_wake_now(run->exec);
-    return exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_WOKEN;
+    schedule_turn_now(run->exec);
+    return task_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_WOKEN;
 }
 
 /* Returns the position of the first queued command from `from` on that is not known to be
@@ -189,23 +189,23 @@ static void run_queued_commands(struct run *run, struct deferred_commands *defer
     }
 }
 
-void exec_run_transaction(struct run *run, struct deferred_commands *deferred)
+void multi_run(struct run *run, struct deferred_commands *deferred)
 {
     ASSERT(run->exec->env.context == run);
     struct request *request = run->request;
     struct call *c = &run->call;
     ASSERT(request->queue != NULL && request->queue_count >= 0 && !c->in_transaction);
-    if (exec_has_watched_key_changed(run)) {
+    if (watched_keys_have_changed(run)) {
         reply_null_array(&c->reply);
         /* The change of the watched key may not be committed yet (L1). A part has waited for it. */
-        if (exec_txn_of_run(run) == NULL)
+        if (task_txn(run) == NULL)
             call_wait_for_all_changes(c);
         return;
     }
     /* The changes of the transaction itself must not count as changes of watched keys. If it may
      * start again, they are not notified before its end, and the watches are needed again. */
     if (request->watches != NULL && !run->undo.may_start_again)
-        exec_unwatch_all(run->exec, request->watches);
+        watch_set_clear(run->exec, request->watches);
     call_begin_transaction(c);
     /* The time up to now was spent by EXEC itself, not by its first queued command. */
     exec_add_busy_time(run->exec, request);

@@ -1,4 +1,4 @@
-#include "exec/state/queue.h"
+#include "exec/state/schedule.h"
 
 #include "exec/state/state.h"
 
@@ -9,7 +9,7 @@ void request_queues_init(struct request_queues *queues)
     list_init(&queues->finished);
 }
 
-void exec_make_request_ready(struct exec *exec, struct request *request)
+void schedule_ready(struct exec *exec, struct request *request)
 {
     /* A finished request is STAGE_NEW and on the list `finished`. It must not run again. */
     ASSERT(request->wait.stage != STAGE_NEW || list_is_empty(&request->wait.link));
@@ -19,7 +19,7 @@ void exec_make_request_ready(struct exec *exec, struct request *request)
     list_push_back(&exec->queues.ready, &request->wait.link);
 }
 
-enum exec_result exec_wait_in_queue(struct exec_shard *es, struct request *request)
+enum exec_result schedule_in_shard_queue(struct exec_shard *es, struct request *request)
 {
     ASSERT(request->wait.run == NULL && list_is_empty(&request->wait.link));
     ASSERT(request->wait.loads_left == 0); /* Otherwise two events could wake the request. */
@@ -29,16 +29,16 @@ enum exec_result exec_wait_in_queue(struct exec_shard *es, struct request *reque
     return EXEC_WAITING;
 }
 
-void exec_wake_queued_requests(struct exec_shard *es)
+void schedule_wake_shard_queue(struct exec_shard *es)
 {
     while (!list_is_empty(&es->queue)) {
         struct request *request = CONTAINER_OF(es->queue.next, struct request, wait.link);
         ASSERT(request->wait.stage == (request->wait.run == NULL ? STAGE_QUEUED : STAGE_RUNNING));
-        exec_make_request_ready(es->exec, request);
+        schedule_ready(es->exec, request);
     }
 }
 
-void exec_add_finished_request(struct exec *exec, struct request *request)
+void schedule_finished(struct exec *exec, struct request *request)
 {
     /* exec->gates is overwritten when the next request completes, so the request needs a copy. */
     ASSERT(request->result.gate_count <= 1);
@@ -50,61 +50,61 @@ void exec_add_finished_request(struct exec *exec, struct request *request)
     list_push_back(&exec->queues.finished, &request->wait.link);
 }
 
-enum exec_result exec_wait_for_joined_loads(struct request *request)
+enum exec_result schedule_after_loads(struct request *request)
 {
     ASSERT(request->wait.loads_left > 0);
-    ASSERT(request->wait.run == NULL); /* A run waits in exec_wait_for_loads. */
+    ASSERT(request->wait.run == NULL); /* A run waits in task_wait_for_loads. */
     request->wait.stage = STAGE_LOADING;
     request->wait.load_rounds++;
     return EXEC_WAITING;
 }
 
-enum exec_result exec_wait_for_pages(struct request *request, uint64_t random)
+enum exec_result schedule_after_pages(struct request *request, uint64_t random)
 {
     request->wait.kept_random = random;
-    return exec_wait_for_joined_loads(request);
+    return schedule_after_loads(request);
 }
 
-void exec_wait_for_next_slice(struct exec *exec, struct request *request)
+void schedule_next_slice(struct exec *exec, struct request *request)
 {
     request->wait.stage = STAGE_LOADING;
     if (request->wait.loads_left == 0) {
-        exec_continue_in_next_turn(exec, request);
-        exec_wake_now(exec);
+        schedule_next_turn(exec, request);
+        schedule_turn_now(exec);
     }
 }
 
-enum exec_result exec_wait_in_run(struct request *request)
+enum exec_result schedule_wait_in_task(struct request *request)
 {
     request->wait.stage = STAGE_RUNNING;
     return EXEC_WAITING;
 }
 
-void exec_continue_in_next_turn(struct exec *exec, struct request *request)
+void schedule_next_turn(struct exec *exec, struct request *request)
 {
     ASSERT(list_is_empty(&request->wait.link));
     list_push_back(&exec->queues.next_turn, &request->wait.link);
 }
 
-void exec_continue_before_queue(struct exec_shard *es, struct request *request)
+void schedule_before_queue(struct exec_shard *es, struct request *request)
 {
     ASSERT(list_is_empty(&request->wait.link));
     exec_activate(es);
     list_push_front(&es->queue, &request->wait.link);
 }
 
-void exec_wake_requests_of_next_turn(struct exec *exec)
+void schedule_begin_turn(struct exec *exec)
 {
     exec->queues.wake_now = false;
     while (!list_is_empty(&exec->queues.next_turn)) {
         struct request *request =
             CONTAINER_OF(exec->queues.next_turn.next, struct request, wait.link);
         ASSERT(request->wait.run != NULL || request->wait.bulk_load != NULL);
-        exec_make_request_ready(exec, request);
+        schedule_ready(exec, request);
     }
 }
 
-void exec_wake_now(struct exec *exec)
+void schedule_turn_now(struct exec *exec)
 {
     exec->queues.wake_now = true;
 }

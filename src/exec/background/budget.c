@@ -1,4 +1,4 @@
-#include "exec/background/memory.h"
+#include "exec/background/budget.h"
 
 #include "base/util/mem.h"
 #include "exec/background/background.h"
@@ -6,7 +6,6 @@
 #include "exec/load/load.h"
 #include "exec/task/offload.h"
 #include "exec/task/run.h"
-#include "exec/state/counters.h"
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
 #include "data/keyspace/hot_pages.h"
@@ -17,7 +16,7 @@ enum {
      * limit by this part: on a full disk, for instance, no key can be evicted. */
     PAGE_OUT_SLACK_SHARE = 16,
     FULL_SHARE = 32,         /* The memory is full if less than this part is free. */
-    FOLLOWED_SHARE = 4,      /* see exec_may_replace_followed_objects */
+    FOLLOWED_SHARE = 4,      /* see budget_may_replace_followed_objects */
     KEPT_SIZE_MIN = 1 << 20, /* A smaller value is loaded as fast as a few batches are applied. */
     KEPT_US = 5 * 1000 * 1000,
     /* A follower applies this many rows to objects in about half a millisecond. */
@@ -33,7 +32,7 @@ struct free_job {
 
 /* ---- the kept value ---- */
 
-void exec_keep_largest_changed_value(struct exec_shard *es)
+void budget_keep_largest_changed_value(struct exec_shard *es)
 {
     const struct hot *hot = es->hot;
     const struct hot_slot *largest = NULL;
@@ -71,12 +70,13 @@ static struct keyspace *pin_kept_value(struct exec_shard *es, const struct kept_
 
 /* ---- paging out ---- */
 
-bool exec_expects_cold_keys(const struct exec *exec)
+bool budget_expects_cold_keys(const struct exec *exec)
 {
-    return !exec->limits.evicts_from_memory && exec_data_size(exec) > exec->limits.memory_max / 2;
+    return !exec->limits.evicts_from_memory &&
+           counters_data_size(exec) > exec->limits.memory_max / 2;
 }
 
-void exec_reserve_memory(struct exec *exec, uint64_t size)
+void budget_reserve(struct exec *exec, uint64_t size)
 {
     exec->background->reserved_memory = size;
 }
@@ -90,10 +90,10 @@ static uint64_t object_memory_max(const struct exec *exec)
 
 static void page_out_tokens(struct exec_shard *es)
 {
-    if (exec_has_objects_in_use(es) || es->hot->is_only_copy ||
+    if (tasks_use_objects(es) || es->hot->is_only_copy ||
         es->hot->databases[KEYSPACE_TOKENS]->table.count == 0)
         return;
-    uint64_t memory = hot_token_memory(es->hot), memory_max = exec_token_memory_max(es);
+    uint64_t memory = hot_token_memory(es->hot), memory_max = evict_token_memory_max(es);
     if (memory > memory_max)
         es->exec->counters.paged_out += hot_page_out_tokens(
             es->hot, memory - memory_max, PAGE_OUT_TRIES_MAX, prng_next(&es->exec->prng));
@@ -129,7 +129,7 @@ static void page_out_of_shard(struct exec_shard *es, uint64_t bytes)
         (void)hot_drop_pages(hot, bytes - dropped);
 }
 
-void exec_page_out_postponed(struct exec_shard *es)
+void budget_page_out_postponed(struct exec_shard *es)
 {
     uint64_t bytes = background_of(es)->postponed_page_out;
     background_of(es)->postponed_page_out = 0;
@@ -139,7 +139,7 @@ void exec_page_out_postponed(struct exec_shard *es)
 
 static uint64_t memory_if_followed(const struct exec_shard *es)
 {
-    return exec_leads(es) ? 0 : exec_memory_of_shard(es).all;
+    return exec_leads(es) ? 0 : loan_shard_memory(es).all;
 }
 
 /* Pages out this share of the memory of each shard, or only of those that other nodes lead. */
@@ -152,8 +152,8 @@ static void page_out_share(struct exec *exec, double share, bool only_followed)
         if (only_followed && exec_leads(es))
             continue;
         exec_activate(es);
-        uint64_t bytes = (uint64_t)((double)exec_memory_of_shard(es).all * share) + 1;
-        if (exec_has_objects_in_use(es))
+        uint64_t bytes = (uint64_t)((double)loan_shard_memory(es).all * share) + 1;
+        if (tasks_use_objects(es))
             background_of(es)->postponed_page_out = bytes;
         else
             page_out_of_shard(es, bytes);
@@ -171,7 +171,7 @@ static uint64_t page_out_followed_objects(struct exec *exec, uint64_t memory, ui
         return memory;
     uint64_t excess = memory - memory_max;
     page_out_share(exec, excess < followed ? (double)excess / (double)followed : 1, true);
-    return exec_memory_after_evictions(exec);
+    return evict_remaining_memory(exec);
 }
 
 /* Reduces the memory of all objects to the limit. Each shard pages out a part in proportion to its
@@ -179,7 +179,7 @@ static uint64_t page_out_followed_objects(struct exec *exec, uint64_t memory, ui
 static void page_out_objects(struct exec *exec)
 {
     uint64_t memory_max = object_memory_max(exec);
-    uint64_t memory = exec_memory_after_evictions(exec);
+    uint64_t memory = evict_remaining_memory(exec);
     if (exec->limits.evicts_from_memory) {
         memory = page_out_followed_objects(exec, memory, memory_max);
         memory_max += memory_max / PAGE_OUT_SLACK_SHARE;
@@ -193,11 +193,11 @@ static void page_out_objects(struct exec *exec)
 
 static uint64_t memory_below(const struct exec *exec, uint64_t limit)
 {
-    uint64_t memory = exec_memory_after_evictions(exec);
+    uint64_t memory = evict_remaining_memory(exec);
     return memory < limit ? limit - memory : 0;
 }
 
-uint64_t exec_free_object_memory(const struct exec *exec)
+uint64_t budget_free_for_objects(const struct exec *exec)
 {
     uint64_t memory_max = object_memory_max(exec);
     return memory_below(exec, memory_max - memory_max / FULL_SHARE);
@@ -208,7 +208,7 @@ static uint64_t count_if_led(const struct exec_shard *es)
     return exec_leads(es);
 }
 
-bool exec_may_replace_followed_objects(const struct exec *exec)
+bool budget_may_replace_followed_objects(const struct exec *exec)
 {
     return exec->limits.evicts_from_memory || exec_sum_of_shards(exec, count_if_led) == 0 ||
            exec_sum_of_shards(exec, memory_if_followed) < object_memory_max(exec) / FOLLOWED_SHARE;
@@ -216,7 +216,7 @@ bool exec_may_replace_followed_objects(const struct exec *exec)
 
 /* ---- applying entries to the objects of a follower ---- */
 
-bool exec_should_mirror_later(const struct exec_shard *es)
+bool budget_should_mirror_later(const struct exec_shard *es)
 {
     return background_of(es)->mirrored_rows >= MIRRORED_ROWS_MAX &&
            shard_log_bytes_above(es->shard, shard_applied_index(es->shard)) <= MIRROR_LAG_MAX;
@@ -231,8 +231,8 @@ static uint64_t count_rows(struct bytes rows)
 }
 
 /* Objects above the limit are paged out at the end of the turn. */
-struct hot_mirror *exec_get_mirror(struct exec_shard *es, const struct entry *entry,
-                                   struct bytes rows)
+struct hot_mirror *budget_get_mirror(struct exec_shard *es, const struct entry *entry,
+                                     struct bytes rows)
 {
     struct exec *exec = es->exec;
     struct background *background = exec->background;
@@ -245,9 +245,9 @@ struct hot_mirror *exec_get_mirror(struct exec_shard *es, const struct entry *en
         background->mirror_us = exec->now.boot_us;
         background->mirror.prng = prng_init(prng_next(&exec->prng));
         background->mirror.room =
-            exec_may_replace_followed_objects(exec)
+            budget_may_replace_followed_objects(exec)
                 ? memory_below(exec, memory_max + memory_max / PAGE_OUT_SLACK_SHARE)
-                : exec_free_object_memory(exec);
+                : budget_free_for_objects(exec);
     }
     return &background->mirror;
 }
@@ -280,10 +280,10 @@ static void start_garbage_job(struct exec_shard *es)
         return;
     if (garbage_is_empty(&hot->garbage) || worker_is_full(exec->freer))
         return;
-    if (exec_count_offloads(es) > 0)
+    if (offload_count(es) > 0)
         return; /* Do not free yet: an offload may still be reading one of these values. */
     struct free_job *work = mem_zero(sizeof(*work));
-    work->count = exec_garbage_count_of_shard(es);
+    work->count = loan_shard_garbage_count(es);
     work->job =
         (struct job){.run = free_garbage_of_job, .done = count_freed_garbage, .owner = exec};
     work->garbage = garbage_take(&hot->garbage);
@@ -292,7 +292,7 @@ static void start_garbage_job(struct exec_shard *es)
     exec->counters.freeing += work->count;
 }
 
-void exec_reduce_memory(struct exec *exec)
+void budget_reduce(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
     EXEC_FOR_EACH_ACTIVE(exec, es)

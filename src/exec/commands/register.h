@@ -1,0 +1,8 @@
+/* Registers the commands of this folder. */
+#pragma once
+
+#include "exec/state/request.h"
+
+/* Adds the commands that exec implements itself because they use several shards or can be
+ * suspended: KEYS, SCAN, RANDOMKEY, DBSIZE, FLUSHDB, FLUSHALL, SWAPDB, MIGRATE, EVAL and DEBUG. */
+void exec_register_commands(struct command_table *table);

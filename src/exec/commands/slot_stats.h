@@ -1,0 +1,8 @@
+/* CLUSTER SLOT-STATS. */
+#pragma once
+
+#include "exec/state/request.h"
+
+/* Implements CLUSTER SLOT-STATS, for the slots of the shards that this node leads. In the command
+ * table, it must have the same flags as SCAN. */
+void slot_stats_reply(struct call *c);

@@ -1,0 +1,120 @@
+#include "exec/state/settings.h"
+
+#include "exec/state/loan.h"
+#include "exec/state/state.h"
+#include "router/forward/home.h"
+
+/* ---- time ---- */
+
+void exec_set_time(struct exec *exec, struct turn_time now)
+{
+    ASSERT(now.boot_us >= exec->now.boot_us);
+    exec->now = now;
+}
+
+uint64_t exec_causal_time_us(const struct exec *exec)
+{
+    return exec->causal_us;
+}
+
+void exec_advance_causal_time(struct exec *exec, uint64_t time_us)
+{
+    if (time_us > exec->causal_us)
+        exec->causal_us = time_us;
+}
+
+/* ---- settings ---- */
+
+void exec_pass_entries_to(struct exec *exec, struct home *home)
+{
+    ASSERT(exec->home == NULL);
+    exec->home = home;
+    for (uint32_t id = 0; id < exec->shard_count; id++)
+        home_handle_snapshot(home, id, exec->shards[id].hot->released);
+}
+
+const char *exec_get_write_refusal(const struct exec *exec)
+{
+    return exec->refusal.error;
+}
+
+void exec_set_limits(struct exec *exec, struct exec_limits limits)
+{
+    ASSERT(limits.entry_size_max > 0 && limits.commands.string_size_max > 0);
+    ASSERT(limits.databases > 0 && limits.databases <= DATABASE_COUNT);
+    exec->limits = limits;
+    if (limits.long_work_min != 0 || exec->env.long_work_min == 0)
+        exec->env.long_work_min = limits.long_work_min == 0 ? CALL_LONG_WORK : limits.long_work_min;
+    exec->env.limits = limits.commands;
+    exec->env.databases = limits.databases;
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        loan_take_back(&exec->shards[id]);
+
+        hot_set_encoding_limits(exec->shards[id].hot, &limits.types);
+        hot_set_policy(exec->shards[id].hot, &limits.policy);
+    }
+    agenda_request_turn_of_all(exec->activity.agenda);
+}
+
+bool exec_has_transactions(const struct exec *exec)
+{
+    return exec->shard_count > 1 && !exec->limits.is_cluster && !exec->is_memory_only;
+}
+
+void exec_refuse_writes(struct exec *exec, const char *error, size_t deletes_max)
+{
+    ASSERT(error == NULL || error[0] != 0);
+    if ((error == NULL) != (exec->refusal.error == NULL))
+        agenda_request_turn_of_all(exec->activity.agenda);
+    exec->refusal.error = error;
+    exec->refusal.deletes_left = deletes_max;
+    exec->env.refuses_writes = error != NULL;
+}
+
+bool exec_has_admitted_deletes(struct exec *exec)
+{
+    bool took = exec->refusal.took_deletes;
+    exec->refusal.took_deletes = false;
+    return took;
+}
+
+void exec_connect_sessions(struct exec *exec, struct exec_sessions sessions)
+{
+    ASSERT(sessions.permissions != NULL && sessions.report != NULL);
+    exec->sessions = sessions;
+}
+
+struct outbox *exec_outbox(struct exec *exec)
+{
+    return &exec->outbox;
+}
+
+void exec_set_clock_confirmed(struct exec *exec, bool is_known)
+{
+    ASSERT(exec->env.context == NULL);
+    exec->clock_unknown = !is_known;
+}
+
+void exec_keep_expired_keys(struct exec *exec, bool is_on)
+{
+    exec->env.keeps_expired = is_on;
+}
+
+struct exec *exec_of_call(const struct call *c)
+{
+    return CONTAINER_OF(c->env, struct exec, env);
+}
+
+struct records *exec_records(const struct exec *exec)
+{
+    return exec->shards[0].records;
+}
+
+bool exec_take_room_for_deletes(struct exec *exec, size_t size)
+{
+    if (size > exec->refusal.deletes_left)
+        return false;
+    exec->refusal.deletes_left -= size;
+    exec->refusal.took_deletes = true;
+    return true;
+}
