@@ -220,7 +220,7 @@ bool exec_new(struct exec **out, const struct exec_options *options, struct buf 
     struct exec *exec = exec_state_new(options, env);
     create_components(exec, options);
     *out = exec;
-    for (uint32_t id = 0; id < options->shard_count; id++) {
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
         if (!restore_shard(&exec->shards[id], error))
             return false;
     }

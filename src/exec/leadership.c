@@ -34,8 +34,7 @@ static void abort_runs(struct exec_shard *es)
 {
     ASSERT(es->leadership.term != 0);
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &es->exec->runs->all)
-    {
+    LIST_FOR_EACH(at, after, &es->exec->runs->all) {
         struct run *run = CONTAINER_OF(at, struct run, link);
         if (shard_set_has(&run->shards, es->id) && !run->is_aborted && !run->is_replica)
             task_abort(run, es);
@@ -97,8 +96,7 @@ void leadership_update(struct exec *exec, struct turn_time now)
     ASSERT(exec->env.context == NULL);
     exec_set_time(exec, now);
     culprits_count_time(exec); /* before a lost leadership aborts them */
-    AGENDA_FOR_EACH(exec->activity.agenda, id, exec->shard_count)
-    {
+    AGENDA_FOR_EACH(exec->replicas, id) {
         struct exec_shard *es = &exec->shards[id];
         uint64_t term = shard_lead_term(es->shard);
         if (term == es->leadership.term)

@@ -56,8 +56,7 @@ static void propose_change_stream(struct exec *exec)
 {
     if (exec->change_stream.version == 0 || exec->refusal.error != NULL)
         return;
-    EXEC_FOR_EACH_ACTIVE(exec, es)
-    {
+    EXEC_FOR_EACH_ACTIVE(exec, es) {
         if (!leader_may_change_shard(es) || !change_stream_must_be_stored(es))
             continue;
         open_entry_close(es);
@@ -81,8 +80,7 @@ void exec_begin_turn(struct exec *exec, struct turn_time now)
     schedule_begin_turn(exec);
     if (exec->shard_count > 1)
         coordinators_begin_turn(exec->coordinators);
-    EXEC_FOR_EACH_ACTIVE(exec, es)
-    {
+    EXEC_FOR_EACH_ACTIVE(exec, es) {
         if (!list_is_empty(&es->queue) && admit_should_wake_queue(es))
             schedule_wake_shard_queue(es);
     }
@@ -227,8 +225,7 @@ static void apply_entries(struct exec_shard *es)
 void exec_apply_entries(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
-    EXEC_FOR_EACH_ACTIVE(exec, es)
-    {
+    EXEC_FOR_EACH_ACTIVE(exec, es) {
         if (replica_must_defer_entries(es))
             continue;
         uint64_t before = es->hot->released;
@@ -273,10 +270,9 @@ void exec_deactivate_shards(struct exec *exec)
 {
     if (exec->queues.wake_now)
         return;
-    AGENDA_FOR_EACH(exec->activity.agenda, id, exec->shard_count)
-    {
+    AGENDA_FOR_EACH(exec->replicas, id) {
         struct exec_shard *es = &exec->shards[id];
-        if (!agenda_needs_visit(exec->activity.agenda, id) && !has_work(es))
+        if (!agenda_needs_visit(exec->replicas->agenda, id) && !has_work(es))
             activity_end_visit(es, evict_measure_sizes(es));
     }
 }
@@ -296,8 +292,7 @@ void exec_check_quiet(const struct exec *exec, uint32_t shard)
 bool exec_has_work(const struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
-    AGENDA_FOR_EACH(exec->activity.agenda, id, exec->shard_count)
-    {
+    AGENDA_FOR_EACH(exec->replicas, id) {
         if (exec->shards[id].holder == NULL && waiters_has_woken(exec->shards[id].waiters))
             return true;
     }

@@ -83,10 +83,9 @@ void node_close_components(struct node *node)
     cuts_free(node->cuts);        /* after the owners of cuts, and before the shards */
     watermarks_free(node->watermarks);
     resident_free(node->resident);
-    agenda_free(node->agenda);
-    for (uint32_t id = 0; node->shards != NULL && id < node->shard_count; id++)
-        shard_close(node->shards[id]);
-    mem_free(node->shards);
+    agenda_detach(&node->replicas);
+    REPLICAS_FOR_EACH(&node->replicas, id)
+        shard_close(node_shard(node, id));
     startup_free(node->startup);
     if (stopping_has_settled(node->stopping))
         wal_shorten(node->wal);

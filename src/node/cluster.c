@@ -29,8 +29,8 @@ enum {
 /* While the shards are not open yet, the only known members are the founders in quoin.id. */
 const struct members *node_members(const struct node *node)
 {
-    return node->shards != NULL && node->shards[0] != NULL ? shard_members(node->shards[0])
-                                                           : &node->directory.identity.members;
+    const struct shard *first = replicas_find(&node->replicas, 0);
+    return first != NULL ? shard_members(first) : &node->directory.identity.members;
 }
 
 /* While a new node receives the log, its newest member list may be empty or may have only the
@@ -132,7 +132,7 @@ static void handle_link_down(struct node *node, const struct peers_input *input)
 {
     ASSERT(input->kind == PEERS_IN_LINK_DOWN && input->node != node_id(node));
     for (uint32_t id = 0; input->link.channel == PEERS_APPEND && id < node->shard_count; id++)
-        shard_handle_link_down(node->shards[id], input->node);
+        shard_handle_link_down(node_shard(node, id), input->node);
     if (input->link.channel == PEERS_CONTROL)
         home_handle_lost_node(node->home, input->node);
     if (input->link.channel == PEERS_BULK)
@@ -146,7 +146,7 @@ static void handle_link_down(struct node *node, const struct peers_input *input)
 static bool is_from_member(const struct node *node, uint32_t group, const struct peers_input *input)
 {
     ASSERT(group < node->shard_count); /* The caller has checked the received number (L11). */
-    const struct members *members = shard_members(node->shards[group]);
+    const struct members *members = shard_members(node_shard(node, group));
     if (NODE_MUTANT(replaced_disks_count))
         return true;
     for (uint32_t i = 0; i < members->count; i++) {
@@ -191,8 +191,8 @@ static void handle_message(struct node *node, struct peers_input *input)
         return;
     if (input->raft.message.kind == RAFT_HEARTBEAT_ANSWER &&
         peers_is_sending_entries(node->peers, input->node, group))
-        shard_note_slow_append(node->shards[group], input->node);
-    shard_handle_message(node->shards[group], node->now.boot_us, &input->raft.message,
+        shard_note_slow_append(node_shard(node, group), input->node);
+    shard_handle_message(node_shard(node, group), node->now.boot_us, &input->raft.message,
                          input->raft.entries);
 }
 
@@ -207,9 +207,9 @@ static void handle_pulse(struct node *node, const struct peers_input *input)
     if (!is_valid_shard(node, group))
         return;
     if (input->kind == PEERS_IN_PULSE)
-        shard_handle_pulse(node->shards[group], now_us, input->node, term);
+        shard_handle_pulse(node_shard(node, group), now_us, input->node, term);
     else if (is_from_member(node, group, input))
-        shard_handle_pulse_answer(node->shards[group], now_us, input->node, term);
+        shard_handle_pulse_answer(node_shard(node, group), now_us, input->node, term);
 }
 
 /* Passes one input from another node to the component that handles it. */
@@ -236,8 +236,8 @@ static void handle_input(struct node *node, struct peers_input *input)
         handle_link_down(node, input);
         break;
     case PEERS_IN_APPEND_ROOM:
-        for (uint32_t id = 0; id < node->shard_count; id++)
-            shard_resume_append(node->shards[id], input->node);
+        REPLICAS_FOR_EACH(&node->replicas, id)
+            shard_resume_append(node_shard(node, id), input->node);
         break;
     case PEERS_IN_REQUEST:
     case PEERS_IN_ANSWER:
@@ -271,7 +271,7 @@ void node_handle_peer_input(struct node *node)
 static void send_append(struct node *node, uint32_t id, const struct raft_message *message)
 {
     struct entry *scratch[APPEND_MAX];
-    struct shard *shard = node->shards[id];
+    struct shard *shard = node_shard(node, id);
     uint32_t count = message->append.count;
     ASSERT(count <= APPEND_MAX && message->to != node_id(node));
     ASSERT(message->append.prev_index + count <= shard_last_index(shard));
@@ -288,7 +288,7 @@ static void send_append(struct node *node, uint32_t id, const struct raft_messag
 static bool is_for_other_store(const struct node *node, uint32_t id,
                                const struct raft_message *message)
 {
-    const struct member *member = members_find(shard_members(node->shards[id]), message->to);
+    const struct member *member = members_find(shard_members(node_shard(node, id)), message->to);
     if (member == NULL || member->store_id == 0 || !is_raft_request(message->kind) ||
         NODE_MUTANT(replaced_disks_count))
         return false;
@@ -309,7 +309,7 @@ static void send_messages(struct node *node, uint32_t id, const struct raft_read
         else if (message->kind == RAFT_APPEND && !is_dropped)
             send_append(node, id, message);
         else if (message->kind == RAFT_APPEND)
-            shard_note_append_sent(node->shards[id], message, message->append.count);
+            shard_note_append_sent(node_shard(node, id), message, message->append.count);
     }
 }
 
@@ -363,7 +363,7 @@ static void log_lost_entries(const struct node *node, uint32_t id, const struct 
 static void handle_raft_output(struct node *node, uint32_t id)
 {
     struct raft_ready ready;
-    while (shard_next_raft_output(node->shards[id], node->now.boot_us, &ready)) {
+    while (shard_next_raft_output(node_shard(node, id), node->now.boot_us, &ready)) {
         send_messages(node, id, &ready);
         log_role_change(node, id, &ready);
         log_lost_entries(node, id, &ready);
@@ -371,7 +371,7 @@ static void handle_raft_output(struct node *node, uint32_t id)
         size_t wanted_count = ready.install_count;
         ASSERT(wanted_count <= RAFT_MEMBERS_MAX);
         memcpy(wanted, ready.installs, sizeof(wanted));
-        shard_write_raft_output(node->shards[id], &ready);
+        shard_write_raft_output(node_shard(node, id), &ready);
         for (size_t i = 0; i < wanted_count; i++)
             transfer_send_snapshot(node->transfer, id, wanted[i]);
     }
@@ -381,12 +381,12 @@ static void handle_raft_output(struct node *node, uint32_t id)
  * another shard. Otherwise a shard with many entries could prevent the others from sending. */
 void node_handle_raft_output(struct node *node)
 {
-    uint32_t first = node->agenda == NULL ? 0 : node->agenda->first;
-    for (uint32_t id = agenda_next_ticking(node->agenda, first); id < node->shard_count;
-         id = agenda_next_ticking(node->agenda, id + 1))
+    uint32_t first = node->replicas.agenda == NULL ? 0 : node->replicas.agenda->first;
+    for (uint32_t id = agenda_next_ticking(&node->replicas, first); id < node->shard_count;
+         id = agenda_next_ticking(&node->replicas, id + 1))
         handle_raft_output(node, id);
-    for (uint32_t id = agenda_next_ticking(node->agenda, 0); id < first;
-         id = agenda_next_ticking(node->agenda, id + 1))
+    for (uint32_t id = agenda_next_ticking(&node->replicas, 0); id < first;
+         id = agenda_next_ticking(&node->replicas, id + 1))
         handle_raft_output(node, id);
 }
 
@@ -413,7 +413,7 @@ static void find_client_address(const struct node *node, uint32_t id, uint64_t l
 {
     /* A node that redirected clients to itself would send them in a circle. */
     ASSERT(id < node->shard_count && leader != node_id(node));
-    const struct member *member = members_find(shard_members(node->shards[id]), leader);
+    const struct member *member = members_find(shard_members(node_shard(node, id)), leader);
     struct peers_status status;
     out[0] = 0;
     if (member != NULL && member->host[0] != 0)
@@ -428,7 +428,7 @@ static void find_client_address(const struct node *node, uint32_t id, uint64_t l
  * unknown, each visit tries again, because a new link may have reported it. */
 static void report_leader_to_exec(struct node *node, uint32_t id)
 {
-    const struct shard *shard = node->shards[id];
+    const struct shard *shard = node_shard(node, id);
     struct shard_published *published = &node->published[id];
     uint64_t leader = shard_leader(shard), version = shard_members_version(shard);
     ASSERT(version >= published->members_version);
@@ -449,7 +449,7 @@ static void report_leader_to_exec(struct node *node, uint32_t id)
  * these shards. */
 static void report_lead_term_to_links(struct node *node, uint32_t id)
 {
-    uint64_t term = shard_lead_term(node->shards[id]);
+    uint64_t term = shard_lead_term(node_shard(node, id));
     if (node->peers == NULL || node->published[id].lead_term == term)
         return;
     ASSERT(term == 0 || term > node->published[id].lead_term);
@@ -461,13 +461,12 @@ static void report_lead_term_to_links(struct node *node, uint32_t id)
  * the next term has new ids. A single node steps down as well, and elects itself again. */
 static void step_down_if_ids_run_out(struct node *node)
 {
-    AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
-    {
-        if (!shard_may_execute(node->shards[id]) || !counters_need_new_term(node->exec, id))
+    AGENDA_FOR_EACH(&node->replicas, id) {
+        if (!shard_may_execute(node_shard(node, id)) || !counters_need_new_term(node->exec, id))
             continue;
         log_write(node->log, LOG_LEVEL_NOTICE,
                   "Shard %u: stepping down, since object ids of this term are running out", id);
-        shard_resign(node->shards[id]);
+        shard_resign(node_shard(node, id));
     }
 }
 
@@ -485,8 +484,7 @@ static void check_health(struct node *node)
 
 void node_update_cluster(struct node *node)
 {
-    AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
-    {
+    AGENDA_FOR_EACH(&node->replicas, id) {
         report_leader_to_exec(node, id);
         report_lead_term_to_links(node, id);
     }
@@ -503,8 +501,8 @@ void node_update_cluster(struct node *node)
 void node_continue_upgrade(struct node *node)
 {
     /* A leader that may execute has applied the limit, if that is a setting of the cluster. */
-    bool may_begin =
-        shard_may_execute(node->shards[0]) && stopping_phase(node->stopping) == STOPPING_NOT_YET;
+    bool may_begin = shard_may_execute(node_shard(node, 0)) &&
+                     stopping_phase(node->stopping) == STOPPING_NOT_YET;
     upgrade_step(node->upgrade, node->now.boot_us, (uint16_t)node->config->cluster_version_max,
                  may_begin);
 }

@@ -91,9 +91,8 @@ void node_update_forwarding(struct node *node)
         return;
     exchange_causal_time(node);
     home_tick(node->home, node->now.boot_us);
-    AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
-    {
-        struct shard *shard = node->shards[id];
+    AGENDA_FOR_EACH(&node->replicas, id) {
+        struct shard *shard = node_shard(node, id);
         uint64_t term = shard_may_execute(shard) ? shard_lead_term(shard) : 0;
         serving_set_leadership(node->serving, id, term);
         home_set_leader(node->home, id, shard_leader(shard), shard_term(shard));
@@ -110,9 +109,8 @@ void node_delete_receipts(struct node *node)
 {
     if (node->home == NULL)
         return;
-    AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
-    {
-        const struct shard *shard = node->shards[id];
+    AGENDA_FOR_EACH(&node->replicas, id) {
+        const struct shard *shard = node_shard(node, id);
         struct serving_log log = {.receipts = shard_receipts(shard)};
         if (receipts_size(log.receipts) == 0 ||
             !effects_may_delete_receipts(node->exec, id, &log.has_open_entry))
@@ -135,7 +133,7 @@ static void announce_awaited_index(struct node *node, uint32_t id)
 {
     struct shard_published *published = &node->published[id];
     if (published->awaited_index == 0 ||
-        shard_commit_index(node->shards[id]) < published->awaited_index)
+        shard_commit_index(node_shard(node, id)) < published->awaited_index)
         return;
     published->awaited_index = 0;
     leader_announce_commit(node->exec, id);
@@ -146,18 +144,17 @@ void node_welcome_homes(struct node *node)
     if (node->home == NULL)
         return;
     if (serving_take_news(node->serving))
-        agenda_request_turn_of_all(node->agenda);
+        agenda_request_turn_of_all(node->replicas.agenda);
     uint64_t index;
-    AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
-    {
+    AGENDA_FOR_EACH(&node->replicas, id) {
         if (!loan_newest_executed_index(node->exec, id, 0, &index) || index == 0)
             continue;
         if (NODE_MUTANT(homes_learn_the_commit_index))
-            index = shard_commit_index(node->shards[id]);
+            index = shard_commit_index(node_shard(node, id));
         if (serving_welcome_homes(node->serving, id, index))
             node->published[id].awaited_index = index;
-        serving_send_receipts(node->serving, id, shard_receipts(node->shards[id]),
-                              shard_applied_index(node->shards[id]));
+        serving_send_receipts(node->serving, id, shard_receipts(node_shard(node, id)),
+                              shard_applied_index(node_shard(node, id)));
         announce_awaited_index(node, id);
     }
 }

@@ -79,10 +79,9 @@ struct node {
     struct workers workers;
 
     struct wal *wal;
-    struct shard **shards;
-    uint32_t shard_count;
+    uint32_t shard_count; /* of the cluster */
+    struct replicas replicas;
     struct slot_map slot_map;
-    struct agenda *agenda; /* NULL with one shard */
     struct exec *exec;
     struct command_table *table;
     struct server *server;
@@ -119,6 +118,11 @@ struct node {
 static inline uint64_t node_id(const struct node *node)
 {
     return node->directory.identity.node_id;
+}
+
+static inline struct shard *node_shard(const struct node *node, uint32_t id)
+{
+    return replicas_get(&node->replicas, id);
 }
 
 static inline uint64_t node_archive_keep_us(const struct node *node)

@@ -35,7 +35,7 @@ static bool found_cluster(struct node *node, struct formation_wait *wait, struct
  * shards yet. Returns false with an empty error if a signal to stop has arrived. */
 static bool wait_for_cluster(struct node *node, struct formation_wait *wait, struct buf *error)
 {
-    ASSERT(node->wal == NULL && node->shards == NULL);
+    ASSERT(node->wal == NULL);
     while (node->directory.identity.cluster_id == 0) {
         struct net_events events = net_poll(node->loop, FORMING_POLL_US);
         if (has_stop_signal(node, events))

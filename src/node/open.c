@@ -61,9 +61,9 @@ void node_apply_config(struct node *node)
     configure_membership(node);
     limits_update(&node->limits);
     exec_set_limits(node->exec, limits_for_exec(&node->limits, node->options.long_work_min));
-    for (uint32_t id = 0; id < node->shard_count; id++) {
-        shard_set_apply_backlog_max(node->shards[id], node->limits.backlog_max);
-        shard_set_election_timeout(node->shards[id], node->limits.election_timeout_us);
+    REPLICAS_FOR_EACH(&node->replicas, id) {
+        shard_set_apply_backlog_max(node_shard(node, id), node->limits.backlog_max);
+        shard_set_election_timeout(node_shard(node, id), node->limits.election_timeout_us);
     }
     if (wal_sync_mode(node->wal) != node->limits.sync)
         wal_set_sync_mode(node->wal, node->limits.sync);
@@ -208,20 +208,22 @@ static bool open_next_shard(struct node *node, struct shard_openings *openings, 
                             struct buf *error)
 {
     uint64_t duration_us;
-    bool is_open = shard_openings_next(openings, &node->shards[id], &duration_us, error);
+    struct shard *shard;
+    bool is_open = shard_openings_next(openings, &shard, &duration_us, error);
     startup_record_open(node->startup, id, duration_us);
-    ASSERT(is_open == (node->shards[id] != NULL)); /* node_close closes what is open. */
-    if (is_open)
-        shard_set_election_timeout(node->shards[id], node->limits.election_timeout_us);
-    if (is_open && error->size > 0) {
+    if (!is_open)
+        return false;
+    replicas_add(&node->replicas, shard); /* node_close closes what is open. */
+    shard_set_election_timeout(shard, node->limits.election_timeout_us);
+    if (error->size > 0) {
         log_write(node->log, LOG_LEVEL_WARNING, "Shard %u: recovery: %s%.*s", id,
-                  shard_has_lost_rows(node->shards[id])
+                  shard_has_lost_rows(shard)
                       ? "rows are lost, waiting for a snapshot from another member: "
                       : "",
                   (int)error->size, (const char *)error->data);
         buf_clear(error);
     }
-    return is_open;
+    return true;
 }
 
 /* Simulators need a fixed order. On a full disk, LevelDB has room for one opening at most. */
@@ -258,13 +260,11 @@ static bool open_each_shard(struct node *node, struct wal_recovery *recovery, st
 static bool open_shards(struct node *node, struct wal_recovery *recovery, uint64_t start_us,
                         struct buf *error)
 {
-    ASSERT(node->wal != NULL && node->shards == NULL);
-    node->shards = mem_zero(node->shard_count * sizeof(struct shard *));
+    ASSERT(node->wal != NULL);
     node->startup = startup_new(&(struct startup_options){
         .config = node->config,
         .log = node->log,
-        .shards = node->shards,
-        .shard_count = node->shard_count,
+        .replicas = &node->replicas,
         .slot_rules = &node->directory.identity.slot_rules,
         .node_id = node_id(node),
         .start_us = start_us,
@@ -272,10 +272,9 @@ static bool open_shards(struct node *node, struct wal_recovery *recovery, uint64
     if (!open_each_shard(node, recovery, error))
         return false;
     if (node->options.measure_us != NULL)
-        shard_open_tables(node->shards, node->shard_count, OPEN_TABLES_US,
-                          node->options.measure_us);
+        shard_open_tables(&node->replicas, OPEN_TABLES_US, node->options.measure_us);
     if (node->shard_count > 1)
-        node->agenda = agenda_new(node->shards, node->shard_count);
+        agenda_attach(&node->replicas);
     return true;
 }
 
@@ -320,8 +319,8 @@ static void open_workers(struct node *node)
 {
     workers_open(&node->workers, (int)node->config->reader_threads,
                  node->options.has_threads ? node->wake.fd : -1);
-    for (uint32_t id = 0; id < node->shard_count; id++)
-        shard_set_helper(node->shards[id], node->workers.readers, node->options.long_work_min);
+    REPLICAS_FOR_EACH(&node->replicas, id)
+        shard_set_helper(node_shard(node, id), node->workers.readers, node->options.long_work_min);
 }
 
 /* ---- components ---- */
@@ -330,7 +329,7 @@ static void open_workers(struct node *node)
  * log then uses small segments. */
 static void open_health(struct node *node)
 {
-    ASSERT(node->wal == NULL && node->shards == NULL);
+    ASSERT(node->wal == NULL);
     struct health_options options = {
         .disk = node->directory.disk,
         .log = node->log,
@@ -346,8 +345,7 @@ static void open_health(struct node *node)
 static void connect_health_to_components(struct node *node)
 {
     struct health_subjects subjects = {
-        .shards = node->shards,
-        .shard_count = node->shard_count,
+        .replicas = &node->replicas,
         .wal = node->wal,
         .store_worker = node->workers.store,
         .peers = node->peers,
@@ -365,10 +363,9 @@ static bool has_open_entry(void *context, uint32_t shard)
 /* Creates raft/membership/, which adds and removes nodes and keeps the links to all members. */
 static void open_membership(struct node *node)
 {
-    ASSERT(node->shards != NULL && node->directory.identity.cluster_id != 0);
+    ASSERT(node->directory.identity.cluster_id != 0);
     struct membership_options options = {
-        .shards = node->shards,
-        .shard_count = node->shard_count,
+        .replicas = &node->replicas,
         .peers = node->peers,
         .wal = node->wal,
         .log = node->log,
@@ -394,8 +391,7 @@ static void open_upgrade(struct node *node)
         .identity = &node->directory.identity,
         .disk = node->directory.disk,
         .dir = node->config->dir,
-        .shards = node->shards,
-        .shard_count = node->shard_count,
+        .replicas = &node->replicas,
         .peers = node->peers,
         .log = node->log,
     });
@@ -415,8 +411,7 @@ static void handle_installed_snapshot(void *context, uint32_t shard, uint64_t in
 static void open_transfer(struct node *node)
 {
     struct transfer_options options = {
-        .shards = node->shards,
-        .shard_count = node->shard_count,
+        .replicas = &node->replicas,
         .peers = node->peers,
         .log = node->log,
         .readers = node->workers.readers,
@@ -479,8 +474,7 @@ static bool create_command_table(struct node *node, struct buf *error)
 static bool open_exec(struct node *node, struct buf *error)
 {
     struct exec_options options = {
-        .shards = node->shards,
-        .shard_count = node->shard_count,
+        .replicas = &node->replicas,
         .table = node->table,
         .slot_map = &node->slot_map,
         .hash_seed = node->directory.identity.seed,
@@ -536,8 +530,7 @@ static void open_read_index(struct node *node)
         .rpc = peers_rpc(node->peers),
         .config = node->config,
         .now = &node->now,
-        .shards = node->shards,
-        .shard_count = node->shard_count,
+        .replicas = &node->replicas,
         .exec = node->exec,
         .node_id = node_id(node),
     };
@@ -550,14 +543,12 @@ static void open_cuts(struct node *node)
     node->watermarks = watermarks_new(&(struct watermarks_options){
         .rpc = peers_rpc(node->peers),
         .now = &node->now,
-        .shards = node->shards,
-        .shard_count = node->shard_count,
+        .replicas = &node->replicas,
         .exec = node->exec,
     });
     node->cuts = cuts_new(&(struct cuts_options){
         .now = &node->now,
-        .shards = node->shards,
-        .shard_count = node->shard_count,
+        .replicas = &node->replicas,
         .exec = node->exec,
         .watermarks = node->watermarks,
         .worker = node->workers.export,
@@ -571,8 +562,7 @@ static void open_archive(struct node *node)
         .disk = node->directory.disk,
         .dir = node->config->dir,
         .cluster_id = node->directory.identity.cluster_id,
-        .shards = node->shards,
-        .shard_count = node->shard_count,
+        .replicas = &node->replicas,
         .exec = node->exec,
         .watermarks = node->watermarks,
         .writer = node->workers.archive,
@@ -604,8 +594,7 @@ static void open_stopping(struct node *node)
 {
     struct stopping_options options = {
         .log = node->log,
-        .shards = node->shards,
-        .shard_count = node->shard_count,
+        .replicas = &node->replicas,
         .wal = node->wal,
         .exec = node->exec,
         .server = node->server,
@@ -626,8 +615,7 @@ static bool open_admin(struct node *node, uint64_t start_us, struct buf *error)
         .identity = &node->directory.identity,
         .now = &node->now,
         .start_us = start_us,
-        .shards = node->shards,
-        .shard_count = node->shard_count,
+        .replicas = &node->replicas,
         .slot_map = &node->slot_map,
         .wal = node->wal,
         .exec = node->exec,
@@ -731,7 +719,7 @@ static bool try_open(struct node **out, const struct node_options *options, stru
     node->config = options->config;
     node->log = options->log;
     node->ports = ports;
-    node->shard_count = (uint32_t)options->config->shards;
+    node->shard_count = node->replicas.shard_count = (uint32_t)options->config->shards;
     node->now = options->read_clocks(options->clock_context);
     if (!open_components(node, error)) {
         *rejoins = directory_prepare_rejoin(&node->directory, error);

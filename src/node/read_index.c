@@ -38,11 +38,11 @@ static void handle_request(struct read_index *reads, const struct rpc_message *r
         .request = {.node = request->node, .id = request->id, .kind = request->kind}};
     pending.shard = read_u32(&fields);
     pending.number = read_u64(&fields);
-    if (!fields_are_complete(&fields) || pending.shard >= reads->options.shard_count) {
+    if (!fields_are_complete(&fields) || pending.shard >= reads->options.replicas->shard_count) {
         send_answer(reads, &pending, 0);
         return;
     }
-    struct shard *shard = reads->options.shards[pending.shard];
+    struct shard *shard = replicas_get(reads->options.replicas, pending.shard);
     struct raft_read read =
         shard_confirm_read(shard, reads->options.now->boot_us, reads->options.config->read_lease);
     if (read.verdict == RAFT_READ_NOW) {
@@ -62,7 +62,7 @@ static void handle_request(struct read_index *reads, const struct rpc_message *r
 /* Answers the request if a heartbeat round has confirmed the leadership, or if it was lost. */
 static bool try_to_answer(struct read_index *reads, const struct read_index_request *pending)
 {
-    struct shard *shard = reads->options.shards[pending->shard];
+    struct shard *shard = replicas_get(reads->options.replicas, pending->shard);
     bool is_lost = shard_lead_term(shard) != pending->lead_term;
     if (!is_lost && shard_confirmed_read_round(shard) < pending->heartbeat_round)
         return false;
@@ -87,7 +87,7 @@ static void answer_requests(struct read_index *reads)
 
 static void send_request(struct read_index *reads, uint32_t id)
 {
-    uint64_t leader = shard_leader(reads->options.shards[id]);
+    uint64_t leader = shard_leader(replicas_get(reads->options.replicas, id));
     if (leader == 0 || leader == reads->options.node_id)
         return;
     uint64_t round = freshness_begin_round(reads->options.exec, id, leader);
@@ -103,10 +103,9 @@ static void send_request(struct read_index *reads, uint32_t id)
 
 void read_index_exchange(struct read_index *reads)
 {
-    const struct agenda *agenda = shard_agenda(reads->options.shards[0]);
     answer_requests(reads);
-    AGENDA_FOR_EACH(agenda, id, reads->options.shard_count)
-    send_request(reads, id);
+    AGENDA_FOR_EACH(reads->options.replicas, id)
+        send_request(reads, id);
 }
 
 static enum rpc_outcome receive_request(void *reads, const struct rpc_message *request,
@@ -123,7 +122,7 @@ static void receive_answer(void *ctx, const struct rpc_message *answer)
     struct fields fields = fields_of(answer->payload);
     uint32_t shard = read_u32(&fields);
     uint64_t round = read_u64(&fields), commit = read_u64(&fields);
-    if (fields_are_complete(&fields) && shard < reads->options.shard_count && commit > 0)
+    if (fields_are_complete(&fields) && shard < reads->options.replicas->shard_count && commit > 0)
         freshness_end_round(reads->options.exec, shard, round, commit);
 }
 

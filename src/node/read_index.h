@@ -11,6 +11,7 @@
 
 #include "base/util/turn_time.h"
 #include "base/config/config.h"
+#include "raft/group/replicas.h"
 #include "raft/rpc/rpc.h"
 #include "raft/group/shard.h"
 
@@ -20,8 +21,7 @@ struct read_index_options { /* all pointers are borrowed */
     struct rpc *rpc;
     const struct config *config;
     const struct turn_time *now; /* the time of the current turn */
-    struct shard *const *shards;
-    uint32_t shard_count;
+    const struct replicas *replicas;
     struct exec *exec;
     uint64_t node_id;
 };

@@ -15,7 +15,8 @@ struct startup {
 
 struct startup *startup_new(const struct startup_options *options)
 {
-    struct startup *startup = mem_zero(sizeof(*startup) + options->shard_count * sizeof(uint64_t));
+    struct startup *startup =
+        mem_zero(sizeof(*startup) + options->replicas->shard_count * sizeof(uint64_t));
     startup->options = *options;
     return startup;
 }
@@ -81,8 +82,8 @@ static void log_shard_start(const struct startup *startup, uint32_t id,
 static void log_recovery(const struct startup *startup)
 {
     uint32_t quiet = 0;
-    for (uint32_t id = 0; id < startup->options.shard_count; id++) {
-        struct shard_status status = shard_status(startup->options.shards[id]);
+    REPLICAS_FOR_EACH(startup->options.replicas, id) {
+        struct shard_status status = shard_status(replicas_get(startup->options.replicas, id));
         if (status.start == SHARD_START_FRESH || status.start == SHARD_START_SKIPPED)
             quiet++;
         else
@@ -91,7 +92,7 @@ static void log_recovery(const struct startup *startup)
     if (quiet > 0)
         log_write(startup->options.log, LOG_LEVEL_NOTICE,
                   "Start: %u of %u shards were up to date on disk and needed no log replay", quiet,
-                  startup->options.shard_count);
+                  startup->options.replicas->shard_count);
 }
 
 static void log_key_groups(const struct startup_options *options)
@@ -107,10 +108,11 @@ static void log_key_groups(const struct startup_options *options)
  * redirected. */
 static bool all_shards_have_leaders(const struct startup *startup)
 {
-    for (uint32_t id = 0; id < startup->options.shard_count; id++) {
-        uint64_t leader = shard_leader(startup->options.shards[id]);
+    REPLICAS_FOR_EACH(startup->options.replicas, id) {
+        uint64_t leader = shard_leader(replicas_get(startup->options.replicas, id));
         bool is_us = leader == startup->options.node_id;
-        if (leader == 0 || (is_us && !shard_may_execute(startup->options.shards[id])))
+        if (leader == 0 ||
+            (is_us && !shard_may_execute(replicas_get(startup->options.replicas, id))))
             return false;
     }
     return true;
@@ -173,9 +175,9 @@ static void collect_start(void *context, struct metric_output *out)
     const struct startup *startup = context;
     struct buf text = {0};
     uint64_t replayed = 0;
-    struct shard_status most = shard_status(startup->options.shards[0]);
-    for (uint32_t id = 0; id < startup->options.shard_count; id++) {
-        struct shard_status status = shard_status(startup->options.shards[id]);
+    struct shard_status most = shard_status(replicas_get(startup->options.replicas, 0));
+    REPLICAS_FOR_EACH(startup->options.replicas, id) {
+        struct shard_status status = shard_status(replicas_get(startup->options.replicas, id));
         replayed += status.start_replayed;
         if (status.start > most.start)
             most = status;
@@ -217,8 +219,8 @@ static void collect_shards(void *context, struct metric_output *out)
 {
     const struct startup *startup = context;
     struct buf reason = {0};
-    for (uint32_t id = 0; id < startup->options.shard_count; id++) {
-        struct shard_status status = shard_status(startup->options.shards[id]);
+    REPLICAS_FOR_EACH(startup->options.replicas, id) {
+        struct shard_status status = shard_status(replicas_get(startup->options.replicas, id));
         bool were_rows_lost = status.start_reason[0] != 0;
         buf_clear(&reason);
         append_reason(&reason, status.start_reason);

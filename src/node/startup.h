@@ -6,6 +6,7 @@
 #include "base/util/log.h"
 #include "base/config/config.h"
 #include "base/metrics/metrics.h"
+#include "raft/group/replicas.h"
 #include "raft/group/shard.h"
 
 struct slot_rules;
@@ -13,8 +14,7 @@ struct slot_rules;
 struct startup_options { /* all pointers are borrowed */
     const struct config *config;
     struct log *log;
-    struct shard *const *shards; /* they may be opened later */
-    uint32_t shard_count;
+    const struct replicas *replicas;     /* they may be opened later */
     const struct slot_rules *slot_rules; /* of the cluster */
     uint64_t node_id;
     uint64_t start_us; /* when the process started, in microseconds since the machine started */

@@ -24,7 +24,8 @@ struct stopping {
 
 struct stopping *stopping_new(const struct stopping_options *options)
 {
-    struct stopping *stopping = mem_zero(sizeof(*stopping) + options->shard_count * sizeof(bool));
+    struct stopping *stopping =
+        mem_zero(sizeof(*stopping) + options->replicas->shard_count * sizeof(bool));
     stopping->options = *options;
     return stopping;
 }
@@ -49,8 +50,8 @@ bool stopping_has_settled(const struct stopping *stopping)
 static bool transfer_all_leaderships(struct stopping *stopping)
 {
     bool is_done = true;
-    for (uint32_t id = 0; id < stopping->options.shard_count; id++) {
-        struct shard *shard = stopping->options.shards[id];
+    REPLICAS_FOR_EACH(stopping->options.replicas, id) {
+        struct shard *shard = replicas_get(stopping->options.replicas, id);
         if (stopping->is_handed_over[id])
             continue;
         if (culprits_delay_stop(stopping->options.exec, id)) {
@@ -74,9 +75,10 @@ static bool transfer_all_leaderships(struct stopping *stopping)
  * stepped down. A long election-timeout must not delay this. */
 static void shorten_timeouts_of_led_shards(const struct stopping *stopping)
 {
-    for (uint32_t id = 0; id < stopping->options.shard_count; id++) {
-        if (shard_lead_term(stopping->options.shards[id]) != 0)
-            shard_set_election_timeout(stopping->options.shards[id], SHARD_ELECTION_MIN_US);
+    REPLICAS_FOR_EACH(stopping->options.replicas, id) {
+        if (shard_lead_term(replicas_get(stopping->options.replicas, id)) != 0)
+            shard_set_election_timeout(replicas_get(stopping->options.replicas, id),
+                                       SHARD_ELECTION_MIN_US);
     }
 }
 
@@ -84,8 +86,8 @@ static void shorten_timeouts_of_led_shards(const struct stopping *stopping)
  * no leader until an election timeout. */
 static bool is_transferring_leadership(const struct stopping *stopping)
 {
-    for (uint32_t id = 0; id < stopping->options.shard_count; id++) {
-        if (shard_is_transferring(stopping->options.shards[id]))
+    REPLICAS_FOR_EACH(stopping->options.replicas, id) {
+        if (shard_is_transferring(replicas_get(stopping->options.replicas, id)))
             return true;
     }
     return false;
@@ -95,10 +97,10 @@ static bool is_transferring_leadership(const struct stopping *stopping)
  * durable. */
 static bool are_all_shards_flushed(const struct stopping *stopping)
 {
-    for (uint32_t id = 0; id < stopping->options.shard_count; id++) {
-        if (!shard_is_flushed(stopping->options.shards[id]) ||
-            shard_store_is_busy(stopping->options.shards[id]) ||
-            !shard_mark_is_durable(stopping->options.shards[id]))
+    REPLICAS_FOR_EACH(stopping->options.replicas, id) {
+        if (!shard_is_flushed(replicas_get(stopping->options.replicas, id)) ||
+            shard_store_is_busy(replicas_get(stopping->options.replicas, id)) ||
+            !shard_mark_is_durable(replicas_get(stopping->options.replicas, id)))
             return false;
     }
     return true;
@@ -108,9 +110,9 @@ static bool are_all_shards_flushed(const struct stopping *stopping)
  * error of LevelDB. */
 static bool should_flush_before_exit(const struct stopping *stopping)
 {
-    for (uint32_t id = 0; id < stopping->options.shard_count; id++) {
+    REPLICAS_FOR_EACH(stopping->options.replicas, id) {
         const char *text;
-        if (shard_store_error(stopping->options.shards[id], &text) != STORE_OK)
+        if (shard_store_error(replicas_get(stopping->options.replicas, id), &text) != STORE_OK)
             return false;
     }
     return health_refusal_text(stopping->options.health) == NULL && !stopping->is_hurried;

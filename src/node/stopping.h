@@ -7,6 +7,7 @@
 #pragma once
 
 #include "ops/admin/shutdown.h"
+#include "raft/group/replicas.h"
 #include "raft/health/health.h"
 #include "server/server.h"
 
@@ -22,8 +23,7 @@ enum stopping_phase {
 
 struct stopping_options { /* all pointers are borrowed */
     struct log *log;
-    struct shard *const *shards;
-    uint32_t shard_count;
+    const struct replicas *replicas;
     struct wal *wal;
     struct exec *exec;
     struct server *server;

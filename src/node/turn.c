@@ -33,17 +33,16 @@ static int64_t max_sleep_us(struct node *node)
     int64_t wait = server_max_sleep_us(node->server);
     if (wait < 0 || wait > WAIT_MAX_US)
         wait = WAIT_MAX_US;
-    AGENDA_FOR_EACH_TICKING(node->agenda, id, node->shard_count)
-    {
-        uint64_t deadline = shard_deadline_us(node->shards[id]);
+    AGENDA_FOR_EACH_TICKING(&node->replicas, id) {
+        uint64_t deadline = shard_deadline_us(node_shard(node, id));
         if (deadline <= node->now.boot_us)
             return 0;
         if (deadline - node->now.boot_us < (uint64_t)wait)
             wait = (int64_t)(deadline - node->now.boot_us);
     }
     uint64_t deadline = block_next_deadline_us(node->exec);
-    if (node->agenda != NULL && node->agenda->deadline_us < deadline)
-        deadline = node->agenda->deadline_us;
+    if (node->replicas.agenda != NULL && node->replicas.agenda->deadline_us < deadline)
+        deadline = node->replicas.agenda->deadline_us;
     if (node->peers != NULL && peers_deadline(node->peers) < deadline)
         deadline = peers_deadline(node->peers);
     if (watermarks_deadline_us(node->watermarks) < deadline)
@@ -96,9 +95,8 @@ static void handle_wake_ups(struct node *node, struct net_events events)
 
 static void log_flush_errors(struct node *node)
 {
-    AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
-    {
-        struct bytes error = shard_take_flush_error(node->shards[id]);
+    AGENDA_FOR_EACH(&node->replicas, id) {
+        struct bytes error = shard_take_flush_error(node_shard(node, id));
         if (error.size > 0)
             log_write_limited(node->log, node->now.boot_us, LOG_LEVEL_WARNING,
                               "Shard %u: flush to LevelDB failed: %.*s", id, (int)error.size,
@@ -131,18 +129,18 @@ void node_handle_done_jobs(struct node *node)
 /* Lets the Raft cores check their deadlines: elections, heartbeats and leases. */
 static void tick_shards(struct node *node)
 {
-    if (node->agenda != NULL)
-        agenda_begin_turn(node->agenda, node->now.boot_us, wal_synced_batch(node->wal));
-    AGENDA_FOR_EACH_TICKING(node->agenda, id, node->shard_count)
-    shard_tick(node->shards[id], node->now.boot_us);
+    if (node->replicas.agenda != NULL)
+        agenda_begin_turn(node->replicas.agenda, node->now.boot_us, wal_synced_batch(node->wal));
+    AGENDA_FOR_EACH_TICKING(&node->replicas, id)
+        shard_tick(node_shard(node, id), node->now.boot_us);
 }
 
 /* Reports synced log batches to the Raft cores. Only then may a core send a vote or acknowledge the
  * entries in these batches, because a promise must survive a crash. */
 static void acknowledge_durable_batches(struct node *node)
 {
-    AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
-    shard_acknowledge_durable(node->shards[id], node->now.boot_us);
+    AGENDA_FOR_EACH(&node->replicas, id)
+        shard_acknowledge_durable(node_shard(node, id), node->now.boot_us);
 }
 
 /* Writes the log batch on the event loop thread if no reply waits for a sync. Passing the batch to
@@ -199,9 +197,8 @@ static void flush_shards(struct node *node)
     bool is_wanted =
         is_last || exec_wants_flush(node->exec) || health_refusal_text(node->health) != NULL;
     if (is_wanted || is_long)
-        agenda_request_turn_of_all(node->agenda);
-    AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
-    {
+        agenda_request_turn_of_all(node->replicas.agenda);
+    AGENDA_FOR_EACH(&node->replicas, id) {
         struct fsm_flush_policy policy = {
             .bytes_max = limits->shard_flush_bytes,
             .rows_max = limits->shard_flush_rows,
@@ -210,11 +207,11 @@ static void flush_shards(struct node *node)
                 is_wanted ||
                 (is_long && (id == pinning || wal_pinned_bytes(node->wal, id) > wal_max)) ||
                 admin_needs_flush(node->admin, id) || cuts_need_flush(node->cuts, id) ||
-                transfer_needs_flush(node->transfer, id) || shard_log_is_full(node->shards[id]),
+                transfer_needs_flush(node->transfer, id) || shard_log_is_full(node_shard(node, id)),
             .lacks_room = health_lacks_flush_space(node->health),
             .is_last = is_last,
         };
-        shard_flush(node->shards[id], &policy, node->now.boot_us / 1000, node->workers.store);
+        shard_flush(node_shard(node, id), &policy, node->now.boot_us / 1000, node->workers.store);
     }
 }
 
@@ -222,17 +219,17 @@ static void flush_shards(struct node *node)
  * check that no wake-up was forgotten. */
 static void deactivate_shards(struct node *node)
 {
-    if (node->agenda == NULL)
+    if (node->replicas.agenda == NULL)
         return;
     exec_deactivate_shards(node->exec);
-    agenda_end_turn(node->agenda);
+    agenda_end_turn(node->replicas.agenda);
     for (uint32_t id = 0; !node->options.has_threads && id < node->shard_count; id++) {
-        if (shard_set_has(&node->agenda->active, id))
+        if (shard_set_has(&node->replicas.agenda->active, id))
             continue;
-        agenda_check_quiet(node->agenda, id);
+        agenda_check_quiet(node->replicas.agenda, id);
         exec_check_quiet(node->exec, id);
         ASSERT(node->peers == NULL ||
-               node->published[id].lead_term == shard_lead_term(node->shards[id]));
+               node->published[id].lead_term == shard_lead_term(node_shard(node, id)));
     }
 }
 

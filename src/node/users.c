@@ -18,7 +18,7 @@ static void apply_record_rows(struct records *records, const struct entry *entry
  * know whether the change is committed. But it must not use the user of its configuration. */
 void node_doubt_users(struct node *node)
 {
-    struct shard *shard = node->shards[0];
+    struct shard *shard = node_shard(node, 0);
     struct records *unapplied = records_new();
     uint64_t applied = shard_applied_index(shard), start = shard_log_start(shard);
     for (uint64_t index = applied > start ? applied : start; index < shard_last_index(shard);) {
@@ -31,7 +31,7 @@ void node_doubt_users(struct node *node)
 
 void node_confirm_users(struct node *node)
 {
-    const struct shard *shard = node->shards[0];
+    const struct shard *shard = node_shard(node, 0);
     uint64_t time_us = 0;
     /* The lease is no measure: on slow links a leader never has one, but still serves reads. */
     if (shard_may_execute(shard))

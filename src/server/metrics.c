@@ -144,7 +144,7 @@ static void collect_clients(void *context, struct metric_output *out)
                                .clients_max = sessions->config->maxclients};
     struct list *node, *after;
     LIST_FOR_EACH(node, after, &sessions->all)
-    add_client_to_sums(&sums, CONTAINER_OF(node, struct session, all_link));
+        add_client_to_sums(&sums, CONTAINER_OF(node, struct session, all_link));
     sums.blocked_requests =
         block_count_waiting(sessions->exec) + waits_count_blocked(&sessions->waits);
     sums.key_count = count_distinct_hashes(&sums.keys);
@@ -159,7 +159,7 @@ uint64_t server_metrics_clients_memory(const struct connections *connections)
     uint64_t memory = 0;
     struct list *node, *after;
     LIST_FOR_EACH(node, after, &connections->sessions->all)
-    memory += session_memory(CONTAINER_OF(node, struct session, all_link));
+        memory += session_memory(CONTAINER_OF(node, struct session, all_link));
     return memory;
 }
 
@@ -273,8 +273,7 @@ static void collect_commands(void *context, struct metric_output *out)
     const struct stats *stats = context;
     struct buf name = {0};
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &stats->commands_used)
-    {
+    LIST_FOR_EACH(node, after, &stats->commands_used) {
         const struct command_stats *entry = CONTAINER_OF(node, struct command_stats, link);
         struct command_values values = {
             *entry, entry->calls == 0 ? 0 : (double)entry->usec / (double)entry->calls};
@@ -301,8 +300,7 @@ static void collect_percentiles(void *context, struct metric_output *out)
     const struct config_list *percentiles = &sessions->config->latency_percentiles;
     struct buf name = {0};
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &sessions->stats->commands_used)
-    {
+    LIST_FOR_EACH(node, after, &sessions->stats->commands_used) {
         const struct command_stats *entry = CONTAINER_OF(node, struct command_stats, link);
         for (size_t i = 0; entry->latency != NULL && i < percentiles->count; i++) {
             double percent = 0;
@@ -330,8 +328,7 @@ static void collect_durations(void *context, struct metric_output *out)
     const struct stats *stats = context;
     struct buf name = {0};
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &stats->commands_used)
-    {
+    LIST_FOR_EACH(node, after, &stats->commands_used) {
         const struct command_stats *entry = CONTAINER_OF(node, struct command_stats, link);
         if (entry->latency != NULL)
             metrics_put_object(out, name_command(entry, &name), NULL,

@@ -46,6 +46,7 @@ struct exec_box {
     struct kv_env *values; /* adds value files to `kv`; NULL: there are none */
     struct wal *wal;
     uint32_t shard_count;
+    struct replicas replicas; /* has `shards` */
     struct slot_map slot_map;
     struct shard *shards[BOX_SHARDS_MAX];
     struct worker *wal_worker, *store_worker, *readers, *freer;
@@ -150,11 +151,13 @@ BOX_UNUSED static void box_open(struct exec_box *box)
     box->store_worker = worker_new_manual(64);
     box->readers = worker_new_manual(64);
     box->freer = worker_new_manual(64);
+    box->replicas = (struct replicas){.shard_count = box->shard_count};
+    for (uint32_t id = 0; id < box->shard_count; id++)
+        replicas_add(&box->replicas, box->shards[id]);
     slot_map_init(&box->slot_map, box->shard_count, NULL);
     struct exec_options exec_options = {
         .slot_map = &box->slot_map,
-        .shards = box->shards,
-        .shard_count = box->shard_count,
+        .replicas = &box->replicas,
         .table = box->table,
         .hash_seed = 3,
         .seed = 4,

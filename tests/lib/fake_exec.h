@@ -133,8 +133,7 @@ static inline void fake_touch(struct exec *exec, struct fake_key *key)
 {
     key->index = ++exec->last[fake_shard(buf_bytes(&key->name))];
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &exec->watches)
-    {
+    LIST_FOR_EACH(node, after, &exec->watches) {
         struct fake_watch *watch = CONTAINER_OF(node, struct fake_watch, all_link);
         if (watch->database == key->database &&
             bytes_equal(buf_bytes(&watch->key), buf_bytes(&key->name)))

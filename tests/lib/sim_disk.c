@@ -259,8 +259,7 @@ static void names_move_below(struct list *names, const char *from, const char *t
     size_t size = strlen(from);
     struct list *node;
     struct list *after;
-    LIST_FOR_EACH(node, after, names)
-    {
+    LIST_FOR_EACH(node, after, names) {
         struct name *name = CONTAINER_OF(node, struct name, node);
         if (strncmp(name->path, from, size) != 0 || name->path[size] != '/')
             continue;
@@ -564,8 +563,7 @@ static enum disk_err sim_sync_dir(struct disk *disk, const char *path)
         return fail(DISK_IO);
     struct list *node;
     struct list *after;
-    LIST_FOR_EACH(node, after, &sim->changes)
-    {
+    LIST_FOR_EACH(node, after, &sim->changes) {
         struct change *change = CONTAINER_OF(node, struct change, node);
         if (!path_is_in(change->path, path))
             continue;
@@ -681,8 +679,7 @@ static void drop_below(struct list *names, const struct buf *lost_dirs)
         at += strlen(dir) + 1;
         if (name_find(names, dir) != NULL)
             continue; /* the directory was created again, and that change has survived */
-        LIST_FOR_EACH(node, after, names)
-        {
+        LIST_FOR_EACH(node, after, names) {
             struct name *name = CONTAINER_OF(node, struct name, node);
             if (is_below(name->path, dir))
                 name_drop(name);
@@ -718,7 +715,7 @@ static void lose_power(struct sim_disk *sim, struct prng *prng, enum sim_crash h
     struct list *node;
     struct list *after;
     LIST_FOR_EACH(node, after, &sim->inodes)
-    inode_crash(CONTAINER_OF(node, struct inode, all), prng, how);
+        inode_crash(CONTAINER_OF(node, struct inode, all), prng, how);
     crash_names(sim, prng, how);
 }
 

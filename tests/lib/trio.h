@@ -16,6 +16,7 @@
 #include "base/codec/rows.h"
 #include "kv_memory.h"
 #include "raft/group/internal.h"
+#include "raft/group/replicas.h"
 #include "sim_disk.h"
 
 #define TRIO_UNUSED __attribute__((unused))
@@ -34,6 +35,7 @@ struct trio_side {
     struct kv_env *kv;
     struct wal *wal;
     struct shard *shard;
+    struct replicas replicas; /* has only `shard` */
     struct worker *wal_worker, *store_worker;
     bool is_down;
     bool is_cut;      /* the node neither sends nor receives messages */
@@ -95,6 +97,7 @@ TRIO_UNUSED static bool trio_try_open(struct trio *trio, struct trio_side *side,
                   .members = buf_bytes(&bytes)},
     };
     bool is_open = shard_open(&side->shard, &options, error);
+    side->replicas = (struct replicas){.shard_count = 1, .by_id = {side->shard}};
     wal_recovery_free(recovery);
     buf_free(&note);
     buf_free(&bytes);

@@ -525,8 +525,7 @@ static void close_overdue(struct http_connection *connection)
 void http_connections_close_overdue(struct http_connections *connections)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &connections->open)
-    {
+    LIST_FOR_EACH(at, after, &connections->open) {
         struct http_connection *connection = connection_at(at);
         if (connection->state != HANDLING && connection->deadline_us <= connections->now_us)
             close_overdue(connection);

@@ -33,8 +33,7 @@ static uint64_t bucket_of(const struct hash_index *index, uint64_t hash)
 static void move_items_to_bucket(const struct hash_index *index, struct list *from, uint64_t to)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, from)
-    {
+    LIST_FOR_EACH(at, after, from) {
         if (bucket_of(index, CONTAINER_OF(at, struct hash_node, link)->hash) != to)
             continue;
         list_remove(at);

@@ -63,8 +63,7 @@ void paged_values_free(struct paged_values *values)
         list_push_back(&all, &member->with_pages);
     }
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &all)
-    {
+    LIST_FOR_EACH(at, after, &all) {
         remove_member(values, CONTAINER_OF(at, struct member, with_pages));
     }
     hash_index_fini(&values->by_address);

@@ -274,8 +274,7 @@ void records_drop_unapplied_changes(struct records *records)
     buf_clear(&records->open_rows);
     records->library_version++;
     records->library_index = 0;
-    LIST_FOR_EACH(at, after, &records->all)
-    {
+    LIST_FOR_EACH(at, after, &records->all) {
         struct record *record = CONTAINER_OF(at, struct record, link);
         buf_free(&record->newest);
         record->newest_index = 0;
@@ -387,8 +386,7 @@ bool records_apply_row(struct records *records, uint64_t index, const struct row
 void records_clear(struct records *records)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &records->all)
-    {
+    LIST_FOR_EACH(at, after, &records->all) {
         struct record *record = CONTAINER_OF(at, struct record, link);
         ASSERT(record->newest_index == 0);
         buf_free(&record->data);

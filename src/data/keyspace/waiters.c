@@ -200,8 +200,7 @@ static void remove_from_queue(struct waiters *waiters, struct place *place)
 void waiters_remove(struct waiters *waiters, struct waiter *waiter)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &waiter->places)
-    {
+    LIST_FOR_EACH(at, after, &waiter->places) {
         remove_from_queue(waiters, CONTAINER_OF(at, struct place, in_waiter));
     }
     ASSERT(list_is_empty(&waiter->places));

@@ -94,8 +94,7 @@ void watch_add(struct watch_table *table, struct list *watches, bool *is_dirty, 
 void watch_remove_all(struct list *watches)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, watches)
-    {
+    LIST_FOR_EACH(at, after, watches) {
         struct watch *watch = CONTAINER_OF(at, struct watch, in_set);
         if (!watch->is_notified)
             hash_index_remove(&watch->table->by_key, &watch->by_key);
@@ -209,8 +208,7 @@ bool watch_has_expired_key(struct list *watches,
                            void *context)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, watches)
-    {
+    LIST_FOR_EACH(at, after, watches) {
         struct watch *watch = CONTAINER_OF(at, struct watch, in_set);
         ASSERT(watch->database >= 0);
         if (!watch->was_expired &&
@@ -239,8 +237,7 @@ void watch_visit_keys(struct list *watches,
                       void (*visit)(void *context, int database, struct bytes key), void *context)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, watches)
-    {
+    LIST_FOR_EACH(at, after, watches) {
         struct watch *watch = CONTAINER_OF(at, struct watch, in_set);
         ASSERT(watch->database >= 0);
         visit(context, watch->database, bytes_of(watch->key, watch->key_size));

@@ -42,8 +42,7 @@ void message_history_free(struct message_history *history)
     struct list *node, *after;
     if (history == NULL)
         return;
-    LIST_FOR_EACH(node, after, &history->messages)
-    {
+    LIST_FOR_EACH(node, after, &history->messages) {
         mem_free(OF_ALL(node));
     }
     for (uint32_t i = 0; i < history->producer_count; i++)
@@ -173,8 +172,7 @@ static void grow_buckets(struct message_history *history)
     history->bucket_count = history->bucket_count == 0 ? BUCKETS_MIN : 2 * history->bucket_count;
     history->buckets = mem_zero(history->bucket_count * sizeof(*history->buckets));
     history->memory += mem_size(history->buckets);
-    LIST_FOR_EACH(node, after, &history->messages)
-    {
+    LIST_FOR_EACH(node, after, &history->messages) {
         add_to_bucket(history, OF_ALL(node));
     }
 }
@@ -256,8 +254,7 @@ void message_history_append_rows(const struct value *value, struct buf *rows)
         return;
     for (uint32_t i = 0; i < history->producer_count; i++)
         put_producer(&edit, history->producers[i]);
-    LIST_FOR_EACH(node, after, &history->messages)
-    {
+    LIST_FOR_EACH(node, after, &history->messages) {
         put_message(&edit, OF_ALL(node));
     }
 }
@@ -447,8 +444,7 @@ uint64_t stream_visit_messages(const struct value *value,
         return 0;
     const struct message_history *history = as_stream(value)->history;
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &history->messages)
-    {
+    LIST_FOR_EACH(node, after, &history->messages) {
         const struct message *message = OF_ALL(node);
         visit(ctx, buf_bytes(&message->producer->name), message_name(message), message->id);
     }
@@ -533,8 +529,7 @@ static void count_unexpired(const struct message_history *history, int64_t now_m
     }
     info->messages = history->count;
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &history->messages)
-    {
+    LIST_FOR_EACH(node, after, &history->messages) {
         if (!is_expired(history, OF_ALL(node), now_ms))
             return;
         info->messages--;
@@ -571,8 +566,7 @@ struct message_history *message_history_copy(const struct message_history *histo
     for (uint32_t i = 0; i < history->producer_count; i++)
         (void)insert_producer(twin, history->producers[i]->number,
                               buf_bytes(&history->producers[i]->name));
-    LIST_FOR_EACH(node, after, &history->messages)
-    {
+    LIST_FOR_EACH(node, after, &history->messages) {
         const struct message *message = OF_ALL(node);
         (void)insert_message(twin, find_producer(twin, buf_bytes(&message->producer->name)),
                              message->number, message->id, message->added_ms, message_name(message),
@@ -589,8 +583,7 @@ uint64_t message_history_digest(const struct message_history *history)
     uint64_t numbers[] = {history->duration_s, history->size_max, history->added,
                           history->duplicates};
     uint64_t hash = hash_bytes(bytes_of(numbers, sizeof(numbers)), history->producer_count);
-    LIST_FOR_EACH(node, after, &history->messages)
-    {
+    LIST_FOR_EACH(node, after, &history->messages) {
         const struct message *message = OF_ALL(node);
         uint64_t owner[] = {message->number, message->id.ms, message->id.seq,
                             (uint64_t)message->added_ms, message->producer->number};
@@ -606,8 +599,7 @@ static void check_producer(const struct producer *producer, uint32_t size_max)
     struct list *node, *after;
     uint64_t last = 0;
     uint32_t count = 0;
-    LIST_FOR_EACH(node, after, &producer->messages)
-    {
+    LIST_FOR_EACH(node, after, &producer->messages) {
         const struct message *message = OF_PRODUCER(node);
         ASSERT(message->producer == producer && (count == 0 || message->number > last));
         last = message->number;
@@ -623,8 +615,7 @@ void message_history_check(const struct message_history *history)
     uint32_t count = 0, of_producers = 0, in_buckets = 0;
     if (history == NULL)
         return;
-    LIST_FOR_EACH(node, after, &history->messages)
-    {
+    LIST_FOR_EACH(node, after, &history->messages) {
         const struct message *message = OF_ALL(node);
         ASSERT(message->number < history->added && (count == 0 || message->number > last));
         last = message->number;

@@ -42,8 +42,7 @@ void background_set_active_expiry(struct exec *exec, bool is_on)
 
 void background_continue(struct exec *exec)
 {
-    EXEC_FOR_EACH_ACTIVE(exec, es)
-    {
+    EXEC_FOR_EACH_ACTIVE(exec, es) {
         if (!exec_is_lent(es))
             filter_scan_start_reading(es);
         if (es->holder != NULL || !shard_may_execute(es->shard) || exec->clock_unknown)
@@ -55,5 +54,5 @@ void background_continue(struct exec *exec)
     paging_continue(exec, exec->runs->culprits.is_stopping);
     /* This step is the last one, because its run may hold the shard. */
     EXEC_FOR_EACH_ACTIVE(exec, es)
-    element_expiry_continue(es);
+        element_expiry_continue(es);
 }

@@ -295,13 +295,12 @@ static void start_garbage_job(struct exec_shard *es)
 void budget_reduce(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
-    EXEC_FOR_EACH_ACTIVE(exec, es)
-    {
+    EXEC_FOR_EACH_ACTIVE(exec, es) {
         background_of(es)->postponed_page_out = 0;
         background_of(es)->mirrored_rows = 0;
         page_out_tokens(es);
     }
     page_out_objects(exec);
     EXEC_FOR_EACH_ACTIVE(exec, es)
-    start_garbage_job(es);
+        start_garbage_job(es);
 }

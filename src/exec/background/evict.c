@@ -488,8 +488,7 @@ static void keep_room(struct exec_shard *es, const struct usage *usage)
 void evict_in_background(struct exec *exec)
 {
     bool has_limit = exec->limits.data_max > 0;
-    EXEC_FOR_EACH_ACTIVE(exec, es)
-    {
+    EXEC_FOR_EACH_ACTIVE(exec, es) {
         background_of(es)->is_full &= has_limit;
         if (has_limit && may_evict_now(es))
             victim_search_evict(es);
@@ -504,8 +503,7 @@ void evict_in_background(struct exec *exec)
         usage = measure_usage(exec);
     uint64_t reserve_max = part_of_limit(exec, EARLY_RESERVE_SHARE, EARLY_RESERVE_MAX);
     bool is_near_limit = exceeds_limits(exec, &usage, reserve_max);
-    EXEC_FOR_EACH_ACTIVE(exec, es)
-    {
+    EXEC_FOR_EACH_ACTIVE(exec, es) {
         background_of(es)->is_full &= is_near_limit;
         if (is_near_limit && may_evict_now(es))
             keep_room(es, &usage);

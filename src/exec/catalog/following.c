@@ -56,8 +56,7 @@ const char *following_early_loading_error(const struct exec *exec)
 
 bool following_in_active_shard(const struct exec *exec)
 {
-    AGENDA_FOR_EACH(exec->activity.agenda, id, exec->shard_count)
-    {
+    AGENDA_FOR_EACH(exec->replicas, id) {
         if (records_upstream_mode(exec->shards[id].records) != UPSTREAM_OFF)
             return true;
     }

@@ -91,8 +91,7 @@ static struct library *find_library(const struct functions *functions, struct by
 static void remove_old_libraries(struct functions *functions)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &functions->libraries)
-    {
+    LIST_FOR_EACH(at, after, &functions->libraries) {
         struct library *library = CONTAINER_OF(at, struct library, link);
         if (!library->is_current)
             remove_library(functions, library);

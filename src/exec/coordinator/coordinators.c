@@ -153,8 +153,7 @@ static void check_transactions(void *ctx, uint64_t lost_node)
 {
     struct coordinators *coordinators = ctx;
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &coordinators->all)
-    {
+    LIST_FOR_EACH(at, after, &coordinators->all) {
         struct txn *txn = CONTAINER_OF(at, struct txn, link);
         check_participants(txn, lost_node);
         check_waiters(txn, lost_node);
@@ -164,8 +163,7 @@ static void check_transactions(void *ctx, uint64_t lost_node)
 void coordinators_end_aborted_attempts(struct coordinators *coordinators)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &coordinators->all)
-    {
+    LIST_FOR_EACH(at, after, &coordinators->all) {
         struct txn *txn = CONTAINER_OF(at, struct txn, link);
         if (txn_run(txn) != NULL && txn_run(txn)->is_aborted)
             txn_end_attempt(txn, TXN_END_FINAL, txn->first->id);
@@ -176,8 +174,7 @@ void coordinators_end_aborted_attempts(struct coordinators *coordinators)
 static void end_culprits(struct coordinators *coordinators)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &coordinators->all)
-    {
+    LIST_FOR_EACH(at, after, &coordinators->all) {
         struct txn *txn = CONTAINER_OF(at, struct txn, link);
         if (txn->stage == TXN_EXECUTING && txn->request->result.is_culprit)
             txn_fail(txn, BYTES_LITERAL("ABORTED A node has stopped while it was busy with this "
@@ -368,8 +365,7 @@ struct coordinators *coordinators_new(struct exec *exec, struct txn_wire *wire)
 void coordinators_free(struct coordinators *coordinators)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &coordinators->all)
-    {
+    LIST_FOR_EACH(at, after, &coordinators->all) {
         struct txn *txn = CONTAINER_OF(at, struct txn, link);
         if (txn->stage != TXN_IDLE)
             txn_leave_attempt(txn);
@@ -378,8 +374,7 @@ void coordinators_free(struct coordinators *coordinators)
         buf_free(&txn->changes);
         destroy_txn(txn);
     }
-    LIST_FOR_EACH(at, after, &coordinators->unused)
-    {
+    LIST_FOR_EACH(at, after, &coordinators->unused) {
         destroy_txn(CONTAINER_OF(at, struct txn, link));
     }
     hash_index_fini(&coordinators->running);

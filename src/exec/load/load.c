@@ -223,8 +223,7 @@ void load_end(struct load *load, bool has_failed)
     record_load_delay(load);
     list_remove(&load->deferred); /* An abandoned load may still wait for its read to start. */
     detach_object(load);
-    LIST_FOR_EACH(at, after, &load->waiters)
-    {
+    LIST_FOR_EACH(at, after, &load->waiters) {
         struct load_waiter *waiter = CONTAINER_OF(at, struct load_waiter, in_load);
         struct request *request = waiter->request;
         ASSERT(waiter->load == load);
@@ -292,8 +291,7 @@ static void release_waiters(struct load *load)
 {
     ASSERT(load->is_running && load->keyspace == NULL);
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &load->waiters)
-    {
+    LIST_FOR_EACH(at, after, &load->waiters) {
         struct load_waiter *waiter = CONTAINER_OF(at, struct load_waiter, in_load);
         struct request *request = waiter->request;
         list_remove(&waiter->in_load);
@@ -308,8 +306,7 @@ void loader_abandon(struct exec_shard *es, const struct keyspace *keyspace)
 {
     ASSERT(keyspace == NULL || es->hot->databases[keyspace->database] != keyspace);
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &loads_of(es)->all)
-    {
+    LIST_FOR_EACH(at, after, &loads_of(es)->all) {
         struct load *load = CONTAINER_OF(at, struct load, link);
         if (load->keyspace == NULL || (keyspace != NULL && load->keyspace != keyspace))
             continue;

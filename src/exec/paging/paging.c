@@ -110,8 +110,7 @@ static struct paging_policy choose_policy(const struct exec *exec, bool is_stopp
 void paging_continue(struct exec *exec, bool is_stopping)
 {
     const struct paging_policy common = choose_policy(exec, is_stopping);
-    EXEC_FOR_EACH_ACTIVE(exec, es)
-    {
+    EXEC_FOR_EACH_ACTIVE(exec, es) {
         if (exec_is_lent(es))
             continue;
         struct paging_policy policy = common;

@@ -156,8 +156,7 @@ void decisions_repeat(struct decisions *decisions)
 {
     const struct exec *exec = decisions->exec;
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &decisions->all)
-    {
+    LIST_FOR_EACH(at, after, &decisions->all) {
         struct decision *decision = CONTAINER_OF(at, struct decision, link);
         if (decision->state == DECISION_REPORTED && decision->due_us <= exec->now.boot_us &&
             exec_leads(&exec->shards[decision->id.shard]))
@@ -280,8 +279,7 @@ void decisions_continue(struct decisions *decisions)
 void decisions_forget_leadership(struct decisions *decisions, uint32_t shard)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &decisions->all)
-    {
+    LIST_FOR_EACH(at, after, &decisions->all) {
         struct decision *decision = CONTAINER_OF(at, struct decision, link);
         if (decision->id.shard != shard)
             continue;
@@ -295,8 +293,7 @@ void decisions_forget_leadership(struct decisions *decisions, uint32_t shard)
 void decisions_clear(struct decisions *decisions, uint32_t shard)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &decisions->all)
-    {
+    LIST_FOR_EACH(at, after, &decisions->all) {
         struct decision *decision = CONTAINER_OF(at, struct decision, link);
         if (decision->id.shard == shard)
             free_decision(decisions, decision);

@@ -111,8 +111,7 @@ static void clear_busy_errors(struct parts *parts)
 {
     struct list *at, *after;
     parts->has_busy_runs = false;
-    LIST_FOR_EACH(at, after, &parts->all)
-    {
+    LIST_FOR_EACH(at, after, &parts->all) {
         if (part_of_link(at)->held.is_whole)
             step_set_busy_error(part_of_link(at)->step, NULL);
     }
@@ -187,8 +186,7 @@ static void handle_link_down(void *ctx, uint64_t node)
     struct list *at, *after;
     for (uint32_t id = 0; id < parts->exec->shard_count; id++)
         remote_waiters_drop(&parts->exec->shards[id], node);
-    LIST_FOR_EACH(at, after, &parts->all)
-    {
+    LIST_FOR_EACH(at, after, &parts->all) {
         struct part *part = part_of_link(at);
         if (part->node == node && !part_is_logged(part))
             part_abort(part, TXN_LOST, bytes_of(NULL, 0));
@@ -294,8 +292,7 @@ static void check_silent_part(struct parts *parts, struct part *part)
 static void check_silent_parts(struct parts *parts)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &parts->all)
-    {
+    LIST_FOR_EACH(at, after, &parts->all) {
         struct part *part = part_of_link(at);
         bool knows_outcome = part->state == PART_ENDING || part->state >= PART_DECIDED;
         if (!knows_outcome && exec_leads(shard_of_part(part)) &&
@@ -307,8 +304,7 @@ static void check_silent_parts(struct parts *parts)
 void parts_use_free_shards(struct parts *parts)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &parts->waiting)
-    {
+    LIST_FOR_EACH(at, after, &parts->waiting) {
         part_continue(CONTAINER_OF(at, struct part, waiting_link));
     }
 }
@@ -384,13 +380,11 @@ void parts_handle_lost_leadership(struct parts *parts, struct exec_shard *es)
 {
     struct list *at, *after;
     remote_waiters_drop(es, 0);
-    LIST_FOR_EACH(at, after, &parts->all)
-    {
+    LIST_FOR_EACH(at, after, &parts->all) {
         if (shard_of_part(part_of_link(at)) == es)
             part_forget_leadership(part_of_link(at));
     }
-    LIST_FOR_EACH(at, after, &parts->all)
-    {
+    LIST_FOR_EACH(at, after, &parts->all) {
         if (shard_of_part(part_of_link(at)) == es)
             part_restore(part_of_link(at));
     }
@@ -401,8 +395,7 @@ void parts_replace_rows(struct parts *parts, struct exec_shard *es, struct bytes
 {
     ASSERT(es->leadership.term == 0);
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &parts->all)
-    {
+    LIST_FOR_EACH(at, after, &parts->all) {
         if (shard_of_part(part_of_link(at)) == es)
             part_free(part_of_link(at));
     }

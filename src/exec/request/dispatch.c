@@ -381,8 +381,7 @@ enum exec_result dispatch_request(struct exec *exec, struct request *request)
  * key which has changed, because there may be no other request for their shard in this turn. */
 static struct request *next_finished_request(struct exec *exec)
 {
-    EXEC_FOR_EACH_ACTIVE(exec, es)
-    {
+    EXEC_FOR_EACH_ACTIVE(exec, es) {
         if (!list_is_empty(&exec->queues.finished))
             break;
         if (waiters_has_woken(es->waiters))
@@ -453,8 +452,7 @@ static bool run_own_request(struct exec *exec, struct request *own)
 
 void dispatch_overdue_expiries(struct exec *exec)
 {
-    EXEC_FOR_EACH_ACTIVE(exec, es)
-    {
+    EXEC_FOR_EACH_ACTIVE(exec, es) {
         (void)run_own_request(exec, expiry_begin_overdue_key(es));
     }
 }

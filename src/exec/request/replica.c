@@ -44,8 +44,7 @@ void replica_restart_reads(struct exec_shard *es)
 {
     ASSERT(es->leadership.term == 0);
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &es->exec->runs->all)
-    {
+    LIST_FOR_EACH(at, after, &es->exec->runs->all) {
         struct run *run = CONTAINER_OF(at, struct run, link);
         if (run->is_replica && !run->is_aborted && shard_set_has(&run->shards, es->id))
             task_abort(run, es);

@@ -29,7 +29,7 @@ void activity_begin_visit(struct exec_shard *es)
     struct exec *exec = es->exec;
     es->activity.turn = exec->activity.turn;
     exec->activity.visits++;
-    agenda_activate(exec->activity.agenda, es->id);
+    agenda_activate(exec->replicas->agenda, es->id);
     activity_update_time(es);
     if (!exec_is_lent(es))
         hot_set_clock(es->hot, exec->now.boot_us);
@@ -42,15 +42,14 @@ void activity_end_visit(struct exec_shard *es, struct shard_sizes sizes)
     for (int kind = 0; kind < SHARD_SIZE_COUNT; kind++)
         all->sums.of[kind] += sizes.of[kind] - es->activity.sizes.of[kind];
     es->activity = (struct shard_activity){.sizes = sizes};
-    agenda_deactivate(all->agenda, es->id);
+    agenda_deactivate(es->exec->replicas->agenda, es->id);
 }
 
 uint64_t activity_sum_of_sizes(const struct exec *exec, enum shard_size kind,
                                uint64_t (*measure)(const struct exec_shard *es))
 {
-    const struct agenda *agenda = exec->activity.agenda;
     uint64_t sum = exec->activity.sums.of[kind];
-    AGENDA_FOR_EACH(agenda, id, exec->shard_count)
-    sum += measure(&exec->shards[id]) - exec->shards[id].activity.sizes.of[kind];
+    AGENDA_FOR_EACH(exec->replicas, id)
+        sum += measure(&exec->shards[id]) - exec->shards[id].activity.sizes.of[kind];
     return sum;
 }

@@ -29,7 +29,6 @@ struct shard_activity {
 };
 
 struct exec_activity {
-    struct agenda *agenda;   /* NULL: all shards are always active */
     uint64_t turn;           /* counts the turns, from 1 on */
     uint64_t visits;         /* how often a turn has visited a shard */
     struct shard_sizes sums; /* of shard_activity.sizes */

@@ -309,8 +309,7 @@ bool block_may_have_data(struct exec_shard *es, const struct awaited *awaited)
 void block_wake_all(struct exec_shard *es)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &es->exec->blocked.all)
-    {
+    LIST_FOR_EACH(at, after, &es->exec->blocked.all) {
         struct request *request = CONTAINER_OF(at, struct request, wait.link);
         ASSERT(request->wait.stage == STAGE_BLOCKED && request->wait.block.is_waiting);
         if (request->wait.block.shard == es->id)

@@ -13,7 +13,7 @@ void change_stream_set(struct exec *exec, struct change_stream_setting setting)
     if (exec->is_memory_only || setting.version <= exec->change_stream.version)
         return;
     exec->change_stream = setting;
-    agenda_request_turn_of_all(exec->activity.agenda);
+    agenda_request_turn_of_all(exec->replicas->agenda);
     schedule_turn_now(exec);
 }
 

@@ -200,8 +200,7 @@ const char *locking_wait_error(const struct lock_user *user)
 void locking_refuse_waiters(const struct lock_user *holder, const char *busy_error)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &holder->es->exec->locking.waiting)
-    {
+    LIST_FOR_EACH(at, after, &holder->es->exec->locking.waiting) {
         struct lock_user *user = user_of_waiting(at);
         if (user->es != holder->es || user->waiting->wait.block.is_waiting ||
             !locks_is_delayed_by(&user->owner, &holder->owner))
@@ -217,8 +216,7 @@ void locking_wake_late_users(struct exec *exec)
         return;
     exec->locking.check_us = exec->now.boot_us + CHECK_PERIOD_US;
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &exec->locking.waiting)
-    {
+    LIST_FOR_EACH(at, after, &exec->locking.waiting) {
         struct lock_user *user = user_of_waiting(at);
         if (has_advanced(user))
             user->since_us = exec->now.boot_us;
@@ -232,8 +230,7 @@ void locking_wake_late_users(struct exec *exec)
 void locking_wake_users(struct exec_shard *es)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &es->exec->locking.waiting)
-    {
+    LIST_FOR_EACH(at, after, &es->exec->locking.waiting) {
         if (user_of_waiting(at)->es == es)
             wake_user(user_of_waiting(at));
     }

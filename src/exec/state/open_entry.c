@@ -155,8 +155,7 @@ void open_entry_close_if_full(struct exec_shard *es)
 void open_entry_propose_all(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
-    EXEC_FOR_EACH_ACTIVE(exec, es)
-    {
+    EXEC_FOR_EACH_ACTIVE(exec, es) {
         /* All changes of a suspended run must be in one entry, which closes when the run ends. */
         if (es->holder == NULL || NODE_MUTANT(close_in_suspended))
             open_entry_close(es);

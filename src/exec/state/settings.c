@@ -53,7 +53,7 @@ void exec_set_limits(struct exec *exec, struct exec_limits limits)
         hot_set_encoding_limits(exec->shards[id].hot, &limits.types);
         hot_set_policy(exec->shards[id].hot, &limits.policy);
     }
-    agenda_request_turn_of_all(exec->activity.agenda);
+    agenda_request_turn_of_all(exec->replicas->agenda);
 }
 
 bool exec_has_transactions(const struct exec *exec)
@@ -65,7 +65,7 @@ void exec_refuse_writes(struct exec *exec, const char *error, size_t deletes_max
 {
     ASSERT(error == NULL || error[0] != 0);
     if ((error == NULL) != (exec->refusal.error == NULL))
-        agenda_request_turn_of_all(exec->activity.agenda);
+        agenda_request_turn_of_all(exec->replicas->agenda);
     exec->refusal.error = error;
     exec->refusal.deletes_left = deletes_max;
     exec->env.refuses_writes = error != NULL;

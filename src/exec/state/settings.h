@@ -7,6 +7,7 @@
 #include "exec/state/request.h"
 
 struct home;
+struct replicas;
 
 /* Returns whether there are several shards, and a request may use the keys of any of them (L13).
  * Otherwise such a request gets CROSSSLOT: with `cluster-enabled yes` or `memory-only yes`. */
@@ -76,8 +77,7 @@ struct exec_warm_options {
 };
 
 struct exec_options {
-    struct shard **shards; /* All pointers of this struct are borrowed. */
-    uint32_t shard_count;
+    const struct replicas *replicas; /* All pointers of this struct are borrowed. */
     /* The commands that scripts can call and that COMMAND shows. */
     const struct command_table *table;
     const struct slot_map *slot_map;

@@ -12,7 +12,7 @@
 static void init_shard(struct exec *exec, const struct exec_options *options, uint32_t id)
 {
     struct exec_shard *es = &exec->shards[id];
-    *es = (struct exec_shard){.exec = exec, .shard = options->shards[id], .id = id};
+    *es = (struct exec_shard){.exec = exec, .shard = replicas_get(options->replicas, id), .id = id};
     es->activity.turn = exec->activity.turn; /* There is no time before the first turn. */
     es->hot = hot_new(options->hash_seed);
     es->records = es->hot->records;
@@ -30,12 +30,13 @@ static void init_shard(struct exec *exec, const struct exec_options *options, ui
 
 struct exec *exec_state_new(const struct exec_options *options, struct call_env env)
 {
-    ASSERT(options->shard_count > 0 && options->shard_count <= EXEC_SHARDS_MAX);
+    ASSERT(options->replicas->shard_count > 0 && options->replicas->shard_count <= EXEC_SHARDS_MAX);
     struct exec *exec = mem_zero(sizeof(*exec));
-    exec->shard_count = options->shard_count;
-    exec->shards = mem_zero(options->shard_count * sizeof(*exec->shards));
-    exec->gates = mem_zero(options->shard_count * sizeof(*exec->gates));
-    exec->activity = (struct exec_activity){.agenda = shard_agenda(options->shards[0]), .turn = 1};
+    exec->shard_count = options->replicas->shard_count;
+    exec->shards = mem_zero(options->replicas->shard_count * sizeof(*exec->shards));
+    exec->gates = mem_zero(options->replicas->shard_count * sizeof(*exec->gates));
+    exec->replicas = options->replicas;
+    exec->activity.turn = 1;
     exec->table = options->table;
     exec->readers = options->readers;
     exec->freer = options->freer;
@@ -47,7 +48,7 @@ struct exec *exec_state_new(const struct exec_options *options, struct call_env 
     exec->measure_us = options->measure_us;
     exec->prng = prng_init(options->seed);
     exec->env = env;
-    exec->env.has_many_shards = options->shard_count > 1;
+    exec->env.has_many_shards = options->replicas->shard_count > 1;
     request_queues_init(&exec->queues);
     list_init(&exec->blocked.all);
     list_init(&exec->locking.waiting);

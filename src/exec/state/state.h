@@ -73,7 +73,8 @@ struct exec_histograms {
 
 struct exec {
     /* Set once. */
-    struct exec_shard *shards;
+    const struct replicas *replicas;
+    struct exec_shard *shards; /* by id */
     uint32_t shard_count;
     const struct command_table *table;
     struct worker *readers, *freer, *migrate_workers;
@@ -159,7 +160,7 @@ static inline void exec_activate(struct exec_shard *es)
 /* Returns the first active shard from `id` on, with the time of the turn; NULL: there is none. */
 static inline struct exec_shard *exec_next_active(struct exec *exec, uint32_t id)
 {
-    id = agenda_next(exec->activity.agenda, id);
+    id = agenda_next(exec->replicas, id);
     if (id == exec->shard_count)
         return NULL;
     exec_activate(&exec->shards[id]);

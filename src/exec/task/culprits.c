@@ -122,8 +122,7 @@ void culprits_count_time(struct exec *exec)
     uint64_t passed_us = exec->now.boot_us - culprits->counted_us;
     culprits->counted_us = exec->now.boot_us;
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &exec->runs->all)
-    {
+    LIST_FOR_EACH(at, after, &exec->runs->all) {
         struct run *run = CONTAINER_OF(at, struct run, link);
         if (run->request->result.is_culprit || !is_computing(run))
             continue;
@@ -148,8 +147,7 @@ void culprits_begin_stopping(struct exec *exec)
 {
     exec->runs->culprits.is_stopping = true;
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &exec->runs->all)
-    {
+    LIST_FOR_EACH(at, after, &exec->runs->all) {
         CONTAINER_OF(at, struct run, link)->suspicion.delays_stop = true;
     }
 }
@@ -159,8 +157,7 @@ bool culprits_delay_stop(const struct exec *exec, uint32_t shard)
     ASSERT(shard < exec->shard_count);
     const struct exec_shard *es = &exec->shards[shard];
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &exec->runs->all)
-    {
+    LIST_FOR_EACH(at, after, &exec->runs->all) {
         const struct run *run = CONTAINER_OF(at, struct run, link);
         bool uses_shard = run == es->holder || (run->shard == es && task_txn(run) != NULL);
         if (uses_shard && run->suspicion.delays_stop && !run->request->result.is_culprit &&

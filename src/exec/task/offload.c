@@ -135,8 +135,7 @@ static void end_offload_job(struct job *job)
 void offload_cancel_all(struct exec *exec)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &exec->runs->offloads)
-    {
+    LIST_FOR_EACH(at, after, &exec->runs->offloads) {
         struct offload *offload = CONTAINER_OF(at, struct offload, link);
         atomic_store(&offload->work->is_given_up, true);
     }

@@ -338,8 +338,7 @@ static struct temporary_env *env_of(struct kv_env *env)
 static struct database *find_database(struct temporary_env *env, const char *path)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &env->databases)
-    {
+    LIST_FOR_EACH(at, after, &env->databases) {
         struct database *database = CONTAINER_OF(at, struct database, link);
         if (strcmp(database->path, path) == 0)
             return database;
@@ -414,7 +413,7 @@ void kv_temporary_free(struct kv_env *env)
         return;
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &env_of(env)->databases)
-    database_free(CONTAINER_OF(at, struct database, link));
+        database_free(CONTAINER_OF(at, struct database, link));
     (void)pthread_mutex_destroy(&env_of(env)->lock);
     mem_free(env_of(env));
 }

@@ -136,8 +136,7 @@ void store_abort_exports(struct store *store, enum store_err err, struct bytes w
     ASSERT(err != STORE_OK);
     struct list *node;
     struct list *after;
-    LIST_FOR_EACH(node, after, &store->exports)
-    {
+    LIST_FOR_EACH(node, after, &store->exports) {
         struct store_export *export = CONTAINER_OF(node, struct store_export, node);
         if (!export->is_reading)
             abort_export(export, err, why);

@@ -327,8 +327,7 @@ void store_view_begin_job(struct store_view *view)
 void store_view_pause(struct store_view *view)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &view->cursors)
-    {
+    LIST_FOR_EACH(at, after, &view->cursors) {
         pause_cursor(CONTAINER_OF(at, struct view_cursor, link));
     }
 }

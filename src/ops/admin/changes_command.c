@@ -101,8 +101,8 @@ static void add_changes(struct changes_wait *wait, uint64_t time_us, const struc
 /* A snapshot may take hours. An empty reply would keep the consumer at this node for so long. */
 static bool has_lost_rows(const struct cluster_state *cluster)
 {
-    for (uint32_t id = 0; id < cluster->shard_count; id++) {
-        if (shard_has_lost_rows(cluster->shards[id]))
+    REPLICAS_FOR_EACH(cluster->replicas, id) {
+        if (shard_has_lost_rows(cluster_shard(cluster, id)))
             return true;
     }
     return false;

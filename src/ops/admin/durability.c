@@ -9,8 +9,9 @@
 void durability_capture(const struct cluster_state *cluster, uint64_t since_us, uint64_t written,
                         struct durable_point *out)
 {
-    *out = (struct durable_point){.indexes = mem_alloc(cluster->shard_count * sizeof(uint64_t))};
-    for (uint32_t id = 0; id < cluster->shard_count; id++) {
+    *out = (struct durable_point){.indexes =
+                                      mem_alloc(cluster->replicas->shard_count * sizeof(uint64_t))};
+    for (uint32_t id = 0; id < cluster->replicas->shard_count; id++) {
         bool is_written = (written >> (id % 64) & 1) != 0;
         if (!is_written ||
             !loan_newest_executed_index(cluster->exec, id, since_us, &out->indexes[id]))
@@ -24,7 +25,7 @@ void durability_capture_shard(const struct cluster_state *cluster, uint32_t shar
                               struct durable_point *out)
 {
     durability_capture(cluster, 0, 0, out);
-    const struct shard *own = cluster->shards[shard];
+    const struct shard *own = cluster_shard(cluster, shard);
     out->indexes[shard] = shard_may_execute(own) ? shard_applied_index(own) : shard_last_index(own);
 }
 
@@ -32,9 +33,9 @@ void durability_capture_shard(const struct cluster_state *cluster, uint32_t shar
 static bool are_writes_applied(const struct cluster_state *cluster,
                                const struct durable_point *point)
 {
-    for (uint32_t id = 0; id < cluster->shard_count; id++) {
+    REPLICAS_FOR_EACH(cluster->replicas, id) {
         if (point->indexes[id] != DURABLE_UNTOUCHED &&
-            point->indexes[id] > shard_applied_index(cluster->shards[id]))
+            point->indexes[id] > shard_applied_index(cluster_shard(cluster, id)))
             return false;
     }
     return true;
@@ -43,7 +44,8 @@ static bool are_writes_applied(const struct cluster_state *cluster,
 /* True if another node leads the shard. False during an election, because this node may win it. */
 static bool has_other_leader_now(const struct cluster_state *cluster, uint32_t id)
 {
-    return shard_lead_term(cluster->shards[id]) == 0 && !leader_is_awaited_for(cluster->exec, id);
+    return shard_lead_term(cluster_shard(cluster, id)) == 0 &&
+           !leader_is_awaited_for(cluster->exec, id);
 }
 
 /* True if another node leads a shard that the connection wrote to. If the connection wrote nothing,
@@ -52,14 +54,14 @@ static bool other_node_leads_written_shard(const struct cluster_state *cluster,
                                            const struct durable_point *point)
 {
     uint32_t written = 0, other = 0, other_written = 0;
-    for (uint32_t id = 0; id < cluster->shard_count; id++) {
+    for (uint32_t id = 0; id < cluster->replicas->shard_count; id++) {
         bool is_written = point->indexes[id] != DURABLE_UNTOUCHED;
         bool has_other_leader = has_other_leader_now(cluster, id);
         written += is_written;
         other += has_other_leader;
         other_written += is_written && has_other_leader;
     }
-    return written == 0 ? other == cluster->shard_count : other_written > 0;
+    return written == 0 ? other == cluster->replicas->shard_count : other_written > 0;
 }
 
 /* Returns the number of voters. Learners are not included, because they are not part of a quorum
@@ -115,8 +117,8 @@ struct durable_state durability_check(const struct cluster_state *cluster,
         point->log_batch = newest_filled_batch(cluster->wal);
     ASSERT(point->log_batch <= wal_collecting_batch(cluster->wal));
     uint32_t others = UINT32_MAX;
-    for (uint32_t id = 0; id < cluster->shard_count; id++) {
-        uint32_t here = count_other_copies(cluster->shards[id], point->indexes[id]);
+    REPLICAS_FOR_EACH(cluster->replicas, id) {
+        uint32_t here = count_other_copies(cluster_shard(cluster, id), point->indexes[id]);
         others = here < others ? here : others;
     }
     ASSERT(others <= RAFT_MEMBERS_MAX);

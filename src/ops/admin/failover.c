@@ -49,10 +49,11 @@ static bool is_better(const struct raft_peer_status *a, const struct raft_peer_s
  * reachable one that has most of the log. Returns 0 if there is none. */
 static uint64_t find_successor(const struct cluster_state *cluster, const struct failover *failover)
 {
-    ASSERT(shard_may_execute(cluster->shards[0])); /* Only a leader knows the other members. */
+    ASSERT(
+        shard_may_execute(cluster_shard(cluster, 0))); /* Only a leader knows the other members. */
     struct raft_peer_status peers[RAFT_MEMBERS_MAX];
     const struct raft_peer_status *best = NULL;
-    size_t count = shard_peers(cluster->shards[0], peers);
+    size_t count = shard_peers(cluster_shard(cluster, 0), peers);
     for (size_t i = 0; i < count; i++) {
         const struct member *member = members_find(cluster_members(cluster), peers[i].id);
         bool is_named =
@@ -96,7 +97,7 @@ void failover_command(struct call *c)
     else if (failover.is_force && (!failover.has_timeout || failover.host.size == 0))
         call_error(c, "ERR FAILOVER with force option requires both a timeout and target HOST and "
                       "IP.");
-    else if (cluster->shard_count > 1)
+    else if (cluster->replicas->shard_count > 1)
         call_error(c, "ERR FAILOVER is not possible with several shards; use RAFT TRANSFER");
     else if (raft_runs_here(cluster, c, 0))
         fail_over(cluster, c, &failover);

@@ -6,7 +6,8 @@
 void flusher_init(struct flusher *flusher, const struct cluster_state *cluster)
 {
     *flusher = (struct flusher){.cluster = cluster,
-                                .marks_wanted = mem_zero(cluster->shard_count * sizeof(uint64_t))};
+                                .marks_wanted =
+                                    mem_zero(cluster->replicas->shard_count * sizeof(uint64_t))};
 }
 
 void flusher_fini(struct flusher *flusher)
@@ -16,13 +17,13 @@ void flusher_fini(struct flusher *flusher)
 
 void flusher_flush_shard(struct flusher *flusher, uint32_t shard)
 {
-    flusher->marks_wanted[shard] = shard_applied_index(flusher->cluster->shards[shard]);
-    shard_request_turn(flusher->cluster->shards[shard]);
+    flusher->marks_wanted[shard] = shard_applied_index(cluster_shard(flusher->cluster, shard));
+    shard_request_turn(cluster_shard(flusher->cluster, shard));
 }
 
 void flusher_flush_all(struct flusher *flusher)
 {
-    for (uint32_t id = 0; id < flusher->cluster->shard_count; id++)
+    for (uint32_t id = 0; id < flusher->cluster->replicas->shard_count; id++)
         flusher_flush_shard(flusher, id);
 }
 
@@ -32,15 +33,15 @@ bool flusher_needs_flush(struct flusher *flusher, uint32_t shard)
     if (*wanted == 0)
         return false;
     /* Otherwise the mark could never reach the index, and the shard would flush all the time. */
-    ASSERT(*wanted <= shard_applied_index(flusher->cluster->shards[shard]));
-    if (shard_status(flusher->cluster->shards[shard]).mark >= *wanted)
+    ASSERT(*wanted <= shard_applied_index(cluster_shard(flusher->cluster, shard)));
+    if (shard_status(cluster_shard(flusher->cluster, shard)).mark >= *wanted)
         *wanted = 0;
     return *wanted != 0;
 }
 
 bool flusher_is_active(const struct flusher *flusher)
 {
-    for (uint32_t id = 0; id < flusher->cluster->shard_count; id++) {
+    for (uint32_t id = 0; id < flusher->cluster->replicas->shard_count; id++) {
         if (flusher->marks_wanted[id] != 0)
             return true;
     }

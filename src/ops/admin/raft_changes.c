@@ -34,8 +34,9 @@ bool raft_parse_shard(const struct cluster_state *cluster, struct call *c, int a
     int64_t number;
     if (!call_parse_int(c, at, &number))
         return false;
-    if (number < 0 || number >= cluster->shard_count) {
-        call_error(c, "ERR shard must be a number from 0 to %u", cluster->shard_count - 1);
+    if (number < 0 || number >= cluster->replicas->shard_count) {
+        call_error(c, "ERR shard must be a number from 0 to %u",
+                   cluster->replicas->shard_count - 1);
         return false;
     }
     *id = (uint32_t)number;
@@ -56,9 +57,9 @@ bool raft_check_argument_count(struct call *c, int argc_max)
  * the command. */
 static void reply_not_leader(const struct cluster_state *cluster, struct call *c, uint32_t id)
 {
-    ASSERT(id < cluster->shard_count && !shard_may_execute(cluster->shards[id]));
-    uint64_t leader = shard_leader(cluster->shards[id]);
-    const struct member *member = members_find(shard_members(cluster->shards[id]), leader);
+    ASSERT(id < cluster->replicas->shard_count && !shard_may_execute(cluster_shard(cluster, id)));
+    uint64_t leader = shard_leader(cluster_shard(cluster, id));
+    const struct member *member = members_find(shard_members(cluster_shard(cluster, id)), leader);
     if (leader == cluster->identity->node_id)
         call_error(c, "ERR this node is becoming the leader of shard %u, try again", id);
     else if (member != NULL && member->host[0] != 0)
@@ -70,7 +71,7 @@ static void reply_not_leader(const struct cluster_state *cluster, struct call *c
 
 bool raft_runs_here(const struct cluster_state *cluster, struct call *c, uint32_t shard)
 {
-    if (shard_may_execute(cluster->shards[shard]))
+    if (shard_may_execute(cluster_shard(cluster, shard)))
         return true;
     /* A transaction cannot wait for another node in the middle. */
     if (c->in_transaction || !forwarding_accepts_local_command(c->session))
@@ -135,10 +136,11 @@ void raft_remove_command(struct call *c)
 static bool find_other_member(const struct cluster_state *cluster, uint32_t shard, uint64_t id,
                               struct raft_peer_status *out)
 {
-    ASSERT(shard < cluster->shard_count && id != cluster->identity->node_id);
-    ASSERT(shard_may_execute(cluster->shards[shard])); /* a follower would find no other member */
+    ASSERT(shard < cluster->replicas->shard_count && id != cluster->identity->node_id);
+    ASSERT(shard_may_execute(
+        cluster_shard(cluster, shard))); /* a follower would find no other member */
     struct raft_peer_status peers[RAFT_MEMBERS_MAX];
-    size_t count = shard_peers(cluster->shards[shard], peers);
+    size_t count = shard_peers(cluster_shard(cluster, shard), peers);
     for (size_t i = 0; i < count; i++) {
         if (peers[i].id != id)
             continue;
@@ -182,7 +184,7 @@ static const char IS_SICK[] = "is sick";
 static const char *begin_leadership_transfer(const struct cluster_state *cluster, uint32_t shard,
                                              uint64_t to)
 {
-    ASSERT(to != 0 && shard_may_execute(cluster->shards[shard]));
+    ASSERT(to != 0 && shard_may_execute(cluster_shard(cluster, shard)));
     struct raft_peer_status peer;
     if (to == cluster->identity->node_id)
         return "is already the leader";
@@ -194,7 +196,7 @@ static const char *begin_leadership_transfer(const struct cluster_state *cluster
         return "is not reachable";
     if (peer.sickness != SICKNESS_NONE)
         return IS_SICK;
-    switch (shard_transfer_leadership(cluster->shards[shard], cluster->now->boot_us, to)) {
+    switch (shard_transfer_leadership(cluster_shard(cluster, shard), cluster->now->boot_us, to)) {
     case RAFT_OK:
         log_write(cluster->log, LOG_LEVEL_NOTICE,
                   "Shard %u: transferring leadership to node %llu after RAFT TRANSFER", shard,
@@ -233,8 +235,8 @@ void raft_transfer_leaderships(const struct cluster_state *cluster, struct call 
 {
     uint32_t begun = 0, failed_shard = 0;
     const char *failed = NULL;
-    for (uint32_t id = 0; id < cluster->shard_count; id++) {
-        if (!shard_may_execute(cluster->shards[id]))
+    REPLICAS_FOR_EACH(cluster->replicas, id) {
+        if (!shard_may_execute(cluster_shard(cluster, id)))
             continue;
         const char *error = begin_leadership_transfer(cluster, id, to);
         begun += error == NULL;

@@ -83,11 +83,11 @@ static bool is_voter_of_all_shards(const struct cluster_state *cluster, const st
 {
     bool is_us = wanted->node == cluster->identity->node_id;
     uint64_t store_id = is_us ? cluster->identity->store_id : wanted->store_id;
-    for (uint32_t shard = 0; shard < cluster->shard_count; shard++) {
-        const struct members *members = shard_members(cluster->shards[shard]);
+    REPLICAS_FOR_EACH(cluster->replicas, shard) {
+        const struct members *members = shard_members(cluster_shard(cluster, shard));
         const struct member *member = members_find(members, wanted->node);
         bool is_voter = member != NULL && member->is_voter &&
-                        !shard_is_promoting(cluster->shards[shard], wanted->node) &&
+                        !shard_is_promoting(cluster_shard(cluster, shard), wanted->node) &&
                         (member->store_id == store_id || member->store_id == 0 || store_id == 0);
         if (!is_voter && (is_us || members_find(members, cluster->identity->node_id) != NULL))
             return false;
@@ -109,8 +109,8 @@ static struct members partly_removed_members(const struct cluster_state *cluster
 {
     struct members left = {0};
     const struct members *first = cluster_members(cluster);
-    for (uint32_t shard = 1; shard < cluster->shard_count; shard++) {
-        const struct members *members = shard_members(cluster->shards[shard]);
+    for (uint32_t shard = 1; shard < cluster->replicas->shard_count; shard++) {
+        const struct members *members = shard_members(cluster_shard(cluster, shard));
         for (uint32_t i = 0; i < members->count && left.count < MEMBERS_MAX; i++) {
             uint64_t id = members->at[i].node;
             if (members_find(first, id) == NULL && members_find(&left, id) == NULL)

@@ -61,8 +61,8 @@ static const char *sync_mode_name(enum wal_sync sync)
 static struct shard_buffer sum_buffers(const struct cluster_state *cluster)
 {
     struct shard_buffer sum = {0};
-    for (uint32_t id = 0; id < cluster->shard_count; id++) {
-        struct shard_buffer buffer = shard_buffer(cluster->shards[id]);
+    REPLICAS_FOR_EACH(cluster->replicas, id) {
+        struct shard_buffer buffer = shard_buffer(cluster_shard(cluster, id));
         sum.bytes += buffer.bytes;
         sum.rows += buffer.rows;
         sum.key_rows += buffer.key_rows;
@@ -127,8 +127,8 @@ static void collect_stores(void *context, struct metric_output *out)
 {
     const struct cluster_state *cluster = context;
     struct store_counters sum = {0};
-    for (uint32_t id = 0; id < cluster->shard_count; id++) {
-        struct store_counters counters = shard_store_counters(cluster->shards[id]);
+    REPLICAS_FOR_EACH(cluster->replicas, id) {
+        struct store_counters counters = shard_store_counters(cluster_shard(cluster, id));
         metric_add_values(store_metric_rows, &sum, &counters);
     }
     metrics_put(out, &sum);
@@ -150,8 +150,8 @@ static void collect_sweeps(void *context, struct metric_output *out)
 {
     const struct cluster_state *cluster = context;
     struct sweep_values values = {0};
-    for (uint32_t id = 0; id < cluster->shard_count; id++)
-        values.pending += shard_sweep_is_pending(cluster->shards[id]);
+    REPLICAS_FOR_EACH(cluster->replicas, id)
+        values.pending += shard_sweep_is_pending(cluster_shard(cluster, id));
     metrics_put(out, &values);
 }
 

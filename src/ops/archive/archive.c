@@ -24,7 +24,7 @@ static uint64_t find_file_size(struct disk *disk, const char *path)
 static void add_found_file(struct archive *archive, const struct archive_file_id *id)
 {
     if (id->cluster_id != archive->options.cluster_id ||
-        id->shard >= archive->options.shard_count) {
+        id->shard >= archive->options.replicas->shard_count) {
         archive_append_path(&archive->writer.write.obsolete, archive->dir, id);
         return;
     }
@@ -57,7 +57,7 @@ static void list_files(struct archive *archive)
 struct archive *archive_open(const struct archive_options *options)
 {
     struct archive *archive =
-        mem_zero(sizeof(*archive) + options->shard_count * sizeof(struct archive_shard));
+        mem_zero(sizeof(*archive) + options->replicas->shard_count * sizeof(struct archive_shard));
     struct buf dir = {0};
     buf_printf(&dir, "%s/archive", options->dir);
     buf_append_u8(&dir, 0);
@@ -66,8 +66,8 @@ struct archive *archive_open(const struct archive_options *options)
     list_init(&archive->orphans);
     list_init(&archive->parked);
     archive->writer.write = (struct archive_write_job){.disk = options->disk, .dir = archive->dir};
-    for (uint32_t id = 0; id < options->shard_count; id++)
-        archive->shards[id].shard = options->shards[id];
+    REPLICAS_FOR_EACH(options->replicas, id)
+        archive->shards[id].shard = replicas_get(options->replicas, id);
     if (!options->is_memory_only)
         list_files(archive);
     archive_open_demand(archive);
@@ -83,7 +83,7 @@ void archive_close(struct archive *archive)
     archive_release_entries(&archive->writer.write.entries, 0);
     buf_free(&archive->writer.write.entries);
     buf_free(&archive->writer.write.obsolete);
-    for (uint32_t id = 0; id < archive->options.shard_count; id++)
+    REPLICAS_FOR_EACH(archive->options.replicas, id)
         archive_files_free(&archive->shards[id].files);
     mem_free(archive->dir);
     mem_free(archive);
@@ -134,7 +134,7 @@ static void collect(void *context, struct metric_output *out)
                             .has_stream = archive_has_reader(archive, ARCHIVE_FOR_STREAM),
                             .counters = archive->counters};
     bool is_on = false, is_failing = false;
-    for (uint32_t id = 0; id < archive->options.shard_count; id++) {
+    REPLICAS_FOR_EACH(archive->options.replicas, id) {
         const struct archive_shard *as = &archive->shards[id];
         values.files += as->files.count;
         values.size += as->files.size;

@@ -12,6 +12,7 @@
 #include "base/util/log.h"
 #include "base/util/turn_time.h"
 #include "base/metrics/metrics.h"
+#include "raft/group/replicas.h"
 #include "raft/group/shard.h"
 
 struct archive;
@@ -54,8 +55,7 @@ struct archive_options {
     struct disk *disk;
     const char *dir; /* the data directory; the files are in its subdirectory "archive" */
     uint64_t cluster_id;
-    struct shard *const *shards;
-    uint32_t shard_count;
+    const struct replicas *replicas;
     struct exec *exec;
     struct watermarks *watermarks;
     struct worker *writer;  /* one thread: writes, syncs and deletes files */

@@ -49,7 +49,7 @@ void archive_open_demand(struct archive *archive)
 {
     record_owner_set_handler(exec_record_owner(archive->options.exec), RECORD_READER,
                              (struct record_handler){.apply = apply_record, .context = archive});
-    for (uint32_t id = 0; id < archive->options.shard_count; id++)
+    REPLICAS_FOR_EACH(archive->options.replicas, id)
         archive->demand.had_files |= archive->shards[id].files.count > 0;
     archive_observe(archive, archive->options.keep_us);
 }
@@ -100,7 +100,7 @@ static void submit_record(struct archive *archive, enum archive_kind kind, bool 
 static bool is_stream_on_everywhere(const struct archive *archive)
 {
     uint64_t since_us = archive->demand.records[ARCHIVE_FOR_STREAM].since_us;
-    for (uint32_t id = 0; id < archive->options.shard_count; id++) {
+    REPLICAS_FOR_EACH(archive->options.replicas, id) {
         const struct archive_shard *as = &archive->shards[id];
         if (as->seen.on_since_us == 0 || shard_watermark_us(as->shard) < since_us)
             return false;
@@ -221,11 +221,9 @@ void archive_observe(struct archive *archive, uint64_t keep_us)
     shorten_records(archive);
     bool has_reader = archive_has_reader(archive, ARCHIVE_FOR_BACKUP) ||
                       archive_has_reader(archive, ARCHIVE_FOR_STREAM);
-    struct agenda *agenda = shard_agenda(archive->shards[0].shard);
     if (has_reader && !archive->shards[0].is_on)
-        agenda_request_turn_of_all(agenda);
-    AGENDA_FOR_EACH(agenda, id, archive->options.shard_count)
-    {
+        agenda_request_turn_of_all(archive->options.replicas->agenda);
+    AGENDA_FOR_EACH(archive->options.replicas, id) {
         struct archive_shard *as = &archive->shards[id];
         archive->progress += examine_entries(as);
         bool is_needed = has_reader || may_lack_record(archive, as);

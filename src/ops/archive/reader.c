@@ -36,9 +36,9 @@ struct archive_reader {
 static struct archive_reader *new_reader(struct archive *archive, uint32_t shard,
                                          struct archive_range range)
 {
-    ASSERT(shard < archive->options.shard_count);
+    ASSERT(shard < archive->options.replicas->shard_count);
     struct archive_reader *reader = mem_zero(sizeof(*reader));
-    size_t share = LOAD_SIZE_SUM / archive->options.shard_count;
+    size_t share = LOAD_SIZE_SUM / archive->options.replicas->shard_count;
     reader->archive = archive;
     reader->as = &archive->shards[shard];
     reader->range = range;

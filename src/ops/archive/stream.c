@@ -28,8 +28,7 @@ struct archive_stream {
 static struct archive_stream *take_parked_stream(struct archive *archive, uint64_t position_us)
 {
     struct list *link, *after;
-    LIST_FOR_EACH(link, after, &archive->parked)
-    {
+    LIST_FOR_EACH(link, after, &archive->parked) {
         struct archive_stream *stream = CONTAINER_OF(link, struct archive_stream, link);
         if (stream->position_us == position_us) {
             list_remove(link);
@@ -42,7 +41,7 @@ static struct archive_stream *take_parked_stream(struct archive *archive, uint64
 
 struct archive_stream *archive_stream_new(struct archive *archive, uint64_t after_us)
 {
-    uint32_t count = archive->options.shard_count;
+    uint32_t count = archive->options.replicas->shard_count;
     struct archive_stream *stream = take_parked_stream(archive, after_us);
     if (stream != NULL)
         return stream;
@@ -67,7 +66,7 @@ void archive_stream_free(struct archive_stream *stream)
     if (stream == NULL)
         return;
     release_step(stream);
-    for (uint32_t id = 0; id < stream->archive->options.shard_count; id++)
+    for (uint32_t id = 0; id < stream->archive->options.replicas->shard_count; id++)
         archive_reader_free(stream->sources[id].reader);
     mem_free(stream->items);
     mem_free(stream);
@@ -76,7 +75,7 @@ void archive_stream_free(struct archive_stream *stream)
 static size_t count_loaded_bytes(const struct archive_stream *stream)
 {
     size_t size = 0;
-    for (uint32_t id = 0; id < stream->archive->options.shard_count; id++)
+    for (uint32_t id = 0; id < stream->archive->options.replicas->shard_count; id++)
         size += archive_reader_loaded_size(stream->sources[id].reader);
     return size;
 }
@@ -105,7 +104,7 @@ void archive_stream_park(struct archive_stream *stream)
 {
     struct archive *archive = stream->archive;
     bool is_in_files = false;
-    for (uint32_t id = 0; id < archive->options.shard_count; id++)
+    for (uint32_t id = 0; id < archive->options.replicas->shard_count; id++)
         is_in_files |= archive_reader_is_in_files(stream->sources[id].reader);
     if (!is_in_files) {
         archive_stream_free(stream);
@@ -137,7 +136,7 @@ struct survey {
 static struct survey peek_at_shards(struct archive_stream *stream)
 {
     struct survey survey = {.next_us = UINT64_MAX, .final_us = UINT64_MAX};
-    for (uint32_t id = 0; id < stream->archive->options.shard_count; id++) {
+    REPLICAS_FOR_EACH(stream->archive->options.replicas, id) {
         struct stream_source *source = &stream->sources[id];
         source->next = NULL;
         enum archive_status status = archive_reader_peek(source->reader, &source->next);
@@ -161,7 +160,7 @@ static void request_watermarks(struct archive_stream *stream)
 {
     const struct archive *archive = stream->archive;
     uint64_t needed_us = 0;
-    for (uint32_t id = 0; id < archive->options.shard_count; id++) {
+    REPLICAS_FOR_EACH(archive->options.replicas, id) {
         if (archive->shards[id].seen.changed_us > needed_us)
             needed_us = archive->shards[id].seen.changed_us;
     }
@@ -177,7 +176,7 @@ static bool is_in_step(const struct stream_source *source, uint64_t time_us)
 
 static bool lacks_changes(const struct archive_stream *stream, uint64_t time_us)
 {
-    for (uint32_t id = 0; id < stream->archive->options.shard_count; id++) {
+    for (uint32_t id = 0; id < stream->archive->options.replicas->shard_count; id++) {
         const struct entry *entry = stream->sources[id].next;
         if (is_in_step(&stream->sources[id], time_us) && !archive_entry_has_stream(entry) &&
             archive_entry_has_changes(entry))
@@ -188,7 +187,7 @@ static bool lacks_changes(const struct archive_stream *stream, uint64_t time_us)
 
 static void take_step(struct archive_stream *stream, uint64_t time_us)
 {
-    for (uint32_t id = 0; id < stream->archive->options.shard_count; id++) {
+    for (uint32_t id = 0; id < stream->archive->options.replicas->shard_count; id++) {
         struct stream_source *source = &stream->sources[id];
         if (!is_in_step(source, time_us))
             continue;

@@ -146,7 +146,7 @@ static uint64_t oldest_file_end_us(const struct archive_shard *as)
 static struct archive_shard *find_oldest_file(struct archive *archive)
 {
     struct archive_shard *oldest = NULL;
-    for (uint32_t id = 0; id < archive->options.shard_count; id++) {
+    REPLICAS_FOR_EACH(archive->options.replicas, id) {
         struct archive_shard *as = &archive->shards[id];
         if (as->files.count > 0 &&
             (oldest == NULL || oldest_file_end_us(as) < oldest_file_end_us(oldest)))
@@ -180,7 +180,7 @@ static uint64_t drop_expired_files(struct archive *archive)
 {
     uint64_t size = 0;
     int count = 0;
-    for (uint32_t id = 0; id < archive->options.shard_count; id++) {
+    REPLICAS_FOR_EACH(archive->options.replicas, id) {
         struct archive_shard *as = &archive->shards[id];
         for (; count < JOB_DELETES_MAX && is_oldest_file_expired(archive, as); count++)
             drop_oldest_file(archive, as);
@@ -279,7 +279,7 @@ static void prepare_append(struct archive *archive, uint32_t id, uint64_t size_m
 {
     struct archive_writer *writer = &archive->writer;
     struct archive_shard *as = &archive->shards[id];
-    uint64_t share = size_max / archive->options.shard_count / FILE_SHARE;
+    uint64_t share = size_max / archive->options.replicas->shard_count / FILE_SHARE;
     uint64_t file_size_max = share < FILE_SIZE_MIN ? FILE_SIZE_MIN : min_of(share, FILE_SIZE_MAX);
     if (as->created_us == 0 || as->files.at[as->files.count - 1].size >= file_size_max ||
         archive->options.now->boot_us - as->created_us > archive->keep_us / FILE_SHARE)
@@ -307,7 +307,7 @@ static void prepare_append(struct archive *archive, uint32_t id, uint64_t size_m
 static void submit_due_job(struct archive *archive, struct archive_space space)
 {
     struct archive_writer *writer = &archive->writer;
-    uint32_t count = archive->options.shard_count;
+    uint32_t count = archive->options.replicas->shard_count;
     drop_files(archive, space);
     writer->size = 0;
     for (uint32_t i = 1; i <= count && writer->write.obsolete.size == 0 && writer->size == 0; i++) {
@@ -326,10 +326,9 @@ static void submit_due_job(struct archive *archive, struct archive_space space)
 }
 
 /* While no active shard has an archive, the next review is early enough for any job. */
-static bool may_have_job(const struct archive *archive, const struct agenda *agenda)
+static bool may_have_job(const struct archive *archive)
 {
-    AGENDA_FOR_EACH(agenda, id, archive->options.shard_count)
-    {
+    AGENDA_FOR_EACH(archive->options.replicas, id) {
         if (archive->shards[id].is_on || archive->shards[id].files.count > 0)
             return true;
     }
@@ -338,14 +337,11 @@ static bool may_have_job(const struct archive *archive, const struct agenda *age
 
 void archive_continue(struct archive *archive, struct archive_space space)
 {
-    const struct agenda *agenda = shard_agenda(archive->shards[0].shard);
     uint64_t now_us = archive->options.now->boot_us;
     archive_free_parked_streams(archive, now_us - min_of(now_us, PARKED_MAX_US));
-    if (!archive->writer.is_busy && now_us >= archive->writer.retry_us &&
-        may_have_job(archive, agenda))
+    if (!archive->writer.is_busy && now_us >= archive->writer.retry_us && may_have_job(archive))
         submit_due_job(archive, space);
-    AGENDA_FOR_EACH(agenda, id, archive->options.shard_count)
-    {
+    AGENDA_FOR_EACH(archive->options.replicas, id) {
         if (archive->shards[id].is_on)
             update_kept_log(archive, &archive->shards[id]);
     }

@@ -81,7 +81,7 @@ static void reply_slot_rules(struct reply *reply, const struct cluster_state *cl
     struct slot_rules rules = cluster->identity->slot_rules;
     struct slot_setting setting;
     struct buf text = {0};
-    if (cluster->shard_count == 1 &&
+    if (cluster->replicas->shard_count == 1 &&
         slot_setting_parse((const char *const *)config->key_groups.items, config->key_groups.count,
                            config->cluster_enabled, &setting, &text))
         rules = slot_setting_choose(&setting, 2);
@@ -104,8 +104,8 @@ static void reply_cut(struct reply *reply, const struct cluster_state *cluster,
     reply_bulk_string(reply, "archive");
     reply_int(reply, archive_refusal(cluster->archive) == NULL);
     reply_bulk_string(reply, "indexes");
-    reply_array(reply, cluster->shard_count);
-    for (uint32_t shard = 0; shard < cluster->shard_count; shard++)
+    reply_array(reply, cluster->replicas->shard_count);
+    for (uint32_t shard = 0; shard < cluster->replicas->shard_count; shard++)
         reply_int(reply, (int64_t)backup_export_last_index(export, shard));
     reply_bulk_string(reply, "members");
     reply_members(reply, cluster, has_tls);
@@ -240,7 +240,7 @@ static bool parse_indexes(struct call *c, uint64_t *indexes)
 
 static void log_command(struct call *c)
 {
-    uint32_t count = ((const struct backups *)call_context(c))->cluster->shard_count;
+    uint32_t count = ((const struct backups *)call_context(c))->cluster->replicas->shard_count;
     struct backup_export *export = find_export_for_stream(c);
     if (export == NULL)
         return;

@@ -48,8 +48,8 @@ struct backup_export *backup_export_new(const struct cluster_state *cluster, boo
     export->cluster = cluster;
     export->deadline_us = cluster->now->boot_us + PREPARE_MAX_US;
     export->has_rows = has_rows;
-    export->last_indexes = mem_zero(cluster->shard_count * sizeof(*export->last_indexes));
-    export->next_indexes = mem_zero(cluster->shard_count * sizeof(*export->next_indexes));
+    export->last_indexes = mem_zero(cluster->replicas->shard_count * sizeof(*export->last_indexes));
+    export->next_indexes = mem_zero(cluster->replicas->shard_count * sizeof(*export->next_indexes));
     return export;
 }
 
@@ -118,7 +118,7 @@ static enum backup_export_state take_cut(struct backup_export *export, bool is_a
         return BACKUP_EXPORT_WAITING;
     export->has_time = true;
     export->time_us = cut_time_us(export->cut);
-    for (uint32_t shard = 0; shard < cluster->shard_count; shard++)
+    for (uint32_t shard = 0; shard < cluster->replicas->shard_count; shard++)
         export->last_indexes[shard] = cut_log_index(export->cut, shard);
     if (!export->has_rows) {
         cut_free(export->cut);
@@ -178,7 +178,7 @@ static enum backup_export_state produce_log(struct backup_export *export)
     if (archive_refusal(export->cluster->archive) != NULL)
         return fail(export, "NOLOG", "this node has no archive, because archive-keep is 0");
     while (status == ARCHIVE_OK && export->out.size < PART_SIZE &&
-           export->shard < export->cluster->shard_count) {
+           export->shard < export->cluster->replicas->shard_count) {
         if (export->rows.size > 0) {
             copy_rows(export);
         } else if (export->next_indexes[export->shard] <= export->last_indexes[export->shard]) {
@@ -234,7 +234,7 @@ static enum backup_export_state produce_base(struct backup_export *export)
 {
     if (export->has_source_failed)
         return fail(export, "TRYAGAIN", row_source_error(export->cursor->source));
-    if (export->out.size > 0 || export->shard == export->cluster->shard_count)
+    if (export->out.size > 0 || export->shard == export->cluster->replicas->shard_count)
         return BACKUP_EXPORT_READY;
     export->job = (struct job){.run = read_rows, .done = end_job, .owner = export};
     export->has_job = cut_submit(export->cut, &export->job);
@@ -299,7 +299,7 @@ void backup_export_open_log(struct backup_export *export, const uint64_t *first_
 {
     reset_stream(export, STREAM_LOG);
     memcpy(export->next_indexes, first_indexes,
-           export->cluster->shard_count * sizeof(*first_indexes));
+           export->cluster->replicas->shard_count * sizeof(*first_indexes));
 }
 
 void backup_export_open_base(struct backup_export *export)

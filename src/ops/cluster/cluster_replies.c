@@ -43,12 +43,12 @@ static void reply_unknown_node(struct call *c)
 
 static bool has_known_leader(const struct cluster_state *cluster, uint32_t shard)
 {
-    return shard_leader(cluster->shards[shard]) != 0;
+    return shard_leader(cluster_shard(cluster, shard)) != 0;
 }
 
 static bool is_member_of_shard(const struct cluster_state *cluster, uint32_t shard, uint64_t id)
 {
-    return members_find(shard_members(cluster->shards[shard]), id) != NULL;
+    return members_find(shard_members(cluster_shard(cluster, shard)), id) != NULL;
 }
 
 /* Returns the master of a shard, which is its leader. During an election, returns this node,
@@ -56,13 +56,14 @@ static bool is_member_of_shard(const struct cluster_state *cluster, uint32_t sha
  * isolated: then returns the last known leader. Returns 0 if the shard has no members yet. */
 static uint64_t master_of_shard(const struct cluster_state *cluster, uint32_t shard)
 {
-    uint64_t last = shard_last_leader(cluster->shards[shard]), own = cluster->identity->node_id;
-    const struct members *members = shard_members(cluster->shards[shard]);
+    uint64_t last = shard_last_leader(cluster_shard(cluster, shard)),
+             own = cluster->identity->node_id;
+    const struct members *members = shard_members(cluster_shard(cluster, shard));
     /* A new node can know the leader before its log names any member. */
     if (members->count == 0)
         return 0;
     if (has_known_leader(cluster, shard))
-        return shard_leader(cluster->shards[shard]);
+        return shard_leader(cluster_shard(cluster, shard));
     if (last != 0 && !leader_is_awaited_for(cluster->exec, shard) &&
         is_member_of_shard(cluster, shard, last))
         return last;
@@ -74,7 +75,7 @@ static uint64_t master_of_shard(const struct cluster_state *cluster, uint32_t sh
 static uint32_t count_mastered_shards(const struct cluster_state *cluster, uint64_t id)
 {
     uint32_t count = 0;
-    for (uint32_t shard = 0; shard < cluster->shard_count; shard++)
+    for (uint32_t shard = 0; shard < cluster->replicas->shard_count; shard++)
         count += master_of_shard(cluster, shard) == id;
     return count;
 }
@@ -97,12 +98,12 @@ static bool has_timed_out(const struct cluster_state *cluster, uint64_t id)
 static uint64_t epoch_of_node(const struct cluster_state *cluster, uint64_t id)
 {
     uint64_t epoch = 0;
-    for (uint32_t shard = 0; shard < cluster->shard_count; shard++) {
-        uint64_t term = shard_term(cluster->shards[shard]);
+    REPLICAS_FOR_EACH(cluster->replicas, shard) {
+        uint64_t term = shard_term(cluster_shard(cluster, shard));
         if (master_of_shard(cluster, shard) == id && term > epoch)
             epoch = term;
     }
-    return epoch != 0 ? epoch : shard_term(cluster->shards[0]);
+    return epoch != 0 ? epoch : shard_term(cluster_shard(cluster, 0));
 }
 
 /* ---- CLUSTER SLOTS and SHARDS ---- */
@@ -130,7 +131,7 @@ static void reply_slots_node(const struct cluster_state *cluster, struct call *c
 static uint32_t list_voters(const struct cluster_state *cluster, uint32_t shard,
                             struct members *out)
 {
-    const struct members *members = shard_members(cluster->shards[shard]);
+    const struct members *members = shard_members(cluster_shard(cluster, shard));
     uint64_t leader = master_of_shard(cluster, shard);
     *out = (struct members){0};
     for (uint32_t i = 0; i < members->count; i++) {
@@ -174,7 +175,7 @@ void cluster_reply_slots(struct call *c)
     const struct cluster_state *cluster = call_context(c);
     size_t mark = reply_defer(&c->reply);
     size_t count = 0;
-    for (uint32_t shard = 0; shard < cluster->shard_count; shard++) {
+    for (uint32_t shard = 0; shard < cluster->replicas->shard_count; shard++) {
         uint64_t master = master_of_shard(cluster, shard);
         if (master == 0 || !has_port_for(cluster, c, master))
             continue;
@@ -221,14 +222,14 @@ static uint64_t replication_offset_of(const struct cluster_state *cluster, uint3
                                       uint64_t id)
 {
     if (id == cluster->identity->node_id)
-        return shard_last_index(cluster->shards[shard]);
+        return shard_last_index(cluster_shard(cluster, shard));
     struct raft_peer_status peers[RAFT_MEMBERS_MAX];
-    size_t count = shard_peers(cluster->shards[shard], peers);
+    size_t count = shard_peers(cluster_shard(cluster, shard), peers);
     for (size_t i = 0; i < count; i++) {
         if (peers[i].id == id)
             return peers[i].match;
     }
-    return shard_commit_index(cluster->shards[shard]);
+    return shard_commit_index(cluster_shard(cluster, shard));
 }
 
 /* CLUSTER SHARDS. The reply has one entry for each shard, so a node that leads several shards is in
@@ -236,8 +237,8 @@ static uint64_t replication_offset_of(const struct cluster_state *cluster, uint3
 void cluster_reply_shards(struct call *c)
 {
     const struct cluster_state *cluster = call_context(c);
-    reply_array(&c->reply, cluster->shard_count);
-    for (uint32_t shard = 0; shard < cluster->shard_count; shard++) {
+    reply_array(&c->reply, cluster->replicas->shard_count);
+    for (uint32_t shard = 0; shard < cluster->replicas->shard_count; shard++) {
         struct members voters;
         uint32_t count = list_voters(cluster, shard, &voters);
         reply_map(&c->reply, 2);
@@ -268,7 +269,7 @@ static const struct member *master_of_replica(const struct cluster_state *cluste
 /* Appends the slots of a master as ranges, in the syntax of CLUSTER NODES. */
 static void append_slot_ranges(const struct cluster_state *cluster, uint64_t id, struct buf *out)
 {
-    for (uint32_t shard = 0; shard < cluster->shard_count; shard++) {
+    for (uint32_t shard = 0; shard < cluster->replicas->shard_count; shard++) {
         if (master_of_shard(cluster, shard) != id)
             continue;
         int first = slot_map_range(cluster->slot_map, shard).first,
@@ -376,8 +377,8 @@ static struct sums count_slots_and_leaders(const struct cluster_state *cluster)
 {
     struct sums sums = {0};
     const struct members *members = cluster_members(cluster);
-    for (uint32_t shard = 0; shard < cluster->shard_count; shard++) {
-        uint64_t term = shard_term(cluster->shards[shard]);
+    REPLICAS_FOR_EACH(cluster->replicas, shard) {
+        uint64_t term = shard_term(cluster_shard(cluster, shard));
         if (has_known_leader(cluster, shard))
             sums.led_slots += slot_map_range(cluster->slot_map, shard).last -
                               slot_map_range(cluster->slot_map, shard).first + 1;
@@ -387,7 +388,7 @@ static struct sums count_slots_and_leaders(const struct cluster_state *cluster)
     for (uint32_t i = 0; i < members->count; i++)
         sums.leaders += count_mastered_shards(cluster, members->at[i].node) > 0;
     ASSERT(sums.led_slots <= SLOT_COUNT);
-    ASSERT(sums.leaders <= cluster->shard_count); /* Each shard has one master. */
+    ASSERT(sums.leaders <= cluster->replicas->shard_count); /* Each shard has one master. */
     return sums;
 }
 
@@ -480,9 +481,9 @@ void cluster_reply_myshardid(struct call *c)
     const struct cluster_state *cluster = call_context(c);
     char id[CLUSTER_NAME_SIZE + 1];
     uint32_t shard = 0;
-    while (shard < cluster->shard_count &&
+    while (shard < cluster->replicas->shard_count &&
            master_of_shard(cluster, shard) != cluster->identity->node_id)
         shard++;
-    cluster_write_shard_name(cluster, shard < cluster->shard_count ? shard : 0, id);
+    cluster_write_shard_name(cluster, shard < cluster->replicas->shard_count ? shard : 0, id);
     reply_bulk_string(&c->reply, id);
 }

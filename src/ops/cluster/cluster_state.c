@@ -8,7 +8,7 @@ typedef unsigned long long ull;
 
 const struct members *cluster_members(const struct cluster_state *cluster)
 {
-    return shard_members(cluster->shards[0]);
+    return shard_members(cluster_shard(cluster, 0));
 }
 
 /* Writes the name of a node or shard: 40 hexadecimal digits, as in Redis. A name does not change

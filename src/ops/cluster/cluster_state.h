@@ -4,6 +4,7 @@
 
 #include "base/util/turn_time.h"
 #include "base/config/config.h"
+#include "raft/group/replicas.h"
 #include "raft/health/health.h"
 #include "raft/membership/membership.h"
 #include "raft/peers/peers.h"
@@ -26,8 +27,7 @@ struct cluster_state {
     const struct identity *identity;
     const struct turn_time *now; /* the time of the current turn */
     uint64_t start_us; /* when the process started, in microseconds since the machine started */
-    struct shard *const *shards;
-    uint32_t shard_count;
+    const struct replicas *replicas;
     const struct slot_map *slot_map;
     struct wal *wal;
     struct exec *exec;
@@ -44,6 +44,11 @@ struct cluster_state {
     /* The other node that sentinel-port names as the master; host "": none. May be NULL. */
     const struct member *named_master;
 };
+
+static inline struct shard *cluster_shard(const struct cluster_state *cluster, uint32_t id)
+{
+    return replicas_get(cluster->replicas, id);
+}
 
 /* Returns the members of shard 0, which are the members of the cluster. */
 const struct members *cluster_members(const struct cluster_state *cluster);

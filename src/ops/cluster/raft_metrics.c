@@ -63,9 +63,9 @@ static const struct metric node_rows[] = {
 static const char *role_name(const struct cluster_state *cluster)
 {
     uint32_t leads = 0;
-    for (uint32_t id = 0; id < cluster->shard_count; id++)
-        leads += shard_lead_term(cluster->shards[id]) != 0;
-    return leads == 0 ? "follower" : leads == cluster->shard_count ? "leader" : "mixed";
+    REPLICAS_FOR_EACH(cluster->replicas, id)
+        leads += shard_lead_term(cluster_shard(cluster, id)) != 0;
+    return leads == 0 ? "follower" : leads == cluster->replicas->shard_count ? "leader" : "mixed";
 }
 
 static void collect_node(void *context, struct metric_output *out)
@@ -79,14 +79,14 @@ static void collect_node(void *context, struct metric_output *out)
         .node = cluster->identity->node_id,
         .members = cluster_members(cluster)->count,
         .joining = membership_joining_count(cluster->membership),
-        .shards = cluster->shard_count,
+        .shards = cluster->replicas->shard_count,
         .cluster_id = cluster_id,
         .store_id = store_id,
         .sickness = sickness_name(health_sickness(cluster->health)),
         .has_majority = health_has_majority(cluster->health),
     };
-    for (uint32_t id = 0; id < cluster->shard_count; id++) {
-        struct shard_status status = shard_status(cluster->shards[id]);
+    REPLICAS_FOR_EACH(cluster->replicas, id) {
+        struct shard_status status = shard_status(cluster_shard(cluster, id));
         values.raft.campaigns += status.raft.campaigns;
         values.raft.elections_won += status.raft.elections_won;
         values.raft.step_downs += status.raft.step_downs;
@@ -285,8 +285,8 @@ static const char *rows_state_name(const struct shard *shard)
 static void collect_shards(void *context, struct metric_output *out)
 {
     const struct cluster_state *cluster = context;
-    for (uint32_t id = 0; id < cluster->shard_count; id++) {
-        const struct shard *shard = cluster->shards[id];
+    REPLICAS_FOR_EACH(cluster->replicas, id) {
+        const struct shard *shard = cluster_shard(cluster, id);
         struct shard_values values = {
             .status = shard_status(shard),
             .writes = health_find_stall(cluster->health, id).reason != NULL ? "stalled" : "ok",
@@ -348,10 +348,10 @@ static const char *peer_state_name(enum raft_peer_state state)
 static void collect_followers(void *context, struct metric_output *out)
 {
     const struct cluster_state *cluster = context;
-    for (uint32_t id = 0; id < cluster->shard_count; id++) {
+    REPLICAS_FOR_EACH(cluster->replicas, id) {
         struct raft_peer_status peers[RAFT_MEMBERS_MAX];
-        size_t count = shard_peers(cluster->shards[id], peers);
-        uint64_t last = shard_last_index(cluster->shards[id]);
+        size_t count = shard_peers(cluster_shard(cluster, id), peers);
+        uint64_t last = shard_last_index(cluster_shard(cluster, id));
         for (const struct raft_peer_status *peer = peers; peer < peers + count; peer++) {
             ASSERT(peer->match <= last); /* `match` counts only entries of this leader's log */
             struct follower_values values = {

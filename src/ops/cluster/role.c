@@ -29,8 +29,8 @@ enum { CUT_OFF_US = 5000000 }; /* as long as a node without a leader remains a m
  * it as a master. */
 static bool leads_any_shard(const struct cluster_state *cluster)
 {
-    for (uint32_t id = 0; id < cluster->shard_count; id++) {
-        if (shard_lead_term(cluster->shards[id]) != 0)
+    REPLICAS_FOR_EACH(cluster->replicas, id) {
+        if (shard_lead_term(cluster_shard(cluster, id)) != 0)
             return true;
     }
     return false;
@@ -53,8 +53,8 @@ static bool forwards_all_requests(const struct cluster_state *cluster)
 {
     if (cluster->config->cluster_enabled)
         return false;
-    for (uint32_t id = 0; id < cluster->shard_count; id++) {
-        uint64_t leader = shard_leader(cluster->shards[id]);
+    REPLICAS_FOR_EACH(cluster->replicas, id) {
+        uint64_t leader = shard_leader(cluster_shard(cluster, id));
         if (leader == 0 ? !leader_is_awaited_for(cluster->exec, id)
                         : stays_dead(cluster, leader, PEERS_FORWARD))
             return false;
@@ -85,11 +85,11 @@ static uint64_t replication_offset_of(const struct cluster_state *cluster, uint6
 {
     ASSERT(peer != 0 && peer != cluster->identity->node_id);
     uint64_t offset = 0;
-    for (uint32_t id = 0; id < cluster->shard_count; id++) {
+    REPLICAS_FOR_EACH(cluster->replicas, id) {
         struct raft_peer_status peers[RAFT_MEMBERS_MAX];
-        bool leads = shard_lead_term(cluster->shards[id]) != 0;
-        size_t count = leads ? shard_peers(cluster->shards[id], peers) : 0;
-        offset += leads ? 0 : shard_applied_index(cluster->shards[id]);
+        bool leads = shard_lead_term(cluster_shard(cluster, id)) != 0;
+        size_t count = leads ? shard_peers(cluster_shard(cluster, id), peers) : 0;
+        offset += leads ? 0 : shard_applied_index(cluster_shard(cluster, id));
         for (size_t i = 0; i < count; i++)
             offset += peers[i].id == peer ? peers[i].match : 0;
     }
@@ -102,9 +102,9 @@ static void describe_progress(const struct cluster_state *cluster, uint64_t peer
                               struct replication_peer *out)
 {
     bool is_installing = false, is_behind = false, is_sick = false;
-    for (uint32_t id = 0; id < cluster->shard_count; id++) {
+    REPLICAS_FOR_EACH(cluster->replicas, id) {
         struct raft_peer_status peers[RAFT_MEMBERS_MAX];
-        size_t count = shard_peers(cluster->shards[id], peers);
+        size_t count = shard_peers(cluster_shard(cluster, id), peers);
         for (const struct raft_peer_status *at = peers; at < peers + count; at++) {
             if (at->id != peer)
                 continue;
@@ -143,10 +143,10 @@ static void describe_master(const struct cluster_state *cluster, struct replicat
 {
     ASSERT(out->replica_count == 0 && out->offset == 0);
     struct members members = cluster_current_members(cluster);
-    for (uint32_t id = 0; id < cluster->shard_count; id++) {
-        bool leads = shard_lead_term(cluster->shards[id]) != 0;
-        out->offset += leads ? shard_last_index(cluster->shards[id])
-                             : shard_applied_index(cluster->shards[id]);
+    REPLICAS_FOR_EACH(cluster->replicas, id) {
+        bool leads = shard_lead_term(cluster_shard(cluster, id)) != 0;
+        out->offset += leads ? shard_last_index(cluster_shard(cluster, id))
+                             : shard_applied_index(cluster_shard(cluster, id));
     }
     for (uint32_t i = 0; i < members.count; i++) {
         struct replication_peer *replica = &out->replicas[out->replica_count];
@@ -168,10 +168,10 @@ static void describe_master(const struct cluster_state *cluster, struct replicat
 static const struct member *find_master(const struct cluster_state *cluster,
                                         const struct members *members)
 {
-    uint64_t leader = shard_leader(cluster->shards[0]);
+    uint64_t leader = shard_leader(cluster_shard(cluster, 0));
     const struct member *found = NULL;
     if (leader == 0)
-        leader = shard_last_leader(cluster->shards[0]);
+        leader = shard_last_leader(cluster_shard(cluster, 0));
     for (uint32_t i = 0; i < members->count; i++) {
         const struct member *member = &members->at[i];
         if (member->node != cluster->identity->node_id && (found == NULL || member->node == leader))
@@ -188,14 +188,14 @@ static void describe_replica(const struct cluster_state *cluster, struct replica
     /* Clients use this address to find the master, so one is reported even during an election. */
     const struct member *leader = find_master(cluster, &members);
     out->is_replica = true;
-    for (uint32_t id = 0; id < cluster->shard_count; id++) {
-        out->offset += shard_applied_index(cluster->shards[id]);
-        out->is_installing |= shard_has_lost_rows(cluster->shards[id]);
+    REPLICAS_FOR_EACH(cluster->replicas, id) {
+        out->offset += shard_applied_index(cluster_shard(cluster, id));
+        out->is_installing |= shard_has_lost_rows(cluster_shard(cluster, id));
     }
     if (leader == NULL)
         return;
     describe_peer(cluster, leader, &out->master);
-    out->master.is_linked &= shard_leader(cluster->shards[0]) != 0 &&
+    out->master.is_linked &= shard_leader(cluster_shard(cluster, 0)) != 0 &&
                              health_time_without_majority_us(cluster->health) < CUT_OFF_US &&
                              !stays_dead(cluster, leader->node, PEERS_APPEND) &&
                              !stays_dead(cluster, leader->node, PEERS_FORWARD);
@@ -244,10 +244,10 @@ static void describe_upstream(const struct cluster_state *cluster, struct replic
     /* On a full disk, the shards cannot store that the link has ended. */
     out->master.is_linked = health_write_error(cluster->health) == NULL;
     out->offset = UINT64_MAX;
-    for (uint32_t id = 0; id < cluster->shard_count; id++) {
+    REPLICAS_FOR_EACH(cluster->replicas, id) {
         following_get_position(cluster->exec, id, &position);
         out->master.is_linked &= position.link == UPSTREAM_UP && position.epoch == target.epoch &&
-                                 shard_leader(cluster->shards[id]) != 0;
+                                 shard_leader(cluster_shard(cluster, id)) != 0;
         out->is_installing |= position.link == UPSTREAM_SYNCING;
         out->offset = position.offset < out->offset ? position.offset : out->offset;
         if (position.read_offset > out->read_offset)

@@ -87,7 +87,7 @@ static void fail_shard(struct cut *cut, uint32_t id, const char *why)
 
 struct cut *cut_begin(struct cuts *cuts)
 {
-    uint32_t count = cuts->options.shard_count;
+    uint32_t count = cuts->options.replicas->shard_count;
     struct cut *cut = mem_zero(sizeof(*cut) + count * sizeof(cut->shards[0]));
     cut->cuts = cuts;
     cut->sources = mem_zero(count * sizeof(struct row_source *));
@@ -164,7 +164,7 @@ uint64_t cut_log_index(const struct cut *cut, uint32_t shard)
 
 uint32_t cut_shard_count(const struct cut *cut)
 {
-    return cut->cuts->options.shard_count;
+    return cut->cuts->options.replicas->shard_count;
 }
 
 struct row_source *const *cut_sources(const struct cut *cut)
@@ -177,7 +177,7 @@ struct row_source *const *cut_sources(const struct cut *cut)
 
 static bool is_leadership_confirmed(struct cut *cut, uint32_t id)
 {
-    struct shard *shard = cut->cuts->options.shards[id];
+    struct shard *shard = replicas_get(cut->cuts->options.replicas, id);
     struct cut_shard *own = &cut->shards[id];
     if (own->lead_term == shard_lead_term(shard))
         return shard_confirmed_read_round(shard) >= own->round;
@@ -193,7 +193,7 @@ static bool is_leadership_confirmed(struct cut *cut, uint32_t id)
 static bool has_caught_up(struct cut *cut, uint32_t id)
 {
     const struct cuts_options *options = &cut->cuts->options;
-    const struct shard *shard = options->shards[id];
+    const struct shard *shard = replicas_get(options->replicas, id);
     struct cut_shard *own = &cut->shards[id];
     if (NODE_MUTANT(cuts_do_not_catch_up))
         return true;
@@ -213,7 +213,7 @@ static bool has_caught_up(struct cut *cut, uint32_t id)
 static bool waits_for_flush(const struct cut *cut, uint32_t id)
 {
     const struct cuts_options *options = &cut->cuts->options;
-    return shard_flushed_index(options->shards[id]) < cut->shards[id].flush_index &&
+    return shard_flushed_index(replicas_get(options->replicas, id)) < cut->shards[id].flush_index &&
            options->now->boot_us - cut->begun_us < FLUSH_WAIT_US;
 }
 
@@ -221,8 +221,9 @@ static void choose_time(struct cut *cut)
 {
     const struct cuts_options *options = &cut->cuts->options;
     bool is_possible = true;
-    for (uint32_t id = 0; id < options->shard_count; id++)
-        is_possible &= has_caught_up(cut, id) && shard_may_view(options->shards[id]) &&
+    REPLICAS_FOR_EACH(options->replicas, id)
+        is_possible &= has_caught_up(cut, id) &&
+                       shard_may_view(replicas_get(options->replicas, id)) &&
                        !waits_for_flush(cut, id);
     if (!is_possible)
         return;
@@ -236,7 +237,7 @@ static void create_views(struct cut *cut)
 {
     bool is_complete = true;
     for (uint32_t id = 0; id < cut_shard_count(cut); id++) {
-        struct shard *shard = cut->cuts->options.shards[id];
+        struct shard *shard = replicas_get(cut->cuts->options.replicas, id);
         struct cut_shard *own = &cut->shards[id];
         if (own->view == NULL && shard_watermark_us(shard) < cut->time_us &&
             !NODE_MUTANT(cuts_ignore_watermarks)) {
@@ -261,7 +262,7 @@ static void create_views(struct cut *cut)
 /* Returns what the cut waits for in this shard, or NULL. */
 static const char *find_obstacle(const struct cut *cut, uint32_t id)
 {
-    const struct shard *shard = cut->cuts->options.shards[id];
+    const struct shard *shard = replicas_get(cut->cuts->options.replicas, id);
     const struct cut_shard *own = &cut->shards[id];
     if (!shard_may_view(shard))
         return "its rows cannot be read on this node now; try another node";
@@ -287,9 +288,10 @@ static void begin_waiting(struct cut *cut)
 {
     const struct cuts_options *options = &cut->cuts->options;
     cut->begun_us = options->now->boot_us;
-    for (uint32_t id = 0; id < options->shard_count && !cut->is_brief; id++) {
-        if (shard_buffer(options->shards[id]).bytes > KEPT_SIZE / options->shard_count)
-            cut->shards[id].flush_index = shard_applied_index(options->shards[id]);
+    for (uint32_t id = 0; id < options->replicas->shard_count && !cut->is_brief; id++) {
+        if (shard_buffer(replicas_get(options->replicas, id)).bytes >
+            KEPT_SIZE / options->replicas->shard_count)
+            cut->shards[id].flush_index = shard_applied_index(replicas_get(options->replicas, id));
     }
 }
 
@@ -377,10 +379,10 @@ void cuts_free(struct cuts *cuts)
 
 static void wake_shards_for_flush(const struct cut *cut)
 {
-    struct shard *const *shards = cut->cuts->options.shards;
-    for (uint32_t id = 0; id < cut_shard_count(cut); id++) {
-        if (shard_flushed_index(shards[id]) < cut->shards[id].flush_index)
-            shard_request_turn(shards[id]);
+    REPLICAS_FOR_EACH(cut->cuts->options.replicas, id) {
+        struct shard *shard = replicas_get(cut->cuts->options.replicas, id);
+        if (shard_flushed_index(shard) < cut->shards[id].flush_index)
+            shard_request_turn(shard);
     }
 }
 
@@ -388,8 +390,7 @@ void cuts_update(struct cuts *cuts)
 {
     struct list *at, *after;
     cuts->needs_turn = false;
-    LIST_FOR_EACH(at, after, &cuts->all)
-    {
+    LIST_FOR_EACH(at, after, &cuts->all) {
         struct cut *cut = CONTAINER_OF(at, struct cut, link);
         if (cut->state == CUT_WAITING)
             continue_waiting(cut);
@@ -412,8 +413,9 @@ void cuts_record_turn(struct cuts *cuts, uint64_t cpu_us)
 uint64_t cuts_change_count(const struct cuts *cuts)
 {
     uint64_t count = 0;
-    for (uint32_t id = 0; id < cuts->options.shard_count; id++) {
-        struct store_counters counters = shard_store_counters(cuts->options.shards[id]);
+    REPLICAS_FOR_EACH(cuts->options.replicas, id) {
+        struct store_counters counters =
+            shard_store_counters(replicas_get(cuts->options.replicas, id));
         count += counters.changes + counters.imports;
     }
     return count;
@@ -423,7 +425,8 @@ bool cuts_need_flush(const struct cuts *cuts, uint32_t shard)
 {
     for (const struct list *at = cuts->all.next; at != &cuts->all; at = at->next) {
         const struct cut *cut = CONTAINER_OF(at, struct cut, link);
-        if (shard_flushed_index(cuts->options.shards[shard]) < cut->shards[shard].flush_index)
+        if (shard_flushed_index(replicas_get(cuts->options.replicas, shard)) <
+            cut->shards[shard].flush_index)
             return true;
     }
     return false;
@@ -438,8 +441,7 @@ void cuts_stop(struct cuts *cuts)
 {
     struct list *at, *after;
     cuts->is_stopped = true;
-    LIST_FOR_EACH(at, after, &cuts->all)
-    {
+    LIST_FOR_EACH(at, after, &cuts->all) {
         struct cut *cut = CONTAINER_OF(at, struct cut, link);
         if (cut->state != CUT_FAILED)
             fail(cut, STOPPING_TEXT);

@@ -20,6 +20,7 @@
 #include "base/codec/row_source.h"
 #include "base/os/worker.h"
 #include "ops/cut/watermarks.h"
+#include "raft/group/replicas.h"
 
 enum {
     CUTS_MAX = 8,                       /* cuts of one node at the same time */
@@ -87,8 +88,7 @@ MUST_USE bool cut_submit(struct cut *cut, struct job *job);
 
 struct cuts_options { /* all pointers are borrowed */
     const struct turn_time *now;
-    struct shard *const *shards;
-    uint32_t shard_count;
+    const struct replicas *replicas;
     struct exec *exec;
     struct watermarks *watermarks;
     struct worker *worker; /* the export thread */

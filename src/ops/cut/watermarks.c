@@ -27,8 +27,8 @@ static uint64_t later_of(uint64_t a_us, uint64_t b_us)
 uint64_t watermarks_lowest_us(const struct watermarks *marks)
 {
     uint64_t lowest_us = UINT64_MAX;
-    for (uint32_t id = 0; id < marks->options.shard_count; id++) {
-        uint64_t time_us = shard_watermark_us(marks->options.shards[id]);
+    REPLICAS_FOR_EACH(marks->options.replicas, id) {
+        uint64_t time_us = shard_watermark_us(replicas_get(marks->options.replicas, id));
         lowest_us = time_us < lowest_us ? time_us : lowest_us;
     }
     return lowest_us;
@@ -37,8 +37,9 @@ uint64_t watermarks_lowest_us(const struct watermarks *marks)
 uint64_t watermarks_highest_us(const struct watermarks *marks)
 {
     uint64_t highest_us = 0;
-    for (uint32_t id = 0; id < marks->options.shard_count; id++)
-        highest_us = later_of(highest_us, shard_watermark_us(marks->options.shards[id]));
+    REPLICAS_FOR_EACH(marks->options.replicas, id)
+        highest_us =
+            later_of(highest_us, shard_watermark_us(replicas_get(marks->options.replicas, id)));
     return highest_us;
 }
 
@@ -66,7 +67,7 @@ static enum rpc_outcome receive_request(void *ctx, const struct rpc_message *req
     uint32_t id = read_u32(&fields);
     uint64_t time_us = read_u64(&fields);
     (void)answer;
-    if (!fields_are_complete(&fields) || id >= marks->options.shard_count)
+    if (!fields_are_complete(&fields) || id >= marks->options.replicas->shard_count)
         return RPC_MALFORMED;
     raise_request(marks, &marks->shards[id].requested_us, time_us);
     return RPC_ANSWERED;
@@ -74,7 +75,7 @@ static enum rpc_outcome receive_request(void *ctx, const struct rpc_message *req
 
 static void send_request(struct watermarks *marks, uint32_t id)
 {
-    uint64_t leader = shard_leader(marks->options.shards[id]);
+    uint64_t leader = shard_leader(replicas_get(marks->options.replicas, id));
     if (leader == 0)
         return;
     struct buf request = {0};
@@ -88,7 +89,7 @@ static void send_request(struct watermarks *marks, uint32_t id)
 /* Sends a request, or proposes an entry. Returns the pause until the next attempt. */
 static uint64_t advance_shard(struct watermarks *marks, uint32_t id, uint64_t time_us)
 {
-    const struct shard *shard = marks->options.shards[id];
+    const struct shard *shard = replicas_get(marks->options.replicas, id);
     if (shard_lead_term(shard) == 0) {
         send_request(marks, id);
         return WATERMARKS_PAUSE_US;
@@ -101,7 +102,7 @@ static uint64_t advance_shard(struct watermarks *marks, uint32_t id, uint64_t ti
 /* Returns whether the shard is behind a request. */
 static bool update_shard(struct watermarks *marks, uint32_t id)
 {
-    struct shard *shard = marks->options.shards[id];
+    struct shard *shard = replicas_get(marks->options.replicas, id);
     struct shard_mark *own = &marks->shards[id];
     uint64_t now_us = marks->options.now->boot_us, watermark_us = shard_watermark_us(shard);
     if (shard_lead_term(shard) == 0)
@@ -124,17 +125,18 @@ void watermarks_update(struct watermarks *marks)
     if (!marks->is_active)
         return;
     marks->is_active = false;
-    for (uint32_t id = 0; id < marks->options.shard_count; id++)
+    for (uint32_t id = 0; id < marks->options.replicas->shard_count; id++)
         marks->is_active |= update_shard(marks, id);
 }
 
 uint64_t watermarks_deadline_us(const struct watermarks *marks)
 {
     uint64_t deadline_us = UINT64_MAX;
-    for (uint32_t id = 0; marks->is_active && id < marks->options.shard_count; id++) {
+    for (uint32_t id = 0; marks->is_active && id < marks->options.replicas->shard_count; id++) {
         const struct shard_mark *own = &marks->shards[id];
         uint64_t time_us = later_of(marks->wanted_us, own->requested_us);
-        if (time_us > shard_watermark_us(marks->options.shards[id]) && own->due_us < deadline_us)
+        if (time_us > shard_watermark_us(replicas_get(marks->options.replicas, id)) &&
+            own->due_us < deadline_us)
             deadline_us = own->due_us;
     }
     return deadline_us;
@@ -144,7 +146,7 @@ struct watermarks *watermarks_new(const struct watermarks_options *options)
 {
     static const struct rpc_handler handler = {.name = "Watermarks", .on_request = receive_request};
     struct watermarks *marks =
-        mem_zero(sizeof(*marks) + options->shard_count * sizeof(marks->shards[0]));
+        mem_zero(sizeof(*marks) + options->replicas->shard_count * sizeof(marks->shards[0]));
     marks->options = *options;
     rpc_register(options->rpc, RPC_WATERMARK, &handler, marks);
     return marks;

@@ -13,6 +13,7 @@
 #pragma once
 
 #include "base/util/turn_time.h"
+#include "raft/group/replicas.h"
 #include "raft/rpc/rpc.h"
 #include "raft/group/shard.h"
 
@@ -36,8 +37,7 @@ void watermarks_request(struct watermarks *marks, uint64_t time_us);
 struct watermarks_options { /* all pointers are borrowed */
     struct rpc *rpc;        /* NULL: the node has no links */
     const struct turn_time *now;
-    struct shard *const *shards;
-    uint32_t shard_count;
+    const struct replicas *replicas;
     struct exec *exec;
 };
 

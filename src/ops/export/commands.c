@@ -9,7 +9,7 @@
 static struct replica *admit_replica(struct call *c)
 {
     struct redis_replicas *all = call_context(c);
-    struct replica *replica = replicas_find(all, c->session);
+    struct replica *replica = redis_replicas_find(all, c->session);
     const char *refusal = archive_refusal(all->options.archive);
     if (!session_can_stream(c->session))
         call_error(c, SESSION_NO_STREAMS);
@@ -17,11 +17,11 @@ static struct replica *admit_replica(struct call *c)
         call_error(c, "ERR this connection is a replica already");
     else if (refusal != NULL && (replica == NULL || !replica->handshake.wants_only_file))
         call_error(c, "%s", refusal);
-    else if (replicas_count(all, false) == REDIS_REPLICAS_MAX)
+    else if (redis_replicas_count(all, false) == REDIS_REPLICAS_MAX)
         call_error(c, "NOMASTERLINK This node has %d replicas of Redis, which is the maximum",
                    REDIS_REPLICAS_MAX);
     else
-        return replica != NULL ? replica : replicas_add(all, c->session);
+        return replica != NULL ? replica : redis_replicas_add(all, c->session);
     return NULL;
 }
 
@@ -117,12 +117,12 @@ static void set_options(struct call *c, struct replica *replica)
             return;
         }
     }
-    if (replica == NULL && replicas_count(all, true) == HANDSHAKES_MAX) {
+    if (replica == NULL && redis_replicas_count(all, true) == HANDSHAKES_MAX) {
         call_error(c, "ERR too many connections have sent REPLCONF, but no PSYNC");
         return;
     }
     if (replica == NULL)
-        replica = replicas_add(all, c->session);
+        replica = redis_replicas_add(all, c->session);
     if (replica->state == REPLICA_HANDSHAKE)
         replica->handshake = handshake;
     reply_ok(&c->reply);
@@ -148,9 +148,9 @@ static void replconf_command(struct call *c)
     else if (c->argc == 1)
         reply_ok(&c->reply);
     else if (call_is_word(c, 1, "ack") || call_is_word(c, 1, "getack"))
-        acknowledge(c, replicas_find(call_context(c), c->session));
+        acknowledge(c, redis_replicas_find(call_context(c), c->session));
     else
-        set_options(c, replicas_find(call_context(c), c->session));
+        set_options(c, redis_replicas_find(call_context(c), c->session));
 }
 
 const struct command sync_commands[] = {

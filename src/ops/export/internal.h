@@ -98,11 +98,12 @@ extern const struct command sync_commands[]; /* The context is the struct redis_
 
 /* ---- replicas.c ---- */
 
-/* replicas_find returns NULL if the session has no replica. replicas_add adds one in the state
- * REPLICA_HANDSHAKE. replicas_count counts those in this state, or those that have left it. */
-struct replica *replicas_find(struct redis_replicas *all, struct session *session);
-struct replica *replicas_add(struct redis_replicas *all, struct session *session);
-uint32_t replicas_count(const struct redis_replicas *all, bool in_handshake);
+/* redis_replicas_find returns NULL if the session has no replica. redis_replicas_add adds one in
+ * the state REPLICA_HANDSHAKE. redis_replicas_count counts those in this state, or those that have
+ * left it. */
+struct replica *redis_replicas_find(struct redis_replicas *all, struct session *session);
+struct replica *redis_replicas_add(struct redis_replicas *all, struct session *session);
+uint32_t redis_replicas_count(const struct redis_replicas *all, bool in_handshake);
 
 /* ---- replica.c ---- */
 

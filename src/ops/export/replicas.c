@@ -67,7 +67,7 @@ static struct replica *replica_at(const struct list *link)
     return CONTAINER_OF(link, struct replica, link);
 }
 
-struct replica *replicas_find(struct redis_replicas *all, struct session *session)
+struct replica *redis_replicas_find(struct redis_replicas *all, struct session *session)
 {
     for (const struct list *at = all->list.next; at != &all->list; at = at->next) {
         if (replica_at(at)->session_id == session->id) {
@@ -78,7 +78,7 @@ struct replica *replicas_find(struct redis_replicas *all, struct session *sessio
     return NULL;
 }
 
-struct replica *replicas_add(struct redis_replicas *all, struct session *session)
+struct replica *redis_replicas_add(struct redis_replicas *all, struct session *session)
 {
     struct replica *replica = mem_zero(sizeof(*replica));
     replica->all = all;
@@ -89,7 +89,7 @@ struct replica *replicas_add(struct redis_replicas *all, struct session *session
     return replica;
 }
 
-uint32_t replicas_count(const struct redis_replicas *all, bool in_handshake)
+uint32_t redis_replicas_count(const struct redis_replicas *all, bool in_handshake)
 {
     uint32_t count = 0;
     for (const struct list *at = all->list.next; at != &all->list; at = at->next)
@@ -115,8 +115,7 @@ void redis_replicas_update(struct redis_replicas *all, bool is_log_durable)
 {
     all->history = is_log_durable ? all->options.cluster_id : all->process_history;
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &all->list)
-    {
+    LIST_FOR_EACH(at, after, &all->list) {
         struct replica *replica = replica_at(at);
         replica_update(replica);
         if (replica->state == REPLICA_ONLINE)

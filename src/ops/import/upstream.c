@@ -168,13 +168,13 @@ static bool is_responsible(const struct upstream *upstream, const struct upstrea
     const struct cluster_state *cluster = &upstream->cluster;
     if (target->kind == UPSTREAM_FILES)
         return target->node == cluster->identity->node_id || leader_is_single_node(cluster->exec);
-    return leader_is_here(cluster->exec, 0) && shard_may_execute(cluster->shards[0]);
+    return leader_is_here(cluster->exec, 0) && shard_may_execute(cluster_shard(cluster, 0));
 }
 
 static bool is_finished(const struct upstream *upstream, const struct upstream_target *target)
 {
     struct upstream_position position;
-    for (uint32_t shard = 0; shard < upstream->cluster.shard_count; shard++) {
+    for (uint32_t shard = 0; shard < upstream->cluster.replicas->shard_count; shard++) {
         following_get_position(upstream->cluster.exec, shard, &position);
         if (position.epoch < target->epoch || position.mode == UPSTREAM_LOADING)
             return false;
@@ -226,7 +226,7 @@ static void apply_directive(struct upstream *upstream)
     const struct cluster_state *cluster = &upstream->cluster;
     struct upstream_position position;
     upstream->awaits_directive = false;
-    for (uint32_t shard = 0; shard < cluster->shard_count; shard++) {
+    for (uint32_t shard = 0; shard < cluster->replicas->shard_count; shard++) {
         following_get_position(cluster->exec, shard, &position);
         upstream->awaits_directive |= position.epoch == 0;
     }

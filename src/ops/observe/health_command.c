@@ -182,8 +182,8 @@ static void reply_survey(struct reply *reply, const struct cluster_state *cluste
     for (size_t i = 0; i < survey->count; i++)
         reply_node(reply, cluster, &survey->nodes[i]);
     reply_bulk_string(reply, "shards");
-    reply_array(reply, cluster->shard_count);
-    for (uint32_t shard = 0; shard < cluster->shard_count; shard++)
+    reply_array(reply, cluster->replicas->shard_count);
+    for (uint32_t shard = 0; shard < cluster->replicas->shard_count; shard++)
         reply_shard(reply, survey, shard);
     reply_snapshots(reply, survey);
     reply_import(reply, cluster, survey);

@@ -177,8 +177,7 @@ static void read_table(void *context, const struct metric_sample *sample)
 static void read_commands(const struct history *history, struct reading *reading)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &history->stats->commands_used)
-    {
+    LIST_FOR_EACH(at, after, &history->stats->commands_used) {
         const struct command_stats *entry = CONTAINER_OF(at, struct command_stats, link);
         if (entry->container == history->ignored)
             reading->inputs[INPUT_COMMANDS] -= (double)entry->calls;

@@ -153,8 +153,7 @@ static void receive_answer(void *ctx, const struct rpc_message *answer)
     uint64_t number = read_u64(&fields);
     enum query_state state = fields.rest.size > 0 ? QUERY_ANSWERED : QUERY_BUSY;
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &queries->open)
-    {
+    LIST_FOR_EACH(at, after, &queries->open) {
         struct query *query = CONTAINER_OF(at, struct query, link);
         if (fields.is_short || query->number == number)
             end_target(query, answer->node, state, fields.rest);
@@ -167,8 +166,7 @@ static void handle_link(void *ctx, uint64_t node, bool is_up)
     struct list *at, *after;
     if (is_up)
         return;
-    LIST_FOR_EACH(at, after, &queries->open)
-    {
+    LIST_FOR_EACH(at, after, &queries->open) {
         end_target(CONTAINER_OF(at, struct query, link), node, QUERY_NO_LINK, (struct bytes){0});
     }
 }

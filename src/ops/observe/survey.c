@@ -37,7 +37,7 @@ struct survey *survey_new(const struct cluster_state *cluster, const struct quer
         if (members[i].member.node == cluster->identity->node_id)
             self = &survey->nodes[i];
         else
-            describe_other_node(&survey->nodes[i], query, cluster->shard_count);
+            describe_other_node(&survey->nodes[i], query, cluster->replicas->shard_count);
     }
     survey->is_member = self != NULL;
     if (self == NULL) {
@@ -46,7 +46,7 @@ struct survey *survey_new(const struct cluster_state *cluster, const struct quer
             (struct member_state){.member.node = cluster->identity->node_id, .role = "outside"};
     }
     self->state = SURVEY_UP;
-    node_info_parse(&self->info, own_info, cluster->shard_count);
+    node_info_parse(&self->info, own_info, cluster->replicas->shard_count);
     survey->self = self;
     following_get_position(cluster->exec, 0, &survey->import);
     return survey;

@@ -113,7 +113,7 @@ static bool awaits_first_reports(const struct monitor *monitor)
 uint64_t monitor_find_successor(const struct monitor *monitor)
 {
     const struct members *members = cluster_members(monitor->cluster);
-    uint64_t leader = shard_leader(monitor->cluster->shards[0]), lowest = 0;
+    uint64_t leader = shard_leader(cluster_shard(monitor->cluster, 0)), lowest = 0;
     for (uint32_t i = 0; i < members->count; i++) {
         uint64_t node = members->at[i].node;
         if (node == monitor->own.named || !monitor_can_serve(monitor, node))

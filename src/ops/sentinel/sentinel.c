@@ -156,8 +156,7 @@ static void close_clients_if_unable(struct sentinel *sentinel)
               "Sentinel: this node cannot serve, so it closes its clients, which then request "
               "another node. See RAFT MEMBERS and INFO raft for the reason");
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &sessions->all)
-    {
+    LIST_FOR_EACH(at, after, &sessions->all) {
         struct session *session = CONTAINER_OF(at, struct session, all_link);
         if (may_have_used_sentinel(session))
             session_close_soon(session);

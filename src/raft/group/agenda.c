@@ -6,33 +6,26 @@
 
 static void activate_all(struct agenda *agenda)
 {
-    for (uint32_t id = 0; id < agenda->count; id++)
+    REPLICAS_FOR_EACH(agenda->replicas, id)
         agenda_activate(agenda, id);
     agenda->deadline_us = UINT64_MAX;
 }
 
-struct agenda *agenda_new(struct shard *const *shards, uint32_t count)
+void agenda_attach(struct replicas *replicas)
 {
-    ASSERT(count <= SHARD_SET_MAX);
-    struct agenda *agenda = mem_zero(sizeof(*agenda));
-    agenda->shards = shards;
-    agenda->count = count;
-    for (uint32_t id = 0; id < count; id++)
-        shards[id]->agenda = agenda;
+    struct agenda *agenda = replicas->agenda = mem_zero(sizeof(*agenda));
+    agenda->replicas = replicas;
+    REPLICAS_FOR_EACH(replicas, id)
+        replicas_get(replicas, id)->agenda = agenda;
     activate_all(agenda);
-    return agenda;
 }
 
-void agenda_free(struct agenda *agenda)
+void agenda_detach(struct replicas *replicas)
 {
-    for (uint32_t id = 0; agenda != NULL && id < agenda->count; id++)
-        agenda->shards[id]->agenda = NULL;
-    mem_free(agenda);
-}
-
-struct agenda *shard_agenda(const struct shard *shard)
-{
-    return shard->agenda;
+    REPLICAS_FOR_EACH(replicas, id)
+        replicas_get(replicas, id)->agenda = NULL;
+    mem_free(replicas->agenda);
+    replicas->agenda = NULL;
 }
 
 /* ---- the beginning of a turn ---- */
@@ -41,8 +34,8 @@ struct agenda *shard_agenda(const struct shard *shard)
 static void wake_due_cores(struct agenda *agenda, uint64_t boot_us)
 {
     agenda->deadline_us = UINT64_MAX;
-    for (uint32_t id = 0; id < agenda->count; id++) {
-        uint64_t deadline_us = shard_deadline_us(agenda->shards[id]);
+    REPLICAS_FOR_EACH(agenda->replicas, id) {
+        uint64_t deadline_us = shard_deadline_us(replicas_get(agenda->replicas, id));
         if (deadline_us <= boot_us)
             shard_set_add(&agenda->ticking, id);
         else if (deadline_us < agenda->deadline_us)
@@ -52,7 +45,7 @@ static void wake_due_cores(struct agenda *agenda, uint64_t boot_us)
 
 void agenda_begin_turn(struct agenda *agenda, uint64_t boot_us, uint64_t synced_batch)
 {
-    for (uint32_t word = 0; word * 64 < agenda->count; word++) {
+    for (uint32_t word = 0; word * 64 < agenda->replicas->shard_count; word++) {
         agenda->requested.words[word] = 0;
         if (synced_batch == agenda->synced_batch)
             continue;
@@ -80,7 +73,7 @@ static bool awaits_sync(const struct shard *shard)
  * shard without a leader or without rows is always active, because many components poll it then. */
 bool agenda_needs_visit(const struct agenda *agenda, uint32_t id)
 {
-    const struct shard *shard = agenda->shards[id];
+    const struct shard *shard = replicas_get(agenda->replicas, id);
     return shard_set_has(&agenda->requested, id) || shard->promised_to < shard->pending_to ||
            shard_applied_index(shard) < shard_commit_index(shard) || shard_leader(shard) == 0 ||
            shard->is_frozen || shard->has_lost_rows || fsm_is_busy(&shard->fsm) ||
@@ -90,27 +83,26 @@ bool agenda_needs_visit(const struct agenda *agenda, uint32_t id)
 void agenda_deactivate(struct agenda *agenda, uint32_t id)
 {
     shard_set_remove(&agenda->active, id);
-    if (awaits_sync(agenda->shards[id]))
+    if (awaits_sync(replicas_get(agenda->replicas, id)))
         shard_set_add(&agenda->unsynced, id);
 }
 
 void agenda_end_turn(struct agenda *agenda)
 {
-    AGENDA_FOR_EACH_TICKING(agenda, id, agenda->count)
-    {
+    AGENDA_FOR_EACH_TICKING(agenda->replicas, id) {
         if (shard_set_has(&agenda->active, id))
             continue;
-        uint64_t deadline_us = shard_deadline_us(agenda->shards[id]);
+        uint64_t deadline_us = shard_deadline_us(replicas_get(agenda->replicas, id));
         if (deadline_us < agenda->deadline_us)
             agenda->deadline_us = deadline_us;
         shard_set_remove(&agenda->ticking, id);
     }
-    agenda->first = (agenda->first + 1) % agenda->count;
+    agenda->first = (agenda->first + 1) % agenda->replicas->shard_count;
 }
 
 void agenda_check_quiet(const struct agenda *agenda, uint32_t id)
 {
-    const struct shard *shard = agenda->shards[id];
+    const struct shard *shard = replicas_get(agenda->replicas, id);
     ASSERT(!agenda_needs_visit(agenda, id));
     ASSERT(shard_set_has(&agenda->ticking, id) || shard_deadline_us(shard) >= agenda->deadline_us);
     ASSERT(shard_set_has(&agenda->unsynced, id) || !awaits_sync(shard));

@@ -12,14 +12,12 @@
  * Shards without an agenda are always active. A node with one shard has none. */
 #pragma once
 
-#include "raft/group/shard.h"
-#include "raft/group/shard_set.h"
+#include "raft/group/replicas.h"
 
 enum { AGENDA_REVIEW_US = 100000 };
 
 struct agenda {
-    struct shard *const *shards;
-    uint32_t count;
+    const struct replicas *replicas;
     struct shard_set active;
     struct shard_set ticking;   /* includes the active shards */
     struct shard_set requested; /* active shards that the next turn must visit as well */
@@ -30,12 +28,10 @@ struct agenda {
     uint32_t first; /* advances in each turn, for resources that the shards must get in turn */
 };
 
-/* Creates the agenda of these shards, which are all active at first. Borrows the array.
- * agenda_free(NULL) is legal; the shards must still exist. */
-struct agenda *agenda_new(struct shard *const *shards, uint32_t count);
-void agenda_free(struct agenda *agenda);
-
-struct agenda *shard_agenda(const struct shard *shard); /* NULL: it has none */
+/* Gives the replicas an agenda, in which they are all active at first. agenda_detach frees it, if
+ * there is one; the shards must still exist. */
+void agenda_attach(struct replicas *replicas);
+void agenda_detach(struct replicas *replicas);
 
 /* ---- wake-ups; `agenda` may be NULL ---- */
 
@@ -53,25 +49,28 @@ static inline void agenda_activate(struct agenda *agenda, uint32_t id)
 void shard_request_turn(struct shard *shard);
 void agenda_request_turn_of_all(struct agenda *agenda);
 
-/* ---- visiting; `agenda` may be NULL ---- */
+/* ---- visiting ---- */
 
 /* These loops run in the order of the ids. They also visit a shard with a higher id that is woken
- * meanwhile. `count` is the number of all shards. */
-#define AGENDA_FOR_EACH(agenda, id, count)                                                         \
-    for (uint32_t id = agenda_next(agenda, 0); id < (count); id = agenda_next(agenda, id + 1))
-#define AGENDA_FOR_EACH_TICKING(agenda, id, count)                                                 \
-    for (uint32_t id = agenda_next_ticking(agenda, 0); id < (count);                               \
-         id = agenda_next_ticking(agenda, id + 1))
+ * meanwhile. */
+#define AGENDA_FOR_EACH(replicas, id)                                                              \
+    for (uint32_t id = agenda_next(replicas, 0); id < (replicas)->shard_count;                     \
+         id = agenda_next(replicas, id + 1))
+#define AGENDA_FOR_EACH_TICKING(replicas, id)                                                      \
+    for (uint32_t id = agenda_next_ticking(replicas, 0); id < (replicas)->shard_count;             \
+         id = agenda_next_ticking(replicas, id + 1))
 
 /* These functions return the first such shard from `id` on, or the number of shards. */
-static inline uint32_t agenda_next(const struct agenda *agenda, uint32_t id)
+static inline uint32_t agenda_next(const struct replicas *replicas, uint32_t id)
 {
-    return agenda == NULL ? id : shard_set_next(&agenda->active, id, agenda->count);
+    const struct agenda *agenda = replicas->agenda;
+    return agenda == NULL ? id : shard_set_next(&agenda->active, id, replicas->shard_count);
 }
 
-static inline uint32_t agenda_next_ticking(const struct agenda *agenda, uint32_t id)
+static inline uint32_t agenda_next_ticking(const struct replicas *replicas, uint32_t id)
 {
-    return agenda == NULL ? id : shard_set_next(&agenda->ticking, id, agenda->count);
+    const struct agenda *agenda = replicas->agenda;
+    return agenda == NULL ? id : shard_set_next(&agenda->ticking, id, replicas->shard_count);
 }
 
 /* Returns the time of the first review after now_us. A timer that ends then is not late. */

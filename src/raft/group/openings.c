@@ -78,13 +78,14 @@ void shard_openings_end(struct shard_openings *openings)
     mem_free(openings);
 }
 
-void shard_open_tables(struct shard *const *shards, uint32_t count, uint64_t duration_max_us,
+void shard_open_tables(const struct replicas *replicas, uint64_t duration_max_us,
                        uint64_t (*measure_us)(void))
 {
     uint64_t end_us = measure_us() + duration_max_us;
     for (bool has_more = true; has_more;) {
         has_more = false;
-        for (uint32_t id = 0; id < count && measure_us() < end_us; id++)
-            has_more |= store_open_tables(shards[id]->fsm.store);
+        REPLICAS_FOR_EACH(replicas, id)
+            has_more |=
+                measure_us() < end_us && store_open_tables(replicas_get(replicas, id)->fsm.store);
     }
 }

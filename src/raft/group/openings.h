@@ -2,7 +2,7 @@
  * syncs, so one after the other, many shards would take seconds. */
 #pragma once
 
-#include "raft/group/shard.h"
+#include "raft/group/replicas.h"
 
 struct shard_openings;
 
@@ -21,5 +21,5 @@ void shard_openings_end(struct shard_openings *openings);
 
 /* Opens the tables of LevelDB, for all shards in rotation, until none is closed or duration_max_us
  * have passed. The first commands then need not open them. REQUIRES: no turn has run yet. */
-void shard_open_tables(struct shard *const *shards, uint32_t count, uint64_t duration_max_us,
+void shard_open_tables(const struct replicas *replicas, uint64_t duration_max_us,
                        uint64_t (*measure_us)(void));

@@ -11,8 +11,10 @@ void shard_request_turn(struct shard *shard)
 
 void agenda_request_turn_of_all(struct agenda *agenda)
 {
-    for (uint32_t id = 0; agenda != NULL && id < agenda->count; id++)
-        shard_request_turn(agenda->shards[id]);
+    if (agenda == NULL)
+        return;
+    REPLICAS_FOR_EACH(agenda->replicas, id)
+        shard_request_turn(replicas_get(agenda->replicas, id));
 }
 
 void shard_note_core_input(struct shard *shard)

@@ -50,8 +50,8 @@ struct uncommitted {
 static struct uncommitted measure_uncommitted(const struct health *health)
 {
     struct uncommitted sum = {0};
-    for (uint32_t id = 0; id < health->subjects.shard_count; id++) {
-        const struct shard *shard = health->subjects.shards[id];
+    REPLICAS_FOR_EACH(health->subjects.replicas, id) {
+        const struct shard *shard = replicas_get(health->subjects.replicas, id);
         uint64_t commit = shard_commit_index(shard);
         if (shard_lead_term(shard) == 0 || commit >= shard_last_index(shard))
             continue;
@@ -142,10 +142,11 @@ static void watch_shard(struct health *health, const struct shard *shard, uint64
 static uint64_t measure_delivered_bytes(struct health *health)
 {
     bool is_needed = false;
-    for (uint32_t id = 0; id < health->subjects.shard_count && !is_needed; id++) {
+    for (uint32_t id = 0; id < health->subjects.replicas->shard_count && !is_needed; id++) {
         const struct commit_watch *watch = &health->shards[id].commits;
-        is_needed = watch->since_us != 0 && watch->unsent > 0 &&
-                    watch->commit == shard_commit_index(health->subjects.shards[id]);
+        is_needed =
+            watch->since_us != 0 && watch->unsent > 0 &&
+            watch->commit == shard_commit_index(replicas_get(health->subjects.replicas, id));
     }
     if (!is_needed || health->subjects.peers == NULL) {
         health->delivered = 0;
@@ -162,8 +163,8 @@ static void check_space_of_voters(struct health *health)
 {
     static const char START[] = "MISCONF Errors writing to disk: no majority has disk space";
     health->lacks_quorum_space = false;
-    for (uint32_t id = 0; id < health->subjects.shard_count; id++) {
-        const struct shard *shard = health->subjects.shards[id];
+    REPLICAS_FOR_EACH(health->subjects.replicas, id) {
+        const struct shard *shard = replicas_get(health->subjects.replicas, id);
         if (shard_lead_term(shard) == 0)
             continue;
         memcpy(health->quorum_error, START, sizeof(START));
@@ -177,8 +178,8 @@ void commits_step(struct health *health)
 {
     uint64_t delivered = measure_delivered_bytes(health);
     struct uncommitted uncommitted = measure_uncommitted(health);
-    for (uint32_t id = 0; id < health->subjects.shard_count; id++)
-        watch_shard(health, health->subjects.shards[id], delivered, uncommitted);
+    REPLICAS_FOR_EACH(health->subjects.replicas, id)
+        watch_shard(health, replicas_get(health->subjects.replicas, id), delivered, uncommitted);
     check_space_of_voters(health);
     if (health->flush_error[0] == 0)
         (void)snprintf(health->flush_error, sizeof(health->flush_error),
@@ -188,7 +189,7 @@ void commits_step(struct health *health)
 
 struct health_stall health_find_stall(const struct health *health, uint32_t shard)
 {
-    ASSERT(shard < health->subjects.shard_count);
+    ASSERT(shard < health->subjects.replicas->shard_count);
     const struct commit_watch *watch = &health->shards[shard].commits;
     if (watch->is_overdue)
         return (struct health_stall){

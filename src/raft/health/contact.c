@@ -89,7 +89,7 @@ void contact_step(struct health *health)
     if (health->contact.checked_us == 0)
         health->contact.majority_us = health->now_us;
     health->contact.checked_us = health->now_us;
-    const struct members *members = shard_members(health->subjects.shards[0]);
+    const struct members *members = shard_members(replicas_get(health->subjects.replicas, 0));
     struct census census = {0};
     for (uint32_t i = 0; i < members->count; i++)
         count_member(health, &members->at[i], &census);

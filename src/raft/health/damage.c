@@ -40,6 +40,6 @@ static void handle_damage(struct health *health, struct shard *shard)
 
 void damage_step(struct health *health)
 {
-    for (uint32_t id = 0; id < health->subjects.shard_count; id++)
-        handle_damage(health, health->subjects.shards[id]);
+    REPLICAS_FOR_EACH(health->subjects.replicas, id)
+        handle_damage(health, replicas_get(health->subjects.replicas, id));
 }

@@ -34,9 +34,9 @@ bool health_found_full_disk(const struct health *health)
 
 void health_begin_watching(struct health *health, const struct health_subjects *subjects)
 {
-    ASSERT(health->subjects.shards == NULL && subjects->shard_count > 0);
+    ASSERT(health->subjects.replicas == NULL && subjects->replicas->shard_count > 0);
     health->subjects = *subjects;
-    health->shards = mem_zero(subjects->shard_count * sizeof(*health->shards));
+    health->shards = mem_zero(subjects->replicas->shard_count * sizeof(*health->shards));
     ballast_reserve(health);
 }
 

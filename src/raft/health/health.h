@@ -15,6 +15,7 @@
 #pragma once
 
 #include "base/util/log.h"
+#include "raft/group/replicas.h"
 #include "raft/peers/peers.h"
 #include "base/os/disk.h"
 #include "base/os/worker.h"
@@ -49,8 +50,7 @@ bool health_found_full_disk(const struct health *health); /* true if health_new 
 
 /* The objects that this component watches. They must exist until health_free. */
 struct health_subjects {
-    struct shard *const *shards;
-    uint32_t shard_count;
+    const struct replicas *replicas;
     struct wal *wal;
     struct worker *store_worker;
     struct peers *peers; /* NULL: this node has no links */

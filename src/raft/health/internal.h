@@ -94,7 +94,7 @@ struct health {
 
 static inline unsigned long long health_node_id(const struct health *health)
 {
-    return shard_own_node_id(health->subjects.shards[0]);
+    return shard_own_node_id(replicas_get(health->subjects.replicas, 0));
 }
 
 /* ---- sickness.c ---- */

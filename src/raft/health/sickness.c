@@ -52,7 +52,7 @@ const char *sickness_text(unsigned sickness)
 
 enum sickness health_shard_sickness(const struct health *health, uint32_t shard)
 {
-    ASSERT(shard < health->subjects.shard_count);
+    ASSERT(shard < health->subjects.replicas->shard_count);
     return health->shards[shard].sickness.reported;
 }
 
@@ -78,7 +78,8 @@ void health_set_users_old(struct health *health, bool are_old)
 static bool has_old_users(struct health *health, uint32_t id)
 {
     struct shard_sickness *sickness = &health->shards[id].sickness;
-    if (id == 0 || !health->are_users_old || shard_leader(health->subjects.shards[id]) == 0)
+    if (id == 0 || !health->are_users_old ||
+        shard_leader(replicas_get(health->subjects.replicas, id)) == 0)
         sickness->users_fit_us = health->now_us;
     uint64_t old_us = health->now_us - sickness->users_fit_us;
     return old_us > OLD_USERS_US && old_us > 2 * health->limits.election_timeout_us;
@@ -86,7 +87,7 @@ static bool has_old_users(struct health *health, uint32_t id)
 
 static enum sickness find_cause(struct health *health, uint32_t id)
 {
-    const struct shard *shard = health->subjects.shards[id];
+    const struct shard *shard = replicas_get(health->subjects.replicas, id);
     enum sickness cause = worse_of(health->space_sickness, health->contact.sickness);
     if (has_old_users(health, id))
         cause = worse_of(cause, SICKNESS_OLD_USERS);
@@ -109,7 +110,7 @@ static void update_shard(struct health *health, uint32_t id)
     if (is_recovering || cause == sickness->reported)
         return;
     sickness->reported = cause;
-    shard_set_sickness(health->subjects.shards[id], (uint8_t)cause);
+    shard_set_sickness(replicas_get(health->subjects.replicas, id), (uint8_t)cause);
 }
 
 static void log_change(const struct health *health)
@@ -120,7 +121,7 @@ static void log_change(const struct health *health)
     else
         log_write_limited(health->options.log, health->boot_us, LOG_LEVEL_WARNING,
                           "Health: this node is sick: %s%s", sickness_text(health->sickness),
-                          shard_has_other_voters(health->subjects.shards[0])
+                          shard_has_other_voters(replicas_get(health->subjects.replicas, 0))
                               ? ". It leads shards only if no healthier node can"
                               : "");
 }
@@ -185,7 +186,7 @@ static void give_up_leadership(struct health *health, struct shard *shard)
 void sickness_step(struct health *health)
 {
     enum sickness worst = SICKNESS_NONE;
-    for (uint32_t id = 0; id < health->subjects.shard_count; id++) {
+    for (uint32_t id = 0; id < health->subjects.replicas->shard_count; id++) {
         update_shard(health, id);
         worst = worse_of(worst, health_shard_sickness(health, id));
     }
@@ -193,8 +194,9 @@ void sickness_step(struct health *health)
         health->sickness = worst;
         log_change(health);
     }
-    for (uint32_t id = 0; worst != SICKNESS_NONE && id < health->subjects.shard_count; id++) {
-        struct shard *shard = health->subjects.shards[id];
+    for (uint32_t id = 0; worst != SICKNESS_NONE && id < health->subjects.replicas->shard_count;
+         id++) {
+        struct shard *shard = replicas_get(health->subjects.replicas, id);
         if (health->shards[id].sickness.cause != SICKNESS_NONE &&
             shard_leader(shard) == health_node_id(health) && !shard_is_transferring(shard))
             give_up_leadership(health, shard);

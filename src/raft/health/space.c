@@ -88,8 +88,8 @@ struct stores {
 static struct stores summarize_stores(const struct health *health)
 {
     struct stores stores = {0};
-    for (uint32_t id = 0; id < health->subjects.shard_count; id++) {
-        const struct shard *shard = health->subjects.shards[id];
+    REPLICAS_FOR_EACH(health->subjects.replicas, id) {
+        const struct shard *shard = replicas_get(health->subjects.replicas, id);
         const char *text;
         uint64_t needed = shard_disk_space_needed(shard);
         if (needed > stores.needed)
@@ -106,12 +106,9 @@ static struct stores summarize_stores(const struct health *health)
 /* A store becomes full in a job, and its shard is active in the turn in which the job ends. */
 static bool is_active_store_full(const struct health *health)
 {
-    struct shard *const *shards = health->subjects.shards;
-    const struct agenda *agenda = shard_agenda(shards[0]);
     const char *text;
-    AGENDA_FOR_EACH(agenda, id, health->subjects.shard_count)
-    {
-        if (shard_store_error(shards[id], &text) == STORE_FULL)
+    AGENDA_FOR_EACH(health->subjects.replicas, id) {
+        if (shard_store_error(replicas_get(health->subjects.replicas, id), &text) == STORE_FULL)
             return true;
     }
     return false;

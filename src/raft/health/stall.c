@@ -42,8 +42,8 @@ static void watch_log(struct health *health)
         health->options.log, health->boot_us, LOG_LEVEL_WARNING,
         is_stalled ? "Write-ahead log: the disk stalled for over 1 s. Check the disk of this node"
                    : "Write-ahead log: the disk responds again");
-    for (uint32_t id = 0; id < health->subjects.shard_count; id++)
-        shard_set_electable(health->subjects.shards[id], !is_stalled);
+    REPLICAS_FOR_EACH(health->subjects.replicas, id)
+        shard_set_electable(replicas_get(health->subjects.replicas, id), !is_stalled);
 }
 
 /* All shards share one store worker, so a completed job of any shard is progress. Under heavy load,
@@ -52,8 +52,8 @@ static void watch_store_worker(struct health *health)
 {
     bool is_busy = false, is_awaited = false;
     uint64_t backlog = 0;
-    for (uint32_t id = 0; id < health->subjects.shard_count; id++) {
-        const struct shard *shard = health->subjects.shards[id];
+    REPLICAS_FOR_EACH(health->subjects.replicas, id) {
+        const struct shard *shard = replicas_get(health->subjects.replicas, id);
         is_busy |= shard_store_is_busy(shard);
         is_awaited |= shard_backlog_is_full(shard);
         backlog += shard_backlog_bytes(shard);
@@ -66,7 +66,7 @@ static void watch_store_worker(struct health *health)
 static void watch_flush_errors(struct health *health, uint32_t id)
 {
     const char *text;
-    const struct shard *shard = health->subjects.shards[id];
+    const struct shard *shard = replicas_get(health->subjects.replicas, id);
     uint64_t *failing_us = &health->shards[id].failing_us;
     enum store_err err = shard_store_error(shard, &text);
     if (err == STORE_OK || err == STORE_FULL || shard_has_lost_rows(shard))
@@ -78,13 +78,14 @@ static void watch_flush_errors(struct health *health, uint32_t id)
 /* Without other voters, no node could replace this one. Then a slow disk only delays the writes. */
 void stall_step(struct health *health)
 {
-    if (health->subjects.peers != NULL || shard_has_other_voters(health->subjects.shards[0]))
+    if (health->subjects.peers != NULL ||
+        shard_has_other_voters(replicas_get(health->subjects.replicas, 0)))
         watch_log(health);
-    if (shard_has_other_voters(health->subjects.shards[0]))
+    if (shard_has_other_voters(replicas_get(health->subjects.replicas, 0)))
         watch_store_worker(health);
     else
         health->store_stall = (struct stall){0};
-    for (uint32_t id = 0; id < health->subjects.shard_count; id++)
+    for (uint32_t id = 0; id < health->subjects.replicas->shard_count; id++)
         watch_flush_errors(health, id);
 }
 

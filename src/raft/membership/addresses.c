@@ -20,7 +20,7 @@ static bool has_moved(const struct membership *membership, uint32_t shard,
 {
     if (member->node == membership->self.node) {
         *moved = addresses_own_record(membership);
-        return shard_members(membership->options.shards[shard])->count > 1 &&
+        return shard_members(replicas_get(membership->options.replicas, shard))->count > 1 &&
                !member_has_same_address(moved, member);
     }
     const struct peers_claim *claim = peers_own_claim(membership->options.peers, member->node);
@@ -34,7 +34,8 @@ static bool has_moved(const struct membership *membership, uint32_t shard,
 
 void addresses_step(struct membership *membership, uint32_t shard)
 {
-    const struct members *members = shard_members(membership->options.shards[shard]);
+    const struct members *members =
+        shard_members(replicas_get(membership->options.replicas, shard));
     for (uint32_t i = 0; i < members->count; i++) {
         struct member moved;
         if (has_moved(membership, shard, &members->at[i], &moved) &&

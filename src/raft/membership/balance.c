@@ -11,17 +11,17 @@ enum { DECLINED_US = 60000000 }; /* a failed transfer is not repeated for this l
 uint32_t membership_count_led_shards(const struct membership *membership, uint64_t node)
 {
     uint32_t leads = 0;
-    for (uint32_t id = 0; id < membership->options.shard_count; id++)
-        leads += shard_leader(membership->options.shards[id]) == node;
+    REPLICAS_FOR_EACH(membership->options.replicas, id)
+        leads += shard_leader(replicas_get(membership->options.replicas, id)) == node;
     return leads;
 }
 
 /* True if the node has reported a sickness to one of the shards that this node leads. */
 static bool is_sick(const struct membership *membership, uint64_t node)
 {
-    for (uint32_t id = 0; id < membership->options.shard_count; id++) {
+    REPLICAS_FOR_EACH(membership->options.replicas, id) {
         struct raft_peer_status peers[RAFT_MEMBERS_MAX];
-        size_t count = shard_peers(membership->options.shards[id], peers);
+        size_t count = shard_peers(replicas_get(membership->options.replicas, id), peers);
         for (size_t i = 0; i < count; i++) {
             if (peers[i].id == node && peers[i].sickness != 0)
                 return true;
@@ -56,10 +56,10 @@ static size_t count_led_shards_per_voter(const struct membership *membership,
  * each further attempt would only interrupt the shard. */
 static bool has_failed_recently(const struct membership *membership, uint32_t id, uint64_t to)
 {
-    ASSERT(id < membership->options.shard_count && to != 0);
+    ASSERT(id < membership->options.replicas->shard_count && to != 0);
     const struct upkeep *upkeep = &membership->upkeep[id];
     ASSERT(membership->now_us >= upkeep->balanced_us);
-    uint64_t term = shard_lead_term(membership->options.shards[id]);
+    uint64_t term = shard_lead_term(replicas_get(membership->options.replicas, id));
     return upkeep->balanced_to == to && term <= upkeep->balanced_term + 1 &&
            membership->now_us - upkeep->balanced_us < DECLINED_US;
 }
@@ -79,8 +79,8 @@ void membership_balance_leaders(struct membership *membership)
     size_t count = count_led_shards_per_voter(membership, loads);
     uint64_t to = plan_transfer_target(loads, count, membership->options.identity->node_id);
     ASSERT(to != membership->options.identity->node_id);
-    for (uint32_t id = membership->options.shard_count; to != 0 && id-- > 0;) {
-        struct shard *shard = membership->options.shards[id];
+    for (uint32_t id = membership->options.replicas->shard_count; to != 0 && id-- > 0;) {
+        struct shard *shard = replicas_get(membership->options.replicas, id);
         uint64_t term = shard_lead_term(shard);
         if (term == 0 || has_failed_recently(membership, id, to) ||
             shard_transfer_leadership_now(shard, membership->now_us, to) == 0)

@@ -49,8 +49,8 @@ static void add_listed(struct listed *listed, uint64_t node)
 static void link_members(struct membership *membership, struct listed *listed)
 {
     const struct membership_options *options = &membership->options;
-    for (uint32_t id = 0; id < options->shard_count; id++) {
-        const struct members *members = shard_members(options->shards[id]);
+    REPLICAS_FOR_EACH(options->replicas, id) {
+        const struct members *members = shard_members(replicas_get(options->replicas, id));
         for (uint32_t i = 0; i < members->count; i++) {
             const struct member *member = &members->at[i];
             if (is_listed(listed, member->node))
@@ -71,8 +71,8 @@ static void update_links(struct membership *membership)
     const struct membership_options *options = &membership->options;
     struct listed listed = {0};
     uint64_t version = 1 + membership->joining_count;
-    for (uint32_t id = 0; id < options->shard_count; id++)
-        version += shard_members_version(options->shards[id]) << 8;
+    REPLICAS_FOR_EACH(options->replicas, id)
+        version += shard_members_version(replicas_get(options->replicas, id)) << 8;
     if (version == membership->links_version ||
         membership_first_shard_members(membership)->count == 0)
         return;
@@ -88,7 +88,7 @@ static void update_links(struct membership *membership)
 
 void membership_update_links(struct membership *membership)
 {
-    const struct shard *first = membership->options.shards[0];
+    const struct shard *first = replicas_get(membership->options.replicas, 0);
     if (membership->options.peers == NULL)
         return;
     update_links(membership);

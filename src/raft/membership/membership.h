@@ -17,14 +17,14 @@
 #pragma once
 
 #include "base/util/log.h"
+#include "raft/group/replicas.h"
 #include "raft/peers/peers.h"
 #include "raft/membership/identity.h"
 #include "raft/group/shard.h"
 #include "raft/wal/wal.h"
 
 struct membership_options { /* all pointers must remain valid until membership_free */
-    struct shard *const *shards;
-    uint32_t shard_count;
+    const struct replicas *replicas;
     struct peers *peers; /* NULL: this node has no links, and no other node can join */
     const struct wal *wal;
     struct log *log;

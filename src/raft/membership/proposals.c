@@ -38,7 +38,7 @@ bool membership_propose_change(struct membership *membership, uint32_t id,
                                enum raft_change_kind kind, const struct member *member)
 {
     const struct membership_options *options = &membership->options;
-    struct shard *shard = options->shards[id];
+    struct shard *shard = replicas_get(options->replicas, id);
     ASSERT(member->node != 0 && membership->self.node == options->identity->node_id);
     ASSERT(shard_lead_term(shard) != 0); /* Only the leader can change the members. */
     if (options->has_open_entry(options->context, id)) {

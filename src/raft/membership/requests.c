@@ -24,8 +24,9 @@ const struct member *membership_own_address(const struct membership *membership)
 static bool is_unknown_to_all_shards(const struct membership *membership, uint64_t node,
                                      struct buf *error)
 {
-    for (uint32_t id = 0; id < membership->options.shard_count; id++) {
-        const struct members *members = shard_members(membership->options.shards[id]);
+    REPLICAS_FOR_EACH(membership->options.replicas, id) {
+        const struct members *members =
+            shard_members(replicas_get(membership->options.replicas, id));
         bool is_member = members_find(members, node) != NULL;
         if (!is_member && (id == 0 || membership_has_current_members(membership, id)))
             continue;

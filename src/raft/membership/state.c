@@ -11,7 +11,7 @@ void membership_propose_soon(struct membership *membership)
 
 const struct members *membership_first_shard_members(const struct membership *membership)
 {
-    return shard_members(membership->options.shards[0]);
+    return shard_members(replicas_get(membership->options.replicas, 0));
 }
 
 size_t membership_joining_count(const struct membership *membership)
@@ -47,8 +47,8 @@ bool membership_can_reach(const struct membership *membership, uint64_t boot_us,
 
 bool membership_has_current_members(const struct membership *membership, uint32_t shard)
 {
-    ASSERT(shard < membership->options.shard_count);
-    const struct shard *known = membership->options.shards[shard];
+    ASSERT(shard < membership->options.replicas->shard_count);
+    const struct shard *known = replicas_get(membership->options.replicas, shard);
     return shard_members_are_committed(known) &&
            members_find(shard_members(known), membership->options.identity->node_id) != NULL;
 }
@@ -59,12 +59,12 @@ bool membership_has_current_members(const struct membership *membership, uint32_
 bool membership_has_quorum_without(const struct membership *membership, uint32_t shard,
                                    uint64_t voter)
 {
-    ASSERT(shard < membership->options.shard_count && voter != 0);
-    ASSERT(shard_lead_term(membership->options.shards[shard]) != 0);
+    ASSERT(shard < membership->options.replicas->shard_count && voter != 0);
+    ASSERT(shard_lead_term(replicas_get(membership->options.replicas, shard)) != 0);
     struct raft_peer_status status[RAFT_MEMBERS_MAX];
     struct plan_peer peers[RAFT_MEMBERS_MAX];
     uint64_t now_us = membership->now_us;
-    size_t count = shard_peers(membership->options.shards[shard], status);
+    size_t count = shard_peers(replicas_get(membership->options.replicas, shard), status);
     for (size_t i = 0; i < count; i++)
         peers[i] = (struct plan_peer){
             .node = status[i].id,
@@ -78,9 +78,9 @@ bool membership_has_quorum_without(const struct membership *membership, uint32_t
 
 bool membership_may_vote_in_other_shard(const struct membership *membership, uint64_t node)
 {
-    for (uint32_t id = 1; id < membership->options.shard_count; id++) {
+    for (uint32_t id = 1; id < membership->options.replicas->shard_count; id++) {
         const struct member *member =
-            members_find(shard_members(membership->options.shards[id]), node);
+            members_find(shard_members(replicas_get(membership->options.replicas, id)), node);
         if ((member != NULL && member->is_voter) || !membership_has_current_members(membership, id))
             return true;
     }

@@ -50,8 +50,8 @@ static struct nodes list_nodes(const struct upgrade *upgrade)
     struct nodes nodes = {0};
     for (size_t i = 0; options->peers != NULL && i < peers_count(options->peers); i++)
         add_node(upgrade, &nodes, peers_node_at(options->peers, i));
-    for (uint32_t id = 0; id < options->shard_count; id++) {
-        const struct members *members = shard_members(options->shards[id]);
+    REPLICAS_FOR_EACH(options->replicas, id) {
+        const struct members *members = shard_members(replicas_get(options->replicas, id));
         for (uint32_t i = 0; i < members->count; i++)
             add_node(upgrade, &nodes, members->at[i].node);
     }
@@ -204,8 +204,9 @@ static void send_status(struct upgrade *upgrade)
 static bool has_member_lists(const struct upgrade *upgrade)
 {
     const struct upgrade_options *options = &upgrade->options;
-    for (uint32_t id = 0; id < options->shard_count; id++) {
-        if (members_find(shard_members(options->shards[id]), options->identity->node_id) == NULL)
+    REPLICAS_FOR_EACH(options->replicas, id) {
+        if (members_find(shard_members(replicas_get(options->replicas, id)),
+                         options->identity->node_id) == NULL)
             return false;
     }
     return true;

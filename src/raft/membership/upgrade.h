@@ -17,6 +17,7 @@
  * All functions run on the loop. They block only to write quoin.id, twice in an upgrade. */
 #pragma once
 
+#include "raft/group/replicas.h"
 #include "raft/membership/identity.h"
 #include "raft/peers/peers.h"
 #include "raft/group/shard.h"
@@ -25,8 +26,7 @@ struct upgrade_options {       /* all pointers must remain valid until upgrade_f
     struct identity *identity; /* its version is changed, and written to `dir` */
     struct disk *disk;
     const char *dir;
-    struct shard *const *shards;
-    uint32_t shard_count;
+    const struct replicas *replicas;
     struct peers *peers; /* NULL: this node has no links */
     struct log *log;
 };

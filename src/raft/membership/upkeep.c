@@ -97,8 +97,9 @@ static void remove_leaving_node(struct membership *membership)
 static bool add_missing_member(struct membership *membership, uint32_t id)
 {
     struct plan_change changes[MEMBERS_MAX];
-    size_t count = plan_find_additions(membership_first_shard_members(membership),
-                                       shard_members(membership->options.shards[id]), changes);
+    size_t count =
+        plan_find_additions(membership_first_shard_members(membership),
+                            shard_members(replicas_get(membership->options.replicas, id)), changes);
     for (size_t i = 0; i < count; i++) {
         if (membership_propose_change(membership, id, changes[i].kind, &changes[i].member))
             return true;
@@ -111,8 +112,8 @@ static bool update_member(struct membership *membership, uint32_t id)
 {
     struct plan_change change;
     return plan_find_update(membership_first_shard_members(membership),
-                            shard_members(membership->options.shards[id]), membership->self.node,
-                            &change) &&
+                            shard_members(replicas_get(membership->options.replicas, id)),
+                            membership->self.node, &change) &&
            membership_propose_change(membership, id, change.kind, &change.member);
 }
 
@@ -124,8 +125,8 @@ static bool remove_or_demote(struct membership *membership, uint32_t id,
     ASSERT(change->kind == RAFT_DEMOTE || change->kind == RAFT_REMOVE);
     if (change->member.node != membership->options.identity->node_id)
         return membership_propose_change(membership, id, change->kind, &change->member);
-    uint64_t successor =
-        shard_transfer_leadership_now(membership->options.shards[id], membership->now_us, 0);
+    uint64_t successor = shard_transfer_leadership_now(
+        replicas_get(membership->options.replicas, id), membership->now_us, 0);
     if (successor != 0)
         log_write(membership->options.log, LOG_LEVEL_NOTICE,
                   "Shard %u: transferring leadership to node %llu because this node is being "
@@ -141,7 +142,8 @@ static void remove_surplus_member(struct membership *membership, uint32_t id)
     struct upkeep *upkeep = &membership->upkeep[id];
     struct plan_change change;
     if (!plan_find_removal(membership_first_shard_members(membership),
-                           shard_members(membership->options.shards[id]), &change)) {
+                           shard_members(replicas_get(membership->options.replicas, id)),
+                           &change)) {
         upkeep->surplus_since_us = 0;
         return;
     }
@@ -157,8 +159,8 @@ static void remove_surplus_member(struct membership *membership, uint32_t id)
  * shard 0 may be out of date or empty, because all members of the shard would be removed. */
 static void match_members_to_first_shard(struct membership *membership, uint32_t id)
 {
-    ASSERT(id > 0 && id < membership->options.shard_count);
-    if (shard_members_are_committed(membership->options.shards[0]) &&
+    ASSERT(id > 0 && id < membership->options.replicas->shard_count);
+    if (shard_members_are_committed(replicas_get(membership->options.replicas, 0)) &&
         !update_member(membership, id) && !add_missing_member(membership, id))
         remove_surplus_member(membership, id);
 }
@@ -169,7 +171,7 @@ static void match_members_to_first_shard(struct membership *membership, uint32_t
  * execute them much later, or connect to a node that the new leader has removed. */
 static void drop_stale_requests(struct membership *membership)
 {
-    uint64_t leader = shard_leader(membership->options.shards[0]);
+    uint64_t leader = shard_leader(replicas_get(membership->options.replicas, 0));
     if (leader != 0 && leader != membership->options.identity->node_id)
         membership->joining_count = membership->leaving_count = 0;
 }
@@ -181,8 +183,8 @@ static void propose_changes(struct membership *membership)
     ASSERT(membership->self.node != 0);
     const struct membership_options *options = &membership->options;
     drop_stale_requests(membership);
-    for (uint32_t id = 0; id < options->shard_count; id++) {
-        if (!shard_may_execute(options->shards[id]))
+    REPLICAS_FOR_EACH(options->replicas, id) {
+        if (!shard_may_execute(replicas_get(options->replicas, id)))
             continue;
         if (id > 0) {
             match_members_to_first_shard(membership, id);
@@ -192,10 +194,11 @@ static void propose_changes(struct membership *membership)
             rejoin_step(membership);
             promote_learners(membership);
         }
-        if (shard_may_execute(options->shards[id]))
+        if (shard_may_execute(replicas_get(options->replicas, id)))
             addresses_step(membership, id);
     }
-    if (options->shard_count > 1 && membership->now_us - membership->balanced_us >= BALANCE_US) {
+    if (options->replicas->shard_count > 1 &&
+        membership->now_us - membership->balanced_us >= BALANCE_US) {
         membership->balanced_us = membership->now_us;
         membership_balance_leaders(membership);
     }
@@ -270,7 +273,7 @@ struct membership *membership_new(const struct membership_options *options)
 {
     struct membership *membership = mem_zero(sizeof(*membership));
     membership->options = *options;
-    membership->upkeep = mem_zero(options->shard_count * sizeof(*membership->upkeep));
+    membership->upkeep = mem_zero(options->replicas->shard_count * sizeof(*membership->upkeep));
     register_invitations(membership);
     reports_register(membership);
     rejoin_compare_with_list(membership);

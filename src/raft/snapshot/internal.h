@@ -97,8 +97,8 @@ struct transfer {
 
 static inline struct shard *shard_at(const struct transfer *transfer, uint32_t shard)
 {
-    ASSERT(shard < transfer->options.shard_count);
-    return transfer->options.shards[shard];
+    ASSERT(shard < transfer->options.replicas->shard_count);
+    return replicas_get(transfer->options.replicas, shard);
 }
 
 /* ---- transfer.c ---- */

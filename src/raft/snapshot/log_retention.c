@@ -9,7 +9,7 @@ enum { MEMBER_STILL_US = 5000000 }; /* no log is kept for a member without progr
 
 void retention_update_log(struct transfer *transfer, uint32_t shard)
 {
-    ASSERT(shard < transfer->options.shard_count);
+    ASSERT(shard < transfer->options.replicas->shard_count);
     uint64_t lowest = transfer->retention[shard].lowest;
     for (int i = 0; i < SNAPSHOT_SENDS_MAX; i++) {
         const struct sending *sending = &transfer->sending[i];

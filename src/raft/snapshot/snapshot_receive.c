@@ -279,7 +279,7 @@ static void continue_aborting(struct transfer *transfer, uint32_t id, struct rec
 
 void receiving_step(struct transfer *transfer, uint32_t id)
 {
-    ASSERT(id < transfer->options.shard_count);
+    ASSERT(id < transfer->options.replicas->shard_count);
     struct receiving *receiving = &transfer->receiving[id];
     if (receiving->state == RECEIVING_NONE || receiving->import.is_busy)
         return;

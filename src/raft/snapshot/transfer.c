@@ -5,12 +5,12 @@
 
 struct transfer *transfer_new(const struct transfer_options *options)
 {
-    ASSERT(options->shard_count > 0 && options->installed != NULL);
+    ASSERT(options->replicas->shard_count > 0 && options->installed != NULL);
     struct transfer *transfer = mem_zero(sizeof(*transfer));
     transfer->options = *options;
-    transfer->receiving = mem_zero(options->shard_count * sizeof(*transfer->receiving));
-    transfer->retention = mem_zero(options->shard_count * sizeof(*transfer->retention));
-    for (uint32_t id = 0; id < options->shard_count; id++)
+    transfer->receiving = mem_zero(options->replicas->shard_count * sizeof(*transfer->receiving));
+    transfer->retention = mem_zero(options->replicas->shard_count * sizeof(*transfer->retention));
+    for (uint32_t id = 0; id < options->replicas->shard_count; id++)
         transfer->retention[id].lowest = UINT64_MAX;
     return transfer;
 }
@@ -23,7 +23,7 @@ void transfer_free(struct transfer *transfer)
         if (transfer->sending[i].state != SENDING_NONE)
             store_export_fini(&transfer->sending[i].rows);
     }
-    for (uint32_t id = 0; id < transfer->options.shard_count; id++) {
+    for (uint32_t id = 0; id < transfer->options.replicas->shard_count; id++) {
         struct receiving *receiving = &transfer->receiving[id];
         if (receiving->state != RECEIVING_NONE)
             store_import_fini(&receiving->import);
@@ -44,7 +44,7 @@ void transfer_stop_stream(struct transfer *transfer, uint64_t node, uint64_t str
 void transfer_handle_input(struct transfer *transfer, uint64_t now_us,
                            const struct peers_input *input)
 {
-    ASSERT(input->stream.group < transfer->options.shard_count);
+    ASSERT(input->stream.group < transfer->options.replicas->shard_count);
     transfer->now_us = now_us;
     shard_request_turn(shard_at(transfer, input->stream.group));
     if (input->kind == PEERS_IN_STREAM_OPEN)
@@ -60,7 +60,7 @@ void transfer_handle_input(struct transfer *transfer, uint64_t now_us,
 void transfer_handle_link_down(struct transfer *transfer, uint64_t now_us, uint64_t node)
 {
     transfer->now_us = now_us;
-    for (uint32_t id = 0; id < transfer->options.shard_count; id++) {
+    for (uint32_t id = 0; id < transfer->options.replicas->shard_count; id++) {
         struct receiving *receiving = &transfer->receiving[id];
         if (receiving->state == RECEIVING_NONE || receiving->node != node)
             continue;
@@ -83,10 +83,8 @@ void transfer_step(struct transfer *transfer, uint64_t now_us, const struct tran
         if (transfer->sending[i].state != SENDING_NONE)
             sending_step(transfer, &transfer->sending[i]);
     }
-    const struct agenda *agenda = shard_agenda(shard_at(transfer, 0));
     uint64_t room = limits->lag_max;
-    AGENDA_FOR_EACH(agenda, id, transfer->options.shard_count)
-    {
+    AGENDA_FOR_EACH(transfer->options.replicas, id) {
         uint64_t kept = retention_choose_entries(transfer, id, room);
         ASSERT(kept <= room);
         room -= kept;
@@ -98,7 +96,7 @@ void transfer_step(struct transfer *transfer, uint64_t now_us, const struct tran
 
 bool transfer_needs_flush(const struct transfer *transfer, uint32_t shard)
 {
-    ASSERT(shard < transfer->options.shard_count);
+    ASSERT(shard < transfer->options.replicas->shard_count);
     for (int i = 0; i < SNAPSHOT_SENDS_MAX; i++) {
         const struct sending *sending = &transfer->sending[i];
         if (sending->state != SENDING_NONE && sending->shard == shard && sending->needs_flush)
@@ -114,7 +112,7 @@ struct transfer_counts transfer_counts(const struct transfer *transfer)
         .sent = transfer->sent, .received = transfer->received, .aborted = transfer->aborted};
     for (int i = 0; i < SNAPSHOT_SENDS_MAX; i++)
         counts.sending += transfer->sending[i].state != SENDING_NONE;
-    for (uint32_t id = 0; id < transfer->options.shard_count; id++)
+    for (uint32_t id = 0; id < transfer->options.replicas->shard_count; id++)
         counts.receiving += transfer->receiving[id].state != RECEIVING_NONE;
     return counts;
 }

@@ -20,14 +20,14 @@
 #pragma once
 
 #include "base/util/log.h"
+#include "raft/group/replicas.h"
 #include "raft/peers/peers.h"
 #include "base/os/worker.h"
 #include "raft/group/shard.h"
 
 /* The transfer does not own these objects. They must exist until transfer_free. */
 struct transfer_options {
-    struct shard *const *shards;
-    uint32_t shard_count;
+    const struct replicas *replicas;
     struct peers *peers; /* NULL: this node has no links, so nothing is sent or received */
     struct log *log;
     struct worker *readers;      /* reads the chunks that are sent */

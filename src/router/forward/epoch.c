@@ -132,8 +132,7 @@ static bool handle_next_request(struct home *home, struct home_client *client)
 static void restart_client(struct home_client *client)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &client->requests)
-    {
+    LIST_FOR_EACH(at, after, &client->requests) {
         CONTAINER_OF(at, struct home_request, by_client)->is_flying = false;
     }
     client->flying = 0;
@@ -163,8 +162,7 @@ void home_send_pending_requests(struct home *home)
 static void restart_clients(struct home *home, struct home_shard *shard)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &shard->requests)
-    {
+    LIST_FOR_EACH(at, after, &shard->requests) {
         struct home_client *client = CONTAINER_OF(at, struct home_request, by_shard)->client;
         client->must_restart = true;
         home_add_pending_client(home, client);
@@ -178,8 +176,7 @@ static void restart_clients(struct home *home, struct home_shard *shard)
 static void end_logged_requests(struct home *home, struct home_shard *shard)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &shard->requests)
-    {
+    LIST_FOR_EACH(at, after, &shard->requests) {
         struct home_request *request = CONTAINER_OF(at, struct home_request, by_shard);
         if (request->is_committed)
             home_end_request(home, request, NULL);
@@ -195,8 +192,7 @@ static void send_open_requests(struct home *home, struct home_shard *shard)
     struct list *at, *after;
     if (shard->awaits_receipts)
         put_u64(&numbers, RECEIPT_TOMBSTONE);
-    LIST_FOR_EACH(at, after, &shard->requests)
-    {
+    LIST_FOR_EACH(at, after, &shard->requests) {
         if (shard->awaits_receipts || !FORWARD_MUTANT(open_requests_are_confirmed))
             put_u64(&numbers, CONTAINER_OF(at, struct home_request, by_shard)->answer.number);
     }
@@ -305,8 +301,7 @@ static void resolve_older_requests(struct home *home, struct home_shard *shard)
     struct list *at, *after;
     ASSERT(shard->is_entered && !shard->has_caught_up);
     shard->has_caught_up = true;
-    LIST_FOR_EACH(at, after, &shard->requests)
-    {
+    LIST_FOR_EACH(at, after, &shard->requests) {
         struct home_request *request = CONTAINER_OF(at, struct home_request, by_shard);
         /* A BLPOP may outlast any number of leaders, so their elections must not add up. */
         if (request->suspicion.may_block)
@@ -660,8 +655,7 @@ static void end_overdue_requests(struct home *home, struct home_shard *shard)
 {
     struct list *at, *after;
     shard->oldest_us = shard->leaderless_us;
-    LIST_FOR_EACH(at, after, &shard->requests)
-    {
+    LIST_FOR_EACH(at, after, &shard->requests) {
         struct home_request *request = CONTAINER_OF(at, struct home_request, by_shard);
         if (request->leaderless_us < shard->oldest_us)
             shard->oldest_us = request->leaderless_us;
@@ -696,8 +690,7 @@ void home_set_timeout(struct home *home, uint64_t timeout_us)
 static void restart_timeouts_of_blocked_requests(struct home_shard *shard)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &shard->requests)
-    {
+    LIST_FOR_EACH(at, after, &shard->requests) {
         struct home_request *request = CONTAINER_OF(at, struct home_request, by_shard);
         if (request->suspicion.may_block && home_is_sent(request))
             request->leaderless_us = shard->leaderless_us;

@@ -281,8 +281,7 @@ bool home_has_answers(const struct home *home)
 static void drop_answers_of_client(struct home *home, const struct home_client *client)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &home->answers)
-    {
+    LIST_FOR_EACH(at, after, &home->answers) {
         struct home_request *request = CONTAINER_OF(at, struct home_request, by_client);
         if (request->client != client)
             continue;

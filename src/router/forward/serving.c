@@ -269,8 +269,7 @@ void serving_set_leadership(struct serving *serving, uint32_t shard_id, uint64_t
         return;
     shard->term = term;
     shard->pace = (struct deletion_pace){0};
-    LIST_FOR_EACH(at, after, &shard->visits)
-    {
+    LIST_FOR_EACH(at, after, &shard->visits) {
         drop_clients_of_visit(serving, CONTAINER_OF(at, struct visit, link));
     }
 }
@@ -281,8 +280,7 @@ bool serving_welcome_homes(struct serving *serving, uint32_t shard_id, uint64_t 
     struct serving_shard *shard = &serving->shards[shard_id];
     struct list *at, *after;
     bool has_welcomed = false;
-    LIST_FOR_EACH(at, after, &shard->visits)
-    {
+    LIST_FOR_EACH(at, after, &shard->visits) {
         struct visit *visit = CONTAINER_OF(at, struct visit, link);
         /* The home may know an older or a newer term than this node. It enters again when it learns
          * of another term. */
@@ -319,8 +317,7 @@ void serving_drop_all(struct serving *serving)
 {
     for (uint32_t id = 0; id < serving->shard_count; id++) {
         struct list *at, *after;
-        LIST_FOR_EACH(at, after, &serving->shards[id].visits)
-        {
+        LIST_FOR_EACH(at, after, &serving->shards[id].visits) {
             end_visit(serving, CONTAINER_OF(at, struct visit, link));
         }
     }

@@ -67,8 +67,7 @@ static void end_forbidden_subscriptions(struct logins *logins, struct session *s
 {
     struct list *at, *after;
     for (int kind = 0; kind < TOPIC_KINDS && session->subscriber != NULL; kind++) {
-        LIST_FOR_EACH(at, after, &session->subscriber->topics[kind])
-        {
+        LIST_FOR_EACH(at, after, &session->subscriber->topics[kind]) {
             struct subscription *one = CONTAINER_OF(at, struct subscription, by_subscriber);
             if (!may_subscribe(session->login.user, one->topic))
                 pubsub_end_subscription(logins->pubsub, session, one);
@@ -135,8 +134,7 @@ static void apply_user_changes(void *context)
     struct logins *logins = context;
     struct sessions *sessions = logins->sessions;
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &sessions->all)
-    {
+    LIST_FOR_EACH(at, after, &sessions->all) {
         struct session *session = CONTAINER_OF(at, struct session, all_link);
         if (has_lost_login(session) || has_forbidden_monitor(session) ||
             has_lost_subscription(session))
@@ -178,8 +176,7 @@ void logins_confirm(struct logins *logins)
     ASSERT(!logins->stale_users.are_stale);
     struct sessions *sessions = logins->sessions;
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &sessions->all)
-    {
+    LIST_FOR_EACH(at, after, &sessions->all) {
         struct session *session = CONTAINER_OF(at, struct session, all_link);
         if (!session->login.is_unconfirmed || session->is_closing_soon)
             continue;

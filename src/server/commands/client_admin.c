@@ -42,8 +42,7 @@ static bool append_matching_clients(struct call *c, struct buf *out)
     if (filter == NULL)
         return false;
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &c->session->sessions->all)
-    {
+    LIST_FOR_EACH(node, after, &c->session->sessions->all) {
         const struct session *session = CONTAINER_OF(node, struct session, all_link);
         if (client_filter_matches(filter, session))
             append_client(c, session, out);
@@ -74,8 +73,7 @@ void client_admin_kill(struct call *c)
     int64_t killed = 0;
     bool kills_caller = false;
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &c->session->sessions->all)
-    {
+    LIST_FOR_EACH(node, after, &c->session->sessions->all) {
         struct session *session = CONTAINER_OF(node, struct session, all_link);
         if (!client_filter_matches(filter, session))
             continue;

@@ -125,8 +125,7 @@ static size_t reply_histograms(struct call *c, const struct bytes *name)
 {
     size_t count = 0;
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &c->session->sessions->stats->commands_used)
-    {
+    LIST_FOR_EACH(node, after, &c->session->sessions->stats->commands_used) {
         const struct command_stats *entry = CONTAINER_OF(node, struct command_stats, link);
         if (entry->latency == NULL || (name != NULL && !is_name_of_command(*name, entry)))
             continue;

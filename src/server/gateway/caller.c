@@ -221,8 +221,7 @@ void callers_init(struct callers *callers, struct requests *requests)
 void callers_fini(struct callers *callers)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &callers->requests->sessions->all)
-    {
+    LIST_FOR_EACH(at, after, &callers->requests->sessions->all) {
         struct session *session = CONTAINER_OF(at, struct session, all_link);
         if (session->front_end == &callers->front_end)
             session_close_soon(session);

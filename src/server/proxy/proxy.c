@@ -352,8 +352,7 @@ static void continue_delayed_requests(struct proxies *proxies)
 static void unblock_requests(struct proxies *proxies)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &proxies->unblocking)
-    {
+    LIST_FOR_EACH(at, after, &proxies->unblocking) {
         struct proxy *proxy = CONTAINER_OF(at, struct proxy, unblock_link);
         struct session *session = proxy->session;
         const char *error =
@@ -396,8 +395,7 @@ static void handle_block(struct session *session, const struct exec_gate *gate)
 static void report_blocked_requests(struct proxies *proxies)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &proxies->blocked)
-    {
+    LIST_FOR_EACH(at, after, &proxies->blocked) {
         struct proxy *proxy = CONTAINER_OF(at, struct proxy, blocked_link);
         if (proxy->block_gate.index != 0 &&
             !gate_is_open(proxies->sessions->exec, proxy->block_gate))
@@ -498,8 +496,7 @@ static const char *const LOST_REPLY =
 static void note_sent_messages(const struct proxies *proxies, struct proxy *proxy)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &proxy->results)
-    {
+    LIST_FOR_EACH(at, after, &proxy->results) {
         struct gated_result *gated = CONTAINER_OF(at, struct gated_result, link);
         if (gated->message_epoch != 0)
             continue;
@@ -564,8 +561,7 @@ void proxies_send_results(struct proxies *proxies)
 {
     struct list *at, *after;
     report_blocked_requests(proxies);
-    LIST_FOR_EACH(at, after, &proxies->gated)
-    {
+    LIST_FOR_EACH(at, after, &proxies->gated) {
         struct proxy *proxy = CONTAINER_OF(at, struct proxy, gated_link);
         note_sent_messages(proxies, proxy);
         while (!list_is_empty(&proxy->results) && send_first_result(proxies, proxy))

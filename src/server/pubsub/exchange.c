@@ -80,8 +80,7 @@ static void queue_all_subscriber_counts(struct exchange *exchange, uint64_t node
         return;
     for (int kind = 0; kind < TOPIC_KINDS; kind++) {
         struct list *at, *after;
-        LIST_FOR_EACH(at, after, &exchange->topics->all[kind])
-        {
+        LIST_FOR_EACH(at, after, &exchange->topics->all[kind]) {
             const struct topic *topic = CONTAINER_OF(at, struct topic, link);
             if (topic->count > 0)
                 queue_subscriber_count(exchange, exchange->links[to], topic);

@@ -240,8 +240,7 @@ void topics_delete_counts_of_node(struct topics *topics, uint64_t node)
 {
     for (int kind = 0; kind < TOPIC_KINDS; kind++) {
         struct list *at, *after;
-        LIST_FOR_EACH(at, after, &topics->all[kind])
-        {
+        LIST_FOR_EACH(at, after, &topics->all[kind]) {
             struct topic *topic = CONTAINER_OF(at, struct topic, link);
             struct topic_remote *remote = find_remote_count(topic, node);
             if (remote == NULL)

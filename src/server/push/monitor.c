@@ -18,8 +18,7 @@ void monitor_show_command(struct monitors *monitors, const struct exec_inner *sh
     }
     buf_append_string(&line, "\r\n");
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &monitors->all)
-    {
+    LIST_FOR_EACH(at, after, &monitors->all) {
         struct session *monitor = CONTAINER_OF(at, struct session, monitor_link);
         bool is_muted = monitor->reply_mode == REPLY_OFF || monitor->reply_mode == REPLY_SKIP;
         if (!is_muted && !monitor->is_closing_soon && !monitor->is_closing)

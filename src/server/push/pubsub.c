@@ -51,8 +51,7 @@ static struct bytes format_message(struct item *item, uint8_t protocol)
 static void deliver_to_subscribers(const struct topic *topic, struct item *item)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &topic->subscribers)
-    {
+    LIST_FOR_EACH(at, after, &topic->subscribers) {
         const struct subscription *own = CONTAINER_OF(at, struct subscription, by_topic);
         struct session *session = own->subscriber->owner;
         if (!own->is_active || session->is_closing || session->is_closing_soon)

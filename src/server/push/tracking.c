@@ -341,8 +341,7 @@ static void add_changed_key_to_prefixes(struct tracking *tracking, uint64_t writ
                                         struct bytes key)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &tracking->prefixes)
-    {
+    LIST_FOR_EACH(at, after, &tracking->prefixes) {
         struct tracked_prefix *prefix = CONTAINER_OF(at, struct tracked_prefix, link);
         if (!bytes_start_with(key, buf_bytes(&prefix->text)))
             continue;
@@ -357,8 +356,7 @@ static void invalidate_all(struct tracking *tracking)
 {
     struct list *at, *after;
     tracking->epoch++;
-    LIST_FOR_EACH(at, after, &tracking->sessions->all)
-    {
+    LIST_FOR_EACH(at, after, &tracking->sessions->all) {
         struct session *session = CONTAINER_OF(at, struct session, all_link);
         if (session->tracking != NULL && !session->is_closing_soon && !session->is_closing)
             invalidation_send(session, invalidation_write_null, NULL);
@@ -507,8 +505,7 @@ static void merge_changed_keys(struct tracked_prefix *prefix)
 void tracking_send_broadcasts(struct tracking *tracking)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &tracking->prefixes)
-    {
+    LIST_FOR_EACH(at, after, &tracking->prefixes) {
         struct tracked_prefix *prefix = CONTAINER_OF(at, struct tracked_prefix, link);
         merge_changed_keys(prefix);
         for (size_t i = 0; i < prefix->clients.count && prefix->changed_count > 0; i++) {
@@ -589,8 +586,7 @@ static void remove_client_from_prefixes(struct session *session)
 {
     struct tracking *tracking = session->tracking->table;
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &tracking->prefixes)
-    {
+    LIST_FOR_EACH(at, after, &tracking->prefixes) {
         struct tracked_prefix *prefix = CONTAINER_OF(at, struct tracked_prefix, link);
         client_ids_remove(&prefix->clients, session->id);
         if (prefix->clients.count == 0)

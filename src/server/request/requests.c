@@ -114,8 +114,7 @@ static void check_gates(struct session *session)
 void requests_check_gates(struct requests *requests)
 {
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &requests->sessions->gated)
-    {
+    LIST_FOR_EACH(node, after, &requests->sessions->gated) {
         check_gates(CONTAINER_OF(node, struct session, gate_link));
     }
 }

@@ -161,8 +161,7 @@ static void receive_answer(void *ctx, const struct rpc_message *answer)
     if (fields.is_short || fields.rest.size > 0 || result > EXEC_KILL_DONE)
         return;
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &kills->waiting)
-    {
+    LIST_FOR_EACH(at, after, &kills->waiting) {
         struct script_kill *kill = CONTAINER_OF(at, struct script_kill, link);
         if (kill->number == number)
             add_answer(kill, answer->node, (enum exec_kill)result);

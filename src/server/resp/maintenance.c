@@ -69,8 +69,7 @@ static void close_clients_over_soft_limit(struct connections *connections)
 {
     uint64_t now_us = connections->sessions->now.boot_us;
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &connections->over_soft)
-    {
+    LIST_FOR_EACH(node, after, &connections->over_soft) {
         struct connection *connection = CONTAINER_OF(node, struct connection, soft_link);
         struct session *session = connection->session;
         uint64_t limit_us = (uint64_t)session_output_limit(session)->soft_seconds * 1000000;

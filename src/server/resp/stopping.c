@@ -62,8 +62,7 @@ bool acceptor_stop_clients(struct acceptor *acceptor, bool may_wait)
     acceptor_close(acceptor);
     handshakes_close_all(acceptor);
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &acceptor->sessions->all)
-    {
+    LIST_FOR_EACH(at, after, &acceptor->sessions->all) {
         struct session *session = CONTAINER_OF(at, struct session, all_link);
         if (session->is_closing_soon || wait_at_stop(session) == WAIT_STOP_KEEPS)
             continue;

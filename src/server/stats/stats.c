@@ -17,8 +17,7 @@ void stats_init(struct stats *stats)
 void stats_fini(struct stats *stats)
 {
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &stats->commands_used)
-    {
+    LIST_FOR_EACH(node, after, &stats->commands_used) {
         struct command_stats *entry = CONTAINER_OF(node, struct command_stats, link);
         mem_free(entry->latency);
         mem_free(entry);
@@ -30,8 +29,7 @@ void stats_fini(struct stats *stats)
 void stats_reset(struct stats *stats)
 {
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &stats->commands_used)
-    {
+    LIST_FOR_EACH(node, after, &stats->commands_used) {
         struct command_stats *entry = CONTAINER_OF(node, struct command_stats, link);
         entry->calls = entry->usec = entry->rejected = entry->failed = 0;
         mem_free(entry->latency);
@@ -63,8 +61,7 @@ static void grow_command_table(struct stats *stats)
     stats->command_capacity *= 2;
     stats->command_slots = mem_zero(stats->command_capacity * sizeof(struct command_stats *));
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &stats->commands_used)
-    {
+    LIST_FOR_EACH(node, after, &stats->commands_used) {
         struct command_stats *entry = CONTAINER_OF(node, struct command_stats, link);
         stats->command_slots[find_command_slot(stats, entry->command)] = entry;
     }

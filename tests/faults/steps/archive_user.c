@@ -69,7 +69,7 @@ void archive_user_check(struct archive_user *user, struct box *box)
             break;
         archive_reader_advance(reader);
     }
-    if (index <= shard_applied_index(node->shards[0]))
+    if (index <= shard_applied_index(node_shard(node, 0)))
         box_violate(box, "L3: the archive lacks entry %llu", (unsigned long long)index);
     archive_reader_free(reader);
 }

@@ -67,7 +67,7 @@ void box_fini(struct box *box)
 struct shard *box_shard(const struct box *box, int at)
 {
     const struct node *node = box->machines[at].node;
-    return node == NULL ? NULL : node->shards[0];
+    return node == NULL ? NULL : node_shard(node, 0);
 }
 
 bool box_serves(const struct box *box)

@@ -40,7 +40,7 @@ static bool build(struct machine *machine, bool is_interrupted)
 
 static const char *check_rows(struct machine *machine, bool was_completed)
 {
-    const struct shard *shard = machine->node->shards[0];
+    const struct shard *shard = node_shard(machine->node, 0);
     const struct store *store = shard->fsm.store;
     char path[128];
     (void)snprintf(path, sizeof(path), "%s/shard-0000/%s", machine->dir, store_generation(store));

@@ -54,7 +54,7 @@ void foretold_compare(const struct foretold *foretold, const struct machine *mac
                            foretold->verdict);
         return;
     }
-    struct shard_status is = shard_status(machine->node->shards[0]);
+    struct shard_status is = shard_status(node_shard(machine->node, 0));
     bool has_rows = is.start != SHARD_START_ROWS_LOST;
     if (!foretold->starts || foretold->is_consistent != has_rows || !is_as_foretold(foretold, &is))
         (void)snprintf(out, size,

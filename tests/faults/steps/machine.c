@@ -163,7 +163,7 @@ void durable_step_begins(enum durable_step step)
     machine->counts[step]++;
     machine->began[step] = calls_of(machine);
     if (machine->node != NULL && machine->node->shard_count == 1 && machine->broken == NULL)
-        machine->broken = judge(machine->node->shards[0], step);
+        machine->broken = judge(node_shard(machine->node, 0), step);
     if (machine->on_step != NULL)
         machine->on_step(machine, step, false);
     begin_step(machine, &machine->plan, step);
@@ -354,10 +354,10 @@ const char *machine_check(const struct machine *machine)
 {
     if (machine->broken != NULL)
         return machine->broken;
-    struct shard_status s = shard_status(machine->node->shards[0]);
+    struct shard_status s = shard_status(node_shard(machine->node, 0));
     /* If the rows are lost, the flushed index is below the mark until a snapshot is installed
      * (L4). */
-    bool has_rows = !shard_has_lost_rows(machine->node->shards[0]);
+    bool has_rows = !shard_has_lost_rows(node_shard(machine->node, 0));
     if (s.base > s.mark || (has_rows && s.mark > s.flushed) || s.flushed > s.applied)
         return "L3: base, mark, flushed, applied are out of order";
     if (s.applied > s.commit || s.commit > s.last)

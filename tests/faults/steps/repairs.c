@@ -132,11 +132,11 @@ static void delete_log(struct machine *machine)
 static void check_new_member(struct box *box, struct machine *machine, const struct identity *old)
 {
     const struct identity *next = &machine->node->directory.identity;
-    struct shard_status status = shard_status(machine->node->shards[0]);
+    struct shard_status status = shard_status(node_shard(machine->node, 0));
     struct identity former;
     char *rows = path_new(machine->dir, QUARANTINE_DIR "/shard-0000");
     if (next->store_id == old->store_id || next->cluster_id != old->cluster_id ||
-        shard_members(machine->node->shards[0])->count != 0 || status.last != 0)
+        shard_members(node_shard(machine->node, 0))->count != 0 || status.last != 0)
         box_violate(box, "L4: the node is not a new member of its cluster");
     struct buf error = {0};
     bool exists;

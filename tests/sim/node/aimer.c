@@ -65,7 +65,7 @@ static bool takes_step(struct aimer *aimer, const struct node *node, uint32_t id
 {
     if (aimer->aim == AIMER_IDLE_PART)
         return auditor_finds_idle_part(node, id, IDLE_US);
-    struct shard *shard = node->shards[id];
+    struct shard *shard = node_shard(node, id);
     uint64_t before = aimer->seen[id];
     aimer->seen[id] = aimer->aim == AIMER_LOCK ? auditor_count_locks(node, id)
                       : aimer->is_applied      ? shard_applied_index(shard)

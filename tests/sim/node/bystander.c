@@ -28,7 +28,7 @@ static bool leaders_are_apart(const struct bystander *bystander, const struct cl
 {
     for (uint32_t id = 0; id < SHARDS; id++) {
         int leader = cluster_leader(cluster, id);
-        if (leader < 0 || !shard_may_execute(cluster->nodes[leader].world.node->shards[id]) ||
+        if (leader < 0 || !shard_may_execute(node_shard(cluster->nodes[leader].world.node, id)) ||
             (id != bystander->shard && leader == cluster_leader(cluster, bystander->shard)))
             return false;
     }

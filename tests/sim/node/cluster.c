@@ -447,7 +447,7 @@ void cluster_stop(struct cluster *cluster, int at)
 static void note_rows_again(struct cluster_node *node, uint32_t shards)
 {
     for (uint32_t id = 0; node->world.lost_rows > 0 && id < shards; id++) {
-        if (shard_has_lost_rows(node->world.node->shards[id]))
+        if (shard_has_lost_rows(node_shard(node->world.node, id)))
             return;
     }
     node->world.lost_rows = 0;
@@ -494,7 +494,8 @@ void cluster_transfer(struct cluster *cluster, uint32_t id)
     if (leader < 0 || (uint64_t)leader + 1 == to)
         return;
     struct world *world = &cluster->nodes[leader].world;
-    enum raft_err err = shard_transfer_leadership(world->node->shards[id], world->now.boot_us, to);
+    enum raft_err err =
+        shard_transfer_leadership(node_shard(world->node, id), world->now.boot_us, to);
     cluster_trace(cluster, "shard %u is to be led by node %llu%s", id, (unsigned long long)to,
                   err == RAFT_OK ? "" : ": refused");
 }
@@ -503,7 +504,7 @@ void cluster_transfer(struct cluster *cluster, uint32_t id)
 static bool is_installing(const struct cluster *cluster, const struct cluster_node *node)
 {
     for (uint32_t id = 0; id < cluster->shards; id++) {
-        if (shard_is_frozen(node->world.node->shards[id]))
+        if (shard_is_frozen(node_shard(node->world.node, id)))
             return true;
     }
     return false;
@@ -634,7 +635,7 @@ static void trace_shards(const struct cluster *cluster)
 {
     for (int i = 0; i < cluster->node_count; i++) {
         for (uint32_t id = 0; cluster->nodes[i].is_running && id < cluster->shards; id++) {
-            struct shard *shard = cluster->nodes[i].world.node->shards[id];
+            struct shard *shard = node_shard(cluster->nodes[i].world.node, id);
             struct shard_status s = shard_status(shard);
             cluster_trace(cluster,
                           "node %d shard %u: term %llu base %llu mark %llu flushed %llu applied "

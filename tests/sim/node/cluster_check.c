@@ -150,7 +150,7 @@ static void check_entry(struct cluster *cluster, int node, uint32_t id, const st
 static void check_applied_index(struct cluster *cluster, int node, uint32_t id)
 {
     struct cluster_node *n = &cluster->nodes[node];
-    struct shard *shard = n->world.node->shards[id];
+    struct shard *shard = node_shard(n->world.node, id);
     uint64_t applied = shard_applied_index(shard);
     if (applied < n->applied[id])
         cluster_violation(cluster,
@@ -178,7 +178,7 @@ static void check_applied_index(struct cluster *cluster, int node, uint32_t id)
 
 static void check_durable(struct cluster *cluster, int node, uint32_t id)
 {
-    struct shard *shard = cluster->nodes[node].world.node->shards[id];
+    struct shard *shard = node_shard(cluster->nodes[node].world.node, id);
     struct shard_status s = shard_status(shard);
     struct store_meta flushed = store_flushed(shard->fsm.store);
     bool is_installed = flushed.applied_index == flushed.installed_index;
@@ -208,7 +208,7 @@ void cluster_note_open(struct cluster *cluster, int node)
     if (n->world.node->directory.has_quarantine)
         cluster_violation(cluster, "L4: node %d says that its log is damaged", node + 1);
     for (uint32_t id = 0; id < cluster->shards; id++) {
-        struct shard *shard = n->world.node->shards[id];
+        struct shard *shard = node_shard(n->world.node, id);
         n->applied[id] = shard_applied_index(shard);
         if (shard_has_lost_rows(shard) && n->world.lost_rows == 0)
             cluster_violation(cluster, "L4: shard %u: node %d says that its rows are lost", id,
@@ -229,7 +229,7 @@ void cluster_look_at(struct cluster *cluster, int node)
     cluster->had_full |= n->world.had_full;
     cluster->had_read_fault |= n->world.had_read_fault;
     for (uint32_t id = 0; id < cluster->shards; id++) {
-        uint64_t term = shard_lead_term(n->world.node->shards[id]);
+        uint64_t term = shard_lead_term(node_shard(n->world.node, id));
         if (term != 0)
             note_leader(cluster, node, id, term);
         check_applied_index(cluster, node, id);
@@ -243,7 +243,7 @@ int cluster_leader(const struct cluster *cluster, uint32_t shard)
 {
     for (int i = 0; i < cluster->node_count; i++) {
         if (cluster->nodes[i].is_running &&
-            shard_lead_term(cluster->nodes[i].world.node->shards[shard]) != 0)
+            shard_lead_term(node_shard(cluster->nodes[i].world.node, shard)) != 0)
             return i;
     }
     return -1;
@@ -267,12 +267,12 @@ bool cluster_has_converged(const struct cluster *cluster)
                 continue;
             if (!n->is_running)
                 return false;
-            struct shard_status s = shard_status(n->world.node->shards[id]);
+            struct shard_status s = shard_status(node_shard(n->world.node, id));
             last = last == UINT64_MAX ? s.last : last;
             if (s.last != last || s.applied != last ||
-                shard_has_lost_rows(n->world.node->shards[id]))
+                shard_has_lost_rows(node_shard(n->world.node, id)))
                 return false;
-            leaders += shard_may_execute(n->world.node->shards[id]);
+            leaders += shard_may_execute(node_shard(n->world.node, id));
         }
         if (leaders != 1)
             return false;
@@ -329,10 +329,10 @@ bool cluster_is_flushed(const struct cluster *cluster)
         for (uint32_t id = 0; id < cluster->shards; id++) {
             if (!is_compared(cluster, id, i))
                 continue;
-            struct fsm *fsm = &n->world.node->shards[id]->fsm;
+            struct fsm *fsm = &node_shard(n->world.node, id)->fsm;
             uint64_t digest;
             if (!fsm_is_flushed(fsm) || fsm_is_busy(fsm) ||
-                !digest_rows(n->world.node->shards[id], &digest))
+                !digest_rows(node_shard(n->world.node, id), &digest))
                 return false;
         }
     }
@@ -342,7 +342,7 @@ bool cluster_is_flushed(const struct cluster *cluster)
 /* After a flush, LevelDB has the receipts that are in memory. */
 static void check_receipts(struct cluster *cluster, int node, uint32_t id)
 {
-    const struct store *store = cluster->nodes[node].world.node->shards[id]->fsm.store;
+    const struct store *store = node_shard(cluster->nodes[node].world.node, id)->fsm.store;
     struct receipts *stored = receipts_new();
     struct buf error = {0};
     if (store->kv != NULL && store_read_receipts(store->kv, "", stored, &error) == STORE_OK &&
@@ -355,7 +355,7 @@ static void check_receipts(struct cluster *cluster, int node, uint32_t id)
 
 static void trace_rows(const struct cluster *cluster, int node, uint32_t id)
 {
-    struct kv *kv = cluster->nodes[node].world.node->shards[id]->fsm.store->kv;
+    struct kv *kv = node_shard(cluster->nodes[node].world.node, id)->fsm.store->kv;
     struct kv_iterator *rows = kv->ops->iterator_new(kv, NULL);
     struct bytes key, value;
     for (kv->ops->seek(rows, bytes_of("", 0)); kv->ops->row(rows, &key, &value);
@@ -383,7 +383,7 @@ void cluster_compare_rows(struct cluster *cluster)
             uint64_t digest;
             if (!is_compared(cluster, id, i))
                 continue;
-            (void)digest_rows(cluster->nodes[i].world.node->shards[id], &digest);
+            (void)digest_rows(node_shard(cluster->nodes[i].world.node, id), &digest);
             check_receipts(cluster, i, id);
             if (first_node < 0 || digest == first) {
                 first = digest;

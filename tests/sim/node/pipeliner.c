@@ -361,7 +361,7 @@ static void judge_copies(struct cluster *cluster, const struct pipeline_round *r
     for (int i = 0; i < cluster->node_count && last != NULL; i++)
         copies +=
             !cluster->nodes[i].is_running ||
-            shard_last_index(cluster->nodes[i].world.node->shards[last->shard]) >= last->index;
+            shard_last_index(node_shard(cluster->nodes[i].world.node, last->shard)) >= last->index;
     if (last != NULL && others >= copies)
         cluster_violation(cluster, "WAIT reports %d other nodes, but only %d nodes have write %d",
                           (int)others, (int)copies, (int)(last - cluster->pipeliners.effects));

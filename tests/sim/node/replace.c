@@ -81,7 +81,7 @@ void cluster_note_newest(struct cluster *cluster, int at)
 {
     struct cluster_node *node = &cluster->nodes[at];
     for (uint32_t id = 0; id < cluster->shards; id++) {
-        struct shard *shard = node->world.node->shards[id];
+        struct shard *shard = node_shard(node->world.node, id);
         uint64_t index = raft_membership(shard->raft)->index;
         if (index == node->newest_index[id])
             continue;
@@ -94,7 +94,7 @@ void cluster_note_newest(struct cluster *cluster, int at)
 
 static bool has_empty_log(const struct cluster_node *node)
 {
-    return node->is_running && raft_last_index(node->world.node->shards[0]->raft) == 0;
+    return node->is_running && raft_last_index(node_shard(node->world.node, 0)->raft) == 0;
 }
 
 /* Returns whether the node is stopped and its log has an old member list that contains the
@@ -241,7 +241,7 @@ static void remove_member(struct cluster *cluster, struct node *leader)
 void cluster_replace_members(struct cluster *cluster)
 {
     int at = cluster_leader(cluster, 0);
-    if (at < 0 || !shard_may_execute(cluster->nodes[at].world.node->shards[0]))
+    if (at < 0 || !shard_may_execute(node_shard(cluster->nodes[at].world.node, 0)))
         return;
     struct node *leader = cluster->nodes[at].world.node;
     int count = (int)node_members(leader)->count;

@@ -68,8 +68,9 @@ static bool all_nodes_work(const struct cluster *cluster)
             return false;
         for (uint32_t id = 0; id < cluster->shards; id++) {
             int leader = cluster_leader(cluster, id);
-            if (leader < 0 || !shard_may_execute(cluster->nodes[leader].world.node->shards[id]) ||
-                shard_leader(node->world.node->shards[id]) != (uint64_t)leader + 1)
+            if (leader < 0 ||
+                !shard_may_execute(node_shard(cluster->nodes[leader].world.node, id)) ||
+                shard_leader(node_shard(node->world.node, id)) != (uint64_t)leader + 1)
                 return false;
         }
     }

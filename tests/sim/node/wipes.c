@@ -46,14 +46,14 @@ bool cluster_has_all_voters(const struct cluster *cluster)
 /* A leader must not count entries for a disk that has never had any. */
 static void check_acknowledged(struct cluster *cluster, int at, uint32_t id)
 {
-    struct shard *shard = cluster->nodes[at].world.node->shards[id];
+    struct shard *shard = node_shard(cluster->nodes[at].world.node, id);
     struct raft_peer_status peers[RAFT_MEMBERS_MAX];
     size_t count = shard_peers(shard, peers);
     for (size_t i = 0; i < count; i++) {
         const struct cluster_node *other = &cluster->nodes[peers[i].id - 1];
         if (peers[i].match > 0 && other->is_running &&
             members_find(shard_members(shard), peers[i].id)->store_id == other->store_id &&
-            shard_last_index(other->world.node->shards[id]) == 0)
+            shard_last_index(node_shard(other->world.node, id)) == 0)
             cluster_violation(cluster, "L4: shard %u: node %d counts entries for the empty node %d",
                               id, at + 1, (int)peers[i].id);
     }
@@ -80,7 +80,7 @@ static bool takes_other_disk_for_itself(const struct cluster_node *node, struct 
 void cluster_check_inheritance(struct cluster *cluster, int at, uint32_t id)
 {
     const struct cluster_node *node = &cluster->nodes[at];
-    struct shard *shard = node->world.node->shards[id];
+    struct shard *shard = node_shard(node->world.node, id);
     if (takes_other_disk_for_itself(node, shard, &shard->raft->membership) ||
         takes_other_disk_for_itself(node, shard, &shard->raft->membership_before))
         cluster_violation(cluster, "L4: shard %u: node %d takes its earlier disk for itself", id,

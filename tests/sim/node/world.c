@@ -629,7 +629,7 @@ void world_check(struct world *world)
 {
     world->checks++;
     for (uint32_t id = 0; id < world->node->shard_count; id++) {
-        check_shard(world, world->node->shards[id]);
+        check_shard(world, node_shard(world->node, id));
         const struct hot *hot = world->node->exec->shards[id].hot;
         if (hot != NULL) /* It is not lent to a helper thread. */
             hot_check_invariants(hot);
@@ -659,7 +659,7 @@ size_t world_rows(const struct world *world)
 {
     size_t rows = 0;
     for (uint32_t id = 0; id < world->node->shard_count; id++) {
-        struct kv *kv = world->node->shards[id]->fsm.store->kv;
+        struct kv *kv = node_shard(world->node, id)->fsm.store->kv;
         rows += kv == NULL ? 0 : count_rows(kv);
     }
     return rows;

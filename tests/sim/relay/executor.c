@@ -307,8 +307,7 @@ void relay_run_executor(struct world *world, uint32_t n)
         if (relay_chance(world, 500000))
             proxy->running = 0; /* cancelled; otherwise it runs to its end */
     }
-    LIST_FOR_EACH(at, after, &node->proxies)
-    {
+    LIST_FOR_EACH(at, after, &node->proxies) {
         struct proxy *proxy = CONTAINER_OF(at, struct proxy, link);
         run_proxy(world, n, proxy);
         if (proxy->is_dropped && proxy->running == 0)
@@ -319,8 +318,7 @@ void relay_run_executor(struct world *world, uint32_t n)
         if (!task.is_unblock)
             run_proxy(world, n, *serving_executor_data(task.client));
     }
-    LIST_FOR_EACH(at, after, &node->proxies)
-    {
+    LIST_FOR_EACH(at, after, &node->proxies) {
         struct proxy *proxy = CONTAINER_OF(at, struct proxy, link);
         if (!proxy->is_dropped)
             send_results(world, n, proxy);

@@ -38,7 +38,7 @@ static void copy_shard_states(struct report *report, const struct node *node)
     restart->shards = mem_zero((size_t)node->shard_count * sizeof(*restart->shards));
     restart->reasons = mem_zero((size_t)node->shard_count * sizeof(*restart->reasons));
     for (uint32_t id = 0; id < node->shard_count; id++) {
-        restart->shards[id] = shard_status(node->shards[id]);
+        restart->shards[id] = shard_status(node_shard(node, id));
         buf_append_string(&restart->reasons[id], restart->shards[id].start_reason);
         scratch_strip_root(report->scratch, &restart->reasons[id]);
         buf_append_u8(&restart->reasons[id], 0);

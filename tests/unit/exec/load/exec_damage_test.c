@@ -180,8 +180,7 @@ static void a_filter_is_complete_after_a_read_that_has_failed(void **state)
 static bool start_another(struct fixture *f, struct exec **exec, struct buf *error)
 {
     struct exec_options options = {
-        .shards = f->box.shards,
-        .shard_count = f->box.shard_count,
+        .replicas = &f->box.replicas,
         .slot_map = &f->box.slot_map,
         .table = f->box.table,
         .readers = f->box.readers,

@@ -272,7 +272,7 @@ static void a_single_node_is_a_master_without_replicas(void **state)
 static void an_idle_shard_gets_at_most_one_empty_entry_in_each_pause(void **state)
 {
     struct fixture *f = *state;
-    struct shard *shard = f->node->shards[0];
+    struct shard *shard = node_shard(f->node, 0);
     uint64_t first = shard_last_index(shard), begin_us = f->now.boot_us;
     while (f->now.boot_us - begin_us < 3 * WATERMARKS_PAUSE_US) {
         watermarks_request(f->node->watermarks, UINT64_MAX);

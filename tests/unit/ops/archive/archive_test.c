@@ -174,7 +174,7 @@ static void expect_error(struct fixture *f, unsigned long long position, const c
 
 static bool is_compacted(const struct fixture *f)
 {
-    return shard_log_start(f->node->shards[1]) == shard_applied_index(f->node->shards[1]);
+    return shard_log_start(node_shard(f->node, 1)) == shard_applied_index(node_shard(f->node, 1));
 }
 
 static size_t count_files(const struct fixture *f)
@@ -225,9 +225,11 @@ static void an_idle_shard_delays_no_change_and_idle_shards_come_to_rest(void **s
     unsigned long long position = position_of(ask(f, "changes now"));
     write_values(f, 0, 1);
     position = expect_values(f, position, 0, 1);
-    uint64_t before = shard_last_index(f->node->shards[0]) + shard_last_index(f->node->shards[1]);
+    uint64_t before =
+        shard_last_index(node_shard(f->node, 0)) + shard_last_index(node_shard(f->node, 1));
     (void)position_of(ask(f, "changes %llu block 1500", position));
-    assert_int_equal(shard_last_index(f->node->shards[0]) + shard_last_index(f->node->shards[1]),
+    assert_int_equal(shard_last_index(node_shard(f->node, 0)) +
+                         shard_last_index(node_shard(f->node, 1)),
                      before);
 }
 
@@ -243,7 +245,7 @@ static void the_archive_ends_after_the_last_use_and_later_writes_are_not_skipped
     pass(f, 70 * SECOND_US);
     assert_int_equal(count_files(f), 0);
     f->config.flush_age_ms = 100000; /* The next entries stay in memory. */
-    position = shard_watermark_us(f->node->shards[0]);
+    position = shard_watermark_us(node_shard(f->node, 0));
     write_values(f, 5, 1);
     unsigned long long later = position_of(ask(f, "changes now"));
     write_values(f, 6, 2);
@@ -288,7 +290,7 @@ static void a_lower_archive_keep_applies_without_a_further_use(void **state)
     pass(f, 3 * SECOND_US);
     f->config.flush_age_ms = 100000;
     write_values(f, 0, 1);
-    struct shard *shard = f->node->shards[1];
+    struct shard *shard = node_shard(f->node, 1);
     assert_false(archive_entry_has_stream(shard_applied_entry(shard, shard_applied_index(shard))));
     assert_int_equal(count_files(f), 0);
 }
@@ -412,7 +414,7 @@ static void entries_with_changes_are_archived_before_the_record_of_their_reader(
     write_values(f, 0, 10);
     pass(f, SECOND_US / 2);
     assert_false(archive_has_reader(f->node->archive, ARCHIVE_FOR_STREAM));
-    assert_true(shard_log_start_time_us(f->node->shards[1]) > position);
+    assert_true(shard_log_start_time_us(node_shard(f->node, 1)) > position);
     (void)expect_values(f, position, 0, 10);
 }
 

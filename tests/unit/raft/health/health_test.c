@@ -81,7 +81,6 @@ static void a_log_job_is_no_stall_within_the_election_timeout(void **state)
 struct world {
     struct trio trio;
     struct log log;
-    struct shard *shards[TRIO_MAX][1];
     struct health *health[TRIO_MAX];
     struct health_limits limits;
 };
@@ -94,10 +93,8 @@ static struct world *world_new(void)
     for (size_t i = 0; i < 3; i++) {
         struct trio_side *side = &world->trio.sides[i];
         struct health_options options = {.disk = side->disk, .log = &world->log, .dir = "/"};
-        world->shards[i][0] = side->shard;
         world->health[i] = health_new(&options);
-        struct health_subjects subjects = {world->shards[i], 1, side->wal, side->store_worker,
-                                           NULL};
+        struct health_subjects subjects = {&side->replicas, side->wal, side->store_worker, NULL};
         health_begin_watching(world->health[i], &subjects);
     }
     return world;
@@ -171,7 +168,7 @@ static void damaged_rows_of_a_single_node_are_kept(void **state)
     struct trio_side *side = trio_serve(&world->trio);
     struct health_options options = {.disk = side->disk, .log = &world->log, .dir = "/"};
     struct health *health = health_new(&options);
-    struct health_subjects subjects = {&side->shard, 1, side->wal, side->store_worker, NULL};
+    struct health_subjects subjects = {&side->replicas, side->wal, side->store_worker, NULL};
     health_begin_watching(health, &subjects);
     trio_read_damaged_rows(side);
     assert_true(health_step(health, world->trio.boot_us));

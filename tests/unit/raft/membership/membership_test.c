@@ -143,8 +143,7 @@ static bool has_open_entry(void *context, uint32_t shard)
 static void open_membership(struct world *world, struct trio_side *side)
 {
     struct membership_options options = {
-        .shards = &side->shard,
-        .shard_count = 1,
+        .replicas = &side->replicas,
         .peers = world->peers,
         .wal = side->wal,
         .log = &world->log,

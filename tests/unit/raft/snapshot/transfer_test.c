@@ -19,7 +19,6 @@ struct installed {
 
 struct side {
     struct trio_side *trio;
-    struct shard *shards[1];
     struct peers *peers;
     struct transfer *transfer;
     struct transfer_limits limits;
@@ -57,7 +56,6 @@ static void open_side(struct world *world, size_t at)
                                   .silent_us = 1ULL << 40,
                                   .busy_max_us = 1ULL << 40};
     side->trio = &world->trio.sides[at];
-    side->shards[0] = side->trio->shard;
     side->limits =
         (struct transfer_limits){.behind_max = 64 * MIB, .lag_max = 16 * MIB, .row_max = 16 * MIB};
     assert_true(peers_open(&side->peers, &peers, world->trio.boot_us, &error));
@@ -67,8 +65,7 @@ static void open_side(struct world *world, size_t at)
         if (other != at)
             assert_int_equal(peers_set_member(side->peers, &member), PEERS_OK);
     }
-    struct transfer_options options = {.shards = side->shards,
-                                       .shard_count = 1,
+    struct transfer_options options = {.replicas = &side->trio->replicas,
                                        .peers = side->peers,
                                        .log = &world->log,
                                        .readers = side->trio->store_worker,

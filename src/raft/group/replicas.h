@@ -1,0 +1,49 @@
+/* The table of the replicas of this node: the shards that it has, by their ids. A node has one such
+ * table, and its components borrow it. At present each node has a replica of each shard. Code that
+ * means "the shards here" uses the loops of this file, and does not count to shard_count. */
+#pragma once
+
+#include "raft/group/shard.h"
+#include "raft/group/shard_set.h"
+
+/* The owner sets shard_count, and all other fields to zero. */
+struct replicas {
+    uint32_t shard_count;  /* of the cluster; the ids are below this number */
+    struct agenda *agenda; /* NULL: each turn visits all replicas (agenda.h) */
+    struct shard *by_id[SHARD_SET_MAX];
+};
+
+/* The table does not own the shard. REQUIRES: it has no shard with this id, and no agenda. */
+static inline void replicas_add(struct replicas *replicas, struct shard *shard)
+{
+    uint32_t id = shard_id(shard);
+    ASSERT(id < replicas->shard_count && replicas->by_id[id] == NULL && replicas->agenda == NULL);
+    replicas->by_id[id] = shard;
+}
+
+/* Returns NULL if this node has no such replica. */
+static inline struct shard *replicas_find(const struct replicas *replicas, uint32_t id)
+{
+    return id < replicas->shard_count ? replicas->by_id[id] : NULL;
+}
+
+/* REQUIRES: this node has the replica. */
+static inline struct shard *replicas_get(const struct replicas *replicas, uint32_t id)
+{
+    struct shard *shard = replicas_find(replicas, id);
+    ASSERT(shard != NULL);
+    return shard;
+}
+
+/* Returns the lowest id of a replica from `id` on, or shard_count if there is none. */
+static inline uint32_t replicas_next(const struct replicas *replicas, uint32_t id)
+{
+    while (id < replicas->shard_count && replicas->by_id[id] == NULL)
+        id++;
+    return id;
+}
+
+/* Visits the ids of the replicas in ascending order. */
+#define REPLICAS_FOR_EACH(replicas, id)                                                            \
+    for (uint32_t id = replicas_next(replicas, 0); id < (replicas)->shard_count;                   \
+         id = replicas_next(replicas, id + 1))
