@@ -6,6 +6,7 @@
 
 #include "base/util/mem.h"
 #include "base/util/number.h"
+#include "base/resp/resp_reader.h"
 #include "url.h"
 #include "wire.h"
 
@@ -41,79 +42,48 @@ struct client {
 
 /* ---- replies ---- */
 
-/* The first line of a value. */
-struct head {
-    uint8_t mark;
-    struct bytes text;
-    int64_t number; /* an integer, or the size of a string or array; negative for a null */
-    size_t size;    /* of the line, and of the string that follows it */
-};
-
-enum parse { PARSE_OK, PARSE_SHORT, PARSE_INVALID };
-
-static enum parse parse_head(struct bytes input, size_t at, struct head *head)
-{
-    size_t left = input.size - at;
-    const uint8_t *end = left == 0 ? NULL : memmem(input.data + at, left, "\r\n", 2);
-    if (end == NULL)
-        return left > REPLY_LINE_MAX ? PARSE_INVALID : PARSE_SHORT;
-    const uint8_t *line = input.data + at;
-    size_t size = (size_t)(end - line);
-    if (size == 0 || memchr("+-:$*", line[0], 5) == NULL)
-        return PARSE_INVALID;
-    *head = (struct head){.mark = line[0], .text = bytes_of(line + 1, size - 1), .size = size + 2};
-    if (head->mark == '+' || head->mark == '-')
-        return PARSE_OK;
-    if (!number_parse_i64(head->text, &head->number))
-        return PARSE_INVALID;
-    if (head->mark == '$' && head->number >= 0) {
-        head->text = bytes_of(end + 2, (size_t)head->number);
-        head->size += head->text.size + 2;
-    }
-    return head->size <= left ? PARSE_OK : PARSE_SHORT;
-}
-
 /* Receives until the value at offset *at is complete, and advances *at to its end. */
 static bool receive_value(struct client *client, size_t *at, int depth, struct buf *error)
 {
-    struct head head = {0};
-    enum parse parse;
-    while ((parse = parse_head(buf_bytes(&client->input), *at, &head)) == PARSE_SHORT) {
+    struct bytes rest = buf_bytes_from(&client->input, *at);
+    while (resp_is_incomplete(rest) &&
+           (rest.size <= REPLY_LINE_MAX || memchr(rest.data, '\r', REPLY_LINE_MAX) != NULL)) {
         if (!wire_receive(&client->wire, &client->input, error))
             return false;
+        rest = buf_bytes_from(&client->input, *at);
     }
-    if (parse == PARSE_INVALID || depth == DEPTH_MAX) {
+    struct resp_item item;
+    if (!resp_read(&rest, &item) || item.type > RESP_ARRAY || depth == DEPTH_MAX) {
         buf_append_string(error, "the reply is not in the Redis protocol; see rediss:// for TLS");
         return false;
     }
-    *at += head.size;
-    for (int64_t i = 0; head.mark == '*' && i < head.number; i++) {
+    *at = client->input.size - rest.size;
+    for (int64_t i = 0; item.type == RESP_ARRAY && i < item.number; i++) {
         if (!receive_value(client, at, depth + 1, error))
             return false;
     }
     return true;
 }
 
-/* Decodes the value at offset *at, which receive_value has checked. */
-static void decode_value(struct bytes input, size_t *at, struct client_reply *out)
+/* Removes a value from *rest, which receive_value has checked. */
+static void decode_value(struct bytes *rest, struct client_reply *out)
 {
-    struct head head = {0};
-    enum parse parse = parse_head(input, *at, &head);
-    ASSERT(parse == PARSE_OK);
-    *at += head.size;
-    if (head.mark == ':')
-        *out = (struct client_reply){.type = CLIENT_INTEGER, .integer = head.number};
-    else if (head.number < 0)
+    struct resp_item item;
+    bool is_read = resp_read(rest, &item);
+    ASSERT(is_read);
+    if (item.type == RESP_INTEGER)
+        *out = (struct client_reply){.type = CLIENT_INTEGER, .integer = item.number};
+    else if (item.type == RESP_NULL || item.type == RESP_NULL_ARRAY)
         *out = (struct client_reply){.type = CLIENT_NULL};
-    else if (head.mark == '*')
-        *out = (struct client_reply){.type = CLIENT_ARRAY, .count = (size_t)head.number};
+    else if (item.type == RESP_ARRAY)
+        *out = (struct client_reply){.type = CLIENT_ARRAY, .count = (size_t)item.number};
     else
-        *out = (struct client_reply){.type = head.mark == '-' ? CLIENT_ERROR : CLIENT_STRING,
-                                     .text = head.text};
+        *out = (struct client_reply){.type = item.type == RESP_ERROR ? CLIENT_ERROR : CLIENT_STRING,
+                                     .text = item.text};
     if (out->count > 0)
         out->elements = mem_alloc(out->count * sizeof(*out->elements));
     for (size_t i = 0; i < out->count; i++)
-        decode_value(input, at, &out->elements[i]);
+        decode_value(rest, &out->elements[i]);
 }
 
 static void free_value(struct client_reply *value)
@@ -132,7 +102,9 @@ static bool receive_reply(struct client *client, struct buf *error)
     client->reply_size = 0;
     if (!receive_value(client, &end, 0, error))
         return false;
-    decode_value(buf_bytes(&client->input), &client->reply_size, &client->reply);
+    struct bytes input = buf_bytes(&client->input);
+    decode_value(&input, &client->reply);
+    client->reply_size = end;
     return true;
 }
 

@@ -44,6 +44,12 @@ static inline struct bytes buf_bytes(const struct buf *buf)
     return bytes_of(buf->data, buf->size);
 }
 
+/* Returns the bytes from position `at` on; none if the buffer ends before it. */
+static inline struct bytes buf_bytes_from(const struct buf *buf, size_t at)
+{
+    return at < buf->size ? bytes_of(buf->data + at, buf->size - at) : bytes_of(NULL, 0);
+}
+
 static inline void buf_clear(struct buf *buf)
 {
     buf->size = 0;

@@ -23,6 +23,12 @@ static inline struct bytes bytes_of_string(const char *text)
     return bytes_of(text, strlen(text));
 }
 
+/* Returns the bytes after the first `count`. REQUIRES: there are so many. */
+static inline struct bytes bytes_skip(struct bytes bytes, size_t count)
+{
+    return bytes_of(bytes.data + count, bytes.size - count);
+}
+
 static inline bool bytes_equal(struct bytes a, struct bytes b)
 {
     return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);

@@ -1,6 +1,7 @@
 #include "commands/lua/library.h"
 
 #include "base/util/mem.h"
+#include "base/resp/resp_reader.h"
 #include "commands/lua/internal.h"
 
 #define CHUNK_NAME "@user_function"
@@ -167,11 +168,10 @@ bool script_check_library(struct script_engine *engine, struct bytes code,
         .run = &run, .title = BYTES_LITERAL("library"), .main = execute_check, .subject = &check};
     script_execute_job(engine, NULL, &job);
     bool is_valid = reply.size == 0 && !run.is_ended;
-    size_t prefix_size = strlen("-ERR ");
     if (run.is_ended) {
         buf_printf(error, "Error registering functions: ERR %s", run.end_error);
     } else if (!is_valid) {
-        buf_append(error, bytes_of(reply.data + prefix_size, reply.size - prefix_size - 2));
+        buf_append(error, bytes_skip(resp_error_text(buf_bytes(&reply)), strlen("ERR ")));
     } else {
         put_u32(data, load.function_count);
         buf_append(data, buf_bytes(&functions));

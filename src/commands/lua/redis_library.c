@@ -3,6 +3,7 @@
 
 #include "base/util/number.h"
 #include "base/codec/redis_version.h"
+#include "base/resp/resp_reader.h"
 #include "commands/lua/internal.h"
 #include "commands/lua/ticks.h"
 
@@ -96,7 +97,7 @@ static int execute_command(lua_State *lua, bool throws)
      * arguments. The command has been executed, so a full stack must not cause an error now. */
     lua_settop(lua, 0);
     struct bytes rest = buf_bytes(&run->reply);
-    bool has_failed = rest.size > 0 && rest.data[0] == '-';
+    bool has_failed = resp_is_error(rest);
     script_push_reply(lua, &rest, run->protocol);
     if (has_failed) {
         lua_pushboolean(lua, 1);

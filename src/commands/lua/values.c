@@ -4,7 +4,7 @@
 #include <math.h>
 
 #include "base/util/number.h"
-#include "base/resp/resp_size.h"
+#include "base/resp/resp_reader.h"
 #include "commands/lua/internal.h"
 #include "commands/lua/ticks.h"
 
@@ -20,35 +20,11 @@ static void check_reply(lua_State *lua, bool is_valid)
         luaL_error(lua, "the reply of a command is malformed");
 }
 
-/* Returns the line with its first byte, which is the type of the reply. */
-static struct bytes read_line(lua_State *lua, struct bytes *rest)
+/* Returns the number of elements after a head. Lua allocates room for them at once. */
+static int count_elements(lua_State *lua, const struct resp_item *head, struct bytes rest)
 {
-    struct bytes line = {0};
-    check_reply(lua, resp_take_line(rest, &line));
-    return line;
-}
-
-static int64_t parse_int(lua_State *lua, struct bytes line)
-{
-    int64_t value = 0;
-    check_reply(lua, number_parse_i64(line, &value));
-    return value;
-}
-
-/* Parses a number of bytes or elements, which `rest` must be able to contain. */
-static int64_t parse_count(lua_State *lua, struct bytes line, struct bytes rest)
-{
-    int64_t count = parse_int(lua, line);
-    check_reply(lua, count >= 0 && (uint64_t)count <= rest.size);
-    return count;
-}
-
-static struct bytes read_bulk(lua_State *lua, struct bytes line, struct bytes *rest)
-{
-    struct bytes bulk = bytes_of(rest->data, (size_t)parse_count(lua, line, *rest));
-    check_reply(lua, rest->size >= bulk.size + 2);
-    *rest = bytes_of(rest->data + bulk.size + 2, rest->size - bulk.size - 2);
-    return bulk;
+    check_reply(lua, (uint64_t)head->number <= rest.size && head->number <= INT32_MAX);
+    return (int)head->number;
 }
 
 /* Pushes a table with one field, whose name is the type of the value, such as {ok = "PONG"}. */
@@ -67,22 +43,22 @@ static void push_null(lua_State *lua, uint8_t protocol)
         lua_pushnil(lua);
 }
 
-static void push_array(lua_State *lua, struct bytes *rest, int64_t count, uint8_t protocol)
+static void push_array(lua_State *lua, struct bytes *rest, int count, uint8_t protocol)
 {
-    lua_createtable(lua, (int)count, 0);
-    for (int64_t i = 1; i <= count; i++) {
+    lua_createtable(lua, count, 0);
+    for (int i = 0; i < count; i++) {
         script_push_reply(lua, rest, protocol);
-        lua_rawseti(lua, -2, (int)i);
+        lua_rawseti(lua, -2, i + 1);
     }
 }
 
 /* Pushes a map as {map = {key = value, …}} or a set as {set = {member = true, …}}. */
-static void push_map_or_set(lua_State *lua, struct bytes *rest, int64_t count, uint8_t protocol,
+static void push_map_or_set(lua_State *lua, struct bytes *rest, int count, uint8_t protocol,
                             bool is_map)
 {
     lua_createtable(lua, 0, 1);
-    lua_createtable(lua, 0, (int)count);
-    for (int64_t i = 0; i < count; i++) {
+    lua_createtable(lua, 0, count);
+    for (int i = 0; i < count; i++) {
         script_push_reply(lua, rest, protocol);
         if (is_map)
             script_push_reply(lua, rest, protocol);
@@ -93,12 +69,12 @@ static void push_map_or_set(lua_State *lua, struct bytes *rest, int64_t count, u
     lua_setfield(lua, -2, is_map ? "map" : "set");
 }
 
-static void push_verbatim(lua_State *lua, struct bytes bulk)
+static void push_verbatim(lua_State *lua, struct bytes text)
 {
-    check_reply(lua, bulk.size >= 4);
+    struct bytes string = bytes_skip(text, RESP_FORMAT_SIZE);
     lua_createtable(lua, 0, 1);
-    push_typed_text(lua, "format", bytes_of(bulk.data, 3));
-    lua_pushlstring(lua, (const char *)bulk.data + 4, bulk.size - 4);
+    push_typed_text(lua, "format", bytes_of(text.data, RESP_FORMAT_SIZE - 1));
+    lua_pushlstring(lua, (const char *)string.data, string.size);
     lua_setfield(lua, -2, "string");
     lua_setfield(lua, -2, "verbatim_string");
 }
@@ -116,52 +92,55 @@ static void push_double(lua_State *lua, struct bytes line)
 void script_push_reply(lua_State *lua, struct bytes *rest, uint8_t protocol)
 {
     luaL_checkstack(lua, SLOTS, "a reply is nested too deeply");
-    struct bytes head = read_line(lua, rest), line = bytes_of(head.data + 1, head.size - 1);
-    uint8_t kind = head.data[0];
-    bool is_null = line.size == 2 && line.data[0] == '-'; /* the reply $-1 or *-1 */
-    switch (kind) {
-    case '+':
-        push_typed_text(lua, "ok", line);
-        return;
-    case '-':
-        push_typed_text(lua, "err", line);
-        return;
-    case ':':
-        lua_pushnumber(lua, (lua_Number)parse_int(lua, line));
-        return;
-    case '_':
-        push_null(lua, protocol);
-        return;
-    case '#':
-        lua_pushboolean(lua, bytes_equal(line, BYTES_LITERAL("t")));
-        return;
-    case ',':
-        push_double(lua, line);
-        return;
-    case '(':
-        push_typed_text(lua, "big_number", line);
-        return;
-    case '=':
-        push_verbatim(lua, read_bulk(lua, line, rest));
-        return;
-    case '%':
-    case '~':
-        push_map_or_set(lua, rest, parse_count(lua, line, *rest), protocol, kind == '%');
-        return;
-    case '$':
-    case '*':
-    case '>':
-        break;
-    default:
+    struct resp_item item;
+    if (!resp_read(rest, &item)) {
         check_reply(lua, false);
+        return;
     }
-    if (is_null) {
+    switch (item.type) {
+    case RESP_BULK:
+        lua_pushlstring(lua, (const char *)item.text.data, item.text.size);
+        break;
+    case RESP_STATUS:
+        push_typed_text(lua, "ok", item.text);
+        break;
+    case RESP_ERROR:
+        push_typed_text(lua, "err", item.text);
+        break;
+    case RESP_INTEGER:
+        lua_pushnumber(lua, (lua_Number)item.number);
+        break;
+    case RESP_NULL:
+    case RESP_NULL_ARRAY:
         push_null(lua, protocol);
-    } else if (kind == '$') {
-        struct bytes bulk = read_bulk(lua, line, rest);
-        lua_pushlstring(lua, (const char *)bulk.data, bulk.size);
-    } else {
-        push_array(lua, rest, parse_count(lua, line, *rest), protocol);
+        break;
+    case RESP_BOOL:
+        lua_pushboolean(lua, item.number != 0);
+        break;
+    case RESP_DOUBLE:
+        push_double(lua, item.text);
+        break;
+    case RESP_BIG_NUMBER:
+        push_typed_text(lua, "big_number", item.text);
+        break;
+    case RESP_VERBATIM:
+        push_verbatim(lua, item.text);
+        break;
+    case RESP_ARRAY:
+    case RESP_PUSH:
+        push_array(lua, rest, count_elements(lua, &item, *rest), protocol);
+        break;
+    case RESP_MAP:
+    case RESP_SET:
+        push_map_or_set(lua, rest, count_elements(lua, &item, *rest), protocol,
+                        item.type == RESP_MAP);
+        break;
+    case RESP_ATTRIBUTES:
+    case RESP_PAIRS:
+    case RESP_PAIR:
+    case RESP_TABLE:
+    case RESP_ROW:
+        check_reply(lua, false);
     }
 }
 

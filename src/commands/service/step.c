@@ -1,5 +1,6 @@
 #include "commands/service/step.h"
 
+#include "base/resp/resp_reader.h"
 #include "commands/core/call_run.h"
 
 /* ---- operations ---- */
@@ -29,16 +30,6 @@ void service_run_query(struct call *c)
 void service_run_order(struct call *c)
 {
     run_operation(c, c->command->service->orders);
-}
-
-bool service_unwrap_reply(struct bytes reply, struct bytes *bytes)
-{
-    const uint8_t *end = reply.size == 0 ? NULL : memchr(reply.data, '\n', reply.size);
-    size_t rest = end == NULL ? 0 : reply.size - (size_t)(end + 1 - reply.data);
-    if (rest < 2 || reply.data[0] != '$')
-        return false;
-    *bytes = bytes_of(end + 1, rest - 2);
-    return true;
 }
 
 /* ---- running a step ---- */
@@ -103,7 +94,7 @@ void service_run_step(struct call *c)
 bool service_decode_result(struct bytes reply, struct service_result *result)
 {
     struct bytes bytes = {0};
-    bool is_bulk = service_unwrap_reply(reply, &bytes);
+    bool is_bulk = resp_read_bulk(&reply, &bytes);
     struct fields fields = fields_of(bytes);
     result->has_failed = read_u8(&fields) != 0;
     result->wait_ms = (int64_t)read_u64(&fields);

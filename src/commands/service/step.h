@@ -35,9 +35,6 @@ enum { SERVICE_STEP_SUBJECT_AT = 1, SERVICE_STEP_ACTION_AT = 5 };
 
 command_fn service_run_query, service_run_order, service_run_step;
 
-/* Returns the bytes of a reply that is one bulk string. Returns false for other replies. */
-MUST_USE bool service_unwrap_reply(struct bytes reply, struct bytes *bytes);
-
 /* An action of a client, or the query or the order of its service. Plain data. */
 struct service_action {
     const struct command *command;

@@ -1,5 +1,6 @@
 #include "exec/background/service_job.h"
 
+#include "base/resp/resp_reader.h"
 #include "exec/background/background.h"
 
 void service_job_add(struct exec *exec, struct service_job *job,
@@ -72,9 +73,9 @@ enum service_job_result service_job_poll(struct service_job *job, const struct e
     if (gate == EXEC_GATE_CLOSED)
         return SERVICE_JOB_PENDING;
     job->state = SERVICE_JOB_IDLE;
-    return gate == EXEC_GATE_OPEN && service_unwrap_reply(buf_bytes(&job->own.reply), answer)
-               ? SERVICE_JOB_ANSWERED
-               : SERVICE_JOB_FAILED;
+    struct bytes reply = buf_bytes(&job->own.reply);
+    return gate == EXEC_GATE_OPEN && resp_read_bulk(&reply, answer) ? SERVICE_JOB_ANSWERED
+                                                                    : SERVICE_JOB_FAILED;
 }
 
 void service_job_free_all(struct exec *exec)

@@ -4,6 +4,7 @@
 
 #include "base/util/hash.h"
 #include "base/util/mem.h"
+#include "base/resp/resp_reader.h"
 #include "router/forward/home.h"
 
 #define NO_LEADER "CLUSTERDOWN Shard 0 had no leader within forward-timeout; nothing was changed"
@@ -245,9 +246,10 @@ static struct bytes error_of_answer(const struct home_answer *answer)
 {
     if (answer->result == HOME_NOT_EXECUTED || answer->result == HOME_NOT_REPEATED)
         return bytes_of_string(NO_LEADER);
-    if (answer->result == HOME_UNKNOWN || answer->reply.size <= 3)
-        return bytes_of_string(UNKNOWN);
-    return bytes_of(answer->reply.data + 1, answer->has_failed ? answer->reply.size - 3 : 0);
+    struct bytes error = resp_error_text(answer->reply);
+    bool is_unknown = answer->result == HOME_UNKNOWN || answer->reply.size == 0 ||
+                      (answer->has_failed && error.size == 0);
+    return is_unknown ? bytes_of_string(UNKNOWN) : error;
 }
 
 void record_writer_handle_answer(struct record_writer *writer, const struct home_answer *answer)

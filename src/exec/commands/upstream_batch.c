@@ -10,6 +10,7 @@
 
 #include "base/util/mem.h"
 #include "base/codec/fields.h"
+#include "base/resp/resp_reader.h"
 #include "commands/core/call_run.h"
 #include "exec/background/budget.h"
 #include "exec/commands/upstream_piece.h"
@@ -108,7 +109,7 @@ static void handle_error(struct application *application, const struct upstream_
                          bool may_skip)
 {
     struct exec *exec = application->run->exec;
-    struct bytes error = bytes_of(application->reply.data + 1, application->reply.size - 3);
+    struct bytes error = resp_error_text(buf_bytes(&application->reply));
     struct buf text = describe_failure(item, error);
     buf_append(&text, error);
     if (may_skip && application->batch.skips_errors)
@@ -164,7 +165,7 @@ static void apply_item(struct application *application, const struct upstream_it
     /* A transaction also fails by conflicts and by its own limits, which are no faults of items. */
     if (task_has_failed(application->run) && task_txn(application->run) == NULL)
         handle_failed_script(application->run, item);
-    else if (may_continue(application) && reply.size > 3 && reply.data[0] == '-' && !is_expected)
+    else if (may_continue(application) && resp_error_text(reply).size > 0 && !is_expected)
         handle_error(application, item, is_complete && !continues_copied_value(application, item));
 }
 
@@ -416,7 +417,6 @@ static struct txn_call make_position_call(struct application *application, uint3
 /* Stores the position in the shards from `first` to before `end` that have a part. */
 static void put_positions(struct application *application, uint32_t first, uint32_t end)
 {
-    enum { VERSION_AT = 4, REPLY_SIZE = 14 }; /* "$8", and the version, each with CR LF */
     struct txn *txn = task_txn(application->run);
     struct txn_call *calls = txn_allocate(txn, (end - first) * sizeof(*calls));
     size_t count = 0;
@@ -426,10 +426,10 @@ static void put_positions(struct application *application, uint32_t first, uint3
     }
     bool has_results = count > 0 && txn_execute(txn, calls, count);
     for (size_t i = 0; i < count && has_results && may_continue(application); i++) {
-        struct bytes reply = calls[i].result.reply;
+        struct bytes reply = calls[i].result.reply, version;
         put_u32(&application->replies, calls[i].shard);
-        if (reply.size == REPLY_SIZE)
-            buf_append(&application->replies, bytes_of(reply.data + VERSION_AT, sizeof(uint64_t)));
+        if (resp_read_bulk(&reply, &version) && version.size == sizeof(uint64_t))
+            buf_append(&application->replies, version);
         else
             txn_fail(txn, BYTES_LITERAL("TRYAGAIN a shard has not stored its position"));
     }

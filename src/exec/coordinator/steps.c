@@ -3,6 +3,7 @@
 #include "exec/coordinator/steps.h"
 
 #include "base/util/mutants.h"
+#include "base/resp/resp_reader.h"
 #include "commands/core/call_run.h"
 #include "exec/coordinator/txn.h"
 #include "exec/task/suspend.h"
@@ -167,10 +168,8 @@ static void read_result(struct txn *txn, struct txn_call *call)
     txn_count_lookups(txn, result->hits, result->misses);
     if ((result->flags & TXN_RESULT_FAILS_RUN) == 0)
         return;
-    struct bytes reply = result->reply;
-    txn_fail(txn, reply.size > 3 && reply.data[0] == '-'
-                      ? bytes_of(reply.data + 1, reply.size - 3)
-                      : BYTES_LITERAL("ERR the request was ended"));
+    struct bytes error = resp_error_text(result->reply);
+    txn_fail(txn, error.size > 0 ? error : BYTES_LITERAL("ERR the request was ended"));
 }
 
 bool txn_execute(struct txn *txn, struct txn_call *calls, size_t count)

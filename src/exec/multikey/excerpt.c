@@ -1,9 +1,9 @@
 #include "exec/multikey/excerpt.h"
 
 #include "base/codec/fields.h"
+#include "base/resp/resp_reader.h"
 #include "commands/core/collection.h"
 #include "commands/generic/dump.h"
-#include "exec/multikey/rules.h"
 #include "data/registry/types.h"
 #include "data/list/list.h"
 #include "data/stream/stream.h"
@@ -163,14 +163,14 @@ void excerpt_reply(struct call *c)
 
 bool excerpt_decode(struct bytes reply, struct excerpt *excerpt)
 {
-    struct bytes content;
+    struct resp_item item;
     *excerpt = (struct excerpt){.type = TYPE_NONE};
-    if (bytes_equal(reply, BYTES_LITERAL("$-1\r\n")))
-        return true;
-    if (!spread_take_bulk(&reply, &content) || content.size < TRAILER_SIZE)
+    if (!resp_read(&reply, &item))
         return false;
-    struct fields fields = fields_of(content);
-    excerpt->payload = read_bytes(&fields, content.size - TRAILER_SIZE);
+    if (item.type != RESP_BULK || item.text.size < TRAILER_SIZE)
+        return item.type == RESP_NULL;
+    struct fields fields = fields_of(item.text);
+    excerpt->payload = read_bytes(&fields, item.text.size - TRAILER_SIZE);
     excerpt->expire_ms = (int64_t)read_u64(&fields);
     excerpt->type = read_u8(&fields);
     return excerpt->expire_ms >= 0 && excerpt->type != TYPE_NONE;

@@ -1,5 +1,6 @@
 #include "exec/multikey/internal_commands.h"
 
+#include "base/resp/resp_reader.h"
 #include "commands/core/collection.h"
 #include "commands/core/command_rows.h"
 #include "commands/generic/generic_commands.h"
@@ -58,11 +59,12 @@ static void await_keys(struct call *c)
 
 static void read_group(struct call *c)
 {
-    enum { NIL_SIZE_MAX = 5 }; /* "*-1\r\n"; each other reply is longer */
     struct buf *out = c->reply.out;
     size_t begin = out->size;
     stream_xreadgroup(c);
-    if (out->size > begin && out->size - begin <= NIL_SIZE_MAX) {
+    struct bytes reply = buf_bytes_from(out, begin);
+    struct resp_item item;
+    if (resp_read(&reply, &item) && (item.type == RESP_NULL || item.type == RESP_NULL_ARRAY)) {
         out->size = begin;
         reply_int(&c->reply, c->block.retry_ms);
     }

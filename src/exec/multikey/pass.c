@@ -1,7 +1,7 @@
 /* The rule "pass": the source stays in its shard, and only what the command takes from it is sent
  * to the shard of the destination. So the costs do not depend on the sizes of the two values. */
 #include "base/util/number.h"
-#include "base/resp/resp_size.h"
+#include "base/resp/resp_reader.h"
 #include "exec/multikey/internal_commands.h"
 #include "exec/multikey/rules.h"
 #include "exec/multikey/scratch.h"
@@ -33,13 +33,14 @@ static struct list_move read_list_move(const struct call *c)
 static bool move_replied_elements(const struct spread *spread, struct list_move move,
                                   struct bytes reply)
 {
-    size_t count = 1, head_size = move.has_array ? resp_array_head_size(reply, &count) : 0;
-    struct bytes rest = bytes_of(reply.data + head_size, reply.size - head_size);
+    size_t count;
+    if (!resp_read_head(&reply, RESP_ARRAY, &count))
+        count = 1;
     struct bytes *push = txn_allocate(spread->txn, (count + 2) * sizeof(*push));
     push[0] = move.to_head ? BYTES_LITERAL("lpush") : BYTES_LITERAL("rpush");
     push[1] = spread_key(spread, TARGET);
     for (size_t i = 0; i < count; i++) {
-        if (spread_take_bulk(&rest, &push[2 + (move.to_head ? count - 1 - i : i)]))
+        if (resp_read_bulk(&reply, &push[2 + (move.to_head ? count - 1 - i : i)]))
             continue;
         ASSERT(reply_is_truncated(&spread->c->reply));
         txn_fail(spread->txn,
@@ -134,7 +135,7 @@ bool spread_store_result(struct spread *spread)
     if (!txn_execute(spread->txn, &call, 1))
         return false;
     struct bytes rest = call.result.reply, payload;
-    if (!spread_take_bulk(&rest, &payload)) { /* an error */
+    if (!resp_read_bulk(&rest, &payload)) { /* an error */
         txn_pass_reply(c, &call.result);
         return true;
     }

@@ -2,7 +2,7 @@
 #include "exec/multikey/rules.h"
 
 #include "base/util/number.h"
-#include "base/resp/resp_size.h"
+#include "base/resp/resp_reader.h"
 
 struct bytes spread_command_name(const struct call *c)
 {
@@ -41,12 +41,12 @@ bool spread_execute_checked(const struct spread *spread, struct txn_call *calls,
     if (count > 0 && !txn_execute(spread->txn, calls, count))
         return false;
     for (size_t i = 0; i < count; i++) {
-        struct bytes rest = calls[i].result.reply, line;
         if ((calls[i].result.flags & TXN_RESULT_FAILED) == 0)
             continue;
-        if (!resp_take_line(&rest, &line))
+        struct bytes error = resp_error_text(calls[i].result.reply);
+        if (error.size == 0)
             return spread_fail_bad_reply(spread);
-        txn_fail(spread->txn, bytes_of(line.data + 1, line.size - 1));
+        txn_fail(spread->txn, error);
         return false;
     }
     return true;
@@ -57,19 +57,6 @@ bool spread_fail_bad_reply(const struct spread *spread)
     txn_fail(spread->txn,
              BYTES_LITERAL("ERR the leader of another shard has sent an invalid result"));
     return false;
-}
-
-bool spread_take_bulk(struct bytes *rest, struct bytes *content)
-{
-    struct bytes after = *rest, line;
-    uint64_t size;
-    if (!resp_take_line(&after, &line) || line.data[0] != '$' ||
-        !number_parse_u64(bytes_of(line.data + 1, line.size - 1), &size) || after.size < 2 ||
-        size > after.size - 2)
-        return false;
-    *content = bytes_of(after.data, size);
-    *rest = bytes_of(after.data + size + 2, after.size - size - 2);
-    return true;
 }
 
 int spread_next_option(const struct command *command, const struct bytes *argv, int argc, int *at)

@@ -54,9 +54,6 @@ MUST_USE bool spread_execute_checked(const struct spread *spread, struct txn_cal
  * Returns false. */
 bool spread_fail_bad_reply(const struct spread *spread);
 
-/* Removes a bulk string from *rest. Returns false for any other reply. */
-MUST_USE bool spread_take_bulk(struct bytes *rest, struct bytes *content);
-
 /* Finds the next option of the command's key_options from argument *at on, and moves *at behind its
  * values. Returns the position of the option, or 0 if no complete option follows. */
 int spread_next_option(const struct command *command, const struct bytes *argv, int argc, int *at);

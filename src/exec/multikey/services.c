@@ -1,5 +1,6 @@
 #include "exec/multikey/services.h"
 
+#include "base/resp/resp_reader.h"
 #include "commands/service/step.h"
 #include "exec/state/state.h"
 
@@ -28,8 +29,8 @@ static struct txn_call make_call(const struct action_run *run, const struct serv
 
 static bool fail(const struct action_run *run, struct bytes reply)
 {
-    bool is_error = reply.size > 3 && reply.data[0] == '-';
-    txn_fail(run->txn, is_error ? bytes_of(reply.data + 1, reply.size - 3) : INVALID_RESULT);
+    struct bytes error = resp_error_text(reply);
+    txn_fail(run->txn, error.size > 0 ? error : INVALID_RESULT);
     return false;
 }
 
@@ -92,7 +93,7 @@ static bool execute_operations(struct action_run *run, const struct command *com
         struct bytes answer;
         if (!service_decode_result(calls[i].result.reply, &result))
             return fail(run, calls[i].result.reply);
-        if (!service_unwrap_reply(result.reply, &answer))
+        if (!resp_read_bulk(&result.reply, &answer))
             return fail(run, result.reply);
         if (command == &command->service->query)
             add_answer(run, &operations[i], answer);

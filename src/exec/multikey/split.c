@@ -1,7 +1,6 @@
 /* The rule "split": each shard runs the command with its own keys, in one round of steps, and the
  * replies are merged. */
-#include "base/util/number.h"
-#include "base/resp/resp_size.h"
+#include "base/resp/resp_reader.h"
 #include "exec/multikey/rules.h"
 #include "exec/multikey/scratch.h"
 #include "exec/state/state.h"
@@ -72,14 +71,6 @@ static bool run_on_all_shards(const struct spread *spread, int width, struct spl
 
 /* ---- MGET, MSET, DEL, UNLINK, EXISTS, TOUCH ---- */
 
-/* Removes the first `size` bytes of *rest, and returns them. */
-static struct bytes take_bytes(struct bytes *rest, size_t size)
-{
-    struct bytes taken = bytes_of(rest->data, size);
-    *rest = bytes_of(rest->data + size, rest->size - size);
-    return taken;
-}
-
 bool spread_mget(struct spread *spread)
 {
     struct reply *reply = &spread->c->reply;
@@ -90,20 +81,17 @@ bool spread_mget(struct spread *spread)
     struct bytes *values = txn_allocate(spread->txn, split.count * sizeof(*values));
     for (size_t i = 0; i < split.count; i++) {
         values[i] = split.calls[i].result.reply;
-        size_t head_size = resp_array_head_size(values[i], &count);
-        if (head_size == 0)
+        if (!resp_read_head(&values[i], RESP_ARRAY, &count))
             return spread_fail_bad_reply(spread);
-        (void)take_bytes(&values[i], head_size);
         total_size += values[i].size;
     }
     reply_array(reply, (size_t)spread->key_count);
     reply_reserve(reply, total_size);
     for (int i = 0; i < spread->key_count; i++) {
-        struct bytes *rest = &values[split.call_of_key[i]];
-        size_t size = resp_reply_size(*rest);
-        if (size == 0)
+        struct bytes value = resp_read_reply(&values[split.call_of_key[i]]);
+        if (value.size == 0)
             return spread_fail_bad_reply(spread);
-        reply_append(reply, take_bytes(rest, size));
+        reply_append(reply, value);
     }
     return true;
 }
@@ -126,10 +114,8 @@ bool spread_sum(struct spread *spread)
     if (!run_on_all_shards(spread, 1, &split))
         return false;
     for (size_t i = 0; i < split.count; i++) {
-        struct bytes rest = split.calls[i].result.reply, line;
-        if (!resp_take_line(&rest, &line) ||
-            !number_parse_i64(bytes_of(line.data + 1, line.size - 1), &count) || count < 0 ||
-            count >= split.calls[i].argc)
+        struct bytes rest = split.calls[i].result.reply;
+        if (!resp_read_integer(&rest, &count) || count < 0 || count >= split.calls[i].argc)
             return spread_fail_bad_reply(spread);
         sum += count;
     }
@@ -143,7 +129,7 @@ bool spread_sum(struct spread *spread)
 static int rank_migration(const struct txn_result *result)
 {
     if ((result->flags & TXN_RESULT_FAILED) != 0)
-        return result->reply.size > 1 && result->reply.data[1] == 'E' ? 3 : 2; /* ERR, IOERR */
+        return resp_has_error_code(result->reply, "ERR") ? 3 : 2; /* 2: IOERR */
     return bytes_equal(result->reply, BYTES_LITERAL("+NOKEY\r\n")) ? 0 : 1;
 }
 

@@ -6,7 +6,7 @@
 
 #include "base/util/number.h"
 #include "base/codec/fields.h"
-#include "base/resp/resp_size.h"
+#include "base/resp/resp_reader.h"
 #include "exec/multikey/internal_commands.h"
 #include "exec/multikey/rules.h"
 #include "exec/multikey/scratch.h"
@@ -76,13 +76,11 @@ static struct txn_call make_read(const struct spread *spread, int index)
  * is nil, or the time after which an entry can be claimed, which may lower *retry_ms. */
 static bool append_row(struct reply *reply, struct bytes result, int64_t *retry_ms)
 {
-    struct bytes line;
-    int64_t number;
-    if (!resp_take_line(&result, &line))
+    struct resp_item head;
+    if (!resp_read(&result, &head))
         return false;
-    if (line.data[0] == ':' && number_parse_i64(bytes_of(line.data + 1, line.size - 1), &number) &&
-        number > 0 && number < *retry_ms)
-        *retry_ms = number;
+    if (head.type == RESP_INTEGER && head.number > 0 && head.number < *retry_ms)
+        *retry_ms = head.number;
     reply_append(reply, result);
     return result.size > 0;
 }

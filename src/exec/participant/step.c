@@ -2,6 +2,7 @@
 
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
+#include "base/resp/resp_reader.h"
 #include "commands/core/call_run.h"
 #include "exec/load/bulk_load.h"
 #include "exec/load/load.h"
@@ -283,11 +284,9 @@ void step_end(struct request *request)
 {
     struct step *step = step_of(request);
     struct part *part = step->part;
-    const struct buf *reply = &step->reply;
-    bool is_refused = request->result.redirect.reason == EXEC_REDIRECT_NONE && reply->size > 3 &&
-                      reply->data[0] == '-';
-    step_fail(step, is_refused ? TXN_REFUSED : TXN_LOST,
-              is_refused ? bytes_of(reply->data + 1, reply->size - 3) : bytes_of(NULL, 0));
+    struct bytes error = resp_error_text(buf_bytes(&step->reply));
+    bool is_refused = request->result.redirect.reason == EXEC_REDIRECT_NONE && error.size > 0;
+    step_fail(step, is_refused ? TXN_REFUSED : TXN_LOST, is_refused ? error : bytes_of(NULL, 0));
     leave_part(step);
     step_free(step);
     if (part != NULL)
@@ -497,7 +496,7 @@ static void run_command(struct run *run, int at)
 
 static uint8_t result_flags_of(const struct call *c)
 {
-    bool has_failed = c->reply.out->size > 0 && c->reply.out->data[0] == '-';
+    bool has_failed = resp_is_error(buf_bytes(c->reply.out));
     return (uint8_t)((has_failed ? TXN_RESULT_FAILED : 0) |
                      (c->fails_run ? TXN_RESULT_FAILS_RUN : 0) |
                      (c->block.is_blocked ? TXN_RESULT_BLOCKED : 0));

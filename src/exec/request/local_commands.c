@@ -1,5 +1,6 @@
 #include "exec/request/local_commands.h"
 
+#include "base/resp/resp_reader.h"
 #include "commands/core/call_run.h"
 #include "commands/core/hello.h"
 #include "exec/coordinator/attempts.h"
@@ -77,9 +78,9 @@ static void run_command(struct run *run, const struct deferred_command *command,
     ASSERT(may_continue); /* Only commands with keys fail a run. */
     exec_add_busy_time(run->exec, run->request);
     struct exec_inner outcome = {.busy_us = run->request->result.busy_us - before_us,
-                                 .has_failed = out->size > begin && out->data[begin] == '-'};
+                                 .has_failed = resp_is_error(buf_bytes_from(out, begin))};
     if (outcome.has_failed && !c->is_error_counted)
-        outcome.error = bytes_of(out->data + begin + 1, out->size - begin - 1);
+        outcome.error = buf_bytes_from(out, begin + 1);
     reports_complete(run, report_at, queued->argv, &outcome);
 }
 

@@ -1,5 +1,6 @@
 #include "exec/request/multi.h"
 
+#include "base/resp/resp_reader.h"
 #include "commands/core/call_run.h"
 #include "exec/request/over_shards.h"
 #include "exec/request/watched_keys.h"
@@ -22,7 +23,7 @@ static void report_inner_command(struct run *run, enum inner_report kind,
     ASSERT(reply_begin <= run->call.reply.out->size);
     const struct call *c = &run->call;
     const struct buf *out = c->reply.out;
-    bool has_failed = out->size > reply_begin && out->data[reply_begin] == '-';
+    bool has_failed = resp_is_error(buf_bytes_from(out, reply_begin));
     struct exec_inner inner = {
         .session = c->session,
         .command = c->command,
@@ -44,7 +45,7 @@ static void report_inner_command(struct run *run, enum inner_report kind,
         inner.seen.index = hot_last_change_index(hot);
     }
     if (has_failed && !c->is_error_counted)
-        inner.error = bytes_of(out->data + reply_begin + 1, out->size - reply_begin - 1);
+        inner.error = buf_bytes_from(out, reply_begin + 1);
     reports_add(run, kind, &inner);
 }
 

@@ -13,6 +13,7 @@
 #include "base/util/hash.h"
 #include "base/util/mutants.h"
 #include "base/resp/resp_stored.h"
+#include "base/resp/resp_reader.h"
 #include "commands/core/call_run.h"
 #include "exec/background/evict.h"
 #include "exec/load/load.h"
@@ -106,7 +107,7 @@ static void reply_stored(const struct exec *exec, struct request *request, struc
                     (int)token.size, (const char *)token.data);
     } else {
         struct bytes stored = bytes_of(value.data + HEAD_SIZE, value.size - HEAD_SIZE);
-        request->result.has_failed = stored.size > 0 && stored.data[0] == '-';
+        request->result.has_failed = resp_is_error(stored);
         if (!resp_convert(&request->reply, stored))
             reply_error(&request->reply, "IOERR the stored reply is damaged");
     }

@@ -1,6 +1,7 @@
 #include "exec/request/over_shards.h"
 
 #include "base/codec/change_writer.h"
+#include "base/resp/resp_reader.h"
 #include "commands/core/call_run.h"
 #include "exec/coordinator/attempts.h"
 #include "exec/coordinator/coordinators.h"
@@ -154,7 +155,7 @@ static void run_on_database(struct run *run, const struct queued *command)
         return;
     }
     gather_finish(&gather, &c->reply);
-    if (c->reply.out->size > reply_begin && c->reply.out->data[reply_begin] == '-')
+    if (resp_is_error(buf_bytes_from(c->reply.out, reply_begin)))
         call_note_error(c);
     if (request_command_writes(c->command))
         replace_changes(run, changes_begin);

@@ -1,5 +1,6 @@
 #include "exec/task/undo.h"
 
+#include "base/resp/resp_reader.h"
 #include "commands/core/call_run.h"
 #include "exec/load/load.h"
 #include "exec/task/run.h"
@@ -71,11 +72,9 @@ void undo_fail_task_with_reply(struct run *run, size_t reply_begin)
 {
     const struct buf *out = run->call.reply.out;
     ASSERT(reply_begin <= out->size);
-    size_t size = out->size - reply_begin;
     /* A reply is incomplete if it has exceeded the output limit of its client. */
-    bool is_error = size > 3 && out->data[reply_begin] == '-';
-    undo_fail_task(run, is_error ? bytes_of(out->data + reply_begin + 1, size - 3)
-                                 : BYTES_LITERAL("ERR the request was ended"));
+    struct bytes error = resp_error_text(buf_bytes_from(out, reply_begin));
+    undo_fail_task(run, error.size > 0 ? error : BYTES_LITERAL("ERR the request was ended"));
 }
 
 /* Returns false if the run was aborted. */

@@ -1,7 +1,7 @@
 #include "ops/import/cross_shard.h"
 
 #include "base/util/mem.h"
-#include "base/util/number.h"
+#include "base/resp/resp_reader.h"
 #include "router/slots/router.h"
 #include "ops/import/shard_tag.h"
 #include "ops/import/words.h"
@@ -136,22 +136,15 @@ static bool finish_step(struct crossing *crossing, struct place place)
 static bool take_reply(struct crossing *crossing, struct bytes key, struct buf *out)
 {
     struct buf *replies = lanes_replies(crossing->lanes, shard_of(crossing, key));
-    const uint8_t *end = replies->size < 4 ? NULL : memchr(replies->data, '\r', replies->size);
+    struct bytes rest = buf_bytes(replies);
+    struct resp_item item;
     buf_clear(out);
-    if (end == NULL || end == replies->data)
+    if (!resp_read(&rest, &item))
         return false;
-    struct bytes text = bytes_of(replies->data + 1, (size_t)(end - replies->data) - 1);
-    size_t size = text.size + 3;
-    uint64_t number;
-    bool exists = number_parse_u64(text, &number);
-    if (exists && replies->data[0] == '$') {
-        exists = number < replies->size && size + number + 2 <= replies->size;
-        text = bytes_of(replies->data + size, number);
-        size += number + 2;
-    }
+    bool exists = item.type == RESP_BULK || (item.type == RESP_INTEGER && item.number >= 0);
     if (exists)
-        buf_append(out, text);
-    buf_consume(replies, size < replies->size ? size : replies->size);
+        buf_append(out, item.text);
+    buf_consume(replies, replies->size - rest.size);
     return exists;
 }
 

@@ -5,6 +5,7 @@
 #include "base/util/mem.h"
 #include "base/codec/fields.h"
 #include "base/os/clock.h"
+#include "base/resp/resp_reader.h"
 #include "exec/txn/too_large.h"
 
 enum {
@@ -309,11 +310,10 @@ static bool read_joint_versions(struct lanes *lanes, struct fields fields)
 /* Returns false if the reply is not that of a batch. */
 static bool handle_success(struct lanes *lanes, struct lane *lane, struct bytes reply)
 {
-    const uint8_t *line_end = reply.size < 2 ? NULL : memchr(reply.data, '\n', reply.size - 2);
-    if (line_end == NULL || reply.data[0] != '$')
+    struct bytes content;
+    if (!resp_read_bulk(&reply, &content))
         return false;
-    struct fields fields =
-        fields_of(bytes_of(line_end + 1, (size_t)(reply.data + reply.size - line_end) - 3));
+    struct fields fields = fields_of(content);
     bool is_valid = lane == &lanes->joint.lane ? read_joint_versions(lanes, fields)
                                                : read_position(lane, fields);
     if (is_valid)
@@ -340,18 +340,16 @@ static void handle_failed_command(struct lanes *lanes, struct lane *lane, struct
 
 /* Returns whether a transaction has failed for a reason that a repetition would not remove, such as
  * entry-max. Unlike a batch of one shard, it does not know the command that is the cause. */
-static bool is_lasting_failure(struct bytes error)
+static bool is_lasting_failure(struct bytes reply)
 {
-    return bytes_start_with(error, BYTES_LITERAL("-ERR ")) ||
-           bytes_start_with(error, BYTES_LITERAL("-OOM "));
+    return resp_has_error_code(reply, "ERR") || resp_has_error_code(reply, "OOM");
 }
 
 /* Only the limits of a transaction, which are lower than those of one shard, justify giving up its
  * atomicity. After any other failure, some shards would have their parts, and one would stop. */
-static void handle_failed_joint_batch(struct lanes *lanes, struct bytes line)
+static void handle_failed_joint_batch(struct lanes *lanes, struct bytes error)
 {
     struct lane *lane = &lanes->joint.lane;
-    struct bytes error = bytes_of(line.data + 1, line.size - 1);
     unsigned long long end = mark_at(lane, 0)->place.offset;
     if (send_smaller_batches(lanes, lane))
         return;
@@ -370,15 +368,16 @@ static void handle_answer(struct lanes *lanes, uint32_t shard)
 {
     struct mailbox_slot *slot = &lanes->mailbox->slots[shard];
     struct lane *lane = lanes->joint.lane.is_busy ? &lanes->joint.lane : &lanes->at[shard];
-    struct bytes reply = buf_bytes(&slot->reply), code = BYTES_LITERAL("-" UPSTREAM_FAILURE);
-    struct bytes line = bytes_of(reply.data, reply.size < 2 ? 0 : reply.size - 2);
+    struct bytes reply = buf_bytes(&slot->reply), code = BYTES_LITERAL(UPSTREAM_FAILURE);
+    struct bytes error = resp_error_text(reply);
     lane->is_busy = false;
-    if (bytes_start_with(line, code)) {
-        handle_failed_command(lanes, lane, bytes_of(line.data + code.size, line.size - code.size));
-    } else if (lane == &lanes->joint.lane && is_lasting_failure(line)) {
-        handle_failed_joint_batch(lanes, line);
+    if (bytes_start_with(error, code)) {
+        handle_failed_command(lanes, lane, bytes_skip(error, code.size));
+    } else if (lane == &lanes->joint.lane && is_lasting_failure(reply)) {
+        handle_failed_joint_batch(lanes, error);
     } else if (!handle_success(lanes, lane, reply)) {
         lanes->has_lost_position = true;
+        struct bytes line = bytes_of(reply.data, reply.size < 2 ? 0 : reply.size - 2);
         (void)attempt_fail(lanes->attempt, "shard %u has replied %.*s", shard, ATTEMPT_SHOWN(line));
     }
     buf_free(&slot->batch);

@@ -4,7 +4,7 @@
 
 #include "ops/admin/raft_members.h"
 #include "base/codec/fields.h"
-#include "base/resp/resp_size.h"
+#include "base/resp/resp_reader.h"
 #include "commands/core/call_run.h"
 #include "ops/observe/internal.h"
 #include "server/access/denials.h"
@@ -132,8 +132,9 @@ static void finish_command(void *context, const struct query *query, struct repl
     struct bytes answer;
     uint64_t node = query_first_node(query);
     enum query_state state = query_answer(query, node, &answer);
+    struct bytes rest = answer;
     if (state == QUERY_ANSWERED && answer.size <= NODE_REPLY_SIZE_MAX &&
-        resp_reply_size(answer) == answer.size)
+        resp_read_reply(&rest).size == answer.size)
         reply_append(reply, answer);
     else
         reply_error(reply, "UNREACHABLE Node %" PRIu64 " cannot be queried: %s", node,

@@ -1,7 +1,6 @@
 #include "router/slots/gather.h"
 
 #include "base/util/number.h"
-#include "base/resp/resp_size.h"
 #include "base/codec/slot.h"
 #include "router/slots/slot_map.h"
 
@@ -17,63 +16,54 @@ uint32_t gather_plan_shard(struct gather_plan plan, uint32_t position)
     return (plan.first + position) % plan.shard_count;
 }
 
-static void add_number(struct gather *gather, struct bytes reply)
+static void add_elements(struct gather *gather, size_t count, struct bytes elements)
 {
-    int64_t number;
-    /* The line ends with CR and LF. */
-    if (reply.size > 3 && number_parse_i64(bytes_of(reply.data + 1, reply.size - 3), &number))
-        gather->sum += number;
-}
-
-static void add_elements(struct gather *gather, struct bytes reply)
-{
-    size_t count = 0, head = resp_array_head_size(reply, &count);
+    gather->type = RESP_ARRAY;
     gather->element_count += count;
-    buf_append(&gather->elements, bytes_of(reply.data + head, reply.size - head));
+    buf_append(&gather->elements, elements);
 }
 
 static void set_last_reply(struct gather *gather, struct bytes reply)
 {
-    gather->kind = reply.data[0];
+    gather->type = RESP_NULL;
     buf_clear(&gather->last);
     buf_append(&gather->last, reply);
 }
 
-static bool is_null(struct bytes reply)
-{
-    return reply.data[0] == '_' || (reply.size > 1 && reply.data[0] == '$' && reply.data[1] == '-');
-}
-
 static bool add_by_type(struct gather *gather, struct bytes reply)
 {
-    gather->kind = reply.data[0];
-    if (gather->kind == ':')
-        add_number(gather, reply);
-    else if (gather->kind == '*')
-        add_elements(gather, reply);
-    else
+    struct bytes rest = reply, text;
+    int64_t number;
+    size_t count;
+    if (resp_read_integer(&rest, &number)) {
+        gather->type = RESP_INTEGER;
+        gather->sum += number;
+    } else if (resp_read_head(&rest, RESP_ARRAY, &count)) {
+        add_elements(gather, count, rest);
+    } else {
         set_last_reply(gather, reply);
-    return gather->kind == '$' && !is_null(reply);
+        return resp_read_bulk(&rest, &text);
+    }
+    return false;
 }
 
 /* The upper 16 bits of a cursor are the slot at which the scan continues. A later shard whose keys
  * would exceed keys_wanted is left to the next call, because the cursor is still at its start. */
 static bool add_cursor_and_keys(struct gather *gather, uint32_t shard, struct bytes reply)
 {
-    struct bytes head, size, text;
+    struct bytes text;
     uint64_t cursor;
-    size_t count = 0;
-    if (!resp_take_line(&reply, &head) || !resp_take_line(&reply, &size) ||
-        !resp_take_line(&reply, &text) || !number_parse_u64(text, &cursor) ||
-        cursor >> 48 >= SLOT_COUNT || resp_array_head_size(reply, &count) == 0) {
+    size_t count;
+    if (!resp_read_head(&reply, RESP_ARRAY, &count) || !resp_read_bulk(&reply, &text) ||
+        !number_parse_u64(text, &cursor) || cursor >> 48 >= SLOT_COUNT ||
+        !resp_read_head(&reply, RESP_ARRAY, &count)) {
         set_last_reply(gather, BYTES_LITERAL("-ERR The leader of a shard has sent no cursor\r\n"));
         return true;
     }
     if (gather->element_count > 0 && gather->element_count + count > gather->plan.keys_wanted)
         return true;
-    gather->kind = '*';
     gather->cursor = cursor;
-    add_elements(gather, reply);
+    add_elements(gather, count, reply);
     return gather->element_count >= gather->plan.keys_wanted ||
            slot_map_shard_of_slot(gather->plan.slot_map, (uint16_t)(cursor >> 48)) <= shard;
 }
@@ -96,36 +86,30 @@ static void add_digest(uint8_t *sum, struct bytes digest)
 /* The replies of all shards have the same layout, in which each digest is a simple string. */
 static void add_digests(struct gather *gather, struct bytes reply)
 {
-    struct bytes rest = reply, line;
+    struct bytes rest = reply;
     if (gather->last.size != reply.size) {
         set_last_reply(gather, reply);
         return;
     }
-    while (resp_take_line(&rest, &line)) {
-        if (line.data[0] == '+')
-            add_digest(gather->last.data + (line.data - reply.data) + 1,
-                       bytes_of(line.data + 1, line.size - 1));
+    for (struct resp_item item; resp_read(&rest, &item);) {
+        if (item.type == RESP_STATUS)
+            add_digest(gather->last.data + (item.text.data - reply.data), item.text);
     }
 }
 
-static bool is_lower_number(struct bytes line, struct bytes other)
-{
-    int64_t a, b;
-    return line.size > 1 && other.size > 1 && line.data[0] == ':' &&
-           number_parse_i64(bytes_of(line.data + 1, line.size - 1), &a) &&
-           number_parse_i64(bytes_of(other.data + 1, other.size - 1), &b) && a < b;
-}
-
-/* The replies of all shards have the same lines, apart from their numbers. */
+/* The replies of all shards have the same items, apart from their numbers. */
 static void add_minima(struct gather *gather, struct bytes reply)
 {
     struct buf earlier = gather->last;
-    struct bytes rest = buf_bytes(&earlier), line, old;
+    struct bytes rest = buf_bytes(&earlier);
+    struct reply minima = {.out = &gather->last, .protocol = 2};
     gather->last = (struct buf){0};
-    while (resp_take_line(&reply, &line)) {
-        bool keeps_old = resp_take_line(&rest, &old) && is_lower_number(old, line);
-        buf_append(&gather->last, keeps_old ? old : line);
-        buf_append(&gather->last, BYTES_LITERAL("\r\n"));
+    for (struct resp_item item, old; resp_read(&reply, &item);) {
+        bool keeps_old = resp_read(&rest, &old) && old.number < item.number;
+        if (item.type == RESP_ARRAY)
+            reply_array(&minima, (size_t)item.number);
+        else
+            reply_int(&minima, keeps_old ? old.number : item.number);
     }
     buf_free(&earlier);
 }
@@ -135,7 +119,7 @@ bool gather_add(struct gather *gather, uint32_t shard, struct bytes reply)
     bool is_last = shard == gather_plan_shard(gather->plan, gather->plan.count - 1);
     if (reply.size == 0)
         return is_last;
-    if (reply.data[0] == '-') {
+    if (resp_is_error(reply)) {
         set_last_reply(gather, reply);
         return true;
     }
@@ -167,9 +151,9 @@ static void reply_elements(const struct gather *gather, struct reply *reply)
 
 void gather_finish(struct gather *gather, struct reply *reply)
 {
-    if (gather->kind == ':')
+    if (gather->type == RESP_INTEGER)
         reply_int(reply, gather->sum);
-    else if (gather->kind == '*' && gather->plan.rule != GATHER_DIGESTS)
+    else if (gather->type == RESP_ARRAY)
         reply_elements(gather, reply);
     else
         reply_append(reply, buf_bytes(&gather->last));

@@ -2,6 +2,7 @@
  * shard executes the same command for its own keys. */
 #pragma once
 
+#include "base/resp/resp_reader.h"
 #include "base/resp/resp_reply.h"
 
 /* The option COUNT of SCAN. A larger COUNT has the same effect as the maximum. */
@@ -32,12 +33,12 @@ struct gather_plan {
 /* The caller sets `plan`, and all other fields to zero. */
 struct gather {
     struct gather_plan plan;
-    uint8_t kind;         /* first byte of the last reply; 0: none was added yet */
+    enum resp_type type;  /* of the result; it is in `last` unless it is an integer or an array */
     int64_t sum;          /* of the numbers */
     uint64_t cursor;      /* of the last reply */
     struct buf elements;  /* of the arrays */
     size_t element_count; /* number of elements in `elements` */
-    struct buf last;      /* the last reply of any other kind, or the sum of the digests */
+    struct buf last;      /* the last reply of any other type, or the sum of the digests */
 };
 
 /* Returns the shard at this position of the plan. */

@@ -2,6 +2,7 @@
 
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
+#include "base/resp/resp_reader.h"
 #include "exec/catalog/writer.h"
 #include "exec/state/effects.h"
 #include "exec/state/gate.h"
@@ -455,7 +456,7 @@ static void end_request(struct session *session, const struct exec_gate *gates, 
     struct serving_result result = {
         .reply = reply,
         .report = report_writer_finish(&proxy->report),
-        .has_failed = reply.size > 0 && reply.data[0] == '-',
+        .has_failed = resp_is_error(reply),
         .database = (uint32_t)session->database,
         .is_recorded = session->request->result.is_recorded,
     };

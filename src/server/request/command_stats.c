@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "base/util/mem.h"
-#include "base/resp/resp_size.h"
+#include "base/resp/resp_reader.h"
 #include "commands/core/call.h"
 #include "router/forward/report.h"
 #include "server/push/monitor.h"
@@ -309,11 +309,12 @@ void command_stats_add_queue_sizes(struct session *session)
     if (!hot_keys->is_capturing || request->queue == NULL || session->is_closed)
         return;
     struct bytes rest = output_get_unfinished_reply(&session->output);
-    size_t count, size = resp_array_head_size(rest, &count);
-    for (int i = 0; i < request->queue_count && size > 0; i++) {
+    size_t count;
+    bool has_next = resp_read_head(&rest, RESP_ARRAY, &count);
+    for (int i = 0; i < request->queue_count && has_next; i++) {
         const struct queued *queued = &request->queue[i];
-        rest = bytes_of(rest.data + size, rest.size - size);
-        size = resp_reply_size(rest);
+        size_t size = resp_read_reply(&rest).size;
+        has_next = size > 0;
         hot_keys_add_costs(hot_keys, &(struct key_use){.command = queued->command,
                                                        .argv = queued->argv,
                                                        .argc = queued->argc,
@@ -424,7 +425,7 @@ void command_stats_count_failure(struct session *session, struct command_stats *
     if (find_report(session) != NULL)
         return;
     if (!is_error_counted)
-        stats_count_error(session->sessions->stats, bytes_of(reply.data + 1, reply.size - 1));
+        stats_count_error(session->sessions->stats, resp_error_text(reply));
     if (entry != NULL)
         entry->failed += 1;
 }

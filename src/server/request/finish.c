@@ -1,5 +1,6 @@
 #include "server/request/finish.h"
 
+#include "base/resp/resp_reader.h"
 #include "server/request/command_stats.h"
 #include "server/request/requests.h"
 
@@ -19,7 +20,7 @@ void session_finish_request(struct session *session, const struct exec_gate *gat
 {
     struct pipeline *pipeline = pipeline_of(session);
     struct bytes reply = output_get_unfinished_reply(&session->output);
-    bool has_failed = reply.size > 0 && reply.data[0] == '-';
+    bool has_failed = resp_is_error(reply);
     if (has_failed)
         command_stats_count_failure(session, pipeline->stats, reply,
                                     session->request->result.is_error_counted);

@@ -2,6 +2,7 @@
 
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
+#include "base/resp/resp_reader.h"
 #include "exec/catalog/owner.h"
 #include "exec/exec.h"
 #include "exec/request/gather_plan.h"
@@ -662,9 +663,7 @@ static bool continue_watching(struct session *session, const struct home_answer 
  * this node stops. */
 static bool is_withheld(const struct session *session, struct bytes reply)
 {
-    struct bytes code = BYTES_LITERAL("-UNBLOCKED ");
-    return requests_of(session)->forwarding.is_stopping && reply.size > code.size &&
-           memcmp(reply.data, code.data, code.size) == 0;
+    return requests_of(session)->forwarding.is_stopping && resp_has_error_code(reply, "UNBLOCKED");
 }
 
 /* Completes the request for which the client waits. */

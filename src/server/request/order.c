@@ -3,6 +3,7 @@
 #include "base/util/mutants.h"
 #include "exec/request/route.h"
 #include "exec/state/leader.h"
+#include "base/resp/resp_reader.h"
 #include "router/forward/home.h"
 #include "server/request/requests.h"
 
@@ -178,18 +179,14 @@ void order_note_messages(struct session *session)
     note_sent_messages(order);
 }
 
-static bool has_code(struct bytes reply, const char *code)
-{
-    size_t size = strlen(code);
-    return reply.size >= size && memcmp(reply.data, code, size) == 0;
-}
-
 void order_note_error(struct session *session, struct bytes reply, bool is_muted)
 {
-    bool lacks_leader = has_code(reply, "-CLUSTERDOWN ") || has_code(reply, "-INDETERMINATE ") ||
-                        has_code(reply, "-TRYAGAIN ") || has_code(reply, "-ABORTED ");
+    bool lacks_leader =
+        resp_has_error_code(reply, "CLUSTERDOWN") || resp_has_error_code(reply, "INDETERMINATE") ||
+        resp_has_error_code(reply, "TRYAGAIN") || resp_has_error_code(reply, "ABORTED");
     /* A client that receives a redirect sends the write to the leader itself. */
-    bool is_redirect = has_code(reply, "-MOVED ") || has_code(reply, "-REDIRECT ");
+    bool is_redirect =
+        resp_has_error_code(reply, "MOVED") || resp_has_error_code(reply, "REDIRECT");
     if (lacks_leader || (is_redirect && is_muted))
         order_note_failed_write(session, is_muted);
 }

@@ -7,7 +7,7 @@
  *
  * The batch only fetches the replies. Each request then passes all checks as usual, and takes its
  * reply. If the transaction fails for any reason, the reads are executed one by one. */
-#include "base/resp/resp_size.h"
+#include "base/resp/resp_reader.h"
 #include "exec/request/prefetch.h"
 #include "exec/state/counters.h"
 #include "exec/state/leader.h"
@@ -103,12 +103,12 @@ static bool begin_batch(struct session *session)
 /* Returns the position of the first of the replies, or 0 if the answer lacks any of them. */
 static size_t find_first_reply(const struct home_answer *answer, uint32_t expected)
 {
-    size_t count;
-    if (answer->result != HOME_ANSWERED || (answer->report.flags & REPORT_IS_TRUNCATED) != 0 ||
-        resp_reply_size(answer->reply) == 0)
+    if (answer->result != HOME_ANSWERED || (answer->report.flags & REPORT_IS_TRUNCATED) != 0)
         return 0;
-    size_t at = resp_array_head_size(answer->reply, &count);
-    return at != 0 && count == expected ? at : 0;
+    struct bytes rest = answer->reply, array = resp_read_reply(&rest);
+    size_t count;
+    bool has_all = resp_read_head(&array, RESP_ARRAY, &count) && count == expected;
+    return has_all ? (size_t)(array.data - answer->reply.data) : 0;
 }
 
 void read_batch_handle_answer(struct session *session, const struct home_answer *answer)
@@ -131,11 +131,10 @@ void read_batch_handle_answer(struct session *session, const struct home_answer 
 static void take_reply(struct session *session)
 {
     struct read_batch *batch = batch_of(session);
-    struct bytes rest = bytes_of(batch->replies.data + batch->at, batch->replies.size - batch->at);
-    rest.size = resp_reply_size(rest);
-    ASSERT(rest.size > 0); /* find_first_reply has checked the whole array */
-    buf_append(session_begin_reply(session).out, rest);
-    batch->at += rest.size;
+    struct bytes rest = buf_bytes_from(&batch->replies, batch->at), reply = resp_read_reply(&rest);
+    ASSERT(reply.size > 0); /* find_first_reply has checked the whole array */
+    buf_append(session_begin_reply(session).out, reply);
+    batch->at += reply.size;
     request_clear_result(session->request);
     session->request->result.busy_us += batch->busy_us;
     if (--batch->count == 0)

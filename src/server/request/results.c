@@ -2,7 +2,7 @@
 
 #include "base/util/mutants.h"
 #include "base/util/number.h"
-#include "base/resp/resp_size.h"
+#include "base/resp/resp_reader.h"
 #include "commands/core/call_run.h"
 #include "commands/core/hello.h"
 #include "exec/request/route.h"
@@ -262,7 +262,7 @@ void results_record_pipelined(struct session *session, const struct home_answer 
         record.stats->rejected += 1;
     else
         command_stats_record(session, &record);
-    if (reply.size > 0 && reply.data[0] == '-')
+    if (resp_is_error(reply))
         command_stats_count_failure(session, is_refused ? NULL : record.stats, reply,
                                     (report->flags & REPORT_IS_ERROR_COUNTED) != 0);
     if (arguments.data != NULL)
@@ -371,9 +371,9 @@ static void run_queued_command(struct session *session, const struct queued *que
                                .argc = queued->argc,
                                .database = session->database,
                                .busy_us = stopwatch_lap_us(&requests->stopwatch),
-                               .has_failed = out->size > begin && out->data[begin] == '-'};
+                               .has_failed = resp_is_error(buf_bytes_from(out, begin))};
     if (inner.has_failed)
-        inner.error = bytes_of(out->data + begin + 1, out->size - begin - 1);
+        inner.error = buf_bytes_from(out, begin + 1);
     session->request->result.busy_us += inner.busy_us;
     command_stats_record_inner(&inner);
 }
@@ -382,8 +382,8 @@ static void run_queued_command(struct session *session, const struct queued *que
 static void follow_select(struct session *session, const struct queued *queued, struct bytes reply)
 {
     int64_t database;
-    if (command_has_trait(queued->command, TRAIT_SELECTS) && reply.size > 0 &&
-        reply.data[0] == '+' && number_parse_i64(queued->argv[1], &database) && database >= 0 &&
+    if (command_has_trait(queued->command, TRAIT_SELECTS) && !resp_is_error(reply) &&
+        number_parse_i64(queued->argv[1], &database) && database >= 0 &&
         database < session->sessions->config->databases)
         session->database = (int)database;
 }
@@ -396,8 +396,8 @@ bool results_complete_transaction(struct session *session, const struct home_ans
     const struct request *request = session->request;
     struct bytes from_leader = answer->reply;
     struct replay replay = begin_awaited_replay(session, answer);
-    size_t count, at = resp_array_head_size(from_leader, &count);
-    bool is_executed = at != 0;
+    size_t count;
+    bool is_executed = resp_read_head(&from_leader, RESP_ARRAY, &count);
     if (is_executed)
         reply_array(reply, (size_t)request->queue_count);
     for (int i = 0; i < request->queue_count; i++) {
@@ -408,16 +408,15 @@ bool results_complete_transaction(struct session *session, const struct home_ans
             record_commands(&replay, queued);
         if (!is_executed)
             continue;
-        struct bytes rest = bytes_of(from_leader.data + at, from_leader.size - at);
-        size_t size = is_at_leader ? resp_reply_size(rest) : 0;
-        buf_append(reply->out, bytes_of(rest.data, is_here ? 0 : size));
-        at += size;
+        struct bytes element = is_at_leader ? resp_read_reply(&from_leader) : (struct bytes){0};
+        if (!is_here)
+            buf_append(reply->out, element);
         if (is_here)
             run_queued_command(session, queued, is_at_leader, reply);
-        else if (size == 0)
+        else if (element.size == 0)
             reply_error(reply, "INDETERMINATE The reply of the leader is incomplete");
         else
-            follow_select(session, queued, rest);
+            follow_select(session, queued, element);
     }
     end_replay(&replay, NULL);
     record_outcome(&replay);

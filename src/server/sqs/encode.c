@@ -4,9 +4,9 @@
 
 #include <stdio.h>
 
-#include "base/util/number.h"
 #include "commands/sqs/request.h"
 #include "base/http/base64.h"
+#include "base/resp/resp_reader.h"
 #include "server/sqs/errors.h"
 #include "server/sqs/text.h"
 
@@ -21,34 +21,6 @@ struct encoder {
     struct bytes rest; /* of the reply */
     struct buf *out;
 };
-
-/* ---- reading the reply ---- */
-
-/* Reads the next line. Returns its first byte, or 0 if there is no valid line. */
-static uint8_t read_line(struct encoder *encoder, struct bytes *content)
-{
-    struct bytes line = sqs_take_until(&encoder->rest, '\n');
-    if (line.size < 2 || line.data[line.size - 1] != '\r')
-        return 0;
-    *content = bytes_of(line.data + 1, line.size - 2);
-    return line.data[0];
-}
-
-static bool read_count(struct encoder *encoder, char type, uint64_t *count)
-{
-    struct bytes content;
-    return read_line(encoder, &content) == (uint8_t)type && number_parse_u64(content, count);
-}
-
-static bool read_bulk(struct encoder *encoder, struct bytes *bulk)
-{
-    uint64_t size;
-    if (!read_count(encoder, '$', &size) || encoder->rest.size < 2 || size > encoder->rest.size - 2)
-        return false;
-    *bulk = bytes_of(encoder->rest.data, size);
-    encoder->rest = bytes_of(encoder->rest.data + size + 2, encoder->rest.size - size - 2);
-    return true;
-}
 
 /* ---- the two syntaxes ---- */
 
@@ -93,7 +65,7 @@ static void put_json_name(const struct encoder *encoder, struct bytes name)
 static bool put_string(struct encoder *encoder, enum sqs_api_shape shape)
 {
     struct bytes string;
-    if (!read_bulk(encoder, &string))
+    if (!resp_read_bulk(&encoder->rest, &string))
         return false;
     put(encoder, "\"", "");
     if (shape == SQS_SHAPE_URL || shape == SQS_SHAPE_URLS) {
@@ -111,19 +83,16 @@ static bool put_string(struct encoder *encoder, enum sqs_api_shape shape)
 
 static bool put_plain_value(struct encoder *encoder, enum sqs_api_shape shape)
 {
-    if (bytes_start_with(encoder->rest, BYTES_LITERAL("$")))
-        return put_string(encoder, shape);
-    struct bytes content;
-    int64_t number;
-    uint8_t type = read_line(encoder, &content);
-    if (type == '#')
-        buf_append_string(encoder->out,
-                          bytes_equal(content, BYTES_LITERAL("t")) ? "true" : "false");
-    else if (type == ':' && number_parse_i64(content, &number))
-        buf_append(encoder->out, content);
-    else
+    struct resp_item item;
+    if (put_string(encoder, shape))
+        return true;
+    if (!resp_read(&encoder->rest, &item))
         return false;
-    return true;
+    if (item.type == RESP_BOOL)
+        buf_append_string(encoder->out, item.number != 0 ? "true" : "false");
+    else
+        buf_append(encoder->out, item.text);
+    return item.type == RESP_BOOL || item.type == RESP_INTEGER;
 }
 
 static bool put_structure(struct encoder *encoder, int depth);
@@ -147,10 +116,10 @@ static bool put_elements(struct encoder *encoder, const struct sqs_api_member *m
     struct bytes tag = bytes_of_string(member->element != NULL ? member->element
                                                                : encoder->recipient->action->name);
     const char *suffix = member->element != NULL ? "" : "ResultEntry";
-    uint64_t count = 0;
-    bool is_valid = read_count(encoder, is_map ? '%' : '*', &count);
+    size_t count = 0;
+    bool is_valid = resp_read_head(&encoder->rest, is_map ? RESP_MAP : RESP_ARRAY, &count);
     put(encoder, is_map ? "{" : "[", "");
-    for (uint64_t i = 0; i < count && is_valid; i++) {
+    for (size_t i = 0; i < count && is_valid; i++) {
         put(encoder, i == 0 ? "" : ",", "");
         put_tag(encoder, "<", tag, suffix);
         if (is_map)
@@ -168,7 +137,7 @@ static bool put_elements(struct encoder *encoder, const struct sqs_api_member *m
 static bool put_member(struct encoder *encoder, int depth)
 {
     struct bytes name;
-    if (!read_bulk(encoder, &name))
+    if (!resp_read_bulk(&encoder->rest, &name))
         return false;
     const struct sqs_api_member *member = sqs_find_result_member(name);
     enum sqs_api_shape shape = member == NULL ? SQS_SHAPE_STRING : member->shape;
@@ -183,10 +152,10 @@ static bool put_member(struct encoder *encoder, int depth)
 
 static bool put_structure(struct encoder *encoder, int depth)
 {
-    uint64_t count = 0;
-    bool is_valid = depth < DEPTH_MAX && read_count(encoder, '%', &count);
+    size_t count = 0;
+    bool is_valid = depth < DEPTH_MAX && resp_read_head(&encoder->rest, RESP_MAP, &count);
     put(encoder, "{", "");
-    for (uint64_t i = 0; i < count && is_valid; i++) {
+    for (size_t i = 0; i < count && is_valid; i++) {
         put(encoder, i == 0 ? "" : ",", "");
         is_valid = put_member(encoder, depth);
     }
@@ -196,10 +165,10 @@ static bool put_structure(struct encoder *encoder, int depth)
 
 /* ---- responses ---- */
 
-static bool put_xml_result(struct encoder *encoder)
+static bool put_xml_result(struct encoder *encoder, size_t member_count)
 {
     struct bytes action = bytes_of_string(encoder->recipient->action->name);
-    if (bytes_equal(encoder->rest, BYTES_LITERAL("%0\r\n"))) {
+    if (member_count == 0) {
         put_tag(encoder, "<", action, "Result/");
         return true;
     }
@@ -213,7 +182,9 @@ static bool put_xml_result(struct encoder *encoder)
 static bool put_success(struct encoder *encoder)
 {
     const struct sqs_action *action = encoder->recipient->action;
-    if (action == NULL || !bytes_start_with(encoder->rest, BYTES_LITERAL("%")))
+    struct bytes reply = encoder->rest;
+    size_t member_count;
+    if (action == NULL || !resp_read_head(&reply, RESP_MAP, &member_count))
         return false;
     bool has_result = (action->traits & SQS_RETURNS) != 0;
     if (encoder->is_json)
@@ -221,7 +192,7 @@ static bool put_success(struct encoder *encoder)
     buf_append_string(encoder->out, XML_DECLARATION "<");
     buf_append_string(encoder->out, action->name);
     buf_append_string(encoder->out, "Response" XML_NAMESPACE);
-    bool is_valid = !has_result || put_xml_result(encoder);
+    bool is_valid = !has_result || put_xml_result(encoder, member_count);
     buf_append_string(encoder->out, "<ResponseMetadata><RequestId>");
     buf_append_string(encoder->out, encoder->recipient->request_id);
     buf_append_string(encoder->out, "</RequestId></ResponseMetadata>");
@@ -269,11 +240,11 @@ void sqs_encode(const struct sqs_recipient *recipient, struct bytes reply,
     (void)stpcpy(stpcpy(stpcpy(response->headers, "x-amzn-RequestId: "), recipient->request_id),
                  "\r\n");
     (void)buf_reserve(&response->body, reply.size + 400); /* mostly enough */
-    struct bytes text = BYTES_LITERAL("SQS InternalFailure The reply of the command is not valid.");
-    if (bytes_start_with(reply, BYTES_LITERAL("-")))
-        (void)read_line(&encoder, &text);
-    else if (put_success(&encoder))
+    if (put_success(&encoder))
         return;
+    struct bytes text = resp_error_text(reply);
+    if (text.data == NULL)
+        text = BYTES_LITERAL("SQS InternalFailure The reply of the command is not valid.");
     buf_clear(&response->body);
     put_error(&encoder, text, response);
 }

@@ -2,6 +2,7 @@
  * batch of /metrics is an INFO without any section, so the rules for INFO decide who gets them. */
 #include "base/util/mem.h"
 #include "base/metrics/prometheus.h"
+#include "base/resp/resp_reader.h"
 #include "server/resp/batch.h"
 #include "server/server.h"
 #include "server/session/session.h"
@@ -47,10 +48,9 @@ static struct http_response refusal(const struct web_call *call, int status)
 
 static int status_of_error(struct bytes reply)
 {
-    if (bytes_start_with(reply, BYTES_LITERAL("-WRONGPASS")) ||
-        bytes_start_with(reply, BYTES_LITERAL("-NOAUTH")))
+    if (resp_has_error_code(reply, "WRONGPASS") || resp_has_error_code(reply, "NOAUTH"))
         return 401;
-    return bytes_start_with(reply, BYTES_LITERAL("-CLUSTERDOWN")) ? 503 : 403;
+    return resp_has_error_code(reply, "CLUSTERDOWN") ? 503 : 403;
 }
 
 /* The error for a command that rename-command has removed repeats its arguments, which may be a
@@ -58,13 +58,13 @@ static int status_of_error(struct bytes reply)
 static void respond_with_error(const struct web_call *call, struct bytes reply)
 {
     struct http_response response = refusal(call, status_of_error(reply));
-    const uint8_t *end = memchr(reply.data, '\r', reply.size);
-    if (end == NULL || bytes_start_with(reply, BYTES_LITERAL("-ERR unknown command")))
+    struct bytes error = resp_error_text(reply);
+    if (error.size == 0 || bytes_start_with(error, BYTES_LITERAL("ERR unknown command")))
         http_respond_text(call->connection, response,
                           "This request needs AUTH or INFO, which rename-command has removed.");
     else
-        http_respond_text(call->connection, response, "%.*s", (int)(end - reply.data - 1),
-                          (const char *)reply.data + 1);
+        http_respond_text(call->connection, response, "%.*s", (int)error.size,
+                          (const char *)error.data);
 }
 
 static bool may_see(const void *context, struct bytes name)
@@ -80,7 +80,7 @@ static void respond_with_answer(const struct web_call *call, struct buf *replies
         http_respond(call->connection, response, replies);
     } else if (replies->size == 0 || call->web->node.server == NULL) {
         http_respond_text(call->connection, refusal(call, 503), "This node is stopping.");
-    } else if (replies->data[0] == '-') {
+    } else if (resp_is_error(buf_bytes(replies))) {
         respond_with_error(call, buf_bytes(replies));
     } else {
         buf_clear(replies);
