@@ -30,7 +30,7 @@ LUA     := $(LUA_ARCHIVE) -Wl,--wrap=luaS_newlstr,--wrap=lua_rawgeti,--wrap=lua_
 LLHTTP_SRC   := $(if $(call ask,--modversion libllhttp),,$(wildcard /usr/share/llhttp/*.c))
 LLHTTP_FLAGS := $(if $(LLHTTP_SRC),-DLLHTTP_STRICT_MODE=1 -I/usr/share/include/llhttp)
 
-MODULES  := leveldb libxxhash libzstd json-c openssl $(if $(LLHTTP_SRC),,libllhttp)
+MODULES  := leveldb libxxhash libzstd openssl $(if $(LLHTTP_SRC),,libllhttp)
 MALLOC   ?= $(call libs,jemalloc)
 LIBS     := $(foreach module,$(MODULES),$(call libs,$(module))) $(LUA) $(MALLOC) -lm -pthread
 INCLUDES := $(patsubst -I%,-isystem %,$(foreach module,$(MODULES) $(LUA_MODULE),$(call ask,--cflags $(module))) $(LLHTTP_FLAGS))

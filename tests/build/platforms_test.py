@@ -25,7 +25,7 @@ SOURCES = [path for pattern in ("src/**/*.c", "utils/admin/**/*.c")
 def library_headers(tmp_path):
     """The flag for a compiler with a C library of its own, which must not see that of the host."""
     architecture = "/usr/include/" + run("gcc", "-print-multiarch").stdout.strip()
-    for name in ("leveldb", "openssl", "json-c", "xxhash.h", "zstd.h", "zstd_errors.h", "llhttp.h",
+    for name in ("leveldb", "openssl", "xxhash.h", "zstd.h", "zstd_errors.h", "llhttp.h",
                  "linux", "asm", "asm-generic", "lua5.1-deb-multiarch.h"):
         for folder in ("/usr/include", architecture):
             if os.path.exists(f"{folder}/{name}"):

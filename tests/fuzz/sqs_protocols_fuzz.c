@@ -1,8 +1,7 @@
 /* Decodes bytes as a request in both protocols of SQS, and encodes bytes as a reply in both. A
- * refused request has an error of its own, and json-c can read all JSON that is accepted or
- * written. */
-#include <json-c/json.h>
-
+ * refused request has an error of its own, and each response in JSON is a valid object in UTF-8. */
+#include "base/util/utf8.h"
+#include "base/json/json_reader.h"
 #include "changed_sample.h"
 #include "server/sqs/decode.h"
 #include "server/sqs/encode.h"
@@ -32,15 +31,16 @@ static const char valid_reply[] =
     "$8\r\nMessages\r\n*1\r\n%2\r\n$4\r\nTags\r\n%1\r\n$1\r\n<\r\n$3\r\n\xc3\xa9\"\r\n"
     "$17\r\nMessageAttributes\r\n%1\r\n$1\r\na\r\n%1\r\n$11\r\nBinaryValue\r\n$2\r\nab\r\n";
 
-static bool is_json_object(struct bytes text, int flags)
+static bool is_json_object(struct bytes text)
 {
-    struct json_tokener *tokener = json_tokener_new();
-    json_tokener_set_flags(tokener, flags);
-    struct json_object *object =
-        json_tokener_parse_ex(tokener, (const char *)text.data, (int)text.size);
-    bool is_object = json_object_is_type(object, json_type_object);
-    (void)json_object_put(object);
-    json_tokener_free(tokener);
+    struct json_document document = {0};
+    struct buf unescaped = {0};
+    size_t end;
+    bool is_object = json_read(&document, text, (struct json_limits){UINT32_MAX, 16}, &unescaped,
+                               &end) == JSON_OK &&
+                     document.values[0].kind == JSON_OBJECT;
+    json_document_free(&document);
+    buf_free(&unescaped);
     return is_object;
 }
 
@@ -60,7 +60,7 @@ static void decode(struct bytes body, bool is_json, bool is_valid_sample)
     struct buf error = {0}, joined = {0};
     struct bytes message;
     if (sqs_decode(&call, &request, &additions, &document, &error)) {
-        ASSERT(!is_json || is_json_object(body, 0));
+        ASSERT(!is_json || body.size == 0 || is_json_object(body));
         for (int i = 0; i < sqs_call_argc(&call); i++) {
             buf_append(&joined, sqs_call_argv(&call)[i]);
             buf_append_u8(&joined, '|');
@@ -85,13 +85,12 @@ static void encode(struct bytes reply, bool is_json, bool is_valid_sample)
     sqs_encode(&recipient, reply, &response);
     ASSERT(!is_valid_sample || response.status == 200);
     bool is_xml = strcmp(response.type, "text/xml") == 0;
-    ASSERT(is_xml || is_json_object(buf_bytes(&response.body), JSON_TOKENER_VALIDATE_UTF8));
-    for (size_t i = 0; i < response.body.size; i++) {
-        uint8_t byte = response.body.data[i];
-        ASSERT(byte < 0xf8 && (byte >= ' ' || byte == '\n' || byte == '\t'));
-        response.body.data[i] = byte < 0x80 ? byte : 'x'; /* json-c 0.18 is strict only for ASCII */
+    struct bytes rest = buf_bytes(&response.body);
+    ASSERT(is_xml || is_json_object(rest));
+    for (size_t size; rest.size > 0; rest = bytes_skip(rest, size)) {
+        size = is_xml ? utf8_xml_character_size(rest) : utf8_character_size(rest);
+        ASSERT(size > 0 && (rest.data[0] >= ' ' || rest.data[0] == '\n' || rest.data[0] == '\t'));
     }
-    ASSERT(is_xml || is_json_object(buf_bytes(&response.body), JSON_TOKENER_STRICT));
     buf_free(&response.body);
 }
 

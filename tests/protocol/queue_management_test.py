@@ -217,6 +217,10 @@ def test_permissions_are_statements_of_the_policy(r3):
     assert "Policy" not in attributes_of(r3, "shared")
     change(r3, "shared", Policy=' {"Statement": {"Sid": "own", "Resource": "a/b"}}\n')
     same(attributes_of(r3, "shared")["Policy"], '{"Statement":{"Sid":"own","Resource":"a/b"}}')
+    change(r3, "shared", Policy='{"Statement":{"Sid":"own"},"a\\n":[1.50,null]}')
+    sqs(r3, *add("x"))
+    sqs(r3, "RemovePermission", "shared", "Label", "x")
+    same(attributes_of(r3, "shared")["Policy"], '{"a\\n":[1.50,null],"Statement":[{"Sid":"own"}]}')
     for number in range(19):
         sqs(r3, *add(number))
     refuse(r3, add("x"), "OverLimit 21 Statements…")
@@ -243,7 +247,8 @@ def test_a_redrive_policy_needs_a_queue_that_accepts_it(r3):
         refuse_attribute(r3, "from-1", "RedrivePolicy", wrong,
                          f"{INVALID}Value {wrong} for parameter RedrivePolicy is invalid. Reason:…")
     for wrong in ("x", "{}", allow("some"), allow("byQueue"), allow("denyAll", "from-1"),
-                  allow("byQueue", *"abcdefghijk"), allow("byQueue", "a b")):
+                  allow("byQueue", *"abcdefghijk"), allow("byQueue", "a b"),
+                  allow("denyAll")[:-1] + ',"redrivePermission":"allowAll"}'):
         refuse_attribute(r3, "to-2", "RedriveAllowPolicy", wrong, INVALID + "Value…")
     for name in ("from-1", "from-2"):
         change(r3, name, RedrivePolicy=redrive("to-1", "1000").replace("us-east-1", "eu-west-3"))

@@ -2,19 +2,16 @@
 
 #include <inttypes.h>
 
+#include "base/json/json_writer.h"
+
 static void put_string(FILE *to, struct bytes text)
 {
-    (void)fputc('"', to);
-    for (size_t i = 0; i < text.size; i++) {
-        uint8_t byte = text.data[i];
-        if (byte == '"' || byte == '\\')
-            (void)fprintf(to, "\\%c", byte);
-        else if (byte < 0x20 || byte >= 0x7f)
-            (void)fprintf(to, "\\u%04x", byte);
-        else
-            (void)fputc(byte, to);
-    }
-    (void)fputc('"', to);
+    struct buf string = {0};
+    buf_append_u8(&string, '"');
+    json_append_escaped(&string, text);
+    buf_append_u8(&string, '"');
+    (void)fwrite(string.data, 1, string.size, to);
+    buf_free(&string);
 }
 
 /* Writes a comma if one is needed, and then the name of the next member. */

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/util/mem.h"
+#include "base/util/utf8.h"
 
 enum { LOG_FILE_MODE = 0644, TIMESTAMP_SIZE = 64 };
 
@@ -159,35 +160,17 @@ static size_t put_prefix(const struct log *log, enum log_format form, enum log_l
     return (size_t)size;
 }
 
-/* Returns the size of the UTF-8 character at the beginning of a text that ends with a NUL, or 0 if
- * the bytes are invalid. The limits of the second byte are those of RFC 3629, section 4. */
-static size_t measure_character(const uint8_t *text)
-{
-    uint8_t first = text[0];
-    if (first < 0x80)
-        return 1;
-    uint8_t min = first == 0xe0 ? 0xa0 : first == 0xf0 ? 0x90 : 0x80;
-    uint8_t max = first == 0xed ? 0x9f : first == 0xf4 ? 0x8f : 0xbf;
-    if (first < 0xc2 || first > 0xf4 || text[1] < min || text[1] > max)
-        return 0;
-    size_t size = first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
-    for (size_t i = 2; i < size; i++) {
-        if ((text[i] & 0xc0) != 0x80)
-            return 0;
-    }
-    return size;
-}
-
 /* Writes a message without control characters as the rest of a quoted string, and returns the end.
- * Each byte takes at most two. */
-static char *put_quoted(char *out, const char *message)
+ * Each byte takes at most two. Unlike json_append_escaped, it allocates nothing, because crash
+ * reports are logged, too. */
+static char *put_quoted(char *out, struct bytes message)
 {
-    while (*message != 0) {
-        size_t size = measure_character((const uint8_t *)message);
-        if (*message == '"' || *message == '\\')
+    while (message.size > 0) {
+        size_t size = utf8_character_size(message);
+        if (message.data[0] == '"' || message.data[0] == '\\')
             *out++ = '\\';
-        out = size == 0 ? mempcpy(out, "?", 1) : mempcpy(out, message, size);
-        message += size == 0 ? 1 : size;
+        out = size == 0 ? mempcpy(out, "?", 1) : mempcpy(out, message.data, size);
+        message = bytes_skip(message, size == 0 ? 1 : size);
     }
     *out++ = '"';
     return out;
@@ -239,7 +222,7 @@ void log_write(struct log *log, enum log_level level, const char *format, ...)
     if (log->has_syslog)
         write_syslog(level, message, size);
     char *end = form == LOG_FORMAT_LEGACY ? mempcpy(line + prefix, message, size)
-                                          : put_quoted(line + prefix, message);
+                                          : put_quoted(line + prefix, bytes_of(message, size));
     if (form == LOG_FORMAT_JSON)
         *end++ = '}';
     *end++ = '\n';

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "base/util/utf8.h"
 #include "commands/lua/json.h"
 #include "commands/lua/ticks.h"
 
@@ -87,16 +88,6 @@ static int32_t parse_code_unit(const char *at)
     return unit;
 }
 
-static char *write_utf8(char *out, int32_t code)
-{
-    static const uint8_t first_bits[] = {0, 0xc0, 0xe0, 0xf0};
-    int more = (code >= 0x80) + (code >= 0x800) + (code >= 0x10000);
-    *out++ = (char)(first_bits[more] | code >> 6 * more);
-    while (more-- > 0)
-        *out++ = (char)(0x80 | (code >> 6 * more & 0x3f));
-    return out;
-}
-
 static bool is_surrogate(int32_t unit, int32_t kind)
 {
     return unit >= kind && unit < kind + SURROGATE_COUNT;
@@ -126,7 +117,7 @@ static enum token read_escape(struct decoder *decoder, char **out)
         decoder->at += 6;
     }
     decoder->at += 6;
-    *out = write_utf8(*out, code);
+    *out += utf8_encode((uint32_t)code, (uint8_t *)*out);
     return TOKEN_STRING;
 }
 

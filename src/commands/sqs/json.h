@@ -1,17 +1,19 @@
 /* The attributes of queues that are JSON objects. */
 #pragma once
 
-#include <json-c/json.h>
-
 #include "base/util/buf.h"
+#include "base/json/json_document.h"
 
-enum { SQS_JSON_SIZE_MAX = 64 << 10 }; /* of the text, with its white space */
+/* Plain data. */
+struct sqs_json {
+    struct json_document document;
+    struct buf unescaped;
+    const struct json_value *root; /* NULL: the text is not one JSON object, or is too large */
+};
 
-/* Returns NULL unless the text is one JSON object. The caller frees it with json_object_put. */
-struct json_object *sqs_parse_json_object(struct bytes text);
+/* Borrows the text until sqs_json_free, which is also needed if the text is not valid. */
+struct sqs_json sqs_json_read(struct bytes text);
+void sqs_json_free(struct sqs_json *json);
 
-/* Replaces the content of `out` by the value, without white space. */
-void sqs_write_json(struct json_object *value, struct buf *out);
-
-/* Returns the bytes of a string, which the value owns. No bytes for NULL and for other types. */
-struct bytes sqs_json_text(struct json_object *value);
+/* Returns the content of a string. Returns no bytes for NULL and for other kinds. */
+struct bytes sqs_json_text(const struct json_value *value);

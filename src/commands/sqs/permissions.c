@@ -2,6 +2,7 @@
  * only stored: ACL decides about access. */
 #include <ctype.h>
 
+#include "base/json/json_writer.h"
 #include "commands/sqs/json.h"
 #include "commands/sqs/queue_commands.h"
 #include "commands/sqs/settings.h"
@@ -100,104 +101,119 @@ static bool check_statement(struct call *c, const struct sqs_members *members)
 
 /* ---- the policy ---- */
 
-static struct json_object *new_text(const char *prefix, struct bytes middle, const char *suffix)
+/* Appends an array with a string for each value of the member, or the string if there is only
+ * one. */
+static void append_strings(struct buf *out, const struct sqs_members *members, int member,
+                           const char *prefix, const char *suffix)
 {
-    struct buf text = {0};
-    buf_printf(&text, "%s%.*s%s", prefix, SQS_SHOW(middle), suffix);
-    struct json_object *value = json_object_new_string_len((const char *)text.data, (int)text.size);
-    buf_free(&text);
-    return value;
-}
-
-/* Returns an array with a text for each value of the member, or the text if there is only one. */
-static struct json_object *new_texts(const struct sqs_members *members, int member,
-                                     const char *prefix, const char *suffix)
-{
-    if (members->counts[member] == 1)
-        return new_text(prefix, *sqs_value(members, member), suffix);
-    struct json_object *texts = json_object_new_array();
+    bool is_array = members->counts[member] > 1;
+    const char *separator = is_array ? "[" : "";
     const struct bytes *value;
-    for (int cursor = 0; (value = sqs_next_values(members, member, &cursor)) != NULL;)
-        json_object_array_add(texts, new_text(prefix, *value, suffix));
-    return texts;
+    for (int at = 0; (value = sqs_next_values(members, member, &at)) != NULL; separator = ",")
+        buf_printf(out, "%s\"%s%.*s%s\"", separator, prefix, SQS_SHOW(*value), suffix);
+    if (is_array)
+        buf_append_u8(out, ']');
 }
 
-static struct json_object *new_statement(const struct sqs_members *members, struct bytes queue)
+/* No text needs an escape: check_statement has accepted the members, and the queue exists. */
+static void append_statement(struct buf *out, const struct sqs_members *members, struct bytes queue)
 {
-    struct json_object *statement = json_object_new_object(), *principal = json_object_new_object();
-    json_object_object_add(principal, "AWS",
-                           new_texts(members, ACCOUNTS, "arn:aws:iam::", ":root"));
-    json_object_object_add(statement, "Sid", new_text("", *sqs_value(members, LABEL), ""));
-    json_object_object_add(statement, "Effect", json_object_new_string("Allow"));
-    json_object_object_add(statement, "Principal", principal);
-    json_object_object_add(statement, "Action", new_texts(members, ACTIONS, "SQS:", ""));
-    json_object_object_add(statement, "Resource", new_text(SQS_ARN_PREFIX, queue, ""));
-    return statement;
+    buf_printf(out, "{\"Sid\":\"%.*s\",\"Effect\":\"Allow\",\"Principal\":{\"AWS\":",
+               SQS_SHOW(*sqs_value(members, LABEL)));
+    append_strings(out, members, ACCOUNTS, "arn:aws:iam::", ":root");
+    buf_append_string(out, "},\"Action\":");
+    append_strings(out, members, ACTIONS, "SQS:", "");
+    buf_printf(out, ",\"Resource\":\"" SQS_ARN_PREFIX "%.*s\"}", SQS_SHOW(queue));
 }
 
-/* Returns the policy of the queue, or a new one. *statements becomes its array of statements. */
-static struct json_object *open_policy(const struct sqs_settings *settings,
-                                       struct json_object **statements)
+/* The new text of a policy, which ends inside of its array of statements. */
+struct draft {
+    struct buf text;
+    size_t statement_count;
+    bool has_found_label;
+};
+
+static void begin_statement(struct draft *draft)
 {
-    struct json_object *policy = sqs_parse_json_object(buf_bytes(&settings->texts[SQS_POLICY]));
-    if (policy == NULL) {
-        policy = json_object_new_object();
-        json_object_object_add(policy, "Version", json_object_new_string("2008-10-17"));
-        json_object_object_add(policy, "Id",
-                               new_text(SQS_ARN_PREFIX, settings->name, "/SQSDefaultPolicy"));
+    if (draft->statement_count++ > 0)
+        buf_append_u8(&draft->text, ',');
+}
+
+/* Copies the statements of a policy, except the first one with the label. A single statement needs
+ * no array. */
+static void copy_statements(struct draft *draft, const struct sqs_json *policy, struct bytes label)
+{
+    const struct json_document *document = &policy->document;
+    const struct json_value *at = json_find_child(document, policy->root, "Statement");
+    bool is_array = at != NULL && at->kind == JSON_ARRAY;
+    for (at = is_array ? json_first_child(document, at) : at; at != NULL;
+         at = is_array ? json_next_sibling(document, at) : NULL) {
+        if (!draft->has_found_label && label.size > 0 &&
+            bytes_equal(sqs_json_text(json_find_child(document, at, "Sid")), label)) {
+            draft->has_found_label = true;
+            continue;
+        }
+        begin_statement(draft);
+        json_append_value(&draft->text, document, at);
     }
-    struct json_object *old = json_object_object_get(policy, "Statement");
-    *statements = old;
-    if (json_object_is_type(old, json_type_array))
-        return policy;
-    *statements = json_object_new_array();
-    if (old != NULL) /* A single statement needs no array. */
-        json_object_array_add(*statements, json_object_get(old));
-    json_object_object_add(policy, "Statement", *statements);
-    return policy;
 }
 
-static bool find_statement(struct json_object *statements, struct bytes label, size_t *index)
+/* Begins with the policy of the queue, or with a new one. */
+static struct draft begin_draft(const struct sqs_settings *settings, struct bytes label)
 {
-    for (*index = 0; *index < json_object_array_length(statements); (*index)++) {
-        struct json_object *statement = json_object_array_get_idx(statements, *index);
-        if (label.size > 0 &&
-            bytes_equal(sqs_json_text(json_object_object_get(statement, "Sid")), label))
-            return true;
+    struct sqs_json policy = sqs_json_read(buf_bytes(&settings->texts[SQS_POLICY]));
+    struct draft draft = {0};
+    if (policy.root == NULL) {
+        buf_printf(&draft.text,
+                   "{\"Version\":\"2008-10-17\",\"Id\":\"" SQS_ARN_PREFIX
+                   "%.*s/SQSDefaultPolicy\",\"Statement\":[",
+                   SQS_SHOW(settings->name));
+    } else {
+        buf_append_u8(&draft.text, '{');
+        for (const struct json_value *member = json_first_child(&policy.document, policy.root);
+             member != NULL; member = json_next_sibling(&policy.document, member)) {
+            if (bytes_equal(member->name, BYTES_LITERAL("Statement")))
+                continue;
+            json_append_member(&draft.text, &policy.document, member);
+            buf_append_u8(&draft.text, ',');
+        }
+        buf_append_string(&draft.text, "\"Statement\":[");
+        copy_statements(&draft, &policy, label);
     }
-    return false;
+    sqs_json_free(&policy);
+    return draft;
 }
 
-/* Changes the statements. Replies an error and returns false if that is not possible. */
-typedef bool change_fn(struct call *c, const struct sqs_members *members,
-                       struct json_object *statements);
+/* Completes the statements. Replies an error and returns false if that is not possible. */
+typedef bool change_fn(struct call *c, const struct sqs_members *members, struct draft *draft);
 
 static void change_policy(struct call *c, const struct value *queue,
                           const struct sqs_members *members, change_fn *change)
 {
     struct sqs_settings settings;
-    struct json_object *statements;
     sqs_settings_init(&settings, c, c->argv[SQS_QUEUE_AT], queue);
-    struct json_object *policy = open_policy(&settings, &statements);
-    if (change(c, members, statements) &&
-        sqs_settings_set_policy(&settings, c,
-                                json_object_array_length(statements) == 0 ? NULL : policy) &&
-        sqs_settings_store(&settings, c))
-        reply_map(&c->reply, 0);
-    json_object_put(policy);
+    struct draft draft = begin_draft(&settings, *sqs_value(members, LABEL));
+    if (change(c, members, &draft)) {
+        buf_append_string(&draft.text, "]}");
+        if (draft.statement_count == 0)
+            buf_clear(&draft.text);
+        if (sqs_settings_set_policy(&settings, c, buf_bytes(&draft.text)) &&
+            sqs_settings_store(&settings, c))
+            reply_map(&c->reply, 0);
+    }
+    buf_free(&draft.text);
     sqs_settings_fini(&settings);
 }
 
 /* ---- the actions ---- */
 
-static bool add_statement(struct call *c, const struct sqs_members *members,
-                          struct json_object *statements)
+static bool add_statement(struct call *c, const struct sqs_members *members, struct draft *draft)
 {
-    size_t index;
-    if (find_statement(statements, *sqs_value(members, LABEL), &index))
+    if (draft->has_found_label)
         return refuse(c, "Label", *sqs_value(members, LABEL), "Already exists.");
-    json_object_array_add(statements, new_statement(members, c->argv[SQS_QUEUE_AT]));
-    return check_count(c, "Statements", json_object_array_length(statements), STATEMENTS_MAX);
+    begin_statement(draft);
+    append_statement(&draft->text, members, c->argv[SQS_QUEUE_AT]);
+    return check_count(c, "Statements", draft->statement_count, STATEMENTS_MAX);
 }
 
 void sqs_add_permission(struct call *c)
@@ -210,14 +226,10 @@ void sqs_add_permission(struct call *c)
         change_policy(c, queue, &members, add_statement);
 }
 
-static bool remove_statement(struct call *c, const struct sqs_members *members,
-                             struct json_object *statements)
+static bool remove_statement(struct call *c, const struct sqs_members *members, struct draft *draft)
 {
-    size_t index;
-    if (!find_statement(statements, *sqs_value(members, LABEL), &index))
-        return refuse(c, "Label", *sqs_value(members, LABEL), "can't find label.");
-    json_object_array_del_idx(statements, index, 1);
-    return true;
+    return draft->has_found_label ||
+           refuse(c, "Label", *sqs_value(members, LABEL), "can't find label.");
 }
 
 void sqs_remove_permission(struct call *c)

@@ -3,49 +3,63 @@
 #include <stdio.h>
 
 #include "base/util/number.h"
+#include "base/json/json_writer.h"
 #include "commands/sqs/json.h"
 
 enum { RECEIVE_COUNT_MAX = 1000, ALLOWED_SOURCES_MAX = 10, REASON_SIZE = 128 };
 
+static const struct json_value *find_member(const struct sqs_json *object, const char *name)
+{
+    return object->root == NULL ? NULL : json_find_child(&object->document, object->root, name);
+}
+
+static size_t count_children(const struct sqs_json *object, const struct json_value *parent)
+{
+    size_t count = 0;
+    for (const struct json_value *child = json_first_child(&object->document, parent);
+         child != NULL; child = json_next_sibling(&object->document, child))
+        count++;
+    return count;
+}
+
 /* ---- RedrivePolicy ---- */
 
 /* The number may also be written as a string. Returns NULL, or why the number is invalid. */
-static const char *read_receive_count(struct json_object *value, uint32_t *count,
+static const char *read_receive_count(struct bytes text, uint32_t *count,
                                       char reason[static REASON_SIZE])
 {
-    const char *text = json_object_get_string(value);
     int64_t number;
-    if (number_parse_i64(bytes_of_string(text), &number) && number >= 1 &&
-        number <= RECEIVE_COUNT_MAX) {
+    if (number_parse_i64(text, &number) && number >= 1 && number <= RECEIVE_COUNT_MAX) {
         *count = (uint32_t)number;
         return NULL;
     }
     (void)snprintf(reason, REASON_SIZE,
-                   "Invalid value for maxReceiveCount: %.20s, valid values are from 1 to %d both "
+                   "Invalid value for maxReceiveCount: %.*s, valid values are from 1 to %d both "
                    "inclusive.",
-                   text, RECEIVE_COUNT_MAX);
+                   (int)(text.size < 20 ? text.size : 20),
+                   text.size > 0 ? (const char *)text.data : "", RECEIVE_COUNT_MAX);
     return reason;
 }
 
 /* Returns NULL, or why the policy is invalid. */
-static const char *read_policy(struct json_object *object, struct redrive_policy *policy,
+static const char *read_policy(const struct sqs_json *object, struct redrive_policy *policy,
                                char reason[static REASON_SIZE])
 {
-    if (object == NULL)
+    if (object->root == NULL)
         return "Redrive policy is not a valid JSON map.";
-    struct json_object *count = json_object_object_get(object, "maxReceiveCount");
-    struct json_object *arn = json_object_object_get(object, "deadLetterTargetArn");
+    const struct json_value *count = find_member(object, "maxReceiveCount");
+    const struct json_value *arn = find_member(object, "deadLetterTargetArn");
     struct bytes target;
     if (count == NULL)
         return "Redrive policy does not contain mandatory attribute: maxReceiveCount.";
     if (arn == NULL)
         return "Redrive policy does not contain mandatory attribute: deadLetterTargetArn.";
-    if (json_object_object_length(object) != 2)
+    if (count_children(object, object->root) != 2)
         return "Only following attributes are supported: [deadLetterTargetArn, maxReceiveCount].";
     if (!sqs_parse_arn(sqs_json_text(arn), &target))
         return "Invalid value for deadLetterTargetArn.";
     policy->target = sqs_copy_name(target);
-    return read_receive_count(count, &policy->receive_count_max, reason);
+    return read_receive_count(count->text, &policy->receive_count_max, reason);
 }
 
 bool redrive_parse_policy(struct bytes text, struct redrive_policy *policy,
@@ -55,9 +69,9 @@ bool redrive_parse_policy(struct bytes text, struct redrive_policy *policy,
     *policy = (struct redrive_policy){0};
     if (text.size == 0)
         return true;
-    struct json_object *object = sqs_parse_json_object(text);
-    const char *reason = read_policy(object, policy, memory);
-    json_object_put(object);
+    struct sqs_json object = sqs_json_read(text);
+    const char *reason = read_policy(&object, policy, memory);
+    sqs_json_free(&object);
     return reason == NULL || sqs_fail_value(failure, "RedrivePolicy", text, reason);
 }
 
@@ -72,45 +86,45 @@ void redrive_append_policy(const struct redrive_policy *policy, struct buf *out)
 
 /* ---- RedriveAllowPolicy ---- */
 
-static bool has_permission(struct json_object *object, const char *permission)
+static bool has_permission(const struct sqs_json *object, const char *permission)
 {
-    return bytes_equal(sqs_json_text(json_object_object_get(object, "redrivePermission")),
+    return bytes_equal(sqs_json_text(find_member(object, "redrivePermission")),
                        bytes_of_string(permission));
 }
 
-static size_t count_sources(struct json_object *arns)
+/* Returns NULL if the policy has no array of sources, or an empty one. */
+static const struct json_value *first_source(const struct sqs_json *object)
 {
-    return json_object_is_type(arns, json_type_array) ? json_object_array_length(arns) : 0;
+    const struct json_value *arns = find_member(object, "sourceQueueArns");
+    return arns != NULL && arns->kind == JSON_ARRAY ? json_first_child(&object->document, arns)
+                                                    : NULL;
 }
 
 /* Returns no bytes if the element is not the ARN of a queue. */
-static struct bytes source_at(struct json_object *arns, size_t index)
+static struct bytes name_of_source(const struct json_value *element)
 {
-    struct bytes name;
-    bool is_valid = sqs_parse_arn(sqs_json_text(json_object_array_get_idx(arns, index)), &name);
-    return is_valid && sqs_is_xml_text(sqs_json_text(json_object_array_get_idx(arns, index)))
-               ? name
-               : (struct bytes){0};
+    struct bytes arn = sqs_json_text(element), name;
+    return sqs_parse_arn(arn, &name) && sqs_is_xml_text(arn) ? name : (struct bytes){0};
 }
 
 /* Returns NULL, or why the policy is invalid. */
-static const char *check_allow_policy(struct json_object *object)
+static const char *check_allow_policy(const struct sqs_json *object)
 {
-    if (object == NULL)
+    if (object->root == NULL)
         return "Redrive allow policy is not a valid JSON map.";
-    struct json_object *arns = json_object_object_get(object, "sourceQueueArns");
+    const struct json_value *arns = find_member(object, "sourceQueueArns");
     bool is_by_queue = has_permission(object, "byQueue");
     if (!is_by_queue && !has_permission(object, "allowAll") && !has_permission(object, "denyAll"))
         return "Valid values for redrivePermission are allowAll, denyAll and byQueue.";
-    if (json_object_object_length(object) != (arns == NULL ? 1 : 2))
+    if (count_children(object, object->root) != (arns == NULL ? 1 : 2))
         return "Only following attributes are supported: [redrivePermission, sourceQueueArns].";
     if (!is_by_queue)
         return arns == NULL ? NULL : "sourceQueueArns needs the redrivePermission byQueue.";
-    size_t count = count_sources(arns);
-    if (count == 0 || count > ALLOWED_SOURCES_MAX)
+    const struct json_value *arn = first_source(object);
+    if (arn == NULL || count_children(object, arns) > ALLOWED_SOURCES_MAX)
         return "The redrivePermission byQueue needs 1 to 10 sourceQueueArns.";
-    for (size_t i = 0; i < count; i++) {
-        if (source_at(arns, i).size == 0)
+    for (; arn != NULL; arn = json_next_sibling(&object->document, arn)) {
+        if (name_of_source(arn).size == 0)
             return "Invalid value for sourceQueueArns.";
     }
     return NULL;
@@ -121,11 +135,11 @@ bool redrive_parse_allow_policy(struct bytes text, struct buf *stored, struct sq
     buf_clear(stored);
     if (text.size == 0)
         return true;
-    struct json_object *object = sqs_parse_json_object(text);
-    const char *reason = check_allow_policy(object);
+    struct sqs_json object = sqs_json_read(text);
+    const char *reason = check_allow_policy(&object);
     if (reason == NULL)
-        sqs_write_json(object, stored);
-    json_object_put(object);
+        json_append_value(stored, &object.document, object.root);
+    sqs_json_free(&object);
     return reason == NULL || sqs_fail_value(failure, REDRIVE_ALLOW_POLICY, text, reason);
 }
 
@@ -134,12 +148,12 @@ static bool allows_source(const struct value *target, struct bytes source)
     struct bytes text;
     if (!queue_get_setting(target, QUEUE_TEXT, BYTES_LITERAL(REDRIVE_ALLOW_POLICY), &text))
         return true;
-    struct json_object *object = sqs_parse_json_object(text);
-    struct json_object *arns = json_object_object_get(object, "sourceQueueArns");
-    bool is_allowed = has_permission(object, "allowAll");
-    for (size_t i = 0; i < count_sources(arns); i++)
-        is_allowed |= bytes_equal(source_at(arns, i), source);
-    json_object_put(object);
+    struct sqs_json object = sqs_json_read(text);
+    bool is_allowed = has_permission(&object, "allowAll");
+    for (const struct json_value *arn = first_source(&object); arn != NULL;
+         arn = json_next_sibling(&object.document, arn))
+        is_allowed |= bytes_equal(name_of_source(arn), source);
+    sqs_json_free(&object);
     return is_allowed;
 }
 

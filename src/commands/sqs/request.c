@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/util/number.h"
+#include "base/util/utf8.h"
 
 /* ---- errors ---- */
 
@@ -163,26 +164,6 @@ bool sqs_read_token(const struct sqs_members *members, int member, struct bytes 
 
 /* ---- the characters of XML ---- */
 
-/* Returns the size of the character at the beginning of the text, or 0 if it is invalid. */
-static size_t measure_character(const uint8_t *text, size_t size)
-{
-    static const uint32_t SMALLEST[] = {[2] = 0x80, [3] = 0x800, [4] = 0x10000};
-    uint8_t first = text[0];
-    if (first < 0x80)
-        return first >= ' ' || first == '\t' || first == '\n' || first == '\r';
-    size_t length = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
-    if (first < 0xc0 || first > 0xf4 || length > size)
-        return 0;
-    uint32_t code = first & (0x7fU >> length);
-    for (size_t i = 1; i < length; i++) {
-        if ((text[i] & 0xc0) != 0x80)
-            return 0;
-        code = code << 6 | (text[i] & 0x3fU);
-    }
-    bool is_excluded = (code >= 0xd800 && code <= 0xdfff) || code == 0xfffe || code == 0xffff;
-    return code < SMALLEST[length] || code > 0x10ffff || is_excluded ? 0 : length;
-}
-
 /* Returns whether all 8 bytes are from 0x20 to 0x7f. The subtraction sets the highest bit of the
  * first byte that is below 0x20. */
 static bool is_plain_word(const uint8_t *text)
@@ -207,7 +188,7 @@ size_t sqs_xml_text_size(struct bytes text)
     while (at < text.size) {
         size_t left = text.size - at;
         bool is_plain = left >= sizeof(uint64_t) && is_plain_word(text.data + at);
-        size_t size = is_plain ? sizeof(uint64_t) : measure_character(text.data + at, left);
+        size_t size = is_plain ? sizeof(uint64_t) : utf8_xml_character_size(bytes_skip(text, at));
         if (size == 0)
             break;
         at += size;

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/util/number.h"
+#include "base/json/json_writer.h"
 #include "commands/sqs/json.h"
 #include "commands/sqs/queue_commands.h"
 
@@ -173,13 +174,11 @@ static bool refuse_value(struct call *c, enum sqs_attribute attribute, const cha
     return false;
 }
 
-bool sqs_settings_set_policy(struct sqs_settings *settings, struct call *c,
-                             struct json_object *policy)
+bool sqs_settings_set_policy(struct sqs_settings *settings, struct call *c, struct bytes policy)
 {
     struct buf *text = &settings->texts[SQS_POLICY];
     buf_clear(text);
-    if (policy != NULL)
-        sqs_write_json(policy, text);
+    buf_append(text, policy);
     if (text->size <= POLICY_SIZE_MAX)
         return sqs_is_xml_text(buf_bytes(text)) || refuse_value(c, SQS_POLICY, "");
     sqs_error(c, "OverLimit", "Submitted policy is over max allowed size.");
@@ -188,11 +187,15 @@ bool sqs_settings_set_policy(struct sqs_settings *settings, struct call *c,
 
 static bool apply_policy(struct sqs_settings *settings, struct call *c, struct bytes text)
 {
-    struct json_object *policy = sqs_parse_json_object(text);
-    if (policy == NULL && text.size > 0)
-        return refuse_value(c, SQS_POLICY, "");
-    bool is_valid = sqs_settings_set_policy(settings, c, policy);
-    json_object_put(policy);
+    struct sqs_json policy = sqs_json_read(text);
+    struct buf compact = {0};
+    if (policy.root != NULL)
+        json_append_value(&compact, &policy.document, policy.root);
+    bool is_valid = policy.root != NULL || text.size == 0
+                        ? sqs_settings_set_policy(settings, c, buf_bytes(&compact))
+                        : refuse_value(c, SQS_POLICY, "");
+    buf_free(&compact);
+    sqs_json_free(&policy);
     return is_valid;
 }
 

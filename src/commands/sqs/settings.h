@@ -59,10 +59,10 @@ void sqs_settings_format(const struct sqs_settings *settings, enum sqs_attribute
 MUST_USE bool sqs_settings_apply(struct sqs_settings *settings, struct call *c,
                                  const struct sqs_members *members, int member);
 
-/* Sets Policy; NULL removes it. Replies an error and returns false if the policy is too large. */
-struct json_object;
+/* Sets Policy to a JSON object without white space; no bytes remove it. Replies an error and
+ * returns false if the policy is too large, or has a character that XML lacks. */
 MUST_USE bool sqs_settings_set_policy(struct sqs_settings *settings, struct call *c,
-                                      struct json_object *policy);
+                                      struct bytes policy);
 
 /* Writes the settings to the queue and to the catalog. Creates the queue if it does not exist.
  * Returns false if the command has failed. */

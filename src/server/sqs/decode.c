@@ -11,7 +11,7 @@
 
 struct decoder {
     struct sqs_call *call;
-    const struct sqs_document *document;
+    const struct json_document *document;
     struct buf *error;
 };
 
@@ -30,35 +30,35 @@ static void add_pair(const struct decoder *decoder, const char *name, struct byt
 /* ---- single values ---- */
 
 /* In a form, any value may be of any kind. */
-static bool expect(const struct decoder *decoder, const struct sqs_item *value, enum sqs_kind kind,
-                   const char *type)
+static bool expect(const struct decoder *decoder, const struct json_value *value,
+                   enum json_kind kind, const char *type)
 {
     static const char *const kinds[] = {
-        [SQS_KIND_OBJECT] = "A structure",    [SQS_KIND_ARRAY] = "A list",
-        [SQS_KIND_STRING] = "STRING_VALUE",   [SQS_KIND_NUMBER] = "NUMBER_VALUE",
-        [SQS_KIND_BOOLEAN] = "BOOLEAN_VALUE", [SQS_KIND_NULL] = "NULL_VALUE"};
+        [JSON_OBJECT] = "A structure",    [JSON_ARRAY] = "A list",
+        [JSON_STRING] = "STRING_VALUE",   [JSON_NUMBER] = "NUMBER_VALUE",
+        [JSON_BOOLEAN] = "BOOLEAN_VALUE", [JSON_NULL] = "NULL_VALUE"};
     return !decoder->call->is_json || value->kind == kind ||
            sqs_refuse(decoder->error, "MalformedInput", "%s cannot be converted to %s",
                       kinds[value->kind], type);
 }
 
 /* A missing value and null are empty. */
-static bool read_string(const struct decoder *decoder, const struct sqs_item *value,
+static bool read_string(const struct decoder *decoder, const struct json_value *value,
                         struct bytes *string)
 {
-    bool is_missing = value == NULL || value->kind == SQS_KIND_NULL;
+    bool is_missing = value == NULL || value->kind == JSON_NULL;
     *string = is_missing ? (struct bytes){0} : value->text;
-    return is_missing || expect(decoder, value, SQS_KIND_STRING, "String");
+    return is_missing || expect(decoder, value, JSON_STRING, "String");
 }
 
-static bool read_member(const struct decoder *decoder, const struct sqs_item *parent,
+static bool read_member(const struct decoder *decoder, const struct json_value *parent,
                         const char *name, struct bytes *string)
 {
-    return read_string(decoder, sqs_find_child(decoder->document, parent, name), string);
+    return read_string(decoder, json_find_child(decoder->document, parent, name), string);
 }
 
 static bool add_string(const struct decoder *decoder, const char *name,
-                       const struct sqs_item *value)
+                       const struct json_value *value)
 {
     struct bytes string;
     if (!read_string(decoder, value, &string))
@@ -69,50 +69,50 @@ static bool add_string(const struct decoder *decoder, const char *name,
 
 /* AWS accepts 5.0 in JSON. The command refuses all other numbers that are no integers. */
 static bool add_integer(const struct decoder *decoder, const char *name,
-                        const struct sqs_item *value)
+                        const struct json_value *value)
 {
     struct bytes fraction = value->text, whole = sqs_take_until(&fraction, '.');
     while (fraction.size > 0 && fraction.data[fraction.size - 1] == '0')
         fraction.size--;
     add_pair(decoder, name, decoder->call->is_json && fraction.size == 0 ? whole : value->text);
-    return expect(decoder, value, SQS_KIND_NUMBER, "Integer");
+    return expect(decoder, value, JSON_NUMBER, "Integer");
 }
 
 /* ---- lists and maps ---- */
 
 /* In a form, a list or map of one element may lack the number, as in "AttributeName=All" or
  * "Attribute.Name=a&Attribute.Value=b". */
-static const struct sqs_item *first_element(const struct decoder *decoder,
-                                            const struct sqs_item *list)
+static const struct json_value *first_element(const struct decoder *decoder,
+                                              const struct json_value *list)
 {
-    const struct sqs_item *first = sqs_first_child(decoder->document, list);
+    const struct json_value *first = json_first_child(decoder->document, list);
     uint64_t number;
     return decoder->call->is_json || (first != NULL && number_parse_u64(first->name, &number))
                ? first
                : list;
 }
 
-static const struct sqs_item *next_element(const struct decoder *decoder,
-                                           const struct sqs_item *list,
-                                           const struct sqs_item *element)
+static const struct json_value *next_element(const struct decoder *decoder,
+                                             const struct json_value *list,
+                                             const struct json_value *element)
 {
-    return element == list ? NULL : sqs_next_sibling(decoder->document, element);
+    return element == list ? NULL : json_next_sibling(decoder->document, element);
 }
 
-static bool has_elements(const struct decoder *decoder, const struct sqs_item *parent,
+static bool has_elements(const struct decoder *decoder, const struct json_value *parent,
                          const char *name)
 {
-    const struct sqs_item *list = sqs_find_child(decoder->document, parent, name);
+    const struct json_value *list = json_find_child(decoder->document, parent, name);
     return list != NULL && list->first != 0;
 }
 
-static bool add_attribute_value(const struct decoder *decoder, const struct sqs_item *value)
+static bool add_attribute_value(const struct decoder *decoder, const struct json_value *value)
 {
-    static const struct sqs_item empty = {.kind = SQS_KIND_OBJECT};
+    static const struct json_value empty = {.kind = JSON_OBJECT};
     struct bytes type, string, binary;
-    if (value == NULL || value->kind == SQS_KIND_NULL)
+    if (value == NULL || value->kind == JSON_NULL)
         value = &empty;
-    if (!expect(decoder, value, SQS_KIND_OBJECT, "Structure") ||
+    if (!expect(decoder, value, JSON_OBJECT, "Structure") ||
         !read_member(decoder, value, "DataType", &type) ||
         !read_member(decoder, value, "StringValue", &string) ||
         !read_member(decoder, value, "BinaryValue", &binary))
@@ -134,11 +134,11 @@ static bool add_attribute_value(const struct decoder *decoder, const struct sqs_
 }
 
 static bool add_map_element(const struct decoder *decoder, const struct sqs_api_member *member,
-                            const struct sqs_item *element)
+                            const struct json_value *element)
 {
     bool is_json = decoder->call->is_json;
-    const struct sqs_item *value =
-        is_json ? element : sqs_find_child(decoder->document, element, "Value");
+    const struct json_value *value =
+        is_json ? element : json_find_child(decoder->document, element, "Value");
     struct bytes key = element->name, string;
     if (!is_json && element->first == 0)
         return true; /* SDKs write an empty map as a name with an empty value. */
@@ -154,29 +154,29 @@ static bool add_map_element(const struct decoder *decoder, const struct sqs_api_
 }
 
 static bool add_members(const struct decoder *decoder, const struct sqs_api_member *members,
-                        const struct sqs_item *parent);
+                        const struct json_value *parent);
 
 static bool add_element(const struct decoder *decoder, const struct sqs_api_member *member,
-                        const struct sqs_item *element)
+                        const struct json_value *element)
 {
     if (member->shape == SQS_SHAPE_STRINGS)
         return add_string(decoder, member->name, element);
     if (member->shape != SQS_SHAPE_ENTRIES)
         return add_map_element(decoder, member, element);
     add_argument(decoder, bytes_of_string(member->name));
-    return expect(decoder, element, SQS_KIND_OBJECT, "Structure") &&
+    return expect(decoder, element, JSON_OBJECT, "Structure") &&
            add_members(decoder, member->members, element);
 }
 
 static bool add_elements(const struct decoder *decoder, const struct sqs_api_member *member,
-                         const struct sqs_item *list)
+                         const struct json_value *list)
 {
     bool is_map = member->key != NULL;
-    if (!expect(decoder, list, is_map ? SQS_KIND_OBJECT : SQS_KIND_ARRAY, is_map ? "Map" : "List"))
+    if (!expect(decoder, list, is_map ? JSON_OBJECT : JSON_ARRAY, is_map ? "Map" : "List"))
         return false;
     if (list->first == 0 && list->text.size == 0)
         return true; /* In a form, SDKs write an empty list as its name with an empty value. */
-    const struct sqs_item *element = first_element(decoder, list);
+    const struct json_value *element = first_element(decoder, list);
     for (; element != NULL; element = next_element(decoder, list, element)) {
         if (!add_element(decoder, member, element))
             return false;
@@ -187,9 +187,9 @@ static bool add_elements(const struct decoder *decoder, const struct sqs_api_mem
 /* ---- structures ---- */
 
 /* A form may also use the name that the member has in JSON. */
-static const struct sqs_item *find_member(const struct decoder *decoder,
-                                          const struct sqs_api_member *member,
-                                          const struct sqs_item *parent)
+static const struct json_value *find_member(const struct decoder *decoder,
+                                            const struct sqs_api_member *member,
+                                            const struct json_value *parent)
 {
     const char *element = decoder->call->is_json ? NULL : member->element;
     char entry[64];
@@ -197,18 +197,18 @@ static const struct sqs_item *find_member(const struct decoder *decoder,
         (void)snprintf(entry, sizeof(entry), "%sRequestEntry", decoder->call->action->name);
         element = entry;
     }
-    const struct sqs_item *found =
-        element == NULL ? NULL : sqs_find_child(decoder->document, parent, element);
-    return found != NULL ? found : sqs_find_child(decoder->document, parent, member->name);
+    const struct json_value *found =
+        element == NULL ? NULL : json_find_child(decoder->document, parent, element);
+    return found != NULL ? found : json_find_child(decoder->document, parent, member->name);
 }
 
 static bool add_members(const struct decoder *decoder, const struct sqs_api_member *members,
-                        const struct sqs_item *parent)
+                        const struct json_value *parent)
 {
     bool is_valid = true;
     for (const struct sqs_api_member *member = members; member->name != NULL && is_valid;
          member++) {
-        const struct sqs_item *value = find_member(decoder, member, parent);
+        const struct json_value *value = find_member(decoder, member, parent);
         if (value == NULL)
             continue;
         if (member->shape == SQS_SHAPE_STRING)
@@ -247,7 +247,7 @@ static bool find_name_in_url(const struct decoder *decoder, struct bytes url, st
 static bool add_queue(const struct decoder *decoder, const struct http_request *request)
 {
     uint32_t traits = decoder->call->action->traits;
-    const struct sqs_item *root = &decoder->document->values[0];
+    const struct json_value *root = &decoder->document->values[0];
     struct bytes name;
     if ((traits & (SQS_BY_NAME | SQS_BY_URL)) == 0)
         return true;
@@ -285,7 +285,7 @@ static bool read_json_request(const struct decoder *decoder, const struct http_r
                           "The target %.*s is not valid for this endpoint.", SQS_SHOW(target));
     return find_action(decoder, name) &&
            sqs_read_json(document, request->body, &decoder->call->text, decoder->error) &&
-           expect(decoder, &document->values[0], SQS_KIND_OBJECT, "Structure");
+           expect(decoder, &decoder->document->values[0], JSON_OBJECT, "Structure");
 }
 
 static bool read_query_request(const struct decoder *decoder, const struct http_request *request,
@@ -294,7 +294,8 @@ static bool read_query_request(const struct decoder *decoder, const struct http_
     if (!sqs_read_forms(document, request->query, request->body, &decoder->call->text,
                         decoder->error))
         return false;
-    const struct sqs_item *action = sqs_find_child(document, &document->values[0], "Action");
+    const struct json_value *action =
+        json_find_child(&document->tree, &document->tree.values[0], "Action");
     if (action != NULL)
         return find_action(decoder, action->text);
     return sqs_refuse(decoder->error,
@@ -343,7 +344,7 @@ bool sqs_decode(struct sqs_call *call, const struct http_request *request,
     /* The text must not move. Each byte is decoded at most twice: its escape, and then base64. */
     const uint8_t *text =
         buf_reserve(&call->text, 2 * (request->query.size + request->body.size) + 1);
-    const struct decoder decoder = {.call = call, .document = document, .error = error};
+    const struct decoder decoder = {.call = call, .document = &document->tree, .error = error};
     bool is_valid =
         read_request(&decoder, request, document) && add_arguments(&decoder, request, additions);
     ASSERT(call->text.data == text);

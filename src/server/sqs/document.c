@@ -1,68 +1,131 @@
 #include "server/sqs/document.h"
 
-#include "base/util/mem.h"
+#include <stdlib.h>
+
+#include "base/json/json_reader.h"
+#include "commands/sqs/request.h"
 #include "server/sqs/errors.h"
+#include "server/sqs/text.h"
+
+enum {
+    VALUES_MAX = 10000, /* A valid request has fewer than a thousand. */
+    DEPTH_MAX = 16,
+};
 
 void sqs_document_free(struct sqs_document *document)
 {
-    mem_free(document->values);
+    json_document_free(&document->tree);
     buf_free(&document->parameters);
-    *document = (struct sqs_document){0};
 }
 
-static uint32_t add_value(struct sqs_document *document, struct bytes name)
+static bool refuse_values(struct buf *error)
 {
-    if (document->count == document->capacity) {
-        document->capacity = 2 * document->capacity + 64;
-        document->values =
-            mem_realloc(document->values, document->capacity * sizeof(struct sqs_item));
+    return sqs_refuse(error, "InvalidParameterValue", "The request has more than %d values.",
+                      VALUES_MAX);
+}
+
+/* An empty body counts as an empty object. The command checks strings for UTF-8, and has the error
+ * of SQS for this. */
+bool sqs_read_json(struct sqs_document *document, struct bytes json, struct buf *text,
+                   struct buf *error)
+{
+    const struct json_limits limits = {.values_max = VALUES_MAX, .depth_max = DEPTH_MAX};
+    size_t end;
+    if (json.size == 0) {
+        json_document_reset(&document->tree);
+        return true;
     }
-    document->values[document->count] = (struct sqs_item){.kind = SQS_KIND_OBJECT, .name = name};
-    return document->count++;
+    switch (json_read(&document->tree, json, limits, text, &end)) {
+    case JSON_OK:
+        return true;
+    case JSON_INVALID:
+        return sqs_refuse(error, "MalformedInput", "The body is not valid JSON at byte %zu.", end);
+    case JSON_TOO_DEEP:
+        return sqs_refuse(error, "MalformedInput", "The body has more than %d levels.", DEPTH_MAX);
+    case JSON_TOO_MANY_VALUES:
+        return refuse_values(error);
+    }
+    UNREACHABLE();
 }
 
-void sqs_document_reset(struct sqs_document *document)
+/* ---- forms ---- */
+
+/* The parameters are sorted first, so that each part of a name is compared only with the last child
+ * of its parent. */
+struct numbered {
+    struct sqs_parameter parameter;
+    size_t position;
+};
+
+/* Compares part by part. A shorter part comes first, so 9 is before 10. */
+static int compare_parameters(const void *left, const void *right)
 {
-    document->count = 0;
-    (void)add_value(document, (struct bytes){0});
+    const struct numbered *a = left, *b = right;
+    struct bytes rest_a = a->parameter.name, rest_b = b->parameter.name;
+    for (int depth = 0; depth < DEPTH_MAX && (rest_a.size > 0 || rest_b.size > 0); depth++) {
+        struct bytes part_a = sqs_take_until(&rest_a, '.'), part_b = sqs_take_until(&rest_b, '.');
+        if (part_a.size != part_b.size)
+            return part_a.size < part_b.size ? -1 : 1;
+        int order = bytes_compare(part_a, part_b);
+        if (order != 0)
+            return order;
+    }
+    return (a->position > b->position) - (a->position < b->position);
 }
 
-uint32_t sqs_document_add(struct sqs_document *document, uint32_t parent, struct bytes name,
+static bool split_form(struct buf *all, struct bytes form, struct buf *text, struct buf *error)
+{
+    enum { NAME_MAX_SIZE = 256 }; /* limits the cost of a comparison */
+    while (form.size > 0) {
+        struct numbered one = {.position = all->size / sizeof(one)};
+        if (!sqs_take_parameter(&form, text, &one.parameter))
+            return sqs_refuse(error, "MalformedQueryString",
+                              "The parameter %.*s has an invalid escape.",
+                              SQS_SHOW(one.parameter.name));
+        if (one.position == VALUES_MAX || one.parameter.name.size > NAME_MAX_SIZE)
+            return sqs_refuse(
+                error, "InvalidParameterValue",
+                "The request has more than %d values, or a name of more than %d bytes.", VALUES_MAX,
+                NAME_MAX_SIZE);
+        buf_append(all, bytes_of(&one, sizeof(one)));
+    }
+    return true;
+}
+
+static bool add_parameter(struct json_document *tree, struct sqs_parameter parameter,
                           struct buf *error)
 {
-    if (document->count > SQS_VALUES_MAX) {
-        (void)sqs_refuse(error, "InvalidParameterValue", "The request has more than %d values.",
-                         SQS_VALUES_MAX);
-        return 0;
+    uint32_t at = 0;
+    while (parameter.name.size > 0) {
+        struct bytes part = sqs_take_until(&parameter.name, '.');
+        uint32_t last = tree->values[at].last;
+        bool exists = last != 0 && bytes_equal(tree->values[last].name, part);
+        if (!exists && tree->count > VALUES_MAX)
+            return refuse_values(error);
+        at = exists ? last : json_document_add(tree, at, part);
     }
-    uint32_t added = add_value(document, name);
-    struct sqs_item *holder = &document->values[parent];
-    if (holder->first == 0)
-        holder->first = added;
-    else
-        document->values[holder->last].next = added;
-    holder->last = added;
-    return added;
+    if (at != 0 && tree->values[at].kind != JSON_STRING) {
+        tree->values[at].kind = JSON_STRING;
+        tree->values[at].text = parameter.value;
+    }
+    return true;
 }
 
-const struct sqs_item *sqs_first_child(const struct sqs_document *document,
-                                       const struct sqs_item *parent)
+bool sqs_read_forms(struct sqs_document *document, struct bytes query, struct bytes body,
+                    struct buf *text, struct buf *error)
 {
-    return parent->first == 0 ? NULL : &document->values[parent->first];
-}
-
-const struct sqs_item *sqs_next_sibling(const struct sqs_document *document,
-                                        const struct sqs_item *value)
-{
-    return value->next == 0 ? NULL : &document->values[value->next];
-}
-
-const struct sqs_item *sqs_find_child(const struct sqs_document *document,
-                                      const struct sqs_item *parent, const char *name)
-{
-    struct bytes wanted = bytes_of_string(name);
-    const struct sqs_item *child = sqs_first_child(document, parent);
-    while (child != NULL && (child->kind == SQS_KIND_NULL || !bytes_equal(child->name, wanted)))
-        child = sqs_next_sibling(document, child);
-    return child;
+    struct buf *all = &document->parameters;
+    json_document_reset(&document->tree);
+    buf_clear(all);
+    if (!split_form(all, query, text, error) || !split_form(all, body, text, error))
+        return false;
+    struct numbered *parameters = (struct numbered *)(void *)all->data;
+    size_t count = all->size / sizeof(*parameters);
+    if (count > 0)
+        qsort(parameters, count, sizeof(*parameters), compare_parameters);
+    for (size_t i = 0; i < count; i++) {
+        if (!add_parameter(&document->tree, parameters[i].parameter, error))
+            return false;
+    }
+    return true;
 }

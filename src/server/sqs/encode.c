@@ -7,6 +7,7 @@
 #include "commands/sqs/request.h"
 #include "base/http/base64.h"
 #include "base/resp/resp_reader.h"
+#include "base/json/json_writer.h"
 #include "server/sqs/errors.h"
 #include "server/sqs/text.h"
 
@@ -34,7 +35,7 @@ static void put(const struct encoder *encoder, const char *json, const char *xml
 static void put_text(const struct encoder *encoder, struct bytes text)
 {
     if (encoder->is_json)
-        sqs_append_json_text(encoder->out, text);
+        json_append_escaped(encoder->out, text);
     else
         sqs_append_xml_text(encoder->out, text);
 }

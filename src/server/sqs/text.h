@@ -22,11 +22,6 @@ MUST_USE bool sqs_take_parameter(struct bytes *form, struct buf *text,
 /* Escapes all bytes except letters, digits and "-._~" (RFC 3986). */
 void sqs_append_url_encoded(struct buf *out, struct bytes text);
 
-/* Append the content of a JSON string, and of an XML element. What the format cannot represent,
- * such as invalid UTF-8, becomes U+FFFD. */
-void sqs_append_json_text(struct buf *out, struct bytes text);
+/* Appends the content of an XML element. What XML cannot represent, such as invalid UTF-8, becomes
+ * U+FFFD. */
 void sqs_append_xml_text(struct buf *out, struct bytes text);
-
-/* Returns a position from `at` on, before which no byte is special in JSON or XML, or outside of
- * ASCII. Examines eight bytes at a time, so the last seven may be left to the caller. */
-size_t sqs_skip_plain_words(struct bytes text, size_t at);

@@ -1,24 +1,17 @@
-/* Makes a document from JSON (RFC 8259). README.md explains why this is not json-c. Strings are not
- * checked for UTF-8: the command does this, and has the error of SQS for it. */
+#include "base/json/json_reader.h"
+
 #include <ctype.h>
 
+#include "base/util/utf8.h"
 #include "base/codec/hex.h"
-#include "server/sqs/document.h"
-#include "server/sqs/errors.h"
-#include "server/sqs/text.h"
 
 struct reader {
-    struct sqs_document *document;
+    struct json_document *document;
     struct bytes json;
     size_t at;
-    struct buf *text, *error;
+    struct json_limits limits;
+    struct buf *unescaped;
 };
-
-static bool refuse(const struct reader *reader)
-{
-    return sqs_refuse(reader->error, "MalformedInput", "The body is not valid JSON at byte %zu.",
-                      reader->at);
-}
 
 /* Returns 0 at the end. */
 static uint8_t peek(const struct reader *reader)
@@ -48,8 +41,7 @@ static bool take_sign(struct reader *reader, char sign)
 
 static bool take_word(struct reader *reader, struct bytes word)
 {
-    bool is_there = bytes_start_with(
-        bytes_of(reader->json.data + reader->at, reader->json.size - reader->at), word);
+    bool is_there = bytes_start_with(bytes_skip(reader->json, reader->at), word);
     reader->at += is_there ? word.size : 0;
     return is_there;
 }
@@ -68,16 +60,6 @@ static bool take_code_unit(struct reader *reader, uint32_t *unit)
     return true;
 }
 
-static void append_utf8(struct buf *text, uint32_t code)
-{
-    static const uint8_t marks[] = {0, 0xc0, 0xe0, 0xf0};
-    unsigned more = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
-    buf_append_u8(text, (uint8_t)(marks[more] | code >> 6 * more));
-    while (more-- > 0)
-        buf_append_u8(text, (uint8_t)(0x80 | (code >> 6 * more & 0x3f)));
-}
-
-/* A surrogate without its partner becomes three bytes that are not valid UTF-8. */
 static bool read_code_point(struct reader *reader)
 {
     uint32_t code, low;
@@ -89,7 +71,8 @@ static bool read_code_point(struct reader *reader)
         code = 0x10000 + ((code & 0x3ff) << 10 | (low & 0x3ff));
     else
         reader->at = after;
-    append_utf8(reader->text, code);
+    uint8_t character[UTF8_SIZE_MAX];
+    buf_append(reader->unescaped, bytes_of(character, utf8_encode(code, character)));
     return true;
 }
 
@@ -101,7 +84,7 @@ static bool read_escape(struct reader *reader)
     const char *letter = memchr(letters, peek(reader), sizeof(letters) - 1);
     if (letter == NULL)
         return false;
-    buf_append_u8(reader->text, (uint8_t)meanings[letter - letters]);
+    buf_append_u8(reader->unescaped, (uint8_t)meanings[letter - letters]);
     reader->at++;
     return true;
 }
@@ -110,7 +93,7 @@ static struct bytes take_plain_bytes(struct reader *reader)
 {
     size_t begin = reader->at;
     for (;; reader->at++) {
-        reader->at = sqs_skip_plain_words(reader->json, reader->at);
+        reader->at = utf8_skip_plain_words(reader->json, reader->at);
         uint8_t byte = peek(reader);
         if (byte < ' ' || byte == '"' || byte == '\\')
             return bytes_of(reader->json.data + begin, reader->at - begin);
@@ -123,14 +106,14 @@ static bool read_string(struct reader *reader, struct bytes *string)
     *string = take_plain_bytes(reader);
     if (take_byte(reader, '"'))
         return true;
-    size_t begin = reader->text->size;
-    buf_append(reader->text, *string);
+    size_t begin = reader->unescaped->size;
+    buf_append(reader->unescaped, *string);
     while (!take_byte(reader, '"')) {
         if (!take_byte(reader, '\\') || !read_escape(reader))
-            return refuse(reader);
-        buf_append(reader->text, take_plain_bytes(reader));
+            return false;
+        buf_append(reader->unescaped, take_plain_bytes(reader));
     }
-    *string = bytes_of(reader->text->data + begin, reader->text->size - begin);
+    *string = bytes_of(reader->unescaped->data + begin, reader->unescaped->size - begin);
     return true;
 }
 
@@ -157,65 +140,66 @@ static bool take_number(struct reader *reader)
     return take_digits(reader);
 }
 
-static bool read_scalar(struct reader *reader, struct sqs_item *value)
+static bool read_scalar(struct reader *reader, struct json_value *value)
 {
     size_t begin = reader->at;
     if (take_byte(reader, '"')) {
-        value->kind = SQS_KIND_STRING;
+        value->kind = JSON_STRING;
         return read_string(reader, &value->text);
     }
     if (take_word(reader, BYTES_LITERAL("null")))
-        value->kind = SQS_KIND_NULL;
+        value->kind = JSON_NULL;
     else if (take_word(reader, BYTES_LITERAL("true")) || take_word(reader, BYTES_LITERAL("false")))
-        value->kind = SQS_KIND_BOOLEAN;
+        value->kind = JSON_BOOLEAN;
     else if (take_number(reader))
-        value->kind = SQS_KIND_NUMBER;
+        value->kind = JSON_NUMBER;
     else
-        return refuse(reader);
+        return false;
     value->text = bytes_of(reader->json.data + begin, reader->at - begin);
     return true;
 }
 
 static bool read_name(struct reader *reader, struct bytes *name)
 {
-    if (!take_sign(reader, '"'))
-        return refuse(reader);
-    return read_string(reader, name) && (take_sign(reader, ':') || refuse(reader));
+    return take_sign(reader, '"') && read_string(reader, name) && take_sign(reader, ':');
 }
 
-static bool read_value(struct reader *reader, uint32_t position, int depth)
+static enum json_err read_value(struct reader *reader, uint32_t position, uint32_t depth)
 {
+    struct json_document *document = reader->document;
     bool is_object = take_sign(reader, '{');
     if (!is_object && !take_byte(reader, '['))
-        return read_scalar(reader, &reader->document->values[position]);
-    if (depth == SQS_DEPTH_MAX)
-        return sqs_refuse(reader->error, "MalformedInput", "The body has more than %d levels.",
-                          SQS_DEPTH_MAX);
-    reader->document->values[position].kind = is_object ? SQS_KIND_OBJECT : SQS_KIND_ARRAY;
+        return read_scalar(reader, &document->values[position]) ? JSON_OK : JSON_INVALID;
+    if (depth == reader->limits.depth_max)
+        return JSON_TOO_DEEP;
+    document->values[position].kind = is_object ? JSON_OBJECT : JSON_ARRAY;
     char end = is_object ? '}' : ']';
     if (take_sign(reader, end))
-        return true;
+        return JSON_OK;
     do {
         struct bytes name = {0};
         if (is_object && !read_name(reader, &name))
-            return false;
-        uint32_t child = sqs_document_add(reader->document, position, name, reader->error);
-        if (child == 0 || !read_value(reader, child, depth + 1))
-            return false;
+            return JSON_INVALID;
+        if (document->count > reader->limits.values_max)
+            return JSON_TOO_MANY_VALUES;
+        enum json_err err =
+            read_value(reader, json_document_add(document, position, name), depth + 1);
+        if (err != JSON_OK)
+            return err;
     } while (take_sign(reader, ','));
-    return take_sign(reader, end) || refuse(reader);
+    return take_sign(reader, end) ? JSON_OK : JSON_INVALID;
 }
 
-/* An empty body counts as an empty object. */
-bool sqs_read_json(struct sqs_document *document, struct bytes json, struct buf *text,
-                   struct buf *error)
+enum json_err json_read(struct json_document *document, struct bytes json,
+                        struct json_limits limits, struct buf *unescaped, size_t *end)
 {
-    struct reader reader = {.document = document, .json = json, .text = text, .error = error};
-    sqs_document_reset(document);
-    if (json.size == 0)
-        return true;
-    if (!read_value(&reader, 0, 0))
-        return false;
-    skip_spaces(&reader);
-    return reader.at == json.size || refuse(&reader);
+    struct reader reader = {
+        .document = document, .json = json, .limits = limits, .unescaped = unescaped};
+    json_document_reset(document);
+    (void)buf_reserve(unescaped, json.size); /* No escape is shorter than what it stands for. */
+    enum json_err err = json.size == 0 ? JSON_INVALID : read_value(&reader, 0, 0);
+    if (err == JSON_OK)
+        skip_spaces(&reader);
+    *end = reader.at;
+    return err == JSON_OK && reader.at < json.size ? JSON_INVALID : err;
 }
