@@ -6,6 +6,7 @@
 #include "exec/catalog/upstream_records.h"
 #include "ops/observe/findings.h"
 #include "ops/observe/internal.h"
+#include "ops/observe/query_wait.h"
 #include "ops/observe/reply_fields.h"
 
 /* ---- the reply ---- */
@@ -224,8 +225,8 @@ void observe_health_command(struct call *c)
         call_error_syntax(c);
         return;
     }
-    struct query *query = query_new(&observe->queries, finish_survey);
+    struct query *query = query_new(&observe->queries);
     if (c->argc == 2)
         query_members(&observe->cluster, query);
-    query_wait(query, c->session, &c->reply);
+    query_wait(query, c, finish_survey);
 }

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "ops/cluster/cluster_state.h"
-#include "ops/observe/queries.h"
+#include "raft/rpc/queries.h"
 
 /* The first byte of a question to another node. The numbers are part of the format. */
 enum question_kind { QUESTION_INFO = 0, QUESTION_COMMAND = 1 };

@@ -7,6 +7,7 @@
 #include "base/resp/resp_reader.h"
 #include "commands/core/call_run.h"
 #include "ops/observe/internal.h"
+#include "ops/observe/query_wait.h"
 #include "server/access/denials.h"
 #include "server/request/lifetime.h"
 #include "server/request/requests.h"
@@ -130,7 +131,7 @@ static void finish_command(void *context, const struct query *query, struct repl
 {
     (void)context;
     struct bytes answer;
-    uint64_t node = query_first_node(query);
+    uint64_t node = query_node_at(query, 0);
     enum query_state state = query_answer(query, node, &answer);
     struct bytes rest = answer;
     if (state == QUERY_ANSWERED && answer.size <= NODE_REPLY_SIZE_MAX &&
@@ -146,10 +147,10 @@ static void send_command(struct call *c, uint64_t node, const struct acl_request
     struct observe *observe = call_context(c);
     struct buf question = {0};
     append_question(c->session, inner, &question);
-    struct query *query = query_new(&observe->queries, finish_command);
+    struct query *query = query_new(&observe->queries);
     query_send(query, node, buf_bytes(&question));
     buf_free(&question);
-    query_wait(query, c->session, &c->reply);
+    query_wait(query, c, finish_command);
 }
 
 static bool is_member(const struct cluster_state *cluster, uint64_t node)

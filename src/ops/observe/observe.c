@@ -54,7 +54,11 @@ void observe_open(struct observe *observe, const struct observe_options *options
     observe->started_ms = (now->wall_us - (now->boot_us - observe->cluster.start_us)) / 1000;
     observe->history =
         history_new(options->metrics, observe->requests->sessions->stats, observe_commands);
-    queries_init(&observe->queries, options->rpc, serve_question, observe);
+    /* The answers are deferred, because messages are received before the node has applied new
+     * records and has checked whether its users are stale. */
+    struct query_kind kind = {
+        .kind = RPC_OBSERVE, .name = "OBSERVE", .serve = serve_question, .is_deferred = true};
+    queries_init(&observe->queries, options->rpc, kind, observe);
 }
 
 void observe_update(struct observe *observe)

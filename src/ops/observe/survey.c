@@ -2,7 +2,7 @@
 
 #include "base/util/mem.h"
 #include "exec/catalog/upstream_records.h"
-#include "ops/observe/queries.h"
+#include "raft/rpc/queries.h"
 
 enum { SILENT_MS = 2000 }; /* a member without a message for this long is down */
 

@@ -26,7 +26,7 @@ enum rpc_kind {
     RPC_VERSION = 8,    /* raft/membership/upgrade.h */
     RPC_KILL = 12,      /* server/request/script_kill.h */
     RPC_WATERMARK = 13, /* ops/cut/watermarks.h */
-    RPC_OBSERVE = 14,   /* ops/observe/queries.h */
+    RPC_OBSERVE = 14,   /* ops/observe/observe.c */
     RPC_SENTINEL = 15,  /* ops/sentinel/monitor.h */
     RPC_KEY_USES = 16,  /* exec/warm/leader_uses.h */
     RPC_TXN = 17,       /* exec/txn/wire.h */

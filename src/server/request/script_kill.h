@@ -3,22 +3,19 @@
  * to all linked nodes, and combines their results. base/net/PEER.md has the format. */
 #pragma once
 
-#include "base/util/list.h"
 #include "commands/core/call.h"
-#include "raft/rpc/rpc.h"
+#include "raft/rpc/queries.h"
 
 struct exec;
 struct home;
 
 struct script_kills {
     struct exec *exec;
-    struct rpc *rpc;   /* NULL: there are no other nodes */
     struct home *home; /* NULL: requests are not forwarded */
-    uint64_t last_number;
-    struct list waiting; /* struct script_kill */
+    struct queries queries;
 };
 
-/* Both functions borrow their arguments. script_kills_init registers RPC_KILL. */
+/* Both functions borrow their arguments. script_kills_init registers RPC_KILL; rpc may be NULL. */
 void script_kills_init(struct script_kills *kills, struct exec *exec, struct rpc *rpc);
 void script_kills_set_home(struct script_kills *kills, struct home *home);
 

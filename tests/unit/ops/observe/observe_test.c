@@ -11,8 +11,6 @@
 #include "ops/observe/events.h"
 #include "ops/observe/history.h"
 #include "ops/observe/node_command.h"
-#include "ops/observe/queries.h"
-#include "rpc_box.h"
 #include "server/stats/stats.h"
 #include "server/stats/stats_metrics.h"
 
@@ -256,104 +254,6 @@ static void the_oldest_events_are_dropped(void **state)
 
 /* ---- queries ---- */
 
-static bool echo_question(void *context, struct bytes question, struct buf *out)
-{
-    (void)context;
-    buf_append(out, question);
-    return question.data[0] != '!';
-}
-
-static enum rpc_outcome receive(struct rpc_box *box, struct bytes payload)
-{
-    return rpc_receive_request(
-        box->rpc, &(struct rpc_message){.node = 2, .kind = RPC_OBSERVE, .payload = payload}, 0);
-}
-
-static void each_received_query_gets_one_answer(void **state)
-{
-    (void)state;
-    struct rpc_box box;
-    struct queries queries;
-    rpc_box_init(&box);
-    queries_init(&queries, box.rpc, echo_question, NULL);
-    assert_int_equal(receive(&box, BYTES_LITERAL("short")), RPC_MALFORMED);
-    assert_int_equal(receive(&box, BYTES_LITERAL("12345678!")), RPC_DEFERRED);
-    queries_serve(&queries);
-    assert_true(bytes_equal(buf_bytes(&box.answer), BYTES_LITERAL("12345678")));
-    for (int i = 0; i < QUERIES_RECEIVED_MAX; i++)
-        assert_int_equal(receive(&box, BYTES_LITERAL("12345678?")), RPC_DEFERRED);
-    assert_int_equal(receive(&box, BYTES_LITERAL("87654321?")), RPC_ANSWERED);
-    assert_true(bytes_equal(buf_bytes(&box.answer), BYTES_LITERAL("87654321")));
-    queries_serve(&queries);
-    assert_true(bytes_equal(buf_bytes(&box.answer), BYTES_LITERAL("12345678?")));
-    assert_int_equal(box.answer_count, QUERIES_RECEIVED_MAX + 3);
-    assert_int_equal(receive(&box, BYTES_LITERAL("12345678?")), RPC_DEFERRED);
-    queries_fini(&queries);
-    rpc_box_fini(&box);
-}
-
-static bool answer_with_a_mebibyte(void *context, struct bytes question, struct buf *out)
-{
-    (void)question;
-    ++*(int *)context;
-    memset(buf_extend(out, 1 << 20), 'x', 1 << 20);
-    return true;
-}
-
-static void the_results_of_one_turn_have_a_limited_size(void **state)
-{
-    (void)state;
-    enum { FITTING = QUERIES_RESULTS_SIZE_MAX >> 20 };
-    struct rpc_box box;
-    struct queries queries;
-    int served;
-    rpc_box_init(&box);
-    queries_init(&queries, box.rpc, answer_with_a_mebibyte, &served);
-    for (int count = FITTING + 1; count >= FITTING - 1; count--) {
-        served = 0;
-        box.answer_count = 0;
-        for (int i = 0; i < count; i++)
-            assert_int_equal(receive(&box, BYTES_LITERAL("12345678?")), RPC_DEFERRED);
-        queries_serve(&queries);
-        assert_int_equal(box.answer_count, count);
-        assert_int_equal(served, count > FITTING ? FITTING : count);
-        assert_int_equal(box.answer.size, count > FITTING ? 8 : 8 + (1 << 20));
-    }
-    queries_fini(&queries);
-    rpc_box_fini(&box);
-}
-
-static void note_states(void *context, const struct query *query, struct reply *reply)
-{
-    enum query_state *states = context;
-    struct bytes answer;
-    (void)reply;
-    for (uint64_t node = 0; node < RPC_BOX_NODES; node++)
-        states[node] = query_answer(query, node, &answer);
-}
-
-static void no_query_waits_without_a_link_or_for_a_full_one(void **state)
-{
-    (void)state;
-    struct rpc_box box;
-    struct queries queries;
-    enum query_state states[RPC_BOX_NODES];
-    rpc_box_init(&box);
-    queries_init(&queries, box.rpc, echo_question, states);
-    rpc_receive_link(box.rpc, 3, true);
-    struct query *query = query_new(&queries, note_states);
-    query_send(query, 1, BYTES_LITERAL("?"));
-    box.is_full = true;
-    query_send(query, 3, BYTES_LITERAL("?"));
-    query_wait(query, NULL, NULL);
-    assert_int_equal(states[0], QUERY_NOT_SENT);
-    assert_int_equal(states[1], QUERY_NO_LINK);
-    assert_int_equal(states[3], QUERY_BUSY);
-    assert_int_equal(box.sent[1].size, 0);
-    queries_fini(&queries);
-    rpc_box_fini(&box);
-}
-
 /* The function gets no server, so it would crash if it accepted one of these questions. */
 static void a_malformed_command_of_another_node_is_refused(void **state)
 {
@@ -390,9 +290,6 @@ int main(void)
         JOURNAL_TEST(only_lines_about_the_cluster_are_events),
         JOURNAL_TEST(a_line_that_repeats_is_limited_like_in_the_log),
         JOURNAL_TEST(the_oldest_events_are_dropped),
-        cmocka_unit_test(each_received_query_gets_one_answer),
-        cmocka_unit_test(the_results_of_one_turn_have_a_limited_size),
-        cmocka_unit_test(no_query_waits_without_a_link_or_for_a_full_one),
         cmocka_unit_test(a_malformed_command_of_another_node_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

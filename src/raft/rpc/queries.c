@@ -1,9 +1,8 @@
-#include "ops/observe/queries.h"
+#include "raft/rpc/queries.h"
 
+#include "base/util/assert.h"
 #include "base/util/mem.h"
 #include "base/codec/fields.h"
-#include "server/request/finish.h"
-#include "server/session/session.h"
 
 struct target {
     uint64_t node;
@@ -12,9 +11,8 @@ struct target {
 };
 
 struct query {
-    struct list link; /* on queries->open while its client waits */
+    struct list link; /* on queries->open */
     struct queries *queries;
-    query_finish_fn *finish;
     uint64_t number;
     size_t target_count;
     struct target targets[RPC_NODES_MAX];
@@ -29,17 +27,20 @@ struct received_query {
 
 /* ---- the queries of this node ---- */
 
-struct query *query_new(struct queries *queries, query_finish_fn *finish)
+struct query *query_new(struct queries *queries)
 {
     struct query *query = mem_zero(sizeof(*query));
     query->queries = queries;
-    query->finish = finish;
     query->number = ++queries->last_number;
+    list_push_back(&queries->open, &query->link);
+    queries->open_count++;
     return query;
 }
 
-static void free_query(struct query *query)
+void query_free(struct query *query)
 {
+    list_remove(&query->link);
+    query->queries->open_count--;
     for (size_t i = 0; i < query->target_count; i++)
         buf_free(&query->targets[i].answer);
     mem_free(query);
@@ -51,12 +52,12 @@ static enum query_state send_question(const struct query *query, uint64_t node,
     struct rpc *rpc = query->queries->rpc;
     if (!rpc_is_linked(rpc, node))
         return QUERY_NO_LINK;
-    if (query->queries->open_count == QUERIES_OPEN_MAX)
+    if (query->queries->open_count > QUERIES_OPEN_MAX)
         return QUERY_BUSY;
     struct buf message = {0};
     put_u64(&message, query->number);
     buf_append(&message, question);
-    bool is_sent = rpc_send(rpc, node, RPC_OBSERVE, buf_bytes(&message));
+    bool is_sent = rpc_send(rpc, node, query->queries->kind.kind, buf_bytes(&message));
     buf_free(&message);
     return is_sent ? QUERY_WAITING : QUERY_BUSY;
 }
@@ -68,50 +69,13 @@ void query_send(struct query *query, uint64_t node, struct bytes question)
         (struct target){.node = node, .state = send_question(query, node, question)};
 }
 
-static bool is_complete(struct session *session, void *state)
+bool query_is_complete(const struct query *query)
 {
-    const struct query *query = state;
-    (void)session;
     for (size_t i = 0; i < query->target_count; i++) {
         if (query->targets[i].state == QUERY_WAITING)
             return false;
     }
     return true;
-}
-
-static bool close_query(struct session *session, void *state)
-{
-    struct query *query = state;
-    (void)session;
-    list_remove(&query->link);
-    query->queries->open_count--;
-    free_query(query);
-    return true;
-}
-
-static void resume(struct session *session, void *state)
-{
-    const struct query *query = state;
-    struct reply reply = session_begin_reply(session);
-    query->finish(query->queries->context, query, &reply);
-    (void)close_query(session, state);
-    session_finish_delayed_reply(session);
-}
-
-static const struct wait_kind answers_wait = {
-    .name = "nodes", .is_over = is_complete, .resume = resume, .cancel = close_query};
-
-void query_wait(struct query *query, struct session *session, struct reply *reply)
-{
-    struct queries *queries = query->queries;
-    if (is_complete(session, query)) {
-        query->finish(queries->context, query, reply);
-        free_query(query);
-        return;
-    }
-    list_push_back(&queries->open, &query->link);
-    queries->open_count++;
-    session_wait(session, &answers_wait, query, session->sessions->now.boot_us + QUERY_WAIT_US);
 }
 
 enum query_state query_answer(const struct query *query, uint64_t node, struct bytes *answer)
@@ -126,10 +90,15 @@ enum query_state query_answer(const struct query *query, uint64_t node, struct b
     return QUERY_NOT_SENT;
 }
 
-uint64_t query_first_node(const struct query *query)
+size_t query_node_count(const struct query *query)
 {
-    ASSERT(query->target_count > 0);
-    return query->targets[0].node;
+    return query->target_count;
+}
+
+uint64_t query_node_at(const struct query *query, size_t position)
+{
+    ASSERT(position < query->target_count);
+    return query->targets[position].node;
 }
 
 static void end_target(struct query *query, uint64_t node, enum query_state state,
@@ -173,8 +142,6 @@ static void handle_link(void *ctx, uint64_t node, bool is_up)
 
 /* ---- the queries of other nodes ---- */
 
-/* The answer is deferred, because messages are received before the node has applied new records
- * and has checked whether its users are stale. */
 static enum rpc_outcome receive_query(void *ctx, const struct rpc_message *request,
                                       struct buf *answer)
 {
@@ -184,6 +151,11 @@ static enum rpc_outcome receive_query(void *ctx, const struct rpc_message *reque
     if (fields.rest.size == 0 || queries->received_count == QUERIES_RECEIVED_MAX) {
         put_u64(answer, number);
         return fields.rest.size == 0 ? RPC_MALFORMED : RPC_ANSWERED;
+    }
+    if (!queries->kind.is_deferred) {
+        put_u64(answer, number);
+        return queries->kind.serve(queries->context, fields.rest, answer) ? RPC_ANSWERED
+                                                                          : RPC_MALFORMED;
     }
     struct received_query *received = mem_zero(sizeof(*received));
     received->message =
@@ -216,7 +188,7 @@ void queries_serve(struct queries *queries)
         struct buf answer = {0};
         put_u64(&answer, received->number);
         if (results_size < QUERIES_RESULTS_SIZE_MAX &&
-            !queries->serve(queries->context, buf_bytes(&received->question), &answer))
+            !queries->kind.serve(queries->context, buf_bytes(&received->question), &answer))
             answer.size = sizeof(received->number);
         results_size += answer.size - sizeof(received->number);
         rpc_answer(queries->rpc, &received->message, buf_bytes(&answer));
@@ -225,16 +197,18 @@ void queries_serve(struct queries *queries)
     }
 }
 
-void queries_init(struct queries *queries, struct rpc *rpc, query_serve_fn *serve, void *context)
+void queries_init(struct queries *queries, struct rpc *rpc, struct query_kind kind, void *context)
 {
-    static const struct rpc_handler handler = {.name = "OBSERVE",
-                                               .on_request = receive_query,
-                                               .on_answer = receive_answer,
-                                               .on_link = handle_link};
-    *queries = (struct queries){.rpc = rpc, .serve = serve, .context = context};
+    *queries = (struct queries){.rpc = rpc,
+                                .handler = {.name = kind.name,
+                                            .on_request = receive_query,
+                                            .on_answer = receive_answer,
+                                            .on_link = handle_link},
+                                .kind = kind,
+                                .context = context};
     list_init(&queries->open);
     list_init(&queries->received);
-    rpc_register(rpc, RPC_OBSERVE, &handler, queries);
+    rpc_register(rpc, kind.kind, &queries->handler, queries);
 }
 
 void queries_fini(struct queries *queries)
