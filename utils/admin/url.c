@@ -1,19 +1,13 @@
 #include "url.h"
 
-#include <ctype.h>
-
 #include "base/util/number.h"
+#include "base/codec/hex.h"
 
 enum { DEFAULT_PORT = 6379 };
 
 static struct bytes bytes_between(const void *begin, const void *end)
 {
     return bytes_of(begin, (size_t)((const uint8_t *)end - (const uint8_t *)begin));
-}
-
-static int hex_value(uint8_t digit)
-{
-    return isdigit(digit) ? digit - '0' : tolower(digit) - 'a' + 10;
 }
 
 /* Appends the text with each %XX replaced by its byte. */
@@ -25,9 +19,9 @@ static bool append_decoded(struct buf *out, struct bytes text)
             buf_append_u8(out, *byte);
             continue;
         }
-        if (text.size - at < 3 || !isxdigit(byte[1]) || !isxdigit(byte[2]))
+        if (text.size - at < 3 || hex_digit_value(byte[1]) < 0 || hex_digit_value(byte[2]) < 0)
             return false;
-        buf_append_u8(out, (uint8_t)(hex_value(byte[1]) * 16 + hex_value(byte[2])));
+        buf_append_u8(out, (uint8_t)(hex_digit_value(byte[1]) * 16 + hex_digit_value(byte[2])));
         at += 2;
     }
     return true;

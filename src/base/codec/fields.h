@@ -4,6 +4,7 @@
  * reads all fields first and checks for errors once, at the end (fields_are_complete). */
 #pragma once
 
+#include "base/util/assert.h"
 #include "base/util/buf.h"
 #include "base/util/endian.h"
 
@@ -25,6 +26,14 @@ static inline void put_u32(struct buf *out, uint32_t value)
 static inline void put_u64(struct buf *out, uint64_t value)
 {
     put_le64(buf_extend(out, sizeof(value)), value);
+}
+
+/* sized := size:le32 bytes */
+static inline void put_sized(struct buf *out, struct bytes bytes)
+{
+    ASSERT(bytes.size <= UINT32_MAX);
+    put_u32(out, (uint32_t)bytes.size);
+    buf_append(out, bytes);
 }
 
 struct fields {
@@ -72,6 +81,11 @@ static inline uint64_t read_u64(struct fields *fields)
 {
     struct bytes taken = read_bytes(fields, sizeof(uint64_t));
     return taken.size == 0 ? 0 : get_le64(taken.data);
+}
+
+static inline struct bytes read_sized(struct fields *fields)
+{
+    return read_bytes(fields, read_u32(fields));
 }
 
 /* Ends the reading of one item of a sequence. Unless a field was missing, sets *rest to the bytes

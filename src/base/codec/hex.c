@@ -2,11 +2,10 @@
 
 void hex_format(struct bytes bytes, void *out)
 {
-    static const char digits[] = "0123456789abcdef";
     char *text = out;
     for (size_t i = 0; i < bytes.size; i++) {
-        text[2 * i] = digits[bytes.data[i] >> 4];
-        text[2 * i + 1] = digits[bytes.data[i] & 15];
+        text[2 * i] = hex_digit(bytes.data[i] >> 4);
+        text[2 * i + 1] = hex_digit(bytes.data[i] & 15);
     }
 }
 
@@ -16,6 +15,19 @@ int hex_digit_value(uint8_t byte)
         return byte - '0';
     uint8_t lower = byte | 0x20;
     return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
+}
+
+bool hex_parse_u64(struct bytes digits, uint64_t *number)
+{
+    ASSERT(digits.size <= 2 * sizeof(*number));
+    *number = 0;
+    for (size_t i = 0; i < digits.size; i++) {
+        int value = hex_digit_value(digits.data[i]);
+        if (value < 0 || digits.data[i] != (uint8_t)hex_digit((uint64_t)value))
+            return false;
+        *number = *number << 4 | (uint64_t)value;
+    }
+    return true;
 }
 
 void uuid_mark_random(uint8_t uuid[static UUID_SIZE])

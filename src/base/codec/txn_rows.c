@@ -27,8 +27,7 @@ void txn_lock_append(struct buf *out, struct txn_lock lock)
     ASSERT(lock.key.size <= UINT32_MAX);
     put_u8(out, lock.keyspace);
     put_u8(out, lock.is_exclusive);
-    put_u32(out, (uint32_t)lock.key.size);
-    buf_append(out, lock.key);
+    put_sized(out, lock.key);
 }
 
 bool txn_lock_next(struct bytes *rest, struct txn_lock *lock)
@@ -37,7 +36,7 @@ bool txn_lock_next(struct bytes *rest, struct txn_lock *lock)
     lock->keyspace = read_u8(&fields);
     uint8_t is_exclusive = read_u8(&fields);
     lock->is_exclusive = is_exclusive == 1;
-    lock->key = read_bytes(&fields, read_u32(&fields));
+    lock->key = read_sized(&fields);
     return is_exclusive <= 1 && fields_take_rest(&fields, rest);
 }
 

@@ -128,8 +128,7 @@ void upstream_item_append(struct buf *out, const struct upstream_item *item)
     put_u32(out, item->database);
     put_u32(out, (uint32_t)item->argc);
     for (int i = 0; i < item->argc; i++) {
-        put_u32(out, (uint32_t)item->argv[i].size);
-        buf_append(out, item->argv[i]);
+        put_sized(out, item->argv[i]);
     }
 }
 
@@ -144,7 +143,7 @@ bool upstream_item_read(struct bytes *rest, struct buf *args, struct upstream_it
     buf_clear(args);
     struct bytes *argv = (void *)buf_extend(args, count * sizeof(*argv));
     for (uint32_t i = 0; i < count; i++)
-        argv[i] = read_bytes(&fields, read_u32(&fields));
+        argv[i] = read_sized(&fields);
     item->argv = argv;
     item->argc = (int)count;
     *rest = fields.rest;

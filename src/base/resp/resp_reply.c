@@ -206,6 +206,18 @@ void reply_bulk_int(struct reply *reply, int64_t value)
     reply_bulk(reply, bytes_of(text, number_format_i64(text, value)));
 }
 
+void reply_string_field(struct reply *reply, const char *name, const char *value)
+{
+    reply_bulk_string(reply, name);
+    reply_bulk_string(reply, value);
+}
+
+void reply_int_field(struct reply *reply, const char *name, int64_t value)
+{
+    reply_bulk_string(reply, name);
+    reply_int(reply, value);
+}
+
 /* reply_move_from copies smaller buffers instead of moving them, so that the reply keeps a buffer
  * of the usual size. */
 enum { MOVED_SIZE_MIN = 256 << 10 };

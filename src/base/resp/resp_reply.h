@@ -57,6 +57,10 @@ void reply_bulk(struct reply *reply, struct bytes bytes);
 void reply_bulk_string(struct reply *reply, const char *text);
 void reply_bulk_int(struct reply *reply, int64_t value);
 
+/* Write a name and its value, as one pair of a map. */
+void reply_string_field(struct reply *reply, const char *name, const char *value);
+void reply_int_field(struct reply *reply, const char *name, int64_t value);
+
 /* Writes the head and the end of a bulk string of `size` bytes, and returns the place for its
  * content. The caller must write the content there before the buffer grows. This saves one copy. If
  * the size limit is exceeded, the returned place is not part of the reply. */

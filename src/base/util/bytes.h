@@ -58,3 +58,10 @@ static inline bool bytes_start_with(struct bytes a, struct bytes prefix)
     return a.size >= prefix.size &&
            (prefix.size == 0 || memcmp(a.data, prefix.data, prefix.size) == 0);
 }
+
+/* Returns whether each byte is a printable ASCII character other than space. */
+bool bytes_are_visible_ascii(struct bytes text);
+
+/* Returns the bytes before the first separator, or all bytes, and removes them and the separator
+ * from *rest. */
+struct bytes bytes_take_until(struct bytes *rest, char separator);

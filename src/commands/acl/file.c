@@ -14,11 +14,7 @@ static struct bytes trim_spaces(struct bytes text)
 bool acl_next_line(struct bytes *rest, struct bytes *line, int *number)
 {
     while (rest->size > 0) {
-        const uint8_t *end = memchr(rest->data, '\n', rest->size);
-        size_t size = end == NULL ? rest->size : (size_t)(end - rest->data);
-        *line = trim_spaces(bytes_of(rest->data, size));
-        size += end != NULL;
-        *rest = bytes_of(rest->data + size, rest->size - size);
+        *line = trim_spaces(bytes_take_until(rest, '\n'));
         ++*number;
         if (line->size == 0 || line->data[0] == '#')
             continue;

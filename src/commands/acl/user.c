@@ -4,6 +4,7 @@
 #include <openssl/sha.h>
 
 #include "base/util/mem.h"
+#include "base/codec/hex.h"
 
 /* ---- creating and freeing users ---- */
 
@@ -46,10 +47,7 @@ void acl_hash_password(struct bytes password, char out[static ACL_HASH_SIZE])
     uint8_t digest[SHA256_DIGEST_LENGTH];
     const void *text = password.size == 0 ? "" : (const void *)password.data;
     (void)SHA256(text, password.size, digest);
-    for (int i = 0; i < SHA256_DIGEST_LENGTH; i++) {
-        out[2 * i] = "0123456789abcdef"[digest[i] >> 4];
-        out[2 * i + 1] = "0123456789abcdef"[digest[i] & 15];
-    }
+    hex_format(bytes_of(digest, sizeof(digest)), out);
 }
 
 /* Returns the position of the hash in the user's list of passwords, or the length of the list if it

@@ -119,12 +119,6 @@ struct command_key_range command_key_range(const struct command *command)
     return range;
 }
 
-static void reply_named_int(struct reply *reply, const char *name, int value)
-{
-    reply_bulk_string(reply, name);
-    reply_int(reply, value);
-}
-
 /* Writes the beginning of the field begin_search or find_keys: its type, and the header of its
  * spec. The caller writes the `pairs` pairs of the spec. */
 static void reply_search_header(struct reply *reply, const char *name, const char *type,
@@ -143,13 +137,13 @@ static void reply_begin_search(struct reply *reply, const struct key_spec *spec)
     switch (spec->begin) {
     case KEY_BEGIN_INDEX:
         reply_search_header(reply, "begin_search", "index", 1);
-        reply_named_int(reply, "index", spec->begin_index);
+        reply_int_field(reply, "index", spec->begin_index);
         return;
     case KEY_BEGIN_KEYWORD:
         reply_search_header(reply, "begin_search", "keyword", 2);
         reply_bulk_string(reply, "keyword");
         reply_bulk_string(reply, spec->begin_keyword);
-        reply_named_int(reply, "startfrom", spec->begin_index);
+        reply_int_field(reply, "startfrom", spec->begin_index);
         return;
     case KEY_BEGIN_UNKNOWN:
         reply_search_header(reply, "begin_search", "unknown", 0);
@@ -165,15 +159,15 @@ static void reply_find_keys(struct reply *reply, const struct key_spec *spec)
     switch (spec->find) {
     case KEY_FIND_RANGE:
         reply_search_header(reply, "find_keys", "range", 3);
-        reply_named_int(reply, "lastkey", spec->last);
-        reply_named_int(reply, "keystep", spec->step);
-        reply_named_int(reply, "limit", spec->limit);
+        reply_int_field(reply, "lastkey", spec->last);
+        reply_int_field(reply, "keystep", spec->step);
+        reply_int_field(reply, "limit", spec->limit);
         return;
     case KEY_FIND_KEYNUM:
         reply_search_header(reply, "find_keys", "keynum", 3);
-        reply_named_int(reply, "keynumidx", spec->keynum_index);
-        reply_named_int(reply, "firstkey", spec->first_key);
-        reply_named_int(reply, "keystep", spec->keynum_step);
+        reply_int_field(reply, "keynumidx", spec->keynum_index);
+        reply_int_field(reply, "firstkey", spec->first_key);
+        reply_int_field(reply, "keystep", spec->keynum_step);
         return;
     case KEY_FIND_UNKNOWN:
         reply_search_header(reply, "find_keys", "unknown", 0);

@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "base/util/utf8.h"
+#include "base/codec/hex.h"
 #include "commands/lua/json.h"
 #include "commands/lua/ticks.h"
 
@@ -80,10 +81,10 @@ static int32_t parse_code_unit(const char *at)
     if (at[0] != '\\' || at[1] != 'u')
         return -1;
     for (int i = 2; i < 6; i++) {
-        int digit = (uint8_t)at[i];
-        if (!isxdigit(digit))
+        int digit = hex_digit_value((uint8_t)at[i]);
+        if (digit < 0)
             return -1;
-        unit = unit * 16 + (isdigit(digit) ? digit - '0' : tolower(digit) - 'a' + 10);
+        unit = unit * 16 + digit;
     }
     return unit;
 }

@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "base/util/assert.h"
+#include "base/codec/hex.h"
 #include "commands/lua/json.h"
 #include "commands/lua/ticks.h"
 
@@ -68,12 +69,11 @@ static bool needs_escape(uint8_t byte)
 static void put_escape(struct encoder *encoder, uint8_t byte)
 {
     static const char plain[] = "\"\\/\b\f\n\r\t", letters[] = "\"\\/bfnrt";
-    static const char digits[] = "0123456789abcdef";
     const char *found = memchr(plain, byte, sizeof(plain) - 1);
     if (found != NULL)
         put(encoder, (char[]){'\\', letters[found - plain]}, 2);
     else
-        put(encoder, (char[]){'\\', 'u', '0', '0', digits[byte >> 4], digits[byte & 15]}, 6);
+        put(encoder, (char[]){'\\', 'u', '0', '0', hex_digit(byte >> 4), hex_digit(byte & 15)}, 6);
 }
 
 static void put_string(struct encoder *encoder, int position)

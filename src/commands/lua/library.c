@@ -28,10 +28,10 @@ bool script_read_next_function(struct script_library_reader *reader,
     if (reader->functions_left == 0)
         return false;
     reader->functions_left--;
-    function->name = read_bytes(fields, read_u32(fields));
+    function->name = read_sized(fields);
     function->flags = read_u32(fields);
     function->has_description = read_u8(fields) != 0;
-    function->description = read_bytes(fields, read_u32(fields));
+    function->description = read_sized(fields);
     return !fields->is_short;
 }
 

@@ -7,18 +7,12 @@ enum {
     DESCRIPTIONS_SIZE_MAX = 1 << 20, /* names and descriptions of all functions */
 };
 
-static void append_sized_text(struct buf *out, struct bytes text)
-{
-    put_u32(out, (uint32_t)text.size);
-    buf_append(out, text);
-}
-
 static void append_function(struct buf *out, const struct script_function *function)
 {
-    append_sized_text(out, function->name);
+    put_sized(out, function->name);
     put_u32(out, function->flags);
     put_u8(out, function->has_description);
-    append_sized_text(out, function->description);
+    put_sized(out, function->description);
 }
 
 /* The arguments of a call. The strings are on the Lua stack. */

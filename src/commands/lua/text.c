@@ -4,20 +4,17 @@
 #include <openssl/evp.h>
 
 #include "base/util/words.h"
+#include "base/codec/hex.h"
 #include "commands/lua/internal.h"
 
 enum { SHA_BYTES = 20 };
 
 void script_append_sha(struct buf *out, struct bytes text)
 {
-    static const char digits[] = "0123456789abcdef";
     uint8_t sha[SHA_BYTES];
     int is_ok = EVP_Digest(text.data, text.size, sha, NULL, EVP_sha1(), NULL);
     ASSERT(is_ok == 1);
-    for (size_t i = 0; i < sizeof(sha); i++) {
-        buf_append_u8(out, (uint8_t)digits[sha[i] >> 4]);
-        buf_append_u8(out, (uint8_t)digits[sha[i] & 15]);
-    }
+    hex_format(bytes_of(sha, sizeof(sha)), buf_extend(out, 2 * sizeof(sha)));
 }
 
 bool script_copy_sha(struct bytes sha, char out[static SCRIPT_SHA_SIZE])

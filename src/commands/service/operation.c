@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/codec/fields.h"
 #include "base/util/mem.h"
 
 enum { QUERIES_MAX = 1000 }; /* of one run; the next run has the further ones */
@@ -22,8 +23,8 @@ void service_step_init(struct service_step *step, struct bytes subject, bool per
     step->answers = mem_zero((answers.size / 8 + 1) * sizeof(*step->answers));
     for (struct fields fields = fields_of(answers); fields.rest.size > 0 && !fields.is_short;) {
         struct service_answer *answer = &step->answers[step->answer_count];
-        answer->query = service_read_text(&fields);
-        answer->answer = service_read_text(&fields);
+        answer->query = read_sized(&fields);
+        answer->answer = read_sized(&fields);
         step->answer_count += !fields.is_short;
     }
     qsort(step->answers, step->answer_count, sizeof(*step->answers), compare_answers);
@@ -39,9 +40,9 @@ void service_step_fini(struct service_step *step)
 static void append_operation(struct buf *out, const struct service_operation *operation,
                              struct bytes key, struct bytes data)
 {
-    service_put_text(out, bytes_of_string(operation->name));
-    service_put_text(out, key);
-    service_put_text(out, data);
+    put_sized(out, bytes_of_string(operation->name));
+    put_sized(out, key);
+    put_sized(out, data);
 }
 
 /* Returns NULL if the query has no answer yet, and then collects it. */

@@ -11,7 +11,6 @@
  *   answers    := (text text)*            one operation, and its answer */
 #pragma once
 
-#include "base/codec/fields.h"
 #include "commands/core/call.h"
 
 /* The function must accept any key and data (L11). It replies only errors. */
@@ -69,14 +68,3 @@ static inline size_t service_pending_size(const struct call *c)
 
 /* Notes that the action would block, which only its coordinator can do. REQUIRES: c->step. */
 void service_note_wait(struct call *c, int64_t wait_ms);
-
-static inline void service_put_text(struct buf *out, struct bytes text)
-{
-    put_u32(out, (uint32_t)text.size);
-    buf_append(out, text);
-}
-
-static inline struct bytes service_read_text(struct fields *fields)
-{
-    return read_bytes(fields, read_u32(fields));
-}

@@ -1,5 +1,6 @@
 #include "commands/service/step.h"
 
+#include "base/codec/fields.h"
 #include "base/resp/resp_reader.h"
 #include "commands/core/call_run.h"
 
@@ -65,9 +66,9 @@ static void reply_result(struct call *c, const struct service_step *step, bool h
     struct buf result = {0};
     put_u8(&result, has_failed);
     put_u64(&result, (uint64_t)step->wait_ms);
-    service_put_text(&result, buf_bytes(&step->queries));
-    service_put_text(&result, buf_bytes(&step->orders));
-    service_put_text(&result, reply);
+    put_sized(&result, buf_bytes(&step->queries));
+    put_sized(&result, buf_bytes(&step->orders));
+    put_sized(&result, reply);
     reply_bulk(&c->reply, buf_bytes(&result));
     buf_free(&result);
 }
@@ -98,9 +99,9 @@ bool service_decode_result(struct bytes reply, struct service_result *result)
     struct fields fields = fields_of(bytes);
     result->has_failed = read_u8(&fields) != 0;
     result->wait_ms = (int64_t)read_u64(&fields);
-    result->queries = service_read_text(&fields);
-    result->orders = service_read_text(&fields);
-    result->reply = service_read_text(&fields);
+    result->queries = read_sized(&fields);
+    result->orders = read_sized(&fields);
+    result->reply = read_sized(&fields);
     return is_bulk && fields_are_complete(&fields);
 }
 

@@ -2,6 +2,7 @@
  * format of its own. A key with an unexpected type counts as missing (L11). */
 #include "commands/sqs/catalog.h"
 
+#include "base/codec/fields.h"
 #include "data/string/string.h"
 
 enum { KEY_PREFIX_MAX = 16 };
@@ -165,7 +166,7 @@ static void list_names(struct call *c, struct bytes key, struct bytes after, str
     struct catalog_walk walk = begin_walk(c, key, (struct bytes){0}, after);
     struct sqs_name name;
     for (int count = 0; count < CATALOG_PAGE_NAMES && catalog_next_name(&walk, &name); count++)
-        service_put_text(answer, sqs_name_bytes(&name));
+        put_sized(answer, sqs_name_bytes(&name));
 }
 
 const struct service_operation catalog_page_query = {"page", list_names};
@@ -175,7 +176,7 @@ void catalog_decode_page(struct bytes answer, struct catalog_page *page)
     struct fields fields = fields_of(answer);
     for (page->count = 0;
          page->count < CATALOG_PAGE_NAMES && fields.rest.size > 0 && !fields.is_short;)
-        page->names[page->count++] = sqs_copy_name(service_read_text(&fields));
+        page->names[page->count++] = sqs_copy_name(read_sized(&fields));
 }
 
 /* ---- notes ---- */

@@ -18,21 +18,15 @@ enum { RECEIPT_SIZE = 20, SIGNATURE_SIZE = 12, HANDLE_SIZE = RECEIPT_SIZE + SIGN
 
 #define SEQUENCE_FIRST UINT64_C(10000000000000000000)
 
-/* A handle has only one spelling, so upper-case digits are refused. */
-static int value_of_digit(uint8_t digit)
-{
-    return digit >= 'A' && digit <= 'F' ? -1 : hex_digit_value(digit);
-}
-
 static bool read_hex(struct bytes text, uint8_t *bytes, size_t size)
 {
     if (text.size != 2 * size)
         return false;
     for (size_t i = 0; i < size; i++) {
-        int high = value_of_digit(text.data[2 * i]), low = value_of_digit(text.data[2 * i + 1]);
-        if (high < 0 || low < 0)
+        uint64_t byte;
+        if (!hex_parse_u64(bytes_of(text.data + 2 * i, 2), &byte))
             return false;
-        bytes[i] = (uint8_t)(high << 4 | low);
+        bytes[i] = (uint8_t)byte;
     }
     return true;
 }

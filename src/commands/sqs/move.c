@@ -1,6 +1,7 @@
 #include "commands/sqs/move.h"
 
 #include "base/util/mutants.h"
+#include "base/codec/fields.h"
 #include "commands/sqs/identity.h"
 
 /* ---- the target ---- */
@@ -64,7 +65,7 @@ static void append_moved(struct buf *out, const struct queue_message *message,
     buf_append(out, bytes_of(content->id, QUEUE_ID_SIZE));
     buf_append(out, bytes_of(content->body_md5, QUEUE_MD5_SIZE));
     for (size_t i = 0; i < COUNT_OF(texts); i++)
-        service_put_text(out, texts[i]);
+        put_sized(out, texts[i]);
 }
 
 static bool decode_moved(struct bytes data, struct moved *moved)
@@ -84,7 +85,7 @@ static bool decode_moved(struct bytes data, struct moved *moved)
     moved->receive_count = read_u32(&fields);
     struct bytes id = read_bytes(&fields, QUEUE_ID_SIZE), md5 = read_bytes(&fields, QUEUE_MD5_SIZE);
     for (size_t i = 0; i < COUNT_OF(texts); i++)
-        *texts[i] = service_read_text(&fields);
+        *texts[i] = read_sized(&fields);
     if (!fields_are_complete(&fields))
         return false;
     memcpy(content->id, id.data, id.size);

@@ -1,5 +1,6 @@
 #include "commands/sqs/overview.h"
 
+#include "base/codec/fields.h"
 #include "commands/sqs/queue_commands.h"
 
 /* Each queue may need several loads, during which the command holds the shard. */

@@ -148,10 +148,7 @@ bool sqs_read_token(const struct sqs_members *members, int member, struct bytes 
     const struct bytes *text = sqs_value(members, member);
     if (text == NULL)
         return true;
-    bool is_valid = text->size > 0 && text->size <= QUEUE_TOKEN_MAX;
-    for (size_t i = 0; is_valid && i < text->size; i++)
-        is_valid = text->data[i] >= '!' && text->data[i] <= '~';
-    if (is_valid) {
+    if (text->size > 0 && text->size <= QUEUE_TOKEN_MAX && bytes_are_visible_ascii(*text)) {
         *value = *text;
         return true;
     }

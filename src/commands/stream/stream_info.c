@@ -17,12 +17,6 @@ static void write_field_name(struct call *c, const char *name)
     reply_bulk_string(&c->reply, name);
 }
 
-static void write_int_field(struct call *c, const char *name, int64_t value)
-{
-    write_field_name(c, name);
-    reply_int(&c->reply, value);
-}
-
 static void write_id_field(struct call *c, const char *name, struct stream_id id)
 {
     write_field_name(c, name);
@@ -61,21 +55,21 @@ static void reply_common_fields(struct call *c, const struct value *stream,
 {
     struct stream_message_history_info history = stream_message_history_info(stream, c->now_ms);
     reply_map(&c->reply, 7 + (uses_idmp(&history) ? 6u : 0u) + more);
-    write_int_field(c, "length", stream->count);
-    write_int_field(c, "radix-tree-keys", (int64_t)info->nodes);
-    write_int_field(c, "radix-tree-nodes", (int64_t)info->nodes + 1);
+    reply_int_field(&c->reply, "length", stream->count);
+    reply_int_field(&c->reply, "radix-tree-keys", (int64_t)info->nodes);
+    reply_int_field(&c->reply, "radix-tree-nodes", (int64_t)info->nodes + 1);
     write_id_field(c, "last-generated-id", info->last_id);
     write_id_field(c, "max-deleted-entry-id", info->max_deleted_id);
-    write_int_field(c, "entries-added", (int64_t)info->entries_added);
+    reply_int_field(&c->reply, "entries-added", (int64_t)info->entries_added);
     write_id_field(c, "recorded-first-entry-id", info->first_id);
     if (!uses_idmp(&history))
         return;
-    write_int_field(c, "idmp-duration", history.duration_s);
-    write_int_field(c, "idmp-maxsize", history.size_max);
-    write_int_field(c, "pids-tracked", (int64_t)history.producers);
-    write_int_field(c, "iids-tracked", (int64_t)history.messages);
-    write_int_field(c, "iids-added", (int64_t)history.added);
-    write_int_field(c, "iids-duplicates", (int64_t)history.duplicates);
+    reply_int_field(&c->reply, "idmp-duration", history.duration_s);
+    reply_int_field(&c->reply, "idmp-maxsize", history.size_max);
+    reply_int_field(&c->reply, "pids-tracked", (int64_t)history.producers);
+    reply_int_field(&c->reply, "iids-tracked", (int64_t)history.messages);
+    reply_int_field(&c->reply, "iids-added", (int64_t)history.added);
+    reply_int_field(&c->reply, "iids-duplicates", (int64_t)history.duplicates);
 }
 
 static void reply_first_or_last_entry(struct call *c, const struct value *stream, bool is_last)
@@ -115,9 +109,9 @@ static void reply_consumer_full(struct call *c, const struct stream_group *group
     reply_map(&c->reply, 5);
     write_field_name(c, "name");
     reply_bulk(&c->reply, buf_bytes(&consumer->name));
-    write_int_field(c, "seen-time", consumer->seen_ms);
-    write_int_field(c, "active-time", consumer->active_ms);
-    write_int_field(c, "pel-count", (int64_t)stream_pending_count(group, consumer));
+    reply_int_field(&c->reply, "seen-time", consumer->seen_ms);
+    reply_int_field(&c->reply, "active-time", consumer->active_ms);
+    reply_int_field(&c->reply, "pel-count", (int64_t)stream_pending_count(group, consumer));
     write_field_name(c, "pending");
     reply_pending_entries(c, group, consumer, most);
 }
@@ -130,7 +124,7 @@ static void reply_group_full(struct call *c, const struct value *stream,
     reply_bulk(&c->reply, buf_bytes(&group->name));
     write_id_field(c, "last-delivered-id", group->last_id);
     reply_lag(c, stream, group);
-    write_int_field(c, "pel-count", (int64_t)stream_pending_count(group, NULL));
+    reply_int_field(&c->reply, "pel-count", (int64_t)stream_pending_count(group, NULL));
     write_field_name(c, "pending");
     reply_pending_entries(c, group, NULL, most);
     write_field_name(c, "consumers");
@@ -156,7 +150,7 @@ static void reply_short_info(struct call *c, const struct value *stream)
 {
     struct stream_info info = stream_info(stream);
     reply_common_fields(c, stream, &info, 3);
-    write_int_field(c, "groups", info.groups);
+    reply_int_field(&c->reply, "groups", info.groups);
     write_field_name(c, "first-entry");
     reply_first_or_last_entry(c, stream, false);
     write_field_name(c, "last-entry");
@@ -198,8 +192,8 @@ void stream_xinfo_groups(struct call *c)
         reply_map(&c->reply, 6);
         write_field_name(c, "name");
         reply_bulk(&c->reply, buf_bytes(&group->name));
-        write_int_field(c, "consumers", group->consumer_count);
-        write_int_field(c, "pending", (int64_t)stream_pending_count(group, NULL));
+        reply_int_field(&c->reply, "consumers", group->consumer_count);
+        reply_int_field(&c->reply, "pending", (int64_t)stream_pending_count(group, NULL));
         write_id_field(c, "last-delivered-id", group->last_id);
         reply_lag(c, stream, group);
     }
@@ -227,9 +221,9 @@ void stream_xinfo_consumers(struct call *c)
         reply_map(&c->reply, 4);
         write_field_name(c, "name");
         reply_bulk(&c->reply, buf_bytes(&consumer->name));
-        write_int_field(c, "pending", (int64_t)stream_pending_count(group, consumer));
-        write_int_field(c, "idle", elapsed_ms(c, consumer->seen_ms));
-        write_int_field(c, "inactive",
+        reply_int_field(&c->reply, "pending", (int64_t)stream_pending_count(group, consumer));
+        reply_int_field(&c->reply, "idle", elapsed_ms(c, consumer->seen_ms));
+        reply_int_field(&c->reply, "inactive",
                         consumer->active_ms < 0 ? -1 : elapsed_ms(c, consumer->active_ms));
     }
 }

@@ -194,10 +194,8 @@ void queue_save_settings(const struct value *queue, struct buf *saved)
         paged_seek(queue_of(queue)->paged, PAGED_ELEMENTS, bytes_of(&prefix, 1));
     encode_head(queue, saved);
     for (struct paged_row row; paged_next(&cursor, &row);) {
-        put_u32(saved, (uint32_t)row.key.size);
-        buf_append(saved, row.key);
-        put_u32(saved, (uint32_t)row.value.size);
-        buf_append(saved, row.value);
+        put_sized(saved, row.key);
+        put_sized(saved, row.value);
     }
 }
 
@@ -211,8 +209,8 @@ void queue_restore_settings(struct edit *edit, struct bytes saved)
     queue->length = 0;
     queue->due_ms = 0;
     while (fields.rest.size > 0) {
-        struct bytes key = read_bytes(&fields, read_u32(&fields));
-        queue_put_row(edit, key, read_bytes(&fields, read_u32(&fields)));
+        struct bytes key = read_sized(&fields);
+        queue_put_row(edit, key, read_sized(&fields));
     }
 }
 

@@ -219,12 +219,6 @@ static void put_short_text(struct buf *out, struct bytes text)
     buf_append(out, text);
 }
 
-static void put_long_text(struct buf *out, struct bytes text)
-{
-    put_u32(out, (uint32_t)text.size);
-    buf_append(out, text);
-}
-
 void queue_encode_content(struct buf *value, const struct queue_content *content)
 {
     enum { SIZES_SIZE = 3 * sizeof(uint8_t) + 2 * sizeof(uint32_t) };
@@ -235,8 +229,8 @@ void queue_encode_content(struct buf *value, const struct queue_content *content
     put_short_text(value, content->sender);
     put_short_text(value, content->deduplication_id);
     put_short_text(value, content->source);
-    put_long_text(value, content->trace_header);
-    put_long_text(value, content->attributes);
+    put_sized(value, content->trace_header);
+    put_sized(value, content->attributes);
     buf_append(value, content->body);
 }
 
@@ -248,8 +242,8 @@ bool queue_decode_content(struct bytes value, struct queue_content *content)
     content->sender = read_bytes(&fields, read_u8(&fields));
     content->deduplication_id = read_bytes(&fields, read_u8(&fields));
     content->source = read_bytes(&fields, read_u8(&fields));
-    content->trace_header = read_bytes(&fields, read_u32(&fields));
-    content->attributes = read_bytes(&fields, read_u32(&fields));
+    content->trace_header = read_sized(&fields);
+    content->attributes = read_sized(&fields);
     content->body = fields.rest;
     return !fields.is_short && content->sender.size <= QUEUE_TOKEN_MAX &&
            content->deduplication_id.size <= QUEUE_TOKEN_MAX &&

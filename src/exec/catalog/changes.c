@@ -14,16 +14,14 @@ enum pause_mode { PAUSE_END = 0, PAUSE_WRITES = 1, PAUSE_ALL = 2 };
 
 void record_change_append_setting(struct buf *argument, struct bytes name, struct bytes value)
 {
-    put_u32(argument, (uint32_t)name.size);
-    buf_append(argument, name);
-    put_u32(argument, (uint32_t)value.size);
-    buf_append(argument, value);
+    put_sized(argument, name);
+    put_sized(argument, value);
 }
 
 static bool read_setting(struct fields *fields, struct bytes *name, struct bytes *value)
 {
-    *name = read_bytes(fields, read_u32(fields));
-    *value = read_bytes(fields, read_u32(fields));
+    *name = read_sized(fields);
+    *value = read_sized(fields);
     return !fields->is_short && name->size <= RECORD_NAME_MAX;
 }
 

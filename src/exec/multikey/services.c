@@ -1,5 +1,6 @@
 #include "exec/multikey/services.h"
 
+#include "base/codec/fields.h"
 #include "base/resp/resp_reader.h"
 #include "commands/service/step.h"
 #include "exec/state/state.h"
@@ -45,15 +46,15 @@ static bool read_operation(struct fields *fields, struct operation *operation)
 {
     *operation = (struct operation){.encoded = fields->rest};
     for (int i = 1; i < SERVICE_OPERATION_ARGC; i++)
-        operation->argv[i] = service_read_text(fields);
+        operation->argv[i] = read_sized(fields);
     operation->encoded.size -= fields->rest.size;
     return !fields->is_short;
 }
 
 static void add_answer(struct action_run *run, const struct operation *query, struct bytes answer)
 {
-    service_put_text(&run->answers, query->encoded);
-    service_put_text(&run->answers, answer);
+    put_sized(&run->answers, query->encoded);
+    put_sized(&run->answers, answer);
 }
 
 static bool answer_if_permission(struct action_run *run, const struct operation *query)

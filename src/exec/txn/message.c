@@ -2,18 +2,6 @@
 
 #include "base/codec/fields.h"
 
-static void put_sized(struct buf *out, struct bytes bytes)
-{
-    ASSERT(bytes.size <= UINT32_MAX);
-    put_u32(out, (uint32_t)bytes.size);
-    buf_append(out, bytes);
-}
-
-static struct bytes read_sized(struct fields *fields)
-{
-    return read_bytes(fields, read_u32(fields));
-}
-
 void txn_message_encode(struct buf *out, const struct txn_message *message)
 {
     ASSERT(message->kind > 0 && message->kind < TXN_KINDS && message->status < TXN_STATUSES);

@@ -63,8 +63,7 @@ void value_block_add(struct value_block *block, struct bytes key, struct bytes v
     buf_append(&block->values, value);
     put_u32(&block->index, (uint32_t)value.size);
     put_u32(&block->index, checksum);
-    put_u32(&block->index, (uint32_t)key.size);
-    buf_append(&block->index, key);
+    put_sized(&block->index, key);
     block->count++;
 }
 

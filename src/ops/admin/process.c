@@ -8,6 +8,7 @@
 #include "base/util/prng.h"
 #include "base/codec/redis_version.h"
 #include "base/os/service.h"
+#include "base/codec/hex.h"
 
 #define TEXT_OF(number)  #number
 #define VERSION(a, b, c) TEXT_OF(a) "." TEXT_OF(b) "." TEXT_OF(c)
@@ -18,7 +19,7 @@ void process_init(struct process *process, const struct cluster_state *cluster, 
     struct prng prng = prng_init(seed);
     *process = (struct process){.cluster = cluster};
     for (int i = 0; i < RUN_ID_SIZE; i++)
-        process->run_id[i] = "0123456789abcdef"[prng_below(&prng, 16)];
+        process->run_id[i] = hex_digit(prng_below(&prng, 16));
 }
 
 /* ---- the process ---- */

@@ -8,19 +8,12 @@
 
 typedef unsigned long long ull;
 
-/* Appends a name and a number to the map that describes one member. */
-static void reply_int_field(struct call *c, const char *name, int64_t value)
-{
-    reply_bulk_string(&c->reply, name);
-    reply_int(&c->reply, value);
-}
-
-static void reply_text_field(struct call *c, const char *name, const char *format, ...)
+static void reply_formatted_field(struct call *c, const char *name, const char *format, ...)
     PRINTF_LIKE(3, 4);
 
 /* Appends a name and a text to the map that describes one member. The longest text is an address: a
  * host name, a colon and a port. */
-static void reply_text_field(struct call *c, const char *name, const char *format, ...)
+static void reply_formatted_field(struct call *c, const char *name, const char *format, ...)
 {
     char text[MEMBERS_HOST_MAX + 32];
     va_list arguments;
@@ -28,8 +21,7 @@ static void reply_text_field(struct call *c, const char *name, const char *forma
     int size = vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
     ASSERT(size >= 0 && (size_t)size < sizeof(text)); /* a truncated address would be wrong */
-    reply_bulk_string(&c->reply, name);
-    reply_bulk_string(&c->reply, text);
+    reply_string_field(&c->reply, name, text);
 }
 
 static struct member_state describe_member(const struct cluster_state *cluster,
@@ -61,18 +53,18 @@ static void reply_member(struct call *c, const struct member_state *state)
 {
     const struct member *member = &state->member;
     reply_map(&c->reply, 9);
-    reply_int_field(c, "node", (int64_t)member->node);
-    reply_text_field(c, "address", "%s:%u", member->host, member->port);
-    reply_int_field(c, "peer-port", member->peer_port);
-    reply_text_field(c, "role", "%s", state->role);
-    reply_text_field(c, "store-id", "%016llx", (ull)member->store_id);
-    reply_int_field(c, "leads", state->leads);
-    reply_int_field(c, "linked", state->is_linked ? 1 : 0);
-    reply_int_field(c, "heard-ms-ago", state->silent_ms);
+    reply_int_field(&c->reply, "node", (int64_t)member->node);
+    reply_formatted_field(c, "address", "%s:%u", member->host, member->port);
+    reply_int_field(&c->reply, "peer-port", member->peer_port);
+    reply_formatted_field(c, "role", "%s", state->role);
+    reply_formatted_field(c, "store-id", "%016llx", (ull)member->store_id);
+    reply_int_field(&c->reply, "leads", state->leads);
+    reply_int_field(&c->reply, "linked", state->is_linked ? 1 : 0);
+    reply_int_field(&c->reply, "heard-ms-ago", state->silent_ms);
     if (state->version == 0)
-        reply_text_field(c, "version", "unknown");
+        reply_formatted_field(c, "version", "unknown");
     else
-        reply_text_field(c, "version", VERSION_FORMAT, VERSION_PARTS(state->version));
+        reply_formatted_field(c, "version", VERSION_FORMAT, VERSION_PARTS(state->version));
 }
 
 /* True if the node is a voter of every shard. RAFT MEMBERS shows a node as a voter only then,

@@ -6,6 +6,7 @@
 #include "base/util/hash.h"
 #include "base/util/mem.h"
 #include "base/codec/fields.h"
+#include "base/codec/hex.h"
 
 #define MAGIC       "QUOINARC"
 #define NAME_FORMAT "%04" PRIx32 "-%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64 ".arc"
@@ -25,17 +26,11 @@ void archive_append_path(struct buf *out, const char *dir, const struct archive_
 }
 
 /* Parses `count` hexadecimal digits and the character after them. */
-static bool parse_digits(const char **text, int count, char end, uint64_t *value)
+static bool parse_digits(const char **text, size_t count, char end, uint64_t *value)
 {
-    static const char digits[] = "0123456789abcdef";
-    *value = 0;
-    for (int i = 0; i < count; i++) {
-        const char *digit = strchr(digits, *(*text)++);
-        if (digit == NULL)
-            return false;
-        *value = *value << 4 | (uint64_t)(digit - digits);
-    }
-    return *(*text)++ == end;
+    const char *digits = *text;
+    *text += count + 1;
+    return hex_parse_u64(bytes_of(digits, count), value) && digits[count] == end;
 }
 
 bool archive_parse_name(const char *name, struct archive_file_id *id)

@@ -4,6 +4,7 @@
 
 #include "base/util/endian.h"
 #include "base/util/hash.h"
+#include "base/codec/hex.h"
 
 enum {
     PART_SIZE = 64 * 1024,
@@ -33,25 +34,14 @@ void feed_format_id(uint64_t history, struct feed_point anchor, char out[static 
                    (unsigned long long)low_digits(anchor.offset, NUMBER_DIGITS));
 }
 
-static bool parse_hex(const uint8_t *text, int digits, uint64_t *number)
-{
-    *number = 0;
-    for (int i = 0; i < digits; i++) {
-        bool is_digit = text[i] >= '0' && text[i] <= '9';
-        if (!is_digit && (text[i] < 'a' || text[i] > 'f'))
-            return false;
-        *number = *number << 4 | (uint64_t)(is_digit ? text[i] - '0' : text[i] - 'a' + 10);
-    }
-    return true;
-}
-
 bool feed_parse_id(uint64_t history, struct bytes text, struct feed_point *anchor)
 {
     uint64_t check;
-    return text.size == FEED_ID_SIZE && parse_hex(text.data, CHECK_DIGITS, &check) &&
+    return text.size == FEED_ID_SIZE && hex_parse_u64(bytes_of(text.data, CHECK_DIGITS), &check) &&
            check == check_of(history) &&
-           parse_hex(text.data + CHECK_DIGITS, NUMBER_DIGITS, &anchor->time_us) &&
-           parse_hex(text.data + CHECK_DIGITS + NUMBER_DIGITS, NUMBER_DIGITS, &anchor->offset);
+           hex_parse_u64(bytes_of(text.data + CHECK_DIGITS, NUMBER_DIGITS), &anchor->time_us) &&
+           hex_parse_u64(bytes_of(text.data + CHECK_DIGITS + NUMBER_DIGITS, NUMBER_DIGITS),
+                         &anchor->offset);
 }
 
 /* ---- the stream ---- */

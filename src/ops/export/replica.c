@@ -5,6 +5,7 @@
 
 #include "base/util/mem.h"
 #include "base/codec/upstream.h"
+#include "base/codec/hex.h"
 #include "exec/catalog/upstream_records.h"
 #include "ops/export/internal.h"
 
@@ -304,7 +305,7 @@ static void announce_file(struct replica *replica)
         buf_printf(&replica->pending, "+FULLRESYNC %s 0\r\n", id);
     if (replica->handshake.accepts_mark) {
         for (size_t i = 0; i < FEED_ID_SIZE; i++)
-            replica->mark[i] = "0123456789abcdef"[prng_below(&all->prng, 16)];
+            replica->mark[i] = hex_digit(prng_below(&all->prng, 16));
         buf_printf(&replica->pending, "$EOF:%s\r\n", replica->mark);
     } else {
         buf_printf(&replica->pending, "$%llu\r\n", (unsigned long long)facts.size);

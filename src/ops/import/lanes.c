@@ -286,7 +286,7 @@ static void set_stored_position(struct lane *lane, const struct upstream_positio
 static bool read_position(struct lane *lane, struct fields fields)
 {
     struct upstream_position position;
-    if (!upstream_position_parse(read_bytes(&fields, read_u32(&fields)), &position))
+    if (!upstream_position_parse(read_sized(&fields), &position))
         return false;
     set_stored_position(lane, &position);
     buf_append(&lane->replies, fields.rest);

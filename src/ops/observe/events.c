@@ -104,8 +104,8 @@ static void reply_event(struct reply *reply, uint64_t id, const struct event *ev
     reply_map(reply, 4);
     field_number(reply, "id", id);
     field_number(reply, "time", event->time_ms);
-    field_string(reply, "level", event->is_warning ? "warning" : "notice");
-    field_string(reply, "text", event->text);
+    reply_string_field(reply, "level", event->is_warning ? "warning" : "notice");
+    reply_string_field(reply, "text", event->text);
 }
 
 void events_reply_fields(struct events *events, uint64_t since, struct reply *reply)

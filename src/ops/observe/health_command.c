@@ -21,12 +21,12 @@ static void reply_findings(struct reply *reply, const struct findings *findings)
     for (size_t i = 0; i < findings->count; i++) {
         const struct finding *finding = &findings->all[i];
         reply_map(reply, 7);
-        field_string(reply, "severity", SEVERITY_NAMES[finding->severity]);
-        field_string(reply, "code", finding->code);
+        reply_string_field(reply, "severity", SEVERITY_NAMES[finding->severity]);
+        reply_string_field(reply, "code", finding->code);
         field_number_or_null(reply, "node", finding->node != 0, finding->node);
-        field_string(reply, "problem", finding->problem);
-        field_string(reply, "advice", finding->advice);
-        field_string(reply, "guide", finding->guide);
+        reply_string_field(reply, "problem", finding->problem);
+        reply_string_field(reply, "advice", finding->advice);
+        reply_string_field(reply, "guide", finding->guide);
         reply_bulk_string(reply, "prevents_ready");
         reply_bool(reply, finding->prevents_ready);
     }
@@ -54,8 +54,8 @@ static void reply_node(struct reply *reply, const struct cluster_state *cluster,
     reply_map(reply, 17);
     field_number(reply, "node", node->view.member.node);
     reply_address(reply, "address", bytes_of_string(member.host), member.port);
-    field_string(reply, "role", node->view.role);
-    field_string(reply, "state", states[node->state]);
+    reply_string_field(reply, "role", node->view.role);
+    reply_string_field(reply, "state", states[node->state]);
     field_number(reply, "leads", node->view.leads);
     field_number_or_null(reply, "heard_ms_ago", node->view.silent_ms >= 0,
                          (uint64_t)node->view.silent_ms);
@@ -134,14 +134,14 @@ static void reply_import(struct reply *reply, const struct cluster_state *cluste
     if (target.kind == UPSTREAM_SERVER)
         reply_address(reply, "source", target.text, target.port);
     else if (target.kind == UPSTREAM_FILES)
-        field_string(reply, "source", "append-only files");
+        reply_string_field(reply, "source", "append-only files");
     else
         field_null(reply, "source");
-    field_string(reply, "state",
-                 target.kind == UPSTREAM_NONE ? "abandoned"
-                 : is_loading                 ? "loading"
-                                              : "following");
-    field_string(reply, "link", links[position->link]);
+    reply_string_field(reply, "state",
+                       target.kind == UPSTREAM_NONE ? "abandoned"
+                       : is_loading                 ? "loading"
+                                                    : "following");
+    reply_string_field(reply, "link", links[position->link]);
     field_number(reply, "keys", survey->self->info.keys);
     field_number(reply, "offset", position->offset);
     field_number(reply, "read_offset", position->read_offset);
@@ -172,9 +172,9 @@ static void reply_survey(struct reply *reply, const struct cluster_state *cluste
     char cluster_id[17];
     (void)snprintf(cluster_id, sizeof(cluster_id), "%016" PRIx64, cluster->identity->cluster_id);
     reply_map(reply, 10);
-    field_string(reply, "verdict", worst == SEVERITY_NOTE ? "ok" : SEVERITY_NAMES[worst]);
+    reply_string_field(reply, "verdict", worst == SEVERITY_NOTE ? "ok" : SEVERITY_NAMES[worst]);
     field_number(reply, "node", cluster->identity->node_id);
-    field_string(reply, "cluster", cluster_id);
+    reply_string_field(reply, "cluster", cluster_id);
     field_number(reply, "time", cluster->now->wall_us / 1000);
     reply_findings(reply, &findings);
     findings_free(&findings);

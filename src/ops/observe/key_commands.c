@@ -104,7 +104,7 @@ void observe_bigkeys_command(struct call *c)
             continue;
         reply_map(reply, 6);
         reply_key_fields(reply, buf_bytes(&key->name), key->name.size, key->database);
-        field_string(reply, "type", type_name(key->type));
+        reply_string_field(reply, "type", type_name(key->type));
         field_number(reply, "bytes", key->size);
         field_number_or_null(reply, "elements", key->element_count > 0, key->element_count);
         count++;

@@ -93,12 +93,6 @@ static void run(struct session *session, const struct acl_request *inner, struct
 
 /* ---- the node of the client ---- */
 
-static void put_text(struct buf *out, struct bytes text)
-{
-    put_u32(out, (uint32_t)text.size);
-    buf_append(out, text);
-}
-
 static void append_question(const struct session *session, const struct acl_request *inner,
                             struct buf *out)
 {
@@ -106,9 +100,9 @@ static void append_question(const struct session *session, const struct acl_requ
     put_u8(out, session->protocol);
     put_u8(out, session->login.is_authenticated);
     put_u32(out, (uint32_t)session->database);
-    put_text(out, buf_bytes(&session->login.user->name));
+    put_sized(out, buf_bytes(&session->login.user->name));
     for (int i = 0; i < inner->argc; i++)
-        put_text(out, inner->argv[i]);
+        put_sized(out, inner->argv[i]);
 }
 
 static const char *explain_failure(enum query_state state)
@@ -202,11 +196,6 @@ struct question {
     struct buf args; /* struct bytes */
 };
 
-static struct bytes read_text(struct fields *fields)
-{
-    return read_bytes(fields, read_u32(fields));
-}
-
 static bool parse_question(struct bytes bytes, struct question *question)
 {
     struct fields fields = fields_of(bytes);
@@ -214,11 +203,11 @@ static bool parse_question(struct bytes bytes, struct question *question)
     question->protocol = read_u8(&fields);
     question->is_authenticated = read_u8(&fields);
     question->database = read_u32(&fields);
-    question->user = read_text(&fields);
+    question->user = read_sized(&fields);
     if (fields.rest.size > NODE_COMMAND_SIZE_MAX)
         return false;
     do {
-        struct bytes argument = read_text(&fields);
+        struct bytes argument = read_sized(&fields);
         buf_append(&question->args, bytes_of(&argument, sizeof(argument)));
     } while (fields.rest.size > 0);
     return !fields.is_short && (question->protocol == 2 || question->protocol == 3) &&

@@ -93,21 +93,6 @@ struct database_info {
 
 static const struct field DATABASE_FIELDS[] = {FIELD(database_info, keys), {0}};
 
-/* Removes the bytes up to the first separator, or all bytes, from *rest, and returns them without
- * the separator. */
-static struct bytes take_until(struct bytes *rest, char separator)
-{
-    const uint8_t *end = rest->size == 0 ? NULL : memchr(rest->data, separator, rest->size);
-    struct bytes taken = *rest;
-    if (end == NULL) {
-        *rest = (struct bytes){0};
-        return taken;
-    }
-    taken.size = (size_t)(end - taken.data);
-    *rest = bytes_of(end + 1, rest->size - taken.size - 1);
-    return taken;
-}
-
 static void set_field(const struct field *fields, void *values, struct bytes name,
                       struct bytes value)
 {
@@ -128,8 +113,8 @@ static void set_field(const struct field *fields, void *values, struct bytes nam
 static void set_fields(const struct field *fields, void *values, struct bytes list)
 {
     while (list.size > 0) {
-        struct bytes value = take_until(&list, ',');
-        struct bytes name = take_until(&value, '=');
+        struct bytes value = bytes_take_until(&list, ',');
+        struct bytes name = bytes_take_until(&value, '=');
         set_field(fields, values, name, value);
     }
 }
@@ -157,7 +142,7 @@ static void parse_shard_line(struct shard_info *shard, struct bytes peer, struct
 
 static void parse_line(struct node_info *info, struct bytes name, struct bytes value)
 {
-    struct bytes rest = name, object = take_until(&rest, '_');
+    struct bytes rest = name, object = bytes_take_until(&rest, '_');
     struct database_info database = {0};
     uint64_t number;
     if (parse_label(object, "shard", &number) && number < info->shard_count) {
@@ -177,9 +162,9 @@ void node_info_parse(struct node_info *info, struct bytes text, uint32_t shard_c
     *info = (struct node_info){.shard_count = shard_count,
                                .shards = mem_zero(shard_count * sizeof(struct shard_info))};
     while (text.size > 0) {
-        struct bytes line = take_until(&text, '\n');
-        struct bytes value = take_until(&line, '\r');
-        struct bytes name = take_until(&value, ':');
+        struct bytes line = bytes_take_until(&text, '\n');
+        struct bytes value = bytes_take_until(&line, '\r');
+        struct bytes name = bytes_take_until(&value, ':');
         parse_line(info, name, value);
     }
 }

@@ -5,19 +5,13 @@
 
 static inline void field_number(struct reply *reply, const char *name, uint64_t value)
 {
-    reply_bulk_string(reply, name);
-    reply_int(reply, value > INT64_MAX ? INT64_MAX : (int64_t)value);
+    reply_int_field(reply, name, value > INT64_MAX ? INT64_MAX : (int64_t)value);
 }
 
 static inline void field_text(struct reply *reply, const char *name, struct bytes value)
 {
     reply_bulk_string(reply, name);
     reply_bulk(reply, value);
-}
-
-static inline void field_string(struct reply *reply, const char *name, const char *value)
-{
-    field_text(reply, name, bytes_of_string(value));
 }
 
 static inline void field_null(struct reply *reply, const char *name)

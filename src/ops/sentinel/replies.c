@@ -29,12 +29,6 @@ static struct host find_host(const struct sentinel *sentinel, const struct sessi
     return host;
 }
 
-static void reply_text_field(struct reply *reply, const char *name, const char *value)
-{
-    reply_bulk_string(reply, name);
-    reply_bulk_string(reply, value);
-}
-
 static void reply_number_field(struct reply *reply, const char *name, uint64_t value)
 {
     reply_bulk_string(reply, name);
@@ -50,11 +44,11 @@ struct instance {
 static void begin_instance(struct reply *reply, struct instance instance, size_t more_count)
 {
     reply_map(reply, 5 + more_count);
-    reply_text_field(reply, "name", instance.name);
-    reply_text_field(reply, "ip", instance.host);
+    reply_string_field(reply, "name", instance.name);
+    reply_string_field(reply, "ip", instance.host);
     reply_number_field(reply, "port", instance.port);
-    reply_text_field(reply, "runid", instance.id);
-    reply_text_field(reply, "flags", instance.flags);
+    reply_string_field(reply, "runid", instance.id);
+    reply_string_field(reply, "flags", instance.flags);
 }
 
 /* ---- the master ---- */
@@ -73,7 +67,7 @@ static void describe_master(const struct sentinel *sentinel, const struct sessio
         .flags = master->can_serve ? "master" : "s_down,o_down,master,disconnected",
     };
     begin_instance(reply, instance, 5);
-    reply_text_field(reply, "role-reported", "master");
+    reply_string_field(reply, "role-reported", "master");
     reply_number_field(reply, "config-epoch", topology->epoch);
     reply_number_field(reply, "num-slaves", topology_count_replicas(topology));
     reply_number_field(reply, "num-other-sentinels", topology_count_other_sentinels(topology));
@@ -128,9 +122,9 @@ static void describe_replica(struct reply *reply, const struct topology_node *no
         .flags = node->can_serve ? "slave" : "s_down,slave,disconnected",
     };
     begin_instance(reply, instance, 5);
-    reply_text_field(reply, "role-reported", "slave");
-    reply_text_field(reply, "master-link-status", node->can_serve ? "ok" : "err");
-    reply_text_field(reply, "master-host", master->address.host);
+    reply_string_field(reply, "role-reported", "slave");
+    reply_string_field(reply, "master-link-status", node->can_serve ? "ok" : "err");
+    reply_string_field(reply, "master-host", master->address.host);
     reply_number_field(reply, "master-port", master->address.data_port);
     reply_number_field(reply, "slave-priority", 100);
 }

@@ -6,7 +6,6 @@
 #include "ops/cluster/role.h"
 #include "base/util/mem.h"
 #include "ops/sentinel/internal.h"
-#include "commands/core/hello.h"
 #include "server/request/requests.h"
 
 enum {
@@ -21,7 +20,8 @@ enum {
 static bool check_word(const char *directive, const char *value, size_t size_min, struct buf *error)
 {
     size_t size = strlen(value);
-    if (size >= size_min && size <= MEMBERS_HOST_MAX && hello_is_valid_name(bytes_of_string(value)))
+    if (size >= size_min && size <= MEMBERS_HOST_MAX &&
+        bytes_are_visible_ascii(bytes_of_string(value)))
         return true;
     buf_printf(error, "%s: needs 1 to %d printable characters without spaces", directive,
                MEMBERS_HOST_MAX);

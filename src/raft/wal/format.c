@@ -8,6 +8,7 @@
 #include "base/util/assert.h"
 #include "base/util/endian.h"
 #include "base/util/hash.h"
+#include "base/codec/hex.h"
 
 enum {
     SEGMENT_AT = 8,
@@ -220,15 +221,8 @@ static bool parse_file_name(const char *name, const char *suffix, uint64_t *numb
 {
     if (strlen(name) != NAME_DIGITS + strlen(suffix) || strcmp(name + NAME_DIGITS, suffix) != 0)
         return false;
-    *number = 0;
-    for (int i = 0; i < NAME_DIGITS; i++) {
-        const char *digits = "0123456789abcdef";
-        const char *digit = strchr(digits, name[i]);
-        if (digit == NULL)
-            return false;
-        *number = *number << 4 | (uint64_t)(digit - digits);
-    }
-    return *number > 0 && *number < WAL_NUMBER_MAX;
+    return hex_parse_u64(bytes_of(name, NAME_DIGITS), number) && *number > 0 &&
+           *number < WAL_NUMBER_MAX;
 }
 
 bool wal_parse_segment_name(const char *name, uint64_t *number)

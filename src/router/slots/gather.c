@@ -2,13 +2,12 @@
 
 #include "base/util/number.h"
 #include "base/codec/slot.h"
+#include "base/codec/hex.h"
 #include "router/slots/slot_map.h"
 
 /* The text of a digest has hexadecimal numbers of this many digits; the last one is shorter. Each
  * number is a sum over the keys, which wraps around (exec/commands/debug_digest.h). */
 enum { DIGEST_LANE_DIGITS = 16 };
-
-static const char HEX_DIGITS[] = "0123456789abcdef";
 
 uint32_t gather_plan_shard(struct gather_plan plan, uint32_t position)
 {
@@ -70,7 +69,7 @@ static bool add_cursor_and_keys(struct gather *gather, uint32_t shard, struct by
 
 static unsigned value_of_digit(uint8_t digit)
 {
-    return (digit <= '9' ? digit : digit + 9U) & 15;
+    return (unsigned)hex_digit_value(digit) & 15;
 }
 
 static void add_digest(uint8_t *sum, struct bytes digest)
@@ -78,7 +77,7 @@ static void add_digest(uint8_t *sum, struct bytes digest)
     unsigned carry = 0;
     for (size_t at = digest.size; at-- > 0;) {
         unsigned value = value_of_digit(sum[at]) + value_of_digit(digest.data[at]) + carry;
-        sum[at] = (uint8_t)HEX_DIGITS[value % 16];
+        sum[at] = (uint8_t)hex_digit(value % 16);
         carry = at % DIGEST_LANE_DIGITS == 0 ? 0 : value / 16;
     }
 }

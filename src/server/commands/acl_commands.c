@@ -6,6 +6,7 @@
 #include "commands/core/call.h"
 #include "commands/core/help.h"
 #include "base/os/random.h"
+#include "base/codec/hex.h"
 #include "server/session/session.h"
 
 static void acl_whoami(struct call *c)
@@ -74,7 +75,6 @@ static void acl_cat(struct call *c)
 static void acl_genpass(struct call *c)
 {
     enum { BITS_MAX = 4096, BITS = 256 };
-    static const char digits[] = "0123456789abcdef";
     int64_t bits = BITS;
     uint8_t random[BITS_MAX / 8];
     char text[BITS_MAX / 4];
@@ -91,10 +91,8 @@ static void acl_genpass(struct call *c)
     }
     random_fill(random, sizeof(random) / 2); /* random_fill accepts at most 256 bytes */
     random_fill(random + sizeof(random) / 2, sizeof(random) / 2);
-    size_t size = ((size_t)bits + 3) / 4;
-    for (size_t i = 0; i < size; i++)
-        text[i] = digits[random[i / 2] >> (i % 2 * 4) & 15];
-    reply_bulk(&c->reply, bytes_of(text, size));
+    hex_format(bytes_of(random, sizeof(random)), text);
+    reply_bulk(&c->reply, bytes_of(text, ((size_t)bits + 3) / 4));
 }
 
 /* ---- LOG ---- */

@@ -1,5 +1,4 @@
 /* The command table of CLIENT, and the subcommands for the caller's own connection. */
-#include "commands/core/hello.h"
 #include "server/commands/client_commands.h"
 #include "server/push/tracking.h"
 
@@ -38,7 +37,7 @@ static void client_setinfo(struct call *c)
                    (const char *)c->argv[2].data);
         return;
     }
-    if (!hello_is_valid_name(c->argv[3])) {
+    if (!bytes_are_visible_ascii(c->argv[3])) {
         call_error(c, "ERR %.*s cannot contain spaces, newlines or special characters.",
                    (int)c->argv[2].size, (const char *)c->argv[2].data);
         return;

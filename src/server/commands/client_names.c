@@ -1,12 +1,11 @@
 /* Names are words of printable ASCII characters, as in Redis. */
 #include "server/commands/client_names.h"
 
-#include "commands/core/hello.h"
 #include "server/session/session.h"
 
 bool client_names_check(struct call *c, struct bytes name)
 {
-    if (hello_is_valid_name(name))
+    if (bytes_are_visible_ascii(name))
         return true;
     call_error(c, "ERR Client names cannot contain spaces, newlines or special characters.");
     return false;

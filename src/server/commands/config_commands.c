@@ -181,12 +181,9 @@ static void log_ignored_directives(const struct change *change)
     struct buf notes = {0};
     config_append_ignored_notes(context->sessions->config, change->pairs, change->count, &notes);
     for (struct bytes rest = buf_bytes(&notes); rest.size > 0;) {
-        const uint8_t *end = memchr(rest.data, '\n', rest.size);
-        ASSERT(end != NULL);
-        size_t size = (size_t)(end - rest.data);
-        log_write(context->sessions->log, LOG_LEVEL_NOTICE, "CONFIG SET %.*s", (int)size,
-                  (const char *)rest.data);
-        rest = bytes_of(end + 1, rest.size - size - 1);
+        struct bytes note = bytes_take_until(&rest, '\n');
+        log_write(context->sessions->log, LOG_LEVEL_NOTICE, "CONFIG SET %.*s", (int)note.size,
+                  (const char *)note.data);
     }
     buf_free(&notes);
 }

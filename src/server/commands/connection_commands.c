@@ -4,6 +4,7 @@
 
 #include "base/codec/redis_version.h"
 #include "commands/core/call.h"
+#include "commands/core/hello.h"
 #include "server/access/denials.h"
 #include "server/access/login.h"
 #include "server/commands/client_names.h"
@@ -104,45 +105,26 @@ static void connection_auth(struct call *c)
         reply_ok(&c->reply);
 }
 
-struct hello_options {
-    int64_t protocol; /* 0: unchanged */
-    int auth_at;      /* position of the user name; 0: none */
-    int name_at;      /* position of the connection's name; 0: none */
-};
-
-static bool parse_hello_options(struct call *c, struct hello_options *options)
-{
-    for (int i = 2; i < c->argc; i++) {
-        int more = c->argc - 1 - i;
-        if (call_is_word(c, i, "auth") && more >= 2) {
-            options->auth_at = i + 1;
-            i += 2;
-        } else if (call_is_word(c, i, "setname") && more >= 1) {
-            options->name_at = ++i;
-            if (!client_names_check(c, c->argv[i]))
-                return false;
-        } else {
-            call_error(c, "ERR Syntax error in HELLO option '%.*s'", (int)c->argv[i].size,
-                       (const char *)c->argv[i].data);
-            return false;
-        }
-    }
-    return true;
-}
-
 static bool parse_hello(struct call *c, struct hello_options *options)
 {
-    *options = (struct hello_options){0};
-    if (c->argc < 2)
+    switch (hello_parse_options(c->argv, c->argc, options)) {
+    case HELLO_OK:
         return true;
-    if (!call_parse_int_range(c, 1, INT64_MIN, INT64_MAX, &options->protocol,
-                              "ERR Protocol version is not an integer or out of range"))
+    case HELLO_NO_INTEGER:
+        call_error(c, "ERR Protocol version is not an integer or out of range");
         return false;
-    if (options->protocol < 2 || options->protocol > 3) {
+    case HELLO_BAD_PROTOCOL:
         call_error(c, "NOPROTO unsupported protocol version");
         return false;
+    case HELLO_BAD_OPTION:
+        call_error(c, "ERR Syntax error in HELLO option '%.*s'",
+                   (int)c->argv[options->wrong_at].size,
+                   (const char *)c->argv[options->wrong_at].data);
+        return false;
+    case HELLO_BAD_NAME:
+        return client_names_check(c, c->argv[options->name_at]); /* replies with its error */
     }
-    return parse_hello_options(c, options);
+    UNREACHABLE();
 }
 
 static void reply_mode_and_role(struct call *c)
@@ -196,7 +178,7 @@ static void connection_hello(struct call *c)
     if (options.name_at > 0 && !client_names_set(c, c->argv[options.name_at]))
         return;
     if (options.protocol > 0)
-        session_set_protocol(session, (uint8_t)options.protocol);
+        session_set_protocol(session, options.protocol);
     c->reply.protocol = session->protocol;
     reply_hello(c);
 }

@@ -11,7 +11,7 @@ enum record {
     RECORD_MESSAGE = 3,
 };
 
-static size_t find_link(const struct exchange *exchange, uint64_t node)
+static size_t find_link(const struct pubsub_exchange *exchange, uint64_t node)
 {
     size_t at = 0;
     while (at < exchange->link_count && exchange->links[at]->node != node)
@@ -19,7 +19,7 @@ static size_t find_link(const struct exchange *exchange, uint64_t node)
     return at;
 }
 
-static void remove_link(struct exchange *exchange, size_t at)
+static void remove_link(struct pubsub_exchange *exchange, size_t at)
 {
     ASSERT(at < exchange->link_count);
     struct exchange_link *link = exchange->links[at];
@@ -28,7 +28,7 @@ static void remove_link(struct exchange *exchange, size_t at)
     mem_free(link);
 }
 
-void exchange_fini(struct exchange *exchange)
+void exchange_fini(struct pubsub_exchange *exchange)
 {
     while (exchange->link_count > 0)
         remove_link(exchange, 0);
@@ -37,7 +37,8 @@ void exchange_fini(struct exchange *exchange)
 /* ---- sending ---- */
 
 /* Returns the open batch, to which the caller then adds a record. */
-static struct buf *get_send_queue(const struct exchange *exchange, struct exchange_link *link)
+static struct buf *get_send_queue(const struct pubsub_exchange *exchange,
+                                  struct exchange_link *link)
 {
     if (link->queue.open.size == 0)
         link->epochs[link->queue.sent % COUNT_OF(link->epochs)] = exchange->epoch;
@@ -46,24 +47,18 @@ static struct buf *get_send_queue(const struct exchange *exchange, struct exchan
     return batch_queue_open(&link->queue);
 }
 
-static void append_name(struct buf *out, struct bytes name)
-{
-    put_u32(out, (uint32_t)name.size);
-    buf_append(out, name);
-}
-
-static void queue_subscriber_count(const struct exchange *exchange, struct exchange_link *link,
-                                   const struct topic *topic)
+static void queue_subscriber_count(const struct pubsub_exchange *exchange,
+                                   struct exchange_link *link, const struct topic *topic)
 {
     struct buf *out = get_send_queue(exchange, link);
     put_u8(out, RECORD_COUNT);
     put_u8(out, topic->kind);
     put_u32(out, topic->count);
-    append_name(out, topic_name(topic));
+    put_sized(out, topic_name(topic));
 }
 
 /* The two nodes of a new link request all subscriber counts from each other. */
-static void add_link(struct exchange *exchange, uint64_t node)
+static void add_link(struct pubsub_exchange *exchange, uint64_t node)
 {
     ASSERT(exchange->link_count < RPC_NODES_MAX);
     struct exchange_link *link = mem_zero(sizeof(*link));
@@ -73,7 +68,7 @@ static void add_link(struct exchange *exchange, uint64_t node)
     put_u8(get_send_queue(exchange, link), RECORD_REPORT);
 }
 
-static void queue_all_subscriber_counts(struct exchange *exchange, uint64_t node)
+static void queue_all_subscriber_counts(struct pubsub_exchange *exchange, uint64_t node)
 {
     size_t to = find_link(exchange, node);
     if (to == exchange->link_count)
@@ -88,7 +83,7 @@ static void queue_all_subscriber_counts(struct exchange *exchange, uint64_t node
     }
 }
 
-void exchange_queue_message(struct exchange *exchange, uint64_t node, enum topic_kind kind,
+void exchange_queue_message(struct pubsub_exchange *exchange, uint64_t node, enum topic_kind kind,
                             struct bytes channel, struct bytes message)
 {
     size_t at = find_link(exchange, node);
@@ -103,13 +98,13 @@ void exchange_queue_message(struct exchange *exchange, uint64_t node, enum topic
     struct buf *out = get_send_queue(exchange, link);
     put_u8(out, RECORD_MESSAGE);
     put_u8(out, (uint8_t)kind);
-    append_name(out, channel);
-    append_name(out, message);
+    put_sized(out, channel);
+    put_sized(out, message);
     link->message_epoch = exchange->epoch;
     exchange->sent++;
 }
 
-void exchange_flush(struct exchange *exchange)
+void exchange_flush(struct pubsub_exchange *exchange)
 {
     for (struct topic *topic; (topic = topics_pop_changed(exchange->topics)) != NULL;) {
         for (size_t i = 0; i < exchange->link_count; i++)
@@ -130,7 +125,7 @@ static uint64_t oldest_unanswered_epoch(const struct exchange_link *link)
     return link->epochs[link->queue.confirmed % COUNT_OF(link->epochs)];
 }
 
-bool exchange_epoch_is_confirmed(const struct exchange *exchange, uint64_t epoch)
+bool exchange_epoch_is_confirmed(const struct pubsub_exchange *exchange, uint64_t epoch)
 {
     if (exchange->link_count > 0 && epoch >= exchange->epoch)
         return false;
@@ -141,7 +136,7 @@ bool exchange_epoch_is_confirmed(const struct exchange *exchange, uint64_t epoch
     return true;
 }
 
-bool exchange_messages_have_arrived(const struct exchange *exchange, uint64_t epoch)
+bool exchange_messages_have_arrived(const struct pubsub_exchange *exchange, uint64_t epoch)
 {
     for (size_t i = 0; i < exchange->link_count; i++) {
         const struct exchange_link *link = exchange->links[i];
@@ -155,27 +150,23 @@ bool exchange_messages_have_arrived(const struct exchange *exchange, uint64_t ep
 
 /* ---- receiving ---- */
 
-static struct bytes decode_name(struct fields *fields)
-{
-    return read_bytes(fields, read_u32(fields));
-}
-
-static bool handle_subscriber_count(struct exchange *exchange, uint64_t node, struct fields *fields)
+static bool handle_subscriber_count(struct pubsub_exchange *exchange, uint64_t node,
+                                    struct fields *fields)
 {
     uint8_t kind = read_u8(fields);
     uint32_t count = read_u32(fields);
-    struct bytes name = decode_name(fields);
+    struct bytes name = read_sized(fields);
     if (fields->is_short || kind >= TOPIC_KINDS)
         return false;
     topics_set_remote_count(exchange->topics, node, (enum topic_kind)kind, name, count);
     return true;
 }
 
-static bool handle_message(struct exchange *exchange, struct fields *fields)
+static bool handle_message(struct pubsub_exchange *exchange, struct fields *fields)
 {
     uint8_t kind = read_u8(fields);
-    struct bytes channel = decode_name(fields);
-    struct bytes message = decode_name(fields);
+    struct bytes channel = read_sized(fields);
+    struct bytes message = read_sized(fields);
     if (fields->is_short || (kind != TOPIC_CHANNEL && kind != TOPIC_SHARD_CHANNEL))
         return false;
     exchange->received++;
@@ -183,7 +174,7 @@ static bool handle_message(struct exchange *exchange, struct fields *fields)
     return true;
 }
 
-static bool handle_record(struct exchange *exchange, uint64_t node, struct fields *fields)
+static bool handle_record(struct pubsub_exchange *exchange, uint64_t node, struct fields *fields)
 {
     switch (read_u8(fields)) {
     case RECORD_REPORT:
@@ -213,7 +204,7 @@ static enum rpc_outcome handle_batch(void *ctx, const struct rpc_message *reques
 
 static void handle_answer(void *ctx, const struct rpc_message *answer)
 {
-    struct exchange *exchange = ctx;
+    struct pubsub_exchange *exchange = ctx;
     size_t at = find_link(exchange, answer->node);
     if (at < exchange->link_count &&
         batch_queue_confirm(&exchange->links[at]->queue, answer->id.size))
@@ -222,7 +213,7 @@ static void handle_answer(void *ctx, const struct rpc_message *answer)
 
 static void handle_link(void *ctx, uint64_t node, bool is_up)
 {
-    struct exchange *exchange = ctx;
+    struct pubsub_exchange *exchange = ctx;
     if (is_up) {
         add_link(exchange, node);
         return;
@@ -231,14 +222,14 @@ static void handle_link(void *ctx, uint64_t node, bool is_up)
     topics_delete_counts_of_node(exchange->topics, node);
 }
 
-void exchange_init(struct exchange *exchange, struct topics *topics, struct rpc *rpc,
+void exchange_init(struct pubsub_exchange *exchange, struct topics *topics, struct rpc *rpc,
                    exchange_deliver_fn *deliver, void *ctx)
 {
     static const struct rpc_handler handler = {.name = "Pub/sub",
                                                .on_request = handle_batch,
                                                .on_answer = handle_answer,
                                                .on_link = handle_link};
-    *exchange =
-        (struct exchange){.topics = topics, .rpc = rpc, .deliver = deliver, .ctx = ctx, .epoch = 1};
+    *exchange = (struct pubsub_exchange){
+        .topics = topics, .rpc = rpc, .deliver = deliver, .ctx = ctx, .epoch = 1};
     rpc_register(rpc, RPC_PUBSUB, &handler, exchange);
 }

@@ -42,7 +42,7 @@ struct exchange_link {
     uint64_t waiting_since_us;
 };
 
-struct exchange {
+struct pubsub_exchange {
     struct topics *topics;
     struct rpc *rpc;
     exchange_deliver_fn *deliver;
@@ -55,22 +55,22 @@ struct exchange {
 };
 
 /* Registers RPC_PUBSUB. Borrows topics, rpc and ctx. */
-void exchange_init(struct exchange *exchange, struct topics *topics, struct rpc *rpc,
+void exchange_init(struct pubsub_exchange *exchange, struct topics *topics, struct rpc *rpc,
                    exchange_deliver_fn *deliver, void *ctx);
-void exchange_fini(struct exchange *exchange);
+void exchange_fini(struct pubsub_exchange *exchange);
 
 /* Queues a message for the node. Drops the message if there is no link to the node. */
-void exchange_queue_message(struct exchange *exchange, uint64_t node, enum topic_kind kind,
+void exchange_queue_message(struct pubsub_exchange *exchange, uint64_t node, enum topic_kind kind,
                             struct bytes channel, struct bytes message);
 
 /* Sends all queued records, and the new subscriber counts of all topics that have changed. Must be
  * called at least once per turn. */
-void exchange_flush(struct exchange *exchange);
+void exchange_flush(struct pubsub_exchange *exchange);
 
 /* Returns whether every linked node has received all changes of subscriptions that were made in
  * this epoch or earlier. A new epoch begins with each call of exchange_flush. O(links). */
-bool exchange_epoch_is_confirmed(const struct exchange *exchange, uint64_t epoch);
+bool exchange_epoch_is_confirmed(const struct pubsub_exchange *exchange, uint64_t epoch);
 
 /* Returns whether the linked nodes have received all messages that were queued in this epoch or
  * earlier. Silent nodes do not count (EXCHANGE_SILENCE_MAX_US). O(links). */
-bool exchange_messages_have_arrived(const struct exchange *exchange, uint64_t epoch);
+bool exchange_messages_have_arrived(const struct pubsub_exchange *exchange, uint64_t epoch);

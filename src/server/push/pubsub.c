@@ -16,7 +16,7 @@ enum {
 };
 
 struct confirmation {
-    const struct exchange *exchange;
+    const struct pubsub_exchange *exchange;
     uint64_t epoch; /* all nodes must receive the changes up to this epoch */
     confirmation_fn *complete;
 };
@@ -178,7 +178,7 @@ bool pubsub_wait_for_nodes(struct pubsub *pubsub, struct session *session,
                                           .is_over = are_subscriptions_confirmed,
                                           .resume = complete_subscriptions,
                                           .cancel = cancel_confirmation};
-    const struct exchange *exchange = &pubsub->exchange;
+    const struct pubsub_exchange *exchange = &pubsub->exchange;
     if (exchange_epoch_is_confirmed(exchange, exchange->epoch))
         return false;
     struct confirmation *confirmation = mem_alloc(sizeof(*confirmation));

@@ -11,7 +11,7 @@ struct call;
 struct pubsub {
     struct sessions *sessions;
     struct topics topics;
-    struct exchange exchange;
+    struct pubsub_exchange exchange;
 };
 
 void pubsub_init(struct pubsub *pubsub, struct sessions *sessions, struct rpc *rpc, uint64_t seed);

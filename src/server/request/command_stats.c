@@ -315,10 +315,11 @@ void command_stats_add_queue_sizes(struct session *session)
         const struct queued *queued = &request->queue[i];
         size_t size = resp_read_reply(&rest).size;
         has_next = size > 0;
-        hot_keys_add_costs(hot_keys, &(struct key_use){.command = queued->command,
-                                                       .argv = queued->argv,
-                                                       .argc = queued->argc,
-                                                       .net_size = size_in_resp(queued) + size});
+        hot_keys_add_costs(hot_keys,
+                           &(struct command_cost){.command = queued->command,
+                                                  .argv = queued->argv,
+                                                  .argc = queued->argc,
+                                                  .net_size = size_in_resp(queued) + size});
     }
 }
 
@@ -327,12 +328,12 @@ __attribute__((noinline)) static void record_keys_of_request(struct session *ses
                                                              const struct request_record *record)
 {
     struct hot_keys *hot_keys = &requests_of(session)->hot_keys;
-    struct key_use use = {.command = record->stats->command,
-                          .argv = record->argv,
-                          .argc = record->argc,
-                          .database = record->database,
-                          .busy_us = record->busy_us,
-                          .net_size = record->request_size + record->reply_size};
+    struct command_cost use = {.command = record->stats->command,
+                               .argv = record->argv,
+                               .argc = record->argc,
+                               .database = record->database,
+                               .busy_us = record->busy_us,
+                               .net_size = record->request_size + record->reply_size};
     /* A session always waits for its EXEC, so EXEC is the current request. */
     if ((use.command->runs & RUN_QUEUE) != 0)
         command_stats_add_queue_sizes(session);
@@ -341,11 +342,11 @@ __attribute__((noinline)) static void record_keys_of_request(struct session *ses
 
 __attribute__((noinline)) static void record_keys_of_queued(const struct exec_inner *inner)
 {
-    struct key_use use = {.command = inner->command,
-                          .argv = inner->argv,
-                          .argc = inner->argc,
-                          .database = inner->database,
-                          .busy_us = inner->busy_us};
+    struct command_cost use = {.command = inner->command,
+                               .argv = inner->argv,
+                               .argc = inner->argc,
+                               .database = inner->database,
+                               .busy_us = inner->busy_us};
     hot_keys_record(&requests_of(inner->session)->hot_keys, &use);
 }
 

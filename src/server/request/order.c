@@ -100,7 +100,7 @@ bool order_holds_request(const struct session *session)
 bool order_awaits_messages(struct session *session)
 {
     struct order *order = order_of(session);
-    const struct exchange *exchange = &requests_of(session)->pubsub->exchange;
+    const struct pubsub_exchange *exchange = &requests_of(session)->pubsub->exchange;
     if (!order->has_sent_messages || NODE_MUTANT(forwarded_requests_overtake_messages))
         return false;
     if (order->message_epoch == 0)

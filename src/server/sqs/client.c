@@ -1,8 +1,6 @@
 /* The path of a request: HTTP -> arguments -> the session of the connection -> reply -> HTTP. A
  * request that cannot be decoded takes the same path up to the login, so a client without access
  * learns nothing else. */
-#include <ctype.h>
-
 #include "base/util/endian.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
@@ -65,11 +63,8 @@ static void respond(void *owner, struct bytes reply)
 
 static struct bytes sender_of(struct bytes key_id)
 {
-    for (size_t i = 0; i < key_id.size; i++) {
-        if (i == SENDER_MAX || !isgraph(key_id.data[i]))
-            return (struct bytes){0};
-    }
-    return key_id;
+    return key_id.size <= SENDER_MAX && bytes_are_visible_ascii(key_id) ? key_id
+                                                                        : (struct bytes){0};
 }
 
 /* The SDK for PHP has its own name for this header. */

@@ -7,7 +7,6 @@
 #include "base/util/number.h"
 #include "base/http/base64.h"
 #include "server/sqs/errors.h"
-#include "server/sqs/text.h"
 
 struct decoder {
     struct sqs_call *call;
@@ -71,7 +70,7 @@ static bool add_string(const struct decoder *decoder, const char *name,
 static bool add_integer(const struct decoder *decoder, const char *name,
                         const struct json_value *value)
 {
-    struct bytes fraction = value->text, whole = sqs_take_until(&fraction, '.');
+    struct bytes fraction = value->text, whole = bytes_take_until(&fraction, '.');
     while (fraction.size > 0 && fraction.data[fraction.size - 1] == '0')
         fraction.size--;
     add_pair(decoder, name, decoder->call->is_json && fraction.size == 0 ? whole : value->text);
@@ -227,19 +226,19 @@ static bool add_members(const struct decoder *decoder, const struct sqs_api_memb
  * of a queue instead of its URL. */
 static bool find_name_in_url(const struct decoder *decoder, struct bytes url, struct bytes *name)
 {
-    struct bytes rest = url, first = sqs_take_until(&rest, '/');
+    struct bytes rest = url, first = bytes_take_until(&rest, '/');
     *name = url;
     if (first.size == url.size)
         return true;
     if (first.size > 0 && bytes_start_with(rest, BYTES_LITERAL("/"))) {
-        (void)sqs_take_until(&rest, '/');
-        (void)sqs_take_until(&rest, '/');
+        (void)bytes_take_until(&rest, '/');
+        (void)bytes_take_until(&rest, '/');
     }
     if (rest.size == 0)
         return sqs_refuse(decoder->error, "InvalidAddress",
                           "The address %.*s is not valid for this endpoint.", SQS_SHOW(url));
-    struct bytes account = sqs_take_until(&rest, '/');
-    *name = sqs_take_until(&rest, '/');
+    struct bytes account = bytes_take_until(&rest, '/');
+    *name = bytes_take_until(&rest, '/');
     return (bytes_equal(account, BYTES_LITERAL(SQS_ACCOUNT)) && rest.size == 0) ||
            sqs_refuse(decoder->error, "QueueDoesNotExist", "The specified queue does not exist.");
 }
@@ -279,7 +278,7 @@ static bool read_json_request(const struct decoder *decoder, const struct http_r
                               struct sqs_document *document)
 {
     struct bytes target = http_request_header(request, "x-amz-target"), name = target;
-    bool is_own = bytes_equal(sqs_take_until(&name, '.'), BYTES_LITERAL("AmazonSQS"));
+    bool is_own = bytes_equal(bytes_take_until(&name, '.'), BYTES_LITERAL("AmazonSQS"));
     if (!is_own)
         return sqs_refuse(decoder->error, "InvalidAction",
                           "The target %.*s is not valid for this endpoint.", SQS_SHOW(target));

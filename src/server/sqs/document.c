@@ -63,7 +63,8 @@ static int compare_parameters(const void *left, const void *right)
     const struct numbered *a = left, *b = right;
     struct bytes rest_a = a->parameter.name, rest_b = b->parameter.name;
     for (int depth = 0; depth < DEPTH_MAX && (rest_a.size > 0 || rest_b.size > 0); depth++) {
-        struct bytes part_a = sqs_take_until(&rest_a, '.'), part_b = sqs_take_until(&rest_b, '.');
+        struct bytes part_a = bytes_take_until(&rest_a, '.'),
+                     part_b = bytes_take_until(&rest_b, '.');
         if (part_a.size != part_b.size)
             return part_a.size < part_b.size ? -1 : 1;
         int order = bytes_compare(part_a, part_b);
@@ -97,7 +98,7 @@ static bool add_parameter(struct json_document *tree, struct sqs_parameter param
 {
     uint32_t at = 0;
     while (parameter.name.size > 0) {
-        struct bytes part = sqs_take_until(&parameter.name, '.');
+        struct bytes part = bytes_take_until(&parameter.name, '.');
         uint32_t last = tree->values[at].last;
         bool exists = last != 0 && bytes_equal(tree->values[last].name, part);
         if (!exists && tree->count > VALUES_MAX)

@@ -3,8 +3,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "server/sqs/text.h"
-
 /* The namespaces of __type: that of SQS, and that of the errors which all services of AWS have. */
 #define OWN    "com.amazonaws.sqs#"
 #define COMMON "com.amazon.coral.service#"
@@ -111,8 +109,8 @@ const struct sqs_error_kind *sqs_find_error(struct bytes text, struct bytes *mes
 {
     *message = text;
     if (bytes_start_with(text, BYTES_LITERAL("SQS "))) {
-        (void)sqs_take_until(message, ' ');
-        return find_by_name(sqs_take_until(message, ' '));
+        (void)bytes_take_until(message, ' ');
+        return find_by_name(bytes_take_until(message, ' '));
     }
     /* The server's text says that nothing was changed, which is true only of this attempt. */
     if (bytes_start_with(text, BYTES_LITERAL("ABORTED ")))

@@ -29,13 +29,13 @@ struct fields {
 static void read_header(const struct http_request *request, struct bytes header,
                         struct fields *fields)
 {
-    fields->algorithm = sqs_take_until(&header, ' ');
+    fields->algorithm = bytes_take_until(&header, ' ');
     fields->time = http_request_header(request, "x-amz-date");
     if (fields->time.data == NULL)
         fields->time = http_request_header(request, "date");
     while (header.size > 0) {
-        struct bytes value = http_trim_spaces(sqs_take_until(&header, ','));
-        struct bytes name = sqs_take_until(&value, '=');
+        struct bytes value = http_trim_spaces(bytes_take_until(&header, ','));
+        struct bytes name = bytes_take_until(&value, '=');
         if (bytes_equal(name, BYTES_LITERAL("Credential")))
             fields->credential = value;
         else if (bytes_equal(name, BYTES_LITERAL("SignedHeaders")))
@@ -129,7 +129,7 @@ bool sqs_signature_parse(struct sqs_signature *signature, const struct http_requ
     else
         read_header(request, header, &fields);
     signature->scope = fields.credential;
-    signature->key_id = sqs_take_until(&signature->scope, '/');
+    signature->key_id = bytes_take_until(&signature->scope, '/');
     signature->signed_headers = fields.signed_headers;
     signature->digits = fields.digits;
     signature->expires_s = SQS_CLOCK_SKEW_S;
@@ -234,7 +234,7 @@ static void derive_key(struct sqs_verifier *verifier, const struct sqs_verificat
     buf_append(&cache->source, buf_bytes(source));
     struct bytes key = bytes_of(source->data + scope.size + 1, source->size - scope.size - 1);
     for (; scope.size > 0; key = bytes_of(cache->key, HMAC_SIZE))
-        sign(verifier, key, sqs_take_until(&scope, '/'), cache->key);
+        sign(verifier, key, bytes_take_until(&scope, '/'), cache->key);
 }
 
 void sqs_signing_key_free(struct sqs_signing_key *key)
@@ -249,7 +249,7 @@ static void append_path(struct buf *out, struct bytes path)
 {
     bool ends_with_slash = path.data[path.size - 1] == '/';
     while (path.size > 0) {
-        struct bytes part = sqs_take_until(&path, '/');
+        struct bytes part = bytes_take_until(&path, '/');
         if (part.size > 0)
             buf_append_u8(out, '/');
         sqs_append_url_encoded(out, part);
@@ -336,7 +336,7 @@ static bool append_headers(struct buf *out, const struct sqs_verification *what,
          lacks_target = http_request_header(what->request, "x-amz-target").data != NULL;
     struct bytes previous = {0};
     for (struct bytes names = what->signature->signed_headers; names.size > 0;) {
-        struct bytes name = sqs_take_until(&names, ';');
+        struct bytes name = bytes_take_until(&names, ';');
         bool is_lower = true;
         for (size_t i = 0; i < name.size; i++)
             is_lower &= !isupper(name.data[i]);
@@ -384,8 +384,8 @@ static bool digest_request(struct sqs_verifier *verifier, const struct sqs_verif
 
 static bool check_scope(const struct sqs_signature *signature, struct buf *error)
 {
-    struct bytes rest = signature->scope, date = sqs_take_until(&rest, '/');
-    struct bytes region = sqs_take_until(&rest, '/'), service = sqs_take_until(&rest, '/');
+    struct bytes rest = signature->scope, date = bytes_take_until(&rest, '/');
+    struct bytes region = bytes_take_until(&rest, '/'), service = bytes_take_until(&rest, '/');
     const char *wanted = !bytes_equal(date, bytes_of(signature->time, DATE_SIZE))
                              ? "to the date of the request"
                          : region.size == 0                            ? "to a valid region"

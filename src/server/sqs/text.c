@@ -5,19 +5,6 @@
 #include "base/util/utf8.h"
 #include "base/codec/hex.h"
 
-struct bytes sqs_take_until(struct bytes *text, char separator)
-{
-    struct bytes taken = *text;
-    const uint8_t *end = text->size == 0 ? NULL : memchr(text->data, separator, text->size);
-    if (end == NULL) {
-        text->size = 0;
-        return taken;
-    }
-    taken.size = (size_t)(end - text->data);
-    *text = bytes_of(end + 1, text->size - taken.size - 1);
-    return taken;
-}
-
 /* ---- forms ---- */
 
 static bool decode_part(struct bytes *part, struct buf *text)
@@ -47,8 +34,8 @@ static bool decode_part(struct bytes *part, struct buf *text)
 
 bool sqs_take_parameter(struct bytes *form, struct buf *text, struct sqs_parameter *parameter)
 {
-    parameter->value = sqs_take_until(form, '&');
-    parameter->name = sqs_take_until(&parameter->value, '=');
+    parameter->value = bytes_take_until(form, '&');
+    parameter->name = bytes_take_until(&parameter->value, '=');
     return decode_part(&parameter->name, text) && decode_part(&parameter->value, text);
 }
 

@@ -4,10 +4,6 @@
 #include "base/util/assert.h"
 #include "base/util/buf.h"
 
-/* Returns the bytes before the first separator, or all bytes, and removes them and the separator
- * from *text. */
-struct bytes sqs_take_until(struct bytes *text, char separator);
-
 /* Plain data: one "name=value" of a form. */
 struct sqs_parameter {
     struct bytes name, value;

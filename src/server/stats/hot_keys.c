@@ -67,7 +67,7 @@ static int count_keys(const struct command_key_list *list)
     return list->count > 0 && (list->keys[0].flags & KEY_NOT_KEY) == 0 ? list->count : 0;
 }
 
-static void pass_keys(struct hot_keys *hot_keys, const struct key_use *use, bool is_sample)
+static void pass_keys(struct hot_keys *hot_keys, const struct command_cost *use, bool is_sample)
 {
     if (use->argc == 0 || !command_arity_fits(use->command, use->argc)) {
         if (is_sample)
@@ -85,7 +85,7 @@ static void pass_keys(struct hot_keys *hot_keys, const struct key_use *use, bool
     command_key_list_fini(&list);
 }
 
-void hot_keys_record(struct hot_keys *hot_keys, const struct key_use *use)
+void hot_keys_record(struct hot_keys *hot_keys, const struct command_cost *use)
 {
     bool is_sample =
         key_sampler_is_active(hot_keys->sampler) && key_sampler_selects(hot_keys->sampler);
@@ -93,7 +93,7 @@ void hot_keys_record(struct hot_keys *hot_keys, const struct key_use *use)
         pass_keys(hot_keys, use, is_sample);
 }
 
-void hot_keys_add_costs(struct hot_keys *hot_keys, const struct key_use *use)
+void hot_keys_add_costs(struct hot_keys *hot_keys, const struct command_cost *use)
 {
     ASSERT(hot_keys->is_capturing);
     pass_keys(hot_keys, use, false);

@@ -22,7 +22,7 @@ struct hot_keys {
 };
 
 /* Plain data: a command, and what it has cost. */
-struct key_use {
+struct command_cost {
     const struct command *command;
     const struct bytes *argv;
     int argc; /* 0: the arguments are unknown */
@@ -48,7 +48,7 @@ void hot_keys_update(struct hot_keys *hot_keys, struct turn_time now); /* at the
 
 /* Returns whether the next hot_keys_record uses the arguments of its command. */
 bool hot_keys_need_arguments(const struct hot_keys *hot_keys);
-void hot_keys_record(struct hot_keys *hot_keys, const struct key_use *use);
+void hot_keys_record(struct hot_keys *hot_keys, const struct command_cost *use);
 
 /* Adds further costs of a command that was recorded. REQUIRES: is_capturing. */
-void hot_keys_add_costs(struct hot_keys *hot_keys, const struct key_use *use);
+void hot_keys_add_costs(struct hot_keys *hot_keys, const struct command_cost *use);

@@ -17,7 +17,7 @@ uint64_t server_view_refusals(struct server *server)
 
 bool server_view_has_silent_link(struct server *server)
 {
-    const struct exchange *exchange = &server_requests(server)->pubsub->exchange;
+    const struct pubsub_exchange *exchange = &server_requests(server)->pubsub->exchange;
     for (size_t i = 0; i < exchange->link_count; i++) {
         const struct exchange_link *link = exchange->links[i];
         if (!batch_queue_is_idle(&link->queue) &&

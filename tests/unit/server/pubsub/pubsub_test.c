@@ -17,7 +17,7 @@ enum { NODES = 3 };
 /* A node without sockets. The bytes that it sends are in `wire` until the test moves them. */
 struct node {
     struct topics topics;
-    struct exchange exchange;
+    struct pubsub_exchange exchange;
     struct subscriber subscriber;
     struct rpc_box wire;
     struct buf received; /* "channel=message;" */
@@ -168,7 +168,7 @@ static void nodes_learn_of_subscribers_before_and_after_the_link(void **state)
 static void a_change_is_known_when_every_linked_node_has_answered(void **state)
 {
     struct node *nodes = *state;
-    struct exchange *exchange = &nodes[0].exchange;
+    struct pubsub_exchange *exchange = &nodes[0].exchange;
     (void)subscribe(&nodes[0], "alone");
     assert_true(exchange_epoch_is_confirmed(exchange, exchange->epoch));
     link_up(nodes, 0, 1);
@@ -201,7 +201,7 @@ static void a_change_is_known_when_every_linked_node_has_answered(void **state)
 static void messages_arrive_in_order_and_once(void **state)
 {
     struct node *nodes = *state;
-    struct exchange *exchange = &nodes[0].exchange;
+    struct pubsub_exchange *exchange = &nodes[0].exchange;
     exchange_queue_message(exchange, 1, TOPIC_CHANNEL, BYTES_LITERAL("c"), BYTES_LITERAL("lost"));
     link_up(nodes, 0, 1);
     settle(nodes);
@@ -218,7 +218,7 @@ static void messages_arrive_in_order_and_once(void **state)
 static void messages_above_the_limit_are_dropped_and_counts_are_not(void **state)
 {
     struct node *nodes = *state;
-    struct exchange *exchange = &nodes[0].exchange;
+    struct pubsub_exchange *exchange = &nodes[0].exchange;
     struct buf big = {0};
     memset(buf_extend(&big, EXCHANGE_QUEUE_MAX / 2), 'x', EXCHANGE_QUEUE_MAX / 2);
     link_up(nodes, 0, 1);

@@ -110,9 +110,9 @@ static uint64_t run_turns(struct hot_keys *hot_keys, struct turn_time *now, int 
         for (int i = 0; i < 4 * repeats; i++) {
             bool is_sample = hot_keys_need_arguments(hot_keys);
             samples += is_sample;
-            hot_keys_record(hot_keys, &(struct key_use){.command = &get_command,
-                                                        .argv = argv[i % 4 == 3],
-                                                        .argc = is_sample ? 2 : 0});
+            hot_keys_record(hot_keys, &(struct command_cost){.command = &get_command,
+                                                             .argv = argv[i % 4 == 3],
+                                                             .argc = is_sample ? 2 : 0});
         }
     }
     return samples;
