@@ -1,30 +1,36 @@
 #include "node/ports.h"
 
 #include "base/util/mem.h"
-#include "base/net/tls.h"
 #include "ops/sentinel/sentinel.h"
 #include "server/sqs/sqs.h"
 
-/* What the loop and CONFIG SET need of a port that speaks HTTP. */
-struct http_port {
-    struct net_source source; /* stands for all its sockets */
-    struct tls *loaded;       /* between the two steps of new certificates */
-};
+/* The ports for other protocols. A new one needs only a row here, and its directives. */
+static const struct gateway_kind *const GATEWAYS[] = {&sqs_gateway};
+
+enum { GATEWAY_COUNT = COUNT_OF(GATEWAYS) };
 
 struct ports {
     const struct config *config;
-    struct web *web;           /* NULL: there is no http-port */
-    struct sentinel *sentinel; /* NULL: there is no sentinel-port */
-    struct sqs *sqs;           /* NULL: there is no sqs-port */
-    struct http_port web_port, sqs_port;
     bool has_sockets;
-    bool is_attached; /* Before, another thread uses `web`. */
+    struct web *web;                           /* NULL: there is no http-port */
+    struct sentinel *sentinel;                 /* NULL: there is no sentinel-port */
+    struct http_port *gateways[GATEWAY_COUNT]; /* NULL: there is no such port */
+    /* The ports that the loop serves, from ports_attach on. Before, another thread uses `web`. */
+    struct http_port *attached[1 + GATEWAY_COUNT];
+    size_t attached_count;
 };
+
+static uint64_t count_descriptors(const struct http_port_kind *kind, const struct config *config)
+{
+    return http_port_number(kind, config) == 0 ? 0 : kind->descriptors;
+}
 
 uint64_t ports_count_descriptors(const struct config *config)
 {
-    return (config->sentinel_port == 0 ? 0 : config->bind.count + 1) +
-           web_count_descriptors(config) + sqs_count_descriptors(config);
+    uint64_t count = count_descriptors(&web_port_kind, config);
+    for (size_t i = 0; i < GATEWAY_COUNT; i++)
+        count += count_descriptors(GATEWAYS[i]->port, config);
+    return count + (config->sentinel_port == 0 ? 0 : config->bind.count + 1);
 }
 
 struct ports *ports_open(const struct config *config, struct log *log, bool has_sockets,
@@ -50,11 +56,14 @@ bool ports_connect(struct ports *ports, const struct cluster_state *cluster, str
                    struct rpc *rpc, uint64_t seed, struct buf *error)
 {
     ports->sentinel = sentinel_new(cluster, server, rpc, seed);
-    if (!ports->has_sockets || ports->config->sqs_port == 0)
-        return true;
-    struct sqs_options options = {.config = ports->config, .log = cluster->log, .server = server};
-    ports->sqs = sqs_open(&options, error);
-    return ports->sqs != NULL;
+    for (size_t i = 0; i < GATEWAY_COUNT && ports->has_sockets; i++) {
+        if (http_port_number(GATEWAYS[i]->port, ports->config) == 0)
+            continue;
+        ports->gateways[i] = GATEWAYS[i]->open(ports->config, cluster->log, server, error);
+        if (ports->gateways[i] == NULL)
+            return false;
+    }
+    return true;
 }
 
 const struct sentinel *ports_sentinel(const struct ports *ports)
@@ -62,92 +71,74 @@ const struct sentinel *ports_sentinel(const struct ports *ports)
     return ports->sentinel;
 }
 
-static void watch_port(struct http_port *port, int fd, struct loop *loop, int kind)
-{
-    port->source = (struct net_source){.fd = fd, .kind = kind, .what = NET_READABLE};
-    bool is_watched = loop_add(loop, &port->source);
-    ASSERT(is_watched); /* The loop has few descriptors at the start. */
-}
-
 void ports_attach(struct ports *ports, const struct web_node *node, struct loop *loop, int kind)
 {
     if (ports->web != NULL)
-        watch_port(&ports->web_port, web_attach(ports->web, node), loop, kind);
-    if (ports->sqs != NULL)
-        watch_port(&ports->sqs_port, sqs_attach(ports->sqs, node->metrics), loop, kind);
-    ports->is_attached = true;
+        ports->attached[ports->attached_count++] = web_attach(ports->web, node);
+    for (size_t i = 0; i < GATEWAY_COUNT; i++) {
+        if (ports->gateways[i] != NULL)
+            ports->attached[ports->attached_count++] = ports->gateways[i];
+    }
+    for (size_t i = 0; i < ports->attached_count; i++)
+        http_port_attach(ports->attached[i], node->metrics, loop, kind);
 }
 
 void ports_serve(struct ports *ports, struct net_events events)
 {
-    for (size_t i = 0; i < events.count; i++) {
-        if (events.events[i].source == &ports->web_port.source)
-            web_serve(ports->web);
-        else if (events.events[i].source == &ports->sqs_port.source)
-            sqs_serve(ports->sqs);
+    for (size_t at = 0; at < ports->attached_count; at++) {
+        for (size_t i = 0; i < events.count; i++) {
+            if (events.events[i].source == &ports->attached[at]->source)
+                http_port_serve(ports->attached[at]);
+        }
     }
 }
 
 void ports_update(struct ports *ports, bool is_stopping)
 {
     sentinel_update(ports->sentinel, is_stopping);
-    if (is_stopping && ports->sqs != NULL)
-        sqs_stop_listening(ports->sqs);
+    for (size_t i = 0; i < GATEWAY_COUNT && is_stopping; i++) {
+        if (ports->gateways[i] != NULL)
+            http_port_stop_listening(ports->gateways[i]);
+    }
 }
 
 void ports_apply_config(struct ports *ports)
 {
-    if (!ports->is_attached)
-        return;
-    web_apply_config(ports->web);
-    if (ports->sqs != NULL)
-        sqs_apply_config(ports->sqs);
+    for (size_t i = 0; i < ports->attached_count; i++)
+        http_port_apply_config(ports->attached[i]);
 }
 
 bool ports_load_certificates(struct ports *ports, struct buf *error)
 {
-    const struct config *config = ports->config;
-    if (ports->web != NULL && config->http_tls &&
-        (ports->web_port.loaded = web_load_certificates(config, error)) == NULL)
-        return false;
-    return ports->sqs == NULL || !config->sqs_tls ||
-           (ports->sqs_port.loaded = sqs_load_certificates(config, error)) != NULL;
-}
-
-/* Returns the loaded certificates if they are accepted. Otherwise frees them, and returns NULL. */
-static struct tls *take_certificates(struct http_port *port, bool are_accepted)
-{
-    struct tls *tls = port->loaded;
-    port->loaded = NULL;
-    if (are_accepted)
-        return tls;
-    tls_free(tls);
-    return NULL;
+    for (size_t i = 0; i < ports->attached_count; i++) {
+        if (!http_port_load_certificates(ports->attached[i], error))
+            return false;
+    }
+    return true;
 }
 
 void ports_finish_certificates(struct ports *ports, bool are_accepted)
 {
-    struct tls *tls = take_certificates(&ports->web_port, are_accepted);
-    if (tls != NULL)
-        web_use_certificates(ports->web, tls);
-    tls = take_certificates(&ports->sqs_port, are_accepted);
-    if (tls != NULL)
-        sqs_use_certificates(ports->sqs, tls);
+    for (size_t i = 0; i < ports->attached_count; i++)
+        http_port_finish_certificates(ports->attached[i], are_accepted);
 }
 
 void ports_detach(struct ports *ports)
 {
-    if (ports->is_attached)
+    if (ports->attached_count > 0)
         web_detach(ports->web);
-    ports->is_attached = false;
+    ports->attached_count = 0;
 }
 
 void ports_disconnect(struct ports *ports)
 {
     sentinel_free(ports->sentinel);
-    sqs_close(ports->sqs);
     ports->sentinel = NULL;
-    ports->sqs = NULL;
+    for (size_t i = 0; i < GATEWAY_COUNT; i++) {
+        if (ports->gateways[i] != NULL)
+            GATEWAYS[i]->close(ports->gateways[i]);
+        ports->gateways[i] = NULL;
+    }
 }
 
 void ports_close(struct ports *ports)

@@ -241,6 +241,11 @@ void server_handle_applied_entries(struct server *server)
     forwarding_handle_answers(&server->requests);
 }
 
+void server_set_sentinel_port(struct server *server, const struct side_port *port)
+{
+    server->acceptor.sentinel_port = port;
+}
+
 void server_empty_outbox(struct server *server)
 {
     requests_empty_outbox(&server->requests);
@@ -329,7 +334,7 @@ uint64_t server_clients_memory(const struct server *server)
 
 struct session *server_client_new(struct server *server)
 {
-    return connection_new(&server->connections, NULL, false)->session;
+    return connection_new(&server->connections, NULL, NULL)->session;
 }
 
 struct batch *server_begin_batch(struct server *server, const struct batch_options *options)

@@ -104,6 +104,9 @@ void server_execute(struct server *server, struct turn_time now);
 void server_handle_applied_entries(struct server *server);
 void server_write(struct server *server);
 
+/* Sets what the clients of sentinel-port get, before the first turn. Borrows the struct. */
+void server_set_sentinel_port(struct server *server, const struct side_port *port);
+
 /* To be called after each call of exec that may fill its outbox (exec/state/outbox.h). */
 void server_empty_outbox(struct server *server);
 
@@ -134,6 +137,7 @@ void server_set_serving(struct server *server, struct serving *serving);
  * be called once, before clients connect. Without this call, and with `cluster-enabled yes`,
  * clients are redirected. The home is borrowed until server_free. */
 struct home;
+struct side_port;
 void server_set_home(struct server *server, struct home *home);
 
 /* Adds the metrics of the clients and their commands. */

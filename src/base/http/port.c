@@ -1,51 +1,103 @@
 #include "base/http/port.h"
 
+#include "base/net/tls.h"
+#include "base/os/clock.h"
 #include "base/util/log.h"
-#include "base/config/config.h"
-#include "base/metrics/metrics.h"
 
-static bool use_certificates(struct http_port port, struct http_server *server, struct buf *error)
+uint16_t http_port_number(const struct http_port_kind *kind, const struct config *config)
 {
-    if (port.load_certificates == NULL)
-        return true;
-    struct tls *tls = port.load_certificates(port.config, error);
-    if (tls != NULL)
-        http_server_use_tls(server, tls);
-    return tls != NULL;
+    int64_t number;
+    memcpy(&number, (const char *)config + kind->number_at, sizeof(number));
+    return (uint16_t)number;
 }
 
-static bool listen_on_bind(struct http_port port, struct http_server *server, struct buf *error)
+static bool has_tls(const struct http_port *port)
 {
-    const struct config *config = port.config;
+    return *(const bool *)((const char *)port->config + port->kind->tls_at);
+}
+
+static bool listen_on_bind(const struct http_port *port, struct buf *error)
+{
+    const struct config *config = port->config;
     struct listen_options options = {.addresses = (const char *const *)config->bind.items,
                                      .address_count = config->bind.count,
-                                     .port = port.number,
+                                     .port = http_port_number(port->kind, config),
                                      .backlog = (int)config->tcp_backlog};
-    return http_server_listen(server, options, error);
+    return http_server_listen(port->server, options, error);
 }
 
-struct http_server *http_port_open(struct http_port port, const struct http_options *options,
-                                   struct buf *error)
+bool http_port_open(struct http_port *port, const struct http_options *options, struct buf *error)
 {
-    struct http_server *server = http_server_new(options);
-    if (server == NULL) {
+    uint16_t number = http_port_number(port->kind, port->config);
+    ASSERT(number != 0);
+    port->server = http_server_new(options);
+    if (port->server == NULL) {
         buf_append_string(error, "the kernel refused to create an epoll or timer descriptor");
-        return NULL;
+        return false;
     }
-    if (use_certificates(port, server, error) && listen_on_bind(port, server, error))
-        return server;
-    http_server_free(server);
-    return NULL;
+    if (!http_port_load_certificates(port, error))
+        return false;
+    http_port_finish_certificates(port, true);
+    if (!listen_on_bind(port, error))
+        return false;
+    log_write(port->log, LOG_LEVEL_NOTICE, "%s: listening on port %u%s", port->kind->component,
+              number, has_tls(port) ? " with TLS" : "");
+    return true;
 }
 
-void http_port_apply_config(struct http_port port, struct http_server *server, struct log *log)
+void http_port_close(struct http_port *port)
+{
+    http_server_free(port->server);
+    port->server = NULL;
+}
+
+void http_port_attach(struct http_port *port, struct metrics *metrics, struct loop *loop, int kind)
+{
+    metrics_add(metrics, &port->kind->metrics, port->server);
+    port->source =
+        (struct net_source){.fd = http_server_fd(port->server), .kind = kind, .what = NET_READABLE};
+    bool is_watched = loop_add(loop, &port->source);
+    ASSERT(is_watched); /* The loop has few descriptors at the start. */
+}
+
+void http_port_serve(struct http_port *port)
+{
+    http_server_serve(port->server, clock_boot_us());
+}
+
+void http_port_apply_config(struct http_port *port)
 {
     struct buf error = {0};
-    if (!listen_on_bind(port, server, &error))
-        log_write(log, LOG_LEVEL_WARNING,
+    if (!port->is_stopping && !listen_on_bind(port, &error))
+        log_write(port->log, LOG_LEVEL_WARNING,
                   "%s: %s accepts no new connections: %.*s. Change bind with CONFIG SET",
-                  port.component, port.directive, (int)error.size, (const char *)error.data);
+                  port->kind->component, port->kind->directive, (int)error.size,
+                  (const char *)error.data);
     buf_free(&error);
+}
+
+void http_port_stop_listening(struct http_port *port)
+{
+    if (!port->is_stopping)
+        http_server_close_listeners(port->server);
+    port->is_stopping = true;
+}
+
+bool http_port_load_certificates(struct http_port *port, struct buf *error)
+{
+    ASSERT(port->loaded == NULL);
+    if (has_tls(port))
+        port->loaded = port->kind->load_certificates(port->config, error);
+    return port->loaded != NULL || !has_tls(port);
+}
+
+void http_port_finish_certificates(struct http_port *port, bool are_accepted)
+{
+    if (are_accepted && port->loaded != NULL)
+        http_server_use_tls(port->server, port->loaded);
+    else
+        tls_free(port->loaded);
+    port->loaded = NULL;
 }
 
 void http_port_collect_metrics(void *server, struct metric_output *out)

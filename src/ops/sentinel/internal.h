@@ -17,6 +17,7 @@ struct sentinel {
     struct topology topology;
     struct member named_master; /* see cluster_state */
     struct pubsub pubsub;       /* the channels of sentinel-port; no other node has access */
+    struct side_port port;
 
     /* The commands of sentinel-port. Both arrays end with an empty row. */
     struct command_table *table;

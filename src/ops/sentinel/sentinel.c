@@ -56,7 +56,11 @@ struct sentinel *sentinel_new(const struct cluster_state *cluster, struct server
     monitor_init(&sentinel->monitor, &sentinel->cluster, rpc);
     pubsub_init(&sentinel->pubsub, sentinel->requests->sessions, NULL, seed);
     sentinel_create_commands(sentinel);
-    requests_set_sentinel_port(sentinel->requests, sentinel->table, &sentinel->pubsub);
+    sentinel->port = (struct side_port){.mode = "sentinel",
+                                        .password = &cluster->config->sentinel_password,
+                                        .table = sentinel->table,
+                                        .pubsub = &sentinel->pubsub};
+    server_set_sentinel_port(server, &sentinel->port);
     return sentinel;
 }
 
@@ -130,7 +134,7 @@ void sentinel_refresh(struct sentinel *sentinel)
 
 static bool may_have_used_sentinel(const struct session *session)
 {
-    return !session->peer.uses_sentinel_port && !session->peer.has_unix_socket &&
+    return session->peer.side_port == NULL && !session->peer.has_unix_socket &&
            !session_has_option(session, SESSION_REPLICA) &&
            session_describe_connection(session).fd >= 0;
 }

@@ -11,7 +11,7 @@
 void login_begin(struct logins *logins, struct session *session)
 {
     struct users *users = &logins->sessions->users;
-    if (session->peer.uses_sentinel_port) {
+    if (session->peer.side_port != NULL) {
         session_set_login(session,
                           (struct login){&users->sentinel, !login_is_required(session), false});
         return;
@@ -26,18 +26,18 @@ void login_begin(struct logins *logins, struct session *session)
 
 bool login_is_required(const struct session *session)
 {
-    const struct sessions *sessions = session->sessions;
-    return session->peer.uses_sentinel_port ? sessions->config->sentinel_password[0] != 0
-                                            : !users_is_login_optional(&sessions->users);
+    const struct side_port *port = session->peer.side_port;
+    return port != NULL ? (*port->password)[0] != 0
+                        : !users_is_login_optional(&session->sessions->users);
 }
 
 /* Hashes are compared, so that the duration does not depend on the correct password. */
-bool login_accept_sentinel_password(struct session *session, struct bytes password)
+bool login_accept_side_password(struct session *session, struct bytes password)
 {
-    ASSERT(session->peer.uses_sentinel_port);
-    const struct bytes key = BYTES_LITERAL("sentinel-password");
+    ASSERT(session->peer.side_port != NULL);
+    const struct bytes key = BYTES_LITERAL("password");
     uint8_t expected[HMAC_SIZE], found[HMAC_SIZE];
-    hmac_sha256(key, bytes_of_string(session->sessions->config->sentinel_password), expected);
+    hmac_sha256(key, bytes_of_string(*session->peer.side_port->password), expected);
     hmac_sha256(key, password, found);
     if (login_is_required(session) && !hmac_equal(expected, found))
         return false;

@@ -23,8 +23,8 @@ void login_begin(struct logins *logins, struct session *session);
 /* Returns whether a connection that is not logged in must send a password. */
 bool login_is_required(const struct session *session);
 
-/* Logs a client of sentinel-port in. Returns false if sentinel-password is another one. */
-MUST_USE bool login_accept_sentinel_password(struct session *session, struct bytes password);
+/* Logs a client of a side port in. Returns false if the port has another password. */
+MUST_USE bool login_accept_side_password(struct session *session, struct bytes password);
 
 /* Logs the client in as a user whose password it has sent. Ends MONITOR and the subscriptions that
  * this user is not permitted. */

@@ -67,8 +67,8 @@ void connection_reset(struct call *c)
 static bool authenticate(struct call *c, struct bytes name, struct bytes password)
 {
     struct session *session = c->session;
-    if (session->peer.uses_sentinel_port) {
-        bool is_accepted = login_accept_sentinel_password(session, password);
+    if (session->peer.side_port != NULL) {
+        bool is_accepted = login_accept_side_password(session, password);
         if (!is_accepted)
             call_error(c, WRONG_PASSWORD);
         return is_accepted;
@@ -92,7 +92,7 @@ static void connection_auth(struct call *c)
         call_error_syntax(c);
         return;
     }
-    bool has_no_password = c->session->peer.uses_sentinel_port
+    bool has_no_password = c->session->peer.side_port != NULL
                                ? !login_is_required(c->session)
                                : c->session->sessions->users.standard->permissions.has_no_password;
     if (c->argc == 2 && has_no_password) {
@@ -137,11 +137,11 @@ static void reply_mode_and_role(struct call *c)
     reply_bulk_string(&c->reply, is_replica ? "replica" : "master");
 }
 
-/* A sentinel has no role. */
+/* A side port has no role. */
 static void reply_hello(struct call *c)
 {
-    bool is_sentinel = c->session->peer.uses_sentinel_port;
-    reply_map(&c->reply, is_sentinel ? 6 : 7);
+    const struct side_port *side_port = c->session->peer.side_port;
+    reply_map(&c->reply, side_port != NULL ? 6 : 7);
     reply_bulk_string(&c->reply, "server");
     reply_bulk_string(&c->reply, "redis");
     reply_bulk_string(&c->reply, "version");
@@ -151,8 +151,8 @@ static void reply_hello(struct call *c)
     reply_bulk_string(&c->reply, "id");
     reply_int(&c->reply, (int64_t)c->session->id);
     reply_bulk_string(&c->reply, "mode");
-    if (is_sentinel)
-        reply_bulk_string(&c->reply, "sentinel");
+    if (side_port != NULL)
+        reply_bulk_string(&c->reply, side_port->mode);
     else
         reply_mode_and_role(c);
     reply_bulk_string(&c->reply, "modules");

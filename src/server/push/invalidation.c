@@ -6,7 +6,7 @@
 struct session *invalidation_find_receiver(const struct sessions *sessions, uint64_t id)
 {
     struct session *session = session_find(sessions, id);
-    if (session == NULL || session->is_closing || session->peer.uses_sentinel_port)
+    if (session == NULL || session->is_closing || session->peer.side_port != NULL)
         return NULL;
     return session;
 }

@@ -30,7 +30,7 @@ void lookup_command(struct session *session, const struct bytes *argv, int argc,
         return;
     parsed->command = command_table_resolve(table_of(session), argv, argc, &parsed->container);
     parsed->stats = NULL;
-    if (parsed->command == NULL || session->peer.uses_sentinel_port)
+    if (parsed->command == NULL || session->peer.side_port != NULL)
         return;
     parsed->stats = stats_find_or_add_command(sessions->stats, parsed->command, parsed->container);
     if (parsed->container == NULL && parsed->command->subcommands == NULL && name.size > 0 &&

@@ -165,8 +165,8 @@ static bool is_refused_while_subscribed(const struct session *session,
 }
 
 /* Clients need sentinel-port most when the data or the users of this node are not available. */
-static enum refusal_reason find_sentinel_refusal(const struct session *session,
-                                                 const struct command *command)
+static enum refusal_reason find_side_port_refusal(const struct session *session,
+                                                  const struct command *command)
 {
     if (lacks_login(session, command))
         return REFUSAL_AUTH;
@@ -181,8 +181,8 @@ static enum refusal_reason find_refusal_reason(struct refusal *refusal,
         return refusal->container != NULL ? REFUSAL_UNKNOWN_SUBCOMMAND : REFUSAL_UNKNOWN_COMMAND;
     if (!command_arity_fits(command, session->request->argc) || command->function == NULL)
         return REFUSAL_ARITY;
-    if (__builtin_expect(session->peer.uses_sentinel_port, 0))
-        return find_sentinel_refusal(session, command);
+    if (__builtin_expect(session->peer.side_port != NULL, 0))
+        return find_side_port_refusal(session, command);
     if ((command->flags & CMD_PROTECTED) != 0 && !may_use_debug(session))
         return REFUSAL_DEBUG;
     const struct logins *logins = requests_of(session)->logins;

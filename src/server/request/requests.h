@@ -37,13 +37,6 @@ struct requests_options {
     uint64_t seed;
 };
 
-/* What the clients of sentinel-port use instead of the commands and channels of the data. Their
- * requests are not forwarded, paused, counted or shown by MONITOR. */
-struct sentinel_port {
-    const struct command_table *table; /* has only commands with RUN_LOCAL */
-    struct pubsub *pubsub;
-};
-
 struct requests {
     struct sessions *sessions;
     struct logins *logins;
@@ -60,7 +53,6 @@ struct requests {
     struct pause pause;
     struct forwarding forwarding;
     struct script_kills script_kills;
-    struct sentinel_port sentinel_port; /* all NULL without sentinel-port */
     /* The static error for the commands that need complete data; NULL: the data are complete. */
     const char *loading_error;
     struct buf denial_text; /* the last error that permissions.h has passed to exec */
@@ -99,14 +91,14 @@ static inline struct requests *requests_of(const struct session *session)
 /* Return the commands and the channels that the client can use. */
 static inline const struct command_table *table_of(const struct session *session)
 {
-    return session->peer.uses_sentinel_port ? requests_of(session)->sentinel_port.table
-                                            : session->sessions->table;
+    const struct side_port *port = session->peer.side_port;
+    return port != NULL ? port->table : session->sessions->table;
 }
 
 static inline struct pubsub *pubsub_of(const struct session *session)
 {
-    const struct requests *requests = requests_of(session);
-    return session->peer.uses_sentinel_port ? requests->sentinel_port.pubsub : requests->pubsub;
+    const struct side_port *port = session->peer.side_port;
+    return port != NULL ? port->pubsub : requests_of(session)->pubsub;
 }
 
 /* Returns whether requests for which the session does not wait are unanswered at other nodes. */
@@ -159,14 +151,6 @@ static inline void pipeline_end_transaction(struct session *session)
 /* Registers the callbacks of exec. */
 void requests_init(struct requests *requests, const struct requests_options *options);
 void requests_fini(struct requests *requests);
-
-/* To be called before the first client of sentinel-port is accepted. Borrows both arguments. */
-static inline void requests_set_sentinel_port(struct requests *requests,
-                                              const struct command_table *table,
-                                              struct pubsub *pubsub)
-{
-    requests->sentinel_port = (struct sentinel_port){table, pubsub};
-}
 
 /* To be called in each turn, after records were applied and before any request is executed. */
 void requests_begin_turn(struct requests *requests);

@@ -243,7 +243,7 @@ static void execute_local_command(struct session *session, const struct command 
 static void execute_command(struct session *session, const struct command *command)
 {
     const struct pause *pause = &requests_of(session)->pause;
-    if (pause_is_active(pause) && !session->peer.uses_sentinel_port &&
+    if (pause_is_active(pause) && session->peer.side_port == NULL &&
         pause_delay_if_needed(pause, session, command))
         return;
     if (session->transaction != NULL && (command->runs & RUN_UNQUEUED) == 0) {

@@ -33,17 +33,19 @@ static bool has_too_many_clients(const struct acceptor *acceptor)
            (size_t)acceptor->sessions->config->maxclients;
 }
 
-static void add_plain_connection(struct acceptor *acceptor, int fd, bool uses_sentinel_port)
+static void add_plain_connection(struct acceptor *acceptor, int fd,
+                                 const struct side_port *side_port)
 {
     struct conn conn;
     conn_init(&conn, fd, SOURCE_CLIENT, (uint32_t)acceptor->sessions->config->tcp_keepalive);
-    acceptor_add_connection(acceptor, &conn, uses_sentinel_port);
+    acceptor_add_connection(acceptor, &conn, side_port);
 }
 
-static void begin_tls_connection(struct acceptor *acceptor, int fd, bool uses_sentinel_port)
+static void begin_tls_connection(struct acceptor *acceptor, int fd,
+                                 const struct side_port *side_port)
 {
     if (!has_too_many_clients(acceptor)) {
-        handshakes_begin(acceptor, fd, uses_sentinel_port);
+        handshakes_begin(acceptor, fd, side_port);
         return;
     }
     struct conn conn;
@@ -52,7 +54,8 @@ static void begin_tls_connection(struct acceptor *acceptor, int fd, bool uses_se
     sessions_report_refused_connection(acceptor->sessions, full_reason);
 }
 
-void acceptor_add_connection(struct acceptor *acceptor, struct conn *conn, bool uses_sentinel_port)
+void acceptor_add_connection(struct acceptor *acceptor, struct conn *conn,
+                             const struct side_port *side_port)
 {
     ASSERT(acceptor->loop != NULL && conn->source.kind == SOURCE_CLIENT);
     if (has_too_many_clients(acceptor)) {
@@ -63,7 +66,7 @@ void acceptor_add_connection(struct acceptor *acceptor, struct conn *conn, bool 
         refuse_connection(acceptor, conn, protected_mode_error, protected_mode_reason);
         return;
     }
-    if (connection_new(acceptor->connections, conn, uses_sentinel_port) == NULL)
+    if (connection_new(acceptor->connections, conn, side_port) == NULL)
         sessions_report_refused_connection(acceptor->sessions,
                                            "epoll cannot register another file descriptor");
 }
@@ -155,7 +158,7 @@ static void accept_connections(struct acceptor *acceptor, struct listener *liste
     struct listeners *group = is_sentinel ? &acceptor->sentinel_listeners : &acceptor->listeners;
     int fd;
     for (int i = 0; i < ACCEPTS_PER_TURN && accept_connection(acceptor, group, listener, &fd); i++)
-        add_plain_connection(acceptor, fd, is_sentinel);
+        add_plain_connection(acceptor, fd, is_sentinel ? acceptor->sentinel_port : NULL);
 }
 
 static void accept_tls_connections(struct acceptor *acceptor, struct listener *listener)
@@ -166,7 +169,7 @@ static void accept_tls_connections(struct acceptor *acceptor, struct listener *l
     int fd;
     int limit = handshakes_accept_limit(acceptor);
     for (int i = 0; i < limit && accept_connection(acceptor, group, listener, &fd); i++)
-        begin_tls_connection(acceptor, fd, is_sentinel);
+        begin_tls_connection(acceptor, fd, is_sentinel ? acceptor->sentinel_port : NULL);
     handshakes_update_listeners(acceptor);
 }
 

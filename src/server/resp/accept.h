@@ -16,6 +16,7 @@ struct acceptor {
     struct listeners listeners;     /* for plain connections and the Unix socket */
     struct listeners tls_listeners; /* for connections with TLS */
     struct listeners sentinel_listeners;
+    const struct side_port *sentinel_port; /* NULL: there is none */
     bool is_listening;
     struct tls *tls; /* certificates and settings of both ports with TLS; NULL: none was set */
     struct handshakes handshakes;
@@ -37,7 +38,8 @@ void acceptor_receive(struct acceptor *acceptor, struct net_events events);
 
 /* Creates a client, or sends an error and closes the connection. Copies *conn, and takes its socket
  * and its TLS session. REQUIRES: the loop does not watch the connection. */
-void acceptor_add_connection(struct acceptor *acceptor, struct conn *conn, bool uses_sentinel_port);
+void acceptor_add_connection(struct acceptor *acceptor, struct conn *conn,
+                             const struct side_port *side_port);
 
 /* For server_close_connections (stopping.c). The caller then writes the output. */
 bool acceptor_stop_clients(struct acceptor *acceptor, bool may_wait);

@@ -538,13 +538,13 @@ static bool attach_socket(struct connection *connection, struct conn *conn)
 /* conn NULL: the client has no socket. */
 static struct connection *create_connection(struct connections *connections,
                                             const struct conn *conn, struct batch *batch,
-                                            bool uses_sentinel_port)
+                                            const struct side_port *side_port)
 {
     struct connection *connection = mem_zero(sizeof(*connection));
     struct session_peer peer = {.is_on_this_machine = conn == NULL || conn->is_loopback,
                                 .has_unix_socket = conn != NULL && conn->is_unix,
                                 .has_tls = conn != NULL && conn->session != NULL,
-                                .uses_sentinel_port = uses_sentinel_port};
+                                .side_port = side_port};
     connection->connections = connections;
     conn_init_closed(&connection->conn);
     connection->is_owned = conn == NULL;
@@ -554,22 +554,22 @@ static struct connection *create_connection(struct connections *connections,
     connection->session =
         session_open(connections->requests, &connections->front_end, connection, peer);
     enum forwarding_mode mode = batch != NULL ? FORWARDING_ALWAYS : FORWARDING_UNLESS_CLUSTER;
-    forwarding_set_mode(connection->session, uses_sentinel_port ? FORWARDING_NEVER : mode);
+    forwarding_set_mode(connection->session, side_port != NULL ? FORWARDING_NEVER : mode);
     stats_count(connections->sessions->stats, STAT_CONNECTIONS, batch == NULL);
     session_make_runnable(connection->session);
     return connection;
 }
 
 struct connection *connection_new(struct connections *connections, struct conn *conn,
-                                  bool uses_sentinel_port)
+                                  const struct side_port *side_port)
 {
-    struct connection *connection = create_connection(connections, conn, NULL, uses_sentinel_port);
+    struct connection *connection = create_connection(connections, conn, NULL, side_port);
     return conn == NULL || attach_socket(connection, conn) ? connection : NULL;
 }
 
 struct connection *connection_new_for_batch(struct connections *connections, struct batch *batch)
 {
-    return create_connection(connections, batch_socket(batch), batch, false);
+    return create_connection(connections, batch_socket(batch), batch, NULL);
 }
 
 /* The request of an orphan still uses its arguments, so the input is freed only after it. */

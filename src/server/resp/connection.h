@@ -109,7 +109,7 @@ void connections_apply_keepalive(struct connections *connections);
 /* Creates a connection with its session. It takes *conn; NULL: there is no socket, and the caller
  * owns the connection. Returns NULL if the loop cannot watch the socket, which is then closed. */
 struct connection *connection_new(struct connections *connections, struct conn *conn,
-                                  bool uses_sentinel_port);
+                                  const struct side_port *side_port);
 struct connection *connection_new_for_batch(struct connections *connections, struct batch *batch);
 
 /* Disconnects an owned connection, and frees it as soon as its request is complete. */

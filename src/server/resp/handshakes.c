@@ -11,7 +11,7 @@ struct handshake {
     struct list link;       /* on acceptor->handshakes.all */
     struct list ready_link; /* on one of the lists of ready handshakes */
     bool has_begun;
-    bool uses_sentinel_port;
+    const struct side_port *side_port;
     uint64_t begun_us; /* time of the first turn, in microseconds since boot; 0: not set yet */
 };
 
@@ -84,12 +84,12 @@ static void abort_handshake(struct acceptor *acceptor, struct handshake *handsha
     free_handshake(acceptor, handshake);
 }
 
-void handshakes_begin(struct acceptor *acceptor, int fd, bool uses_sentinel_port)
+void handshakes_begin(struct acceptor *acceptor, int fd, const struct side_port *side_port)
 {
     ASSERT(acceptor->tls != NULL && has_room_for_handshake(acceptor));
     struct handshake *handshake = mem_zero(sizeof(*handshake));
     struct conn *conn = &handshake->conn;
-    handshake->uses_sentinel_port = uses_sentinel_port;
+    handshake->side_port = side_port;
     conn_init(conn, fd, SOURCE_HANDSHAKE, (uint32_t)acceptor->sessions->config->tcp_keepalive);
     tls_begin(acceptor->tls, conn, false);
     if (!conn_watch(conn, acceptor->loop, NET_READABLE)) {
@@ -107,12 +107,12 @@ void handshakes_begin(struct acceptor *acceptor, int fd, bool uses_sentinel_port
 static void complete_handshake(struct acceptor *acceptor, struct handshake *handshake)
 {
     struct conn conn = handshake->conn;
-    bool uses_sentinel_port = handshake->uses_sentinel_port;
+    const struct side_port *side_port = handshake->side_port;
     loop_remove(acceptor->loop, &handshake->conn.source);
     free_handshake(acceptor, handshake);
     conn.source.kind = SOURCE_CLIENT;
     conn.source.what = 0;
-    acceptor_add_connection(acceptor, &conn, uses_sentinel_port);
+    acceptor_add_connection(acceptor, &conn, side_port);
 }
 
 static void fail_handshake(struct acceptor *acceptor, struct handshake *handshake, bool has_ended)

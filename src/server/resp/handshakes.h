@@ -15,6 +15,7 @@
 #include "base/net/loop.h"
 
 struct acceptor;
+struct side_port;
 
 enum {
     HANDSHAKES_MAX = 1024,
@@ -44,7 +45,7 @@ struct handshakes {
 int handshakes_accept_limit(const struct acceptor *acceptor);
 
 /* Begins the handshake of a connection. Takes ownership of fd. REQUIRES: the limit is not 0. */
-void handshakes_begin(struct acceptor *acceptor, int fd, bool uses_sentinel_port);
+void handshakes_begin(struct acceptor *acceptor, int fd, const struct side_port *side_port);
 
 /* To be called after connections were accepted. If the limit is 0, the loop stops watching the
  * listening sockets of tls-port until a handshake has ended. Otherwise it would report the waiting

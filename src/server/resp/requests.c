@@ -24,10 +24,10 @@ enum {
 static enum input_err parse_input(struct connection *connection)
 {
     const struct session *session = connection->session;
-    /* sentinel-port needs no large requests, and often has no password. */
+    /* A side port needs no large requests, and often has no password. */
     struct input_rules rules = {
         .limits = RESP_LIMITS_DEFAULT,
-        .is_trusted = !session->peer.uses_sentinel_port &&
+        .is_trusted = session->peer.side_port == NULL &&
                       (session->login.is_authenticated || !login_is_required(session))};
     rules.batches_reads = pipeline_crosses_shards(session);
     rules.limits.bulk_max = session->sessions->config->proto_max_bulk_len;

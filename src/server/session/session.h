@@ -40,14 +40,22 @@ enum reply_mode {
     REPLY_SKIP,      /* the current request gets no reply */
 };
 
+/* A port for the Redis protocol that gives no access to the data, such as sentinel-port. Its
+ * requests are not forwarded, paused, counted or shown by MONITOR, and ACL users do not apply. The
+ * component that serves the port owns this struct. */
+struct side_port {
+    const char *mode;                  /* for HELLO */
+    char *const *password;             /* points to its directive; "": none is needed */
+    const struct command_table *table; /* has only commands with RUN_LOCAL */
+    struct pubsub *pubsub;             /* its channels */
+};
+
 /* How the client is connected. */
 struct session_peer {
     bool is_on_this_machine; /* also if there is no socket */
     bool has_unix_socket;
     bool has_tls;
-    /* The client is connected to sentinel-port, which has its own commands, channels and password
-     * (server/request/requests.h). */
-    bool uses_sentinel_port;
+    const struct side_port *side_port; /* NULL: the client uses the data */
 };
 
 /* The error of commands whose output does not end, unless session_can_stream. */

@@ -2,7 +2,6 @@
 #pragma once
 
 #include "base/util/prng.h"
-#include "base/http/server.h"
 #include "server/sqs/decode.h"
 #include "server/sqs/signature.h"
 #include "server/sqs/sqs.h"
@@ -18,10 +17,8 @@ enum {
 
 struct sqs {
     const struct config *config;
-    struct log *log;
     struct server *server;
-    struct http_server *http;
-    bool is_stopping;
+    struct http_port port;
     struct bytes once_name, sqs_name; /* the names of these commands after rename-command */
     struct prng prng;
     struct sqs_verifier *verifier;

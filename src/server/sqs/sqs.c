@@ -1,61 +1,19 @@
 #include "server/sqs/sqs.h"
 
+#include <stddef.h>
+
 #include "base/util/mem.h"
-#include "base/http/port.h"
-#include "base/metrics/metrics.h"
-#include "base/os/clock.h"
 #include "base/os/random.h"
 #include "server/resp/tls_settings.h"
 #include "server/server.h"
 #include "server/session/session.h"
 #include "server/sqs/internal.h"
 
-void sqs_serve(struct sqs *sqs)
-{
-    http_server_serve(sqs->http, clock_boot_us());
-}
-
-/* ---- configuration ---- */
-
-uint64_t sqs_count_descriptors(const struct config *config)
-{
-    return config->sqs_port == 0 ? 0 : HTTP_OWN_DESCRIPTORS;
-}
-
-struct tls *sqs_load_certificates(const struct config *config, struct buf *error)
+static struct tls *load_certificates(const struct config *config, struct buf *error)
 {
     struct tls_options options = tls_settings_for_clients(config);
     return tls_new_for_clients(&options, error);
 }
-
-void sqs_use_certificates(struct sqs *sqs, struct tls *tls)
-{
-    http_server_use_tls(sqs->http, tls);
-}
-
-static struct http_port describe_port(const struct config *config)
-{
-    return (struct http_port){.component = "SQS",
-                              .directive = "sqs-port",
-                              .number = (uint16_t)config->sqs_port,
-                              .config = config,
-                              .load_certificates = config->sqs_tls ? sqs_load_certificates : NULL};
-}
-
-void sqs_apply_config(struct sqs *sqs)
-{
-    if (!sqs->is_stopping)
-        http_port_apply_config(describe_port(sqs->config), sqs->http, sqs->log);
-}
-
-void sqs_stop_listening(struct sqs *sqs)
-{
-    if (!sqs->is_stopping)
-        http_server_close_listeners(sqs->http);
-    sqs->is_stopping = true;
-}
-
-/* ---- metrics ---- */
 
 #define AT(member) METRIC_AT(struct http_counters, member)
 static const struct metric rows[] = {
@@ -72,15 +30,15 @@ static const struct metric rows[] = {
 };
 #undef AT
 
-int sqs_attach(struct sqs *sqs, struct metrics *metrics)
-{
-    static const struct metric_table table = {.section = SECTION_STATS,
-                                              .rows = rows,
-                                              .collect = http_port_collect_metrics,
-                                              .reset = http_port_reset_metrics};
-    metrics_add(metrics, &table, sqs->http);
-    return http_server_fd(sqs->http);
-}
+static const struct http_port_kind port_kind = {
+    .component = "SQS",
+    .directive = "sqs-port",
+    .number_at = offsetof(struct config, sqs_port),
+    .tls_at = offsetof(struct config, sqs_tls),
+    .descriptors = HTTP_OWN_DESCRIPTORS,
+    .load_certificates = load_certificates,
+    .metrics = HTTP_PORT_METRICS(rows),
+};
 
 /* ---- start and end ---- */
 
@@ -105,8 +63,7 @@ static bool open_server(struct sqs *sqs, struct buf *error)
                    .idle_us = 120 * SECOND_US, /* longer than SDKs keep an idle connection */
                    .memory_max = SQS_MEMORY_MAX},
     };
-    sqs->http = http_port_open(describe_port(sqs->config), &options, error);
-    return sqs->http != NULL;
+    return http_port_open(&sqs->port, &options, error);
 }
 
 /* A command that rename-command has removed keeps its name here, so requests get its error. */
@@ -116,40 +73,37 @@ static struct bytes find_name(const struct server *server, struct bytes declared
     return name.size > 0 ? name : declared;
 }
 
-struct sqs *sqs_open(const struct sqs_options *options, struct buf *error)
+static void close_gateway(struct http_port *port)
 {
-    const struct config *config = options->config;
-    ASSERT(config->sqs_port != 0);
-    /* Any client can compute this seed from the id of a request, so nothing else may use it. */
-    uint64_t seed;
-    random_fill(&seed, sizeof(seed));
-    struct sqs *sqs = mem_alloc(sizeof(*sqs));
-    *sqs = (struct sqs){.config = config,
-                        .log = options->log,
-                        .server = options->server,
-                        .once_name = find_name(options->server, BYTES_LITERAL("once")),
-                        .sqs_name = find_name(options->server, BYTES_LITERAL("sqs")),
-                        .prng = prng_init(seed),
-                        .verifier = sqs_verifier_new()};
-    struct buf why = {0};
-    if (open_server(sqs, &why)) {
-        log_write(sqs->log, LOG_LEVEL_NOTICE, "SQS: listening on port %lld%s",
-                  (long long)config->sqs_port, config->sqs_tls ? " with TLS" : "");
-        return sqs;
-    }
-    buf_printf(error, "sqs-port: %.*s", (int)why.size, (const char *)why.data);
-    buf_free(&why);
-    sqs_close(sqs);
-    return NULL;
-}
-
-void sqs_close(struct sqs *sqs)
-{
-    if (sqs == NULL)
-        return;
-    http_server_free(sqs->http);
+    struct sqs *sqs = CONTAINER_OF(port, struct sqs, port);
+    http_port_close(port);
     sqs_verifier_free(sqs->verifier);
     sqs_document_free(&sqs->document);
     buf_free(&sqs->token_source);
     mem_free(sqs);
 }
+
+static struct http_port *open_gateway(const struct config *config, struct log *log,
+                                      struct server *server, struct buf *error)
+{
+    /* Any client can compute this seed from the id of a request, so nothing else may use it. */
+    uint64_t seed;
+    random_fill(&seed, sizeof(seed));
+    struct sqs *sqs = mem_alloc(sizeof(*sqs));
+    *sqs = (struct sqs){.config = config,
+                        .port = {.kind = &port_kind, .config = config, .log = log},
+                        .server = server,
+                        .once_name = find_name(server, BYTES_LITERAL("once")),
+                        .sqs_name = find_name(server, BYTES_LITERAL("sqs")),
+                        .prng = prng_init(seed),
+                        .verifier = sqs_verifier_new()};
+    struct buf why = {0};
+    if (open_server(sqs, &why))
+        return &sqs->port;
+    buf_printf(error, "sqs-port: %.*s", (int)why.size, (const char *)why.data);
+    buf_free(&why);
+    close_gateway(&sqs->port);
+    return NULL;
+}
+
+const struct gateway_kind sqs_gateway = {&port_kind, open_gateway, close_gateway};

@@ -18,8 +18,7 @@ enum {
 
 struct web {
     const struct config *config;
-    struct log *log;
-    struct http_server *http;
+    struct http_port port;
     struct web_node node; /* `server` is NULL unless the component is attached */
     size_t call_count;
     /* The thread of the start. */

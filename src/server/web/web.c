@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "base/util/mem.h"
-#include "base/http/port.h"
 #include "base/metrics/metrics.h"
 #include "base/os/clock.h"
 #include "base/os/crash.h"
@@ -58,11 +57,6 @@ static const struct http_route routes[] = {
     {"GET", "/*", web_handle_file},          {0},
 };
 
-void web_serve(struct web *web)
-{
-    http_server_serve(web->http, clock_boot_us());
-}
-
 /* ---- the thread of the start ---- */
 
 static void *serve_during_start(void *context)
@@ -70,10 +64,10 @@ static void *serve_during_start(void *context)
     crash_prepare_thread();
     struct web *web = context;
     struct pollfd fds[] = {{.fd = web->end_fd, .events = POLLIN},
-                           {.fd = http_server_fd(web->http), .events = POLLIN}};
+                           {.fd = http_server_fd(web->port.server), .events = POLLIN}};
     while (fds[0].revents == 0) {
         if (poll(fds, COUNT_OF(fds), -1) > 0 && fds[1].revents != 0)
-            web_serve(web);
+            http_port_serve(&web->port);
     }
     return NULL;
 }
@@ -110,44 +104,17 @@ void web_set_start_phase(struct web *web, const char *phase)
         web->start_phase = phase;
 }
 
-/* ---- configuration ---- */
-
-uint64_t web_count_descriptors(const struct config *config)
-{
-    return config->http_port == 0 ? 0 : WEB_CONNECTIONS_MAX + HTTP_OWN_DESCRIPTORS + 1;
-}
+/* ---- the port ---- */
 
 /* Probes have no certificate, so a missing one is refused for each request (access.c), and not in
  * the handshake. */
-struct tls *web_load_certificates(const struct config *config, struct buf *error)
+static struct tls *load_certificates(const struct config *config, struct buf *error)
 {
     struct tls_options options = tls_settings_for_clients(config);
     if (options.client_certificates == TLS_CERTIFICATE_REQUIRED)
         options.client_certificates = TLS_CERTIFICATE_OPTIONAL;
     return tls_new_for_clients(&options, error);
 }
-
-void web_use_certificates(struct web *web, struct tls *tls)
-{
-    http_server_use_tls(web->http, tls);
-}
-
-static struct http_port describe_port(const struct config *config)
-{
-    return (struct http_port){.component = "HTTP",
-                              .directive = "http-port",
-                              .number = (uint16_t)config->http_port,
-                              .config = config,
-                              .load_certificates = config->http_tls ? web_load_certificates : NULL};
-}
-
-void web_apply_config(struct web *web)
-{
-    if (web != NULL)
-        http_port_apply_config(describe_port(web->config), web->http, web->log);
-}
-
-/* ---- metrics ---- */
 
 #define AT(member) METRIC_AT(struct http_counters, member)
 static const struct metric rows[] = {
@@ -162,10 +129,15 @@ static const struct metric rows[] = {
 };
 #undef AT
 
-static const struct metric_table table = {.section = SECTION_STATS,
-                                          .rows = rows,
-                                          .collect = http_port_collect_metrics,
-                                          .reset = http_port_reset_metrics};
+const struct http_port_kind web_port_kind = {
+    .component = "HTTP",
+    .directive = "http-port",
+    .number_at = offsetof(struct config, http_port),
+    .tls_at = offsetof(struct config, http_tls),
+    .descriptors = WEB_CONNECTIONS_MAX + HTTP_OWN_DESCRIPTORS + 1,
+    .load_certificates = load_certificates,
+    .metrics = HTTP_PORT_METRICS(rows),
+};
 
 /* ---- start and end ---- */
 
@@ -182,32 +154,28 @@ static bool open_server(struct web *web, struct buf *error)
                    .write_us = 30 * SECOND_US,
                    .idle_us = 120 * SECOND_US}, /* longer than usual intervals of scrapes */
     };
-    web->http = http_port_open(describe_port(web->config), &options, error);
-    return web->http != NULL;
+    return http_port_open(&web->port, &options, error);
 }
 
-static void log_listening(const struct web *web)
+static void warn_without_plain_port(const struct web *web)
 {
     const struct config *config = web->config;
-    log_write(web->log, LOG_LEVEL_NOTICE, "HTTP: listening on port %lld%s",
-              (long long)config->http_port, config->http_tls ? " with TLS" : "");
     if (config->port == 0 && !config->http_tls)
-        log_write(web->log, LOG_LEVEL_WARNING,
+        log_write(web->port.log, LOG_LEVEL_WARNING,
                   "HTTP: port is 0, so plain HTTP serves no commands and no metrics. To get them, "
                   "set http-tls yes");
 }
 
 struct web *web_open(const struct config *config, struct log *log, struct buf *error)
 {
-    ASSERT(config->http_port != 0);
     struct web *web = mem_zero(sizeof(*web));
     web->config = config;
-    web->log = log;
+    web->port = (struct http_port){.kind = &web_port_kind, .config = config, .log = log};
     web->end_fd = -1;
     web->start_phase = "is starting";
     struct buf why = {0};
     if (open_server(web, &why) && start_thread(web, &why)) {
-        log_listening(web);
+        warn_without_plain_port(web);
         return web;
     }
     buf_printf(error, "http-port: %.*s", (int)why.size, (const char *)why.data);
@@ -216,13 +184,12 @@ struct web *web_open(const struct config *config, struct log *log, struct buf *e
     return NULL;
 }
 
-int web_attach(struct web *web, const struct web_node *node)
+struct http_port *web_attach(struct web *web, const struct web_node *node)
 {
     end_thread(web);
     web->node = *node;
-    metrics_add(node->metrics, &table, web->http);
     web->start_phase = "is stopping";
-    return http_server_fd(web->http);
+    return &web->port;
 }
 
 void web_detach(struct web *web)
@@ -239,6 +206,6 @@ void web_close(struct web *web)
         return;
     end_thread(web);
     ASSERT(web->call_count == 0);
-    http_server_free(web->http);
+    http_port_close(&web->port);
     mem_free(web);
 }

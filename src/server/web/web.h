@@ -7,16 +7,14 @@
  * does. */
 #pragma once
 
+#include "base/http/port.h"
 #include "base/util/log.h"
 #include "base/config/config.h"
 
-struct metrics;
 struct server;
-struct tls;
 struct web;
 
-/* Returns how many descriptors the component needs at most. */
-uint64_t web_count_descriptors(const struct config *config);
+extern const struct http_port_kind web_port_kind;
 
 /* Listens on http-port, and begins to answer. Borrows both arguments. On failure returns NULL, and
  * `error` has the reason in one line. REQUIRES: http-port is not 0. */
@@ -35,20 +33,10 @@ struct web_node { /* all pointers are borrowed */
     void *context;
 };
 
-/* Ends the thread, adds the metrics of HTTP, and returns a descriptor. The loop calls web_serve
- * when it is readable, and before it reads the clock of the turn (L9). */
-int web_attach(struct web *web, const struct web_node *node);
-void web_serve(struct web *web);
+/* Ends the thread, and returns the port, which the loop serves from now on. */
+struct http_port *web_attach(struct web *web, const struct web_node *node);
 
 /* To be called before the first component of the node is freed; web_close after server_free. NULL
  * is legal for both. */
 void web_detach(struct web *web);
 void web_close(struct web *web);
-
-/* Listens on other addresses if bind has changed. NULL is legal. */
-void web_apply_config(struct web *web);
-
-/* web_load_certificates reads the files of the tls directives, and returns NULL with an error if
- * one is invalid. web_use_certificates takes its result for new connections. */
-MUST_USE struct tls *web_load_certificates(const struct config *config, struct buf *error);
-void web_use_certificates(struct web *web, struct tls *tls);
