@@ -24,6 +24,7 @@ LINE_COLUMNS_MAX = 100
 TEST_NAME_WORDS_MIN = 3
 
 BANNED = ["strcpy", "strcat", "sprintf", "vsprintf", "atoi", "atol", "strtok", "rand", "gets"]
+SERVICES = re.compile(r"(?i:(?<![a-z])sqs(?![a-z]))|KEYSPACE_QUEUES|TYPE_QUEUE")
 COMPILERS = ["gcc", "clang"]
 LUA = subprocess.getoutput("pkg-config --cflags lua5.1").replace("-I", "-isystem").split()
 COMPILE = ["-std=c11", "-D_GNU_SOURCE", "-Isrc", "-Itests/lib", *LUA,
@@ -92,6 +93,14 @@ def may_gather(path, header):
     that is compiled once more in another way."""
     return (path.endswith("internal.h") or header.endswith(".c")
             or os.path.splitext(path)[0] == os.path.splitext(header)[0])
+
+
+def the_core_names_no_service(tree):
+    """A service registers rows in tables (src/commands/service/README.md)."""
+    core = ("src/exec/", "src/router/", "src/raft/", "src/fsm/", "src/data/keyspace/")
+    return [(path, number, "the core must not name a service")
+            for path in tree.text_paths() if path.startswith(core)
+            for number, line in enumerate(tree.read(path).split("\n"), 1) if SERVICES.search(line)]
 
 
 # --- Sizes ----------------------------------------------------------------------------------------
@@ -315,6 +324,7 @@ CHECKS = [
     includes_have_no_cycles,
     leveldb_is_seen_by_its_folder_only,
     quoted_includes_are_used,
+    the_core_names_no_service,
     functions_are_called,
     lines_fit_the_page,
     banned_functions_are_not_called,

@@ -36,10 +36,6 @@ void command_stats_record(struct session *session, const struct request_record *
  * output_finish_reply. */
 void command_stats_record_request(struct session *session);
 
-/* Adds the network bytes of the queued commands to HOTKEYS, after the reply of EXEC was written. To
- * be called if the queue is discarded before EXEC is recorded. */
-void command_stats_add_queue_sizes(struct session *session);
-
 /* To be called instead if the request is refused. The request then does not count as executed. */
 void command_stats_record_refusal(struct session *session);
 

@@ -12,6 +12,7 @@
 #include "router/forward/home.h"
 #include "server/request/command_stats.h"
 #include "server/request/finish.h"
+#include "server/request/key_stats.h"
 #include "server/request/refusal.h"
 #include "server/request/requests.h"
 #include "server/request/results.h"
@@ -699,7 +700,7 @@ static void complete_request(struct session *session, const struct home_answer *
     if (answer->result == HOME_ANSWERED && (request->command->runs & RUN_LOCAL) == 0)
         session->database = (int)answer->database;
     if (request->queue != NULL) {
-        command_stats_add_queue_sizes(session);
+        key_stats_add_queue_sizes(session);
         pipeline_end_transaction(session);
         request->queue = NULL;
     } else if (is_watch(request->command) && !answer->has_failed &&
