@@ -2,7 +2,7 @@
 
 #include "base/util/mem.h"
 #include "base/codec/fields.h"
-#include "exec/replica/freshness.h"
+#include "exec/replica/freshness_rounds.h"
 #include "raft/group/agenda.h"
 
 enum { REQUESTS_MAX = 4096 }; /* Further requests get no useful answer. */

@@ -1,7 +1,7 @@
 /* Reports to the server how old its ACL users may be (server/access/stale_users.h). Users are
  * records, so they are as old as the applied rows of the first shard. */
 #include "data/keyspace/records.h"
-#include "exec/replica/freshness.h"
+#include "exec/replica/freshness_rounds.h"
 #include "node/internal.h"
 
 /* Applies the rows of an entry that belong to records. */

@@ -32,6 +32,7 @@ struct records;
 struct requests;
 struct server;
 struct session;
+struct side_port;
 
 enum {
     /* Event sources with a smaller `kind` belong to the server. server_receive ignores all
@@ -137,7 +138,6 @@ void server_set_serving(struct server *server, struct serving *serving);
  * be called once, before clients connect. Without this call, and with `cluster-enabled yes`,
  * clients are redirected. The home is borrowed until server_free. */
 struct home;
-struct side_port;
 void server_set_home(struct server *server, struct home *home);
 
 /* Adds the metrics of the clients and their commands. */

@@ -23,12 +23,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static void sign(uint8_t *segment, size_t size)
 {
     size_t offset = 0;
-    while (size - offset >= WAL_HEADER_SIZE_1) {
+    while (size - offset >= WAL_HEADER_SIZE) {
         uint8_t *batch = segment + offset;
         put_le32(batch, WAL_MAGIC);
         put_le64(batch + SEGMENT_AT, 1);
         uint64_t batch_size = get_le64(batch + SIZE_AT);
-        if (batch_size < WAL_HEADER_SIZE_1 || batch_size > size - offset)
+        if (batch_size < WAL_HEADER_SIZE || batch_size > size - offset)
             return;
         wal_put_checksum(batch, 0);
         wal_put_checksum(batch, hash_bytes(bytes_of(batch, (size_t)batch_size), offset));

@@ -19,7 +19,7 @@
 #include "exec/commands/slot_stats.h"
 #include "exec/commands/slots.h"
 #include "exec/exec.h"
-#include "exec/replica/freshness.h"
+#include "exec/replica/freshness_rounds.h"
 #include "exec/request/admit.h"
 #include "exec/request/dispatch.h"
 #include "exec/request/gather_plan.h"

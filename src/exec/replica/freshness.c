@@ -2,6 +2,7 @@
 
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
+#include "exec/replica/freshness_rounds.h"
 #include "exec/state/state.h"
 
 enum {

@@ -25,26 +25,6 @@
 #include "exec/replica/txn_positions.h"
 #include "exec/state/state.h"
 
-/* A replica finds out how new its rows are by *ReadIndex rounds* (freshness.h): this node asks the
- * leader for its commit index, once for all reads that wait, and then applies its log up to there.
- *
- * freshness_begin_round returns the time of this turn if a round must begin now, or 0. The caller
- * sends the time to the node `leader`, and passes the answer to freshness_end_round. A lost round
- * is repeated. */
-uint64_t freshness_begin_round(struct exec *exec, uint32_t shard, uint64_t leader);
-void freshness_end_round(struct exec *exec, uint32_t shard, uint64_t round_us, uint64_t commit);
-
-/* Returns a time, in microseconds since boot, before which all committed entries of the shard are
- * applied, as ReadIndex rounds have shown; 0: none is known. At a leader, it is the time at which a
- * quorum last confirmed that no other node had committed entries. */
-uint64_t freshness_time_us(const struct exec *exec, uint32_t shard);
-
-/* Requests ReadIndex rounds until freshness_time_us reaches time_us, which is not in the future.
- * Returns whether the request is new. */
-bool freshness_request_time(struct exec *exec, uint32_t shard, uint64_t time_us);
-
-/* ---- for exec/ ---- */
-
 /* The answer to a ReadIndex round: no entry above `commit` was committed before round_us. */
 struct commit_report {
     uint64_t round_us, commit;

@@ -19,7 +19,7 @@
 #include "base/util/mutants.h"
 #include "base/os/pace.h"
 #include "exec/catalog/upstream_records.h"
-#include "exec/replica/freshness.h"
+#include "exec/replica/freshness_rounds.h"
 #include "raft/group/agenda.h"
 #include "fsm/store/view.h"
 

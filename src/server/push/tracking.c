@@ -4,7 +4,7 @@
 
 #include "base/util/hash.h"
 #include "base/util/mem.h"
-#include "exec/replica/freshness.h"
+#include "exec/replica/freshness_rounds.h"
 #include "exec/replica/txn_positions.h"
 #include "router/forward/home.h"
 #include "server/push/client_ids.h"

@@ -3,6 +3,7 @@
 
 #include <pthread.h>
 
+#include "base/http/port.h"
 #include "base/http/server.h"
 #include "server/web/web.h"
 

@@ -7,10 +7,12 @@
  * does. */
 #pragma once
 
-#include "base/http/port.h"
 #include "base/util/log.h"
 #include "base/config/config.h"
 
+struct http_port;
+struct http_port_kind;
+struct metrics;
 struct server;
 struct web;
 

@@ -1,6 +1,6 @@
 /* Commands on paged values, their page faults, and the conversions that build and remove page
  * indexes (exec/paging/README.md). Pages have four elements, so small values have deep trees. */
-#include "exec/replica/freshness.h"
+#include "exec/replica/freshness_rounds.h"
 #include "exec_rival.h"
 
 #include "base/util/prng.h"

@@ -1,6 +1,6 @@
 /* The parts of transactions, with the test as their coordinator (exec/participant/README.md). */
 #include "exec/background/background.h"
-#include "exec/replica/freshness.h"
+#include "exec/replica/freshness_rounds.h"
 #include "part_box.h"
 
 #include "base/codec/row_key.h"

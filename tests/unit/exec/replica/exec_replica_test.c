@@ -1,6 +1,6 @@
 /* Tests for replica reads. They return the rows that the replica has applied, even if entries or
  * snapshots arrive or another leader is elected while they wait. */
-#include "exec/replica/freshness.h"
+#include "exec/replica/freshness_rounds.h"
 #include "exec_pair.h"
 
 enum { SECOND_US = 1000000 };
