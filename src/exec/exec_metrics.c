@@ -1,12 +1,12 @@
 #include "exec/exec_metrics.h"
 
+#include "base/metrics/metrics.h"
 #include "exec/background/defragment.h"
 #include "exec/coordinator/coordinators.h"
 #include "exec/participant/parts.h"
-#include "exec/state/state.h"
 #include "exec/state/loan.h"
+#include "exec/state/state.h"
 #include "exec/warm/warm.h"
-#include "base/metrics/metrics.h"
 
 /* ---- counters ---- */
 

@@ -7,10 +7,10 @@
 #include "exec/state/gate.h"
 #include "exec/state/leader.h"
 #include "exec/task/culprits.h"
-#include "router/forward/home.h"
-#include "raft/membership/links.h"
 #include "node/address.h"
 #include "node/internal.h"
+#include "raft/membership/links.h"
+#include "router/forward/home.h"
 #include "server/resp/tls_settings.h"
 
 enum {

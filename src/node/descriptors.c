@@ -1,8 +1,8 @@
 #include "node/descriptors.h"
 
+#include "base/os/descriptors.h"
 #include "node/node.h"
 #include "node/ports.h"
-#include "base/os/descriptors.h"
 
 enum {
     /* Files for listeners, the server log, the write-ahead log and temporary files of workers. */

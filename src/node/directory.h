@@ -6,10 +6,10 @@
  * memory (fsm/leveldb/kv_temporary.h). */
 #pragma once
 
+#include "base/os/lock.h"
+#include "node/node.h"
 #include "raft/membership/identity.h"
 #include "raft/membership/slot_setting.h"
-#include "node/node.h"
-#include "base/os/lock.h"
 
 struct directory {
     const struct config *config;

@@ -5,10 +5,10 @@
 #include "exec/exec.h"
 #include "exec/state/effects.h"
 #include "exec/state/loan.h"
+#include "node/internal.h"
 #include "router/forward/home.h"
 #include "router/forward/links.h"
 #include "router/forward/serving.h"
-#include "node/internal.h"
 
 void node_open_forwarding(struct node *node)
 {

@@ -3,9 +3,9 @@
  * found the cluster. A member that has lost its data receives the data from the others instead. */
 #include <poll.h>
 
+#include "base/os/service.h"
 #include "node/address.h"
 #include "node/internal.h"
-#include "base/os/service.h"
 #include "ops/import/rdb_load.h"
 
 /* An import may take longer than systemd waits for a start. */

@@ -1,8 +1,8 @@
 /* The start of a node that belongs to no cluster yet: it waits until one is formed, or until it is
  * added to one (raft/membership/formation.h). */
+#include "node/internal.h"
 #include "raft/membership/formation.h"
 #include "raft/membership/version_plan.h"
-#include "node/internal.h"
 
 /* Maximum sleep of the event loop, in microseconds. */
 enum { FORMING_POLL_US = 50000 };

@@ -3,9 +3,9 @@
 #pragma once
 
 #include "base/config/config.h"
+#include "base/metrics/metrics.h"
 #include "exec/state/settings.h"
 #include "raft/health/health.h"
-#include "base/metrics/metrics.h"
 #include "raft/snapshot/transfer.h"
 
 /* All sizes are in bytes. */

@@ -13,11 +13,11 @@
 #include <unistd.h>
 
 #include "base/codec/redis_version.h"
-#include "node/node.h"
 #include "base/os/clock.h"
 #include "base/os/crash.h"
 #include "base/os/memory.h"
 #include "base/os/service.h"
+#include "node/node.h"
 
 enum { EARLY_ERROR_SIZE = 8192 }; /* enough for a path and an explanation */
 

@@ -2,13 +2,13 @@
  * the event loop. To find your way in the program, read node_turn in turn.c first. */
 #pragma once
 
-#include "base/util/log.h"
-#include "base/util/turn_time.h"
 #include "base/config/config.h"
 #include "base/net/loop.h"
 #include "base/os/disk.h"
-#include "server/server.h"
+#include "base/util/log.h"
+#include "base/util/turn_time.h"
 #include "fsm/leveldb/kv.h"
+#include "server/server.h"
 
 struct node;
 

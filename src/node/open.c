@@ -2,24 +2,24 @@
 #include <stdio.h>
 #include <sys/eventfd.h>
 
-#include "exec/commands/register.h"
-#include "exec/exec.h"
-#include "exec/leadership.h"
-#include "exec/task/lend.h"
-#include "ops/cluster/cluster_state.h"
 #include "base/util/mem.h"
 #include "commands/registry/register.h"
-#include "exec/exec_metrics.h"
 #include "data/keyspace/head_row.h"
+#include "exec/commands/register.h"
+#include "exec/exec.h"
+#include "exec/exec_metrics.h"
+#include "exec/leadership.h"
+#include "exec/task/lend.h"
 #include "node/address.h"
 #include "node/descriptors.h"
 #include "node/internal.h"
-#include "raft/peers/peers_metrics.h"
-#include "router/forward/home.h"
-#include "server/resp/tls_settings.h"
+#include "ops/cluster/cluster_state.h"
 #include "raft/group/openings.h"
+#include "raft/peers/peers_metrics.h"
 #include "raft/snapshot/transfer_metrics.h"
 #include "raft/wal/wal_metrics.h"
+#include "router/forward/home.h"
+#include "server/resp/tls_settings.h"
 #include "server/sqs/jobs.h"
 
 enum {

@@ -7,8 +7,8 @@
  * and ports_detach is also called after an attempt that has failed. */
 #pragma once
 
-#include "ops/cluster/cluster_state.h"
 #include "base/net/loop.h"
+#include "ops/cluster/cluster_state.h"
 #include "server/web/web.h"
 
 struct ports;

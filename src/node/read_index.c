@@ -1,7 +1,7 @@
 #include "node/read_index.h"
 
-#include "base/util/mem.h"
 #include "base/codec/fields.h"
+#include "base/util/mem.h"
 #include "exec/replica/freshness_rounds.h"
 #include "raft/group/agenda.h"
 

@@ -9,11 +9,11 @@
  * A request without a useful answer is repeated by exec/ as a new round. */
 #pragma once
 
-#include "base/util/turn_time.h"
 #include "base/config/config.h"
+#include "base/util/turn_time.h"
 #include "raft/group/replicas.h"
-#include "raft/rpc/rpc.h"
 #include "raft/group/shard.h"
+#include "raft/rpc/rpc.h"
 
 struct exec;
 

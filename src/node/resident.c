@@ -1,9 +1,9 @@
 #include "node/resident.h"
 
-#include "base/util/mem.h"
 #include "base/os/memory.h"
-#include "exec/background/defragment.h"
+#include "base/util/mem.h"
 #include "exec/background/budget.h"
+#include "exec/background/defragment.h"
 #include "fsm/blob/kv_values.h"
 
 enum {

@@ -3,8 +3,8 @@
 #include <math.h>
 #include <stdio.h>
 
-#include "base/util/mem.h"
 #include "base/codec/slot_rules.h"
+#include "base/util/mem.h"
 
 struct startup {
     struct startup_options options;

@@ -3,9 +3,9 @@
  * clients can connect, but their commands wait. */
 #pragma once
 
-#include "base/util/log.h"
 #include "base/config/config.h"
 #include "base/metrics/metrics.h"
+#include "base/util/log.h"
 #include "raft/group/replicas.h"
 #include "raft/group/shard.h"
 

@@ -5,11 +5,11 @@
  * must not use the links itself, because its thread may hold their lock or one of the allocator. */
 #include <time.h>
 
+#include "base/os/crash.h"
 #include "exec/task/culprits.h"
 #include "exec/task/run.h"
-#include "router/forward/home.h"
 #include "node/internal.h"
-#include "base/os/crash.h"
+#include "router/forward/home.h"
 #include "server/request/command_stats.h"
 
 enum {

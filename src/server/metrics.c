@@ -3,10 +3,10 @@
 
 #include <stdlib.h>
 
+#include "base/metrics/metrics.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
 #include "base/util/number.h"
-#include "base/metrics/metrics.h"
 #include "exec/state/block.h"
 #include "server/request/requests.h"
 #include "server/resp/connection.h"

@@ -14,13 +14,13 @@
  * No phase visits all clients, so idle connections cost nothing. */
 #pragma once
 
+#include "base/config/config.h"
+#include "base/net/loop.h"
 #include "base/util/assert.h"
 #include "base/util/buf.h"
 #include "base/util/log.h"
 #include "base/util/turn_time.h"
 #include "commands/core/command.h"
-#include "base/config/config.h"
-#include "base/net/loop.h"
 #include "raft/rpc/rpc.h"
 #include "server/resp/socketless.h"
 #include "server/session/server_owner.h"

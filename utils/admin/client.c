@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/resp/resp_reader.h"
 #include "base/util/mem.h"
 #include "base/util/number.h"
-#include "base/resp/resp_reader.h"
 #include "url.h"
 #include "wire.h"
 

@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "backup/commands.h"
-#include "base/util/assert.h"
 #include "base/codec/redis_version.h"
+#include "base/util/assert.h"
 #include "inspect/inspect.h"
 #include "recover.h"
 #include "status.h"

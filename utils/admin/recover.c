@@ -14,9 +14,9 @@
 #include "base/os/lock.h"
 #include "base/os/path.h"
 #include "base/os/random.h"
-#include "ops/repair/recover.h"
-#include "fsm/leveldb/kv_leveldb.h"
 #include "fsm/blob/kv_values.h"
+#include "fsm/leveldb/kv_leveldb.h"
+#include "ops/repair/recover.h"
 
 enum { CACHE_SIZE = 8 << 20 };
 

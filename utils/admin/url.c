@@ -1,7 +1,7 @@
 #include "url.h"
 
-#include "base/util/number.h"
 #include "base/codec/hex.h"
+#include "base/util/number.h"
 
 enum { DEFAULT_PORT = 6379 };
 

@@ -2,9 +2,9 @@
  * is ignored, because all subcommands concern the whole server. */
 #pragma once
 
+#include "base/codec/members.h"
 #include "base/util/assert.h"
 #include "base/util/buf.h"
-#include "base/codec/members.h"
 
 struct url {
     bool has_tls;

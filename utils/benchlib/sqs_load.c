@@ -21,11 +21,11 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/codec/hmac.h"
 #include "base/util/assert.h"
 #include "base/util/buf.h"
 #include "base/util/mem.h"
 #include "base/util/prng.h"
-#include "base/codec/hmac.h"
 #include "number_options.h"
 
 #define KEY_ID         "BENCHBENCHBENCHBENCH" /* sqs.py creates this key */

@@ -1,9 +1,9 @@
 #include "base/codec/changes.h"
 
-#include "base/util/endian.h"
-#include "base/util/number.h"
 #include "base/codec/row_key.h"
 #include "base/codec/rows.h"
+#include "base/util/endian.h"
+#include "base/util/number.h"
 
 /* Deletes the keys of a range of slots on a server without slots. The script computes the slot of a
  * key as the specification of Redis Cluster defines it. It uses SCAN, because KEYS on a replica

@@ -1,9 +1,9 @@
 #include "base/codec/entry.h"
 
+#include "base/codec/rows.h"
 #include "base/util/assert.h"
 #include "base/util/endian.h"
 #include "base/util/mem.h"
-#include "base/codec/rows.h"
 
 struct entry *entry_new(enum entry_kind kind, uint8_t *payload, size_t size)
 {

@@ -2,8 +2,8 @@
 
 #include <inttypes.h>
 
-#include "base/util/number.h"
 #include "base/codec/hex.h"
+#include "base/util/number.h"
 
 enum { ID_DIGITS = 16 };
 

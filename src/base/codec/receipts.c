@@ -2,10 +2,10 @@
 
 #include <stdlib.h>
 
-#include "base/util/mem.h"
 #include "base/codec/fields.h"
 #include "base/codec/row_key.h"
 #include "base/codec/rows.h"
+#include "base/util/mem.h"
 
 enum { KEY_SIZE = 25, NUMBER_SIZE = 8 };
 

@@ -3,8 +3,8 @@
  * invalid, so row_key_decode needs only one check, at its end. */
 #include "base/codec/row_key.h"
 
-#include "base/util/endian.h"
 #include "base/codec/txn_rows.h"
+#include "base/util/endian.h"
 
 /* The bytes that are left to decode. Each read_ function removes one field from the beginning of
  * `rest`. If the field is too short or invalid, `ok` becomes false, and all further fields are

@@ -2,9 +2,9 @@
  * Redis Cluster for every key, even if it has unusual braces. */
 #include "base/codec/slot.h"
 
+#include "base/codec/slot_rules.h"
 #include "base/util/assert.h"
 #include "base/util/crc16.h"
-#include "base/codec/slot_rules.h"
 
 /* Returns the hash tag of a key: the bytes between the first '{' and the next '}'. Returns the
  * whole key if the tag would be empty or the brace is never closed. */

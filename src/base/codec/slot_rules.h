@@ -18,7 +18,7 @@ struct key_group {
     uint8_t word_count;                   /* 0: only the prefix is hashed */
 };
 
-/* Plain data. All zero: no rules. The same rules always have the same bytes. */
+/* All zero: no rules. The same rules always have the same bytes. */
 struct slot_rules {
     bool spreads_services; /* Otherwise all keys of services, such as queues, have the slot 0. */
     uint8_t group_count;

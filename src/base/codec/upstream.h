@@ -27,7 +27,7 @@ enum {
 
 enum upstream_kind { UPSTREAM_NONE, UPSTREAM_SERVER, UPSTREAM_FILES };
 
-/* Plain data. All zero: the cluster has never had a target. */
+/* All zero: the cluster has never had a target. */
 struct upstream_target {
     uint64_t epoch; /* increases with each change of the target */
     enum upstream_kind kind;
@@ -59,7 +59,7 @@ static inline bool upstream_is_incomplete(enum upstream_mode mode)
 
 enum upstream_link { UPSTREAM_DOWN, UPSTREAM_SYNCING, UPSTREAM_UP };
 
-/* Plain data. All zero: the shard has no such record. */
+/* All zero: the shard has no such record. */
 struct upstream_position {
     enum upstream_mode mode; /* the first byte of the record */
     uint64_t epoch;          /* of the target */
@@ -83,7 +83,6 @@ bool upstream_position_parse(struct bytes data, struct upstream_position *positi
 
 /* ---- batches ---- */
 
-/* Plain data. */
 struct upstream_batch {
     /* The position after the batch. Its version is that of the position before the batch. */
     struct upstream_position position;
@@ -102,7 +101,6 @@ enum upstream_item_kind {
     UPSTREAM_SCRIPT, /* the argument is a script for later EVALSHA commands */
 };
 
-/* Plain data. */
 struct upstream_item {
     enum upstream_item_kind kind;
     uint32_t database;

@@ -3,10 +3,10 @@
  * load.c. */
 #include "base/config/config.h"
 
-#include "base/util/glob.h"
-#include "base/util/mem.h"
 #include "base/config/unsupported.h"
 #include "base/config/value.h"
+#include "base/util/glob.h"
+#include "base/util/mem.h"
 
 enum {
     DISK_RESERVE_AUTO_MAX = 256 * 1024 * 1024,

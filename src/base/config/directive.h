@@ -2,8 +2,8 @@
  * for loading, CONFIG GET, SET and REWRITE, and help has no special cases. */
 #pragma once
 
-#include "base/util/assert.h"
 #include "base/config/config.h"
+#include "base/util/assert.h"
 
 enum config_kind {
     CONFIG_KIND_BOOL,   /* bool: yes | no */

@@ -5,11 +5,11 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "base/util/mem.h"
 #include "base/config/line.h"
 #include "base/config/unsupported.h"
 #include "base/config/value.h"
 #include "base/os/text_file.h"
+#include "base/util/mem.h"
 
 /* The text that is being read: messages and relative includes need its name. */
 struct source {

@@ -5,9 +5,9 @@
 #include <limits.h>
 #include <syslog.h>
 
+#include "base/config/list_formats.h"
 #include "base/util/log.h"
 #include "base/util/version.h"
-#include "base/config/list_formats.h"
 
 static const struct config_choice appendfsync_choices[] = {
     {"always", CONFIG_FSYNC_ALWAYS},

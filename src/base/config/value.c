@@ -4,11 +4,11 @@
 
 #include <stdio.h>
 
+#include "base/config/events.h"
+#include "base/config/line.h"
 #include "base/util/mem.h"
 #include "base/util/number.h"
 #include "base/util/words.h"
-#include "base/config/events.h"
-#include "base/config/line.h"
 
 enum { LIMITS_WORDS = 4, PERCENT_MAX = 100 };
 

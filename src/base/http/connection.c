@@ -3,8 +3,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "base/util/mem.h"
 #include "base/net/tls.h"
+#include "base/util/mem.h"
 
 enum {
     READ_SIZE = 32 * 1024,

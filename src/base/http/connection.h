@@ -9,10 +9,10 @@
  * Every state but HANDLING has a deadline. */
 #pragma once
 
-#include "base/util/list.h"
 #include "base/http/parser.h"
 #include "base/http/response.h"
 #include "base/net/conn.h"
+#include "base/util/list.h"
 
 struct http_connection;
 struct tls;
@@ -35,7 +35,7 @@ struct http_limits {
     size_t memory_max;
 };
 
-/* For an owner that has a state for each connection. Plain data: all NULL, or all set. */
+/* For an owner that has a state for each connection. All NULL, or all set. */
 struct http_owner {
     /* Returns false if a new connection must replace an old one, as at connections_max. */
     bool (*has_room)(void *context);
@@ -73,7 +73,7 @@ void http_close(struct http_connection *connection);
 
 enum { HTTP_SOURCE_CONNECTION = 1, HTTP_SOURCE_LISTENER, HTTP_SOURCE_TIMER };
 
-/* Plain data: only base/http/ changes it. */
+/* Only base/http/ changes it. */
 struct http_counters {
     uint64_t connections; /* open now */
     uint64_t requests;    /* complete and valid */

@@ -15,7 +15,7 @@ static inline bool http_header_has_name(const struct http_header *header, struct
     return header->name.size == name.size && bytes_equal_nocase(header->name, name);
 }
 
-/* Plain data. All bytes belong to the parser. */
+/* All bytes belong to the parser. */
 struct http_request {
     const char *method; /* "GET" */
     struct bytes path;  /* as it was sent: percent-encoded bytes are not decoded */

@@ -2,9 +2,9 @@
 
 #include <time.h>
 
+#include "base/os/clock.h"
 #include "base/util/assert.h"
 #include "base/util/number.h"
-#include "base/os/clock.h"
 
 /* The phrase is optional (RFC 9112, 4), so a status may be missing here. */
 static const char *phrase_of(int status)

@@ -5,7 +5,7 @@
 
 #define HTTP_PLAIN_TEXT "text/plain; charset=utf-8"
 
-/* Plain data. No text may come from a client. */
+/* No text may come from a client. */
 struct http_response {
     int status;
     const char *type;    /* Content-Type; NULL: HTTP_PLAIN_TEXT */

@@ -4,9 +4,9 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
+#include "base/net/tls.h"
 #include "base/util/glob.h"
 #include "base/util/mem.h"
-#include "base/net/tls.h"
 
 enum {
     /* The work of one call of http_server_serve, which delays the other clients of the owner. A

@@ -7,7 +7,6 @@
 
 enum json_kind { JSON_OBJECT, JSON_ARRAY, JSON_STRING, JSON_NUMBER, JSON_BOOLEAN, JSON_NULL };
 
-/* Plain data. */
 struct json_value {
     enum json_kind kind;
     struct bytes name; /* of a member of an object */
@@ -16,7 +15,7 @@ struct json_value {
     uint32_t first, last, next;
 };
 
-/* Plain data; all zero is valid. A document keeps its memory when it is filled again. */
+/* All zero is valid. A document keeps its memory when it is filled again. */
 struct json_document {
     struct json_value *values; /* The first one is the root. */
     uint32_t count, capacity;

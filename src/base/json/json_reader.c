@@ -2,8 +2,8 @@
 
 #include <ctype.h>
 
-#include "base/util/utf8.h"
 #include "base/codec/hex.h"
+#include "base/util/utf8.h"
 
 struct reader {
     struct json_document *document;

@@ -6,9 +6,9 @@
  * them. */
 #pragma once
 
+#include "base/json/json_document.h"
 #include "base/util/assert.h"
 #include "base/util/buf.h"
-#include "base/json/json_document.h"
 
 struct json_limits {
     uint32_t values_max; /* without the root */

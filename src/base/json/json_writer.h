@@ -2,8 +2,8 @@
  * string that is not part of a character becomes U+FFFD. */
 #pragma once
 
-#include "base/util/buf.h"
 #include "base/json/json_document.h"
+#include "base/util/buf.h"
 
 /* Appends the content of a string, without its quotes. */
 void json_append_escaped(struct buf *out, struct bytes text);

@@ -7,8 +7,8 @@
  * Rows that have no value are omitted. Texts are not escaped. */
 #pragma once
 
-#include "base/util/buf.h"
 #include "base/metrics/metrics.h"
+#include "base/util/buf.h"
 
 /* Appends the sections that the arguments of INFO name, with their headings. Without arguments,
  * appends the default sections. Unknown words are ignored. */

@@ -11,8 +11,8 @@
  * outside of printable ASCII are written as %XX, because the format allows only UTF-8. */
 #pragma once
 
-#include "base/util/buf.h"
 #include "base/metrics/metrics.h"
+#include "base/util/buf.h"
 
 #define PROMETHEUS_CONTENT_TYPE "text/plain; version=0.0.4; charset=utf-8"
 

@@ -6,9 +6,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/util/assert.h"
 #include "base/net/address.h"
 #include "base/net/loop.h"
+#include "base/util/assert.h"
 
 enum conn_err {
     CONN_OK = 0,

@@ -6,8 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/util/assert.h"
 #include "base/net/loop.h"
+#include "base/util/assert.h"
 
 enum { LISTENERS_MAX = 16, LISTENER_ERROR_SIZE = 256 };
 

@@ -4,8 +4,8 @@
 #include <openssl/ssl.h>
 #include <stdio.h>
 
-#include "base/util/mem.h"
 #include "base/net/tls_context.h"
+#include "base/util/mem.h"
 
 #define EXPORT_LABEL "EXPORTER-quoin-peer"
 

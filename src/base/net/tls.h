@@ -10,9 +10,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/net/conn.h"
 #include "base/util/assert.h"
 #include "base/util/buf.h"
-#include "base/net/conn.h"
 
 enum { TLS_EXPORT_SIZE = 32 };
 

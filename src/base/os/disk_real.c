@@ -13,8 +13,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "base/util/mem.h"
 #include "base/os/disk_read_only.h"
+#include "base/util/mem.h"
 
 enum {
     FULL_TRIES = 100, /* attempts to open a directory while too many files are open */

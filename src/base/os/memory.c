@@ -6,9 +6,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/os/disk.h"
 #include "base/util/assert.h"
 #include "base/util/buf.h"
-#include "base/os/disk.h"
 
 enum { NUMBER_BASE = 10 };
 

@@ -11,9 +11,9 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "base/util/mem.h"
 #include "base/os/clock.h"
 #include "base/os/crash.h"
+#include "base/util/mem.h"
 
 enum {
     WORKER_NAME_SIZE_MAX = 15, /* the longest thread name that the kernel stores */

@@ -17,7 +17,7 @@
 struct job;
 typedef void job_fn(struct job *job);
 
-/* Plain data: the submitter fills in run, done and owner. */
+/* The submitter fills in run, done and owner. */
 struct job {
     /* Does the work. It runs on a helper thread, and accesses only data that belongs to the job. */
     job_fn *run;

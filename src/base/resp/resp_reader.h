@@ -40,7 +40,7 @@ enum resp_type {
 
 enum { RESP_FORMAT_SIZE = 4 };
 
-/* Plain data. A field that the type does not have is zero. */
+/* A field that the type does not have is zero. */
 struct resp_item {
     enum resp_type type;
     struct bytes text;

@@ -4,7 +4,7 @@
 
 #include "commands/acl/selector.h"
 
-/* Plain data: the caller describes a denied request. */
+/* The caller describes a denied request. */
 struct acl_event {
     enum acl_denial denial;
     const char *context; /* "toplevel", "multi" or "lua"; not copied */

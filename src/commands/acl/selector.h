@@ -3,9 +3,9 @@
  * request. */
 #pragma once
 
-#include "commands/acl/catalogue.h"
 #include "base/util/assert.h"
 #include "base/util/buf.h"
+#include "commands/acl/catalogue.h"
 
 /* Why a rule was refused. */
 enum acl_err {
@@ -89,7 +89,7 @@ void acl_selector_append_channels(const struct acl_selector *selector, struct bu
  * all keys. With is_exact, the two are written differently. */
 void acl_selector_append_rules(const struct acl_selector *selector, bool is_exact, struct buf *out);
 
-/* Plain data: the caller describes the request to check. */
+/* The caller describes the request to check. */
 struct acl_request {
     const struct command *command;
     const struct command *container; /* the container command, or NULL */

@@ -3,8 +3,8 @@
 #include <openssl/crypto.h>
 #include <openssl/sha.h>
 
-#include "base/util/mem.h"
 #include "base/codec/hex.h"
+#include "base/util/mem.h"
 
 /* ---- creating and freeing users ---- */
 

@@ -1,6 +1,6 @@
 /* The definitions of the bitmap commands. */
-#include "commands/core/command_rows.h"
 #include "commands/bitmap/bitmap_commands.h"
+#include "commands/core/command_rows.h"
 
 static const struct command_history bitcount_history[] = {
     {"7.0.0", "Option index_unit."},

@@ -6,8 +6,8 @@
 #include "data/keyspace/hot_held.h"
 #include "data/keyspace/hot_pages.h"
 #include "data/keyspace/records.h"
-#include "data/registry/types.h"
 #include "data/paged/chunks.h"
+#include "data/registry/types.h"
 
 enum {
     /* Maximum number of attempts to read a cold key, because a disk error may be temporary. */

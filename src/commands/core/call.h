@@ -13,8 +13,8 @@
  * call_run.h has the functions that create and run a call. */
 #pragma once
 
-#include "base/util/bytes.h"
 #include "base/resp/resp_reply.h"
+#include "base/util/bytes.h"
 #include "commands/core/command.h"
 #include "data/keyspace/object.h"
 #include "data/value/value.h"
@@ -103,14 +103,14 @@ enum call_thread {
     CALL_NEEDS_FIBER,   /* the command must return, and starts again on a fiber */
 };
 
-/* The directives that command functions read. Plain data: node/limits.c fills it in. */
+/* The directives that command functions read. */
 struct call_limits {
     uint64_t string_size_max;   /* proto-max-bulk-len */
     uint64_t hll_sparse_max;    /* hll-sparse-max-bytes */
     uint64_t sqs_in_flight_max; /* sqs-in-flight-max; 0: no limit */
 };
 
-/* Functions and settings that exec/ provides to commands. Plain data: exec/ fills it in, and
+/* Functions and settings that exec/ provides to commands. exec/ fills it in, and
  * commands only read it. */
 struct call_env {
     /* Suspends the run and reads the rows of a cold key. Returns false if the read failed; a later

@@ -15,7 +15,7 @@
 MUST_USE bool collection_parse_cursor(struct bytes text, uint64_t *cursor);
 
 /* The arguments of HSCAN, SSCAN or ZSCAN: cursor [MATCH pattern] [COUNT count] [NOVALUES|NOSCORES].
- * Plain data: collection_scan fills it in, and the step of the type returns reply_count. */
+ * collection_scan fills it in, and the step of the type returns reply_count. */
 struct collection_scan {
     struct call *c;
     uint64_t cursor;
@@ -116,7 +116,7 @@ void collection_await_pages(const struct value *value);
 /* ---- random members: HRANDFIELD, SRANDMEMBER, ZRANDMEMBER ---- */
 
 /* A member of a set, a hash or a sorted set. The struct must not be copied, because `name` may
- * point into its own field `item`. Plain data: the functions of struct collection_type fill it
+ * point into its own field `item`. The functions of struct collection_type fill it
  * in. */
 struct collection_member {
     struct bytes name;

@@ -2,8 +2,8 @@
 #include "base/util/prng.h"
 #include "commands/core/collection.h"
 #include "data/keyspace/hot.h"
-#include "data/registry/types.h"
 #include "data/paged/collections.h"
+#include "data/registry/types.h"
 
 static struct paged *pages_of(const struct value *value)
 {

@@ -2,9 +2,9 @@
  * command. */
 #include "commands/core/command.h"
 
+#include "base/util/buf.h"
 #include "base/util/mem.h"
 #include "base/util/number.h"
-#include "base/util/buf.h"
 
 /* The table has at least four slots for each command, so a lookup finds the command or an empty
  * slot almost at once. There are few commands, so the table is small anyway. */

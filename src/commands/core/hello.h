@@ -5,7 +5,7 @@
 #include "base/util/assert.h"
 #include "commands/core/command.h"
 
-/* Plain data. The positions are those of arguments. */
+/* The positions are those of arguments. */
 struct hello_options {
     uint8_t protocol; /* 0: unchanged */
     int auth_at;      /* of the user name; 0: none */

@@ -3,8 +3,8 @@
 
 #include "commands/core/call.h"
 #include "commands/generic/generic_commands.h"
-#include "data/registry/types.h"
 #include "data/paged/paged.h"
+#include "data/registry/types.h"
 
 /* ---- DUMP ---- */
 

@@ -2,8 +2,8 @@
  * names that Redis would reply, with the same limits, because clients and tests compare them. The
  * real representation is different (data/keyspace/object.h). */
 #include "commands/core/call.h"
-#include "commands/generic/generic_commands.h"
 #include "commands/core/help.h"
+#include "commands/generic/generic_commands.h"
 #include "data/keyspace/hot_pages.h"
 #include "data/registry/types.h"
 

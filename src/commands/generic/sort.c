@@ -9,9 +9,9 @@
 #include "base/util/number.h"
 #include "commands/core/collection.h"
 #include "commands/generic/generic_commands.h"
-#include "data/registry/types.h"
 #include "data/hash/hash.h"
 #include "data/list/list.h"
+#include "data/registry/types.h"
 #include "data/set/set.h"
 #include "data/zset/zset.h"
 

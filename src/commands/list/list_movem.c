@@ -2,8 +2,8 @@
  * redis.io/docs/latest/commands/lmovem (Redis 8.10). */
 #include "commands/core/collection.h"
 #include "commands/list/list_commands.h"
-#include "data/registry/types.h"
 #include "data/list/list.h"
+#include "data/registry/types.h"
 
 struct move {
     bool from_head, to_head;

@@ -9,8 +9,8 @@
  * A run needs a C stack of SCRIPT_STACK_SIZE bytes. */
 #pragma once
 
-#include "base/util/bytes.h"
 #include "base/resp/resp_reply.h"
+#include "base/util/bytes.h"
 
 struct script;
 struct script_engine;

@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "base/util/utf8.h"
 #include "base/codec/hex.h"
+#include "base/util/utf8.h"
 #include "commands/lua/json.h"
 #include "commands/lua/ticks.h"
 

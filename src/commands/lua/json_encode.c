@@ -8,8 +8,8 @@
 #include <string.h>
 #include <stdio.h>
 
-#include "base/util/assert.h"
 #include "base/codec/hex.h"
+#include "base/util/assert.h"
 #include "commands/lua/json.h"
 #include "commands/lua/ticks.h"
 

@@ -1,7 +1,7 @@
 #include "commands/lua/library.h"
 
-#include "base/util/mem.h"
 #include "base/resp/resp_reader.h"
+#include "base/util/mem.h"
 #include "commands/lua/internal.h"
 
 #define CHUNK_NAME "@user_function"

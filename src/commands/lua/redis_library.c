@@ -1,9 +1,9 @@
 /* The Lua table `redis`, whose functions execute commands and give scripts access to the server. */
 #include <math.h>
 
-#include "base/util/number.h"
 #include "base/codec/redis_version.h"
 #include "base/resp/resp_reader.h"
+#include "base/util/number.h"
 #include "commands/lua/internal.h"
 #include "commands/lua/ticks.h"
 

@@ -3,8 +3,8 @@
 #include <ctype.h>
 #include <openssl/evp.h>
 
-#include "base/util/words.h"
 #include "base/codec/hex.h"
+#include "base/util/words.h"
 #include "commands/lua/internal.h"
 
 enum { SHA_BYTES = 20 };

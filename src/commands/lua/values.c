@@ -3,8 +3,8 @@
  * 1.5}. */
 #include <math.h>
 
-#include "base/util/number.h"
 #include "base/resp/resp_reader.h"
+#include "base/util/number.h"
 #include "commands/lua/internal.h"
 #include "commands/lua/ticks.h"
 

@@ -35,7 +35,7 @@ enum { SERVICE_STEP_SUBJECT_AT = 1, SERVICE_STEP_ACTION_AT = 5 };
 
 command_fn service_run_query, service_run_order, service_run_step;
 
-/* An action of a client, or the query or the order of its service. Plain data. */
+/* An action of a client, or the query or the order of its service. */
 struct service_action {
     const struct command *command;
     const struct bytes *argv;
@@ -47,7 +47,7 @@ struct service_action {
 /* Writes the SERVICE_STEP_ACTION_AT + action->argc arguments of a step, which borrow the bytes. */
 void service_make_step(const struct service_action *action, struct bytes *argv);
 
-/* Plain data. If there are queries, only the orders count. */
+/* If there are queries, only the orders count. */
 struct service_result {
     bool has_failed;
     int64_t wait_ms;

@@ -3,8 +3,8 @@
 #include "commands/core/collection.h"
 #include "commands/set/set_commands.h"
 #include "data/registry/types.h"
-#include "data/string/hyperloglog.h"
 #include "data/set/set.h"
+#include "data/string/hyperloglog.h"
 
 enum algebra { INTERSECTION, UNION, DIFFERENCE };
 

@@ -60,7 +60,6 @@ bool catalog_next_name(struct catalog_walk *walk, struct sqs_name *name);
 
 enum { CATALOG_PAGE_NAMES = 100 };
 
-/* Plain data. */
 struct catalog_page {
     int count;
     struct sqs_name names[CATALOG_PAGE_NAMES];

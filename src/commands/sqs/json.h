@@ -1,10 +1,9 @@
 /* The attributes of queues that are JSON objects. */
 #pragma once
 
-#include "base/util/buf.h"
 #include "base/json/json_document.h"
+#include "base/util/buf.h"
 
-/* Plain data. */
 struct sqs_json {
     struct json_document document;
     struct buf unescaped;

@@ -1,7 +1,7 @@
 #include "commands/sqs/move.h"
 
-#include "base/util/mutants.h"
 #include "base/codec/fields.h"
+#include "base/util/mutants.h"
 #include "commands/sqs/identity.h"
 
 /* ---- the target ---- */

@@ -5,7 +5,7 @@
 #include "commands/service/operation.h"
 #include "commands/sqs/request.h"
 
-/* What an action needs to know about a queue to which messages may be moved. Plain data. */
+/* What an action needs to know about a queue to which messages may be moved. */
 struct sqs_target {
     bool exists, is_fifo;
     bool has_room;    /* for the messages of one request */

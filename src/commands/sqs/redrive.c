@@ -2,9 +2,9 @@
 
 #include <stdio.h>
 
-#include "base/util/number.h"
-#include "base/json/json_writer.h"
 #include "base/codec/fields.h"
+#include "base/json/json_writer.h"
+#include "base/util/number.h"
 #include "commands/sqs/json.h"
 
 enum { RECEIVE_COUNT_MAX = 1000, ALLOWED_SOURCES_MAX = 10, REASON_SIZE = 128 };

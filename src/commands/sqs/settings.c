@@ -3,8 +3,8 @@
 
 #include <inttypes.h>
 
-#include "base/util/number.h"
 #include "base/json/json_writer.h"
+#include "base/util/number.h"
 #include "commands/sqs/json.h"
 #include "commands/sqs/queue_commands.h"
 

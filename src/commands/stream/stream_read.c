@@ -1,8 +1,8 @@
 /* XREAD and XREADGROUP. When a stream changes for which a blocked request waits, the command runs
  * again from its beginning. */
+#include "base/codec/fields.h"
 #include "base/util/buf.h"
 #include "base/util/mem.h"
-#include "base/codec/fields.h"
 #include "commands/stream/stream_arguments.h"
 #include "commands/stream/stream_commands.h"
 

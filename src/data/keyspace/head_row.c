@@ -3,10 +3,10 @@
  * base/codec/row_key.c encodes the same keys for the less frequent cases. */
 #include "data/keyspace/head_row.h"
 
-#include "base/util/endian.h"
 #include "base/codec/row_key.h"
-#include "data/registry/types.h"
+#include "base/util/endian.h"
 #include "data/paged/pager.h"
+#include "data/registry/types.h"
 #include "data/string/string.h"
 #include "data/value/value.h"
 

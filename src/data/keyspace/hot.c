@@ -1,9 +1,9 @@
 /* Creates and frees the hot memory of a shard, and finds its objects. */
 #include "data/keyspace/hot.h"
 
+#include "base/codec/slot.h"
 #include "base/util/hash.h"
 #include "base/util/mutants.h"
-#include "base/codec/slot.h"
 #include "data/keyspace/ahead_order.h"
 #include "data/keyspace/database_rows.h"
 #include "data/keyspace/hot_internal.h"

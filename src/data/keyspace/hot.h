@@ -27,11 +27,11 @@
 
 #include "base/codec/rows.h"
 #include "base/codec/slot.h"
-#include "data/keyspace/key_filter.h"
 #include "data/keyspace/garbage.h"
+#include "data/keyspace/key_filter.h"
 #include "data/keyspace/object.h"
-#include "data/keyspace/signals.h"
 #include "data/keyspace/object_pool.h"
+#include "data/keyspace/signals.h"
 #include "data/keyspace/table.h"
 #include "data/keyspace/use.h"
 #include "data/registry/services.h"
@@ -443,7 +443,7 @@ void hot_release_applied_changes(struct hot *hot);
 bool hot_has_applied_changes(const struct hot *hot);
 
 /* Lets a follower keep the objects of changed keys, and create those of new keys (hot_mirror.c).
- * Plain data: the caller sets `room`, and may use one struct for several shards. */
+ * The caller sets `room`, and may use one struct for several shards. */
 struct hot_mirror {
     uint64_t room;    /* bytes for further objects; shrinks as the objects grow */
     uint64_t updated; /* counts the K rows whose values are completely in memory afterwards */

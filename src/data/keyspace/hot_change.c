@@ -5,8 +5,8 @@
  * old elements are appended to the entry immediately, because the object id of the old value is
  * lost when the value is freed. While the change stream is on, each function also describes its
  * change as a command (hot_describe.h). */
-#include "base/util/mutants.h"
 #include "base/codec/row_key.h"
+#include "base/util/mutants.h"
 #include "data/keyspace/hot_describe.h"
 #include "data/keyspace/hot_held.h"
 #include "data/keyspace/hot_internal.h"

@@ -2,9 +2,9 @@
  * hot_begin_description or begin_without_key, and ends with count_in_entry. */
 #include "data/keyspace/hot_describe.h"
 
-#include "base/util/mem.h"
 #include "base/codec/change_writer.h"
 #include "base/codec/row_key.h"
+#include "base/util/mem.h"
 #include "data/keyspace/hot_held.h"
 #include "data/rdb/value.h"
 #include "data/registry/types.h"

@@ -13,8 +13,8 @@
  * open entry and the ring, so hot memory keeps holding from its first command to its end. */
 #pragma once
 
-#include "base/util/mutants.h"
 #include "base/codec/txn_rows.h"
+#include "base/util/mutants.h"
 #include "data/keyspace/hot.h"
 
 /* The caller provides the memory, which must not move. Only data/keyspace/ writes the fields. */

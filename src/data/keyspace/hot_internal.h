@@ -1,8 +1,8 @@
 /* Functions that only the hot_*.c files share: creating, reshaping and freeing objects. */
 #pragma once
 
-#include "base/util/mem.h"
 #include "base/codec/row_key.h"
+#include "base/util/mem.h"
 #include "data/keyspace/head_row.h"
 #include "data/keyspace/hot_pages.h"
 

@@ -3,10 +3,10 @@
  * While a key is being loaded, a placeholder in the table stands for it. Commands that need the key
  * wait, and no command can change it. If an applied entry changes the rows in the meantime (on a
  * follower), the placeholder becomes stale and the load is repeated. */
+#include "base/codec/row_key.h"
 #include "base/util/endian.h"
 #include "data/keyspace/head_row.h"
 #include "data/keyspace/hot_internal.h"
-#include "base/codec/row_key.h"
 #include "data/registry/types.h"
 
 struct object *hot_begin_load(struct hot *hot, struct keyspace *keyspace, uint64_t order,

@@ -6,9 +6,9 @@
  * to its objects (hot_mirror.c), or drops the objects and loads them again when they are needed.
  *
  * Rows that hot_mirror_entry receives may come from another member, and are checked (L11). */
+#include "base/codec/row_key.h"
 #include "base/util/endian.h"
 #include "base/util/mutants.h"
-#include "base/codec/row_key.h"
 #include "data/keyspace/ahead_order.h"
 #include "data/keyspace/database_rows.h"
 #include "data/keyspace/head_row.h"

@@ -3,9 +3,9 @@
  *
  * There is no LRU list, which would cost 16 bytes per object and a change for each read. Instead,
  * some random objects are compared, and the one that the policy needs least is chosen. */
-#include "data/keyspace/hot_internal.h"
 #include "base/util/prng.h"
 #include "data/keyspace/head_row.h"
+#include "data/keyspace/hot_internal.h"
 #include "data/registry/types.h"
 
 enum {

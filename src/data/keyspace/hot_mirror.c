@@ -9,9 +9,9 @@
  * The rows come from another member, and are checked (L11). */
 #include <stdlib.h>
 
+#include "base/codec/row_key.h"
 #include "base/util/endian.h"
 #include "base/util/mutants.h"
-#include "base/codec/row_key.h"
 #include "data/keyspace/hot_internal.h"
 #include "data/registry/types.h"
 

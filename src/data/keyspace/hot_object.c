@@ -1,7 +1,7 @@
 /* Creates, reshapes and frees objects, whose layout object.h describes. If an object moves, the
  * references to it in the table and in the ring are updated. */
-#include "base/util/number.h"
 #include "base/codec/slot.h"
+#include "base/util/number.h"
 #include "data/keyspace/hot_internal.h"
 #include "data/keyspace/paged_values.h"
 #include "data/registry/types.h"

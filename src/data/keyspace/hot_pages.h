@@ -9,15 +9,15 @@
  * when a command uses a part of it. A command that needs all of it loads it like any other head. */
 #pragma once
 
-#include "data/keyspace/hot.h"
 #include "data/keyspace/candidates.h"
+#include "data/keyspace/hot.h"
 #include "data/keyspace/paged_values.h"
 #include "data/paged/pager.h"
 
 /* Name of the M row with the id of a page index that is being built. */
 #define HOT_UNFINISHED_INDEX_NAME BYTES_LITERAL("index")
 
-/* Which values should have a page index. The sizes are those that K rows record. Plain data. */
+/* Which values should have a page index. The sizes are those that K rows record. */
 struct paging_policy {
     bool converts; /* false: no value can be converted now, and the sizes have no effect */
     /* A value of this size gets an index even if it is in memory, and is not loaded before. */

@@ -25,8 +25,8 @@
  * every key in a gap may exist. */
 #pragma once
 
-#include "base/util/buf.h"
 #include "base/codec/rows.h"
+#include "base/util/buf.h"
 #include "data/keyspace/filter.h"
 
 /* Maximum bytes of recorded changes. If there are more, the slice is read again. */

@@ -15,8 +15,8 @@
 #pragma once
 
 #include "base/util/number.h"
-#include "data/value/registry.h"
 #include "data/string/string.h"
+#include "data/value/registry.h"
 
 enum {
     OBJECT_KEY_MAX = 64 * 1024, /* maximum size of a key */

@@ -1,10 +1,10 @@
 #include "data/keyspace/records.h"
 
+#include "base/codec/row_key.h"
 #include "base/util/assert.h"
 #include "base/util/endian.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
-#include "base/codec/row_key.h"
 
 /*   M "r" kind:u8 digest:16 -> name_size:le32 name data
  *

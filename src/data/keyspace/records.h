@@ -10,11 +10,11 @@
  * A record is one row (fsm/store/FORMAT.md, "M r"). */
 #pragma once
 
+#include "base/codec/rows.h"
+#include "base/codec/upstream.h"
 #include "base/util/buf.h"
 #include "base/util/hash_index.h"
 #include "base/util/list.h"
-#include "base/codec/rows.h"
-#include "base/codec/upstream.h"
 
 enum record_kind {
     RECORD_USER = 'u',    /* an ACL user */

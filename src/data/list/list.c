@@ -2,10 +2,10 @@
  * list.h. */
 #include "data/list/list.h"
 
+#include "base/codec/change_writer.h"
 #include "base/util/endian.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
-#include "base/codec/change_writer.h"
 #include "data/containers/pack.h"
 #include "data/list/list_nodes.h"
 #include "data/list/list_order.h"

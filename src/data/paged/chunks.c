@@ -6,11 +6,11 @@
  * Chunks share these records; a read that is refused needlessly is only repeated. */
 #include "data/paged/chunks.h"
 
+#include "base/codec/row_key.h"
+#include "base/codec/rows.h"
 #include "base/util/endian.h"
 #include "base/util/hash_index.h"
 #include "base/util/mem.h"
-#include "base/codec/row_key.h"
-#include "base/codec/rows.h"
 #include "data/paged/chunk_pages.h"
 
 enum {

@@ -7,9 +7,9 @@
  * Each page is checked against its descriptor and its successor (L11). So the pages in memory
  * always form a valid tree, whatever the disk contains. */
 #include "base/util/mutants.h"
-#include "data/paged/index_rows.h"
-#include "data/paged/descent.h"
 #include "data/paged/chunk_pages.h"
+#include "data/paged/descent.h"
+#include "data/paged/index_rows.h"
 
 enum { DROP_SKIPS_MAX = 128 };
 

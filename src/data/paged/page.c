@@ -1,8 +1,8 @@
 /* Single pages and their descriptors. All memory of a value is allocated and counted here. */
 #include "data/paged/page.h"
 
-#include "base/util/mem.h"
 #include "base/codec/rows.h"
+#include "base/util/mem.h"
 
 enum {
     LEAF_SPARE_MIN = 64,

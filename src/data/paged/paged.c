@@ -1,7 +1,7 @@
 /* The life of a paged value and of its pager, and the check of its invariants. */
 #include "base/util/mem.h"
-#include "data/paged/page.h"
 #include "data/paged/chunk_pages.h"
+#include "data/paged/page.h"
 
 struct paged *paged_new(const struct paged_type *type)
 {

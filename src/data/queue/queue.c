@@ -1,7 +1,7 @@
 /* The head and the settings of a queue, and its struct type. */
+#include "base/codec/fields.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
-#include "base/codec/fields.h"
 #include "data/queue/queue_internal.h"
 
 enum {

@@ -87,7 +87,7 @@ struct queue_position {
     uint64_t sequence;
 };
 
-/* The part of a message that never changes. Plain data: the caller of queue_add fills it in. */
+/* The part of a message that never changes. The caller of queue_add fills it in. */
 struct queue_content {
     uint8_t id[QUEUE_ID_SIZE];
     uint8_t body_md5[QUEUE_MD5_SIZE];

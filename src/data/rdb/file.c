@@ -8,10 +8,10 @@
  *               +--> CHECKSUM --> END                any state --> FAILED */
 #include "data/rdb/file.h"
 
+#include "base/codec/row_key.h"
 #include "base/util/endian.h"
 #include "base/util/mem.h"
 #include "base/util/words.h"
-#include "base/codec/row_key.h"
 #include "data/rdb/codec.h"
 #include "data/rdb/crc64.h"
 #include "data/rdb/foreign.h"

@@ -8,8 +8,8 @@
  * `after` is the difference between the field's expiry and `earliest`, plus 1. For a field without
  * an expiry, `after` is 0, and `time` is 0, or -1 in the format of Valkey. */
 #include "base/util/number.h"
-#include "data/rdb/codec.h"
 #include "data/hash/hash.h"
+#include "data/rdb/codec.h"
 
 static bool read_relative_expiry(struct rdb_reader *reader, int64_t *expire_ms)
 {

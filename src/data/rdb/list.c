@@ -1,6 +1,6 @@
 /* Lists in the formats of Redis: plain elements, one ziplist, or nodes that are packed strings. */
-#include "data/rdb/codec.h"
 #include "data/list/list.h"
+#include "data/rdb/codec.h"
 
 static bool read_element(struct rdb_reader *reader, struct edit *edit)
 {

@@ -8,7 +8,7 @@
 
 #include "data/value/value.h"
 
-/* A value to be written, which is completely loaded. Plain data: the caller fills it in. */
+/* A value to be written, which is completely loaded. */
 struct rdb_source {
     const struct value *value; /* NULL for a string */
     struct bytes text;         /* the value of a string */

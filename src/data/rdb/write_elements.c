@@ -1,9 +1,9 @@
 /* Writes lists, sets, sorted sets and hashes: their count, and then each element. */
 #include "base/util/endian.h"
-#include "data/rdb/encoder.h"
-#include "data/rdb/rdb.h"
 #include "data/hash/hash.h"
 #include "data/list/list.h"
+#include "data/rdb/encoder.h"
+#include "data/rdb/rdb.h"
 #include "data/set/set.h"
 #include "data/zset/zset.h"
 

@@ -11,8 +11,8 @@
  * the pass ends, so their size limits the batch. */
 #include <stdlib.h>
 
-#include "base/util/endian.h"
 #include "base/codec/row_key.h"
+#include "base/util/endian.h"
 #include "data/rdb/encoder.h"
 #include "data/rdb/rdb.h"
 #include "data/stream/stream.h"

@@ -1,17 +1,17 @@
 /* The set type: its three forms in memory and its rows. See set.h. */
 #include "data/set/set.h"
 
+#include "base/codec/change_writer.h"
 #include "base/util/endian.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
 #include "base/util/number.h"
-#include "base/codec/change_writer.h"
 #include "data/containers/elements.h"
 #include "data/containers/intset.h"
 #include "data/containers/pack.h"
-#include "data/value/row_order.h"
 #include "data/set/set_paged.h"
 #include "data/set/set_rows.h"
+#include "data/value/row_order.h"
 
 enum {
     FORM_INTS = 1,

@@ -1,7 +1,7 @@
 #include "data/stream/stream_changes.h"
 
-#include "base/util/number.h"
 #include "base/codec/change_writer.h"
+#include "base/util/number.h"
 
 static void add_id(struct change_writer *changes, struct stream_id id)
 {

@@ -2,9 +2,9 @@
  * string.h. */
 #include "data/string/string.h"
 
+#include "base/codec/rows.h"
 #include "base/util/endian.h"
 #include "base/util/mem.h"
-#include "base/codec/rows.h"
 #include "data/paged/chunks.h"
 
 enum {

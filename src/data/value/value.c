@@ -1,10 +1,10 @@
 /* The element rows and the settings that all types share. See value.h. */
 #include "data/value/value.h"
 
-#include "base/util/endian.h"
-#include "base/util/hash.h"
 #include "base/codec/change_writer.h"
 #include "base/codec/rows.h"
+#include "base/util/endian.h"
+#include "base/util/hash.h"
 
 enum {
     ELEMENT_PREFIX_SIZE = 9, /* 'E' object:be64, fsm/store/FORMAT.md */

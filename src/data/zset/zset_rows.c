@@ -1,8 +1,8 @@
 #include "data/zset/zset_rows.h"
 
+#include "base/codec/change_writer.h"
 #include "base/util/endian.h"
 #include "base/util/number.h"
-#include "base/codec/change_writer.h"
 
 void zset_encode_row(struct bytes member, double score, struct buf *element, struct buf *row_value)
 {

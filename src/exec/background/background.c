@@ -8,8 +8,8 @@
 #include "exec/background/filter_scan.h"
 #include "exec/background/service_job.h"
 #include "exec/paging/paging.h"
-#include "exec/task/run.h"
 #include "exec/state/state.h"
+#include "exec/task/run.h"
 
 struct background *background_new(uint32_t shard_count)
 {

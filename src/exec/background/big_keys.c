@@ -6,13 +6,13 @@
  * as the pass has taken, so that a page that stays open costs little. */
 #include "exec/background/big_keys.h"
 
-#include "base/util/mem.h"
 #include "base/codec/row_key.h"
+#include "base/util/mem.h"
+#include "data/keyspace/head_row.h"
+#include "data/registry/types.h"
 #include "exec/background/background.h"
 #include "exec/load/row_scan.h"
 #include "exec/state/state.h"
-#include "data/keyspace/head_row.h"
-#include "data/registry/types.h"
 
 enum {
     SLICE_ROWS = 1024,

@@ -1,14 +1,14 @@
 #include "exec/background/budget.h"
 
 #include "base/util/mem.h"
+#include "data/keyspace/hot_pages.h"
 #include "exec/background/background.h"
 #include "exec/background/evict.h"
 #include "exec/load/load.h"
-#include "exec/task/offload.h"
-#include "exec/task/run.h"
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
-#include "data/keyspace/hot_pages.h"
+#include "exec/task/offload.h"
+#include "exec/task/run.h"
 
 enum {
     PAGE_OUT_TRIES_MAX = 4096, /* maximum number of objects examined per turn and shard */

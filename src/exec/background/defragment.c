@@ -1,8 +1,8 @@
 #include "exec/background/defragment.h"
 
 #include "exec/background/background.h"
-#include "exec/task/offload.h"
 #include "exec/state/state.h"
+#include "exec/task/offload.h"
 
 enum {
     /* Examining an object takes about half a microsecond, so a pass uses a tenth of the processor

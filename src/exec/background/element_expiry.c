@@ -1,16 +1,16 @@
 #include "exec/background/element_expiry.h"
 
-#include "base/util/mem.h"
 #include "base/codec/slot.h"
+#include "base/util/mem.h"
 #include "commands/core/call_run.h"
+#include "data/keyspace/hot_pages.h"
+#include "data/registry/types.h"
 #include "exec/background/background.h"
 #include "exec/background/own_request.h"
 #include "exec/catalog/following.h"
-#include "exec/task/undo.h"
-#include "exec/state/state.h"
 #include "exec/state/open_entry.h"
-#include "data/keyspace/hot_pages.h"
-#include "data/registry/types.h"
+#include "exec/state/state.h"
+#include "exec/task/undo.h"
 
 enum {
     RUNS_MAX = 8, /* in one turn; each deletes about a hundred elements */

@@ -5,10 +5,10 @@
 #include "exec/background/background.h"
 #include "exec/background/victim_search.h"
 #include "exec/catalog/following.h"
-#include "exec/state/open_entry.h"
 #include "exec/state/events.h"
 #include "exec/state/leader.h"
 #include "exec/state/loan.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"
 

@@ -9,17 +9,17 @@
  * earliest time of the T rows that it receives later. */
 #include "exec/background/expiry.h"
 
-#include "base/util/mem.h"
 #include "base/codec/row_key.h"
+#include "base/util/mem.h"
 #include "exec/background/background.h"
 #include "exec/background/element_expiry.h"
 #include "exec/background/own_request.h"
-#include "exec/load/load.h"
 #include "exec/catalog/following.h"
+#include "exec/load/load.h"
 #include "exec/load/row_scan.h"
-#include "exec/state/open_entry.h"
 #include "exec/state/events.h"
 #include "exec/state/leader.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"
 

@@ -9,8 +9,8 @@
  * later. */
 #include "exec/background/filter_scan.h"
 
-#include "base/util/mem.h"
 #include "base/codec/row_key.h"
+#include "base/util/mem.h"
 #include "exec/background/background.h"
 #include "exec/load/row_scan.h"
 #include "exec/state/state.h"

@@ -19,17 +19,17 @@
 
 #include <stdlib.h>
 
+#include "base/codec/row_key.h"
 #include "base/util/endian.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
-#include "base/codec/row_key.h"
+#include "data/keyspace/head_row.h"
 #include "exec/background/background.h"
 #include "exec/background/evict.h"
 #include "exec/load/load.h"
 #include "exec/load/row_scan.h"
 #include "exec/state/leader.h"
 #include "exec/state/state.h"
-#include "data/keyspace/head_row.h"
 #include "fsm/leveldb/kv.h"
 
 enum {

@@ -2,8 +2,8 @@
  * replaces all older ones, and nothing has to be queued for a link that is full. */
 #include "exec/catalog/confirmation.h"
 
-#include "base/util/mem.h"
 #include "base/codec/fields.h"
+#include "base/util/mem.h"
 
 struct status_message {
     uint64_t applied_index;

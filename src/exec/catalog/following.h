@@ -4,8 +4,8 @@
 #pragma once
 
 #include "base/codec/upstream.h"
-#include "exec/state/state.h"
 #include "data/keyspace/records.h"
+#include "exec/state/state.h"
 
 #define EXEC_READ_ONLY        "READONLY You can't write against a read only replica."
 #define EXEC_POSITION_CHANGED "another node has changed the position of the shard"

@@ -7,8 +7,8 @@
  * waits for the entry with the library (L1). */
 #pragma once
 
-#include "exec/catalog/owner.h"
 #include "commands/lua/library.h"
+#include "exec/catalog/owner.h"
 
 struct functions;
 struct library;

@@ -3,9 +3,9 @@
  * nodes that the change is in use. README.md has a drawing. */
 #pragma once
 
+#include "data/keyspace/records.h"
 #include "exec/catalog/confirmation.h"
 #include "exec/catalog/writer.h"
-#include "data/keyspace/records.h"
 
 /* The functions of the component that uses one kind of record. Each may be NULL. */
 struct record_handler {

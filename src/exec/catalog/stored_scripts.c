@@ -2,9 +2,9 @@
  * are not applied yet. The index has the sizes and the order for the limits. */
 #include "exec/catalog/stored_scripts.h"
 
+#include "base/codec/fields.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
-#include "base/codec/fields.h"
 #include "exec/catalog/owner.h"
 #include "exec/catalog/record_entry.h"
 #include "exec/catalog/writer.h"

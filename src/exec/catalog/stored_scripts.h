@@ -9,9 +9,9 @@
  * A SHA-1 of type `struct bytes` comes from a client: it has any case, and may be invalid. */
 #pragma once
 
+#include "commands/lua/engine.h"
 #include "exec/catalog/owner.h"
 #include "exec/catalog/record_entry.h"
-#include "commands/lua/engine.h"
 
 enum {
     /* Of the scripts that only EVAL has stored, the oldest ones are deleted above these limits. */

@@ -2,9 +2,9 @@
  * order, so the list has three parts: WRITTEN, SENT and QUEUED. */
 #include "exec/catalog/writer.h"
 
+#include "base/resp/resp_reader.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
-#include "base/resp/resp_reader.h"
 #include "router/forward/home.h"
 
 #define NO_LEADER "CLUSTERDOWN Shard 0 had no leader within forward-timeout; nothing was changed"

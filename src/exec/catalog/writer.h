@@ -47,7 +47,7 @@ enum { RECORD_CHANGE_COUNT = RECORD_CHANGE_PAUSE + 1 };
 /* Returns the name of the command with which the change is forwarded (base/net/PEER.md). */
 const char *record_change_name(enum record_change change);
 
-/* Plain data: the client that has requested a write. This node may have missed a change of its
+/* The client that has requested a write. This node may have missed a change of its
  * user, so the leader checks the permission again. */
 struct record_author {
     struct bytes user;

@@ -2,13 +2,13 @@
  * after each slice, so that other shards continue. */
 #include "exec/commands/check_library.h"
 
-#include "exec/commands/eval.h"
+#include "commands/lua/library.h"
 #include "exec/catalog/functions.h"
-#include "exec/task/run.h"
-#include "exec/task/suspend.h"
+#include "exec/commands/eval.h"
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"
-#include "commands/lua/library.h"
+#include "exec/task/run.h"
+#include "exec/task/suspend.h"
 
 enum {
     LOAD_US_MAX = 500000,          /* for the code of one library in FUNCTION LOAD and RESTORE */

@@ -10,8 +10,8 @@
 #include "exec/background/background.h"
 #include "exec/commands/debug.h"
 #include "exec/commands/tables.h"
-#include "exec/task/run.h"
 #include "exec/state/state.h"
+#include "exec/task/run.h"
 
 /* Stops the whole loop, as in Redis. Tests use the command to simulate a node that hangs. */
 static void debug_sleep(struct call *c)

@@ -4,21 +4,21 @@
 
 #include "base/codec/slot.h"
 #include "commands/core/call_run.h"
+#include "data/keyspace/hot_pages.h"
+#include "data/registry/types.h"
 #include "exec/commands/debug.h"
 #include "exec/commands/debug_digest.h"
 #include "exec/load/load.h"
 #include "exec/request/prepare.h"
+#include "exec/state/call_counts.h"
+#include "exec/state/loan.h"
+#include "exec/state/open_entry.h"
+#include "exec/state/state.h"
 #include "exec/task/key_walk.h"
 #include "exec/task/outcome.h"
 #include "exec/task/run.h"
 #include "exec/task/shards.h"
 #include "exec/task/suspend.h"
-#include "exec/state/call_counts.h"
-#include "exec/state/open_entry.h"
-#include "exec/state/loan.h"
-#include "exec/state/state.h"
-#include "data/keyspace/hot_pages.h"
-#include "data/registry/types.h"
 
 enum {
     RELOAD_SLICE = 1024,

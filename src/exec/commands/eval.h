@@ -21,7 +21,7 @@ enum exec_kill {
 enum exec_kill eval_kill(struct exec *exec, bool is_function);
 
 /* eval_get_running_function describes the function of FCALL that has run for the longest time. It
- * returns false if no function runs. Plain data: this function fills it in. */
+ * returns false if no function runs. */
 struct exec_running_function {
     const struct bytes *argv; /* the arguments of FCALL */
     int argc;

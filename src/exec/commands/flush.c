@@ -3,15 +3,15 @@
  * background. */
 #include "base/codec/slot.h"
 #include "commands/core/call_run.h"
+#include "data/keyspace/watch.h"
+#include "exec/catalog/following.h"
 #include "exec/commands/tables.h"
 #include "exec/load/load.h"
-#include "exec/catalog/following.h"
+#include "exec/state/open_entry.h"
+#include "exec/state/state.h"
 #include "exec/task/outcome.h"
 #include "exec/task/run.h"
 #include "exec/task/suspend.h"
-#include "exec/state/open_entry.h"
-#include "exec/state/state.h"
-#include "data/keyspace/watch.h"
 
 static bool check_flush_arguments(struct call *c)
 {

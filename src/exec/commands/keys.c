@@ -2,21 +2,21 @@
  * which reads one shard after the other, on any node. */
 #include <stdio.h>
 
-#include "base/util/glob.h"
-#include "base/util/number.h"
 #include "base/codec/row_key.h"
 #include "base/codec/slot.h"
+#include "base/util/glob.h"
+#include "base/util/number.h"
 #include "commands/core/collection.h"
+#include "data/registry/types.h"
 #include "exec/commands/tables.h"
+#include "exec/state/loan.h"
+#include "exec/state/state.h"
 #include "exec/task/key_walk.h"
 #include "exec/task/outcome.h"
 #include "exec/task/run.h"
 #include "exec/task/shards.h"
-#include "exec/state/loan.h"
-#include "exec/state/state.h"
 #include "router/slots/gather.h"
 #include "router/slots/router.h"
-#include "data/registry/types.h"
 
 enum {
     KEYS_SLICE = 4096,

@@ -6,16 +6,16 @@
  * Meanwhile the shard is locked, so the keys cannot change. Other shards continue. If the
  * leadership is lost or the process ends, the worker closes the connection within a tenth of a
  * second. In this case this node deletes no key, even if the target server has stored some. */
+#include "base/codec/slot.h"
+#include "base/net/exchange.h"
 #include "base/util/mem.h"
 #include "base/util/number.h"
-#include "base/codec/slot.h"
 #include "commands/generic/dump.h"
 #include "exec/commands/tables.h"
+#include "exec/state/state.h"
 #include "exec/task/offload.h"
 #include "exec/task/run.h"
 #include "exec/task/suspend.h"
-#include "exec/state/state.h"
-#include "base/net/exchange.h"
 
 enum {
     TIMEOUT_DEFAULT_MS = 1000,

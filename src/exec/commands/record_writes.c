@@ -7,10 +7,10 @@
 #include "exec/catalog/owner.h"
 #include "exec/catalog/record_entry.h"
 #include "exec/catalog/writer.h"
-#include "exec/state/open_entry.h"
-#include "exec/state/leader.h"
-#include "exec/state/state.h"
 #include "exec/commands/upstream_batch.h"
+#include "exec/state/leader.h"
+#include "exec/state/open_entry.h"
+#include "exec/state/state.h"
 
 /* Returns NULL or the error. *size becomes the bytes that were added to the open entry. */
 static const char *execute_change(struct exec_shard *es, enum record_change change,

@@ -5,12 +5,12 @@
 
 #include <stdlib.h>
 
-#include "base/util/mem.h"
 #include "base/codec/slot.h"
+#include "base/util/mem.h"
+#include "exec/state/state.h"
 #include "exec/task/key_walk.h"
 #include "exec/task/run.h"
 #include "exec/task/shards.h"
-#include "exec/state/state.h"
 #include "router/slots/router.h"
 
 enum { STATS_SLICE = 4096 };

@@ -3,11 +3,11 @@
 #include "exec/commands/slots.h"
 
 #include "base/codec/slot.h"
+#include "exec/state/leader.h"
+#include "exec/state/state.h"
 #include "exec/task/key_walk.h"
 #include "exec/task/run.h"
 #include "exec/task/shards.h"
-#include "exec/state/leader.h"
-#include "exec/state/state.h"
 #include "router/slots/router.h"
 
 enum { SLOT_SLICE = 4096 };

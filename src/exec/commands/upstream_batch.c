@@ -8,24 +8,24 @@
  * them. Its first shard is shard 0, which it locks as a whole. */
 #include "exec/commands/upstream_batch.h"
 
-#include "base/util/mem.h"
 #include "base/codec/fields.h"
 #include "base/resp/resp_reader.h"
+#include "base/util/mem.h"
 #include "commands/core/call_run.h"
+#include "commands/lua/engine.h"
 #include "exec/background/budget.h"
+#include "exec/catalog/following.h"
+#include "exec/catalog/stored_scripts.h"
 #include "exec/commands/upstream_piece.h"
 #include "exec/coordinator/attempts.h"
 #include "exec/load/load.h"
 #include "exec/participant/upstream_position.h"
-#include "exec/catalog/following.h"
-#include "exec/catalog/stored_scripts.h"
-#include "exec/request/over_shards.h"
 #include "exec/request/multi.h"
+#include "exec/request/over_shards.h"
+#include "exec/state/loan.h"
 #include "exec/task/run.h"
 #include "exec/task/suspend.h"
 #include "exec/task/undo.h"
-#include "exec/state/loan.h"
-#include "commands/lua/engine.h"
 
 enum {
     SLICE_ITEMS = 256, /* The cold keys of so many items are loaded at the same time. */

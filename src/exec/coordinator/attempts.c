@@ -3,12 +3,12 @@
 
 #include <stdio.h>
 
-#include "base/util/mutants.h"
 #include "base/codec/fields.h"
+#include "base/util/mutants.h"
 #include "exec/coordinator/txn.h"
+#include "exec/state/open_entry.h"
 #include "exec/task/suspend.h"
 #include "exec/task/undo.h"
-#include "exec/state/open_entry.h"
 
 enum {
     /* A node may name a leader that has just stepped down, so the next attempt is delayed. */

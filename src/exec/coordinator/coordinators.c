@@ -2,10 +2,10 @@
  * whose parts cannot answer any more. */
 #include "exec/coordinator/coordinators.h"
 
+#include "base/codec/fields.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
-#include "base/codec/fields.h"
 #include "exec/coordinator/txn.h"
 #include "router/forward/report.h"
 

@@ -34,7 +34,6 @@ bool coordinators_know_script(const struct coordinators *coordinators, struct by
 void coordinators_note_script(struct coordinators *coordinators, struct bytes name,
                               bool needs_several_shards);
 
-/* Plain data. */
 struct txn_counters {
     uint64_t committed; /* transactions with a decision entry */
     uint64_t read_only; /* transactions that have needed no entry */

@@ -1,9 +1,9 @@
 /* Long work of a rule on a helper thread. It uses only memory of the transaction, so unlike
  * exec/task/offload.h it needs no shard, and the fiber always waits for its end. */
-#include "exec/coordinator/txn.h"
-#include "exec/task/suspend.h"
-#include "exec/state/schedule.h"
 #include "base/os/crash.h"
+#include "exec/coordinator/txn.h"
+#include "exec/state/schedule.h"
+#include "exec/task/suspend.h"
 
 /* On the stack of the fiber, which is not freed before the workers have ended. */
 struct txn_job {

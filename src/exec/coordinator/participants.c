@@ -2,9 +2,9 @@
  * answers, the abort, and the memory of the results. */
 #include "base/util/mem.h"
 #include "exec/coordinator/txn.h"
+#include "exec/state/schedule.h"
 #include "exec/task/suspend.h"
 #include "exec/task/undo.h"
-#include "exec/state/schedule.h"
 
 enum { CHUNK_SIZE = 8192, PARTICIPANTS_START = 4, BUSY_PERIOD_US = 20000 };
 

@@ -2,12 +2,12 @@
  * commands, and waits for all results. */
 #include "exec/coordinator/steps.h"
 
-#include "base/util/mutants.h"
 #include "base/resp/resp_reader.h"
+#include "base/util/mutants.h"
 #include "commands/core/call_run.h"
 #include "exec/coordinator/txn.h"
-#include "exec/task/suspend.h"
 #include "exec/state/events.h"
+#include "exec/task/suspend.h"
 #include "exec/txn/too_large.h"
 
 /* ---- declaring locks ---- */

@@ -13,7 +13,7 @@
 struct exec;
 struct txn;
 
-/* One command for the leader of one shard. Plain data: the caller fills it in, except for `result`.
+/* One command for the leader of one shard. The caller fills it in, except for `result`.
  * The command is found by the name with which it was declared, so rename-command has no effect. */
 struct txn_call {
     uint32_t shard;

@@ -3,11 +3,11 @@
 #include "base/util/mem.h"
 #include "commands/core/call_run.h"
 #include "commands/core/service.h"
+#include "data/keyspace/hot_pages.h"
 #include "exec/state/leader.h"
 #include "exec/state/locking.h"
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"
-#include "data/keyspace/hot_pages.h"
 
 struct bulk_command {
     struct queued queued;

@@ -1,14 +1,14 @@
 #include "exec/load/load.h"
 
-#include "base/util/mem.h"
 #include "base/codec/row_key.h"
+#include "base/util/mem.h"
+#include "data/keyspace/head_row.h"
+#include "data/keyspace/hot_pages.h"
+#include "data/registry/types.h"
 #include "exec/load/load_internal.h"
 #include "exec/state/loan.h"
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"
-#include "data/keyspace/head_row.h"
-#include "data/keyspace/hot_pages.h"
-#include "data/registry/types.h"
 
 enum {
     /* The loop collects up to this many rows from each of the two row buffers for a slice. */

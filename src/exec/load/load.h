@@ -14,8 +14,8 @@
 #pragma once
 
 #include "base/util/hash_index.h"
-#include "exec/state/state.h"
 #include "data/keyspace/hot.h"
+#include "exec/state/state.h"
 
 struct load;
 struct page_read;

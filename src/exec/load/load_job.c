@@ -1,8 +1,8 @@
 /* The part of a load that runs on a reader thread, so that a big value does not block the loop. It
  * uses only its struct load, and neither the hot memory nor the exec. */
 #include "base/codec/row_key.h"
-#include "exec/load/load_internal.h"
 #include "data/registry/types.h"
+#include "exec/load/load_internal.h"
 
 /* Adds an element row to the value. Returns false if the row does not match the value, which means
  * that it is damaged. */

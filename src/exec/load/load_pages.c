@@ -1,8 +1,8 @@
 /* The loads of paged values: the load of one page, and the wait for a page index. See load.h. */
 #include "base/util/mem.h"
+#include "data/keyspace/hot_pages.h"
 #include "exec/load/load_internal.h"
 #include "exec/state/state.h"
-#include "data/keyspace/hot_pages.h"
 
 /* ---- pages ---- */
 

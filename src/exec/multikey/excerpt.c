@@ -4,8 +4,8 @@
 #include "base/resp/resp_reader.h"
 #include "commands/core/collection.h"
 #include "commands/generic/dump.h"
-#include "data/registry/types.h"
 #include "data/list/list.h"
+#include "data/registry/types.h"
 #include "data/stream/stream.h"
 
 enum {

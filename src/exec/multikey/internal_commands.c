@@ -5,13 +5,13 @@
 #include "commands/core/command_rows.h"
 #include "commands/generic/generic_commands.h"
 #include "commands/geo/geo_commands.h"
-#include "commands/stream/stream_commands.h"
 #include "commands/registry/register.h"
+#include "commands/stream/stream_commands.h"
 #include "commands/zset/zset_commands.h"
-#include "exec/multikey/excerpt.h"
-#include "exec/multikey/spread.h"
 #include "data/rdb/value.h"
 #include "data/registry/types.h"
+#include "exec/multikey/excerpt.h"
+#include "exec/multikey/spread.h"
 
 static const char *event_of_store(const struct call *c)
 {

@@ -1,7 +1,7 @@
 /* The rule "pass": the source stays in its shard, and only what the command takes from it is sent
  * to the shard of the destination. So the costs do not depend on the sizes of the two values. */
-#include "base/util/number.h"
 #include "base/resp/resp_reader.h"
+#include "base/util/number.h"
 #include "exec/multikey/internal_commands.h"
 #include "exec/multikey/rules.h"
 #include "exec/multikey/scratch.h"

@@ -1,8 +1,8 @@
 /* The functions that the rules share. They call no rule. */
 #include "exec/multikey/rules.h"
 
-#include "base/util/number.h"
 #include "base/resp/resp_reader.h"
+#include "base/util/number.h"
 
 struct bytes spread_command_name(const struct call *c)
 {

@@ -4,9 +4,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/util/number.h"
 #include "base/codec/fields.h"
 #include "base/resp/resp_reader.h"
+#include "base/util/number.h"
 #include "exec/multikey/internal_commands.h"
 #include "exec/multikey/rules.h"
 #include "exec/multikey/scratch.h"

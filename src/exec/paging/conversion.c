@@ -1,11 +1,11 @@
 #include "exec/paging/conversion.h"
 
-#include "exec/load/load.h"
-#include "exec/state/state.h"
-#include "exec/state/open_entry.h"
 #include "data/keyspace/hot_pages.h"
-#include "data/registry/types.h"
 #include "data/paged/builder.h"
+#include "data/registry/types.h"
+#include "exec/load/load.h"
+#include "exec/state/open_entry.h"
+#include "exec/state/state.h"
 
 enum {
     /* The loop processes such a slice in about a millisecond. */

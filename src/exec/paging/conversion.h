@@ -8,8 +8,8 @@
  * then, and the next leader that is IDLE replaces it by a G row. */
 #pragma once
 
-#include "exec/load/row_scan.h"
 #include "data/keyspace/candidates.h"
+#include "exec/load/row_scan.h"
 
 enum conversion_stage {
     CONVERSION_IDLE,

@@ -2,10 +2,10 @@
 
 #include "base/util/mem.h"
 #include "commands/core/call_run.h"
+#include "data/keyspace/hot_pages.h"
+#include "exec/catalog/following.h"
 #include "exec/paging/conversion.h"
 #include "exec/paging/search.h"
-#include "exec/catalog/following.h"
-#include "data/keyspace/hot_pages.h"
 
 enum {
     /* A smaller value is loaded in about a millisecond, and never gets an index by its size. */

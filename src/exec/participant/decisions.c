@@ -4,10 +4,10 @@
  */
 #include "exec/participant/decisions.h"
 
+#include "base/codec/row_key.h"
 #include "base/util/hash_index.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
-#include "base/codec/row_key.h"
 #include "exec/state/open_entry.h"
 #include "exec/state/state.h"
 

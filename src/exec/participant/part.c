@@ -1,15 +1,15 @@
 /* The transitions of a part. See part.h, and Transactions.tla for the rules and their reasons. */
 #include "exec/participant/part.h"
 
+#include "base/codec/row_key.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
-#include "base/codec/row_key.h"
+#include "data/keyspace/watch.h"
 #include "exec/load/load.h"
 #include "exec/participant/remote_waiters.h"
 #include "exec/participant/step.h"
 #include "exec/participant/upstream_position.h"
 #include "exec/state/open_entry.h"
-#include "data/keyspace/watch.h"
 
 static uint64_t hash_of_part(struct txn_id id, uint32_t shard)
 {

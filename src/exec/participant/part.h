@@ -11,9 +11,9 @@
 #pragma once
 
 #include "base/util/hash_index.h"
+#include "data/keyspace/hot_held.h"
 #include "exec/participant/parts.h"
 #include "exec/state/state.h"
-#include "data/keyspace/hot_held.h"
 
 enum part_state {
     PART_ACTIVE,

@@ -2,9 +2,9 @@
  * parts that receive nothing. */
 #include "exec/participant/parts.h"
 
+#include "base/codec/row_key.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
-#include "base/codec/row_key.h"
 #include "exec/load/load.h"
 #include "exec/participant/decisions.h"
 #include "exec/participant/part.h"

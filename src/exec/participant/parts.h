@@ -43,7 +43,6 @@ enum parts_commit_verdict {
     PARTS_LOST, /* The part has ended, so the attempt must be aborted. */
 };
 
-/* Plain data. */
 struct parts_decision {
     struct txn_id id;
     /* The P rows of the other parts (txn_position_append); empty: no D row is written. */
@@ -86,7 +85,7 @@ bool parts_finish_whole_shard(const struct exec_shard *es, uint64_t index);
  * dropped. Only the parts with an applied P row remain. */
 void parts_handle_lost_leadership(struct parts *parts, struct exec_shard *es);
 
-/* What this node has now, as a leader or as a follower. Plain data. */
+/* What this node has now, as a leader or as a follower. */
 struct parts_counts {
     uint64_t parts, prepared, decisions, locks;
 };

@@ -2,9 +2,9 @@
 
 #include "base/util/endian.h"
 #include "exec/background/budget.h"
+#include "exec/catalog/following.h"
 #include "exec/participant/part.h"
 #include "exec/participant/step.h"
-#include "exec/catalog/following.h"
 #include "exec/task/run.h"
 
 static void position_command(struct call *c)

@@ -5,14 +5,14 @@
 #include "base/util/mutants.h"
 #include "exec/background/evict.h"
 #include "exec/background/own_request.h"
-#include "exec/load/load.h"
 #include "exec/catalog/following.h"
+#include "exec/load/load.h"
 #include "exec/replica/freshness.h"
 #include "exec/request/prepare.h"
 #include "exec/request/route.h"
-#include "exec/task/run.h"
 #include "exec/state/leader.h"
 #include "exec/state/state.h"
+#include "exec/task/run.h"
 #include "router/slots/router.h"
 
 /* ---- creating a struct admission ---- */

@@ -2,8 +2,8 @@
  * home of a client and the coordinator of a transaction follow the same plan. */
 #include "exec/request/gather_plan.h"
 
-#include "base/util/number.h"
 #include "base/codec/slot.h"
+#include "base/util/number.h"
 #include "commands/core/collection.h"
 #include "exec/state/state.h"
 #include "router/slots/gather.h"

@@ -4,13 +4,13 @@
 #include "commands/core/call_run.h"
 #include "exec/request/over_shards.h"
 #include "exec/request/watched_keys.h"
+#include "exec/state/open_entry.h"
+#include "exec/state/schedule.h"
+#include "exec/state/state.h"
 #include "exec/task/reports.h"
 #include "exec/task/run.h"
 #include "exec/task/suspend.h"
 #include "exec/task/undo.h"
-#include "exec/state/open_entry.h"
-#include "exec/state/schedule.h"
-#include "exec/state/state.h"
 
 /* ---- commands inside a run ---- */
 

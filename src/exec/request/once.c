@@ -9,18 +9,18 @@
  * TRAIT_LISTS_PERMITTED. */
 #include "exec/request/once.h"
 
+#include "base/resp/resp_reader.h"
+#include "base/resp/resp_stored.h"
 #include "base/util/endian.h"
 #include "base/util/hash.h"
 #include "base/util/mutants.h"
-#include "base/resp/resp_stored.h"
-#include "base/resp/resp_reader.h"
 #include "commands/core/call_run.h"
 #include "exec/background/evict.h"
 #include "exec/load/load.h"
-#include "exec/task/run.h"
 #include "exec/state/block.h"
 #include "exec/state/open_entry.h"
 #include "exec/state/state.h"
+#include "exec/task/run.h"
 
 enum { DIGEST_SIZE = 16, HEAD_SIZE = DIGEST_SIZE + 1, ENTRY_SHARE = 8 };
 enum outcome { ONCE_STORED = 0, ONCE_TOO_LARGE = 1 };

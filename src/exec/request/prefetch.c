@@ -4,10 +4,10 @@
 
 #include "base/codec/slot.h"
 #include "commands/core/call_run.h"
+#include "data/registry/types.h"
 #include "exec/load/load.h"
 #include "exec/state/state.h"
 #include "router/slots/router.h"
-#include "data/registry/types.h"
 
 enum { CACHE_LINE_SIZE = 64 };
 

@@ -1,13 +1,13 @@
 #include "exec/request/prepare.h"
 
 #include "commands/core/call_run.h"
+#include "data/keyspace/watch.h"
 #include "exec/load/bulk_load.h"
 #include "exec/load/load.h"
 #include "exec/request/route.h"
-#include "exec/state/open_entry.h"
 #include "exec/state/events.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/state.h"
-#include "data/keyspace/watch.h"
 
 /* Of each queued command, this many keys are loaded before the run. Further keys are loaded when
  * the command runs. */

@@ -17,9 +17,9 @@
 
 #include "exec/replica/freshness.h"
 #include "exec/request/dispatch.h"
+#include "exec/state/state.h"
 #include "exec/task/run.h"
 #include "exec/task/suspend.h"
-#include "exec/state/state.h"
 
 enum { DEFERRED_SIZE_MAX = 32 << 20 };
 

@@ -2,16 +2,16 @@
 
 #include "base/codec/slot.h"
 #include "base/codec/txn_rows.h"
+#include "commands/lua/engine.h"
+#include "data/keyspace/watch.h"
 #include "exec/catalog/following.h"
 #include "exec/catalog/functions.h"
 #include "exec/catalog/stored_scripts.h"
+#include "exec/multikey/spread.h"
 #include "exec/request/prefetch.h"
 #include "exec/request/watched_keys.h"
-#include "exec/multikey/spread.h"
 #include "exec/state/state.h"
-#include "data/keyspace/watch.h"
 #include "router/slots/router.h"
-#include "commands/lua/engine.h"
 
 /* ---- requests that only read ---- */
 

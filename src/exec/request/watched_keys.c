@@ -2,8 +2,8 @@
 
 #include "base/util/endian.h"
 #include "base/util/mutants.h"
-#include "exec/coordinator/attempts.h"
 #include "data/keyspace/watch.h"
+#include "exec/coordinator/attempts.h"
 #include "exec/task/run.h"
 
 enum { NAME_SIZE = sizeof(uint64_t) };

@@ -1,9 +1,9 @@
 #include "exec/state/block.h"
 
+#include "base/codec/slot.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
-#include "base/codec/slot.h"
 #include "commands/core/service.h"
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"

@@ -2,9 +2,9 @@
 #include "exec/state/change_stream.h"
 
 #include "base/util/endian.h"
-#include "exec/state/state.h"
 #include "data/keyspace/hot_held.h"
 #include "data/keyspace/records.h"
+#include "exec/state/state.h"
 
 enum { RECORD_SIZE = 16 };
 

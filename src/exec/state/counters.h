@@ -29,7 +29,7 @@ uint64_t counters_object_memory(const struct exec *exec);
 uint64_t counters_data_size(const struct exec *exec);
 uint64_t counters_shard_data_size(const struct exec *exec, uint32_t shard);
 
-/* Plain data: each part of exec increments its counters. */
+/* Each part of exec increments its counters. */
 struct exec_counters {
     uint64_t keyspace_hits, keyspace_misses, expired_keys;
     uint64_t expired_subkeys;               /* fields of hashes */
@@ -50,8 +50,8 @@ struct exec_counters {
 };
 struct exec_counters counters_get(const struct exec *exec);
 
-/* How long work of exec has delayed requests, in microseconds, for the latency monitor. Plain
- * data: the parts of exec that cause the delays add to it. */
+/* How long work of exec has delayed requests, in microseconds, for the latency monitor. The parts
+ * of exec that cause the delays add to it. */
 struct exec_delays {
     uint64_t expiry_us;   /* the loop has deleted expired keys */
     uint64_t page_out_us; /* the loop has removed values from memory */

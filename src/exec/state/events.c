@@ -1,8 +1,8 @@
 #include "exec/state/events.h"
 
-#include "base/util/mutants.h"
 #include "base/codec/row_key.h"
 #include "base/codec/txn_rows.h"
+#include "base/util/mutants.h"
 #include "exec/state/state.h"
 
 /* A keyspace event or a message that waits until its log entry is applied. In a buffer, the key or

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "base/util/mutants.h"
 #include "base/codec/slot.h"
+#include "base/util/mutants.h"
 #include "exec/state/events.h"
 #include "exec/state/state.h"
 #include "router/slots/router.h"

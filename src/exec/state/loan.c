@@ -1,10 +1,10 @@
 #include "exec/state/loan.h"
 
 #include "base/util/mem.h"
+#include "data/keyspace/hot_pages.h"
 #include "exec/state/open_entry.h"
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"
-#include "data/keyspace/hot_pages.h"
 
 struct held_job {
     struct job *job;

@@ -9,8 +9,8 @@
  * functions at the end of this header return them whether the shard is lent or not. */
 #pragma once
 
-#include "exec/state/state.h"
 #include "data/keyspace/paged_values.h"
+#include "exec/state/state.h"
 
 /* Sets *index to the newest log entry with changes that this node executed, including the open
  * entry, and returns true. If this node does not lead the shard, sets *index to 0 and returns

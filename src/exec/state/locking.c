@@ -3,9 +3,9 @@
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
 #include "commands/core/service.h"
+#include "data/keyspace/watch.h"
 #include "exec/state/block.h"
 #include "exec/state/state.h"
-#include "data/keyspace/watch.h"
 
 enum {
     WAIT_US = 5000000, /* the default of exec_limits.outcome_wait_us */

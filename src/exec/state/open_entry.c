@@ -1,11 +1,11 @@
 #include "exec/state/open_entry.h"
 
-#include "base/util/endian.h"
-#include "base/util/mutants.h"
 #include "base/codec/changes.h"
 #include "base/codec/txn_history.h"
-#include "exec/state/state.h"
+#include "base/util/endian.h"
+#include "base/util/mutants.h"
 #include "data/keyspace/hot_held.h"
+#include "exec/state/state.h"
 
 enum { EFFECTS_KEPT_MAX = 64 << 10 }; /* a larger buffer is freed when the entry closes */
 

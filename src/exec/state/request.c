@@ -1,7 +1,7 @@
 #include "exec/state/request.h"
 
-#include "exec/state/state.h"
 #include "data/keyspace/watch.h"
+#include "exec/state/state.h"
 
 static inline bool has_matching_command(const struct request *request,
                                         bool (*matches)(const struct command *command))

@@ -5,8 +5,8 @@
  *   struct request_wait     only exec uses it, while the request waits */
 #pragma once
 
-#include "base/util/list.h"
 #include "base/resp/resp_reply.h"
+#include "base/util/list.h"
 #include "commands/core/call.h"
 #include "data/keyspace/waiters.h"
 
@@ -30,7 +30,7 @@ struct exec_gate {
     bool is_read; /* The request changed nothing; the entry has changes of other requests. */
 };
 
-/* A queued command of a transaction. Plain data: the caller fills it in and owns the memory. */
+/* A queued command of a transaction. The caller fills it in and owns the memory. */
 struct queued {
     const struct command *command;
     const struct bytes *argv;
@@ -135,8 +135,7 @@ struct exec_redirect {
     const char *leader;
 };
 
-/* Where a request comes from that another node has forwarded (router/forward/home.h). Plain data:
- * the caller fills it in. */
+/* Where a request comes from that another node has forwarded (router/forward/home.h). */
 struct exec_origin {
     uint64_t home, incarnation; /* the node that the client is connected to, and its process */
     uint64_t number;            /* number of the request at this node */
@@ -152,14 +151,13 @@ struct exec_origin {
     struct report_writer *report; /* collects what the request does (router/forward/report.h) */
 };
 
-/* A key of a request, with its position in the order of K rows (data/keyspace/hot.h). Plain data:
- * prefetch_table fills it in. */
+/* A key of a request, with its position in the order of K rows (data/keyspace/hot.h). */
 struct exec_hashed_key {
     struct bytes key; /* data NULL: no key was hashed */
     uint64_t order;
 };
 
-/* Describes a request that is a step of a transaction (exec/participant/step.h). Plain data. */
+/* Describes a request that is a step of a transaction (exec/participant/step.h). */
 struct request_step {
     uint32_t shard;
     bool is_whole;          /* Its part locks the whole shard. */
@@ -201,7 +199,7 @@ struct request_result {
     struct buf unpublished;
 };
 
-/* Plain data: the caller fills it in, except for `result` and `wait`. */
+/* The caller fills it in, except for `result` and `wait`. */
 struct request {
     const struct command *command;
     const struct bytes *argv;

@@ -1,7 +1,7 @@
 #include "exec/state/state.h"
 
-#include "base/util/mem.h"
 #include "base/codec/slot.h"
+#include "base/util/mem.h"
 #include "exec/state/effects.h"
 #include "exec/state/events.h"
 #include "exec/state/large_entry.h"

@@ -22,8 +22,8 @@
 #include "exec/state/schedule.h"
 #include "exec/state/sessions.h"
 #include "exec/state/settings.h"
-#include "router/slots/router.h"
 #include "raft/group/agenda.h"
+#include "router/slots/router.h"
 
 enum { EXEC_SHARDS_MAX = SHARD_SET_MAX }; /* maximum of the directive `shards` */
 

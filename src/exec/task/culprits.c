@@ -1,7 +1,7 @@
 #include "exec/task/culprits.h"
 
-#include "exec/task/run.h"
 #include "exec/state/state.h"
+#include "exec/task/run.h"
 
 /* A longer time between two turns counts only this much, because the process may have been
  * frozen. */

@@ -2,11 +2,11 @@
 
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
+#include "data/keyspace/hot_pages.h"
 #include "exec/load/load.h"
 #include "exec/paging/paging.h"
-#include "exec/task/suspend.h"
 #include "exec/state/state.h"
-#include "data/keyspace/hot_pages.h"
+#include "exec/task/suspend.h"
 #include "router/slots/router.h"
 
 enum {

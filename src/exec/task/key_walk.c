@@ -1,15 +1,15 @@
 #include "exec/task/key_walk.h"
 
-#include "base/util/mem.h"
 #include "base/codec/row_key.h"
+#include "base/util/mem.h"
+#include "data/keyspace/ahead_order.h"
+#include "data/keyspace/head_row.h"
+#include "exec/state/state.h"
 #include "exec/task/outcome.h"
 #include "exec/task/run.h"
 #include "exec/task/shards.h"
 #include "exec/task/suspend.h"
 #include "exec/task/walk.h"
-#include "exec/state/state.h"
-#include "data/keyspace/ahead_order.h"
-#include "data/keyspace/head_row.h"
 
 enum { LARGE_SLICE = 1000 }; /* number of objects that take about a tenth of a millisecond */
 

@@ -1,19 +1,19 @@
 #include "exec/task/lend.h"
 
+#include "base/os/crash.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
 #include "commands/core/call_run.h"
+#include "exec/state/effects.h"
+#include "exec/state/events.h"
+#include "exec/state/loan.h"
+#include "exec/state/open_entry.h"
+#include "exec/state/state.h"
 #include "exec/task/faults.h"
 #include "exec/task/fiber.h"
 #include "exec/task/outcome.h"
 #include "exec/task/run.h"
 #include "exec/task/suspend.h"
-#include "exec/state/effects.h"
-#include "exec/state/open_entry.h"
-#include "exec/state/events.h"
-#include "exec/state/loan.h"
-#include "exec/state/state.h"
-#include "base/os/crash.h"
 
 /* A keyspace event that the command has reported on the helper thread. In lend->events, the key
  * follows the struct. */

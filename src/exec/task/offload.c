@@ -1,12 +1,12 @@
 #include "exec/task/offload.h"
 
+#include "base/os/crash.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
-#include "exec/task/run.h"
-#include "exec/task/suspend.h"
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"
-#include "base/os/crash.h"
+#include "exec/task/run.h"
+#include "exec/task/suspend.h"
 
 struct offload {
     struct job job;

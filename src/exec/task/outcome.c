@@ -2,13 +2,13 @@
 
 #include "base/util/mutants.h"
 #include "commands/core/call_run.h"
-#include "exec/task/run.h"
 #include "exec/state/call_counts.h"
 #include "exec/state/effects.h"
-#include "exec/state/open_entry.h"
 #include "exec/state/events.h"
 #include "exec/state/gate.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/state.h"
+#include "exec/task/run.h"
 
 /* If the run already waits for an entry of an earlier term that is not applied, keeps that gate.
  * The shard serves no requests until it is known whether that entry was committed, so the run

@@ -4,9 +4,17 @@
 
 #include "base/util/mem.h"
 #include "commands/core/call_run.h"
+#include "commands/lua/engine.h"
+#include "exec/catalog/following.h"
 #include "exec/load/bulk_load.h"
 #include "exec/load/load.h"
-#include "exec/catalog/following.h"
+#include "exec/state/call_counts.h"
+#include "exec/state/events.h"
+#include "exec/state/gate.h"
+#include "exec/state/leader.h"
+#include "exec/state/open_entry.h"
+#include "exec/state/schedule.h"
+#include "exec/state/state.h"
 #include "exec/task/fiber.h"
 #include "exec/task/lend.h"
 #include "exec/task/offload.h"
@@ -15,14 +23,6 @@
 #include "exec/task/shards.h"
 #include "exec/task/suspend.h"
 #include "exec/task/undo.h"
-#include "exec/state/call_counts.h"
-#include "exec/state/open_entry.h"
-#include "exec/state/events.h"
-#include "exec/state/gate.h"
-#include "exec/state/leader.h"
-#include "exec/state/schedule.h"
-#include "exec/state/state.h"
-#include "commands/lua/engine.h"
 
 struct runs *runs_new(void)
 {

@@ -5,9 +5,9 @@
  * The other files of this folder are the ways in which a run is suspended, undone or aborted. */
 #pragma once
 
+#include "exec/state/state.h"
 #include "exec/task/culprits.h"
 #include "exec/task/fiber.h"
-#include "exec/state/state.h"
 
 /* Finds the command that a transaction or script is executing now. Returns false if there is none.
  * For the report of a crash: any thread that executes the request may call this function. */

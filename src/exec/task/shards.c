@@ -1,11 +1,11 @@
 #include "exec/task/shards.h"
 
 #include "base/util/mutants.h"
-#include "exec/task/run.h"
-#include "exec/state/open_entry.h"
 #include "exec/state/events.h"
+#include "exec/state/open_entry.h"
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"
+#include "exec/task/run.h"
 
 /* Returns whether KEYS and similar commands include the shard in their result. A node that leads at
  * least one shard includes only the shards that it leads, even for READONLY connections. Clients

@@ -2,15 +2,15 @@
 
 #include "base/util/mutants.h"
 #include "commands/core/call_run.h"
+#include "data/keyspace/hot_held.h"
+#include "data/keyspace/hot_pages.h"
 #include "exec/load/load.h"
-#include "exec/task/faults.h"
-#include "exec/task/fiber.h"
-#include "exec/task/run.h"
 #include "exec/state/open_entry.h"
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"
-#include "data/keyspace/hot_held.h"
-#include "data/keyspace/hot_pages.h"
+#include "exec/task/faults.h"
+#include "exec/task/fiber.h"
+#include "exec/task/run.h"
 
 bool task_has_changes(const struct run *run)
 {

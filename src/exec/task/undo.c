@@ -2,13 +2,13 @@
 
 #include "base/resp/resp_reader.h"
 #include "commands/core/call_run.h"
+#include "data/keyspace/watch.h"
 #include "exec/load/load.h"
+#include "exec/state/events.h"
+#include "exec/state/open_entry.h"
+#include "exec/state/state.h"
 #include "exec/task/run.h"
 #include "exec/task/suspend.h"
-#include "exec/state/open_entry.h"
-#include "exec/state/events.h"
-#include "exec/state/state.h"
-#include "data/keyspace/watch.h"
 
 void undo_set_savepoint(struct run *run)
 {

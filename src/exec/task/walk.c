@@ -1,10 +1,10 @@
 #include "exec/task/walk.h"
 
+#include "exec/load/row_scan.h"
+#include "exec/state/schedule.h"
+#include "exec/state/state.h"
 #include "exec/task/run.h"
 #include "exec/task/suspend.h"
-#include "exec/state/schedule.h"
-#include "exec/load/row_scan.h"
-#include "exec/state/state.h"
 
 enum { WALK_SLICE_SIZE = 4 << 20 };
 

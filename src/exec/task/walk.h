@@ -1,8 +1,8 @@
 /* Reads a range of rows for a run. The run is suspended while a reader thread works. */
 #pragma once
 
-#include "exec/task/run.h"
 #include "exec/load/row_scan.h"
+#include "exec/task/run.h"
 
 struct walk_rows {
     struct buf rows; /* the rows, in the format of base/codec/rows.h */

@@ -82,7 +82,7 @@ static inline bool txn_is_older(struct txn_age a, struct txn_age b)
     return a.time_us != b.time_us ? a.time_us < b.time_us : a.tie < b.tie;
 }
 
-/* Plain data. The bytes are borrowed. */
+/* The bytes are borrowed. */
 struct txn_message {
     enum txn_kind kind;
     struct txn_id id;

@@ -1,7 +1,7 @@
 #include "exec/txn/wire.h"
 
-#include "base/util/mem.h"
 #include "base/codec/fields.h"
+#include "base/util/mem.h"
 #include "router/forward/transport.h"
 
 enum { KEPT_MAX = 1 << 20 }; /* a larger buffer is freed when it is empty */

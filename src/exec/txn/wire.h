@@ -5,8 +5,8 @@
  * The messages of one attempt to one node arrive in order, unless the link is lost. */
 #pragma once
 
-#include "raft/rpc/rpc.h"
 #include "exec/txn/message.h"
+#include "raft/rpc/rpc.h"
 
 /* The coordinators or the parts of this node. */
 struct txn_receiver {

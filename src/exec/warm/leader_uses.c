@@ -1,7 +1,7 @@
 #include "exec/warm/leader_uses.h"
 
-#include "base/util/mem.h"
 #include "base/codec/fields.h"
+#include "base/util/mem.h"
 #include "exec/background/background.h"
 #include "exec/warm/key_uses.h"
 #include "router/forward/read_sample.h"

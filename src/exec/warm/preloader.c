@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
-#include "base/util/mem.h"
 #include "base/codec/slot.h"
+#include "base/util/mem.h"
 #include "exec/background/budget.h"
 #include "exec/load/load.h"
 #include "exec/warm/key_uses.h"

@@ -5,8 +5,8 @@
  *   LOADING --end of the file--> WAITING <--last block, or an error--> SAVING */
 #pragma once
 
-#include "exec/warm/preloader.h"
 #include "base/os/disk.h"
+#include "exec/warm/preloader.h"
 
 struct saved_uses_options { /* all pointers are borrowed */
     struct exec *exec;

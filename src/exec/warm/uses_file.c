@@ -1,10 +1,10 @@
 #include "exec/warm/uses_file.h"
 
+#include "base/codec/fields.h"
+#include "base/os/path.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
-#include "base/codec/fields.h"
 #include "router/forward/read_sample.h"
-#include "base/os/path.h"
 
 #define FIRST_LINE BYTES_LITERAL("quoin-hot-keys 1\n")
 

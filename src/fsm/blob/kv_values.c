@@ -6,13 +6,13 @@
  * pointers, so they always match them. Readers of this database never see V rows. */
 #include "fsm/blob/kv_values.h"
 
+#include "base/codec/fields.h"
+#include "base/codec/row_key.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
 #include "base/util/steps.h"
-#include "base/codec/fields.h"
 #include "fsm/blob/kv_values_state.h"
-#include "base/codec/row_key.h"
 
 enum {
     /* Smaller values cost less in LevelDB than the pointer, the index entry and the extra read. */

@@ -5,8 +5,8 @@
 
 #include <stdlib.h>
 
-#include "base/util/hash.h"
 #include "base/codec/fields.h"
+#include "base/util/hash.h"
 
 enum { TRAILER_SIZE = 24 };
 

@@ -4,10 +4,10 @@
 
 #include <stdio.h>
 
+#include "base/os/path.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
 #include "base/util/steps.h"
-#include "base/os/path.h"
 
 #define PREFIX "values-"
 

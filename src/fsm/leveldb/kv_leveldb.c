@@ -12,9 +12,9 @@
 
 #include <leveldb/c.h>
 
-#include "base/util/mem.h"
 #include "base/os/disk.h"
 #include "base/os/worker.h"
+#include "base/util/mem.h"
 #include "fsm/leveldb/kv_overlay.h"
 #include "fsm/leveldb/leveldb_log.h"
 #include "fsm/leveldb/leveldb_tables.h"

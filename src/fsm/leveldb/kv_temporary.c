@@ -2,9 +2,9 @@
 
 #include <pthread.h>
 
+#include "base/codec/rows.h"
 #include "base/util/list.h"
 #include "base/util/mem.h"
-#include "base/codec/rows.h"
 
 /* A row. Several lists may contain it. */
 struct kept_row {

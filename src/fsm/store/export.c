@@ -3,8 +3,8 @@
  * chunk is being read cannot be aborted before its job has ended. */
 #include "fsm/store/export.h"
 
-#include "base/util/mutants.h"
 #include "base/codec/rows.h"
+#include "base/util/mutants.h"
 #include "fsm/store/store_state.h"
 
 static size_t row_size(struct bytes key, struct bytes value)

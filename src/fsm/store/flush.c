@@ -4,10 +4,10 @@
  * The frozen rows stay in memory until a flush has succeeded. After an error it is unknown whether
  * LevelDB has the batch. So the next flush writes the same rows with the same applied index again,
  * which is correct in both cases. */
+#include "base/codec/row_key.h"
+#include "base/codec/rows.h"
 #include "base/util/mutants.h"
 #include "base/util/steps.h"
-#include "base/codec/rows.h"
-#include "base/codec/row_key.h"
 #include "fsm/store/store_state.h"
 
 enum {

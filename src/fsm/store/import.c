@@ -5,10 +5,10 @@
 
 #include <inttypes.h>
 
+#include "base/codec/rows.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
 #include "base/util/steps.h"
-#include "base/codec/rows.h"
 #include "fsm/store/store_state.h"
 
 /* A batch is written when it has this many bytes of rows. Each batch is synced, which costs one

@@ -5,8 +5,8 @@
  * therefore builds a new tree with the rows of both, and store_apply replaces the old tree. In
  * between, the rows of the active buffer cannot change: the large entry is the next one to be
  * applied, and no flush begins. */
-#include "base/codec/rows.h"
 #include "base/codec/row_key.h"
+#include "base/codec/rows.h"
 #include "fsm/store/store_state.h"
 
 enum {

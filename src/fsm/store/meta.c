@@ -6,9 +6,9 @@
 
 #include <inttypes.h>
 
+#include "base/codec/row_key.h"
 #include "base/util/endian.h"
 #include "base/util/version.h"
-#include "base/codec/row_key.h"
 
 enum {
     APPLIED_SIZE = 24,

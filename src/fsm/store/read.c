@@ -5,9 +5,9 @@
  * The event loop records the positions of the buffered rows and takes a LevelDB snapshot. Both
  * steps are cheap. A reader thread then merges the three layers and copies the rows, while the
  * event loop continues to apply and flush. */
-#include "base/util/mem.h"
-#include "base/codec/rows.h"
 #include "base/codec/row_key.h"
+#include "base/codec/rows.h"
+#include "base/util/mem.h"
 #include "fsm/store/store_state.h"
 
 /* A read of a known number of rows takes this many buffered deletes in addition, so that it seldom

@@ -2,11 +2,11 @@
  * the WAL and slow followers need anyway, so a row is in memory once. */
 #include "fsm/store/row_buffer.h"
 
+#include "base/codec/row_key.h"
+#include "base/codec/rows.h"
 #include "base/util/endian.h"
 #include "base/util/mem.h"
-#include "base/codec/rows.h"
 #include "fsm/store/meta.h"
-#include "base/codec/row_key.h"
 
 enum {
     ENTRIES_AT_FIRST = 16,

@@ -7,9 +7,9 @@
  * any thread may read it. */
 #pragma once
 
+#include "base/codec/entry.h"
 #include "base/util/list.h"
 #include "base/util/tree.h"
-#include "base/codec/entry.h"
 
 struct row_buffer {
     struct list node; /* in the list of retired buffers */

@@ -6,11 +6,11 @@
  * and verified. Lost rows are reported, and never replaced by an empty store (L4). */
 #include "fsm/store/store.h"
 
+#include "base/codec/row_key.h"
+#include "base/codec/rows.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
 #include "base/util/steps.h"
-#include "base/codec/row_key.h"
-#include "base/codec/rows.h"
 #include "fsm/store/store_state.h"
 
 enum { FEW_TABLES_SIZE = 4 << 20 }; /* The first read opens nearly all tables of such a store. */

@@ -24,10 +24,10 @@
  * only this read fails (store_damage_text). */
 #pragma once
 
-#include "base/util/assert.h"
 #include "base/codec/entry.h"
 #include "base/os/disk.h"
 #include "base/os/worker.h"
+#include "base/util/assert.h"
 #include "fsm/leveldb/kv.h"
 
 struct receipts;
@@ -210,7 +210,7 @@ void store_flush_fini(struct store_flush *flush);
 /* --- reading -------------------------------------------------------------------------------- */
 
 /* One consistent read of the rows as they are at store_read_begin. A zeroed struct is valid and
- * empty. Plain data: the caller fills in the request and job.done, and may take the result. */
+ * empty. The caller fills in the request and job.done, and may take the result. */
 struct store_read {
     struct job job; /* for the reader worker */
 

@@ -13,8 +13,8 @@
  * still be read (store_is_readable). */
 #pragma once
 
-#include "base/util/list.h"
 #include "base/codec/receipts.h"
+#include "base/util/list.h"
 #include "fsm/store/export.h"
 #include "fsm/store/generation.h"
 #include "fsm/store/import.h"

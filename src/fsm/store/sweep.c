@@ -3,9 +3,9 @@
  * the disk, so a row that cannot be decoded is skipped and kept (L11). */
 #include "fsm/store/sweep.h"
 
+#include "base/codec/row_key.h"
 #include "base/codec/rows.h"
 #include "fsm/store/meta.h"
-#include "base/codec/row_key.h"
 
 /* The state of one slice, which is the work of one job. */
 struct slice {

@@ -3,9 +3,9 @@
  * LevelDB from being closed, and keeps all table files that existed when it was created. */
 #include "fsm/store/view.h"
 
+#include "base/codec/row_key.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
-#include "base/codec/row_key.h"
 #include "fsm/store/store_state.h"
 
 enum { NEWEST, FROZEN, BUFFERED_LAYERS };

@@ -3,9 +3,9 @@
  * thread calls it. */
 #pragma once
 
-#include "ops/admin/shutdown.h"
-#include "commands/core/command.h"
 #include "base/metrics/metrics.h"
+#include "commands/core/command.h"
+#include "ops/admin/shutdown.h"
 
 struct admin;
 struct cluster_state;

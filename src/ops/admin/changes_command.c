@@ -3,17 +3,17 @@
  * exact and a transaction is never divided. */
 #include "ops/admin/changes_command.h"
 
-#include "ops/cluster/cluster_state.h"
-#include "ops/archive/stream.h"
-#include "base/util/mem.h"
 #include "base/codec/changes.h"
 #include "base/codec/position.h"
 #include "base/codec/slot.h"
+#include "base/util/mem.h"
 #include "commands/core/call.h"
+#include "ops/archive/stream.h"
+#include "ops/cluster/cluster_state.h"
+#include "ops/cut/watermarks.h"
 #include "server/access/denials.h"
 #include "server/request/finish.h"
 #include "server/session/session.h"
-#include "ops/cut/watermarks.h"
 
 enum {
     COUNT_DEFAULT = 1000,

@@ -1,7 +1,7 @@
 #include "ops/admin/info_command.h"
 
-#include "commands/core/call.h"
 #include "base/metrics/info.h"
+#include "commands/core/call.h"
 #include "server/session/users.h"
 
 static bool may_see(const void *session, struct bytes name)

@@ -1,14 +1,14 @@
 /* Declarations that only the files of ops/admin/ share. */
 #pragma once
 
-#include "ops/backup/backups.h"
-#include "ops/cluster/cluster_state.h"
+#include "commands/core/call.h"
+#include "ops/admin/flusher.h"
 #include "ops/admin/memory_report.h"
 #include "ops/admin/process.h"
 #include "ops/admin/shutdown.h"
-#include "ops/admin/flusher.h"
 #include "ops/admin/wait_commands.h"
-#include "commands/core/call.h"
+#include "ops/backup/backups.h"
+#include "ops/cluster/cluster_state.h"
 
 struct admin {
     struct metrics *metrics;

@@ -3,15 +3,15 @@
 
 #include <stdio.h>
 
+#include "commands/core/call.h"
+#include "commands/core/command_rows.h"
+#include "commands/core/help.h"
+#include "commands/generic/generic_commands.h"
+#include "commands/lua/engine.h"
+#include "data/keyspace/hot.h"
 #include "exec/commands/eval.h"
 #include "exec/state/counters.h"
 #include "ops/admin/memory_report.h"
-#include "commands/core/call.h"
-#include "commands/core/command_rows.h"
-#include "commands/generic/generic_commands.h"
-#include "commands/core/help.h"
-#include "data/keyspace/hot.h"
-#include "commands/lua/engine.h"
 #include "server/server.h"
 
 typedef unsigned long long ull; /* the type for %llu in printf */

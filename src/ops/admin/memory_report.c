@@ -1,7 +1,7 @@
 #include "ops/admin/memory_report.h"
 
-#include "exec/catalog/stored_scripts.h"
 #include "commands/lua/engine.h"
+#include "exec/catalog/stored_scripts.h"
 #include "exec/commands/eval.h"
 #include "exec/exec.h"
 #include "exec/state/counters.h"

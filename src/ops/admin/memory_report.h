@@ -1,9 +1,9 @@
 /* Measures the memory of the process, for MEMORY and INFO memory. */
 #pragma once
 
-#include "ops/cluster/cluster_state.h"
 #include "base/metrics/metrics.h"
 #include "base/os/memory.h"
+#include "ops/cluster/cluster_state.h"
 
 struct server;
 

@@ -5,10 +5,10 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "base/util/prng.h"
+#include "base/codec/hex.h"
 #include "base/codec/redis_version.h"
 #include "base/os/service.h"
-#include "base/codec/hex.h"
+#include "base/util/prng.h"
 
 #define TEXT_OF(number)  #number
 #define VERSION(a, b, c) TEXT_OF(a) "." TEXT_OF(b) "." TEXT_OF(c)

@@ -1,8 +1,8 @@
 /* The metrics of the process: the sections "server", "cpu" and "cluster" of INFO. */
 #pragma once
 
-#include "ops/cluster/cluster_state.h"
 #include "base/metrics/metrics.h"
+#include "ops/cluster/cluster_state.h"
 
 enum { RUN_ID_SIZE = 40 };
 

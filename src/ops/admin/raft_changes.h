@@ -1,8 +1,8 @@
 /* The subcommands of RAFT that change members and leaders. Their context is the struct admin. */
 #pragma once
 
-#include "ops/cluster/cluster_state.h"
 #include "commands/core/call.h"
+#include "ops/cluster/cluster_state.h"
 
 void raft_add_command(struct call *c);
 void raft_remove_command(struct call *c);

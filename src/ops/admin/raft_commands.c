@@ -2,11 +2,11 @@
  * concern only this node. */
 #include "ops/admin/raft_commands.h"
 
+#include "base/metrics/info.h"
+#include "commands/core/help.h"
 #include "ops/admin/internal.h"
 #include "ops/admin/raft_changes.h"
 #include "ops/admin/raft_members.h"
-#include "commands/core/help.h"
-#include "base/metrics/info.h"
 
 /* RAFT SNAPSHOT [shard]. A restart then replays no entry that is applied now. */
 static void raft_snapshot(struct call *c)

@@ -1,12 +1,11 @@
 /* The members of the cluster as this node sees them, and RAFT MEMBERS. */
 #pragma once
 
-#include "ops/cluster/cluster_state.h"
 #include "commands/core/call.h"
+#include "ops/cluster/cluster_state.h"
 
 enum { MEMBER_STATES_MAX = 3 * MEMBERS_MAX };
 
-/* Plain data. */
 struct member_state {
     struct member member;
     const char *role;  /* "voter", "learner", "leaving" or "joining" */

@@ -1,7 +1,7 @@
 #include "ops/admin/replication_commands.h"
 
-#include "ops/cluster/role.h"
 #include "ops/admin/failover.h"
+#include "ops/cluster/role.h"
 
 const struct command replication_commands[] = {
     {

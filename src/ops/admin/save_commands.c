@@ -1,11 +1,11 @@
 #include "ops/admin/save_commands.h"
 
-#include "ops/admin/flusher.h"
 #include "base/util/mem.h"
 #include "commands/core/call.h"
+#include "ops/admin/flusher.h"
+#include "ops/export/saves.h"
 #include "server/request/finish.h"
 #include "server/session/session.h"
-#include "ops/export/saves.h"
 
 struct save_wait {
     const struct saves *saves;

@@ -1,9 +1,9 @@
 #include "ops/admin/shutdown.h"
 
 #include "commands/core/call.h"
+#include "ops/export/saves.h"
 #include "server/request/finish.h"
 #include "server/session/session.h"
-#include "ops/export/saves.h"
 
 struct shutdown_words {
     bool is_save, is_nosave, is_now, is_force, is_abort;

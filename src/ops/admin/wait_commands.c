@@ -9,11 +9,11 @@
  * include the writes of the connection itself. */
 #include "ops/admin/wait_commands.h"
 
-#include "ops/admin/durability.h"
 #include "base/util/mem.h"
 #include "commands/core/call.h"
-#include "server/request/forwarding.h"
+#include "ops/admin/durability.h"
 #include "server/request/finish.h"
+#include "server/request/forwarding.h"
 #include "server/session/session.h"
 
 struct copies_wait {

@@ -1,8 +1,8 @@
 /* WAIT and WAITAOF. */
 #pragma once
 
-#include "ops/cluster/cluster_state.h"
 #include "commands/core/command.h"
+#include "ops/cluster/cluster_state.h"
 
 struct copy_waits {
     const struct cluster_state *cluster;

@@ -2,9 +2,9 @@
 #include <errno.h>
 #include <string.h>
 
-#include "ops/archive/internal.h"
-#include "base/util/mem.h"
 #include "base/os/path.h"
+#include "base/util/mem.h"
+#include "ops/archive/internal.h"
 
 /* ---- opening ---- */
 

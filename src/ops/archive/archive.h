@@ -9,9 +9,9 @@
  * All functions run on the event loop thread. Only archive_open and archive_close block. */
 #pragma once
 
+#include "base/metrics/metrics.h"
 #include "base/util/log.h"
 #include "base/util/turn_time.h"
-#include "base/metrics/metrics.h"
 #include "raft/group/replicas.h"
 #include "raft/group/shard.h"
 

@@ -8,13 +8,13 @@
  *
  * Without these rules, this node would compact entries that a reader needs. The reader would get
  * an error and not wrong data, so the rules need not cover every case. */
-#include "exec/exec.h"
-#include "ops/archive/internal.h"
 #include "base/codec/changes.h"
 #include "exec/catalog/owner.h"
+#include "exec/exec.h"
 #include "exec/state/change_stream.h"
-#include "raft/group/agenda.h"
+#include "ops/archive/internal.h"
 #include "ops/cut/watermarks.h"
+#include "raft/group/agenda.h"
 
 enum {
     RENEW_MAX_US = 60 * 1000 * 1000,

@@ -3,10 +3,10 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/util/hash.h"
-#include "base/util/mem.h"
 #include "base/codec/fields.h"
 #include "base/codec/hex.h"
+#include "base/util/hash.h"
+#include "base/util/mem.h"
 
 #define MAGIC       "QUOINARC"
 #define NAME_FORMAT "%04" PRIx32 "-%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64 ".arc"

@@ -12,7 +12,7 @@ enum {
     ARCHIVE_HEAD_SIZE = 21, /* the part of a record before its payload */
 };
 
-/* Plain data: what identifies a file. The header has all of it. */
+/* What identifies a file. The header has all of it. */
 struct archive_file_id {
     uint64_t cluster_id;
     uint32_t shard;
@@ -30,13 +30,13 @@ void archive_append_header(struct buf *out, const struct archive_file_id *id);
 void archive_append_head(struct buf *out, const struct archive_file_id *id,
                          const struct entry *entry);
 
-/* Plain data: a place between two records of a file. */
+/* A place between two records of a file. */
 struct archive_place {
     uint64_t offset; /* 0: before the header */
     uint64_t index;  /* of the record at this place */
 };
 
-/* Plain data: which entries to read. */
+/* Which entries to read. */
 struct archive_range {
     uint64_t first_index, last_index;
     bool is_by_time; /* only ROWS entries with a stamp above after_us */

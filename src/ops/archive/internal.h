@@ -1,10 +1,10 @@
 /* The fields of struct archive, for the files of this folder and for white-box tests. */
 #pragma once
 
+#include "exec/catalog/changes.h"
 #include "ops/archive/archive.h"
 #include "ops/archive/files.h"
 #include "ops/archive/write_job.h"
-#include "exec/catalog/changes.h"
 
 /* What the applied entries of a shard show (demand.c). */
 struct archive_seen {

@@ -4,9 +4,9 @@
  * known to be older than its time. */
 #include "ops/archive/reader.h"
 
-#include "ops/archive/internal.h"
 #include "base/util/mem.h"
 #include "base/util/version.h"
+#include "ops/archive/internal.h"
 
 enum {
     LOAD_SIZE_MAX = 256 << 10,

@@ -3,8 +3,8 @@
  * is not lower. */
 #include "ops/archive/stream.h"
 
-#include "ops/archive/internal.h"
 #include "base/util/mem.h"
+#include "ops/archive/internal.h"
 #include "ops/cut/watermarks.h"
 
 /* The newest parked stream is kept at any size. Otherwise each request would read a very large next

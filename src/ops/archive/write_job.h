@@ -2,10 +2,10 @@
  * file and syncs it. Only one such job runs at a time. */
 #pragma once
 
-#include "ops/archive/format.h"
 #include "base/os/worker.h"
+#include "ops/archive/format.h"
 
-/* Plain data: the submitter fills in the fields up to `entries`, and `job.done`. */
+/* The submitter fills in the fields up to `entries`, and `job.done`. */
 struct archive_write_job {
     struct job job;
     struct disk *disk;

@@ -11,11 +11,11 @@
  * fails or does not respond does this only for STALL_US. Then the archive gets a gap instead. */
 #include <string.h>
 
-#include "ops/archive/internal.h"
 #include "base/util/mutants.h"
 #include "base/util/steps.h"
-#include "raft/group/agenda.h"
+#include "ops/archive/internal.h"
 #include "ops/cut/watermarks.h"
+#include "raft/group/agenda.h"
 
 enum {
     JOB_SIZE = 4 << 20, /* a job is due with so many bytes, and takes no further entry then */

@@ -2,19 +2,19 @@
 
 #include <inttypes.h>
 
-#include "exec/exec.h"
-#include "ops/backup/export.h"
-#include "ops/archive/archive.h"
 #include "base/util/endian.h"
 #include "base/util/mem.h"
 #include "commands/core/call.h"
 #include "commands/core/help.h"
 #include "exec/catalog/owner.h"
+#include "exec/exec.h"
+#include "fsm/store/meta.h"
+#include "ops/archive/archive.h"
+#include "ops/backup/export.h"
 #include "raft/membership/slot_setting.h"
 #include "server/access/denials.h"
 #include "server/request/finish.h"
 #include "server/session/session.h"
-#include "fsm/store/meta.h"
 
 #define NO_CUT "TRYAGAIN this connection has no cut; send BACKUP BEGIN"
 

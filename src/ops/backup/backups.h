@@ -2,9 +2,9 @@
  * (ops/backup/FORMAT.md), and the time of the last backup. Only the loop calls these functions. */
 #pragma once
 
-#include "ops/cluster/cluster_state.h"
-#include "commands/core/command.h"
 #include "base/metrics/metrics.h"
+#include "commands/core/command.h"
+#include "ops/cluster/cluster_state.h"
 
 enum {
     BACKUPS_MAX = 4, /* connections of one node that hold a cut */

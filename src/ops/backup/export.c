@@ -2,11 +2,11 @@
 
 #include <inttypes.h>
 
-#include "ops/archive/reader.h"
-#include "ops/backup/frame.h"
-#include "base/util/mem.h"
 #include "base/codec/entry.h"
 #include "base/codec/rows.h"
+#include "base/util/mem.h"
+#include "ops/archive/reader.h"
+#include "ops/backup/frame.h"
 #include "ops/cut/cut.h"
 
 enum {

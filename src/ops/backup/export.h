@@ -8,8 +8,8 @@
  * All functions run on the loop and do not block. */
 #pragma once
 
-#include "ops/cluster/cluster_state.h"
 #include "base/resp/resp_reply.h"
+#include "ops/cluster/cluster_state.h"
 
 struct backup_export;
 

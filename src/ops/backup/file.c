@@ -4,10 +4,10 @@
 #include <inttypes.h>
 #include <zstd.h>
 
-#include "base/util/hash.h"
 #include "base/codec/fields.h"
 #include "base/codec/row_key.h"
 #include "base/codec/rows.h"
+#include "base/util/hash.h"
 
 #define MAGIC BYTES_LITERAL("QUOINBK1")
 

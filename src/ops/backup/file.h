@@ -9,14 +9,14 @@
 enum { BACKUP_CONTENT_SIZE = 16 << 20 };
 #define BACKUP_CONTENT_SIZE_MAX (UINT64_C(8) << 30)
 
-/* Plain data: the place of a file in a backup. */
+/* The place of a file in a backup. */
 struct backup_file_id {
     uint64_t cluster_id;
     uint64_t chain;
     uint64_t number; /* The first file of a chain has the number 1. */
 };
 
-/* Plain data: the header, the size and the checksum of a file. */
+/* The header, the size and the checksum of a file. */
 struct backup_file_facts {
     uint64_t size;
     uint64_t sum;
@@ -24,7 +24,7 @@ struct backup_file_facts {
     uint64_t until_us;     /* The files up to this one contain all changes up to this time. */
 };
 
-/* Plain data: rows of one shard that are part of the state from stamp_us on. */
+/* Rows of one shard that are part of the state from stamp_us on. */
 struct backup_section {
     uint32_t shard;
     uint64_t stamp_us;

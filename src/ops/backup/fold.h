@@ -5,8 +5,8 @@
  * All functions block. The first error is final, and backup_fold_error has its text. */
 #pragma once
 
-#include "ops/backup/file.h"
 #include "base/codec/row_source.h"
+#include "ops/backup/file.h"
 #include "ops/bulkload/sorter.h"
 
 struct backup_fold;

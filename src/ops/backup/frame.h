@@ -6,7 +6,7 @@
 
 enum { BACKUP_FRAME_HEADER_SIZE = 36 };
 
-/* Plain data. In the stream of BACKUP BASE, the index, the term and the stamp are 0. */
+/* In the stream of BACKUP BASE, the index, the term and the stamp are 0. */
 struct backup_frame {
     uint32_t shard;
     uint64_t index, term;

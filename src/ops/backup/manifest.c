@@ -3,11 +3,11 @@
 #include <errno.h>
 #include <inttypes.h>
 
+#include "base/os/path.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
 #include "base/util/number.h"
 #include "base/util/version.h"
-#include "base/os/path.h"
 #include "fsm/store/meta.h"
 
 enum { BACKUP_FORMAT = 3 };

@@ -2,9 +2,9 @@
  * counts it, so replacing the manifest is the one step that commits new files. */
 #pragma once
 
-#include "base/util/assert.h"
 #include "base/codec/slot_rules.h"
 #include "base/os/disk.h"
+#include "base/util/assert.h"
 
 enum {
     BACKUP_SHARDS_MAX = 1024,
@@ -12,7 +12,7 @@ enum {
     BACKUP_NUMBER_MAX = 99999999, /* of a chain or a file; their names have eight digits */
 };
 
-/* Plain data: one base, and the log that follows it. Times are those of the log, in microseconds
+/* One base, and the log that follows it. Times are those of the log, in microseconds
  * since 1970. */
 struct backup_chain {
     uint64_t number;
@@ -24,7 +24,7 @@ struct backup_chain {
     uint64_t sum;  /* the checksum of the last file; 0: there is no file */
 };
 
-/* Plain data: the last log entry of a shard that the newest chain contains. The term and the stamp
+/* The last log entry of a shard that the newest chain contains. The term and the stamp
  * show whether the cluster still has the same entry at this index. */
 struct backup_position {
     uint64_t index;
@@ -32,7 +32,7 @@ struct backup_position {
     uint64_t stamp_us; /* 0: the entry has no time */
 };
 
-/* Plain data. A zeroed struct is the manifest of a directory without a backup. */
+/* A zeroed struct is the manifest of a directory without a backup. */
 struct backup_manifest {
     uint64_t cluster_id;
     uint64_t shard_count;

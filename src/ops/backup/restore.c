@@ -1,7 +1,7 @@
 #include "ops/backup/restore.h"
 
-#include "base/util/endian.h"
 #include "base/codec/upstream.h"
+#include "base/util/endian.h"
 #include "ops/dataset/dataset.h"
 
 /* A kind that is not listed describes what the old cluster was doing: a pause, the readers of its

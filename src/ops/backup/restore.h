@@ -2,8 +2,8 @@
  * inherits: keys, tokens of ONCE, users, function libraries, scripts and settings. */
 #pragma once
 
-#include "ops/bulkload/builder.h"
 #include "base/codec/row_source.h"
+#include "ops/bulkload/builder.h"
 
 struct backup_restore {
     struct row_source *const *sources; /* one for each shard of the backup */

@@ -2,12 +2,12 @@
  * the log, quoin.id, and the deletion of BUILDING. */
 #include "ops/bulkload/builder.h"
 
+#include "base/os/path.h"
+#include "base/os/random.h"
 #include "base/util/mem.h"
 #include "base/util/prng.h"
 #include "base/util/steps.h"
 #include "ops/bulkload/state.h"
-#include "base/os/path.h"
-#include "base/os/random.h"
 #include "raft/wal/create.h"
 
 /* The log has only the state of the shards, and each start begins a new segment. */

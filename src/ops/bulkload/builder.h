@@ -15,9 +15,9 @@
  * is final: later calls do nothing and return false, and builder_error has its text. */
 #pragma once
 
-#include "raft/membership/identity.h"
-#include "fsm/leveldb/kv.h"
 #include "data/value/value.h"
+#include "fsm/leveldb/kv.h"
+#include "raft/membership/identity.h"
 #include "router/slots/slot_map.h"
 
 struct builder;

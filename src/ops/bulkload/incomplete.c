@@ -1,9 +1,9 @@
 /* The file BUILDING, which says that the other files of the server in its directory are incomplete.
  * It is durable before the first of them is created, and is deleted after the last of them is
  * durable, or after all of them are deleted. */
+#include "base/os/path.h"
 #include "base/util/steps.h"
 #include "ops/bulkload/state.h"
-#include "base/os/path.h"
 
 #define MARK "BUILDING"
 

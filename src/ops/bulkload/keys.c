@@ -1,12 +1,12 @@
 /* Turns keys, tokens and records into rows of the new shards. A row that must be unique is added as
  * ROW_PUT_NEW, so that the sorter reports a second one. */
-#include "base/util/endian.h"
-#include "ops/bulkload/state.h"
 #include "base/codec/row_key.h"
 #include "base/codec/slot.h"
+#include "base/util/endian.h"
 #include "data/keyspace/head_row.h"
 #include "data/keyspace/hot.h"
 #include "data/keyspace/records.h"
+#include "ops/bulkload/state.h"
 
 static bool begin_in_shard(struct builder *builder, struct bytes key, uint32_t shard, uint16_t slot,
                            bool has_elements)

@@ -1,11 +1,11 @@
 /* Turns the pieces of a value into its rows (fsm/store/FORMAT.md). The E rows of each piece are
  * added at once, and the K row after the last piece. */
-#include "base/util/endian.h"
-#include "ops/bulkload/state.h"
 #include "base/codec/row_key.h"
+#include "base/util/endian.h"
 #include "data/keyspace/object.h"
-#include "data/registry/types.h"
 #include "data/list/list.h"
+#include "data/registry/types.h"
+#include "ops/bulkload/state.h"
 
 /* Begins the value of the K row in builder->head. */
 static struct buf *begin_head(struct builder *builder, const struct builder_piece *piece)

@@ -1,16 +1,16 @@
 /* Writes the sorted rows to the stores, one shard after the other. Each store receives them like a
  * snapshot (fsm/store/import.h). The keys ascend, so LevelDB hardly has to merge tables. A second
  * thread writes one chunk of rows while the first one merges the next. */
+#include "base/codec/row_key.h"
+#include "base/os/random.h"
 #include "base/util/endian.h"
 #include "base/util/words.h"
-#include "ops/bulkload/state.h"
-#include "base/codec/row_key.h"
 #include "data/keyspace/head_row.h"
 #include "data/keyspace/hot.h"
-#include "base/os/random.h"
-#include "fsm/store/import.h"
-#include "fsm/leveldb/kv_leveldb.h"
 #include "fsm/blob/kv_values.h"
+#include "fsm/leveldb/kv_leveldb.h"
+#include "fsm/store/import.h"
+#include "ops/bulkload/state.h"
 
 enum {
     CHUNK_SIZE = 4 << 20, /* Each chunk costs up to three syncs. */

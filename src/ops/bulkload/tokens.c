@@ -3,10 +3,10 @@
  * sorted by themselves first, with each head directly before its elements:
  *
  *   key := shard:be16 name_size:be32 name ~number:be64 (HEAD | ELEMENT element) */
-#include "base/util/endian.h"
-#include "ops/bulkload/state.h"
 #include "base/codec/slot.h"
+#include "base/util/endian.h"
 #include "data/keyspace/head_row.h"
+#include "ops/bulkload/state.h"
 
 enum {
     HEAD,

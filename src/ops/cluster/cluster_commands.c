@@ -3,11 +3,11 @@
  * Raft, and the error names the RAFT command to use. */
 #include "ops/cluster/cluster_commands.h"
 
+#include "base/codec/slot.h"
+#include "commands/core/help.h"
 #include "exec/commands/slot_stats.h"
 #include "exec/commands/slots.h"
 #include "ops/cluster/cluster_replies.h"
-#include "base/codec/slot.h"
-#include "commands/core/help.h"
 #include "server/request/redirect.h"
 
 /* ---- the keys of a slot ---- */

@@ -2,8 +2,8 @@
  * metrics are read. */
 #pragma once
 
-#include "ops/cluster/cluster_state.h"
 #include "base/metrics/metrics.h"
+#include "ops/cluster/cluster_state.h"
 
 /* The section "replication" (role_metrics.c). */
 void role_add_metrics(struct cluster_state *cluster, struct metrics *metrics);

@@ -8,9 +8,9 @@
  * leader. */
 #include "ops/cluster/cluster_replies.h"
 
+#include "base/codec/slot.h"
 #include "exec/state/leader.h"
 #include "ops/cluster/cluster_state.h"
-#include "base/codec/slot.h"
 #include "router/slots/slot_map.h"
 #include "server/session/session.h"
 

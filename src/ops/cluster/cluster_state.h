@@ -2,13 +2,13 @@
  * shards, members and links. ops/admin/ changes them only through their own functions. */
 #pragma once
 
-#include "base/util/turn_time.h"
 #include "base/config/config.h"
+#include "base/util/turn_time.h"
 #include "raft/group/replicas.h"
+#include "raft/group/shard.h"
 #include "raft/health/health.h"
 #include "raft/membership/membership.h"
 #include "raft/peers/peers.h"
-#include "raft/group/shard.h"
 #include "raft/wal/wal.h"
 
 struct archive;

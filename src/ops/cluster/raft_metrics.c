@@ -8,8 +8,8 @@
 
 #include "exec/state/counters.h"
 #include "ops/cluster/cluster_metrics.h"
-#include "router/forward/home.h"
 #include "raft/membership/upgrade.h"
+#include "router/forward/home.h"
 
 /* Returns how many milliseconds have passed since the time boot_us. Returns -1 if boot_us is 0,
  * which means "never". */

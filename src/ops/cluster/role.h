@@ -1,8 +1,8 @@
 /* Describes this node as a master or a replica of Redis, for ROLE, HELLO and INFO replication. */
 #pragma once
 
-#include "ops/cluster/cluster_state.h"
 #include "commands/core/call.h"
+#include "ops/cluster/cluster_state.h"
 #include "ops/export/replicas.h"
 
 /* Another node of the cluster, or a replica of Redis. */

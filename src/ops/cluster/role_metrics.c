@@ -2,11 +2,11 @@
  * Redis. */
 #include <math.h>
 
+#include "base/codec/upstream.h"
 #include "exec/catalog/upstream_records.h"
 #include "exec/state/leader.h"
 #include "ops/cluster/cluster_metrics.h"
 #include "ops/cluster/role.h"
-#include "base/codec/upstream.h"
 
 /* ---- the role ---- */
 

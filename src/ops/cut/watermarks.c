@@ -1,7 +1,7 @@
 #include "ops/cut/watermarks.h"
 
-#include "base/util/mem.h"
 #include "base/codec/fields.h"
+#include "base/util/mem.h"
 #include "exec/turn.h"
 
 /* A leader that cannot propose now, for example during a long script, tries again this soon. */

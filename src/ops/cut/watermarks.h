@@ -14,8 +14,8 @@
 
 #include "base/util/turn_time.h"
 #include "raft/group/replicas.h"
-#include "raft/rpc/rpc.h"
 #include "raft/group/shard.h"
+#include "raft/rpc/rpc.h"
 
 enum { WATERMARKS_PAUSE_US = 100 * 1000 };
 

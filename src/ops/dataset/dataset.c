@@ -5,10 +5,10 @@
 
 #include <stdio.h>
 
-#include "base/util/mem.h"
 #include "base/codec/row_key.h"
-#include "ops/dataset/settle.h"
+#include "base/util/mem.h"
 #include "data/keyspace/database_rows.h"
+#include "ops/dataset/settle.h"
 
 struct walked_shard {
     struct row_source *source;

@@ -2,12 +2,12 @@
  * the original source. Prepared parts lock their keys, so no two of them have the same row. */
 #include "ops/dataset/settle.h"
 
-#include "base/util/mem.h"
-#include "base/util/mutants.h"
-#include "base/util/tree.h"
 #include "base/codec/fields.h"
 #include "base/codec/row_key.h"
 #include "base/codec/rows.h"
+#include "base/util/mem.h"
+#include "base/util/mutants.h"
+#include "base/util/tree.h"
 #include "data/keyspace/database_rows.h"
 
 static const char DAMAGED_PART[] = "the P row of a transaction is damaged";

@@ -6,17 +6,17 @@
  *   database := 0xfe number 0xfb keys expiring ([0xfc expire_ms:le64] format:u8 key value)* */
 #include "ops/export/dump.h"
 
+#include "base/codec/position.h"
 #include "base/util/endian.h"
 #include "base/util/mem.h"
 #include "base/util/number.h"
 #include "base/util/words.h"
-#include "base/codec/position.h"
+#include "commands/lua/library.h"
+#include "data/hash/hash.h"
 #include "data/rdb/crc64.h"
 #include "data/rdb/rdb.h"
-#include "commands/lua/library.h"
-#include "ops/export/dump_value.h"
 #include "data/registry/types.h"
-#include "data/hash/hash.h"
+#include "ops/export/dump_value.h"
 
 enum {
     OPCODE_LIBRARY = 245,

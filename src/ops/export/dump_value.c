@@ -3,8 +3,8 @@
 #include "base/util/endian.h"
 #include "data/rdb/rdb.h"
 #include "data/registry/types.h"
-#include "data/value/row_order.h"
 #include "data/string/string.h"
+#include "data/value/row_order.h"
 
 enum {
     OPCODE_EXPIRE_MS = 252,

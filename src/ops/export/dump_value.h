@@ -1,8 +1,8 @@
 /* Writes the keys of an RDB file, one at a time and in steps. Only dump.c uses this file. */
 #pragma once
 
-#include "ops/dataset/dataset.h"
 #include "data/rdb/writer.h"
+#include "ops/dataset/dataset.h"
 
 enum dump_value_state {
     DUMP_VALUE_NONE,    /* no key is being written */

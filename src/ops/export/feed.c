@@ -2,9 +2,9 @@
 
 #include <stdio.h>
 
+#include "base/codec/hex.h"
 #include "base/util/endian.h"
 #include "base/util/hash.h"
-#include "base/codec/hex.h"
 
 enum {
     PART_SIZE = 64 * 1024,

@@ -16,8 +16,8 @@
  * FEED_VERSION */
 #pragma once
 
-#include "ops/archive/stream.h"
 #include "base/codec/changes.h"
+#include "ops/archive/stream.h"
 
 enum {
     /* Raise this number when the same entries give other bytes, also through change_append_resp.
@@ -27,7 +27,7 @@ enum {
     FEED_ID_SIZE = 40,
 };
 
-/* A place between two steps. Plain data. */
+/* A place between two steps. */
 struct feed_point {
     uint64_t time_us; /* all steps up to this time are before the point */
     uint64_t offset;  /* the offset of a replica that has executed them */

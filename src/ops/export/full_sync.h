@@ -32,7 +32,6 @@ enum full_sync_state full_sync_update(struct full_sync *sync);
 bool full_sync_take_slice(struct full_sync *sync, struct buf *out);
 bool full_sync_has_slice(const struct full_sync *sync);
 
-/* Plain data. */
 struct full_sync_facts {
     uint64_t time_us;        /* of the cut */
     uint64_t size;           /* of the file; only with needs_size */

@@ -2,10 +2,10 @@
 #pragma once
 
 #include "base/util/prng.h"
-#include "server/session/session.h"
 #include "ops/export/feed.h"
 #include "ops/export/full_sync.h"
 #include "ops/export/replicas.h"
+#include "server/session/session.h"
 
 enum {
     HANDSHAKES_MAX = 64, /* connections that have sent REPLCONF, but no SYNC or PSYNC */

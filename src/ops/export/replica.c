@@ -3,9 +3,9 @@
  * controls the reading of the cut and of the archive (back-pressure). */
 #include <stdio.h>
 
-#include "base/util/mem.h"
-#include "base/codec/upstream.h"
 #include "base/codec/hex.h"
+#include "base/codec/upstream.h"
+#include "base/util/mem.h"
 #include "exec/catalog/upstream_records.h"
 #include "ops/export/internal.h"
 

@@ -3,8 +3,8 @@
  * min-replicas-to-write. README.md has the design. All functions run on the loop. */
 #pragma once
 
-#include "commands/core/command.h"
 #include "base/metrics/metrics.h"
+#include "commands/core/command.h"
 
 struct archive;
 struct cuts;
@@ -43,7 +43,7 @@ void redis_replicas_update(struct redis_replicas *all, bool is_log_durable);
 /* Returns whether the loop must not sleep, because a replica has room for bytes that exist. */
 bool redis_replicas_need_turn(const struct redis_replicas *all);
 
-/* For INFO and ROLE. Plain data. */
+/* For INFO and ROLE. */
 struct redis_replica_status {
     char host[REDIS_REPLICA_HOST_MAX + 1];
     uint16_t port;     /* on which the replica listens; 0: unknown */

@@ -2,10 +2,10 @@
 
 #include <stdio.h>
 
-#include "exec/catalog/upstream_records.h"
-#include "ops/archive/archive.h"
 #include "base/util/mem.h"
 #include "base/util/number.h"
+#include "exec/catalog/upstream_records.h"
+#include "ops/archive/archive.h"
 #include "ops/export/dump.h"
 #include "ops/export/save_file.h"
 

@@ -12,10 +12,10 @@
  * saves_new. */
 #pragma once
 
-#include "base/util/log.h"
 #include "base/config/config.h"
 #include "base/metrics/metrics.h"
 #include "base/os/disk.h"
+#include "base/util/log.h"
 #include "ops/cut/cut.h"
 
 struct saves_options { /* all pointers are borrowed */

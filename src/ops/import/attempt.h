@@ -3,15 +3,15 @@
  * attempt, which begins with the positions of the shards. */
 #pragma once
 
-#include "base/util/log.h"
 #include "base/codec/upstream.h"
-#include "commands/core/command.h"
 #include "base/net/tls.h"
+#include "base/util/log.h"
+#include "commands/core/command.h"
 #include "data/value/value.h"
 #include "ops/import/last_load.h"
 #include "ops/import/mailbox.h"
 
-/* Plain data: the loop fills it in before the job begins. */
+/* The loop fills it in before the job begins. */
 struct attempt_settings {
     struct upstream_target target; /* Its text is in the next field, with a 0 byte after it. */
     struct buf text;
@@ -25,7 +25,6 @@ struct attempt_settings {
     struct type_env types;
 };
 
-/* Plain data. */
 struct attempt {
     struct attempt_settings settings;
     struct mailbox *mailbox;

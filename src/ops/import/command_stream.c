@@ -1,8 +1,8 @@
 #include "ops/import/command_stream.h"
 
 #include "base/util/number.h"
-#include "router/slots/router.h"
 #include "ops/import/cross_shard.h"
+#include "router/slots/router.h"
 
 void command_stream_init(struct command_stream *stream, struct attempt *attempt,
                          struct lanes *lanes, struct place place)

@@ -1,10 +1,10 @@
 #include "ops/import/cross_shard.h"
 
-#include "base/util/mem.h"
 #include "base/resp/resp_reader.h"
-#include "router/slots/router.h"
+#include "base/util/mem.h"
 #include "ops/import/shard_tag.h"
 #include "ops/import/words.h"
+#include "router/slots/router.h"
 
 struct crossing {
     struct attempt *attempt;

@@ -12,7 +12,7 @@
 
 #include "ops/import/lanes.h"
 
-/* Plain data: a command of the upstream, and the places before and after it. */
+/* A command of the upstream, and the places before and after it. */
 struct cross_command {
     const struct command *command;
     const struct bytes *argv;

@@ -5,11 +5,11 @@
 
 #include <stdio.h>
 
-#include "base/util/number.h"
 #include "base/os/clock.h"
+#include "base/util/number.h"
+#include "ops/export/feed.h"
 #include "ops/import/command_stream.h"
 #include "ops/import/master_file.h"
-#include "ops/export/feed.h"
 
 enum { ACK_US = 1000 * 1000 };
 

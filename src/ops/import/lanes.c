@@ -2,10 +2,10 @@
 
 #include <stdio.h>
 
-#include "base/util/mem.h"
 #include "base/codec/fields.h"
 #include "base/os/clock.h"
 #include "base/resp/resp_reader.h"
+#include "base/util/mem.h"
 #include "exec/txn/too_large.h"
 
 enum {

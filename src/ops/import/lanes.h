@@ -12,10 +12,10 @@
  * Then no lane sends items any more. */
 #pragma once
 
-#include "router/slots/router.h"
 #include "ops/import/attempt.h"
+#include "router/slots/router.h"
 
-/* A place in the commands of the upstream. Plain data. */
+/* A place in the commands of the upstream. */
 struct place {
     uint64_t offset;
     uint32_t database;

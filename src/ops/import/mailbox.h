@@ -13,7 +13,7 @@
 
 enum slot_state { SLOT_IDLE, SLOT_REQUESTED, SLOT_SENT, SLOT_ANSWERED };
 
-/* Plain data: the thread that the state names uses it. */
+/* The thread that the state names uses it. */
 struct mailbox_slot {
     _Atomic int state; /* enum slot_state */
     struct buf batch;  /* base/codec/upstream.h */

@@ -3,9 +3,9 @@
 #include <errno.h>
 #include <poll.h>
 
-#include "base/resp/resp_reply.h"
 #include "base/net/dial.h"
 #include "base/os/clock.h"
+#include "base/resp/resp_reply.h"
 
 enum { READ_SIZE = 256 << 10, LINE_SIZE_MAX = 4096, KEEPALIVE_S = 30 };
 

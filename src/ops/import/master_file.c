@@ -4,12 +4,12 @@
  * entries. */
 #include "ops/import/master_file.h"
 
-#include "base/util/number.h"
 #include "base/codec/slot.h"
-#include "router/slots/router.h"
+#include "base/util/number.h"
 #include "data/rdb/file.h"
 #include "data/rdb/value.h"
 #include "ops/import/words.h"
+#include "router/slots/router.h"
 
 enum { PIECE_SIZE = 128 << 10, MARK_SIZE = 40, LARGE_PIECES = 8 };
 

@@ -2,8 +2,8 @@
 
 #include <errno.h>
 
-#include "base/util/words.h"
 #include "base/config/value.h"
+#include "base/util/words.h"
 
 enum { MANIFEST_SIZE_MAX = 1 << 20 };
 

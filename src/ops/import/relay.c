@@ -1,13 +1,13 @@
 #include "ops/import/relay.h"
 
-#include "base/util/mem.h"
 #include "base/codec/upstream.h"
+#include "base/util/mem.h"
 #include "exec/catalog/writer.h"
 #include "exec/state/gate.h"
+#include "ops/import/shard_tag.h"
 #include "router/forward/home.h"
 #include "server/request/lifetime.h"
 #include "server/request/run.h"
-#include "ops/import/shard_tag.h"
 
 #define UNCONFIRMED BYTES_LITERAL("-CLUSTERDOWN the shard has not confirmed a batch in time\r\n")
 #define TOO_LARGE   BYTES_LITERAL("-" UPSTREAM_FAILURE "a command is too large for a message\r\n")

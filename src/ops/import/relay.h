@@ -3,8 +3,8 @@
  * relay is a front end with one session for each shard. Only the loop calls these functions. */
 #pragma once
 
-#include "server/request/requests.h"
 #include "ops/import/mailbox.h"
+#include "server/request/requests.h"
 
 struct relay;
 

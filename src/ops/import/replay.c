@@ -6,8 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/util/hash.h"
 #include "base/os/clock.h"
+#include "base/util/hash.h"
 #include "ops/import/command_stream.h"
 
 enum { READ_SIZE = 256 << 10, PROGRESS_US = 5 * 1000 * 1000 };

@@ -2,14 +2,14 @@
  * the next write of the client is refused or accepted accordingly. */
 #include "ops/import/replicaof.h"
 
+#include "base/net/address.h"
+#include "base/net/dial.h"
+#include "exec/catalog/changes.h"
+#include "exec/catalog/owner.h"
 #include "exec/catalog/upstream_records.h"
 #include "exec/exec.h"
 #include "exec/state/leader.h"
 #include "ops/cluster/role.h"
-#include "exec/catalog/changes.h"
-#include "exec/catalog/owner.h"
-#include "base/net/address.h"
-#include "base/net/dial.h"
 #include "server/request/finish.h"
 #include "server/request/record_wait.h"
 #include "server/session/session.h"

@@ -1,8 +1,8 @@
 /* The commands REPLICAOF and SLAVEOF. Their context is the struct cluster_state. */
 #pragma once
 
-#include "ops/cluster/cluster_state.h"
 #include "commands/core/command.h"
+#include "ops/cluster/cluster_state.h"
 
 extern const struct command replicaof_commands[];
 

@@ -1,7 +1,7 @@
 #include "ops/import/shard_tag.h"
 
-#include "base/util/number.h"
 #include "base/codec/slot.h"
+#include "base/util/number.h"
 #include "router/slots/slot_map.h"
 
 struct shard_tag shard_tag_find(const struct slot_map *map, uint32_t shard)

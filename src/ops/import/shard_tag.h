@@ -5,7 +5,7 @@
 
 struct slot_map;
 
-/* Plain data. Each key that begins with the text belongs to the shard. */
+/* Each key that begins with the text belongs to the shard. */
 struct shard_tag {
     uint32_t shard;
     char text[16]; /* such as "{17}" */

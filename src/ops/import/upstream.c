@@ -2,20 +2,20 @@
  * with the files, or else the leader of shard 0. The thread exists from the first attempt on. */
 #include "ops/import/upstream.h"
 
+#include "base/os/worker.h"
 #include "base/util/mem.h"
 #include "base/util/number.h"
 #include "exec/catalog/changes.h"
 #include "exec/catalog/following.h"
 #include "exec/catalog/owner.h"
-#include "base/os/worker.h"
 #include "exec/catalog/upstream_records.h"
 #include "exec/exec.h"
-#include "server/resp/tls_settings.h"
-#include "server/server.h"
 #include "ops/import/follow.h"
 #include "ops/import/relay.h"
 #include "ops/import/replay.h"
 #include "ops/import/replicaof.h"
+#include "server/resp/tls_settings.h"
+#include "server/server.h"
 
 enum { RETRY_US = 1000 * 1000, FIRST_RETRY_US = 50 * 1000 };
 

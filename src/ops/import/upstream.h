@@ -2,14 +2,14 @@
  * how. This header is for the node, which owns the component. Only the loop thread calls it. */
 #pragma once
 
-#include "ops/cluster/cluster_state.h"
 #include "commands/core/command.h"
+#include "ops/cluster/cluster_state.h"
 
 struct metrics;
 struct server;
 struct upstream;
 
-/* Plain data. The pointers are borrowed. */
+/* The pointers are borrowed. */
 struct upstream_options {
     struct cluster_state cluster;
     struct server *server;

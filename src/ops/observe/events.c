@@ -3,9 +3,9 @@
 #include <pthread.h>
 #include <stdio.h>
 
+#include "base/os/clock.h"
 #include "base/util/mem.h"
 #include "ops/observe/reply_fields.h"
-#include "base/os/clock.h"
 
 struct event {
     uint64_t time_ms;

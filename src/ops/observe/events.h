@@ -2,8 +2,8 @@
  * and the storage. They are kept whatever the directive loglevel is. Any thread may add a line. */
 #pragma once
 
-#include "base/util/log.h"
 #include "base/resp/resp_reply.h"
+#include "base/util/log.h"
 
 enum { EVENTS_KEPT = 512, EVENT_TEXT_MAX = 399 }; /* a longer line is cut */
 

@@ -5,8 +5,8 @@
 
 #include <math.h>
 
-#include "base/util/mem.h"
 #include "base/metrics/metrics.h"
+#include "base/util/mem.h"
 #include "ops/observe/reply_fields.h"
 #include "server/stats/stats.h"
 

@@ -1,8 +1,8 @@
 /* The last hour of a node: a ring of samples of some metrics, one for each interval. */
 #pragma once
 
-#include "base/util/turn_time.h"
 #include "base/resp/resp_reply.h"
+#include "base/util/turn_time.h"
 #include "commands/core/command.h"
 
 enum { HISTORY_INTERVAL_MS = 5000, HISTORY_SAMPLES = 3600 * 1000 / HISTORY_INTERVAL_MS };

@@ -1,6 +1,7 @@
 #include "ops/observe/key_commands.h"
 
 #include "commands/core/call.h"
+#include "data/registry/types.h"
 #include "exec/background/big_keys.h"
 #include "exec/state/leader.h"
 #include "ops/observe/internal.h"
@@ -8,7 +9,6 @@
 #include "server/access/key_names.h"
 #include "server/request/requests.h"
 #include "server/stats/key_sampler.h"
-#include "data/registry/types.h"
 
 enum { HOT_KEYS_SHOWN = 50 };
 

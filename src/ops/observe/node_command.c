@@ -2,10 +2,10 @@
 
 #include <inttypes.h>
 
-#include "ops/admin/raft_members.h"
 #include "base/codec/fields.h"
 #include "base/resp/resp_reader.h"
 #include "commands/core/call_run.h"
+#include "ops/admin/raft_members.h"
 #include "ops/observe/internal.h"
 #include "ops/observe/query_wait.h"
 #include "server/access/denials.h"

@@ -1,8 +1,8 @@
 #include "ops/observe/node_info.h"
 
+#include "base/metrics/info.h"
 #include "base/util/mem.h"
 #include "base/util/number.h"
-#include "base/metrics/info.h"
 
 void node_info_append(const struct metrics *metrics, struct buf *out)
 {

@@ -2,8 +2,8 @@
  * that the table of metrics is the only source, and any two versions understand each other. */
 #pragma once
 
-#include "base/util/buf.h"
 #include "base/codec/members.h"
+#include "base/util/buf.h"
 
 enum { NODE_INFO_TEXT_MAX = 255 }; /* a longer value is cut */
 

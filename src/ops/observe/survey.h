@@ -1,8 +1,8 @@
 /* The cluster at one moment, as one node and the members that have answered it describe it. */
 #pragma once
 
-#include "ops/admin/raft_members.h"
 #include "base/codec/upstream.h"
+#include "ops/admin/raft_members.h"
 #include "ops/observe/node_info.h"
 
 enum survey_state {
@@ -12,14 +12,12 @@ enum survey_state {
     SURVEY_UNKNOWN, /* The member was not queried, or had no capacity for the query. */
 };
 
-/* Plain data. */
 struct survey_node {
     struct member_state view; /* as the surveying node sees the member */
     enum survey_state state;
     struct node_info info; /* all zero unless the state is SURVEY_UP */
 };
 
-/* Plain data. */
 struct survey {
     size_t count;
     struct survey_node nodes[MEMBER_STATES_MAX + 1];

@@ -1,8 +1,8 @@
 #include "ops/repair/files.h"
 
+#include "base/os/path.h"
 #include "base/util/mem.h"
 #include "base/util/steps.h"
-#include "base/os/path.h"
 
 bool repair_find_name(struct disk *disk, const char *dir, const char *name, bool *exists,
                       struct buf *error)

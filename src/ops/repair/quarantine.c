@@ -1,8 +1,8 @@
 #include "ops/repair/quarantine.h"
 
+#include "base/os/path.h"
 #include "base/util/mem.h"
 #include "base/util/steps.h"
-#include "base/os/path.h"
 #include "ops/repair/files.h"
 
 #define UNFINISHED_DIR QUARANTINE_DIR ".tmp"

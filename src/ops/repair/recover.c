@@ -1,12 +1,12 @@
 /* Executes the plan of a recovery. recover.h lists the steps. */
 #include "ops/repair/recover.h"
 
-#include "base/util/mem.h"
-#include "base/util/steps.h"
 #include "base/codec/row_key.h"
-#include "ops/dataset/settle.h"
 #include "base/os/path.h"
 #include "base/os/random.h"
+#include "base/util/mem.h"
+#include "base/util/steps.h"
+#include "ops/dataset/settle.h"
 #include "ops/repair/files.h"
 #include "ops/repair/recover_internal.h"
 #include "ops/repair/stored_rows.h"

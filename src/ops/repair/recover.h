@@ -16,9 +16,9 @@
  * line. */
 #pragma once
 
-#include "raft/membership/identity.h"
-#include "ops/repair/txn_survey.h"
 #include "fsm/leveldb/kv.h"
+#include "ops/repair/txn_survey.h"
+#include "raft/membership/identity.h"
 #include "raft/wal/wal.h"
 
 #define RECOVER_IDENTITY_FILE IDENTITY_FILE ".recovering"

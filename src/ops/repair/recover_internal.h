@@ -2,8 +2,8 @@
 #pragma once
 
 #include "base/codec/rows.h"
-#include "ops/repair/recover.h"
 #include "fsm/store/meta.h"
+#include "ops/repair/recover.h"
 
 /* Returns the directory of a shard. The caller frees it with mem_free. */
 char *recover_shard_dir(const char *dir, uint32_t shard);

@@ -1,15 +1,15 @@
 /* Reads a data directory, and finds out what a recovery keeps. */
 #include <stdio.h>
 
-#include "base/util/mem.h"
-#include "base/util/prng.h"
 #include "base/codec/row_key.h"
 #include "base/os/path.h"
+#include "base/util/mem.h"
+#include "base/util/prng.h"
+#include "fsm/store/generation.h"
 #include "ops/repair/files.h"
 #include "ops/repair/quarantine.h"
 #include "ops/repair/recover_internal.h"
 #include "ops/repair/stored_rows.h"
-#include "fsm/store/generation.h"
 #include "raft/wal/format.h"
 #include "raft/wal/scan.h"
 

@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
-#include "base/util/mem.h"
 #include "base/codec/txn_history.h"
+#include "base/util/mem.h"
 
 /* One struct txn_change that a shard has. */
 struct trace {

@@ -5,8 +5,8 @@
 #pragma once
 
 #include "ops/cluster/cluster_state.h"
-#include "raft/rpc/rpc.h"
 #include "ops/sentinel/report.h"
+#include "raft/rpc/rpc.h"
 
 struct monitor_peer {
     uint64_t node; /* 0: unused */

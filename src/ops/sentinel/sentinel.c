@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "ops/cluster/role.h"
 #include "base/util/mem.h"
+#include "ops/cluster/role.h"
 #include "ops/sentinel/internal.h"
 #include "server/request/requests.h"
 

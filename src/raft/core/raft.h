@@ -167,7 +167,7 @@ enum raft_message_kind {
     RAFT_TIMEOUT_NOW,
 };
 
-/* Plain data: the content of PRE_VOTE and VOTE. */
+/* The content of PRE_VOTE and VOTE. */
 struct raft_vote {
     raft_index last_index;
     raft_term last_term;
@@ -176,12 +176,12 @@ struct raft_vote {
     bool is_transfer;
 };
 
-/* Plain data: the content of PRE_VOTE_ANSWER and VOTE_ANSWER. */
+/* The content of PRE_VOTE_ANSWER and VOTE_ANSWER. */
 struct raft_vote_answer {
     bool is_granted;
 };
 
-/* Plain data: the content of APPEND. */
+/* The content of APPEND. */
 struct raft_append {
     raft_index prev_index; /* the entries begin at prev_index + 1 */
     raft_term prev_term;
@@ -194,7 +194,7 @@ struct raft_append {
     uint32_t change_count;
 };
 
-/* Plain data: the content of APPEND_ANSWER.
+/* The content of APPEND_ANSWER.
  * Accepted: the follower has stored all entries up to `index`, and they equal the leader's log.
  * Refused: `index` is the prev_index that did not match, and (hint_index, hint_term) is the last
  * position at which the two logs can still match. */
@@ -210,7 +210,7 @@ struct raft_append_answer {
     uint64_t round;
 };
 
-/* Plain data: the content of HEARTBEAT. */
+/* The content of HEARTBEAT. */
 struct raft_heartbeat {
     uint64_t round;
     raft_index commit;
@@ -218,7 +218,7 @@ struct raft_heartbeat {
     bool entries_lost;
 };
 
-/* Plain data: the content of HEARTBEAT_ANSWER. */
+/* The content of HEARTBEAT_ANSWER. */
 struct raft_heartbeat_answer {
     uint64_t round; /* 0: the answer only reports a sickness, and promises nothing */
     /* Up to this index, the log of the follower equals the log of the leader. The end of this part
@@ -228,7 +228,7 @@ struct raft_heartbeat_answer {
     uint8_t sickness; /* see raft_set_sickness */
 };
 
-/* Plain data: the content of INSTALL.
+/* The content of INSTALL.
  * Announces a snapshot of the rows as of `index`. The follower responds with RAFT_APPEND_ANSWER
  * once it has installed the snapshot. */
 struct raft_install {
@@ -236,7 +236,7 @@ struct raft_install {
     raft_term index_term;
 };
 
-/* Plain data: the core fills in the messages that it sends, and the caller those that it
+/* The core fills in the messages that it sends, and the caller those that it
  * receives. */
 struct raft_message {
     enum raft_message_kind kind;

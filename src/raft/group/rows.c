@@ -2,8 +2,8 @@
  * row buffer and LevelDB belong to fsm/store/. Other folders use them only through the functions of
  * shard.h. */
 #include "base/util/assert.h"
-#include "raft/group/internal.h"
 #include "fsm/store/view.h"
+#include "raft/group/internal.h"
 
 /* ---- reading ---- */
 

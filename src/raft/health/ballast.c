@@ -4,8 +4,8 @@
  * starts, when LevelDB has to be opened again, and when clients delete keys and LevelDB needs space
  * to merge the deletes. The server also works without the file, but then an operator must free disk
  * space in these cases. */
-#include "raft/health/internal.h"
 #include "base/os/ballast.h"
+#include "raft/health/internal.h"
 
 enum {
     /* The ballast has the size of a twelfth of the disk, within the following limits. */

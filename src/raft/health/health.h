@@ -14,12 +14,12 @@
  * health_begin_watching. */
 #pragma once
 
-#include "base/util/log.h"
-#include "raft/group/replicas.h"
-#include "raft/peers/peers.h"
 #include "base/os/disk.h"
 #include "base/os/worker.h"
+#include "base/util/log.h"
+#include "raft/group/replicas.h"
 #include "raft/group/shard.h"
+#include "raft/peers/peers.h"
 #include "raft/wal/wal.h"
 
 /* Limits from the configuration. CONFIG SET can change them. */

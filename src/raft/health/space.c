@@ -6,8 +6,8 @@
  * The ballast file gives LevelDB the space that it needs to recover (ballast.c). */
 #include <stdio.h>
 
-#include "raft/health/internal.h"
 #include "raft/group/agenda.h"
+#include "raft/health/internal.h"
 
 enum {
     CHECK_PERIOD_US = 100000,

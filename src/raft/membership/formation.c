@@ -1,8 +1,8 @@
 #include "raft/membership/formation.h"
 
+#include "base/codec/fields.h"
 #include "base/util/prng.h"
 #include "base/util/steps.h"
-#include "base/codec/fields.h"
 #include "raft/membership/links.h"
 
 typedef unsigned long long ull;

@@ -14,9 +14,9 @@
 #pragma once
 
 #include "base/util/log.h"
-#include "raft/peers/peers.h"
 #include "raft/membership/identity.h"
 #include "raft/membership/slot_setting.h"
+#include "raft/peers/peers.h"
 
 struct formation {
     struct cluster_version version;

@@ -2,10 +2,10 @@
 
 #include <stdio.h>
 
+#include "base/os/path.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
 #include "base/util/number.h"
-#include "base/os/path.h"
 
 enum { IDENTITY_FORMAT = 5, HEX_SIZE = 16 };
 

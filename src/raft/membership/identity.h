@@ -17,12 +17,12 @@
  * The file is text, so that an operator can read it. Example: "shards 0000000000000001". */
 #pragma once
 
-#include "base/util/assert.h"
-#include "base/util/buf.h"
-#include "base/util/version.h"
 #include "base/codec/members.h"
 #include "base/codec/slot_rules.h"
 #include "base/os/disk.h"
+#include "base/util/assert.h"
+#include "base/util/buf.h"
+#include "base/util/version.h"
 
 #define IDENTITY_FILE "quoin.id"
 

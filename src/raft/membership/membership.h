@@ -18,9 +18,9 @@
 
 #include "base/util/log.h"
 #include "raft/group/replicas.h"
-#include "raft/peers/peers.h"
-#include "raft/membership/identity.h"
 #include "raft/group/shard.h"
+#include "raft/membership/identity.h"
+#include "raft/peers/peers.h"
 #include "raft/wal/wal.h"
 
 struct membership_options { /* all pointers must remain valid until membership_free */

@@ -5,7 +5,6 @@
 
 #include "base/codec/slot_rules.h"
 
-/* Plain data. */
 struct slot_setting {
     struct slot_rules rules; /* for a new cluster with several shards */
     bool names_groups;       /* The operator has chosen the groups, or none. */

@@ -18,9 +18,9 @@
 #pragma once
 
 #include "raft/group/replicas.h"
+#include "raft/group/shard.h"
 #include "raft/membership/identity.h"
 #include "raft/peers/peers.h"
-#include "raft/group/shard.h"
 
 struct upgrade_options {       /* all pointers must remain valid until upgrade_free */
     struct identity *identity; /* its version is changed, and written to `dir` */

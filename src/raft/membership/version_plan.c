@@ -1,7 +1,7 @@
 #include "raft/membership/version_plan.h"
 
-#include "base/util/version.h"
 #include "base/codec/fields.h"
+#include "base/util/version.h"
 
 uint16_t version_plan_allowed(uint16_t limit)
 {

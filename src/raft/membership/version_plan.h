@@ -5,7 +5,7 @@
 #include "base/util/assert.h"
 #include "base/util/buf.h"
 
-/* Plain data. All zero: the status of the node is unknown. */
+/* All zero: the status of the node is unknown. */
 struct version_status {
     uint16_t allowed;  /* the program and the operator allow versions up to this one */
     uint16_t required; /* durable */

@@ -1,7 +1,7 @@
 #include "raft/peers/entry_parts.h"
 
-#include "base/util/mem.h"
 #include "base/codec/rows.h"
+#include "base/util/mem.h"
 
 void entry_parts_free(struct entry_parts_out *out, struct entry_parts_in *in)
 {

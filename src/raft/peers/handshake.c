@@ -18,9 +18,9 @@
 #include <errno.h>
 #include <string.h>
 
-#include "raft/peers/internal.h"
 #include "base/net/dial.h"
 #include "base/os/random.h"
+#include "raft/peers/internal.h"
 
 enum { TLS_FIRST_BYTE = 0x16 }; /* first byte of the TLS record with the ClientHello */
 enum { RUNNING_TICKS = 10 };    /* a process that is silent for longer may have been restarted */

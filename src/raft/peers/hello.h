@@ -3,9 +3,9 @@
  * src/base/net/PEER.md the grammar. */
 #pragma once
 
+#include "base/codec/hmac.h"
 #include "base/util/buf.h"
 #include "raft/peers/peers.h"
-#include "base/codec/hmac.h"
 
 enum {
     /* The format of all that nodes send to each other (UPGRADES.md). A greeting has the same layout

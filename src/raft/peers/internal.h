@@ -19,14 +19,14 @@
 
 #include <sys/socket.h>
 
+#include "base/net/listener.h"
+#include "base/os/worker.h"
 #include "base/util/list.h"
 #include "base/util/prng.h"
 #include "raft/peers/hello.h"
 #include "raft/peers/link.h"
 #include "raft/peers/message.h"
 #include "raft/peers/pulse.h"
-#include "base/net/listener.h"
-#include "base/os/worker.h"
 
 enum {
     /* Maximum number of accepted connections whose handshake is not finished. At the limit, the

@@ -17,12 +17,12 @@
 
 #include <pthread.h>
 
-#include "base/util/buf.h"
-#include "raft/peers/entry_parts.h"
-#include "raft/peers/peers.h"
 #include "base/codec/frame.h"
 #include "base/net/conn.h"
 #include "base/net/tls.h"
+#include "base/util/buf.h"
+#include "raft/peers/entry_parts.h"
+#include "raft/peers/peers.h"
 
 enum frame_kind {
     FRAME_HELLO = 1,

@@ -2,8 +2,8 @@
  * view (views.c) names it. */
 #include <string.h>
 
-#include "base/util/mem.h"
 #include "base/net/dial.h"
+#include "base/util/mem.h"
 #include "raft/peers/internal.h"
 
 static void close_links(struct peers *peers, struct peer *peer)

@@ -4,9 +4,9 @@
  * handshake has proved them, so that no node can send messages in the name of another one. */
 #pragma once
 
+#include "base/codec/fields.h"
 #include "base/util/buf.h"
 #include "raft/peers/peers.h"
-#include "base/codec/fields.h"
 
 enum {
     MESSAGE_SIZE_MAX = 46,       /* largest message without entries */

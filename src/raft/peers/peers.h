@@ -32,14 +32,14 @@
  * dialled and there is no thread. */
 #pragma once
 
-#include "base/util/version.h"
-#include "base/util/buf.h"
-#include "base/util/log.h"
-#include "base/util/turn_time.h"
 #include "base/codec/entry.h"
 #include "base/codec/members.h"
 #include "base/net/loop.h"
 #include "base/net/tls.h"
+#include "base/util/buf.h"
+#include "base/util/log.h"
+#include "base/util/turn_time.h"
+#include "base/util/version.h"
 #include "exec/state/request.h"
 #include "raft/core/raft.h"
 #include "raft/rpc/rpc.h"

@@ -5,9 +5,9 @@
 #include <errno.h>
 #include <time.h>
 
-#include "base/util/endian.h"
 #include "base/os/clock.h"
 #include "base/os/crash.h"
+#include "base/util/endian.h"
 
 enum { NO_GROUPS_SIZE = 4 };
 

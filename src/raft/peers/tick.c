@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/net/dial.h"
 #include "base/util/mem.h"
 #include "raft/peers/internal.h"
-#include "base/net/dial.h"
 
 /* ---- sockets ---- */
 

@@ -1,8 +1,8 @@
 #include "raft/rpc/queries.h"
 
+#include "base/codec/fields.h"
 #include "base/util/assert.h"
 #include "base/util/mem.h"
-#include "base/codec/fields.h"
 
 struct target {
     uint64_t node;

@@ -22,7 +22,7 @@ struct query;
  * false if it is malformed (L11). */
 typedef bool query_serve_fn(void *context, struct bytes question, struct buf *out);
 
-/* Plain data: the queries of one component. */
+/* The queries of one component. */
 struct query_kind {
     enum rpc_kind kind;
     const char *name; /* for the server log */

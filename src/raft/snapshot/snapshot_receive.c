@@ -3,10 +3,10 @@
  * published. Then the Raft core accepts the snapshot, and the store, the log and hot memory switch
  * to the new rows in one turn. The old generation is deleted when the WAL has synced the reset of
  * the log. */
-#include "base/util/steps.h"
 #include "base/codec/fields.h"
-#include "base/codec/rows.h"
 #include "base/codec/row_key.h"
+#include "base/codec/rows.h"
+#include "base/util/steps.h"
 #include "raft/snapshot/internal.h"
 
 /* Maximum bytes of M and N rows, which stay in memory until the snapshot is complete. They include

@@ -1,8 +1,8 @@
 /* Sending a snapshot. The leader sends the rows of a shard, as of one flushed entry, in chunks. The
  * receiver limits the rate by giving credit. Meanwhile the leader keeps the log above that entry,
  * up to a limit (log_retention.c). */
-#include "base/util/mutants.h"
 #include "base/codec/fields.h"
+#include "base/util/mutants.h"
 #include "raft/group/agenda.h"
 #include "raft/snapshot/internal.h"
 

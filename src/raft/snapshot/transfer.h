@@ -19,11 +19,11 @@
  * Everything runs on the event loop and does not block. */
 #pragma once
 
+#include "base/os/worker.h"
 #include "base/util/log.h"
 #include "raft/group/replicas.h"
-#include "raft/peers/peers.h"
-#include "base/os/worker.h"
 #include "raft/group/shard.h"
+#include "raft/peers/peers.h"
 
 /* The transfer does not own these objects. They must exist until transfer_free. */
 struct transfer_options {

@@ -5,10 +5,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/codec/hex.h"
 #include "base/util/assert.h"
 #include "base/util/endian.h"
 #include "base/util/hash.h"
-#include "base/codec/hex.h"
 
 enum {
     SEGMENT_AT = 8,

@@ -11,9 +11,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/os/memory.h"
 #include "base/util/mem.h"
 #include "base/util/steps.h"
-#include "base/os/memory.h"
 #include "raft/wal/log.h"
 #include "raft/wal/scan.h"
 

@@ -14,12 +14,12 @@
  * wal_write_inline may block. The format on disk: src/raft/wal/FORMAT.md. */
 #pragma once
 
-#include "base/util/assert.h"
-#include "base/util/buf.h"
-#include "base/util/histogram.h"
 #include "base/codec/entry.h"
 #include "base/os/disk.h"
 #include "base/os/worker.h"
+#include "base/util/assert.h"
+#include "base/util/buf.h"
+#include "base/util/histogram.h"
 
 enum {
     WAL_GROUPS_MAX = 4096,

@@ -9,8 +9,8 @@
 #include <errno.h>
 #include <inttypes.h>
 
-#include "base/util/steps.h"
 #include "base/os/clock.h"
+#include "base/util/steps.h"
 
 void wal_writer_init(struct wal_writer *writer, struct disk *disk, const char *dir,
                      uint64_t segment_size)

@@ -1,8 +1,8 @@
 #include "router/forward/effect.h"
 
 #include "base/codec/fields.h"
-#include "base/codec/rows.h"
 #include "base/codec/row_key.h"
+#include "base/codec/rows.h"
 
 enum { VALUE_HEAD = 5 };
 

@@ -6,9 +6,9 @@
  *   value := flags:u8 database:le32 report reply */
 #pragma once
 
+#include "base/codec/receipts.h"
 #include "base/util/assert.h"
 #include "base/util/buf.h"
-#include "base/codec/receipts.h"
 #include "router/forward/report.h"
 
 enum {

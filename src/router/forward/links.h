@@ -6,9 +6,9 @@
  * this node to itself, whose batches are delivered at once. */
 #pragma once
 
+#include "raft/rpc/rpc.h"
 #include "router/forward/home.h"
 #include "router/forward/serving.h"
-#include "raft/rpc/rpc.h"
 
 struct forward_links_options { /* all pointers are borrowed until forward_links_free */
     struct rpc *rpc;

@@ -8,9 +8,9 @@
  * only if the home wishes them. All other commands of a script are added up by name. */
 #pragma once
 
+#include "base/codec/txn_rows.h"
 #include "base/util/assert.h"
 #include "base/util/buf.h"
-#include "base/codec/txn_rows.h"
 
 struct fields;
 
@@ -55,7 +55,7 @@ enum report_flag {
     REPORT_FLAGS = (1 << 4) - 1,
 };
 
-/* Plain data: the leader fills it in. All zero is valid: the request has done nothing. */
+/* The leader fills it in. All zero is valid: the request has done nothing. */
 struct forward_report {
     uint8_t flags; /* enum report_flag */
     uint64_t busy_us;
@@ -83,7 +83,7 @@ enum report_command_flag {
     REPORT_COMMAND_FLAGS = (1 << 7) - 1,
 };
 
-/* Plain data: a command inside a transaction or script. */
+/* A command inside a transaction or script. */
 struct report_command {
     uint8_t flags; /* enum report_command_flag */
     uint32_t database;

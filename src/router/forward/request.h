@@ -42,7 +42,7 @@ struct forward_note {
     size_t size;
 };
 
-/* A request of a client of this node. Plain data: the caller of home_send fills it in. */
+/* A request of a client of this node. The caller of home_send fills it in. */
 struct forward_request {
     uint8_t flags;    /* enum forward_flag */
     uint8_t protocol; /* 2 or 3: the version of RESP in which the reply is written */

@@ -12,8 +12,8 @@
  * it. */
 #pragma once
 
-#include "router/forward/message.h"
 #include "raft/rpc/rpc.h"
+#include "router/forward/message.h"
 
 enum {
     TRANSPORT_PART = 64 << 10,           /* a larger message is divided into parts of this size */

@@ -1,8 +1,8 @@
 #include "router/slots/gather.h"
 
-#include "base/util/number.h"
-#include "base/codec/slot.h"
 #include "base/codec/hex.h"
+#include "base/codec/slot.h"
+#include "base/util/number.h"
 #include "router/slots/slot_map.h"
 
 /* The text of a digest has hexadecimal numbers of this many digits; the last one is shorter. Each

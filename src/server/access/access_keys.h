@@ -11,7 +11,7 @@ enum {
     ACCESS_KEYS_PER_USER_MAX = 16,
 };
 
-/* Plain data. The bytes belong to the record. */
+/* The bytes belong to the record. */
 struct access_key {
     struct bytes user, secret;
 };

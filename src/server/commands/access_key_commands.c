@@ -1,9 +1,9 @@
 /* The command ACCESSKEY (server/access/access_keys.h). */
 #include <ctype.h>
 
+#include "base/os/random.h"
 #include "commands/core/call.h"
 #include "commands/core/help.h"
-#include "base/os/random.h"
 #include "exec/state/settings.h"
 #include "server/access/access_keys.h"
 #include "server/commands/acl_commands.h"

@@ -1,12 +1,12 @@
 /* The command table of ACL, and the subcommands WHOAMI, CAT, GENPASS, LOG and HELP. */
 #include "server/commands/acl_commands.h"
 
+#include "base/codec/hex.h"
+#include "base/os/random.h"
 #include "commands/acl/log.h"
 #include "commands/core/acl_category.h"
 #include "commands/core/call.h"
 #include "commands/core/help.h"
-#include "base/os/random.h"
-#include "base/codec/hex.h"
 #include "server/session/session.h"
 
 static void acl_whoami(struct call *c)

@@ -2,11 +2,11 @@
  * and SAVE. */
 #include <errno.h>
 
-#include "commands/acl/file.h"
+#include "base/os/text_file.h"
 #include "base/util/mem.h"
+#include "commands/acl/file.h"
 #include "commands/core/call.h"
 #include "data/keyspace/records.h"
-#include "base/os/text_file.h"
 #include "exec/state/settings.h"
 #include "server/commands/acl_commands.h"
 #include "server/request/once.h"

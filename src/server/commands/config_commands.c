@@ -4,10 +4,10 @@
  * connections. The directives of the whole cluster become records (server/commands/settings.h). */
 #include "server/commands/config_commands.h"
 
+#include "base/metrics/metrics.h"
 #include "base/util/mem.h"
 #include "commands/core/call.h"
 #include "commands/core/help.h"
-#include "base/metrics/metrics.h"
 #include "exec/state/leader.h"
 #include "server/commands/settings.h"
 #include "server/request/record_wait.h"

@@ -9,7 +9,7 @@ struct server_owner;
 struct sessions;
 struct settings;
 
-/* What CONFIG SET and CONFIG RESETSTAT change besides the configuration. Plain data: the server
+/* What CONFIG SET and CONFIG RESETSTAT change besides the configuration. The server
  * fills it in, and passes it to command_table_add. */
 struct config_context {
     struct sessions *sessions;

@@ -2,8 +2,8 @@
  * complete, so that no message arrives before the reply. */
 #include "server/commands/pubsub_commands.h"
 
-#include "base/util/glob.h"
 #include "base/codec/slot.h"
+#include "base/util/glob.h"
 #include "commands/core/call.h"
 #include "commands/core/command_rows.h"
 #include "commands/core/help.h"

@@ -7,8 +7,8 @@
 
 #include "commands/core/call.h"
 #include "commands/core/help.h"
-#include "exec/catalog/stored_scripts.h"
 #include "commands/lua/engine.h"
+#include "exec/catalog/stored_scripts.h"
 #include "server/request/record_wait.h"
 #include "server/request/requests.h"
 #include "server/session/session.h"

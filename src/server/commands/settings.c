@@ -4,8 +4,8 @@
  * deleted. */
 #include "server/commands/settings.h"
 
-#include "base/util/mem.h"
 #include "base/config/value.h"
+#include "base/util/mem.h"
 #include "exec/catalog/changes.h"
 
 enum { SHARE_RETRY_US = 1000 * 1000 };

@@ -9,8 +9,8 @@
  * In all functions, names and values alternate in `pairs`, as in CONFIG SET. */
 #pragma once
 
-#include "base/util/log.h"
 #include "base/config/config.h"
+#include "base/util/log.h"
 #include "exec/catalog/owner.h"
 
 struct record_author;

@@ -1,7 +1,7 @@
 #include "server/gateway/caller.h"
 
-#include "base/util/mem.h"
 #include "base/net/conn.h"
+#include "base/util/mem.h"
 #include "server/request/lifetime.h"
 #include "server/request/requests.h"
 #include "server/request/run.h"

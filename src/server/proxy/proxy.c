@@ -1,8 +1,8 @@
 #include "server/proxy/proxy.h"
 
+#include "base/resp/resp_reader.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
-#include "base/resp/resp_reader.h"
 #include "exec/catalog/writer.h"
 #include "exec/state/effects.h"
 #include "exec/state/gate.h"

@@ -1,8 +1,8 @@
 #include "server/pubsub/exchange.h"
 
+#include "base/codec/fields.h"
 #include "base/util/assert.h"
 #include "base/util/mem.h"
-#include "base/codec/fields.h"
 
 enum record {
     /* The sender has no subscriber counts of the receiver, and requests all of them. */

@@ -14,8 +14,8 @@
  * Redis. base/net/PEER.md describes the format of a batch. */
 #pragma once
 
-#include "server/pubsub/topics.h"
 #include "raft/rpc/batch_queue.h"
+#include "server/pubsub/topics.h"
 
 enum {
     /* Maximum number of unanswered batches per node. Further records wait. */

@@ -6,6 +6,8 @@
 #include "base/util/mem.h"
 #include "exec/replica/freshness_rounds.h"
 #include "exec/replica/txn_positions.h"
+#include "exec/state/events.h"
+#include "exec/state/leader.h"
 #include "router/forward/home.h"
 #include "server/push/client_ids.h"
 #include "server/push/invalidation.h"

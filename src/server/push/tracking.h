@@ -49,7 +49,7 @@ struct tracking {
     uint64_t seed;           /* seed of the hash functions */
 };
 
-/* The options of CLIENT TRACKING ON. Plain data: the caller of tracking_start fills it in. */
+/* The options of CLIENT TRACKING ON. The caller of tracking_start fills it in. */
 struct tracking_mode {
     bool is_broadcast, is_optin, is_optout, is_noloop;
     uint64_t redirect; /* id of the client that receives the messages; 0: the client itself */

@@ -4,8 +4,8 @@
 
 #include <stdio.h>
 
-#include "base/util/mem.h"
 #include "base/resp/resp_reader.h"
+#include "base/util/mem.h"
 #include "commands/core/call.h"
 #include "router/forward/report.h"
 #include "server/push/monitor.h"

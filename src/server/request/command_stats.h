@@ -18,7 +18,7 @@ struct session;
 struct queued;
 struct requests;
 
-/* Plain data: a complete request, as its front end or results.c describes it. */
+/* A complete request, as its front end or results.c describes it. */
 struct request_record {
     struct command_stats *stats;
     const struct bytes *argv;

@@ -1,8 +1,8 @@
 #include "server/request/forwarding.h"
 
+#include "base/resp/resp_reader.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
-#include "base/resp/resp_reader.h"
 #include "exec/catalog/owner.h"
 #include "exec/exec.h"
 #include "exec/request/gather_plan.h"

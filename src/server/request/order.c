@@ -1,9 +1,9 @@
 #include "server/request/order.h"
 
+#include "base/resp/resp_reader.h"
 #include "base/util/mutants.h"
 #include "exec/request/route.h"
 #include "exec/state/leader.h"
-#include "base/resp/resp_reader.h"
 #include "router/forward/home.h"
 #include "server/request/requests.h"
 

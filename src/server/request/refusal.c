@@ -4,10 +4,10 @@
 #include <ctype.h>
 
 #include "commands/core/call_run.h"
+#include "data/keyspace/object.h"
 #include "exec/background/evict.h"
 #include "exec/request/admit.h"
 #include "exec/request/once.h"
-#include "data/keyspace/object.h"
 #include "server/access/denials.h"
 #include "server/request/once.h"
 #include "server/request/requests.h"

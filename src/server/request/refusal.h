@@ -2,8 +2,8 @@
  * those of Redis. */
 #pragma once
 
-#include "commands/acl/selector.h"
 #include "base/resp/resp_reply.h"
+#include "commands/acl/selector.h"
 #include "server/session/session.h"
 
 enum refusal_reason {

@@ -1,8 +1,8 @@
 #include "server/request/results.h"
 
+#include "base/resp/resp_reader.h"
 #include "base/util/mutants.h"
 #include "base/util/number.h"
-#include "base/resp/resp_reader.h"
 #include "commands/core/call_run.h"
 #include "commands/core/hello.h"
 #include "exec/request/route.h"

@@ -8,10 +8,10 @@
  * At the end, session_finish_request completes the reply and reports this to the front end. */
 #include "server/request/run.h"
 
+#include "base/os/crash.h"
 #include "base/util/mutants.h"
 #include "commands/core/call_run.h"
 #include "data/keyspace/object.h"
-#include "base/os/crash.h"
 #include "exec/request/admit.h"
 #include "exec/request/dispatch.h"
 #include "exec/state/block.h"

@@ -20,7 +20,7 @@ enum batch_result {
     BATCH_CLOSED,    /* the server has closed the session, or the client has hung up */
 };
 
-/* Plain data: the caller fills it in. Everything is borrowed until `done`. */
+/* The caller fills it in. Everything is borrowed until `done`. */
 struct batch_options {
     const struct conn *socket; /* only for the addresses and the kind of the client */
     bool has_login;

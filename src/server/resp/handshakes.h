@@ -11,8 +11,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/util/list.h"
 #include "base/net/loop.h"
+#include "base/util/list.h"
 
 struct acceptor;
 struct side_port;

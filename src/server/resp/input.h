@@ -11,9 +11,9 @@
  * input_parse parses the remaining requests again. */
 #pragma once
 
-#include "base/util/buf.h"
-#include "base/resp/resp_parser.h"
 #include "base/net/conn.h"
+#include "base/resp/resp_parser.h"
+#include "base/util/buf.h"
 #include "server/request/lookup.h"
 #include "server/session/buf_pool.h"
 

@@ -7,9 +7,9 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "base/os/crash.h"
 #include "base/util/list.h"
 #include "base/util/mem.h"
-#include "base/os/crash.h"
 #include "server/session/buf_pool.h"
 
 enum {

@@ -15,8 +15,8 @@
  * there are. Only the loop calls the functions of this header. */
 #pragma once
 
-#include "base/util/buf.h"
 #include "base/net/conn.h"
+#include "base/util/buf.h"
 #include "server/resp/input.h"
 
 struct connection;

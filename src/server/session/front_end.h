@@ -4,16 +4,15 @@
  * (server/request/run.h). Everything below the session is the same for all front ends. */
 #pragma once
 
-#include "base/util/list.h"
 #include "base/net/address.h"
+#include "base/util/list.h"
 #include "exec/state/request.h"
 
 struct config_output_limit;
 struct parsed_request;
 struct session;
 
-/* What CLIENT LIST and INFO show of a connection. Sizes are in bytes.
- * Plain data: the front end fills it in. */
+/* What CLIENT LIST and INFO show of a connection. Sizes are in bytes. */
 struct connection_figures {
     int fd;                  /* -1: there is no socket */
     bool is_reading;         /* The front end accepts input. */
@@ -26,7 +25,7 @@ struct connection_figures {
     size_t memory;        /* everything but output_memory */
 };
 
-/* A request that has arrived and is looked up. Plain data: the front end fills it in. */
+/* A request that has arrived and is looked up. */
 struct following_request {
     const struct bytes *argv;
     int argc;

@@ -28,8 +28,8 @@
  * once. No memory is allocated per reply. */
 #pragma once
 
-#include "base/util/buf.h"
 #include "base/resp/resp_reply.h"
+#include "base/util/buf.h"
 #include "server/session/buf_pool.h"
 #include "server/session/kept_requests.h"
 

@@ -2,12 +2,12 @@
 
 #include <errno.h>
 
-#include "commands/acl/file.h"
-#include "commands/acl/log.h"
+#include "base/os/text_file.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
+#include "commands/acl/file.h"
+#include "commands/acl/log.h"
 #include "data/keyspace/records.h"
-#include "base/os/text_file.h"
 #include "exec/state/settings.h"
 #include "server/session/session.h"
 

@@ -6,9 +6,9 @@
  * node. */
 #pragma once
 
-#include "commands/acl/user.h"
-#include "base/util/log.h"
 #include "base/config/config.h"
+#include "base/util/log.h"
+#include "commands/acl/user.h"
 #include "exec/state/request.h"
 
 struct acl_event;

@@ -1,10 +1,10 @@
 /* The path of a request: HTTP -> arguments -> the session of the connection -> reply -> HTTP. A
  * request that cannot be decoded takes the same path up to the login, so a client without access
  * learns nothing else. */
+#include "base/codec/hex.h"
 #include "base/util/endian.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
-#include "base/codec/hex.h"
 #include "server/gateway/caller.h"
 #include "server/server.h"
 #include "server/session/session.h"

@@ -3,9 +3,9 @@
 
 #include <stdio.h>
 
-#include "commands/sqs/request.h"
-#include "base/util/number.h"
 #include "base/http/base64.h"
+#include "base/util/number.h"
+#include "commands/sqs/request.h"
 #include "server/sqs/errors.h"
 
 struct decoder {

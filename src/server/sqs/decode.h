@@ -14,7 +14,7 @@ struct sqs_call {
     struct buf text;                 /* the arguments that are not a part of the request */
 };
 
-/* Plain data: what the command gets besides the members of the request. */
+/* What the command gets besides the members of the request. */
 struct sqs_additions {
     struct bytes once, sqs; /* the present names of these commands */
     struct bytes sender;    /* may be empty */

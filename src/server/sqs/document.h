@@ -3,9 +3,9 @@
  * object is only the beginning of other names, and a string may also have children. */
 #pragma once
 
+#include "base/json/json_document.h"
 #include "base/util/assert.h"
 #include "base/util/buf.h"
-#include "base/json/json_document.h"
 
 /* All zero is valid. A document keeps its memory for the next request. */
 struct sqs_document {

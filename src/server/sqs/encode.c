@@ -4,10 +4,10 @@
 
 #include <stdio.h>
 
-#include "commands/sqs/request.h"
 #include "base/http/base64.h"
-#include "base/resp/resp_reader.h"
 #include "base/json/json_writer.h"
+#include "base/resp/resp_reader.h"
+#include "commands/sqs/request.h"
 #include "server/sqs/errors.h"
 #include "server/sqs/text.h"
 

@@ -1,11 +1,11 @@
 /* Translates a reply of the command SQS into the response of either protocol. */
 #pragma once
 
-#include "base/util/buf.h"
 #include "base/codec/hex.h"
+#include "base/util/buf.h"
 #include "server/sqs/api.h"
 
-/* Plain data: what the response depends on, besides the reply. */
+/* What the response depends on, besides the reply. */
 struct sqs_recipient {
     bool is_json;
     const struct sqs_action *action; /* may be NULL if the reply is an error */
@@ -14,7 +14,7 @@ struct sqs_recipient {
     char request_id[UUID_TEXT_SIZE + 1];
 };
 
-/* Plain data: sqs_encode fills it in. */
+/* sqs_encode fills it in. */
 struct sqs_response {
     int status;
     const char *type;

@@ -5,7 +5,6 @@
 #include "base/util/assert.h"
 #include "base/util/buf.h"
 
-/* Plain data. */
 struct sqs_error_kind {
     const char *name;          /* as in "SQS name message" (commands/sqs/COMMANDS.md) */
     int status;                /* from 500 on, the fault is the server's */

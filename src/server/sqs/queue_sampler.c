@@ -6,12 +6,12 @@
  * while it waits for another shard. */
 #include <stdio.h>
 
+#include "base/metrics/metrics.h"
 #include "base/util/mem.h"
 #include "commands/sqs/overview.h"
 #include "exec/background/service_job.h"
 #include "exec/state/leader.h"
 #include "exec/state/state.h"
-#include "base/metrics/metrics.h"
 #include "server/sqs/jobs.h"
 
 enum {

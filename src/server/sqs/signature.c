@@ -8,9 +8,9 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/codec/hex.h"
 #include "base/util/mem.h"
 #include "base/util/number.h"
-#include "base/codec/hex.h"
 #include "server/sqs/errors.h"
 #include "server/sqs/text.h"
 

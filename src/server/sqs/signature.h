@@ -42,7 +42,6 @@ void sqs_verifier_free(struct sqs_verifier *verifier); /* NULL is legal */
 
 void sqs_sha256(struct sqs_verifier *verifier, struct bytes bytes, uint8_t out[static HMAC_SIZE]);
 
-/* Plain data. */
 struct sqs_verification {
     const struct http_request *request;
     const struct sqs_signature *signature; /* for which sqs_signature_parse has returned true */

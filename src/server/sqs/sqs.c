@@ -2,8 +2,8 @@
 
 #include <stddef.h>
 
-#include "base/util/mem.h"
 #include "base/os/random.h"
+#include "base/util/mem.h"
 #include "server/resp/tls_settings.h"
 #include "server/server.h"
 #include "server/session/session.h"

@@ -4,7 +4,7 @@
 #include "base/util/assert.h"
 #include "base/util/buf.h"
 
-/* Plain data: one "name=value" of a form. */
+/* One "name=value" of a form. */
 struct sqs_parameter {
     struct bytes name, value;
 };

@@ -4,7 +4,7 @@
 
 #include "server/stats/top_keys.h"
 
-/* Plain data: the owner sets the first two fields, and all others to zero. */
+/* The owner sets the first two fields, and all others to zero. */
 struct conflicts {
     const struct slot_rules *slot_rules; /* borrowed; may be NULL */
     uint64_t hash_seed;

@@ -21,7 +21,7 @@ struct hot_keys {
     struct prng prng;
 };
 
-/* Plain data: a command, and what it has cost. */
+/* A command, and what it has cost. */
 struct command_cost {
     const struct command *command;
     const struct bytes *argv;

@@ -2,9 +2,9 @@
  * in Redis, the keys of a command get equal parts, and databases are not distinguished. */
 #pragma once
 
+#include "base/codec/slot.h"
 #include "base/util/prng.h"
 #include "base/util/turn_time.h"
-#include "base/codec/slot.h"
 #include "server/stats/top_keys.h"
 
 struct command_key;
@@ -15,7 +15,7 @@ enum capture_metric { CAPTURE_CPU, CAPTURE_NET, CAPTURE_METRICS };
  * a fast command with many keys would all be 0. */
 enum { CAPTURE_WEIGHT_UNIT = 1024 };
 
-/* Plain data: the arguments of HOTKEYS START. */
+/* The arguments of HOTKEYS START. */
 struct capture_options {
     bool has_metric[CAPTURE_METRICS];
     size_t key_count;      /* keys that HOTKEYS GET returns */

@@ -6,9 +6,9 @@
  * history, and the accesses of the keys are halved together with the window that they describe. */
 #pragma once
 
+#include "base/codec/slot.h"
 #include "base/util/prng.h"
 #include "base/util/turn_time.h"
-#include "base/codec/slot.h"
 #include "server/stats/top_keys.h"
 
 struct command_key;

@@ -5,12 +5,12 @@
 
 #include <stdlib.h>
 
+#include "base/codec/slot.h"
 #include "base/util/assert.h"
 #include "base/util/buf.h"
 #include "base/util/hash.h"
 #include "base/util/hash_index.h"
 #include "base/util/mem.h"
-#include "base/codec/slot.h"
 
 enum { FILTER_CELLS = 4096 };
 

@@ -16,7 +16,7 @@ enum {
 struct slot_rules;
 struct top_keys;
 
-/* Plain data: a key and its weight. */
+/* A key and its weight. */
 struct top_key {
     struct bytes name;
     size_t name_size; /* of the whole name, which `name` may only begin */

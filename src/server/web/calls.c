@@ -1,8 +1,8 @@
 /* /resp and /metrics. A call is a request whose commands run as a batch (server/resp/batch.h). The
  * batch of /metrics is an INFO without any section, so the rules for INFO decide who gets them. */
-#include "base/util/mem.h"
 #include "base/metrics/prometheus.h"
 #include "base/resp/resp_reader.h"
+#include "base/util/mem.h"
 #include "server/resp/batch.h"
 #include "server/server.h"
 #include "server/session/session.h"

@@ -4,10 +4,10 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "base/util/mem.h"
 #include "base/metrics/metrics.h"
 #include "base/os/clock.h"
 #include "base/os/crash.h"
+#include "base/util/mem.h"
 #include "server/resp/tls_settings.h"
 #include "server/web/internal.h"
 

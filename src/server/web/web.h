@@ -7,8 +7,8 @@
  * does. */
 #pragma once
 
-#include "base/util/log.h"
 #include "base/config/config.h"
+#include "base/util/log.h"
 
 struct http_port;
 struct http_port_kind;

@@ -2,10 +2,10 @@
 
 #include <unistd.h>
 
-#include "base/util/mem.h"
-#include "raft/membership/identity.h"
 #include "base/os/disk_read_only.h"
 #include "base/os/path.h"
+#include "base/util/mem.h"
+#include "raft/membership/identity.h"
 
 static bool is_data_directory(const char *dir)
 {

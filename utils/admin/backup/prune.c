@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "ops/backup/file.h"
 #include "base/os/path.h"
+#include "ops/backup/file.h"
 
 enum { DIGIT_COUNT = 8 };
 

@@ -9,11 +9,10 @@
 #include <stdlib.h>
 
 #include "../json.h"
+#include "base/util/mem.h"
 #include "ops/backup/fold.h"
 #include "ops/backup/reader.h"
-#include "base/util/mem.h"
 #include "commands.h"
-#include "raft/membership/slot_setting.h"
 #include "base/os/clock.h"
 #include "base/os/disk_read_only.h"
 #include "base/os/lock.h"
@@ -23,6 +22,7 @@
 #include "ops/repair/quarantine.h"
 #include "ops/repair/recover.h"
 #include "ops/repair/restoring.h"
+#include "raft/membership/slot_setting.h"
 #include "times.h"
 
 /* Each restore makes a cluster of its own. If the number could be chosen, the restores on three

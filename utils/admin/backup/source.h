@@ -13,7 +13,7 @@ enum source_err {
     SOURCE_REFUSED, /* Trying again is useless: no permission, or not a Quoin server. */
 };
 
-/* Plain data: the reply of BACKUP BEGIN. */
+/* The reply of BACKUP BEGIN. */
 struct source_cut {
     uint64_t cluster_id, shard_count, time_us;
     uint16_t cluster_version;

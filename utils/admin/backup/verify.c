@@ -4,10 +4,10 @@
 #include <stdlib.h>
 
 #include "../json.h"
-#include "ops/backup/reader.h"
-#include "base/util/mem.h"
 #include "base/codec/row_key.h"
 #include "base/codec/rows.h"
+#include "base/util/mem.h"
+#include "ops/backup/reader.h"
 #include "commands.h"
 #include "base/os/disk_read_only.h"
 

@@ -5,8 +5,8 @@
 
 #include <string.h>
 
-#include "base/util/mem.h"
 #include "base/os/path.h"
+#include "base/util/mem.h"
 
 struct dry_run_disk {
     struct disk disk;

@@ -1,7 +1,7 @@
 /* Reads the write-ahead log: verifies the checksum of each batch, counts the records, and
  * determines the state of each shard that results from them. */
-#include "base/util/mem.h"
 #include "base/os/path.h"
+#include "base/util/mem.h"
 #include "report.h"
 #include "raft/wal/scan.h"
 

@@ -4,10 +4,10 @@
 
 #include <stdio.h>
 
-#include "raft/membership/identity.h"
-#include "raft/group/shard.h"
-#include "fsm/store/generation.h"
 #include "fsm/leveldb/kv.h"
+#include "fsm/store/generation.h"
+#include "raft/group/shard.h"
+#include "raft/membership/identity.h"
 #include "raft/wal/format.h"
 
 enum { RECORD_KINDS = 8, ROW_KINDS = 10 }; /* the last row kind means "unknown" */

@@ -3,12 +3,12 @@
  * result of the same code that a real start runs. */
 #include <stdio.h>
 
-#include "base/util/mem.h"
 #include "base/config/config.h"
+#include "base/util/mem.h"
 #include "report.h"
 #include "scratch.h"
-#include "node/internal.h"
 #include "base/os/clock.h"
+#include "node/internal.h"
 
 static struct turn_time read_clocks(void *context)
 {

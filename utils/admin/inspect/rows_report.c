@@ -1,11 +1,11 @@
 /* Reads the LevelDB databases of each shard: verifies the checksum of each row, and counts the rows
  * by kind. */
-#include "base/util/mem.h"
 #include "base/os/path.h"
+#include "base/util/mem.h"
 #include "report.h"
 #include "scratch.h"
-#include "fsm/store/meta.h"
 #include "base/codec/row_key.h"
+#include "fsm/store/meta.h"
 
 static const char kinds[] = "DEGKMNPST";
 

@@ -12,12 +12,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/util/mem.h"
 #include "base/os/disk.h"
 #include "base/os/disk_read_only.h"
 #include "base/os/path.h"
-#include "fsm/leveldb/kv_leveldb.h"
+#include "base/util/mem.h"
 #include "fsm/blob/kv_values.h"
+#include "fsm/leveldb/kv_leveldb.h"
 
 enum { CACHE_SIZE = 8 << 20, ROOT_SIZE = 512, COPY_SIZE = 1 << 20 };
 
