@@ -82,15 +82,16 @@ STEPS   := $(call programs,faults,$(STEPS_SRC),steps,$(call objects,$(wildcard t
                $(filter-out %/main.o,$(ADMIN_OBJ)) $(NEXT_STEPS_OBJ) $(TESTLIB),$(TEST_LIBS))
 
 # A program that records the calls of these functions. The linker redirects those between two source files.
-FORWARD_TRACE_CALLS := home_new home_send home_receive home_forget_client home_set_leader home_handle_link \
-                       home_end_request home_give_up_request home_apply_entry home_store_result serving_new serving_set_leadership serving_receive \
-                       serving_next_task serving_finish_request transport_send effects_record \
-                       outcome_record_effect home_handle_dropped_requests serving_welcome_homes \
+FORWARD_TRACE_CALLS := origin_new origin_send origin_receive origin_forget_client origin_set_leader \
+                       origin_handle_link origin_end_request origin_give_up_request origin_apply_entry \
+                       origin_store_result forward_server_new forward_server_set_leadership forward_server_receive \
+                       forward_server_next_work forward_server_finish_request transport_send effects_record \
+                       outcome_record_effect origin_handle_dropped_requests forward_server_welcome_origins \
                        gate_record_applied_term
 cluster_trace  = $(call programs,faults,tests/faults/$1.c,steps,$(call objects,tests/faults/trace/events.c,steps) \
                      $(call objects,$(SIM_SRC)) $(STEPS_OBJ) $(TESTLIB),$(call wrap,$2) $(TEST_LIBS))
 FORWARD_TRACE := $(call cluster_trace,forward_trace,$(FORWARD_TRACE_CALLS))
-TXN_TRACE_CALLS := node_turn node_close txn_wire_send parts_commit
+TXN_TRACE_CALLS := node_turn node_close txn_wire_send participants_commit
 TXN_TRACE     := $(call cluster_trace,txn_trace,$(TXN_TRACE_CALLS))
 
 COUNTING_CALLS := node_open $(shell sed -n 's/^COUNTED[A-Z_]*.\([a-z_]*\),.*/\1/p' tests/counting/steps.c)
@@ -107,7 +108,7 @@ SIM_FORWARD := $(call with_mutants,sim_forward,forward-mutants,\
                    $(wildcard $(patsubst %,src/%/*.c,base/util base/codec base/resp raft/rpc router/forward) \
                               tests/sim/relay/*.c))
 # Only the sources with planted bugs are compiled again. Their objects replace those in the library.
-NODE_HOOKS  := $(shell grep -lE '"(base/util/mutants|data/keyspace/hot_held)\.h"' $(SRC) $(SIM_SRC))
+NODE_HOOKS  := $(shell grep -lE '"(base/util/mutants|data/keyspace/cache_held)\.h"' $(SRC) $(SIM_SRC))
 SIM_NODE    := $(call programs,node-mutants/sim,tests/sim/sim_node.c,node-mutants,$(call objects,$(NODE_HOOKS),node-mutants) \
                    $(call objects,$(filter-out $(NODE_HOOKS),$(SIM_SRC))) $(TESTLIB),$(TEST_LIBS))
 SIM         := $(SIM_RAFT) $(SIM_FORWARD) $(SIM_PLAIN)

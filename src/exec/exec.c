@@ -6,8 +6,8 @@
 #include "base/codec/row_key.h"
 #include "commands/core/call_run.h"
 #include "commands/lua/engine.h"
-#include "data/keyspace/hot_pages.h"
-#include "data/keyspace/records.h"
+#include "data/keyspace/cache_pages.h"
+#include "data/keyspace/catalog.h"
 #include "exec/background/background.h"
 #include "exec/background/own_request.h"
 #include "exec/catalog/functions.h"
@@ -18,7 +18,7 @@
 #include "exec/coordinator/steps.h"
 #include "exec/load/load.h"
 #include "exec/paging/paging.h"
-#include "exec/participant/parts.h"
+#include "exec/participant/participants.h"
 #include "exec/participant/remote_waiters.h"
 #include "exec/replica/freshness.h"
 #include "exec/request/dispatch.h"
@@ -27,8 +27,8 @@
 #include "exec/state/state.h"
 #include "exec/task/faults.h"
 #include "exec/task/lend.h"
-#include "exec/task/run.h"
 #include "exec/task/suspend.h"
+#include "exec/task/task.h"
 #include "exec/txn/wire.h"
 #include "exec/warm/warm.h"
 
@@ -39,8 +39,8 @@ static void record_keyspace_event(struct call *c, char event_class, const char *
     struct exec *exec = CONTAINER_OF(c->env, struct exec, env);
     if (exec->limits.events[0] == 0 || command_is_service(c->command))
         return;
-    if (run_of(c) != NULL && task_txn(run_of(c)) != NULL) {
-        txn_add_event(task_txn(run_of(c)), event_class,
+    if (task_of(c) != NULL && task_txn(task_of(c)) != NULL) {
+        txn_add_event(task_txn(task_of(c)), event_class,
                       (struct txn_event){(uint8_t)c->database, bytes_of_string(event), key});
         return;
     }
@@ -48,19 +48,19 @@ static void record_keyspace_event(struct call *c, char event_class, const char *
     uint64_t index = events_record(es, c->database, event_class, event, key);
     /* The reply waits for the event, even if the command leaves no change, as SET with a past time.
      * Otherwise the next requests of the client could overtake the event. */
-    if (c->shard.hot == es->hot && index > c->shard.gate)
+    if (c->shard.cache == es->cache && index > c->shard.gate)
         c->shard.gate = index;
 }
 
 static bool permits_key(const struct call *c, struct bytes key, uint32_t key_flags)
 {
-    if (c->session == NULL && run_of(c) != NULL && run_of(c)->request->step != NULL)
-        return false; /* A part does not know the user. */
+    if (c->session == NULL && task_of(c) != NULL && task_of(c)->request->step != NULL)
+        return false; /* A participant does not know the user. */
     return exec_of_call(c)->sessions.permissions->permits_key(c->session, c->command, key,
                                                               key_flags);
 }
 
-/* ---- reading databases, key counts and records from LevelDB ---- */
+/* ---- reading databases, key counts and catalog from LevelDB ---- */
 
 /* Reads rows on the loop thread, which is blocked meanwhile. Only allowed while the process
  * starts. */
@@ -82,42 +82,42 @@ static bool read_keys_blocking(struct shard *shard, const struct bytes *keys, si
     return read_rows_blocking(shard, read, error);
 }
 
-static void restore_meta_rows(struct hot *hot, const struct store_read *read)
+static void restore_meta_rows(struct object_cache *cache, const struct store_read *read)
 {
-    ASSERT(hot->is_replica && read->key_count == 2);
+    ASSERT(cache->is_replica && read->key_count == 2);
     struct bytes rest = buf_bytes(&read->rows);
     struct row row;
     if (rows_next(&rest, &row) == ROWS_OK && row.op != ROW_DELETE)
-        hot_restore_keyspace_ids(hot, row.value);
+        cache_restore_keyspace_ids(cache, row.value);
     if (rows_next(&rest, &row) == ROWS_OK)
-        hot_restore_unfinished_index(hot, row.value);
+        cache_restore_unfinished_index(cache, row.value);
 }
 
-static void restore_key_counts(struct hot *hot, const struct store_read *read)
+static void restore_key_counts(struct object_cache *cache, const struct store_read *read)
 {
-    ASSERT(hot->is_replica && read->key_count == KEYSPACE_COUNT);
+    ASSERT(cache->is_replica && read->key_count == KEYSPACE_COUNT);
     struct bytes rest = buf_bytes(&read->rows);
     struct row row;
     for (int i = 0; i < KEYSPACE_COUNT && rows_next(&rest, &row) == ROWS_OK; i++) {
         if (row.op != ROW_DELETE)
-            hot_restore_key_counts(hot, hot->databases[i]->id, row.value);
+            cache_restore_key_counts(cache, cache->databases[i]->id, row.value);
     }
 }
 
-/* Reads all records of the cluster with one read. All of them must fit into memory anyway. */
-static bool restore_records(struct exec_shard *es, struct buf *error)
+/* Reads all catalog entries with one read. All of them must fit into memory anyway. */
+static bool restore_catalog(struct exec_shard *es, struct buf *error)
 {
-    ASSERT(es->hot->released == shard_applied_index(es->shard));
+    ASSERT(es->cache->released == shard_applied_index(es->shard));
     struct buf from = {0}, to = {0};
     struct store_read read = {.rows_max = SIZE_MAX, .bytes_max = SIZE_MAX};
     struct row row;
-    records_append_key_range(&from, &to);
+    catalog_append_key_range(&from, &to);
     read.from = buf_bytes(&from);
     read.to = buf_bytes(&to);
     bool is_ok = read_rows_blocking(es->shard, &read, error);
     struct bytes rest = buf_bytes(&read.rows);
     while (is_ok && rows_next(&rest, &row) == ROWS_OK)
-        (void)records_apply_row(es->hot->records, es->hot->released, &row);
+        (void)catalog_apply_row(es->cache->catalog, es->cache->released, &row);
     store_read_fini(&read);
     buf_free(&from);
     buf_free(&to);
@@ -134,7 +134,7 @@ static bool restore_transactions(struct exec_shard *es, uint8_t kind, struct buf
                               .bytes_max = SIZE_MAX};
     bool is_ok = es->exec->shard_count == 1 || read_rows_blocking(es->shard, &read, error);
     if (is_ok)
-        parts_apply_rows(es->exec->txn_parts, es, buf_bytes(&read.rows));
+        participants_apply_rows(es->exec->participants, es, buf_bytes(&read.rows));
     store_read_fini(&read);
     return is_ok;
 }
@@ -147,28 +147,28 @@ static bool restore_metadata(struct exec_shard *es, struct buf *error)
     struct buf keys[KEYSPACE_COUNT] = {{0}};
     struct bytes views[KEYSPACE_COUNT];
     struct store_read read;
-    row_key_append_meta(&keys[0], HOT_MAP_NAME);
-    row_key_append_meta(&keys[1], HOT_UNFINISHED_INDEX_NAME);
+    row_key_append_meta(&keys[0], CACHE_MAP_NAME);
+    row_key_append_meta(&keys[1], CACHE_UNFINISHED_INDEX_NAME);
     views[0] = buf_bytes(&keys[0]);
     views[1] = buf_bytes(&keys[1]);
     bool is_ok = read_keys_blocking(es->shard, views, 2, &read, error);
     if (is_ok)
-        restore_meta_rows(es->hot, &read);
+        restore_meta_rows(es->cache, &read);
     store_read_fini(&read);
     for (int i = 0; i < KEYSPACE_COUNT; i++) {
         buf_clear(&keys[i]);
-        row_key_append_keyspace(&keys[i], es->hot->databases[i]->id);
+        row_key_append_keyspace(&keys[i], es->cache->databases[i]->id);
         views[i] = buf_bytes(&keys[i]);
     }
     if (is_ok) {
         is_ok = read_keys_blocking(es->shard, views, KEYSPACE_COUNT, &read, error);
         if (is_ok)
-            restore_key_counts(es->hot, &read);
+            restore_key_counts(es->cache, &read);
         store_read_fini(&read);
     }
     for (int i = 0; i < KEYSPACE_COUNT; i++)
         buf_free(&keys[i]);
-    return is_ok && restore_records(es, error) &&
+    return is_ok && restore_catalog(es, error) &&
            restore_transactions(es, ROW_KIND_PREPARED, error) &&
            restore_transactions(es, ROW_KIND_DECISION, error);
 }
@@ -177,23 +177,24 @@ static bool restore_metadata(struct exec_shard *es, struct buf *error)
 
 static void create_components(struct exec *exec, const struct exec_options *options)
 {
-    struct records *records = exec_records(exec);
+    struct catalog *catalog = exec_catalog(exec);
     exec->loader = loader_new(exec->shard_count);
     exec->freshness = freshness_new(exec->shard_count);
     exec->scripts = script_engine_new();
-    exec->record_owner = record_owner_new(records);
-    exec->stored_scripts = stored_scripts_new(exec->record_owner, records, exec->scripts);
-    exec->functions = functions_new(exec->record_owner, records, exec->scripts);
+    exec->catalog_owner = catalog_owner_new(catalog);
+    exec->stored_scripts = stored_scripts_new(exec->catalog_owner, catalog, exec->scripts);
+    exec->functions = functions_new(exec->catalog_owner, catalog, exec->scripts);
     exec->paging = paging_new(exec);
-    exec->runs = runs_new();
+    exec->tasks = tasks_new();
     exec->background = background_new(exec->shard_count);
     exec->warm = warm_new(exec, &options->warm);
     exec->txn_wire = txn_wire_new(&exec->causal_us);
     exec->remote_waiters = remote_waiters_new(exec->shard_count);
     exec->coordinators = coordinators_new(exec, exec->txn_wire);
-    struct parts_coordinators coordinators = coordinators_for_parts(exec->coordinators);
+    struct participants_coordinators coordinators =
+        coordinators_for_participants(exec->coordinators);
     coordinators.find_internal_command = over_shards_find_step_command;
-    exec->txn_parts = parts_new(exec, exec->txn_wire, coordinators);
+    exec->participants = participants_new(exec, exec->txn_wire, coordinators);
 }
 
 static bool restore_shard(struct exec_shard *es, struct buf *error)
@@ -227,10 +228,10 @@ bool exec_new(struct exec **out, const struct exec_options *options, struct buf 
     return true;
 }
 
-void exec_set_home(struct exec *exec, struct home *home)
+void exec_set_origin(struct exec *exec, struct origin *origin)
 {
-    exec_pass_entries_to(exec, home);
-    record_writer_set_home(record_owner_writer(exec->record_owner), home);
+    exec_pass_entries_to(exec, origin);
+    catalog_writer_set_origin(catalog_owner_writer(exec->catalog_owner), origin);
 }
 
 void exec_connect_transactions(struct exec *exec, struct rpc *rpc)
@@ -252,8 +253,8 @@ static void cancel_own_requests(struct exec *exec)
 {
     struct request *request;
     while ((request = own_request_take(exec)) != NULL) {
-        bool has_no_run = dispatch_cancel(exec, request);
-        ASSERT(has_no_run); /* The caller of exec_free has abandoned all runs. */
+        bool has_no_task = dispatch_cancel(exec, request);
+        ASSERT(has_no_task); /* The caller of exec_free has abandoned all tasks. */
     }
 }
 
@@ -262,14 +263,14 @@ void exec_free(struct exec *exec)
     if (exec == NULL)
         return;
     cancel_own_requests(exec);
-    parts_free(exec->txn_parts);
+    participants_free(exec->participants);
     tasks_free(exec);
     warm_free(exec->warm);
     background_free(exec);
     paging_free(exec);
     functions_free(exec->functions);
     stored_scripts_free(exec->stored_scripts);
-    record_owner_free(exec->record_owner);
+    catalog_owner_free(exec->catalog_owner);
     script_engine_free(exec->scripts);
     coordinators_free(exec->coordinators);
     txn_wire_free(exec->txn_wire);
@@ -279,16 +280,16 @@ void exec_free(struct exec *exec)
     exec_state_free(exec);
 }
 
-void exec_apply_records(struct exec *exec)
+void exec_apply_catalog(struct exec *exec)
 {
     /* Otherwise the followers would apply the change only after the next heartbeat. */
-    if (record_owner_apply(exec->record_owner, shard_applied_index(exec->shards[0].shard)))
+    if (catalog_owner_apply(exec->catalog_owner, shard_applied_index(exec->shards[0].shard)))
         leader_announce_commit(exec, 0);
 }
 
-struct record_owner *exec_record_owner(const struct exec *exec)
+struct catalog_owner *exec_catalog_owner(const struct exec *exec)
 {
-    return exec->record_owner;
+    return exec->catalog_owner;
 }
 
 struct stored_scripts *exec_stored_scripts(const struct exec *exec)

@@ -6,29 +6,29 @@
 
 #include "exec/state/settings.h"
 
-struct home;
+struct origin;
 
-/* Return the owner of the records (exec/catalog/owner.h), and the scripts among them. */
-struct record_owner *exec_record_owner(const struct exec *exec);
+/* Return the owner of the catalog (exec/catalog/owner.h), and the scripts in it. */
+struct catalog_owner *exec_catalog_owner(const struct exec *exec);
 struct stored_scripts *exec_stored_scripts(const struct exec *exec);
 
-/* Passes the records that applied entries have changed to their handlers. To be called in each turn
- * before requests are executed, and after entries were applied. */
-void exec_apply_records(struct exec *exec);
+/* Passes the catalog entries that applied entries have changed to their handlers. To be called in
+ * each turn before requests are executed, and after entries were applied. */
+void exec_apply_catalog(struct exec *exec);
 
-/* Creates an exec. Reads the map of databases, their key counts and the records from LevelDB; the
+/* Creates an exec. Reads the map of databases, their key counts and the catalog from LevelDB; the
  * call blocks, but reads only a few rows per shard. Returns false if rows cannot be read and no
  * other member has them; `error` has the reason. The caller must call exec_free even after a
  * failure. */
 MUST_USE bool exec_new(struct exec **out, const struct exec_options *options, struct buf *error);
-void exec_free(struct exec *exec); /* No job and no run may be active. NULL is legal. */
+void exec_free(struct exec *exec); /* No job and no task may be active. NULL is legal. */
 
 /* Writes the list of the keys in memory for the next start. Blocks. REQUIRES: no job is active. */
 void exec_save_warm_keys(struct exec *exec);
 
-/* Sets the home of forwarded requests (router/forward/home.h), to which exec passes all applied
- * entries. To be called once, before the first entry is applied. Borrows it. */
-void exec_set_home(struct exec *exec, struct home *home);
+/* Sets the origin node of forwarded requests (router/forward/origin.h), to which exec passes all
+ * applied entries. To be called once, before the first entry is applied. Borrows it. */
+void exec_set_origin(struct exec *exec, struct origin *origin);
 
 /* Lets transactions over several shards reach other nodes (exec/txn/wire.h).
  * exec_connect_transactions is called at most once, and borrows `rpc`.

@@ -3,7 +3,7 @@
 #include "base/metrics/metrics.h"
 #include "exec/background/defragment.h"
 #include "exec/coordinator/coordinators.h"
-#include "exec/participant/parts.h"
+#include "exec/participant/participants.h"
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
 #include "exec/warm/warm.h"
@@ -131,9 +131,9 @@ static void reset_transactions(void *context)
     coordinators_reset_counters(exec->coordinators);
 }
 
-#define AT(member) METRIC_AT(struct parts_counts, member)
-static const struct metric part_rows[] = {
-    {"txn_parts", METRIC_GAUGE, UNIT_COUNT, AT(parts),
+#define AT(member) METRIC_AT(struct participants_counts, member)
+static const struct metric participant_rows[] = {
+    {"txn_parts", METRIC_GAUGE, UNIT_COUNT, AT(participants),
      "Unfinished transactions on this node, counted once for each of their shards."},
     {"txn_prepared_parts", METRIC_GAUGE, UNIT_COUNT, AT(prepared),
      "Parts of transactions that are in the log of their shard, and wait for the decision."},
@@ -144,10 +144,10 @@ static const struct metric part_rows[] = {
 };
 #undef AT
 
-static void collect_parts(void *context, struct metric_output *out)
+static void collect_participants(void *context, struct metric_output *out)
 {
     const struct exec *exec = context;
-    struct parts_counts counts = parts_count(exec->txn_parts);
+    struct participants_counts counts = participants_count(exec->participants);
     metrics_put(out, &counts);
 }
 
@@ -172,14 +172,14 @@ static void collect_histograms(void *context, struct metric_output *out)
 /* ---- memory ---- */
 
 struct memory_values {
-    uint64_t hot, data_size;
-    struct hot_filters filters;
+    uint64_t cache, data_size;
+    struct cache_filters filters;
     bool is_defragmenting;
 };
 
 #define AT(member) METRIC_AT(struct memory_values, member)
 static const struct metric memory_rows[] = {
-    {"hot_memory", METRIC_GAUGE, UNIT_BYTES, AT(hot),
+    {"hot_memory", METRIC_GAUGE, UNIT_BYTES, AT(cache),
      "Memory of the keys and values that are in memory."},
     {"data_size", METRIC_GAUGE, UNIT_BYTES, AT(data_size),
      "Size of all data, which maxdata limits."},
@@ -196,7 +196,7 @@ static const struct metric memory_rows[] = {
 
 static void collect_memory(void *exec, struct metric_output *out)
 {
-    metrics_put(out, &(struct memory_values){.hot = counters_object_memory(exec),
+    metrics_put(out, &(struct memory_values){.cache = counters_object_memory(exec),
                                              .data_size = counters_data_size(exec),
                                              .filters = counters_key_filters(exec),
                                              .is_defragmenting = defragment_is_active(exec)});
@@ -260,7 +260,7 @@ void exec_add_metrics(struct exec *exec, struct metrics *metrics)
          .rows = txn_rows,
          .collect = collect_transactions,
          .reset = reset_transactions},
-        {.section = SECTION_STATS, .rows = part_rows, .collect = collect_parts},
+        {.section = SECTION_STATS, .rows = participant_rows, .collect = collect_participants},
         {.section = SECTION_MEMORY, .rows = memory_rows, .collect = collect_memory},
         {.section = SECTION_MEMORY, .rows = paged_rows, .collect = collect_paged_values},
         {.section = SECTION_MEMORY, .rows = freeing_rows, .collect = collect_counters},

@@ -1,7 +1,7 @@
 /* Processes gained and lost leaderships, and snapshots that replace the rows of a shard.
  *
  * When the leadership is lost, all changes in memory that are not applied yet are dropped (L9).
- * Runs that still use objects are aborted first. None of their changes was proposed, so their
+ * Tasks that still use objects are aborted first. None of their changes was proposed, so their
  * requests are redirected as if they had never run. */
 #include "exec/leadership.h"
 
@@ -11,7 +11,7 @@
 #include "exec/catalog/stored_scripts.h"
 #include "exec/coordinator/coordinators.h"
 #include "exec/load/load.h"
-#include "exec/participant/parts.h"
+#include "exec/participant/participants.h"
 #include "exec/replica/freshness.h"
 #include "exec/request/dispatch.h"
 #include "exec/request/replica.h"
@@ -24,20 +24,20 @@
 #include "exec/state/loan.h"
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"
-#include "exec/task/culprits.h"
-#include "exec/task/run.h"
+#include "exec/task/poison.h"
 #include "exec/task/suspend.h"
-#include "router/forward/home.h"
+#include "exec/task/task.h"
+#include "router/forward/origin.h"
 
 /* A coordinator uses only its first shard. The loss of another one ends its present attempt. */
-static void abort_runs(struct exec_shard *es)
+static void abort_tasks(struct exec_shard *es)
 {
     ASSERT(es->leadership.term != 0);
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &es->exec->runs->all) {
-        struct run *run = CONTAINER_OF(at, struct run, link);
-        if (shard_set_has(&run->shards, es->id) && !run->is_aborted && !run->is_replica)
-            task_abort(run, es);
+    LIST_FOR_EACH(at, after, &es->exec->tasks->all) {
+        struct task *task = CONTAINER_OF(at, struct task, link);
+        if (shard_set_has(&task->shards, es->id) && !task->is_aborted && !task->is_replica)
+            task_abort(task, es);
     }
 }
 
@@ -54,17 +54,17 @@ static void readmit_waiting_requests(struct exec_shard *es)
 static void handle_lost_leadership(struct exec_shard *es)
 {
     leader_note_loss(es);
-    abort_runs(es);
+    abort_tasks(es);
     coordinators_end_aborted_attempts(es->exec->coordinators);
     loader_abandon(es, NULL);
     dispatch_end_aborted_task(es);
     ASSERT(!tasks_use_objects(es));
-    parts_handle_lost_leadership(es->exec->txn_parts, es);
-    if (!NODE_MUTANT(step_down_keeps_ahead))
-        hot_drop_unapplied_changes(es->hot);
+    participants_handle_lost_leadership(es->exec->participants, es);
+    if (!NODE_MUTANT(step_down_keeps_unapplied))
+        cache_drop_unapplied_changes(es->cache);
     effects_drop(es);
     watch_drop_held_notifications(es->watches);
-    ASSERT(!es->hot->is_open || NODE_MUTANT(step_down_keeps_ahead));
+    ASSERT(!es->cache->is_open || NODE_MUTANT(step_down_keeps_unapplied));
     if (es->id == 0)
         stored_scripts_reload(es->exec->stored_scripts);
     readmit_waiting_requests(es);
@@ -84,19 +84,19 @@ static void change_leadership(struct exec_shard *es, uint64_t term)
         watch_notify_database(es->watches, database, NULL, NULL);
     leader_set_term(es, term);
     if (term != 0)
-        hot_set_term(es->hot, term);
-    ASSERT(es->hot->is_replica == (term == 0) || NODE_MUTANT(step_down_keeps_ahead));
+        cache_set_term(es->cache, term);
+    ASSERT(es->cache->is_replica == (term == 0) || NODE_MUTANT(step_down_keeps_unapplied));
 }
 
-/* While a helper thread uses the hot memory of a shard, a change of the leadership waits until the
- * thread returns it. Meanwhile exec_leads is false, so this node serves no requests of the shard.
- * It also applies no entries, so a new leadership cannot begin to execute commands. */
+/* While a helper thread uses the object cache of a shard, a change of the leadership waits until
+ * the thread returns it. Meanwhile exec_leads is false, so this node serves no requests of the
+ * shard. It also applies no entries, so a new leadership cannot begin to execute commands. */
 void leadership_update(struct exec *exec, struct turn_time now)
 {
     ASSERT(exec->env.context == NULL);
     exec_set_time(exec, now);
-    culprits_count_time(exec); /* before a lost leadership aborts them */
-    AGENDA_FOR_EACH(exec->replicas, id) {
+    poison_count_time(exec); /* before a lost leadership aborts them */
+    ACTIVE_SET_FOR_EACH(exec->replicas, id) {
         struct exec_shard *es = &exec->shards[id];
         uint64_t term = shard_lead_term(es->shard);
         if (term == es->leadership.term)
@@ -118,17 +118,17 @@ void leadership_handle_snapshot(struct exec *exec, uint32_t shard, uint64_t inde
     loan_take_back(es);
     if (es->leadership.term != 0)
         change_leadership(es, 0);
-    ASSERT(!es->hot->is_open);
-    ASSERT(index >= es->hot->released); /* The applied index never decreases (L3). */
+    ASSERT(!es->cache->is_open);
+    ASSERT(index >= es->cache->released); /* The applied index never decreases (L3). */
     replica_restart_reads(es);
     loader_abandon(es, NULL);
     large_entry_forget(es);
-    if (exec->home != NULL)
-        home_handle_snapshot(exec->home, shard, index);
+    if (exec->origin != NULL)
+        origin_handle_snapshot(exec->origin, shard, index);
     gate_forget_applied_terms(es);
     freshness_note_snapshot(exec);
-    hot_replace_by_snapshot(es->hot, index, rows);
-    parts_replace_rows(exec->txn_parts, es, rows);
+    cache_replace_by_snapshot(es->cache, index, rows);
+    participants_replace_rows(exec->participants, es, rows);
     background_note_dropped_objects(es);
     if (!NODE_MUTANT(snapshots_invalidate_nothing))
         events_report_all_keys(es);

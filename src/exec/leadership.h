@@ -4,7 +4,7 @@
 #include "base/util/turn_time.h"
 #include "exec/state/request.h"
 
-/* Processes gained and lost leaderships. After a loss, aborts runs and drops changes that were not
+/* Processes gained and lost leaderships. After a loss, aborts tasks and drops changes that were not
  * applied (L9). Called after the Raft cores have run, and before any other function of exec. */
 void leadership_update(struct exec *exec, struct turn_time now);
 

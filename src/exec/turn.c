@@ -8,11 +8,11 @@
 #include "exec/background/defragment.h"
 #include "exec/background/evict.h"
 #include "exec/catalog/owner.h"
-#include "exec/commands/record_writes.h"
+#include "exec/commands/catalog_writes.h"
 #include "exec/coordinator/coordinators.h"
 #include "exec/load/load.h"
 #include "exec/paging/paging.h"
-#include "exec/participant/parts.h"
+#include "exec/participant/participants.h"
 #include "exec/participant/remote_waiters.h"
 #include "exec/replica/freshness.h"
 #include "exec/replica/txn_positions.h"
@@ -27,10 +27,10 @@
 #include "exec/state/open_entry.h"
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"
-#include "exec/task/run.h"
+#include "exec/task/task.h"
 #include "exec/txn/wire.h"
 #include "exec/warm/warm.h"
-#include "router/forward/home.h"
+#include "router/forward/origin.h"
 
 enum { EMPTY_ENTRY_SIZE = 128 }; /* in the WAL, with the header of a batch, at most */
 
@@ -40,7 +40,7 @@ bool exec_propose_time(struct exec *exec, uint32_t shard)
 {
     ASSERT(shard < exec->shard_count);
     struct exec_shard *es = &exec->shards[shard];
-    if (exec_is_lent(es) || !leader_may_change_shard(es) || es->hot->is_open ||
+    if (exec_is_lent(es) || !leader_may_change_shard(es) || es->cache->is_open ||
         shard_backlog_is_full(es->shard))
         return false;
     /* A backup must be possible while writes are refused, but must not fill the disk. */
@@ -51,7 +51,8 @@ bool exec_propose_time(struct exec *exec, uint32_t shard)
 }
 
 /* Proposes the entries that store a new setting of the change stream (change_stream.h). To be
- * called in each turn. The record has an entry of its own, so no undone run can drop it. */
+ * called in each turn. The catalog entry has a log entry of its own, so no undone task can drop
+ * it. */
 static void propose_change_stream(struct exec *exec)
 {
     if (exec->change_stream.version == 0 || exec->refusal.error != NULL)
@@ -96,12 +97,12 @@ void exec_start_background_work(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
     if (exec->shard_count > 1)
-        parts_continue(exec->txn_parts);
+        participants_continue(exec->participants);
     dispatch_overdue_expiries(exec);
-    record_writes_execute_own(exec);
+    catalog_writes_execute_own(exec);
     dispatch_service_jobs(exec);
     propose_change_stream(exec);
-    record_owner_send_status(exec->record_owner);
+    catalog_owner_send_status(exec->catalog_owner);
     background_continue(exec);
     warm_continue(exec->warm);
     worker_start_short_jobs(exec->readers);
@@ -114,17 +115,17 @@ void exec_start_background_work(struct exec *exec)
 static void apply_entry_of_other_leader(struct exec_shard *es, const struct entry *entry,
                                         struct bytes rows)
 {
-    ASSERT(!es->hot->is_open);
+    ASSERT(!es->cache->is_open);
     struct keyspace *before[KEYSPACE_COUNT];
-    memcpy(before, es->hot->databases, sizeof(before));
-    struct hot_mirror *mirror = exec_leads(es) && shard_has_executed(es->shard, entry)
-                                    ? NULL
-                                    : budget_get_mirror(es, entry, rows);
-    hot_mirror_entry(es->hot, entry->index, rows, mirror, entry->elements_to == 0);
+    memcpy(before, es->cache->databases, sizeof(before));
+    struct cache_mirror *mirror = exec_leads(es) && shard_has_executed(es->shard, entry)
+                                      ? NULL
+                                      : budget_get_mirror(es, entry, rows);
+    cache_mirror_entry(es->cache, entry->index, rows, mirror, entry->elements_to == 0);
     if (entry->key_count > 0)
-        hot_mirror_key_rows(es->hot, large_entry_key_rows(entry), entry->key_count, mirror);
+        cache_mirror_key_rows(es->cache, large_entry_key_rows(entry), entry->key_count, mirror);
     for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        if (es->hot->databases[before[i]->database] == before[i])
+        if (es->cache->databases[before[i]->database] == before[i])
             continue;
         loader_abandon(es, before[i]);
         background_note_dropped_objects(es);
@@ -132,8 +133,9 @@ static void apply_entry_of_other_leader(struct exec_shard *es, const struct entr
 }
 
 /* Applies an own entry that commits a part of the whole shard, whose changes are not in memory.
- * The watches were notified when the part was prepared. */
-static void apply_whole_part(struct exec_shard *es, const struct entry *entry, struct bytes rows)
+ * The watches were notified when the participant was prepared. */
+static void apply_whole_participant(struct exec_shard *es, const struct entry *entry,
+                                    struct bytes rows)
 {
     open_entry_close(es);
     watch_hold_notifications(es->watches);
@@ -167,7 +169,7 @@ static void report_entry(const struct exec_shard *es, uint64_t index, struct byt
  * The changes of another leader replace the objects in memory. */
 static void apply_entry(struct exec_shard *es, const struct entry *entry)
 {
-    ASSERT(entry->index == es->hot->released + 1);
+    ASSERT(entry->index == es->cache->released + 1);
     ASSERT(entry->index == shard_applied_index(es->shard));
     bool has_rows = entry->kind == ENTRY_ROWS;
     struct buf copy = {0};
@@ -178,16 +180,16 @@ static void apply_entry(struct exec_shard *es, const struct entry *entry)
         exec_advance_causal_time(es->exec, entry_stamp_us(entry));
     if (has_rows && is_own)
         record_commit_duration(es->exec, entry);
-    if (es->locks.is_used && parts_finish_whole_shard(es, entry->index))
-        apply_whole_part(es, entry, rows);
+    if (es->locks.is_used && participants_finish_whole_shard(es, entry->index))
+        apply_whole_participant(es, entry, rows);
     else if (!has_rows || is_own || NODE_MUTANT(followers_keep_objects))
-        hot_handle_own_applied_entry(es->hot, entry->index, rows);
+        cache_handle_own_applied_entry(es->cache, entry->index, rows);
     else
         apply_entry_of_other_leader(es, entry, rows);
     bool has_transactions =
-        es->exec->shard_count > 1 && parts_apply_rows(es->exec->txn_parts, es, rows);
-    if (es->exec->home != NULL)
-        home_apply_entry(es->exec->home, es->id, entry->index, rows);
+        es->exec->shard_count > 1 && participants_apply_rows(es->exec->participants, es, rows);
+    if (es->exec->origin != NULL)
+        origin_apply_entry(es->exec->origin, es->id, entry->index, rows);
     bool is_flush_reported = has_transactions && txn_positions_note(es, entry->index, rows);
     if (es->exec->tracks_changes && has_rows &&
         (is_own || !NODE_MUTANT(followers_invalidate_nothing)))
@@ -203,7 +205,7 @@ static void apply_entries(struct exec_shard *es)
     uint64_t now_ms = es->exec->now.boot_us / 1000;
     struct entry *entry;
     bool has_foreign = false;
-    hot_release_applied_changes(es->hot);
+    cache_release_applied_changes(es->cache);
     bool is_done = large_entry_remove_deleted_keys(es);
     while (is_done && (entry = shard_next_committed(es->shard)) != NULL) {
         is_done = !budget_should_mirror_later(es) && large_entry_add_new_keys(es, entry);
@@ -214,7 +216,7 @@ static void apply_entries(struct exec_shard *es)
         apply_entry(es, entry);
         is_done = large_entry_remove_deleted_keys(es);
     }
-    if (!is_done || hot_has_applied_changes(es->hot))
+    if (!is_done || cache_has_applied_changes(es->cache))
         schedule_turn_now(es->exec);
     /* Entries of other leaders may contain a later time than the clock of this node. This node may
      * start to serve the shard in this turn, so it needs that time. */
@@ -228,11 +230,11 @@ void exec_apply_entries(struct exec *exec)
     EXEC_FOR_EACH_ACTIVE(exec, es) {
         if (replica_must_defer_entries(es))
             continue;
-        uint64_t before = es->hot->released;
+        uint64_t before = es->cache->released;
         apply_entries(es);
-        ASSERT(es->hot->released == shard_applied_index(es->shard));
+        ASSERT(es->cache->released == shard_applied_index(es->shard));
         exec_advance_causal_time(exec, shard_watermark_us(es->shard));
-        bool has_applied = es->hot->released > before;
+        bool has_applied = es->cache->released > before;
         if (has_applied && before < es->effects.announced_index)
             leader_announce_commit(exec, es->id);
         /* Replica reads and steps wait until these entries are applied. */
@@ -250,17 +252,17 @@ void exec_end_turn(struct exec *exec)
     defragment_continue(exec);
 }
 
-/* ---- quiet shards ---- */
+/* ---- idle shards ---- */
 
 /* Returns whether the next turn must visit the shard, even if nothing activates it. A full shard
  * gets room when other shards shrink. */
 static bool has_work(const struct exec_shard *es)
 {
-    if (es->holder != NULL || exec_is_lent(es) || es->hot->is_open || !list_is_empty(&es->queue) ||
-        loader_has_loads(es) || waiters_has_woken(es->waiters))
+    if (es->holder != NULL || exec_is_lent(es) || es->cache->is_open ||
+        !list_is_empty(&es->queue) || loader_has_loads(es) || waiters_has_woken(es->waiters))
         return true;
     return es->leadership.term != shard_lead_term(es->shard) || es->large.entry != NULL ||
-           hot_has_applied_changes(es->hot) || !garbage_is_empty(&es->hot->garbage) ||
+           cache_has_applied_changes(es->cache) || !garbage_is_empty(&es->cache->garbage) ||
            paging_has_conversion_work(es) || evict_is_shard_full(es);
 }
 
@@ -270,14 +272,14 @@ void exec_deactivate_shards(struct exec *exec)
 {
     if (exec->queues.wake_now)
         return;
-    AGENDA_FOR_EACH(exec->replicas, id) {
+    ACTIVE_SET_FOR_EACH(exec->replicas, id) {
         struct exec_shard *es = &exec->shards[id];
-        if (!agenda_needs_visit(exec->replicas->agenda, id) && !has_work(es))
+        if (!active_set_needs_visit(exec->replicas->active_set, id) && !has_work(es))
             activity_end_visit(es, evict_measure_sizes(es));
     }
 }
 
-void exec_check_quiet(const struct exec *exec, uint32_t shard)
+void exec_check_idle(const struct exec *exec, uint32_t shard)
 {
     const struct exec_shard *es = &exec->shards[shard];
     ASSERT(!has_work(es));
@@ -292,23 +294,23 @@ void exec_check_quiet(const struct exec *exec, uint32_t shard)
 bool exec_has_work(const struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
-    AGENDA_FOR_EACH(exec->replicas, id) {
+    ACTIVE_SET_FOR_EACH(exec->replicas, id) {
         if (exec->shards[id].holder == NULL && waiters_has_woken(exec->shards[id].waiters))
             return true;
     }
     return !list_is_empty(&exec->queues.ready) || !list_is_empty(&exec->queues.finished) ||
-           exec->queues.wake_now || record_owner_has_work(exec->record_owner) ||
+           exec->queues.wake_now || catalog_owner_has_work(exec->catalog_owner) ||
            txn_wire_has_input(exec->txn_wire);
 }
 
-bool exec_resumes_run_next_turn(const struct exec *exec)
+bool exec_resumes_task_next_turn(const struct exec *exec)
 {
     return !list_is_empty(&exec->queues.next_turn) || coordinators_have_delays(exec->coordinators);
 }
 
 bool exec_wants_flush(const struct exec *exec)
 {
-    return exec->runs->wants_flush;
+    return exec->tasks->wants_flush;
 }
 
 /* Called before the process ends. If it returns true, all accepted changes are in the row
@@ -320,9 +322,9 @@ bool exec_is_idle(const struct exec *exec)
         const struct exec_shard *es = &exec->shards[id];
         bool is_applied =
             !exec_leads(es) || shard_applied_index(es->shard) == shard_last_index(es->shard);
-        if (es->holder != NULL && es->holder->request->result.is_culprit)
+        if (es->holder != NULL && es->holder->request->result.is_poison)
             continue; /* This request may never end. */
-        if (es->holder != NULL || loader_has_loads(es) || es->hot->is_open || !is_applied)
+        if (es->holder != NULL || loader_has_loads(es) || es->cache->is_open || !is_applied)
             return false;
     }
     return list_is_empty(&exec->queues.ready) && list_is_empty(&exec->queues.finished) &&

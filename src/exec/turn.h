@@ -15,19 +15,19 @@ void exec_start_background_work(struct exec *exec);
 void exec_apply_entries(struct exec *exec); /* applies committed entries, which opens gates */
 void exec_end_turn(struct exec *exec);      /* pages out objects and frees garbage */
 
-/* Makes the shards without work quiet, after all phases of a turn. REQUIRES: they have an
- * agenda. */
+/* Makes the shards without work idle, after all phases of a turn. REQUIRES: they have an
+ * active set. */
 void exec_deactivate_shards(struct exec *exec);
-/* Asserts that a quiet shard has no work, and has not changed since it was last active. */
-void exec_check_quiet(const struct exec *exec, uint32_t shard);
+/* Asserts that an idle shard has no work, and has not changed since it was last active. */
+void exec_check_idle(const struct exec *exec, uint32_t shard);
 
 /* Returns whether the loop must start the next turn at once. */
 bool exec_has_work(const struct exec *exec);
-/* Returns whether everything is applied and no run or load is active. */
+/* Returns whether everything is applied and no task or load is active. */
 bool exec_is_idle(const struct exec *exec);
 
-/* Returns whether a suspended run continues in the next turn. The loop may then sleep only
+/* Returns whether a suspended task continues in the next turn. The loop may then sleep only
  * briefly. */
-bool exec_resumes_run_next_turn(const struct exec *exec);
+bool exec_resumes_task_next_turn(const struct exec *exec);
 /* Returns whether DEBUG RELOAD waits for a flush, which must start at once. */
 bool exec_wants_flush(const struct exec *exec);

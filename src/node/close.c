@@ -24,7 +24,7 @@ static void wait_for_jobs(struct node *node)
         node_handle_done_jobs(node);
         while (dispatch_next_finished(node->exec) != NULL)
             continue;
-        bool has_work = exec_has_work(node->exec) || exec_resumes_run_next_turn(node->exec);
+        bool has_work = exec_has_work(node->exec) || exec_resumes_task_next_turn(node->exec);
         if (workers_job_count(&node->workers) == 0 && (!has_work || idle_rounds >= IDLE_ROUNDS_MAX))
             return;
         exec_begin_turn(node->exec, node->now);
@@ -69,7 +69,7 @@ void node_close_components(struct node *node)
     ASSERT(node->exec == NULL || block_count_waiting(node->exec) == 0);
     exec_free(node->exec);
     node_close_forwarding(node);
-    transfer_free(node->transfer);
+    snapshots_free(node->snapshots);
     upgrade_free(node->upgrade);
     membership_free(node->membership);
     health_free(node->health);
@@ -83,7 +83,7 @@ void node_close_components(struct node *node)
     cuts_free(node->cuts);        /* after the owners of cuts, and before the shards */
     watermarks_free(node->watermarks);
     resident_free(node->resident);
-    agenda_detach(&node->replicas);
+    active_set_detach(&node->replicas);
     REPLICAS_FOR_EACH(&node->replicas, id)
         shard_close(node_shard(node, id));
     startup_free(node->startup);

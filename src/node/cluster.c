@@ -6,11 +6,11 @@
 #include "exec/state/counters.h"
 #include "exec/state/gate.h"
 #include "exec/state/leader.h"
-#include "exec/task/culprits.h"
+#include "exec/task/poison.h"
 #include "node/address.h"
 #include "node/internal.h"
 #include "raft/membership/links.h"
-#include "router/forward/home.h"
+#include "router/forward/origin.h"
 #include "server/resp/tls_settings.h"
 
 enum {
@@ -134,9 +134,9 @@ static void handle_link_down(struct node *node, const struct peers_input *input)
     for (uint32_t id = 0; input->link.channel == PEERS_APPEND && id < node->shard_count; id++)
         shard_handle_link_down(node_shard(node, id), input->node);
     if (input->link.channel == PEERS_CONTROL)
-        home_handle_lost_node(node->home, input->node);
+        origin_handle_lost_node(node->origin, input->node);
     if (input->link.channel == PEERS_BULK)
-        transfer_handle_link_down(node->transfer, node->now.boot_us, input->node);
+        snapshots_handle_link_down(node->snapshots, node->now.boot_us, input->node);
 }
 
 /* True if the sender is a member of the shard with the same data directory, according to the newest
@@ -196,20 +196,20 @@ static void handle_message(struct node *node, struct peers_input *input)
                          input->raft.entries);
 }
 
-/* Handles a pulse or an answer to a pulse. An answer counts as contact with a voter, so it is
- * accepted only from members. The Raft core checks pulses itself: it accepts them only from the
- * current leader. */
-static void handle_pulse(struct node *node, const struct peers_input *input)
+/* Handles a keepalive or an answer to a keepalive. An answer counts as contact with a voter, so it
+ * is accepted only from members. The Raft core checks keepalives itself: it accepts them only from
+ * the current leader. */
+static void handle_keepalive(struct node *node, const struct peers_input *input)
 {
-    ASSERT(input->kind == PEERS_IN_PULSE || input->kind == PEERS_IN_PULSE_ANSWER);
-    uint32_t group = input->pulse.group;
-    uint64_t now_us = node->now.boot_us, term = input->pulse.term;
+    ASSERT(input->kind == PEERS_IN_KEEPALIVE || input->kind == PEERS_IN_KEEPALIVE_ANSWER);
+    uint32_t group = input->keepalive.group;
+    uint64_t now_us = node->now.boot_us, term = input->keepalive.term;
     if (!is_valid_shard(node, group))
         return;
-    if (input->kind == PEERS_IN_PULSE)
-        shard_handle_pulse(node_shard(node, group), now_us, input->node, term);
+    if (input->kind == PEERS_IN_KEEPALIVE)
+        shard_handle_keepalive(node_shard(node, group), now_us, input->node, term);
     else if (is_from_member(node, group, input))
-        shard_handle_pulse_answer(node_shard(node, group), now_us, input->node, term);
+        shard_handle_keepalive_answer(node_shard(node, group), now_us, input->node, term);
 }
 
 /* Passes one input from another node to the component that handles it. */
@@ -221,9 +221,9 @@ static void handle_input(struct node *node, struct peers_input *input)
     case PEERS_IN_MESSAGE:
         handle_message(node, input);
         break;
-    case PEERS_IN_PULSE:
-    case PEERS_IN_PULSE_ANSWER:
-        handle_pulse(node, input);
+    case PEERS_IN_KEEPALIVE:
+    case PEERS_IN_KEEPALIVE_ANSWER:
+        handle_keepalive(node, input);
         break;
     case PEERS_IN_NOTICE:
         node_handle_notice(node, input);
@@ -247,7 +247,7 @@ static void handle_input(struct node *node, struct peers_input *input)
     case PEERS_IN_STREAM_END:
     case PEERS_IN_STREAM_STOP:
         if (is_valid_shard(node, input->stream.group))
-            transfer_handle_input(node->transfer, node->now.boot_us, input);
+            snapshots_handle_input(node->snapshots, node->now.boot_us, input);
         break;
     }
 }
@@ -373,7 +373,7 @@ static void handle_raft_output(struct node *node, uint32_t id)
         memcpy(wanted, ready.installs, sizeof(wanted));
         shard_write_raft_output(node_shard(node, id), &ready);
         for (size_t i = 0; i < wanted_count; i++)
-            transfer_send_snapshot(node->transfer, id, wanted[i]);
+            snapshots_send(node->snapshots, id, wanted[i]);
     }
 }
 
@@ -381,12 +381,12 @@ static void handle_raft_output(struct node *node, uint32_t id)
  * another shard. Otherwise a shard with many entries could prevent the others from sending. */
 void node_handle_raft_output(struct node *node)
 {
-    uint32_t first = node->replicas.agenda == NULL ? 0 : node->replicas.agenda->first;
-    for (uint32_t id = agenda_next_ticking(&node->replicas, first); id < node->shard_count;
-         id = agenda_next_ticking(&node->replicas, id + 1))
+    uint32_t first = node->replicas.active_set == NULL ? 0 : node->replicas.active_set->first;
+    for (uint32_t id = active_set_next_ticking(&node->replicas, first); id < node->shard_count;
+         id = active_set_next_ticking(&node->replicas, id + 1))
         handle_raft_output(node, id);
-    for (uint32_t id = agenda_next_ticking(&node->replicas, 0); id < first;
-         id = agenda_next_ticking(&node->replicas, id + 1))
+    for (uint32_t id = active_set_next_ticking(&node->replicas, 0); id < first;
+         id = active_set_next_ticking(&node->replicas, id + 1))
         handle_raft_output(node, id);
 }
 
@@ -445,8 +445,8 @@ static void report_leader_to_exec(struct node *node, uint32_t id)
     ASSERT(published->leader != node_id(node));
 }
 
-/* Reports to the links which shards this node leads. The thread that sends pulses does so only for
- * these shards. */
+/* Reports to the links which shards this node leads. The thread that sends keepalives does so only
+ * for these shards. */
 static void report_lead_term_to_links(struct node *node, uint32_t id)
 {
     uint64_t term = shard_lead_term(node_shard(node, id));
@@ -461,7 +461,7 @@ static void report_lead_term_to_links(struct node *node, uint32_t id)
  * the next term has new ids. A single node steps down as well, and elects itself again. */
 static void step_down_if_ids_run_out(struct node *node)
 {
-    AGENDA_FOR_EACH(&node->replicas, id) {
+    ACTIVE_SET_FOR_EACH(&node->replicas, id) {
         if (!shard_may_execute(node_shard(node, id)) || !counters_need_new_term(node->exec, id))
             continue;
         log_write(node->log, LOG_LEVEL_NOTICE,
@@ -484,7 +484,7 @@ static void check_health(struct node *node)
 
 void node_update_cluster(struct node *node)
 {
-    AGENDA_FOR_EACH(&node->replicas, id) {
+    ACTIVE_SET_FOR_EACH(&node->replicas, id) {
         report_leader_to_exec(node, id);
         report_lead_term_to_links(node, id);
     }
@@ -494,7 +494,7 @@ void node_update_cluster(struct node *node)
     if (node->peers == NULL)
         return;
     membership_update_links(node->membership);
-    transfer_step(node->transfer, node->now.boot_us, &node->limits.transfer);
+    snapshots_step(node->snapshots, node->now.boot_us, &node->limits.snapshots);
     membership_step(node->membership, node->now.boot_us);
 }
 

@@ -11,9 +11,9 @@ enum {
     PER_SHARD = 8, /* files for LevelDB's lock, logs, manifest and a table that is being written */
     PER_CLUSTER = 256, /* files for four links to each of 32 nodes, and for handshakes */
     TABLES_MAX = NODE_OPEN_FILES_SUM,
-    TABLES_SHARE = 5,       /* LevelDB keeps at most a fifth of the limit open for reading tables */
-    VALUE_FILES_MAX = 2048, /* for all shards together (fsm/blob/kv_values.h) */
-    VALUE_FILES_SHARE = 8,
+    TABLES_SHARE = 5,      /* LevelDB keeps at most a fifth of the limit open for reading tables */
+    BLOB_FILES_MAX = 2048, /* for all shards together (fsm/blob/kv_values.h) */
+    BLOB_FILES_SHARE = 8,
 };
 
 /* Returns the number of files that the server itself needs, as an upper bound. If the limit is too
@@ -26,25 +26,25 @@ static uint64_t count_own_files(const struct config *config)
            (config->cluster_secret[0] == 0 ? 0 : PER_CLUSTER);
 }
 
-static uint64_t count_value_files(uint64_t limit)
+static uint64_t count_blob_files(uint64_t limit)
 {
-    uint64_t files = limit / VALUE_FILES_SHARE;
-    return files < VALUE_FILES_MAX ? files : VALUE_FILES_MAX;
+    uint64_t files = limit / BLOB_FILES_SHARE;
+    return files < BLOB_FILES_MAX ? files : BLOB_FILES_MAX;
 }
 
-uint32_t node_value_files_max(const struct config *config)
+uint32_t node_blob_files_max(const struct config *config)
 {
-    uint64_t files = count_value_files(descriptors_raise_limit(0)) / (uint64_t)config->shards;
+    uint64_t files = count_blob_files(descriptors_raise_limit(0)) / (uint64_t)config->shards;
     return files == 0 ? 1 : (uint32_t)files;
 }
 
 /* Returns how many clients are possible with this limit of open files. If the limit is small,
- * LevelDB opens fewer tables and there are fewer value files, so that files are left for
+ * LevelDB opens fewer tables and there are fewer blob files, so that files are left for
  * clients. */
 static uint64_t count_possible_clients(const struct config *config, uint64_t limit)
 {
     uint64_t tables = limit / TABLES_SHARE;
-    uint64_t own = count_own_files(config) + count_value_files(limit) +
+    uint64_t own = count_own_files(config) + count_blob_files(limit) +
                    (tables < TABLES_MAX ? tables : TABLES_MAX);
     return limit > own ? limit - own : 0;
 }
@@ -53,7 +53,7 @@ bool node_limit_clients(struct config *config, struct log *log)
 {
     ASSERT(config->maxclients > 0);
     uint64_t wanted =
-        (uint64_t)config->maxclients + count_own_files(config) + TABLES_MAX + VALUE_FILES_MAX;
+        (uint64_t)config->maxclients + count_own_files(config) + TABLES_MAX + BLOB_FILES_MAX;
     uint64_t limit = descriptors_raise_limit(wanted);
     /* The server can work with fewer clients, but not with fewer files of its own. */
     uint64_t clients = count_possible_clients(config, limit);

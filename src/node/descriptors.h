@@ -7,5 +7,5 @@
 
 enum { NODE_OPEN_FILES_SUM = 4096 }; /* tables that LevelDB keeps open, all shards together */
 
-/* Returns how many value files a shard should have at most. */
-uint32_t node_value_files_max(const struct config *config);
+/* Returns how many blob files a shard should have at most. */
+uint32_t node_blob_files_max(const struct config *config);

@@ -11,7 +11,7 @@
 #include "fsm/leveldb/kv_temporary.h"
 #include "node/address.h"
 #include "node/descriptors.h"
-#include "ops/bulkload/builder.h"
+#include "ops/bulkload/bulk_loader.h"
 #include "ops/repair/quarantine.h"
 #include "ops/repair/recover.h"
 #include "ops/repair/restoring.h"
@@ -103,7 +103,8 @@ static bool identity_matches_config(const struct directory *directory, struct bu
         append_single_node_advice(&directory->identity, error);
         return false;
     }
-    /* Otherwise the restored directories of all machines would start as the same listed node. */
+    /* Refuses a directory that a tool has made, unless the configuration shows which listed node
+     * this is. Otherwise the restored directories of all machines would start as the same node. */
     if (config->node == 0 && listed == 0 && config->cluster[0] != 0 &&
         is_made_by_tool(&directory->identity)) {
         buf_append_string(error, NEEDS_NUMBER);
@@ -250,7 +251,7 @@ static bool discard_incomplete_build(struct directory *directory, struct buf *er
     const char *dir = directory->config->dir;
     bool was_incomplete = false;
     if (!directory->config->memory_only &&
-        !builder_discard_incomplete(directory->disk, dir, &was_incomplete, error))
+        !bulk_loader_discard_incomplete(directory->disk, dir, &was_incomplete, error))
         return false;
     if (was_incomplete)
         log_write(directory->log, LOG_LEVEL_WARNING,
@@ -303,7 +304,7 @@ static void open_databases(struct directory *directory, uint64_t seed)
 {
     const struct config *config = directory->config;
     const struct kv_values_options options = {.seed = seed,
-                                              .files_max = node_value_files_max(config),
+                                              .files_max = node_blob_files_max(config),
                                               .database_count = (uint32_t)config->shards};
     directory->leveldb = kv_leveldb_new(directory->disk, config->block_cache_size);
     directory->kv = directory->values =

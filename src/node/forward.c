@@ -6,33 +6,33 @@
 #include "exec/state/effects.h"
 #include "exec/state/loan.h"
 #include "node/internal.h"
-#include "router/forward/home.h"
+#include "router/forward/forward_server.h"
 #include "router/forward/links.h"
-#include "router/forward/serving.h"
+#include "router/forward/origin.h"
 
 void node_open_forwarding(struct node *node)
 {
-    ASSERT(node->exec != NULL && node->home == NULL);
+    ASSERT(node->exec != NULL && node->origin == NULL);
     if (node->peers == NULL)
         return;
     node->transport = transport_new();
-    struct home_options options = {
+    struct origin_options options = {
         .transport = node->transport,
         .node = node_id(node),
         .incarnation = node->options.seed | 1, /* 0 is not a valid number of a process */
         .shard_count = node->shard_count,
         .timeout_us = (uint64_t)node->config->forward_timeout_ms * 1000,
     };
-    node->home = home_new(&options);
-    node->serving = serving_new(node->transport, node->shard_count);
-    exec_set_home(node->exec, node->home);
-    server_set_serving(node->server, node->serving);
-    server_set_home(node->server, node->home);
+    node->origin = origin_new(&options);
+    node->forward_server = forward_server_new(node->transport, node->shard_count);
+    exec_set_origin(node->exec, node->origin);
+    server_set_forward_server(node->server, node->forward_server);
+    server_set_origin(node->server, node->origin);
     struct forward_links_options links = {
         .rpc = peers_rpc(node->peers),
         .transport = node->transport,
-        .home = node->home,
-        .serving = node->serving,
+        .origin = node->origin,
+        .forward_server = node->forward_server,
         .node = node_id(node),
     };
     node->forward_links = forward_links_new(&links);
@@ -40,16 +40,16 @@ void node_open_forwarding(struct node *node)
         exec_connect_transactions(node->exec, links.rpc);
 }
 
-/* To be called after the server and exec were freed, because both use the home. */
+/* To be called after the server and exec were freed, because both use the origin node. */
 void node_close_forwarding(struct node *node)
 {
     forward_links_free(node->forward_links);
-    serving_free(node->serving);
-    home_free(node->home);
+    forward_server_free(node->forward_server);
+    origin_free(node->origin);
     transport_free(node->transport);
     node->forward_links = NULL;
-    node->serving = NULL;
-    node->home = NULL;
+    node->forward_server = NULL;
+    node->origin = NULL;
     node->transport = NULL;
 }
 
@@ -73,45 +73,45 @@ void node_send_forwarded(struct node *node)
         exec_send_transaction_messages(node->exec);
 }
 
-static struct home_trouble find_trouble(const struct node *node, const struct shard *shard)
+static struct origin_trouble find_trouble(const struct node *node, const struct shard *shard)
 {
     uint64_t leader = shard_leader(shard);
     bool is_applying = shard_applied_index(shard) < shard_commit_index(shard) &&
-                       health_shard_sickness(node->health, shard_id(shard)) == SICKNESS_NONE;
-    return (struct home_trouble){
+                       health_level_of_shard(node->health, shard_id(shard)) == HEALTH_OK;
+    return (struct origin_trouble){
         .is_link_silent = peers_is_silent(node->peers, leader, PEERS_FORWARD),
         .is_log_idle = !is_applying && !peers_is_receiving_large_entry(node->peers, leader) &&
-                       transfer_counts(node->transfer).receiving == 0,
+                       snapshots_counts(node->snapshots).receiving == 0,
     };
 }
 
 void node_update_forwarding(struct node *node)
 {
-    if (node->home == NULL)
+    if (node->origin == NULL)
         return;
     exchange_causal_time(node);
-    home_tick(node->home, node->now.boot_us);
-    AGENDA_FOR_EACH(&node->replicas, id) {
+    origin_tick(node->origin, node->now.boot_us);
+    ACTIVE_SET_FOR_EACH(&node->replicas, id) {
         struct shard *shard = node_shard(node, id);
         uint64_t term = shard_may_execute(shard) ? shard_lead_term(shard) : 0;
-        serving_set_leadership(node->serving, id, term);
-        home_set_leader(node->home, id, shard_leader(shard), shard_term(shard));
-        struct bytes sample = serving_get_reads(node->serving, id);
+        forward_server_set_leadership(node->forward_server, id, term);
+        origin_set_leader(node->origin, id, shard_leader(shard), shard_term(shard));
+        struct bytes sample = forward_server_get_reads(node->forward_server, id);
         if (sample.size > 0 && replica_reads_use_sample(node->exec, id, sample))
-            serving_forget_reads(node->serving, id);
-        bool has_requests = home_open_count(node->home) > 0;
-        home_set_trouble(node->home, id,
-                         has_requests ? find_trouble(node, shard) : (struct home_trouble){0});
+            forward_server_forget_reads(node->forward_server, id);
+        bool has_requests = origin_open_count(node->origin) > 0;
+        origin_set_trouble(node->origin, id,
+                           has_requests ? find_trouble(node, shard) : (struct origin_trouble){0});
     }
 }
 
 void node_delete_receipts(struct node *node)
 {
-    if (node->home == NULL)
+    if (node->origin == NULL)
         return;
-    AGENDA_FOR_EACH(&node->replicas, id) {
+    ACTIVE_SET_FOR_EACH(&node->replicas, id) {
         const struct shard *shard = node_shard(node, id);
-        struct serving_log log = {.receipts = shard_receipts(shard)};
+        struct forward_server_log log = {.receipts = shard_receipts(shard)};
         if (receipts_size(log.receipts) == 0 ||
             !effects_may_delete_receipts(node->exec, id, &log.has_open_entry))
             continue;
@@ -119,16 +119,16 @@ void node_delete_receipts(struct node *node)
         log.next_index = shard_next_index(shard);
         log.nodes = shard_members(shard);
         struct buf rows = {0};
-        serving_delete_receipts(node->serving, id, &log, node->now.boot_us, &rows);
+        forward_server_delete_receipts(node->forward_server, id, &log, node->now.boot_us, &rows);
         if (rows.size > 0)
             effects_delete_receipts(node->exec, id, buf_bytes(&rows));
         buf_free(&rows);
     }
 }
 
-/* A home that enters may have results that wait until it has applied the log up to its present end.
- * It learns the commit index from the next heartbeat, which is therefore sent as soon as the end is
- * committed. */
+/* An origin node that enters may have results that wait until it has applied the log up to its
+ * present end. It learns the commit index from the next heartbeat, which is therefore sent as soon
+ * as the end is committed. */
 static void announce_awaited_index(struct node *node, uint32_t id)
 {
     struct shard_published *published = &node->published[id];
@@ -139,27 +139,28 @@ static void announce_awaited_index(struct node *node, uint32_t id)
     leader_announce_commit(node->exec, id);
 }
 
-void node_welcome_homes(struct node *node)
+void node_welcome_origins(struct node *node)
 {
-    if (node->home == NULL)
+    if (node->origin == NULL)
         return;
-    if (serving_take_news(node->serving))
-        agenda_request_turn_of_all(node->replicas.agenda);
+    if (forward_server_take_news(node->forward_server))
+        active_set_request_turn_of_all(node->replicas.active_set);
     uint64_t index;
-    AGENDA_FOR_EACH(&node->replicas, id) {
+    ACTIVE_SET_FOR_EACH(&node->replicas, id) {
         if (!loan_newest_executed_index(node->exec, id, 0, &index) || index == 0)
             continue;
-        if (NODE_MUTANT(homes_learn_the_commit_index))
+        if (NODE_MUTANT(origins_learn_the_commit_index))
             index = shard_commit_index(node_shard(node, id));
-        if (serving_welcome_homes(node->serving, id, index))
+        if (forward_server_welcome_origins(node->forward_server, id, index))
             node->published[id].awaited_index = index;
-        serving_send_receipts(node->serving, id, shard_receipts(node_shard(node, id)),
-                              shard_applied_index(node_shard(node, id)));
+        forward_server_send_receipts(node->forward_server, id, shard_receipts(node_shard(node, id)),
+                                     shard_applied_index(node_shard(node, id)));
         announce_awaited_index(node, id);
     }
 }
 
 bool node_has_forwarded_work(const struct node *node)
 {
-    return node->home != NULL && (home_has_answers(node->home) || serving_has_tasks(node->serving));
+    return node->origin != NULL &&
+           (origin_has_answers(node->origin) || forward_server_has_work(node->forward_server));
 }

@@ -39,14 +39,14 @@ static bool load_files(struct node *node, const struct redis_files *files, struc
     struct rdb_load_result result;
     struct rdb_load_options options = {
         .files = files,
-        .builder = {.disk = node->directory.disk,
-                    .dir = node->config->dir,
-                    .shards = node->shard_count,
-                    .slot_rules = rules,
-                    .seed = node->options.seed,
-                    .memory_max = choose_sorter_memory(&node->limits),
-                    .kv = node->directory.kv,
-                    .avoids_threads = !node->options.has_threads},
+        .loader = {.disk = node->directory.disk,
+                   .dir = node->config->dir,
+                   .shards = node->shard_count,
+                   .slot_rules = rules,
+                   .seed = node->options.seed,
+                   .memory_max = choose_sorter_memory(&node->limits),
+                   .kv = node->directory.kv,
+                   .avoids_threads = !node->options.has_threads},
         .types = limits_for_exec(&node->limits, 0).types,
         .databases = (int)node->config->databases,
         .skips_unsupported = node->config->import_skip_unsupported,
@@ -56,7 +56,7 @@ static bool load_files(struct node *node, const struct redis_files *files, struc
         .context = node,
     };
     options.types.hash_seed = node->options.seed;
-    address_describe_node(node->config, &node->directory.identity, &options.builder.self);
+    address_describe_node(node->config, &node->directory.identity, &options.loader.self);
     ports_set_start_phase(node->ports, "is importing the files of Redis");
     if (!rdb_load(&options, &result, error))
         return false;

@@ -19,7 +19,7 @@
 #include "ops/import/upstream.h"
 #include "ops/observe/observe.h"
 #include "ops/sentinel/sentinel.h"
-#include "raft/group/agenda.h"
+#include "raft/group/active_set.h"
 #include "raft/membership/cluster_list.h"
 #include "raft/membership/membership.h"
 #include "raft/membership/upgrade.h"
@@ -41,18 +41,19 @@ struct shard_published {
     uint64_t members_version;
     uint64_t lead_term;
     uint64_t pre_vote_term; /* 1 + the term of the last log line about pre-votes; 0: none */
-    /* Other nodes wait until they have applied this index (node_welcome_homes); 0: none does. */
+    /* Other nodes wait until they have applied this index (node_welcome_origins); 0: none does. */
     uint64_t awaited_index;
 };
 
 /* The state of watchdog.c. */
 struct watchdog {
-    /* Only the pulse thread uses these fields. */
+    /* Only the keepalive thread uses these fields. */
     uint64_t turn_us, turn_ticks; /* the event loop has been in this turn for so many ticks */
-    uint64_t step, step_ticks;    /* the same for its step (exec/task/culprits.h) */
+    uint64_t step, step_ticks;    /* the same for its step (exec/task/poison.h) */
     uint64_t hang_ticks;          /* a turn is too long after so many ticks */
     uint64_t logged_step;
-    /* A thread that has crashed writes `crashed`, and then sets the flag for the pulse thread. */
+    /* A thread that has crashed writes `crashed`, and then sets the flag for the keepalive
+     * thread. */
     struct exec_origin crashed;
     atomic_bool must_send_crash;
 };
@@ -91,10 +92,11 @@ struct node {
     struct metrics *metrics;
     struct ports *ports;
 
-    struct peers *peers; /* NULL: no links to other nodes */
-    struct home *home;   /* the forwarded requests of this node's clients; NULL: no links */
+    struct peers *peers;   /* NULL: no links to other nodes */
+    struct origin *origin; /* the forwarded requests of this node's clients; NULL: no links */
     struct transport *transport;
-    struct serving *serving; /* the requests that this node executes for other nodes */
+    /* The requests that this node executes for other nodes. */
+    struct forward_server *forward_server;
     struct forward_links *forward_links;
     struct watchdog watchdog;
     struct read_index *read_index; /* NULL if there are no links */
@@ -104,7 +106,7 @@ struct node {
     struct saves *saves;
     struct membership *membership;
     struct upgrade *upgrade;
-    struct transfer *transfer;
+    struct snapshots *snapshots;
     struct health *health;
     struct resident *resident;
     struct shard_published *published; /* one for each shard */
@@ -171,7 +173,8 @@ void node_handle_raft_output(struct node *node);
 void node_flush_links(struct node *node); /* passes all queued messages to the kernel */
 /* Adapts all components to changes of leaders and members. */
 void node_update_cluster(struct node *node);
-/* Raises the version of the cluster if it can. To be called after the records were applied. */
+/* Raises the version of the cluster if it can. To be called after the catalog entries were
+ * applied. */
 void node_continue_upgrade(struct node *node);
 /* Keeps now.wall_us near the median of a quorum's clocks (L10). Returns false while too few clocks
  * are known. A leader executes no commands during this time, which lasts about one heartbeat. */
@@ -186,11 +189,11 @@ void node_open_forwarding(struct node *node);
 void node_close_forwarding(struct node *node); /* after exec and the server were freed */
 /* Reports the time and the leaders. To be called in each turn before commands are executed. */
 void node_update_forwarding(struct node *node);
-/* Deletes the receipts that no home needs. To be called before the entries are proposed. */
+/* Deletes the receipts that no origin node needs. To be called before the entries are proposed. */
 void node_delete_receipts(struct node *node);
 /* Accepts nodes that have begun to forward requests to this one. To be called after the entries of
  * the turn were proposed. */
-void node_welcome_homes(struct node *node);
+void node_welcome_origins(struct node *node);
 void node_send_forwarded(
     struct node *node); /* passes all forwarded requests and results to the links */
 /* Returns whether the next turn has forwarded requests or results to handle. */

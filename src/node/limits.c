@@ -61,24 +61,24 @@ static uint64_t backlog_max_of(const struct limits *limits)
 /* ---- the limits of the components ---- */
 
 /* Returns the rules for eviction. */
-static struct hot_policy policy_of(const struct config *config)
+static struct cache_policy policy_of(const struct config *config)
 {
-    static const struct hot_policy policies[] = {
+    static const struct cache_policy policies[] = {
         [CONFIG_POLICY_NOEVICTION] = {0},
-        [CONFIG_POLICY_ALLKEYS_LRU] = {HOT_ORDER_RECENCY, .is_evicting = true},
-        [CONFIG_POLICY_ALLKEYS_LFU] = {HOT_ORDER_FREQUENCY, .is_evicting = true},
-        [CONFIG_POLICY_ALLKEYS_LHD] = {HOT_ORDER_DENSITY, .is_evicting = true},
-        [CONFIG_POLICY_ALLKEYS_RANDOM] = {HOT_ORDER_RANDOM, .is_evicting = true},
-        [CONFIG_POLICY_VOLATILE_LRU] = {HOT_ORDER_RECENCY, .is_evicting = true,
+        [CONFIG_POLICY_ALLKEYS_LRU] = {CACHE_ORDER_RECENCY, .is_evicting = true},
+        [CONFIG_POLICY_ALLKEYS_LFU] = {CACHE_ORDER_FREQUENCY, .is_evicting = true},
+        [CONFIG_POLICY_ALLKEYS_LHD] = {CACHE_ORDER_DENSITY, .is_evicting = true},
+        [CONFIG_POLICY_ALLKEYS_RANDOM] = {CACHE_ORDER_RANDOM, .is_evicting = true},
+        [CONFIG_POLICY_VOLATILE_LRU] = {CACHE_ORDER_RECENCY, .is_evicting = true,
                                         .only_expiring = true},
-        [CONFIG_POLICY_VOLATILE_LFU] = {HOT_ORDER_FREQUENCY, .is_evicting = true,
+        [CONFIG_POLICY_VOLATILE_LFU] = {CACHE_ORDER_FREQUENCY, .is_evicting = true,
                                         .only_expiring = true},
-        [CONFIG_POLICY_VOLATILE_RANDOM] = {HOT_ORDER_RANDOM, .is_evicting = true,
+        [CONFIG_POLICY_VOLATILE_RANDOM] = {CACHE_ORDER_RANDOM, .is_evicting = true,
                                            .only_expiring = true},
-        [CONFIG_POLICY_VOLATILE_TTL] = {HOT_ORDER_EXPIRY, .is_evicting = true,
+        [CONFIG_POLICY_VOLATILE_TTL] = {CACHE_ORDER_EXPIRY, .is_evicting = true,
                                         .only_expiring = true},
     };
-    struct hot_policy policy = policies[config->maxmemory_policy];
+    struct cache_policy policy = policies[config->maxmemory_policy];
     policy.samples = (uint32_t)config->maxmemory_samples;
     policy.log_factor = (uint32_t)config->lfu_log_factor;
     policy.decay_minutes = (uint32_t)config->lfu_decay_time;
@@ -207,11 +207,11 @@ static enum wal_sync sync_mode_of(const struct config *config)
 
 /* Returns the limits for snapshots and for the log that is kept for lagging members. maxmemory does
  * not include this log, so it is limited to a quarter of maxmemory. */
-static struct transfer_limits transfer_limits_of(const struct limits *limits)
+static struct snapshots_limits snapshots_limits_of(const struct limits *limits)
 {
     const struct config *config = limits->config;
     uint64_t part = config->log_tail == 0 ? 0 : limits->memory_max / 4;
-    return (struct transfer_limits){
+    return (struct snapshots_limits){
         .behind_max = config->install_log_max,
         .lag_max = part < config->install_log_max ? part : config->install_log_max,
         .row_max = config->entry_max};
@@ -249,7 +249,7 @@ void limits_update(struct limits *limits)
     limits->log_tail = log_tail_of(limits);
     limits->sync = sync_mode_of(config);
     limits->election_timeout_us = (uint64_t)config->election_timeout_ms * 1000;
-    limits->transfer = transfer_limits_of(limits);
+    limits->snapshots = snapshots_limits_of(limits);
     limits->health = health_limits_of(limits);
 }
 

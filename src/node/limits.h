@@ -6,7 +6,7 @@
 #include "base/metrics/metrics.h"
 #include "exec/state/settings.h"
 #include "raft/health/health.h"
-#include "raft/snapshot/transfer.h"
+#include "raft/snapshot/snapshots.h"
 
 /* All sizes are in bytes. */
 struct limits {
@@ -21,7 +21,7 @@ struct limits {
     uint64_t log_tail;    /* old log entries that all shards keep for slow followers */
     enum wal_sync sync;
     uint64_t election_timeout_us;
-    struct transfer_limits transfer;
+    struct snapshots_limits snapshots;
     struct health_limits health;
 };
 

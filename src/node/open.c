@@ -16,9 +16,9 @@
 #include "ops/cluster/cluster_state.h"
 #include "raft/group/openings.h"
 #include "raft/peers/peers_metrics.h"
-#include "raft/snapshot/transfer_metrics.h"
+#include "raft/snapshot/snapshot_metrics.h"
 #include "raft/wal/wal_metrics.h"
-#include "router/forward/home.h"
+#include "router/forward/origin.h"
 #include "server/resp/tls_settings.h"
 #include "server/sqs/jobs.h"
 
@@ -56,8 +56,8 @@ static void configure_membership(struct node *node)
 
 void node_apply_config(struct node *node)
 {
-    if (node->home != NULL)
-        home_set_timeout(node->home, (uint64_t)node->config->forward_timeout_ms * 1000);
+    if (node->origin != NULL)
+        origin_set_timeout(node->origin, (uint64_t)node->config->forward_timeout_ms * 1000);
     configure_membership(node);
     limits_update(&node->limits);
     exec_set_limits(node->exec, limits_for_exec(&node->limits, node->options.long_work_min));
@@ -144,8 +144,8 @@ static size_t clamp(size_t value, size_t min, size_t max)
 }
 
 /* True if the shard may have other members, which could have its rows. The identity names the
- * founders of the cluster. Members that were added later are in the member list of the snapshot
- * mark. */
+ * founders of the cluster. Members that were added later are in the member list that is logged
+ * with the flushed index. */
 static bool may_have_other_members(const struct node *node, const struct wal_recovery *recovery,
                                    uint32_t id)
 {
@@ -274,7 +274,7 @@ static bool open_shards(struct node *node, struct wal_recovery *recovery, uint64
     if (node->options.measure_us != NULL)
         shard_open_tables(&node->replicas, OPEN_TABLES_US, node->options.measure_us);
     if (node->shard_count > 1)
-        agenda_attach(&node->replicas);
+        active_set_attach(&node->replicas);
     return true;
 }
 
@@ -397,7 +397,7 @@ static void open_upgrade(struct node *node)
     });
 }
 
-/* Makes hot memory drop all objects, because a snapshot has replaced their rows. */
+/* Makes the object cache drop all objects, because a snapshot has replaced their rows. */
 static void handle_installed_snapshot(void *context, uint32_t shard, uint64_t index,
                                       struct bytes rows)
 {
@@ -408,9 +408,9 @@ static void handle_installed_snapshot(void *context, uint32_t shard, uint64_t in
 }
 
 /* Creates raft/snapshot/, which sends and receives snapshots. */
-static void open_transfer(struct node *node)
+static void open_snapshots(struct node *node)
 {
-    struct transfer_options options = {
+    struct snapshots_options options = {
         .replicas = &node->replicas,
         .peers = node->peers,
         .log = node->log,
@@ -419,7 +419,7 @@ static void open_transfer(struct node *node)
         .installed = handle_installed_snapshot,
         .context = node,
     };
-    node->transfer = transfer_new(&options);
+    node->snapshots = snapshots_new(&options);
 }
 
 static const char *rename_error_text(enum command_rename_err err)
@@ -627,7 +627,7 @@ static bool open_admin(struct node *node, uint64_t start_us, struct buf *error)
         .upgrade = node->upgrade,
         .health = node->health,
         .peers = node->peers,
-        .home = node->home,
+        .origin = node->origin,
     };
     if (!ports_connect(node->ports, &cluster, node->server, peers_rpc(node->peers),
                        node->options.seed, error))
@@ -650,7 +650,7 @@ static void add_metrics(struct node *node)
     metrics_add(node->metrics, &wal_metrics, node->wal);
     metrics_add(node->metrics, &wal_histograms, node->wal);
     archive_add_metrics(node->archive, node->metrics);
-    transfer_add_metrics(node->transfer, node->metrics);
+    snapshots_add_metrics(node->snapshots, node->metrics);
     if (node->peers != NULL)
         metrics_add(node->metrics, &peers_metrics, node->peers);
     limits_add_metrics(&node->limits, node->metrics);
@@ -687,11 +687,11 @@ static bool open_components(struct node *node, struct buf *error)
     /* Only turns use the workers. */
     open_workers(node);
     connect_health_to_components(node);
-    open_transfer(node);
+    open_snapshots(node);
     if (!open_exec(node, error))
         return false;
     open_cuts(node);
-    open_archive(node); /* before the server, which passes the records to their handlers */
+    open_archive(node); /* before the server, which passes the catalog entries to their handlers */
     if (!open_server(node, error))
         return false;
     node_open_forwarding(node);

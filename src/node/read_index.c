@@ -3,7 +3,7 @@
 #include "base/codec/fields.h"
 #include "base/util/mem.h"
 #include "exec/replica/freshness_rounds.h"
-#include "raft/group/agenda.h"
+#include "raft/group/active_set.h"
 
 enum { REQUESTS_MAX = 4096 }; /* Further requests get no useful answer. */
 
@@ -104,7 +104,7 @@ static void send_request(struct read_index *reads, uint32_t id)
 void read_index_exchange(struct read_index *reads)
 {
     answer_requests(reads);
-    AGENDA_FOR_EACH(reads->options.replicas, id)
+    ACTIVE_SET_FOR_EACH(reads->options.replicas, id)
         send_request(reads, id);
 }
 

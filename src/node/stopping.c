@@ -1,15 +1,15 @@
 #include "node/stopping.h"
 
 #include "base/util/mem.h"
-#include "exec/task/culprits.h"
 #include "exec/task/offload.h"
+#include "exec/task/poison.h"
 #include "exec/turn.h"
 #include "ops/sentinel/sentinel.h"
 
 enum {
     /* A stopping node waits at most this long for commands in progress. */
     SETTLE_MAX_US = 10000000,
-    /* A stopping follower waits at most this long for its flush and mark. */
+    /* A stopping follower waits at most this long for its flush, and for logging it. */
     FOLLOWING_MAX_US = 5000000,
 };
 
@@ -54,7 +54,7 @@ static bool transfer_all_leaderships(struct stopping *stopping)
         struct shard *shard = replicas_get(stopping->options.replicas, id);
         if (stopping->is_handed_over[id])
             continue;
-        if (culprits_delay_stop(stopping->options.exec, id)) {
+        if (poison_delay_stop(stopping->options.exec, id)) {
             is_done = false;
             continue;
         }
@@ -82,8 +82,8 @@ static void shorten_timeouts_of_led_shards(const struct stopping *stopping)
     }
 }
 
-/* A stopping node waits for its transfers: if it stopped in the middle of one, the shard would have
- * no leader until an election timeout. */
+/* A stopping node waits for its leadership transfers: if it stopped in the middle of one, the shard
+ * would have no leader until an election timeout. */
 static bool is_transferring_leadership(const struct stopping *stopping)
 {
     REPLICAS_FOR_EACH(stopping->options.replicas, id) {
@@ -93,14 +93,14 @@ static bool is_transferring_leadership(const struct stopping *stopping)
     return false;
 }
 
-/* True if the next start has nothing to replay: all rows are in LevelDB, and the snapshot marks are
- * durable. */
+/* True if the next start has nothing to replay: all rows are in LevelDB, and the logged flushed
+ * indexes are durable. */
 static bool are_all_shards_flushed(const struct stopping *stopping)
 {
     REPLICAS_FOR_EACH(stopping->options.replicas, id) {
         if (!shard_is_flushed(replicas_get(stopping->options.replicas, id)) ||
             shard_store_is_busy(replicas_get(stopping->options.replicas, id)) ||
-            !shard_mark_is_durable(replicas_get(stopping->options.replicas, id)))
+            !shard_flushed_index_is_logged(replicas_get(stopping->options.replicas, id)))
             return false;
     }
     return true;
@@ -142,7 +142,7 @@ static bool settle(struct stopping *stopping)
         if (!sentinel_has_handed_over(stopping->options.sentinel))
             return false;
         stopping->settling_since_us = stopping->now_us;
-        culprits_begin_stopping(stopping->options.exec);
+        poison_begin_stopping(stopping->options.exec);
     }
     shorten_timeouts_of_led_shards(stopping);
     bool has_handed_over = transfer_all_leaderships(stopping);

@@ -5,7 +5,7 @@
 #include "exec/leadership.h"
 #include "exec/state/block.h"
 #include "exec/state/open_entry.h"
-#include "exec/task/culprits.h"
+#include "exec/task/poison.h"
 #include "exec/turn.h"
 #include "node/internal.h"
 
@@ -33,7 +33,7 @@ static int64_t max_sleep_us(struct node *node)
     int64_t wait = server_max_sleep_us(node->server);
     if (wait < 0 || wait > WAIT_MAX_US)
         wait = WAIT_MAX_US;
-    AGENDA_FOR_EACH_TICKING(&node->replicas, id) {
+    ACTIVE_SET_FOR_EACH_TICKING(&node->replicas, id) {
         uint64_t deadline = shard_deadline_us(node_shard(node, id));
         if (deadline <= node->now.boot_us)
             return 0;
@@ -41,8 +41,8 @@ static int64_t max_sleep_us(struct node *node)
             wait = (int64_t)(deadline - node->now.boot_us);
     }
     uint64_t deadline = block_next_deadline_us(node->exec);
-    if (node->replicas.agenda != NULL && node->replicas.agenda->deadline_us < deadline)
-        deadline = node->replicas.agenda->deadline_us;
+    if (node->replicas.active_set != NULL && node->replicas.active_set->deadline_us < deadline)
+        deadline = node->replicas.active_set->deadline_us;
     if (node->peers != NULL && peers_deadline(node->peers) < deadline)
         deadline = peers_deadline(node->peers);
     if (watermarks_deadline_us(node->watermarks) < deadline)
@@ -52,9 +52,9 @@ static int64_t max_sleep_us(struct node *node)
     if (deadline - node->now.boot_us < (uint64_t)wait)
         wait = (int64_t)(deadline - node->now.boot_us);
     ASSERT(wait >= 0 && wait <= WAIT_MAX_US);
-    /* No event wakes the loop when a transfer ends or a suspended run may continue. */
+    /* No event wakes the loop when a snapshot transfer ends or a suspended task may continue. */
     bool is_short = stopping_phase(node->stopping) != STOPPING_NOT_YET ||
-                    exec_resumes_run_next_turn(node->exec);
+                    exec_resumes_task_next_turn(node->exec);
     return is_short && wait > WAIT_SHORT_US ? WAIT_SHORT_US : wait;
 }
 
@@ -95,7 +95,7 @@ static void handle_wake_ups(struct node *node, struct net_events events)
 
 static void log_flush_errors(struct node *node)
 {
-    AGENDA_FOR_EACH(&node->replicas, id) {
+    ACTIVE_SET_FOR_EACH(&node->replicas, id) {
         struct bytes error = shard_take_flush_error(node_shard(node, id));
         if (error.size > 0)
             log_write_limited(node->log, node->now.boot_us, LOG_LEVEL_WARNING,
@@ -129,9 +129,10 @@ void node_handle_done_jobs(struct node *node)
 /* Lets the Raft cores check their deadlines: elections, heartbeats and leases. */
 static void tick_shards(struct node *node)
 {
-    if (node->replicas.agenda != NULL)
-        agenda_begin_turn(node->replicas.agenda, node->now.boot_us, wal_synced_batch(node->wal));
-    AGENDA_FOR_EACH_TICKING(&node->replicas, id)
+    if (node->replicas.active_set != NULL)
+        active_set_begin_turn(node->replicas.active_set, node->now.boot_us,
+                              wal_synced_batch(node->wal));
+    ACTIVE_SET_FOR_EACH_TICKING(&node->replicas, id)
         shard_tick(node_shard(node, id), node->now.boot_us);
 }
 
@@ -139,7 +140,7 @@ static void tick_shards(struct node *node)
  * entries in these batches, because a promise must survive a crash. */
 static void acknowledge_durable_batches(struct node *node)
 {
-    AGENDA_FOR_EACH(&node->replicas, id)
+    ACTIVE_SET_FOR_EACH(&node->replicas, id)
         shard_acknowledge_durable(node_shard(node, id), node->now.boot_us);
 }
 
@@ -197,8 +198,8 @@ static void flush_shards(struct node *node)
     bool is_wanted =
         is_last || exec_wants_flush(node->exec) || health_refusal_text(node->health) != NULL;
     if (is_wanted || is_long)
-        agenda_request_turn_of_all(node->replicas.agenda);
-    AGENDA_FOR_EACH(&node->replicas, id) {
+        active_set_request_turn_of_all(node->replicas.active_set);
+    ACTIVE_SET_FOR_EACH(&node->replicas, id) {
         struct fsm_flush_policy policy = {
             .bytes_max = limits->shard_flush_bytes,
             .rows_max = limits->shard_flush_rows,
@@ -207,7 +208,8 @@ static void flush_shards(struct node *node)
                 is_wanted ||
                 (is_long && (id == pinning || wal_pinned_bytes(node->wal, id) > wal_max)) ||
                 admin_needs_flush(node->admin, id) || cuts_need_flush(node->cuts, id) ||
-                transfer_needs_flush(node->transfer, id) || shard_log_is_full(node_shard(node, id)),
+                snapshots_need_flush(node->snapshots, id) ||
+                shard_log_is_full(node_shard(node, id)),
             .lacks_room = health_lacks_flush_space(node->health),
             .is_last = is_last,
         };
@@ -215,19 +217,19 @@ static void flush_shards(struct node *node)
     }
 }
 
-/* Removes the shards without work from the agenda. The simulators, which have no threads, then
+/* Removes the shards without work from the active set. The simulators, which have no threads, then
  * check that no wake-up was forgotten. */
 static void deactivate_shards(struct node *node)
 {
-    if (node->replicas.agenda == NULL)
+    if (node->replicas.active_set == NULL)
         return;
     exec_deactivate_shards(node->exec);
-    agenda_end_turn(node->replicas.agenda);
+    active_set_end_turn(node->replicas.active_set);
     for (uint32_t id = 0; !node->options.has_threads && id < node->shard_count; id++) {
-        if (shard_set_has(&node->replicas.agenda->active, id))
+        if (shard_set_has(&node->replicas.active_set->active, id))
             continue;
-        agenda_check_quiet(node->replicas.agenda, id);
-        exec_check_quiet(node->exec, id);
+        active_set_check_idle(node->replicas.active_set, id);
+        exec_check_idle(node->exec, id);
         ASSERT(node->peers == NULL ||
                node->published[id].lead_term == shard_lead_term(node_shard(node, id)));
     }
@@ -330,7 +332,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     node_delete_receipts(node);
     open_entry_propose_all(node->exec);
     watermarks_update(node->watermarks);
-    node_welcome_homes(node);
+    node_welcome_origins(node);
     node_send_forwarded(node);
     /* The other nodes receive the new entries while the log thread of this node writes them. */
     node_handle_raft_output(node);

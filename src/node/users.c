@@ -1,17 +1,17 @@
 /* Reports to the server how old its ACL users may be (server/access/stale_users.h). Users are
- * records, so they are as old as the applied rows of the first shard. */
-#include "data/keyspace/records.h"
+ * catalog entries, so they are as old as the applied rows of the first shard. */
+#include "data/keyspace/catalog.h"
 #include "exec/replica/freshness_rounds.h"
 #include "node/internal.h"
 
-/* Applies the rows of an entry that belong to records. */
-static void apply_record_rows(struct records *records, const struct entry *entry)
+/* Applies the rows of an entry that belong to the catalog. */
+static void apply_catalog_rows(struct catalog *catalog, const struct entry *entry)
 {
     struct row row;
     if (entry->kind != ENTRY_ROWS)
         return;
     for (struct bytes rest = entry_rows(entry); rows_next(&rest, &row) == ROWS_OK;)
-        (void)records_apply_row(records, entry->index, &row);
+        (void)catalog_apply_row(catalog, entry->index, &row);
 }
 
 /* After a crash, a change of a user may exist only in the log. Without a leader, the node cannot
@@ -19,14 +19,14 @@ static void apply_record_rows(struct records *records, const struct entry *entry
 void node_doubt_users(struct node *node)
 {
     struct shard *shard = node_shard(node, 0);
-    struct records *unapplied = records_new();
+    struct catalog *unapplied = catalog_new();
     uint64_t applied = shard_applied_index(shard), start = shard_log_start(shard);
     for (uint64_t index = applied > start ? applied : start; index < shard_last_index(shard);) {
         struct entry *entry;
-        apply_record_rows(unapplied, *shard_get_entries(shard, ++index, 1, &entry));
+        apply_catalog_rows(unapplied, *shard_get_entries(shard, ++index, 1, &entry));
     }
     server_doubt_users(node->server, unapplied);
-    records_free(unapplied);
+    catalog_free(unapplied);
 }
 
 void node_confirm_users(struct node *node)

@@ -1,27 +1,27 @@
-/* Names the request during which this node crashes or hangs: in the log, and to the home of the
- * request, which then does not repeat it (router/forward/notice.h).
+/* Names the request during which this node crashes or hangs: in the log, and to the origin node of
+ * the request, which then does not repeat it (router/forward/notice.h).
  *
- * In both cases the event loop cannot send anything, so the pulse thread does. A signal handler
+ * In both cases the event loop cannot send anything, so the keepalive thread does. A signal handler
  * must not use the links itself, because its thread may hold their lock or one of the allocator. */
 #include <time.h>
 
 #include "base/os/crash.h"
-#include "exec/task/culprits.h"
-#include "exec/task/run.h"
+#include "exec/task/poison.h"
+#include "exec/task/task.h"
 #include "node/internal.h"
-#include "router/forward/home.h"
+#include "router/forward/origin.h"
 #include "server/request/command_stats.h"
 
 enum {
     QUEUED_SHOWN_MAX = 16,
-    CRASH_WAIT_MS = 2000, /* a thread that has crashed waits this long for the pulse thread */
-    SLOW_TICKS = 2,       /* a request that takes fewer ticks is never a culprit */
+    CRASH_WAIT_MS = 2000, /* a thread that has crashed waits this long for the keepalive thread */
+    SLOW_TICKS = 2,       /* a request that takes fewer ticks is never a poison request */
 };
 
-static void send_notice(struct node *node, uint64_t home, uint64_t incarnation, uint64_t number,
+static void send_notice(struct node *node, uint64_t origin, uint64_t incarnation, uint64_t number,
                         enum forward_notice notice)
 {
-    peers_send_notice(node->peers, home,
+    peers_send_notice(node->peers, origin,
                       (struct peers_notice){incarnation, number, (uint8_t)notice});
 }
 
@@ -42,7 +42,7 @@ static void log_request(struct node *node, const struct request *request)
                 (struct queued){request->command, request->argv, request->argc});
     if (request->origin != NULL)
         log_write(node->log, LOG_LEVEL_WARNING, "Crash: node %llu has forwarded the request",
-                  (unsigned long long)request->origin->home);
+                  (unsigned long long)request->origin->node);
     for (int i = 0; request->queue != NULL && i < request->queue_count && i < QUEUED_SHOWN_MAX; i++)
         log_command(node, "queued command", request->queue[i]);
     struct queued inner;
@@ -69,26 +69,27 @@ static void report_crash(void *ctx, const void *subject, bool is_own_fault)
     log_request(node, request);
 }
 
-/* ---- on the pulse thread ---- */
+/* ---- on the keepalive thread ---- */
 
 /* Many slow requests in one turn would block the next leader, too. So when the turn has become too
- * long, each further slow request of it is a culprit.
+ * long, each further slow request of it is a poison request.
  *
  * Counts ticks instead of reading a clock, so a request is not blamed for the time in which the
- * process was frozen. The notice is repeated, because the link to the home may be replaced. */
+ * process was frozen. The notice is repeated, because the link to the origin node may be
+ * replaced. */
 static void check_for_hang(struct node *node, uint64_t turn_us)
 {
     struct watchdog *watchdog = &node->watchdog;
-    struct exec_step step = culprits_inspect_step(node->exec);
+    struct exec_step step = poison_inspect_step(node->exec);
     watchdog->turn_ticks = turn_us == watchdog->turn_us ? watchdog->turn_ticks + 1 : 0;
     watchdog->step_ticks = step.id != 0 && step.id == watchdog->step ? watchdog->step_ticks + 1 : 0;
     watchdog->turn_us = turn_us;
     watchdog->step = step.id;
     if (watchdog->turn_ticks < watchdog->hang_ticks || watchdog->step_ticks < SLOW_TICKS)
         return;
-    culprits_blame_step(node->exec, step.id);
-    if (step.home != 0)
-        send_notice(node, step.home, step.incarnation, step.number, FORWARD_NOTICE_CULPRIT);
+    poison_blame_step(node->exec, step.id);
+    if (step.origin != 0)
+        send_notice(node, step.origin, step.incarnation, step.number, FORWARD_NOTICE_POISON);
     if (watchdog->logged_step == step.id)
         return;
     watchdog->logged_step = step.id;
@@ -104,8 +105,7 @@ static void handle_tick(void *ctx, uint64_t turn_us)
     struct watchdog *watchdog = &node->watchdog;
     if (atomic_load(&watchdog->must_send_crash)) {
         const struct exec_origin *origin = &watchdog->crashed;
-        send_notice(node, origin->home, origin->incarnation, origin->number,
-                    FORWARD_NOTICE_CULPRIT);
+        send_notice(node, origin->node, origin->incarnation, origin->number, FORWARD_NOTICE_POISON);
         atomic_store(&watchdog->must_send_crash, false);
     }
     check_for_hang(node, turn_us);
@@ -113,24 +113,25 @@ static void handle_tick(void *ctx, uint64_t turn_us)
 
 /* ---- on the event loop ---- */
 
-/* This node may be the home itself, if it has won the leadership while the request was open. */
+/* This node may be the origin node itself, if it has won the leadership while the request was
+ * open. */
 static void send_notice_of_exec(void *ctx, const struct exec_origin *origin,
                                 enum forward_notice notice)
 {
     struct node *node = ctx;
-    if (origin->home == node_id(node))
-        (void)home_handle_notice(node->home, origin->home, origin->incarnation, origin->number,
-                                 notice);
+    if (origin->node == node_id(node))
+        (void)origin_handle_notice(node->origin, origin->node, origin->incarnation, origin->number,
+                                   notice);
     else
-        send_notice(node, origin->home, origin->incarnation, origin->number, notice);
+        send_notice(node, origin->node, origin->incarnation, origin->number, notice);
 }
 
 void node_handle_notice(struct node *node, const struct peers_input *input)
 {
     ASSERT(input->kind == PEERS_IN_NOTICE);
     const struct peers_notice *notice = &input->notice;
-    if (home_handle_notice(node->home, input->node, notice->incarnation, notice->number,
-                           notice->kind))
+    if (origin_handle_notice(node->origin, input->node, notice->incarnation, notice->number,
+                             notice->kind))
         log_write(node->log, LOG_LEVEL_WARNING,
                   "Forwarding: node %llu has crashed or is busy with a request of a client of this "
                   "node. The request will not be repeated; see the log of that node",
@@ -143,11 +144,12 @@ void node_open_watchdog(struct node *node)
         crash_set_reporter(report_crash, node);
     if (node->peers == NULL)
         return;
-    /* The home must have the notice before the pulses end and another leader is elected. */
+    /* The origin node must have the notice before the keepalives end and another leader is
+     * elected. */
     uint64_t hang_us = (uint64_t)node->config->busy_max_ms * 1000 / 2;
     node->watchdog.hang_ticks =
-        (hang_us < EXEC_CULPRIT_US ? hang_us : EXEC_CULPRIT_US) / SHARD_HEARTBEAT_US;
-    culprits_set_notice_sender(node->exec, send_notice_of_exec, node);
+        (hang_us < EXEC_POISON_US ? hang_us : EXEC_POISON_US) / SHARD_HEARTBEAT_US;
+    poison_set_notice_sender(node->exec, send_notice_of_exec, node);
     peers_set_tick_function(node->peers, handle_tick, node);
 }
 
@@ -161,5 +163,5 @@ void node_close_watchdog(struct node *node)
 
 bool node_can_close(const struct node *node)
 {
-    return !culprits_include_lent(node->exec);
+    return !poison_include_lent(node->exec);
 }

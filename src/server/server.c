@@ -8,7 +8,7 @@
 #include "server/commands/config_commands.h"
 #include "server/commands/register.h"
 #include "server/commands/settings.h"
-#include "server/gateway/caller.h"
+#include "server/gateway/gateway_session.h"
 #include "server/metrics.h"
 #include "server/proxy/proxy.h"
 #include "server/request/outbox.h"
@@ -31,7 +31,7 @@ struct server {
     struct requests requests;
     struct connections connections;
     struct acceptor acceptor;
-    struct callers callers;
+    struct gateway_sessions gateway_sessions;
     struct proxies proxies;
     struct settings *settings;
     struct config_context config_context;
@@ -65,15 +65,15 @@ static void open_requests(struct server *server, const struct server_options *op
     requests_init(&server->requests, &own);
 }
 
-static void connect_records(struct server *server, const struct server_options *options)
+static void connect_catalog(struct server *server, const struct server_options *options)
 {
-    struct record_owner *owner = exec_record_owner(options->exec);
-    record_confirmation_connect(record_owner_confirmation(owner), options->rpc);
+    struct catalog_owner *owner = exec_catalog_owner(options->exec);
+    catalog_confirmation_connect(catalog_owner_confirmation(owner), options->rpc);
     server->settings =
         settings_new(&(struct settings_options){.config = options->config,
                                                 .log = options->log,
                                                 .owner = owner,
-                                                .records = exec_records(options->exec),
+                                                .catalog = exec_catalog(options->exec),
                                                 .changed = config_context_apply,
                                                 .context = &server->config_context});
     server->config_context = (struct config_context){.sessions = &server->sessions,
@@ -100,9 +100,9 @@ void server_open(struct server *server, const struct server_options *options)
     open_requests(server, options);
     connections_init(&server->connections, &server->requests, options->loop);
     acceptor_init(&server->acceptor, &server->connections, &server->owner);
-    callers_init(&server->callers, &server->requests);
+    gateway_sessions_init(&server->gateway_sessions, &server->requests);
     proxies_init(&server->proxies, &server->requests);
-    connect_records(server, options);
+    connect_catalog(server, options);
 }
 
 bool server_is_open(const struct server *server)
@@ -115,9 +115,9 @@ struct requests *server_requests(struct server *server)
     return &server->requests;
 }
 
-struct callers *server_callers(struct server *server)
+struct gateway_sessions *server_gateway_sessions(struct server *server)
 {
-    return &server->callers;
+    return &server->gateway_sessions;
 }
 
 const struct sessions *server_sessions(const struct server *server)
@@ -129,7 +129,7 @@ void server_free(struct server *server)
 {
     if (server != NULL && server->is_open) {
         acceptor_close(&server->acceptor);
-        callers_fini(&server->callers);
+        gateway_sessions_fini(&server->gateway_sessions);
         connections_fini(&server->connections);
         proxies_free(&server->proxies);
         settings_free(server->settings);
@@ -160,16 +160,16 @@ bool server_listen(struct server *server, const char **error)
     return acceptor_listen(&server->acceptor, error);
 }
 
-void server_set_serving(struct server *server, struct serving *serving)
+void server_set_forward_server(struct server *server, struct forward_server *forward_server)
 {
-    proxies_set_serving(&server->proxies, serving);
+    proxies_set_forward_server(&server->proxies, forward_server);
 }
 
-void server_set_home(struct server *server, struct home *home)
+void server_set_origin(struct server *server, struct origin *origin)
 {
-    forwarding_set_home(&server->requests, home);
-    script_kills_set_home(&server->requests.script_kills, home);
-    tracking_set_home(&server->tracking, home);
+    forwarding_set_origin(&server->requests, origin);
+    script_kills_set_origin(&server->requests.script_kills, origin);
+    tracking_set_origin(&server->tracking, origin);
 }
 
 void server_add_metrics(struct server *server, struct metrics *metrics)
@@ -197,7 +197,7 @@ void server_flush_output(struct server *server)
 
 void server_receive(struct server *server, struct net_events events)
 {
-    callers_close_marked(&server->callers);
+    gateway_sessions_close_marked(&server->gateway_sessions);
     acceptor_receive(&server->acceptor, events);
 }
 
@@ -205,7 +205,7 @@ void server_execute(struct server *server, struct turn_time now)
 {
     sessions_set_time(&server->sessions, now);
     pubsub_begin_turn(&server->pubsub);
-    exec_apply_records(server->sessions.exec);
+    exec_apply_catalog(server->sessions.exec);
     stale_users_update(&server->logins);
     requests_begin_turn(&server->requests);
     if (settings_are_local(server->settings) && !leader_is_single_node(server->sessions.exec))
@@ -218,20 +218,20 @@ void server_execute(struct server *server, struct turn_time now)
     tracking_send_broadcasts(&server->tracking);
     proxies_execute_requests(&server->proxies);
     connections_execute(&server->connections);
-    callers_execute(&server->callers);
+    gateway_sessions_execute(&server->gateway_sessions);
     requests_complete_finished(&server->requests); /* Their key may just have changed. */
     proxies_execute_requests(&server->proxies);    /* the next requests of these clients */
     connections_close_marked(&server->connections);
-    callers_close_marked(&server->callers);
+    gateway_sessions_close_marked(&server->gateway_sessions);
     pubsub_send_to_nodes(&server->pubsub);
 }
 
 void server_handle_applied_entries(struct server *server)
 {
     struct sessions *sessions = &server->sessions;
-    /* A request may wait for a change of records that has just been applied. */
+    /* A request may wait for a change of the catalog that has just been applied. */
     if (waits_need_check(&sessions->waits))
-        exec_apply_records(sessions->exec);
+        exec_apply_catalog(sessions->exec);
     server->needs_turn = !tracking_maintain(&server->tracking);
     tracking_send_broadcasts(&server->tracking);
     waits_check(&sessions->waits, sessions->now.boot_us);
@@ -254,12 +254,12 @@ void server_empty_outbox(struct server *server)
 void server_write(struct server *server)
 {
     connections_write(&server->connections);
-    callers_reply(&server->callers);
+    gateway_sessions_reply(&server->gateway_sessions);
     /* The reply to a change of users may just have been sent. The next turn accepts connections and
      * delivers messages of other nodes before it executes requests. */
-    exec_apply_records(server->sessions.exec);
+    exec_apply_catalog(server->sessions.exec);
     connections_close_marked(&server->connections);
-    callers_close_marked(&server->callers);
+    gateway_sessions_close_marked(&server->gateway_sessions);
     if (server->connections.io != NULL)
         io_threads_publish(server->connections.io);
 }
@@ -274,7 +274,7 @@ int64_t server_max_sleep_us(const struct server *server)
 {
     if (!list_is_empty(&server->connections.front_end.runnable) ||
         !list_is_empty(&server->connections.front_end.writable) ||
-        callers_have_work(&server->callers) ||
+        gateway_sessions_have_work(&server->gateway_sessions) ||
         !list_is_empty(&server->proxies.front_end.runnable) || server->needs_turn)
         return 0;
     uint64_t now_us = server->sessions.now.boot_us, due_us = server->sessions.waits.deadline_us;
@@ -295,7 +295,7 @@ bool server_may_wait_for_log(const struct server *server)
 
 /* ---- reports of the node, and questions ---- */
 
-void server_doubt_users(struct server *server, struct records *unapplied)
+void server_doubt_users(struct server *server, struct catalog *unapplied)
 {
     stale_users_doubt(&server->logins, unapplied);
 }

@@ -26,9 +26,9 @@
 #include "server/session/server_owner.h"
 #include "server/stats/latency_monitor.h"
 
-struct callers;
+struct gateway_sessions;
 struct metrics;
-struct records;
+struct catalog;
 struct requests;
 struct server;
 struct session;
@@ -66,8 +66,8 @@ bool server_is_open(const struct server *server);
 struct requests *server_requests(struct server *server);
 const struct sessions *server_sessions(const struct server *server);
 
-/* Returns the front end for ports with other protocols (server/gateway/caller.h). */
-struct callers *server_callers(struct server *server);
+/* Returns the front end for ports with other protocols (server/gateway/gateway_session.h). */
+struct gateway_sessions *server_gateway_sessions(struct server *server);
 
 /* Closes all clients and frees the server. Must be called before exec is freed; exec must execute
  * nothing afterwards. NULL is legal. */
@@ -78,13 +78,13 @@ void server_free(struct server *server);
 MUST_USE bool server_load_users(struct server *server, struct buf *error);
 
 /* server_doubt_users applies the stored users, and makes them stale (server/access/stale_users.h).
- * It is called once, after server_load_users. `unapplied` has the records that entries of the log
- * change which are not applied yet; the function takes its list of changes.
+ * It is called once, after server_load_users. `unapplied` has the catalog entries that entries of
+ * the log change which are not applied yet; the function takes its list of changes.
  *
- * server_confirm_users reports that the applied records contain all changes that were committed at
- * time_us, in microseconds since boot; 0: unknown. has_leader: the first shard has a leader. It is
- * called before each server_execute. */
-void server_doubt_users(struct server *server, struct records *unapplied);
+ * server_confirm_users reports that the applied catalog entries contain all changes that were
+ * committed at time_us, in microseconds since boot; 0: unknown. has_leader: the first shard has a
+ * leader. It is called before each server_execute. */
+void server_doubt_users(struct server *server, struct catalog *unapplied);
 void server_confirm_users(struct server *server, uint64_t time_us, bool has_leader);
 
 /* Returns whether the users are stale, or will be in a few seconds unless they are confirmed. */
@@ -130,15 +130,15 @@ struct batch_options;
 struct batch *server_begin_batch(struct server *server, const struct batch_options *options);
 
 /* Sets where the requests come from that other nodes forward to this node
- * (router/forward/serving.h). To be called once; without it, there are none. Borrows it until
- * server_free. */
-struct serving;
-void server_set_serving(struct server *server, struct serving *serving);
-/* Sets the home (router/forward/home.h), which forwards requests to the leaders of other shards. To
- * be called once, before clients connect. Without this call, and with `cluster-enabled yes`,
- * clients are redirected. The home is borrowed until server_free. */
-struct home;
-void server_set_home(struct server *server, struct home *home);
+ * (router/forward/forward_server.h). To be called once; without it, there are none. Borrows it
+ * until server_free. */
+struct forward_server;
+void server_set_forward_server(struct server *server, struct forward_server *forward_server);
+/* Sets the origin node (router/forward/origin.h), which forwards requests to the leaders of other
+ * shards. To be called once, before clients connect. Without this call, and with `cluster-enabled
+ * yes`, clients are redirected. The origin node is borrowed until server_free. */
+struct origin;
+void server_set_origin(struct server *server, struct origin *origin);
 
 /* Adds the metrics of the clients and their commands. */
 void server_add_metrics(struct server *server, struct metrics *metrics);

@@ -531,7 +531,7 @@ def bulk(cluster):
 # --- One long command -------------------------------------------------------------------------
 
 def test_a_long_command_on_the_leader_causes_no_election():
-    """The pulse says that the leader lives while its loop does not turn."""
+    """Keepalives show that the leader lives while its loop does not turn."""
     with Cluster(3, has_links=True) as cluster:
         leader, term = cluster.leader(), cluster.term()
         with cluster.client(leader, timeout=20) as client:

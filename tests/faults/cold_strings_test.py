@@ -20,7 +20,7 @@ DIRECTIVES = {"maxmemory": "1mb", "flush-age-ms": 50}
 
 
 def value_of(key, version):
-    """A string that is in its K row, and large enough for a value file. None: there is no key."""
+    """A string that is in its K row, and large enough for a blob file. None: there is no key."""
     if version % 7 == 6:
         return None
     return (b"%d.%d " % (key, version) * 200)[:600 + (key * 7 + version * 13) % 1400]

@@ -690,7 +690,7 @@ static int try_archive_steps(const struct run_kind *kind)
         DURABLE_STEP_archive_written,      DURABLE_STEP_archive_synced,
         DURABLE_STEP_archive_named,        DURABLE_STEP_archive_noted,
         DURABLE_STEP_archive_file_deleted, DURABLE_STEP_flush_written,
-        DURABLE_STEP_mark_noted,           DURABLE_STEP_base_noted};
+        DURABLE_STEP_flushed_index_noted,  DURABLE_STEP_base_noted};
     struct result first = run_plan(kind, &(struct plan){0});
     int failures = first.broken[0] != 0, tried = 0;
     for (size_t i = 0; i < COUNT_OF(steps) && failures == 0; i++)

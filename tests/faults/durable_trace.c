@@ -12,7 +12,7 @@
  *   {"e":"flush","idx":i}      LevelDB has written this applied index
  *   {"e":"counted"}            the flush has returned without an error
  *   {"e":"reopened"}           LevelDB was opened again after an error
- *   {"e":"mark","idx":i}       a snapshot mark was added to the log
+ *   {"e":"mark","idx":i}       a flushed index was added to the log
  *   {"e":"compacted"}          entries have left memory
  *   {"e":"filled"} {"e":"renamed"} {"e":"named"} {"e":"adopted","idx":i,"t":t} {"e":"settled"}
  *                              the steps of an install
@@ -94,7 +94,7 @@ static void put_log(struct trace *trace, struct buf *out)
         const struct wal_group_state *group = &scan.replay.groups[0].state;
         buf_printf(out, "\"base\":%llu,\"bt\":%llu,\"mark\":%llu,\"ents\":[",
                    (unsigned long long)group->base.index, (unsigned long long)group->base.term,
-                   (unsigned long long)group->mark.index);
+                   (unsigned long long)group->flushed.index);
         put_entries(group, out);
         buf_append_string(out, "]");
     } else {
@@ -176,9 +176,9 @@ static void on_end(struct trace *trace, enum durable_step step)
         tell("counted");
     else if (step == DURABLE_STEP_store_reopened)
         tell("reopened");
-    else if (step == DURABLE_STEP_mark_put)
+    else if (step == DURABLE_STEP_flushed_index_put)
         printf("{\"e\":\"mark\",\"idx\":%llu}\n",
-               (unsigned long long)shard->compaction.marking.index);
+               (unsigned long long)shard->compaction.next_flushed.index);
     else if (step == DURABLE_STEP_base_noted)
         tell("compacted");
     else
@@ -322,9 +322,9 @@ static bool is_understood(int argc, char **argv, uint64_t *seed)
     return number_parse_u64(bytes_of_string(argv[2]), seed) && (argc == 3 || plant(argv[3]));
 }
 
-/* SnapshotOrdering has no value files; ValueFiles is their model. A planned error could also hit
+/* SnapshotOrdering has no blob files; ValueFiles is their model. A planned error could also hit
  * the job that frees their space, instead of a flush. */
-static void turn_value_files_off(struct box *box)
+static void turn_blob_files_off(struct box *box)
 {
     static const struct kv_values_options NONE = {.value_size_min = SIZE_MAX};
     for (int i = 0; i < box->count; i++) {
@@ -348,7 +348,7 @@ int main(int argc, char **argv)
     struct box *box = mem_zero(sizeof(*box));
     struct trace trace = {.box = box, .at = is_member ? 2 : 0};
     box_init(box, is_member ? 3 : 1);
-    turn_value_files_off(box);
+    turn_blob_files_off(box);
     if (is_member)
         run_member(&trace, &prng);
     else

@@ -12,7 +12,7 @@ import subprocess
 import pytest
 
 from admin import ADMIN
-from data_files import batches, files, flip, last_segment, value_files
+from data_files import batches, files, flip, last_segment, blob_files
 from quoin import Server, StartFailed, ask, same, wait_for
 
 COUNT = 300
@@ -257,7 +257,7 @@ def test_damaged_rows_are_found_even_if_a_start_would_not_read_them():
         same(server.stop(), 0)
         tables = files(server, ".ldb")
         assert tables, "nothing was flushed to a table"
-        for paths in (value_files(server), tables):
+        for paths in (blob_files(server), tables):
             assert inspect(server)["is_consistent"]
             rotten = max(paths, key=os.path.getsize)
             flip(rotten, 5000)

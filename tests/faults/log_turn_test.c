@@ -30,7 +30,7 @@ static int count_answered_turns(enum config_appendfsync appendfsync)
     box_init(box, 1);
     struct machine *machine = &box->machines[0];
     machine->config.appendfsync = (int)appendfsync;
-    /* No flush may happen, because its snapshot mark would have to be synced. */
+    /* No flush may happen, because its flushed index would have to be synced. */
     machine->config.flush_age_ms = NEVER_MS;
     settle(box);
     struct session *client = server_client_new(machine->node->server);

@@ -10,7 +10,7 @@ import time
 
 from admin import ADMIN
 from cluster import Cluster
-from data_files import files, is_refused, value_files
+from data_files import files, is_refused, blob_files
 from quoin import Server, same, wait_for
 from resp import Error
 
@@ -199,7 +199,7 @@ def test_a_member_with_damaged_rows_transfers_its_leadership_and_receives_a_snap
 
 
 def test_a_member_with_damaged_large_values_receives_a_snapshot():
-    gets_rotten_rows_anew(value_files, "values-.*is damaged")
+    gets_rotten_rows_anew(blob_files, "values-.*is damaged")
 
 
 def gets_rotten_rows_anew(choose, reason):
@@ -243,7 +243,7 @@ def test_a_single_node_serves_readable_keys_and_fails_the_others_at_once():
 
 
 def test_on_a_single_node_one_damaged_large_value_is_one_error():
-    same(answers_what_can_be_read(value_files, "values-.*is damaged"), 1)
+    same(answers_what_can_be_read(blob_files, "values-.*is damaged"), 1)
 
 
 def answers_what_can_be_read(choose, reason):

@@ -3,7 +3,7 @@
 Each request is atomic and takes effect once (L8, L13). Readers and backups always find the sum of
 the money, and each coin once (L15). Clients of surviving nodes get no error. At the end each
 account has exactly the balance that the acknowledged transfers give it, and no node has a lock, a
-part or a decision.
+participant or a decision.
 """
 
 import itertools
@@ -170,8 +170,8 @@ class Player(Resident):
 
     pause = 0.02
 
-    def __init__(self, cluster, home, role, name):
-        super().__init__(name, cluster, home, PATIENCE)
+    def __init__(self, cluster, origin, role, name):
+        super().__init__(name, cluster, origin, PATIENCE)
         self.role = role
 
     def new_life(self):
@@ -187,8 +187,8 @@ class Bank(Workload):
         with cluster.client(1, timeout=PATIENCE) as client:
             same(client("MSET", *[word for key in ACCOUNTS for word in (key, BALANCE)]), b"OK")
             same(client("RPUSH", PURSES[0], *COINS), len(COINS))
-        super().__init__(*(Player(cluster, home, role, f"{role.__name__}{number}@{home}")
-                           for home in cluster.servers
+        super().__init__(*(Player(cluster, origin, role, f"{role.__name__}{number}@{origin}")
+                           for origin in cluster.servers
                            for number, role in enumerate((Teller, Teller, Mover, Juggler, Reader))))
 
     def kill_and_back_up(self, cluster, node, _draw):

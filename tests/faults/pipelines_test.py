@@ -48,22 +48,22 @@ def send(client, *requests):
 
 
 @contextlib.contextmanager
-def blocked_shard(home, shard):
+def blocked_shard(origin, shard):
     """A script occupies the shard until the end of the block. Other requests for it wait."""
     for number in cluster().running():
         same(call(number, "CONFIG", "SET", "busy-reply-threshold", 600000), b"OK")
-    with Client(cluster().port(home), timeout=60) as runner:
+    with Client(cluster().port(origin), timeout=60) as runner:
         runner.send("EVAL_RO", "while true do end", 1, TAGS[shard])
 
         def is_blocked():
-            with Client(cluster().port(home)) as probe:
+            with Client(cluster().port(origin)) as probe:
                 probe.send("GET", TAGS[shard])
                 return not probe.has_input(0.3)
         wait_for(is_blocked, 30, "the script")
         try:
             yield
         finally:
-            wait_for(lambda: runner.has_input() or call(home, "SCRIPT", "KILL") is None, 30,
+            wait_for(lambda: runner.has_input() or call(origin, "SCRIPT", "KILL") is None, 30,
                      "the end of the script")
 
 
@@ -73,8 +73,8 @@ def total_of(command):
     return sum(int(line.split(",")[0].split("=")[1]) for line in lines if line)
 
 
-def requests_sent(home):
-    return int(cluster()[home].info()["forwarded_requests"])
+def requests_sent(origin):
+    return int(cluster()[origin].info()["forwarded_requests"])
 
 
 def test_consecutive_reads_are_one_request():
@@ -83,12 +83,12 @@ def test_consecutive_reads_are_one_request():
     same(call(1, "MSET", *[word for name in names for word in (name, name)]), b"OK")
 
     def is_batched():  # The leaders may still be moving.
-        home = node_with_fewest_shards()
-        before, gets = requests_sent(home), total_of("get")
-        with Client(cluster().port(home)) as client:
+        origin = node_with_fewest_shards()
+        before, gets = requests_sent(origin), total_of("get")
+        with Client(cluster().port(origin)) as client:
             same(client.pipeline(*[("GET", name) for name in names]), [n.encode() for n in names])
         same((total_of("get"), total_of("exec")), (gets + len(names), 0))
-        return requests_sent(home) == before + 1
+        return requests_sent(origin) == before + 1
     wait_for(is_batched, 30, "one forwarded request for all reads")
 
 
@@ -138,14 +138,14 @@ def test_consecutive_reads_never_go_back_in_time():
 
 def test_with_order_by_shard_only_simple_commands_overtake():
     nodes("shard")
-    home = node_with_fewest_shards()
+    origin = node_with_fewest_shards()
     first, second, third, fourth = keys("over", 4)
-    with Client(cluster().port(home), timeout=60) as client:
-        with blocked_shard(home, 0):
+    with Client(cluster().port(origin), timeout=60) as client:
+        with blocked_shard(origin, 0):
             send(client, ("SET", first, 1), ("SET", second, 2), ("APPEND", first, 1),
                  ("APPEND", second, 2), ("MSET", third, 3, fourth, 4), ("SET", second, 0))
-            wait_for(lambda: call(home, "GET", second) == b"22", 30, "the later writes")
-            same(call(home, "MGET", second, third, fourth), [b"22", None, None])
+            wait_for(lambda: call(origin, "GET", second) == b"22", 30, "the later writes")
+            same(call(origin, "MGET", second, third, fourth), [b"22", None, None])
             assert not client.has_input()
         same([client.read() for _ in range(6)], [b"OK", b"OK", 2, 2, b"OK", b"OK"])
         same(client("MGET", first, second, third), [b"11", b"0", b"3"])
@@ -153,10 +153,10 @@ def test_with_order_by_shard_only_simple_commands_overtake():
 
 def test_parallel_writes_take_effect_once_while_leaders_fail():
     nodes("shard")
-    home, names, count = node_with_fewest_shards(), keys("once", SHARDS), 0
+    origin, names, count = node_with_fewest_shards(), keys("once", SHARDS), 0
     requests = [(command, name) for _ in range(25) for command in ("INCR", "GET") for name in names]
-    with Client(cluster().port(home), timeout=90) as client:
-        for victim in [number for number in cluster().running() if number != home]:
+    with Client(cluster().port(origin), timeout=90) as client:
+        for victim in [number for number in cluster().running() if number != origin]:
             send(client, *requests * 4)
             replies = [client.read()]
             cluster()[victim].kill()

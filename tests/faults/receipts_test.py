@@ -13,14 +13,14 @@ ROUNDS = 10 if OPTIONS.soak else 1
 CLIENTS, PIPELINE = 6, 5
 PATIENCE_SECONDS = 300
 DIRECTIVES = dict(log_tail="64kb", forward_timeout=PATIENCE_SECONDS * 1000)
-HOME, OTHERS = 3, (1, 2)
+ORIGIN, OTHERS = 3, (1, 2)
 
 
 class Counter(Resident):
-    """Increments a key of its own through the home. Each increment must count once."""
+    """Increments a key of its own through the origin. Each increment must count once."""
 
     def __init__(self, cluster, number):
-        super().__init__(f"counter:{number}", cluster, HOME, PATIENCE_SECONDS)
+        super().__init__(f"counter:{number}", cluster, ORIGIN, PATIENCE_SECONDS)
 
     def live(self, _life):
         count = self.steps * PIPELINE
@@ -28,7 +28,7 @@ class Counter(Resident):
              list(range(count + 1, count + PIPELINE + 1)))
 
     def check(self):
-        with self.cluster.client(HOME, timeout=PATIENCE_SECONDS) as client:
+        with self.cluster.client(ORIGIN, timeout=PATIENCE_SECONDS) as client:
             same(int(client("GET", self.name)), self.steps * PIPELINE)
 
 
@@ -37,25 +37,25 @@ def facts(cluster, number):
 
 
 def snapshots_received(cluster):
-    return int(wait_for(lambda: cluster.info(HOME, "raft"), 60, "INFO")["snapshots_received"])
+    return int(wait_for(lambda: cluster.info(ORIGIN, "raft"), 60, "INFO")["snapshots_received"])
 
 
-def cut_off_home(cluster, counters):
-    """From now on the home receives nothing, while its requests still arrive."""
+def cut_off_origin(cluster, counters):
+    """From now on the origin receives nothing, while its requests still arrive."""
     while True:
-        if cluster.leader() == HOME:
+        if cluster.leader() == ORIGIN:
             cluster.transfer(OTHERS[0])
         counters.wait_for_steps()
         for other in OTHERS:
-            cluster.links.cut_one_way(other, HOME)
-        if facts(cluster, HOME)["role"] != "leader":
+            cluster.links.cut_one_way(other, ORIGIN)
+        if facts(cluster, ORIGIN)["role"] != "leader":
             return
         cluster.links.heal()
 
 
 def compact_logs(cluster):
-    """Writes until the logs of the other nodes begin behind the end of the home's log."""
-    last = int(facts(cluster, HOME)["last"])
+    """Writes until the logs of the other nodes begin behind the end of the origin's log."""
+    last = int(facts(cluster, ORIGIN)["last"])
 
     def is_compacted():
         with cluster.client(cluster.leader(), timeout=60) as client:
@@ -75,18 +75,18 @@ def restart_others(cluster):
 
 
 def run_storm(end_round):
-    def outrun_home(cluster, _home, _draw):
-        cut_off_home(cluster, counters)
+    def outrun_origin(cluster, _origin, _draw):
+        cut_off_origin(cluster, counters)
         before = snapshots_received(cluster)
         compact_logs(cluster)
-        cluster.links.reset(HOME)
+        cluster.links.reset(ORIGIN)
         end_round(cluster, lambda: snapshots_received(cluster) > before)
     with Cluster(3, has_links=True, **DIRECTIVES) as cluster, \
             Workload(*(Counter(cluster, number) for number in range(CLIENTS))) as counters:
-        nemesis(cluster, counters, [outrun_home], ROUNDS, in_turn(HOME))
+        nemesis(cluster, counters, [outrun_origin], ROUNDS, in_turn(ORIGIN))
 
 
-def test_a_home_that_needs_a_snapshot_gets_its_replies_from_restarted_members():
+def test_an_origin_that_needs_a_snapshot_gets_its_replies_from_restarted_members():
     def end_round(cluster, has_snapshot):
         restart_others(cluster)
         cluster.links.heal()
@@ -94,12 +94,12 @@ def test_a_home_that_needs_a_snapshot_gets_its_replies_from_restarted_members():
     run_storm(end_round)
 
 
-def test_a_home_that_becomes_the_leader_finds_its_receipts_in_the_snapshot():
+def test_an_origin_that_becomes_the_leader_finds_its_receipts_in_the_snapshot():
     def end_round(cluster, has_snapshot):
         for other in OTHERS:
-            cluster.links.cut_channel(other, HOME, FORWARD)
-            cluster.links.change(other, HOME, is_cut=False)
+            cluster.links.cut_channel(other, ORIGIN, FORWARD)
+            cluster.links.change(other, ORIGIN, is_cut=False)
         wait_for(has_snapshot, 60, "a snapshot")
-        cluster.transfer(HOME)
+        cluster.transfer(ORIGIN)
         cluster.links.heal()
     run_storm(end_round)

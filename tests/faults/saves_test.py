@@ -226,22 +226,22 @@ class Chain(Worker):
     """Writes 1, 2, 3 and so on, each number to the next shard, and each after the reply to the
     previous one. So at any one time the keys have four consecutive numbers."""
 
-    def __init__(self, cluster, home):
-        super().__init__(home)
-        self.home = home
+    def __init__(self, cluster, origin):
+        super().__init__(origin)
+        self.origin = origin
         self.client = Follower(cluster)
-        self.client.ports = [cluster.port(home)]
+        self.client.ports = [cluster.port(origin)]
         self.client.go_elsewhere(self.client.ports[0])
 
     def step(self):
         number = self.steps + 1
         with contextlib.suppress(Unknown):
             key = f"{{{TAGS[number % 4]}}}"
-            return self.client("SET", f"{key}{self.home}", f"<{self.home}:{number}>") == b"OK"
+            return self.client("SET", f"{key}{self.origin}", f"<{self.origin}:{number}>") == b"OK"
         return False
 
     def check_file(self, content, answered_before):
-        found = sorted(map(int, re.findall(rb"<%d:(\d+)>" % self.home, content)))
+        found = sorted(map(int, re.findall(rb"<%d:(\d+)>" % self.origin, content)))
         same(found, list(range(found[0], found[0] + 4)))
         assert found[-1] >= answered_before, (found, answered_before)
 

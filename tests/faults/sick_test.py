@@ -37,7 +37,7 @@ def wait_for_log(cluster, number, text):
     wait_for(lambda: text in cluster[number].log(), PATIENCE, f"{text!r} on node {number}")
 
 
-def wait_for_sickness(cluster, number, name):
+def wait_until_sick(cluster, number, name):
     wait_for(lambda: (cluster.info(number, "raft") or {}).get("sick") == name, PATIENCE,
              f"sick:{name} on node {number}")
 
@@ -54,7 +54,7 @@ def is_error(reply, code, *parts):
 def set_full(cluster, number, is_full):
     same(ask(cluster, number, "CONFIG", "SET", "disk-reserve", "1000000gb" if is_full else "1mb"),
          b"OK")
-    wait_for_sickness(cluster, number, "disk-reserve" if is_full else "none")
+    wait_until_sick(cluster, number, "disk-reserve" if is_full else "none")
 
 
 # --- Full disks ---------------------------------------------------------------------------------
@@ -236,7 +236,7 @@ def test_a_leader_whose_flushes_fail_is_replaced():
         rule(rules[sick], "sync /shard-0000/ 5")
         wait_for_write(cluster, sick)
         cluster.leader(other_than=sick)
-        wait_for_sickness(cluster, sick, "failing-flushes")
+        wait_until_sick(cluster, sick, "failing-flushes")
         wait_for_write(cluster, sick)
 
 
@@ -322,7 +322,7 @@ def test_if_a_channel_stays_dead_a_third_node_leads():
             same(ask(cluster, follower, "INCR", "n"), 2)
             if OPTIONS.soak:
                 cluster.links.heal()
-                wait_for_sickness(cluster, leader, "none")
+                wait_until_sick(cluster, leader, "none")
 
 
 def test_if_no_third_node_can_lead_clients_get_an_error_and_the_role_changes():
@@ -447,7 +447,7 @@ def test_a_single_node_does_not_start_with_a_table_that_is_cut_short():
         is_refused(server, os.path.basename(table))
 
 
-def test_a_value_file_that_is_cut_short_is_damage_and_the_log_names_it():
+def test_a_blob_file_that_is_cut_short_is_damage_and_the_log_names_it():
     with Server() as server:
         write_all(server, "k", 1, size=600)
         server.restart()

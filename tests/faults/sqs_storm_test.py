@@ -272,7 +272,7 @@ def kill_within_a_second(cluster, node, _draw):
 
 
 def mostly_the_leader():
-    """Each node is the home of some clients."""
+    """Each node is the origin node of some clients."""
     turns = itertools.cycle([True, True, False])
     return lambda cluster, draw: \
         cluster.leader() if next(turns) else draw.choice(cluster.followers(cluster.leader()))
@@ -305,19 +305,19 @@ def test_no_message_of_the_sdk_for_javascript_is_lost_doubled_early_or_out_of_or
 
 
 @pytest.mark.first
-def test_a_retry_gets_the_first_answer_after_the_home_has_died_and_the_queue_has_changed():
+def test_a_retry_gets_the_first_answer_after_the_origin_has_died_and_the_queue_has_changed():
     with SqsCluster(3, shards=1, cluster_enabled="yes") as nodes:
         url = create_queues(nodes)[STANDARD]
-        home, other = {1, 2, 3} - {nodes.leader()}
+        origin, other = {1, 2, 3} - {nodes.leader()}
         call = {"QueueUrl": url, "invocation": "send",
                 "Entries": [{"Id": name, "MessageBody": name * 2000} for name in "ab"]}
-        with nodes.sqs(home) as first, nodes.sqs(other) as sqs:
+        with nodes.sqs(origin) as first, nodes.sqs(other) as sqs:
             def is_stored():
                 first.close()  # Its response is never read.
                 first.send(first.request("SendMessageBatch", **call))
                 return depth(sqs, url) > 0
             wait_for(is_stored, PATIENCE, "the batch")
-            nodes[home].kill()
+            nodes[origin].kill()
             messages = retried(sqs, "ReceiveMessage", QueueUrl=url, MaxNumberOfMessages=10,
                                VisibilityTimeout=600, invocation="receive")["Messages"]
             same(len(messages), 2)

@@ -106,8 +106,9 @@ def test_expired_messages_are_never_delivered_and_leave_the_disk_without_a_reque
 def test_a_long_poll_continues_at_a_new_leader():
     with Cluster(3) as cluster:
         old = cluster.leader()
-        home, new = cluster.followers(old)
-        with cluster.client(home, protocol=3) as client, cluster.client(home, protocol=3) as poller:
+        origin, new = cluster.followers(old)
+        with cluster.client(origin, protocol=3) as client, \
+                cluster.client(origin, protocol=3) as poller:
             queue = Queue(client)
             poller.send(*queue.request("ReceiveMessage", WaitTimeSeconds=20, InvocationId="call"))
             wait_until_blocked(client, 1)

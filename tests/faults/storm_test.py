@@ -143,8 +143,8 @@ class Stepper(Resident):
 
     pause = 0.01
 
-    def __init__(self, cluster, home, step, everybody):
-        super().__init__(f"{step.__name__}:{home}", cluster, home, PATIENCE)
+    def __init__(self, cluster, origin, step, everybody):
+        super().__init__(f"{step.__name__}:{origin}", cluster, origin, PATIENCE)
         self.take_step, self.everybody = step, everybody
 
     def new_life(self):
@@ -155,9 +155,9 @@ class Stepper(Resident):
         self.take_step(self.client, *life)
         life[1] += 1
 
-    def next_home(self):
-        homes = [stepper.home for stepper in self.everybody]
-        return min(self.cluster.followers(self.home), key=homes.count)
+    def next_origin(self):
+        origins = [stepper.origin for stepper in self.everybody]
+        return min(self.cluster.followers(self.origin), key=origins.count)
 
     def check(self):
         """Only the last step of a lost connection may or may not have taken effect."""
@@ -169,8 +169,8 @@ class Stepper(Resident):
 
 def steppers(cluster):
     everybody = []
-    everybody += [Stepper(cluster, home, step, everybody)
-                  for home in cluster.servers for step in STEPS]
+    everybody += [Stepper(cluster, origin, step, everybody)
+                  for origin in cluster.servers for step in STEPS]
     return Workload(*everybody)
 
 

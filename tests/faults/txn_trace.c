@@ -20,7 +20,7 @@
 #include "base/util/number.h"
 #include "base/codec/row_key.h"
 #include "base/codec/rows.h"
-#include "exec/participant/parts.h"
+#include "exec/participant/participants.h"
 #include "exec/state/state.h"
 #include "node/internal.h"
 #include "raft/group/internal.h"
@@ -95,17 +95,17 @@ REPLACED(bool, txn_wire_send, struct txn_wire *wire, uint64_t node, const struct
     return __real_txn_wire_send(wire, node, m);
 }
 
-REPLACED(enum parts_commit_verdict, parts_commit, struct parts *parts,
-         const struct parts_decision *decision)
+REPLACED(enum participants_commit_verdict, participants_commit, struct participants *participants,
+         const struct participants_decision *decision)
 {
     tell_new_entries();
-    enum parts_commit_verdict verdict = __real_parts_commit(parts, decision);
+    enum participants_commit_verdict verdict = __real_participants_commit(participants, decision);
     /* node_close lets runs end outside a turn. Their entries are never proposed. */
-    if (verdict != PARTS_COMMITTED || trace.is_closing)
+    if (verdict != PARTICIPANTS_COMMITTED || trace.is_closing)
         return verdict;
     ASSERT(trace.node != NULL); /* Otherwise the trace would lack a decision that counts. */
     begin_event("decide", decision->id, decision->id.shard);
-    tell(",'i':%llu}\n", U(trace.node->exec->shards[decision->id.shard].hot->open_index));
+    tell(",'i':%llu}\n", U(trace.node->exec->shards[decision->id.shard].cache->open_index));
     return verdict;
 }
 

@@ -117,10 +117,10 @@ static void run_out_of_object_ids(bool has_links)
         box->machines[0].config.cluster_secret[0] = 0;
     uint64_t term = wait_for_a_term_after(box, 0);
     assert_int_equal(box->machines[0].node->peers != NULL, has_links);
-    struct hot *hot = box->machines[0].node->exec->shards[0].hot;
-    hot->last_object_id |= UINT64_C(1) << 39;
+    struct object_cache *cache = box->machines[0].node->exec->shards[0].cache;
+    cache->last_object_id |= UINT64_C(1) << 39;
     (void)wait_for_a_term_after(box, term);
-    assert_int_equal(hot->last_object_id % (UINT64_C(1) << 40), 0);
+    assert_int_equal(cache->last_object_id % (UINT64_C(1) << 40), 0);
     box_fini(box);
     mem_free(box);
 }

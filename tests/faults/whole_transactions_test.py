@@ -427,7 +427,8 @@ def test_no_later_reply_of_a_pipeline_separates_a_transaction_from_its_invalidat
 
 
 def test_a_slow_script_that_reaches_another_shard_drops_the_cache():
-    """The script is a culprit when it starts again over several shards, so it passes no home."""
+    """The script is a poison request when it starts again over several shards, so it passes no
+    origin node."""
     with cluster_with_three_leaders(busy_reply_threshold=1) as (cluster, r, connect):
         cache = cache_with_high(connect)
         cluster.links.cut_channel(1, 3, APPEND)

@@ -90,22 +90,22 @@ static void write_manifest(struct disk *disk, uint64_t sum, struct bytes changes
 
 static void restore_fold(struct disk *disk, const struct backup_fold *fold, uint32_t shard_count)
 {
-    struct builder_options options = {.disk = disk,
-                                      .dir = DIR,
-                                      .shards = 3,
-                                      .seed = 1,
-                                      .memory_max = 1 << 20,
-                                      .kv = kv_temporary_new(),
-                                      .avoids_threads = true};
+    struct bulk_loader_options options = {.disk = disk,
+                                          .dir = DIR,
+                                          .shards = 3,
+                                          .seed = 1,
+                                          .memory_max = 1 << 20,
+                                          .kv = kv_temporary_new(),
+                                          .avoids_threads = true};
     struct backup_restore restore = {.sources = backup_fold_sources(fold),
                                      .shard_count = shard_count,
                                      .time_us = TIME_US,
-                                     .builder = builder_new(&options)};
+                                     .loader = bulk_loader_new(&options)};
     struct buf error = {0};
-    ASSERT(builder_error(restore.builder) == NULL);
+    ASSERT(bulk_loader_error(restore.loader) == NULL);
     bool is_copied = backup_restore_copy(&restore, &error);
     ASSERT(is_copied == (error.size == 0));
-    builder_free(restore.builder);
+    bulk_loader_free(restore.loader);
     kv_temporary_free(options.kv);
     buf_free(&error);
 }

@@ -5,8 +5,8 @@
 #include "base/codec/row_key.h"
 #include "base/codec/rows.h"
 #include "router/forward/effect.h"
-#include "router/forward/home.h"
-#include "router/forward/serving.h"
+#include "router/forward/forward_server.h"
+#include "router/forward/origin.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -14,8 +14,8 @@ enum { SELF = 1, OTHER = 2, SHARDS = 2 };
 
 struct pair {
     struct transport *transport;
-    struct home *home;
-    struct serving *serving;
+    struct origin *origin;
+    struct forward_server *forward_server;
     struct receipts *receipts;
 };
 
@@ -23,72 +23,72 @@ static void open_link(struct pair *pair, uint64_t node)
 {
     bool is_open = transport_open_link(pair->transport, node);
     ASSERT(is_open);
-    home_handle_link(pair->home, node, true);
+    origin_handle_link(pair->origin, node, true);
 }
 
-/* A leader of both shards, and a home that has entered at the other node. Its requests need
+/* A leader of both shards, and an origin that has entered at the other node. Its requests need
  * the rows of applied entries. */
 static void open_pair(struct pair *pair)
 {
     pair->transport = transport_new();
-    struct home_options options = {.transport = pair->transport,
-                                   .node = SELF,
-                                   .incarnation = 1,
-                                   .shard_count = SHARDS,
-                                   .timeout_us = 1000000};
+    struct origin_options options = {.transport = pair->transport,
+                                     .node = SELF,
+                                     .incarnation = 1,
+                                     .shard_count = SHARDS,
+                                     .timeout_us = 1000000};
     struct bytes word = BYTES_LITERAL("get");
     struct forward_command command = {.argv = &word, .argc = 1};
     struct forward_request request = {.protocol = 2,
-                                      .wishes.flags = REPORT_WISH_OWN_ENTRY,
+                                      .report_options.flags = REPORT_FLAG_OWN_ENTRY,
                                       .commands = &command,
                                       .command_count = 1};
-    pair->home = home_new(&options);
-    pair->serving = serving_new(pair->transport, SHARDS);
+    pair->origin = origin_new(&options);
+    pair->forward_server = forward_server_new(pair->transport, SHARDS);
     pair->receipts = receipts_new();
     open_link(pair, OTHER);
     for (uint32_t id = 0; id < SHARDS; id++) {
-        home_set_leader(pair->home, id, OTHER, 1);
-        serving_set_leadership(pair->serving, id, 1);
-        (void)home_send(pair->home, id, 1 + id, &request);
+        origin_set_leader(pair->origin, id, OTHER, 1);
+        forward_server_set_leadership(pair->forward_server, id, 1);
+        (void)origin_send(pair->origin, id, 1 + id, &request);
     }
 }
 
 static void close_pair(struct pair *pair)
 {
-    serving_free(pair->serving);
+    forward_server_free(pair->forward_server);
     receipts_free(pair->receipts);
-    home_free(pair->home);
+    origin_free(pair->origin);
     transport_free(pair->transport);
 }
 
 /* Answers all requests with their own input. */
-static void execute_requests(struct serving *serving)
+static void execute_requests(struct forward_server *forward_server)
 {
-    struct serving_task task;
-    while (serving_next_task(serving, &task)) {
-        struct serving_result result = {.reply = task.request.commands};
+    struct forward_server_work task;
+    while (forward_server_next_work(forward_server, &task)) {
+        struct forward_server_result result = {.reply = task.request.commands};
         if (task.is_unblock)
             continue;
-        serving_finish_request(serving, task.client, &result);
-        serving_answer(serving, task.client, task.number, &result);
+        forward_server_finish_request(forward_server, task.client, &result);
+        forward_server_answer(forward_server, task.client, task.number, &result);
     }
 }
 
 static void give_batch(struct pair *pair, struct bytes batch)
 {
     struct forward_message message;
-    struct home_answer answer;
+    struct origin_answer answer;
     while (transport_receive(pair->transport, OTHER, &batch, &message) == TRANSPORT_MESSAGE) {
-        if (!home_receive(pair->home, OTHER, &message) &&
-            !serving_receive(pair->serving, OTHER, &message))
+        if (!origin_receive(pair->origin, OTHER, &message) &&
+            !forward_server_receive(pair->forward_server, OTHER, &message))
             break;
         for (uint32_t id = 0; id < SHARDS; id++) {
-            (void)serving_welcome_homes(pair->serving, id, 1);
-            serving_send_receipts(pair->serving, id, pair->receipts, 1);
+            (void)forward_server_welcome_origins(pair->forward_server, id, 1);
+            forward_server_send_receipts(pair->forward_server, id, pair->receipts, 1);
         }
-        execute_requests(pair->serving);
+        execute_requests(pair->forward_server);
     }
-    while (home_next_answer(pair->home, &answer))
+    while (origin_next_answer(pair->origin, &answer))
         continue;
 }
 
@@ -191,15 +191,16 @@ static void try_report(struct bytes in)
     (void)count_commands(report.commands);
 }
 
-/* The input chooses the wishes and the commands. The report must be valid and count all of them.
- * Then the input damages it. */
+/* The input chooses the report flags and the commands. The report must be valid and count all of
+ * them. Then the input damages it. */
 static void try_writer(struct bytes in)
 {
     struct fields fields = fields_of(in);
     struct report_writer writer = {0};
-    struct report_wishes wishes = {.flags = read_u8(&fields) & REPORT_WISHES, .slow_us = 200};
+    struct report_options report_options = {.flags = read_u8(&fields) & REPORT_FLAGS,
+                                            .slow_us = 200};
     uint64_t count = 0;
-    report_writer_reset(&writer, wishes);
+    report_writer_reset(&writer, report_options);
     for (; fields.rest.size > 0; count++) {
         uint8_t choice = read_u8(&fields);
         struct bytes word = read_bytes(&fields, read_u8(&fields) % 16), argv[] = {word, word};
@@ -244,27 +245,27 @@ static void try_receipts(struct receipts *receipts, struct bytes in)
     struct row_key name;
     for (struct bytes rest = buf_bytes(&rows); rows_next(&rest, &row) == ROWS_OK;) {
         bool is_valid = row_key_decode(row.key, &name) &&
-                        (name.home == 0 || receipts_load_home(loaded, name.home, row.value));
+                        (name.origin == 0 || receipts_load_origin(loaded, name.origin, row.value));
         ASSERT(is_valid);
     }
     ASSERT(receipts_size(loaded) == receipts_size(receipts));
-    bool is_loaded = receipts_load_home(loaded, UINT64_MAX, in);
+    bool is_loaded = receipts_load_origin(loaded, UINT64_MAX, in);
     ASSERT(is_loaded || receipts_size(loaded) == receipts_size(receipts));
     receipts_free(loaded);
     buf_free(&rows);
     buf_free(&key);
 }
 
-/* The home sends its request for the second shard, enters again, and gets a receipt of the
+/* The origin sends its request for the second shard, enters again, and gets a receipt of the
  * input. */
 static void give_receipts(struct pair *pair, struct bytes in)
 {
     struct forward_message message = {.kind = FORWARD_WELCOME, .shard = 1, .epoch = 2};
     struct buf receipt = {0};
-    bool is_valid = home_receive(pair->home, OTHER, &message);
-    home_set_leader(pair->home, 1, OTHER, 2);
+    bool is_valid = origin_receive(pair->origin, OTHER, &message);
+    origin_set_leader(pair->origin, 1, OTHER, 2);
     message.epoch = 3;
-    is_valid &= home_receive(pair->home, OTHER, &message);
+    is_valid &= origin_receive(pair->origin, OTHER, &message);
     const uint64_t head[] = {1, in.data[0] % 3, 1, in.data[0] / 3}; /* up to the index */
     for (size_t i = 0; i < COUNT_OF(head); i++)
         put_u64(&receipt, head[i]);
@@ -272,7 +273,7 @@ static void give_receipts(struct pair *pair, struct bytes in)
     buf_append(&receipt, in);
     message.kind = FORWARD_RECEIPTS;
     message.payload = buf_bytes(&receipt);
-    is_valid &= home_receive(pair->home, OTHER, &message);
+    is_valid &= origin_receive(pair->origin, OTHER, &message);
     ASSERT(is_valid);
     buf_free(&receipt);
 }
@@ -301,9 +302,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     give_batch(&pair, in);
     draw_batch(in, &batch);
     give_batch(&pair, buf_bytes(&batch));
-    (void)home_handle_notice(pair.home, OTHER, data[0] & 1, data[0] >> 1 & 1, data[0] >> 2);
-    home_handle_lost_node(pair.home, OTHER);
-    home_apply_entry(pair.home, 0, 1, in);
+    (void)origin_handle_notice(pair.origin, OTHER, data[0] & 1, data[0] >> 1 & 1, data[0] >> 2);
+    origin_handle_lost_node(pair.origin, OTHER);
+    origin_apply_entry(pair.origin, 0, 1, in);
     close_pair(&pair);
     buf_free(&batch);
     return 0;

@@ -27,7 +27,7 @@ static void encode(struct buf *out, const struct row_key *key, struct bytes inpu
         row_key_append_expiry(out, key->expire_ms, key->ksid, key->slot, key->name);
         return;
     case ROW_KIND_REQUEST:
-        row_key_append_request(out, key->home, key->incarnation, key->number);
+        row_key_append_request(out, key->origin, key->incarnation, key->number);
         return;
     case ROW_KIND_SWEEP:
         if (key->sweep == ROW_SWEEP_OBJECT)

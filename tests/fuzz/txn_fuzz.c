@@ -36,11 +36,11 @@ static void check_payload(struct bytes input)
 
 static void check_prepared(struct bytes input)
 {
-    struct txn_prepared part;
-    if (!txn_prepared_decode(input, &part))
+    struct txn_prepared prepared;
+    if (!txn_prepared_decode(input, &prepared))
         return;
     struct buf out = {0};
-    txn_prepared_append_row(&out, (struct txn_id){1, 2, 3}, &part);
+    txn_prepared_append_row(&out, (struct txn_id){1, 2, 3}, &prepared);
     struct bytes rest = buf_bytes(&out);
     struct row row;
     ASSERT(rows_next(&rest, &row) == ROWS_OK && rest.size == 0 && bytes_equal(row.value, input));

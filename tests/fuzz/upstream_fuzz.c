@@ -1,5 +1,5 @@
-/* Passes any bytes to the parsers of the records and batches of an import. What a parser accepts
- * must be encoded to the same bytes again. */
+/* Passes any bytes to the parsers of the catalog entries and batches of an import. What a parser
+ * accepts must be encoded to the same bytes again. */
 #include "base/codec/upstream.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

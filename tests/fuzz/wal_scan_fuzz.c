@@ -40,7 +40,7 @@ static void check(const struct wal_scan *scan)
 {
     for (uint32_t i = 0; i < GROUPS; i++) {
         const struct wal_group_state *group = &scan->replay.groups[i].state;
-        ASSERT(group->base.index <= group->mark.index);
+        ASSERT(group->base.index <= group->flushed.index);
         for (size_t j = 0; j < group->entry_count; j++) {
             const struct entry *entry = group->entries[j];
             ASSERT(entry->index == group->base.index + 1 + j);

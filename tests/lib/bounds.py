@@ -124,8 +124,8 @@ class Bounds:
         assert size <= (SEGMENTS_MAX + SPARES_AFTER_START_MAX) * SEGMENT, \
             f"a restarted server without keys has wal_size {size}"
 
-    def check_rows(self, homes=0):
-        """Of a server that was stopped after check(0). homes: how many nodes its cluster has ever
+    def check_rows(self, origins=0):
+        """Of a server that was stopped after check(0). origins: how many nodes its cluster has ever
         had. Their last receipts are deleted only after ten idle seconds, and a removed node leaves
         a tombstone. Each takes one row, and so does their list (src/base/codec/receipts.h)."""
         report = json.loads(subprocess.run([ADMIN, "inspect", "--json", self.server.data],
@@ -135,5 +135,5 @@ class Bounds:
         for generation in report["shards"][0]["generations"]:
             rows = {kind: count for kind, count in generation["rows"].items() if count}
             rows["M"] -= generation["name"] != FIRST_GENERATION
-            assert rows.pop("S", 0) <= (homes + 1 if homes else 0), generation["rows"]
+            assert rows.pop("S", 0) <= (origins + 1 if origins else 0), generation["rows"]
             same(rows, ROWS_WITHOUT_KEYS)

@@ -41,7 +41,7 @@ def files(server, ending):
                   if name.endswith(ending))
 
 
-def value_files(server):
+def blob_files(server):
     """The files with large values, by src/fsm/store/FORMAT.md."""
     return [path for path in files(server, "") if os.path.basename(path).startswith("values-")]
 

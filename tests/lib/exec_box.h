@@ -43,7 +43,7 @@ enum { BOX_SHARDS_MAX = 4, BOX_QUEUE_MAX = 64, BOX_QUEUE_SIZE = 256 };
 struct exec_box {
     struct disk *disk;
     struct kv_env *kv;
-    struct kv_env *values; /* adds value files to `kv`; NULL: there are none */
+    struct kv_env *values; /* adds blob files to `kv`; NULL: there are none */
     struct wal *wal;
     uint32_t shard_count;
     struct replicas replicas; /* has `shards` */
@@ -241,8 +241,8 @@ BOX_UNUSED static void box_fini(struct exec_box *box)
     log_fini(&box->log);
 }
 
-/* From the next start on, values of at least this size are stored in value files. */
-BOX_UNUSED static void box_use_value_files(struct exec_box *box, size_t value_size_min)
+/* From the next start on, values of at least this size are stored in blob files. */
+BOX_UNUSED static void box_use_blob_files(struct exec_box *box, size_t value_size_min)
 {
     box->values = kv_values_new(box->disk, box->kv,
                                 &(struct kv_values_options){.value_size_min = value_size_min});

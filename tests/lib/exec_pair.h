@@ -129,7 +129,7 @@ BOX_UNUSED static const char *pair_read(struct pair *p, const char *line)
 /* Removes all objects from the replica's memory that LevelDB can restore. */
 BOX_UNUSED static void pair_page_out(struct pair *p)
 {
-    hot_page_out_all(pair_replica(p)->hot);
+    cache_page_out_all(pair_replica(p)->cache);
 }
 
 /* Makes the replica the leader. */

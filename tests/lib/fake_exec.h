@@ -13,10 +13,10 @@
 #include "base/util/stopwatch.h"
 #include "commands/core/call_run.h"
 #include "exec/background/evict.h"
-#include "exec/catalog/upstream_records.h"
+#include "exec/catalog/upstream_entries.h"
 #include "exec/commands/check_library.h"
 #include "exec/commands/eval.h"
-#include "exec/commands/record_writes.h"
+#include "exec/commands/catalog_writes.h"
 #include "exec/commands/slot_stats.h"
 #include "exec/commands/slots.h"
 #include "exec/exec.h"
@@ -72,14 +72,14 @@ struct exec {
     struct request *unblocked; /* block_end_wait has answered it; dispatch_next_finished
                                   returns it next */
     bool lets_go;              /* dispatch_next_finished completes the waiting requests */
-    bool keeps_runs; /* dispatch_cancel refuses, as for a command that has already started */
+    bool keeps_tasks; /* dispatch_cancel refuses, as for a command that has already started */
     uint64_t runs;
     uint64_t cancels;
     struct list watches;
     struct script_engine *scripts;
-    /* The fake writes no records, so record writes stay pending. */
-    struct records *records;
-    struct record_owner *record_owner;
+    /* The fake writes no catalog entries, so catalog writes stay pending. */
+    struct catalog *catalog;
+    struct catalog_owner *catalog_owner;
     struct stored_scripts *stored_scripts;
     struct exec_sessions sessions;
     struct outbox outbox;
@@ -91,9 +91,9 @@ static inline struct exec *fake_exec_new(void)
     struct exec *exec = mem_zero(sizeof(*exec));
     list_init(&exec->watches);
     exec->scripts = script_engine_new();
-    exec->records = records_new();
-    exec->record_owner = record_owner_new(exec->records);
-    exec->stored_scripts = stored_scripts_new(exec->record_owner, exec->records, exec->scripts);
+    exec->catalog = catalog_new();
+    exec->catalog_owner = catalog_owner_new(exec->catalog);
+    exec->stored_scripts = stored_scripts_new(exec->catalog_owner, exec->catalog, exec->scripts);
     return exec;
 }
 
@@ -105,8 +105,8 @@ static inline void fake_exec_free(struct exec *exec)
         buf_free(&exec->keys[i].value);
     }
     stored_scripts_free(exec->stored_scripts);
-    record_owner_free(exec->record_owner);
-    records_free(exec->records);
+    catalog_owner_free(exec->catalog_owner);
+    catalog_free(exec->catalog);
     script_engine_free(exec->scripts);
     mem_free(exec);
 }
@@ -398,7 +398,7 @@ void effects_report_positions(struct exec *exec, const struct exec_origin *origi
                               const struct exec_gate *gates, int gate_count)
 {
     (void)exec, (void)origin, (void)gates, (void)gate_count;
-    UNREACHABLE(); /* Only a home with exec_has_transactions has this wish. */
+    UNREACHABLE(); /* Only an origin node with exec_has_transactions sets this report flag. */
 }
 
 uint64_t txn_positions_flush_index(const struct exec *exec, uint32_t shard)
@@ -473,7 +473,7 @@ struct request *dispatch_next_finished(struct exec *exec)
 bool dispatch_cancel(struct exec *exec, struct request *request)
 {
     exec->cancels++;
-    if (exec->keeps_runs)
+    if (exec->keeps_tasks)
         return false;
     bool was_waiting = fake_take_waiting(exec, request);
     ASSERT(was_waiting);
@@ -669,14 +669,14 @@ void events_track_changes(struct exec *exec, bool is_on)
     (void)is_on;
 }
 
-struct records *exec_records(const struct exec *exec)
+struct catalog *exec_catalog(const struct exec *exec)
 {
-    return exec->records;
+    return exec->catalog;
 }
 
-struct record_owner *exec_record_owner(const struct exec *exec)
+struct catalog_owner *exec_catalog_owner(const struct exec *exec)
 {
-    return exec->record_owner;
+    return exec->catalog_owner;
 }
 
 struct stored_scripts *exec_stored_scripts(const struct exec *exec)
@@ -684,7 +684,7 @@ struct stored_scripts *exec_stored_scripts(const struct exec *exec)
     return exec->stored_scripts;
 }
 
-const struct command *record_writes_find_command(struct bytes name)
+const struct command *catalog_writes_find_command(struct bytes name)
 {
     (void)name;
     return NULL;
@@ -696,7 +696,7 @@ const char *exec_get_write_refusal(const struct exec *exec)
     return NULL;
 }
 
-void exec_apply_records(struct exec *exec)
+void exec_apply_catalog(struct exec *exec)
 {
     (void)exec;
 }
@@ -759,7 +759,7 @@ bool eval_get_running_function(const struct exec *exec, struct exec_running_func
     return false;
 }
 
-bool request_changes_records(const struct request *request)
+bool request_changes_catalog(const struct request *request)
 {
     (void)request;
     return false;

@@ -35,7 +35,7 @@ struct install_box {
     struct prng prng;
     struct disk *disk;
     struct kv_env *env;
-    struct kv_env *values; /* adds small value files to `env` */
+    struct kv_env *values; /* adds small blob files to `env` */
     struct install_side from;
     struct install_side to;
     struct store_import import;

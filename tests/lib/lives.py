@@ -117,8 +117,8 @@ class World:
         with self.client() as client:
             same(client("SCRIPT", "FLUSH"), b"OK")
         self.check_bounds(0)
-        homes = max(int(server.directives.get("node", 0)) for server in self.servers())
-        self.restart(lambda server: bounds.Bounds(server).check_rows(homes))
+        origins = max(int(server.directives.get("node", 0)) for server in self.servers())
+        self.restart(lambda server: bounds.Bounds(server).check_rows(origins))
         for server in self.servers():
             bounds.Bounds(server).check_new_log()
 

@@ -36,7 +36,7 @@ static void offload_command(struct call *c)
     dump->work.run = offload_dump_run;
     dump->work.free = offload_dump_free;
     dump->source = dump_source_of(call_find(c, c->argv[1]), scratch);
-    if (!offload_run(run_of(c), box->readers, &dump->work))
+    if (!offload_run(task_of(c), box->readers, &dump->work))
         return;
     reply_bulk(&c->reply, buf_bytes(&dump->payload));
     offload_dump_free(&dump->work);

@@ -1,5 +1,5 @@
-/* A paged value of any type outside of hot memory, with its rows and a pager that reads them. The
- * pager applies rows late, drops pages at random, also during faults, and can fail. Use it like
+/* A paged value of any type outside of the object cache, with its rows and a pager that reads them.
+ * The pager applies rows late, drops pages at random, also during faults, and can fail. Use it like
  * this:
  *
  *     paged_box_init(&box, &set_type, &env, seed);

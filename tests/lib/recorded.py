@@ -20,7 +20,7 @@ YEAR_2100_MS = 4102444800000
 SCRIPT = "return redis.call('GET', KEYS[1])"
 LIBRARY = "#!lua name=lib\nredis.register_function('twice', function(_, a) return 2 * a[1] end)"
 NAMES = [b"element-%03d" % number for number in range(130)]  # too many for one row
-LONG = b"".join(b"%05d" % number for number in range(1800))  # chunks in a value file
+LONG = b"".join(b"%05d" % number for number in range(1800))  # chunks in a blob file
 
 # The commands that make a state, a command that reads it, and its reply.
 State = collections.namedtuple("State", "writes read reply")
@@ -31,7 +31,7 @@ def pairs(names, value):
 
 
 def queue_states(tag):
-    """Messages expire after at most 14 days, so only the queues and their catalog are checked."""
+    """Messages expire after at most 14 days, so only the queues and their directory are checked."""
     dead, fifo = f"{tag}-dead.fifo", f"{tag}.fifo"
     policy = '{"deadLetterTargetArn":"arn:aws:sqs:us-east-1:000000000000:%s","maxReceiveCount":3}'
     is_fifo = ("Attributes", "FifoQueue", "true")

@@ -53,8 +53,8 @@ class Roamer(Worker):
 
     def __init__(self, nodes, number):
         super().__init__(number)
-        homes = itertools.islice(itertools.cycle(nodes.formed), number, None)
-        self.ports = map(nodes.port, homes)
+        origins = itertools.islice(itertools.cycle(nodes.formed), number, None)
+        self.ports = map(nodes.port, origins)
         self.key = f"{{worker{number}}}"
         self.client = None
 

@@ -82,15 +82,15 @@ class Worker(threading.Thread):
 
 
 class Resident(Worker):
-    """A client of one node, its home. Its connection may end only if the test has ended this node.
-    It then begins a new life, whose state is what new_life() returns."""
+    """A client of one node, its origin node. Its connection may end only if the test has ended
+    this node. It then begins a new life, whose state is what new_life() returns."""
 
-    def __init__(self, name, cluster, home, timeout=PATIENCE):
+    def __init__(self, name, cluster, origin, timeout=PATIENCE):
         super().__init__(name)
-        self.cluster, self.home, self.timeout = cluster, home, timeout
+        self.cluster, self.origin, self.timeout = cluster, origin, timeout
         self.client = None
         self.lives = []
-        self.ends = 0  # of the home, when this life began
+        self.ends = 0  # of the origin node, when this life began
 
     def new_life(self):
         return None
@@ -99,12 +99,12 @@ class Resident(Worker):
         """One step with self.client."""
         raise NotImplementedError
 
-    def next_home(self):
+    def next_origin(self):
         """By default, the client waits until its node is back."""
-        return self.home
+        return self.origin
 
     def is_idle(self):
-        return self.home in self.cluster.down
+        return self.origin in self.cluster.down
 
     def step(self):
         try:
@@ -112,18 +112,18 @@ class Resident(Worker):
                 return False
             return self.live(self.lives[-1])
         except BROKEN:
-            if self.cluster.ends[self.home] == self.ends:
+            if self.cluster.ends[self.origin] == self.ends:
                 raise
             self.close()
-            self.home = self.next_home()
+            self.origin = self.next_origin()
             return False
 
     def connect(self):
-        self.ends = self.cluster.ends[self.home]
+        self.ends = self.cluster.ends[self.origin]
         if self.is_idle():
             time.sleep(0.005)
             return False
-        self.client = self.cluster.client(self.home, timeout=self.timeout)
+        self.client = self.cluster.client(self.origin, timeout=self.timeout)
         self.lives.append(self.new_life())
         return True
 
@@ -265,7 +265,7 @@ def nemesis(cluster, workload, faults, rounds, victim=a_leader):
         fault = faults[number] if number < len(faults) else draw.choice(faults)
         node = victim(cluster, draw)
         print(f"{time.strftime('%T')} {fault.__name__} {node}")
-        others = [worker for worker in workload.workers if getattr(worker, "home", None) != node]
+        others = [worker for worker in workload.workers if getattr(worker, "origin", None) != node]
         for worker in others:
             worker.longest = 0
         fault(cluster, node, draw)

@@ -222,7 +222,7 @@ TRIO_UNUSED static void trio_check(const struct trio_side *side)
     assert_true(side->shard->synced_index <= status.last);
     if (shard_has_lost_rows(side->shard))
         return;
-    assert_true(status.base <= status.mark && status.mark <= status.flushed);
+    assert_true(status.base <= status.logged_flushed && status.logged_flushed <= status.flushed);
     assert_true(status.flushed <= status.applied && status.applied <= status.commit);
 }
 
@@ -315,7 +315,7 @@ TRIO_UNUSED static void trio_write_other_shard(struct trio_side *side, size_t si
     entry_release(entry);
     if (last == 0)
         return;
-    wal_put_mark(side->wal, TRIO_OTHER_GROUP, flushed, (struct bytes){0});
+    wal_put_flushed_index(side->wal, TRIO_OTHER_GROUP, flushed, (struct bytes){0});
     wal_put_base(side->wal, TRIO_OTHER_GROUP, flushed);
 }
 

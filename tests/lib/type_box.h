@@ -1,5 +1,5 @@
-/* A value of any type outside of hot memory, with the rows that its changes have written. For tests
- * that compare one type with a model, and for fuzzers. */
+/* A value of any type outside of the object cache, with the rows that its changes have written. For
+ * tests that compare one type with a model, and for fuzzers. */
 #pragma once
 
 #include "row_map.h"

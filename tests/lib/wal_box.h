@@ -138,11 +138,11 @@ BOX_UNUSED static void box_append_each(struct box *box, uint32_t group, uint64_t
     }
 }
 
-/* Moves the snapshot mark and the log start to `index`, and writes both. */
+/* Moves the flushed index and the log start to `index`, and writes both. */
 BOX_UNUSED static void box_compact(struct box *box, uint32_t group, uint64_t index)
 {
     struct wal_position position = {index, 1};
-    wal_put_mark(box->wal, group, position, BYTES_LITERAL("members"));
+    wal_put_flushed_index(box->wal, group, position, BYTES_LITERAL("members"));
     wal_put_base(box->wal, group, position);
     box_settle(box);
 }

@@ -25,9 +25,9 @@ def term(nodes):
 
 def add_and_remove_a_node(cluster_enabled):
     with Cluster(3, count=4, cluster_enabled=cluster_enabled) as nodes:
-        home = followers(nodes)[0]
+        origin = followers(nodes)[0]
         nodes.make(4, [1, 2, 3, 4]).start(wait=False)
-        with nodes[home].client() as client:
+        with nodes[origin].client() as client:
             ask(client, f"RAFT ADD 4 {nodes.address(4)}@{nodes.peer_port(4)}", "OK")
             nodes.wait_for_role(4, b"voter")
         nodes.wait_for_answers(4)
@@ -49,10 +49,10 @@ def test_a_transfer_through_a_follower_replies_ok_and_happens_once():
         for _round in range(3):
             for command in ("RAFT TRANSFER 0 {to}", "RAFT TRANSFER {to}",
                             "FAILOVER TO 127.0.0.1 {port}"):
-                for home in (0, 1):  # The home is the next leader, or stays a follower.
+                for origin in (0, 1):  # The origin node is the next leader, or stays a follower.
                     others, before = followers(nodes), term(nodes)
                     to = others[0]
-                    with nodes[others[home]].client() as client:
+                    with nodes[others[origin]].client() as client:
                         ask(client, command.format(to=to, port=nodes.port(to)), "OK")
                         wait_for(lambda: nodes.leader() == to, what=f"the leadership of node {to}")
                         ask(client, "SET a 1", "OK")
@@ -61,9 +61,9 @@ def test_a_transfer_through_a_follower_replies_ok_and_happens_once():
 
 def test_the_reply_to_a_transfer_arrives_before_the_next_leader_is_elected():
     with preloaded("preempted_sender.so", "PREEMPTED_SENDER", has_links=False) as (nodes, rules):
-        for home in (0, 1, 0, 1):
+        for origin in (0, 1, 0, 1):
             others, rule = followers(nodes), pathlib.Path(rules[nodes.leader()])
-            with nodes[others[home]].client() as client:
+            with nodes[others[origin]].client() as client:
                 ask(client, "SET a 1", "OK")
                 rule.touch()
                 ask(client, f"RAFT TRANSFER 0 {others[0]}", "OK")
@@ -74,9 +74,9 @@ def test_the_reply_to_a_transfer_arrives_before_the_next_leader_is_elected():
 def test_a_change_is_not_repeated_at_the_next_leader():
     with Cluster(3) as nodes:
         def fail_over_while_the_leader_is_frozen():
-            home, leader = followers(nodes)[0], nodes.leader()
-            with nodes[home].client() as client:
-                client("RAFT", "REMOVE", 9)  # The home has entered at the leader afterwards.
+            origin, leader = followers(nodes)[0], nodes.leader()
+            with nodes[origin].client() as client:
+                client("RAFT", "REMOVE", 9)  # The origin node has entered at the leader afterwards.
                 nodes[leader].process.send_signal(signal.SIGSTOP)
                 try:
                     reply = client("FAILOVER")

@@ -106,20 +106,20 @@ def configure(number, name, value):
         same(client("CONFIG", "SET", name, value), b"OK")
 
 
-def test_the_home_refuses_an_argument_above_the_limit_and_forwards_nothing_of_it():
-    home = follower()
-    configure(home, "proto-max-bulk-len", "1mb")
+def test_the_origin_refuses_an_argument_above_the_limit_and_forwards_nothing_of_it():
+    origin = follower()
+    configure(origin, "proto-max-bulk-len", "1mb")
     large = b"*3\r\n$3\r\nSET\r\n$5\r\nlarge\r\n$%d\r\n" % (2 << 20)
     try:
         for before in ([], [("MULTI",), ("SET", "a", 1)]):
-            with nodes()[home].client(timeout=20) as client:
+            with nodes()[origin].client(timeout=20) as client:
                 client.pipeline(*before)
                 client.send_raw(large)
                 same(client.read(), b"ERR Protocol error: invalid bulk length")
-            with nodes()[home].client(timeout=20) as client:
+            with nodes()[origin].client(timeout=20) as client:
                 same(client.pipeline(("EXISTS", "a", "large"), ("GET", "a")), [0, None])
     finally:
-        configure(home, "proto-max-bulk-len", "512mb")
+        configure(origin, "proto-max-bulk-len", "512mb")
 
 
 @needs_stable_leaders(nodes)
@@ -302,8 +302,8 @@ def test_a_user_may_do_the_same_through_any_node():
 class Stepper(Resident):
     """Repeats a step with one key. A step raises if a reply is wrong."""
 
-    def __init__(self, home, step, key):
-        super().__init__(key, nodes(), home, timeout=30)
+    def __init__(self, origin, step, key):
+        super().__init__(key, nodes(), origin, timeout=30)
         self.take_step = step
 
     def live(self, _life):

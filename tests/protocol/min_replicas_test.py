@@ -40,8 +40,8 @@ def test_a_single_node_has_no_replicas():
 def test_a_follower_counts_as_long_as_it_answers():
     with Cluster(3, min_replicas_to_write=2) as cluster:
         leader = cluster.leader()
-        home, frozen = cluster.followers(leader)
-        with cluster.client(home) as client, cluster.client(leader) as admin:
+        origin, frozen = cluster.followers(leader)
+        with cluster.client(origin) as client, cluster.client(leader) as admin:
             wait_for(lambda: client("SET", "k", "old") == b"OK", 30, "two followers")
             same(cluster.info(leader)["min_slaves_good_slaves"], "2")
             ask(admin, "CONFIG SET min-replicas-max-lag 1", "OK")

@@ -94,7 +94,7 @@ def counters(client):
             {name: stats[name] for name in names})
 
 
-def test_a_request_is_counted_once_at_its_home():
+def test_a_request_is_counted_once_at_its_origin():
     def scenario(port):
         with Client(port) as client, Client(leader_port()) as leader:
             same([leader("CONFIG", "RESETSTAT"), client("CONFIG", "RESETSTAT")], [b"OK"] * 2)
@@ -137,7 +137,7 @@ def test_monitor_shows_the_commands_of_transactions_and_scripts():
     assert b'[3 lua] "GET" "{k}none"' in compare(scenario)
 
 
-def test_commands_of_the_home_use_the_database_that_their_transaction_has_selected():
+def test_commands_of_the_origin_use_the_database_that_their_transaction_has_selected():
     def scenario(port):
         with Client(port) as client, Client(port) as monitor:
             same(monitor("MONITOR"), b"OK")
@@ -178,7 +178,7 @@ def test_slow_commands_have_the_duration_of_their_execution():
     same(compare(scenario, latency_monitor_threshold=20), (True, True))
 
 
-def test_blocked_clients_are_counted_at_their_home():
+def test_blocked_clients_are_counted_at_their_origin():
     requests = [("BLPOP", "a", "b", 0), ("BLMPOP", 100, 1, "c", "LEFT"), ("WAIT", 5, 100000),
                 ("XREAD", "BLOCK", 0, "STREAMS", "d", 7), ("BLMOVE", "a", "e", "LEFT", "LEFT", 100)]
     names = "blocked_clients clients_in_timeout_table total_blocking_keys".split()
@@ -194,7 +194,7 @@ def test_blocked_clients_are_counted_at_their_home():
     same(compare(scenario), ["5", "3", "4"])
 
 
-def test_a_denial_inside_a_script_is_logged_at_the_home():
+def test_a_denial_inside_a_script_is_logged_at_the_origin():
     def scenario(port):
         with Client(port) as admin, Client(port) as client:
             admin.pipeline(("ACL", "SETUSER", "bob", "on", "nopass", "~a*", "+@all"),
@@ -206,7 +206,7 @@ def test_a_denial_inside_a_script_is_logged_at_the_home():
 
 
 @needs_stable_leaders(nodes)
-def test_the_home_does_not_log_the_denial_of_a_blocked_request():
+def test_the_origin_does_not_log_the_denial_of_a_blocked_request():
     def scenario(port):
         with Client(port) as admin, Client(port) as client, \
                 Client(leader_port() if port == follower_port() else port) as executor:
@@ -406,15 +406,15 @@ def test_a_message_to_the_own_connection_follows_the_reply():
 def test_a_result_from_a_receipt_has_its_report():
     with Cluster(3, has_links=True, cluster_enabled="no") as cluster, cluster.stable_leaders():
         leader = cluster.leader()
-        home = next(number for number in cluster.servers if number != leader)
-        with tracking(cluster[home].port) as client:
+        origin = next(number for number in cluster.servers if number != leader)
+        with tracking(cluster[origin].port) as client:
             same([client("GET", "k"), client("CONFIG", "RESETSTAT")], [None, b"OK"])
-            cluster.links.cut_channel(leader, home, FORWARD)
+            cluster.links.cut_channel(leader, origin, FORWARD)
             script = "redis.call('GET', 'none') redis.call('SET', 'k', 1)"
             client.send("EVAL", script, 0)
             with cluster.client(leader) as other:
                 wait_for(lambda: other("EXISTS", "k") == 1)
-            cluster.links.reset(home, FORWARD)
+            cluster.links.reset(origin, FORWARD)
             cluster.links.heal()
             same([client.read(), *exchange(client)], [None, [b"invalidate", [b"k"]]])
             commands, _, _, stats = counters(client)
@@ -425,11 +425,11 @@ def test_a_result_from_a_receipt_has_its_report():
 def test_requests_that_are_repeated_at_a_new_leader_are_counted_once():
     with Cluster(3, has_links=True, cluster_enabled="no") as cluster:
         leader = cluster.leader()
-        home = next(number for number in cluster.servers if number != leader)
+        origin = next(number for number in cluster.servers if number != leader)
         script = ("EVAL", "return redis.call('INCR', KEYS[1])", 1, "n")
-        with Client(cluster[home].port) as client, cluster.client(leader) as other:
+        with Client(cluster[origin].port) as client, cluster.client(leader) as other:
             same([client("SET", "n", 0), client("CONFIG", "RESETSTAT")], [b"OK"] * 2)
-            cluster.links.cut_channel(leader, home, FORWARD)
+            cluster.links.cut_channel(leader, origin, FORWARD)
             for number in range(40):
                 if number == 20:  # The first requests have taken effect, the others have not.
                     wait_for(lambda: other("GET", "n") == b"20")
@@ -446,11 +446,11 @@ def test_broadcasts_that_overtake_a_reply_are_followed_by_an_invalidation_of_all
     read = "redis.log(redis.LOG_WARNING, 'has read k') return redis.call('GET', KEYS[1])"
     with Cluster(3, has_links=True, cluster_enabled="no") as cluster, cluster.stable_leaders():
         leader = cluster.leader()
-        home = next(number for number in cluster.servers if number != leader)
-        with tracking(cluster[home].port, "BCAST") as client, \
+        origin = next(number for number in cluster.servers if number != leader)
+        with tracking(cluster[origin].port, "BCAST") as client, \
                 Client(cluster[leader].port) as writer:
             same(client("GET", "k"), None)
-            cluster.links.cut_channel(leader, home, FORWARD)
+            cluster.links.cut_channel(leader, origin, FORWARD)
             client.send("EVAL_RO", read, 1, "k")
             wait_for(lambda: "has read k" in cluster[leader].log())
             writer("MSET", "k", 1, *[word for key in range(20) for word in (f"{key:060000}", 1)])
@@ -464,14 +464,14 @@ def test_broadcasts_that_overtake_a_reply_are_followed_by_an_invalidation_of_all
 def test_a_broadcast_that_overtakes_the_reply_of_a_blocked_read_is_repeated():
     with Cluster(3, has_links=True, cluster_enabled="no") as cluster, cluster.stable_leaders():
         leader = cluster.leader()
-        home = cluster.followers(leader)[0]
+        origin = cluster.followers(leader)[0]
         message = [b"invalidate", [b"s"]]
-        with tracking(cluster[home].port, "BCAST", "PREFIX", "s") as client, \
+        with tracking(cluster[origin].port, "BCAST", "PREFIX", "s") as client, \
                 cluster.client(leader) as writer:
             same(exchange(client, ("XREAD", "BLOCK", 1, "STREAMS", "s", 0)), [None])
             client.send("XREAD", "BLOCK", 0, "STREAMS", "s", "same", "other", 0, 0, 0)
             wait_for(lambda: info_of(writer, "clients")["blocked_requests"] == "1")
-            cluster.links.cut_channel(leader, home, FORWARD)
+            cluster.links.cut_channel(leader, origin, FORWARD)
             for entry in ("1-1", "2-1"):
                 writer.pipeline(("XADD", "s", entry, "f", 1), ("XADD", "other", entry, "f", 1))
                 same(client.read(), message)

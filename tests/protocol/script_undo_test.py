@@ -179,8 +179,9 @@ def test_the_memory_only_mode_undoes_nothing():
 def test_any_node_kills_the_scripts_of_the_leader_and_of_replicas():
     with Cluster(3, busy_reply_threshold=20) as nodes, \
             nodes.stable_leaders():
-        home, other = followers(nodes)
-        with nodes[home].client() as s, nodes[other].client() as r, nodes[home].client() as reader:
+        origin, other = followers(nodes)
+        with nodes[origin].client() as s, nodes[other].client() as r, \
+                nodes[origin].client() as reader:
             asks(r, ("SCRIPT KILL", NOTBUSY), (["FUNCTION", "LOAD", LIBRARY], b"l"),
                  ("SET k before", "OK"), ("ACL SETUSER weak on nopass +@all -script", "OK"))
             s.send("FCALL", "f", 1, "k")
@@ -206,11 +207,11 @@ def test_any_node_kills_the_scripts_of_the_leader_and_of_replicas():
 
 @pytest.mark.full
 def test_a_killed_script_is_not_repeated_when_its_leader_fails():
-    """No script is late here, so only the kill keeps the home from repeating the function."""
+    """No script is late here, so only the kill keeps the origin from repeating the function."""
     with Cluster(3, busy_reply_threshold=600000) as nodes:
-        home, other = followers(nodes)
+        origin, other = followers(nodes)
         leader = nodes[nodes.leader()]
-        with nodes[home].client(timeout=60) as s, nodes[other].client(timeout=60) as r, \
+        with nodes[origin].client(timeout=60) as s, nodes[other].client(timeout=60) as r, \
                 leader.client() as at_leader:
             asks(r, (["FUNCTION", "LOAD", LIBRARY], b"l"), ("SET k before", "OK"))
             ask(s, "PING", "PONG")

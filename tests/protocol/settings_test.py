@@ -133,8 +133,8 @@ def test_a_node_that_is_left_alone_still_changes_its_records():
 def test_an_invalid_value_changes_neither_the_node_nor_the_cluster():
     failed = E("ERR CONFIG SET failed …")
     with plain() as nodes:
-        home = followers(nodes)[0]
-        with nodes[home].client() as client:
+        origin = followers(nodes)[0]
+        with nodes[origin].client() as client:
             asks(client, ("CONFIG SET timeout 99 once-ttl x", failed),
                  ("CONFIG SET once-ttl 7 timeout x", failed),
                  ("CONFIG SET once-ttl 7 tls-cert-file /missing tls-port 1", failed),
@@ -145,7 +145,7 @@ def test_an_invalid_value_changes_neither_the_node_nor_the_cluster():
             same((values(nodes, "timeout"), values(nodes, "once-ttl")), (["0"] * 3, ["3600"] * 3))
             ask(client, "CONFIG SET timeout 99 once-ttl 7", "OK")
             same(values(nodes, "once-ttl"), ["7"] * 3)
-            same(values(nodes, "timeout"), ["99" if n == home else "0" for n in (1, 2, 3)])
+            same(values(nodes, "timeout"), ["99" if n == origin else "0" for n in (1, 2, 3)])
 
 
 def test_without_a_majority_only_the_directives_of_the_node_can_be_set():

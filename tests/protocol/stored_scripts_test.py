@@ -213,7 +213,7 @@ def test_a_forwarded_transaction_runs_the_script_that_it_has_loaded():
 
 @pytest.mark.quoin_only
 def test_scripts_are_stored_for_a_user_with_few_rights():
-    """The leader executes the record write although the default user may do nothing."""
+    """The leader executes the catalog write although the default user may do nothing."""
     with Cluster(3) as nodes, nodes.stable_leaders():
         leader, follower = nodes.leader(), followers(nodes)[0]
         with nodes[follower].client() as client:
@@ -232,8 +232,8 @@ def test_scripts_are_stored_for_a_user_with_few_rights():
 @pytest.mark.quoin_only
 def test_a_script_is_killed_through_any_node():
     with Cluster(3, busy_reply_threshold=50) as nodes:
-        home, other = followers(nodes)
-        with nodes[home].client() as busy, nodes[other].client() as killer:
+        origin, other = followers(nodes)
+        with nodes[origin].client() as busy, nodes[other].client() as killer:
             ask(killer, ["FUNCTION", "LOAD", "#!lua name=l\n"
                          "redis.register_function('f', function() while true do end end)"], b"l")
             for request, kill in ((["EVAL", "while true do end", 1, "k"], "SCRIPT KILL"),

@@ -241,7 +241,7 @@ def test_arities_are_checked(r):
     ask(r, "WATCH", E("ERR wrong number of arguments for 'watch' command"))
 
 
-def test_a_block_with_home_commands_runs_them_at_exec(r):
+def test_a_block_with_origin_commands_runs_them_at_exec(r):
     asks(r, ("MULTI", "OK"), ("PING", "QUEUED"), ("ECHO hi", "QUEUED"), ("DBSIZE", "QUEUED"),
          ("SET a 1", "QUEUED"), ("DBSIZE", "QUEUED"), ("CLIENT GETNAME", "QUEUED"),
          ("FLUSHDB", "QUEUED"), ("DBSIZE", "QUEUED"),

@@ -5,11 +5,11 @@
  *   sim_forward --seed N                           one run, with a trace
  *   sim_forward --mutant NAME --seeds FROM:COUNT   the same with a planted bug: must fail
  *
- * Homes, leaders and the transport between them are those of the server. Raft is abstract, as in
+ * Origins, leaders and the transport between them are those of the server. Raft is abstract, as in
  * tla/Forwarding: a shard has a committed log, and each leader has a tail of entries that are not
- * committed. Leaders change without notice, links break, messages are late, nodes crash, and homes
- * receive snapshots and outdated news of leaders. Nodes are removed and return. The clients send
- * pipelines to any node. The checks are:
+ * committed. Leaders change without notice, links break, messages are late, nodes crash, and
+ * origins receive snapshots and outdated news of leaders. Nodes are removed and return. The clients
+ * send pipelines to any node. The checks are:
  *
  *   - No request takes effect twice, and none that changes other servers runs twice.
  *   - A request that was answered as executed has taken effect, and one that was answered as not
@@ -39,37 +39,37 @@ static void open_node(struct world *world, uint32_t n)
     struct node *node = &world->nodes[n];
     node->transport = transport_new();
     node->incarnation = ++world->last_incarnation;
-    struct home_options options = {.transport = node->transport,
-                                   .node = n + 1,
-                                   .incarnation = node->incarnation,
-                                   .shard_count = SHARDS,
-                                   .timeout_us = world->timeout_us};
-    node->home = home_new(&options);
-    node->serving = serving_new(node->transport, SHARDS);
+    struct origin_options options = {.transport = node->transport,
+                                     .node = n + 1,
+                                     .incarnation = node->incarnation,
+                                     .shard_count = SHARDS,
+                                     .timeout_us = world->timeout_us};
+    node->origin = origin_new(&options);
+    node->forward_server = forward_server_new(node->transport, SHARDS);
     list_init(&node->proxies);
-    home_tick(node->home, world->now_us);
+    origin_tick(node->origin, world->now_us);
     for (uint32_t id = 0; id < SHARDS; id++)
-        home_handle_snapshot(node->home, id, node->applied[id]);
+        origin_handle_snapshot(node->origin, id, node->applied[id]);
     for (uint32_t i = 0; i < CLIENTS; i++)
         relay_restart_client(world, node, &node->clients[i]);
     bool is_open = transport_open_link(node->transport, n + 1);
     ASSERT(is_open);
-    home_handle_link(node->home, n + 1, true);
+    origin_handle_link(node->origin, n + 1, true);
 }
 
 static void close_node(struct world *world, uint32_t n)
 {
     struct node *node = &world->nodes[n];
-    serving_drop_all(node->serving);
-    while (serving_next_dropped_client(node->serving) != NULL)
+    forward_server_drop_all(node->forward_server);
+    while (forward_server_next_dropped_client(node->forward_server) != NULL)
         continue;
     while (!list_is_empty(&node->proxies))
         relay_free_proxy(world, n, CONTAINER_OF(node->proxies.next, struct proxy, link));
-    serving_free(node->serving);
-    home_free(node->home);
+    forward_server_free(node->forward_server);
+    origin_free(node->origin);
     transport_free(node->transport);
     memset(node->seen, 0, sizeof(node->seen));
-    memset(node->home_term, 0, sizeof(node->home_term));
+    memset(node->origin_term, 0, sizeof(node->origin_term));
 }
 
 static void crash(struct world *world, uint32_t n)
@@ -95,15 +95,15 @@ static void update_link(struct world *world, uint32_t n, uint32_t other)
         return;
     if (node->seen[other] != 0) {
         transport_close_link(node->transport, other + 1);
-        serving_handle_link_down(node->serving, other + 1);
-        home_handle_link(node->home, other + 1, false);
+        forward_server_handle_link_down(node->forward_server, other + 1);
+        origin_handle_link(node->origin, other + 1, false);
     }
     node->seen[other] = present;
     if (present == 0)
         return;
     bool is_open = transport_open_link(node->transport, other + 1);
     ASSERT(is_open);
-    home_handle_link(node->home, other + 1, true);
+    origin_handle_link(node->origin, other + 1, true);
 }
 
 static void handle_batch(struct world *world, uint32_t n, uint64_t from, struct bytes batch)
@@ -115,8 +115,8 @@ static void handle_batch(struct world *world, uint32_t n, uint64_t from, struct 
            TRANSPORT_MESSAGE) {
         if (message.kind == FORWARD_BLOCKED)
             relay_note_block(world, n, &message);
-        bool is_valid = home_receive(node->home, from, &message) ||
-                        serving_receive(node->serving, from, &message);
+        bool is_valid = origin_receive(node->origin, from, &message) ||
+                        forward_server_receive(node->forward_server, from, &message);
         ASSERT(is_valid);
     }
     ASSERT(result == TRANSPORT_END);
@@ -168,11 +168,11 @@ static void apply_log(struct world *world, uint32_t n, uint32_t id)
     if (node->applied[id] < shard->count && relay_chance(world, world->install)) {
         while (node->applied[id] < shard->count)
             (void)apply_entry(node, id, shard);
-        home_handle_snapshot(node->home, id, shard->count);
+        origin_handle_snapshot(node->origin, id, shard->count);
     }
     while (node->applied[id] < shard->count && !relay_chance(world, world->lag)) {
         const struct entry *entry = apply_entry(node, id, shard);
-        home_apply_entry(node->home, id, node->applied[id], buf_bytes(&entry->rows));
+        origin_apply_entry(node->origin, id, node->applied[id], buf_bytes(&entry->rows));
     }
 }
 
@@ -182,13 +182,13 @@ static void learn_leader(struct world *world, uint32_t n, uint32_t id)
     const struct shard *shard = &world->shards[id];
     if (relay_chance(world, world->elect)) {
         uint32_t term = 1 + relay_below(world, shard->term);
-        if (term < node->home_term[id])
-            home_set_leader(node->home, id, shard->leads[term].node + 1, term);
+        if (term < node->origin_term[id])
+            origin_set_leader(node->origin, id, shard->leads[term].node + 1, term);
     }
-    if (node->home_term[id] == shard->term || relay_chance(world, world->lag))
+    if (node->origin_term[id] == shard->term || relay_chance(world, world->lag))
         return;
-    node->known_term[id] = node->home_term[id] = shard->term;
-    home_set_leader(node->home, id, shard->leads[shard->term].node + 1, shard->term);
+    node->known_term[id] = node->origin_term[id] = shard->term;
+    origin_set_leader(node->origin, id, shard->leads[shard->term].node + 1, shard->term);
 }
 
 /* ---- a run ---- */
@@ -196,7 +196,7 @@ static void learn_leader(struct world *world, uint32_t n, uint32_t id)
 static void step_node(struct world *world, uint32_t n)
 {
     struct node *node = &world->nodes[n];
-    home_tick(node->home, world->now_us);
+    origin_tick(node->origin, world->now_us);
     for (uint32_t other = 0; other < NODES; other++) {
         if (other != n)
             update_link(world, n, other);

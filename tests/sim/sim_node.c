@@ -37,7 +37,7 @@ static bool draws_one_node(uint64_t seed)
 #ifdef NODE_MUTANTS
     /* A planted bug is tested with the number of nodes that it needs. */
     if (node_mutant_planted != NODE_MUTANT_none)
-        return node_mutant_planted < NODE_MUTANT_step_down_keeps_ahead;
+        return node_mutant_planted < NODE_MUTANT_step_down_keeps_unapplied;
 #endif
     struct prng prng = prng_init(seed * 0x9e3779b97f4a7c15 + 2);
     return prng_chance(&prng, ALONE_PER_MILLION);
@@ -49,7 +49,7 @@ static bool draws_storm(uint64_t seed)
     /* These bugs need long isolations, damaged disks, wrong clocks or new members. */
     if ((node_mutant_planted >= NODE_MUTANT_lost_gates_say_nothing_happened &&
          node_mutant_planted <= NODE_MUTANT_replicas_answer_at_once) ||
-        node_mutant_planted == NODE_MUTANT_runs_delay_earlier_writes ||
+        node_mutant_planted == NODE_MUTANT_tasks_delay_earlier_writes ||
         (node_mutant_planted >= NODE_MUTANT_tokens_are_evicted &&
          node_mutant_planted <= NODE_MUTANT_writes_do_not_wait_for_evictions) ||
         node_mutant_planted == NODE_MUTANT_rounds_count_from_answer ||
@@ -210,7 +210,8 @@ int main(int argc, char **argv)
     }
     setvbuf(stdout, NULL, _IOLBF, 0);
     signal(SIGABRT, on_abort);
-    /* For instance if es->hot is used while the shard is lent. The sanitizer reports the place. */
+    /* For instance if es->cache is used while the shard is lent. The sanitizer reports the
+     * place. */
 #ifndef __SANITIZE_ADDRESS__
     signal(SIGSEGV, on_abort);
 #endif

@@ -391,7 +391,8 @@ static void act_as_operator(struct sim *sim)
     if (!is_up(sim, n) || !prng_chance(prng, sim->options.electable))
         return;
     raft_set_electable(sim->net->nodes[n].raft, prng_chance(prng, 500000));
-    raft_set_sickness(sim->net->nodes[n].raft, (uint8_t)(sim->events % 3)); /* It is not healed. */
+    /* It is not healed. */
+    raft_set_health_level(sim->net->nodes[n].raft, (uint8_t)(sim->events % 3));
 }
 
 /* Aborts snapshot transfers at random, because the leader cannot see that a message with rows was

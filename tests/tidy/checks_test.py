@@ -155,7 +155,7 @@ SAMPLES = [
     (checks.durable_calls_are_steps,
      {"src/store/a.c": "void a(struct f *f)\n{\n"
                        "    int e = DURABLE_STEP(x, f->ops->sync(f));\n"
-                       "    DURABLE_STEP_VOID(y, wal_put_mark(f, (e)));\n"
+                       "    DURABLE_STEP_VOID(y, wal_put_flushed_index(f, (e)));\n"
                        "    f->ops->read(f); /* ops->sync(f) */\n}\n",
       "src/raft/wal/writer.c":
           "static int sync_file(struct f *f)\n{\n    return f->ops->sync(f);\n}\n"},

@@ -6,8 +6,8 @@ import tap
 from options import built
 
 # `make test-full` runs these only with AddressSanitizer.
-SLOW = ["config_rewrite_test", "exec_changes_test", "exec_paging_test", "exec_part_property_test",
-        "script_engine_test", "value_property_test"]
+SLOW = ["config_rewrite_test", "exec_changes_test", "exec_paging_test",
+        "exec_participant_property_test", "script_engine_test", "value_property_test"]
 
 
 @pytest.mark.parametrize("name", tap.programs("unit/**/*_test.c",

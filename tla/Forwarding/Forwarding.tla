@@ -2,23 +2,23 @@
 (***************************************************************************)
 (* This model describes how a forwarded write takes effect exactly once:   *)
 (* law L8 of src/ARCHITECTURE.md, and the protocol in                      *)
-(* src/router/forward/home.h.                                              *)
+(* src/router/forward/origin.h.                                            *)
 (*                                                                         *)
-(* A node, called the home, forwards the writes of one client to the       *)
+(* A node, called the origin, forwards the writes of one client to the     *)
 (* leader of a shard.  Leaders change, links break, and messages are late. *)
 (* The entry with the effect of a write also contains the number of the    *)
 (* write, which the shard keeps as a receipt.  Here no receipt is ever     *)
 (* deleted: see the model Receipts.                                        *)
 (*                                                                         *)
-(* When the leader or the link changes, the home begins a new epoch: it    *)
+(* When the leader or the link changes, the origin begins a new epoch: it  *)
 (* enters at the leader, which ignores requests of older epochs from then  *)
 (* on, and notes the last index of its log.  When it has applied this      *)
 (* index, it sends the receipts.  An open write without a receipt cannot   *)
-(* take effect any more, so the home sends it again.                       *)
+(* take effect any more, so the origin sends it again.                     *)
 (*                                                                         *)
 (* A write may also have no effect, such as a SETNX that finds the key.    *)
 (* Then the result exists only in the answer.  The next entry of the same  *)
-(* client contains this result as well.  Otherwise the home could repeat   *)
+(* client contains this result as well.  Otherwise the origin could repeat *)
 (* the write after a later one has taken effect.                           *)
 (*                                                                         *)
 (* Raft is abstract.  `log' is what is committed.  The leader of term t    *)
@@ -32,7 +32,7 @@ CONSTANTS
     Write,         \* the numbers of the client's writes, in their order
     MaxTerm,
     MaxEpoch,
-    Rare,          \* includes homes that enter at deposed leaders, GiveUp, TakeUnknown and Drop
+    Rare,          \* includes origins that enter at deposed leaders, GiveUp, TakeUnknown and Drop
     Gap            \* the rule that this configuration leaves out; "none": the design
 
 ASSUME Gap \in {
@@ -56,10 +56,10 @@ VARIABLES
     served,    \* terms whose no-op was committed, so that their leaders serve requests
     accepted,  \* accepted[t]: the newest epoch that the leader of term t has accepted
     kept,      \* kept[t]: writes without an effect whose results are in no entry yet
-    epoch,     \* the newest epoch of the home
+    epoch,     \* the newest epoch of the origin
     entered,   \* [t, e, i]: term, epoch and last index in the newest answer to entering
-    open,      \* writes that the home has not answered
-    logged,    \* open writes that may be in the log, as far as the home knows
+    open,      \* writes that the origin has not answered
+    logged,    \* open writes that may be in the log, as far as the origin knows
     asked,     \* asked[n]: [t, e] where write n was sent last
     flight,    \* requests under way [n, t, e, open]
     welcomes,  \* answers to entering under way [t, e, i]
@@ -91,7 +91,7 @@ Init ==
     /\ answers = {}
     /\ result = [n \in Write |-> "none yet"]
 
-\* ------------------------------------------------------------------ the home
+\* ---------------------------------------------------------------- the origin
 Here == [t |-> entered.t, e |-> entered.e]
 
 IsNew(n) == (result[n] = "none yet") /\ (n \notin open)
@@ -130,7 +130,7 @@ TakeWelcome(w) ==
     /\ IF (w.e = epoch) /\ (w.t >= entered.t) THEN entered' = w ELSE UNCHANGED entered
     /\ UNCHANGED <<raft, leader, epoch, open, logged, asked, flight, answers, result>>
 
-\* The home ends the writes of set `ended'. The result of write n is r[n].
+\* The origin ends the writes of set `ended'. The result of write n is r[n].
 End(ended, r) ==
     /\ open' = open \ ended
     /\ logged' = logged \ ended
@@ -139,7 +139,7 @@ End(ended, r) ==
 \* The writes of older epochs that may be in the log.
 Older == {n \in logged : ~IsSent(n)}
 
-\* The receipts of the leader at which the home has entered: of writes with and without an effect.
+\* The receipts of the leader at which the origin has entered: of writes with and without an effect.
 Done == {log[i].n : i \in 1..base[entered.t]}
 Kept == Done \cup {n \in Write : \E i \in 1..base[entered.t] : n \in log[i].with}
 
@@ -155,7 +155,7 @@ TakeReceipts ==
                                   ELSE IF n \in Done THEN "done" ELSE "no effect"]
     /\ UNCHANGED <<raft, leader, epoch, entered, asked, flight, welcomes, answers>>
 
-\* The home answers a write itself: no leader was found in time, or the write is a transaction
+\* The origin answers a write itself: no leader was found in time, or the write is a transaction
 \* whose watches were lost.
 GiveUp(n) ==
     /\ IsNew(n) \/ ((n \in open) /\ ~IsSent(n))
@@ -200,7 +200,7 @@ Welcome(t) ==
 
 Answer(m, r) == [n |-> m.n, t |-> m.t, e |-> m.e, r |-> r]
 
-\* The entry also contains the earlier results that the home did not have when it sent the write.
+\* The entry also contains the earlier results that the origin did not have when it sent the write.
 Entry(m, t) ==
     [n |-> m.n, with |-> IF Without("entries contain earlier results") THEN {} ELSE kept[t] \cap m.open]
 
@@ -233,8 +233,8 @@ Read(m, t) ==
 IsAfter(n, entries) == Without("dropped writes have no entry") \/ (\A i \in 1..Len(entries) : entries[i].n < n)
 Unrecorded(e) == {n \in logged : (asked[n].e = e) /\ IsAfter(n, log \o tail[asked[n].t])}
 
-\* The leader of an older epoch is the home's own node, and has dropped the requests of this epoch.
-\* So the home needs no receipts to know that these writes have had no effect.
+\* The leader of an older epoch is the origin's own node, and has dropped the requests of this epoch.
+\* So the origin needs no receipts to know that these writes have had no effect.
 Drop(e, writes) ==
     /\ e < epoch
     /\ (writes # {}) /\ (writes \subseteq Unrecorded(e))
@@ -274,7 +274,7 @@ Elect(t, k) ==
 \* The terms of leaders that are not deposed. What a deposed leader executes is lost and not answered.
 Present == {t \in Terms : \A s \in served : t >= s}
 
-\* To limit the number of states, Next leaves out what makes no difference for the home: a deposed
+\* To limit the number of states, Next leaves out what makes no difference for the origin: a deposed
 \* leader that executes writes.
 Next ==
     \/ \E n \in Write : Send(n)

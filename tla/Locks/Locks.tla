@@ -89,7 +89,7 @@ Arrive(c, k, mode) ==
     /\ wanted' = [wanted EXCEPT ![c] = [key |-> k, mode |-> mode]]
     /\ UNCHANGED held
 
-\* The script executes its next command. A part locks either keys or its whole shard.
+\* The script executes its next command. A participant locks either keys or its whole shard.
 Ask(c, k, mode) ==
     /\ Runs(c) /\ (wanted[c] = Nothing)
     /\ held[c][k] < mode

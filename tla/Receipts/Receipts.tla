@@ -1,14 +1,14 @@
 ------------------------------- MODULE Receipts -------------------------------
 (***************************************************************************)
-(* This model describes how long a shard keeps the receipts of a home, and *)
-(* whose receipts the home may trust (law L8, src/base/codec/receipts.h).  *)
-(* The home has no replica of the shard.                                   *)
+(* This model describes how long a shard keeps the receipts of an origin,  *)
+(* and whose receipts the origin may trust (law L8,                        *)
+(* src/base/codec/receipts.h).  The origin has no replica of the shard.    *)
 (*                                                                         *)
 (* The entry with the effect of a write also stores a receipt.  The shard  *)
-(* keeps the receipt until the home confirms that it has the result.  When *)
-(* the home enters, the leader ends the older epochs, waits until its log  *)
-(* is applied, and sends the receipts of the home.  An open write without  *)
-(* a receipt cannot take effect any more.                                  *)
+(* keeps the receipt until the origin confirms that it has the result.     *)
+(* When the origin enters, the leader ends the older epochs, waits until   *)
+(* its log is applied, and sends the receipts of the origin.  An open      *)
+(* write without a receipt cannot take effect any more.                    *)
 (*                                                                         *)
 (* The receipts of a removed node are replaced by a tombstone, because the *)
 (* node may return.  Results without an effect, and requests that are sent *)
@@ -44,12 +44,12 @@ VARIABLES
     newest,     \* the newest epoch that has entered at the leader
     waiting,    \* the leader still has to answer this epoch
     removals,
-    epoch,      \* the newest epoch of the home
-    known,      \* the newest term in which the home has sent requests
+    epoch,      \* the newest epoch of the origin
+    known,      \* the newest term in which the origin has sent requests
     state,      \* "entering" or "serving"
     sent,       \* the writes that were sent and may have taken effect
-    result,     \* the writes whose result the home has
-    unknown,    \* the writes that the home has answered with -INDETERMINATE
+    result,     \* the writes whose result the origin has
+    unknown,    \* the writes that the origin has answered with -INDETERMINATE
     flight,     \* requests [n, t, e] under way
     welcomes    \* answers to entering [t, receipts] under way
 
@@ -77,7 +77,7 @@ Init ==
     /\ flight = {}
     /\ welcomes = {}
 
-\* ------------------------------------------------------------------- the home
+\* ----------------------------------------------------------------- the origin
 Ended == result \cup unknown
 
 Send(n) ==
@@ -161,7 +161,7 @@ DeleteReceipts ==
     /\ Propose(0, {}, Covered \ Kept)
     /\ UNCHANGED <<effects, receipts, term, deposed, accepted, newest, waiting, removals, home, flight, welcomes>>
 
-\* The leader has no link to the home, and regards its node as removed.
+\* The leader has no link to the origin, and regards its node as removed.
 Remove ==
     /\ (removals < MaxRemovals) /\ (newest < epoch) /\ (receipts # {})
     /\ removals' = removals + 1
@@ -204,7 +204,7 @@ Next ==
 \* ----------------------------------------------------------------- invariants
 TypeOK == ((sent \cup Ended) \subseteq Write) /\ (receipts \subseteq (Write \cup {Tombstone}))
 
-\* A write that the home regards as not executed has no effect. So -CLUSTERDOWN is true.
+\* A write that the origin regards as not executed has no effect. So -CLUSTERDOWN is true.
 UnsentHasNoEffect == \A n \in Write : (n \notin (sent \cup Ended)) => (Times(n) = 0)
 
 AtMostOnce == \A n \in Write : Times(n) <= 1

@@ -119,7 +119,7 @@ Begin(t, s, changed) ==
 
 Wants(t, s) == (stage[t] = "locking") /\ (read[t][s] = Unread) /\ ready[s]
 
-\* The part locks the key, and reads it when its earlier changes are applied.
+\* The participant locks the key, and reads it when its earlier changes are applied.
 Lock(t, s) ==
     /\ Wants(t, s)
     /\ Holders(s, s \in writes[t]) = {}
@@ -144,14 +144,14 @@ Abort(t) ==
     /\ Unlock(t, first[t])
     /\ UNCHANGED <<rows, tail, ready, elections, first, writes, read, votes, outcomes, order, done>>
 
-\* Wait-die: a transaction waits only for younger ones, and for prepared parts.
+\* Wait-die: a transaction waits only for younger ones, and for prepared participants.
 Die(t, s) ==
     /\ Wants(t, s)
     /\ ~Without("the younger one gives up")
     /\ \E u \in Holders(s, s \in writes[t]) : (u < t) /\ (u \notin Newest(s).prepared)
     /\ Abort(t)
 
-\* A leader replies that it does not have the part any more.
+\* A leader replies that it does not have the participant any more.
 LosePart(t, s) ==
     /\ stage[t] = "voting"
     /\ (s \notin votes[t]) /\ (t \notin locks[s]) /\ (t \notin Newest(s).prepared) /\ ready[s]
@@ -159,7 +159,7 @@ LosePart(t, s) ==
 
 HasVotes(t) == (stage[t] = "voting") /\ ((votes[t] = Others(t)) \/ Without("all parts vote"))
 
-\* This entry also contains the reply for the home, and the token of ONCE. It needs a D row only
+\* This entry also contains the reply for the origin, and the token of ONCE. It needs a D row only
 \* if another shard has a P row.
 Decide(t) ==
     /\ HasVotes(t)
@@ -186,7 +186,7 @@ MayReport(t) ==
 
 Decisions(s) == IF Without("the outcome follows the commit") THEN Newest(s).decided ELSE rows[s].decided
 
-\* The leader of the first shard reports the outcome: by itself, or because a prepared part queries it.
+\* The leader of the first shard reports the outcome: by itself, or because a prepared participant queries it.
 Report(t) ==
     /\ MayReport(t)
     /\ ready[first[t]] \/ Without("only a ready leader reports")
@@ -194,7 +194,8 @@ Report(t) ==
     /\ outcomes' = outcomes \cup {<<t, IF t \in Decisions(first[t]) THEN "commit" ELSE "abort">>}
     /\ UNCHANGED <<rows, tail, ready, elections, locks, first, writes, stage, read, votes, order, done>>
 
-\* The D row is deleted when each part has confirmed that the deletion of its P row is committed.
+\* The D row is deleted when each participant has confirmed that the deletion of its P row is
+\* committed.
 Forget(t) ==
     /\ stage[t] = "ended"
     /\ ready[first[t]]
@@ -204,7 +205,7 @@ Forget(t) ==
     /\ Propose(first[t], Newest(first[t]).value, Newest(first[t]).prepared, Newest(first[t]).decided \ {t}, 0)
     /\ UNCHANGED <<rows, ready, elections, locks, first, writes, stage, read, votes, outcomes, order, done>>
 
-\* ------------------------------------------------------------ the other parts
+\* ----------------------------------------------------- the other participants
 IsAsked(t, s) == (stage[t] = "voting") /\ (s \in Others(t)) /\ (s \notin votes[t])
 
 \* The request to prepare may arrive after the coordinator has ended.
@@ -223,7 +224,7 @@ VoteAsWriter(t, s) ==
     /\ votes' = [votes EXCEPT ![t] = @ \cup {s}]
     /\ UNCHANGED <<rows, tail, ready, elections, locks, first, writes, stage, read, outcomes, order, done>>
 
-\* A part that has only read confirms that its node still leads the shard (L9), and ends.
+\* A participant that has only read confirms that its node still leads the shard (L9), and ends.
 VoteAsReader(t, s) ==
     /\ IsAsked(t, s)
     /\ s \notin writes[t]
@@ -232,7 +233,7 @@ VoteAsReader(t, s) ==
     /\ Unlock(t, s)
     /\ UNCHANGED <<rows, tail, ready, elections, first, writes, stage, read, outcomes, order, done>>
 
-\* A part that is not prepared may end at any time.
+\* A participant that is not prepared may end at any time.
 Drop(t, s) ==
     /\ (t \in locks[s]) /\ (s \in Others(t))
     /\ t \notin Newest(s).prepared

@@ -1,6 +1,6 @@
 ------------------------------ MODULE ValueFiles ------------------------------
 (***************************************************************************)
-(* This model describes how a generation keeps large values in value files *)
+(* This model describes how a generation keeps large values in blob files  *)
 (* while LevelDB contains pointers to them: law L2 of src/ARCHITECTURE.md, *)
 (* and src/fsm/blob/kv_values.h.  A power cut can follow any step.         *)
 (*                                                                         *)

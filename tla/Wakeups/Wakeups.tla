@@ -4,10 +4,10 @@
 (* stays blocked while one of its lists has an element.                    *)
 (*                                                                         *)
 (* An attempt locks all keys, and pops an element or leaves a waiter in    *)
-(* the queue of each key.  So here it is one step.  Its parts unlock       *)
-(* before the coordinator has their votes, so a WAKE can arrive before the *)
-(* request is blocked.  A leader wakes only the first waiter of a key.     *)
-(* Waiters exist only in the memory of a leader.                           *)
+(* the queue of each key.  So here it is one step.  Its participants       *)
+(* unlock before the coordinator has their votes, so a WAKE can arrive     *)
+(* before the request is blocked.  A leader wakes only the first waiter of *)
+(* a key.  Waiters exist only in the memory of a leader.                   *)
 (***************************************************************************)
 EXTENDS Naturals, FiniteSets
 

@@ -2,11 +2,13 @@
 (***************************************************************************)
 (* This model describes WATCH for keys in several shards.  One client      *)
 (* watches each key at its leader, reads it, and sends EXEC.  Meanwhile    *)
-(* plain commands and the parts of other transactions change the keys, and *)
-(* leaders change.  A watch exists only in the memory of a leader.         *)
+(* plain commands and the participants of other transactions change the    *)
+(* keys, and leaders change.  A watch exists only in the memory of a       *)
+(* leader.                                                                 *)
 (*                                                                         *)
-(* EXEC is a transaction with a part for each watched key.  This model     *)
-(* takes from the model Transactions that it fails if it loses a lock.     *)
+(* EXEC is a transaction with a participant for each watched key.  This    *)
+(* model takes from the model Transactions that it fails if it loses a     *)
+(* lock.                                                                   *)
 (***************************************************************************)
 EXTENDS Naturals, FiniteSets
 
@@ -26,7 +28,7 @@ Without(rule) == Gap = rule
 
 VARIABLES
     version,    \* version[k]: the number of writes that have taken effect
-    part,       \* part[k]: the part of another transaction: "none", "locked" or "prepared"
+    part,       \* part[k]: the participant of another transaction: "none", "locked" or "prepared"
     watch,      \* watch[k]: "none", "clean" or "dirty", at the present leader
     step,       \* step[k]: what the client has done: "nothing", "watched", "read" or "checked"
     seen,       \* seen[k]: the version that the client has read

@@ -62,7 +62,7 @@ def drop_from_page_cache(folder):
 
 
 def fio_rate(folder):
-    """Returns the random reads of 4 KiB per second that fio gets from the value files."""
+    """Returns the random reads of 4 KiB per second that fio gets from the blob files."""
     paths = [path for path in files_of(folder) if os.path.basename(path).startswith("values-")]
     words = ["fio", "--name=reads", "--readonly", "--rw=randread", "--bs=4k", "--direct=1",
              "--ioengine=libaio", f"--iodepth={CLIENTS}", "--norandommap", "--randrepeat=0",

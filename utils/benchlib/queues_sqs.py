@@ -164,9 +164,9 @@ def measure_delay(sender, receiver, url, is_waiting):
 def delay_row(what, count, is_at_follower):
     with Cluster(count) as nodes:
         url, leader = nodes.create("jobs"), nodes.leader()
-        home = leader % count + 1 if is_at_follower else leader
-        with nodes.sqs(leader, key=KEY) as sender, nodes.sqs(home, key=KEY) as receiver, \
-                nodes[home].client() as client:
+        origin = leader % count + 1 if is_at_follower else leader
+        with nodes.sqs(leader, key=KEY) as sender, nodes.sqs(origin, key=KEY) as receiver, \
+                nodes[origin].client() as client:
             delays = [measure_delay(sender, receiver, url, lambda: is_blocked(client))
                       for _ in range(DELAYS)]
     samples = dict(zip(("from_send_ms", "from_acknowledgement_ms"), map(list, zip(*delays))))

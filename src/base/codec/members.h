@@ -1,4 +1,4 @@
-/* The members of a Raft group, as encoded in MEMBERS entries, snapshot marks and the M row. Each
+/* The members of a Raft group, as encoded in MEMBERS entries, flushed indexes and the M row. Each
  * member has an id and a role for Raft, an address and a store id. Every node therefore learns from
  * the log alone which addresses to connect to and which store ids to accept.
  *

@@ -9,15 +9,15 @@
 
 enum { KEY_SIZE = 25, NUMBER_SIZE = 8 };
 
-struct home_receipts {
-    struct home_receipts *next; /* the one with the next higher id */
-    uint64_t home;
+struct origin_receipts {
+    struct origin_receipts *next; /* the one with the next higher id */
+    uint64_t origin;
     struct buf bytes; /* the receipts in the order of the log */
     bool is_changed;  /* since the last receipts_take_changes */
 };
 
 struct receipts {
-    struct home_receipts *first;
+    struct origin_receipts *first;
     size_t size;
 };
 
@@ -26,9 +26,9 @@ struct receipts *receipts_new(void)
     return mem_zero(sizeof(struct receipts));
 }
 
-static void remove_home(struct home_receipts **link)
+static void remove_origin(struct origin_receipts **link)
 {
-    struct home_receipts *own = *link;
+    struct origin_receipts *own = *link;
     *link = own->next;
     buf_free(&own->bytes);
     mem_free(own);
@@ -39,7 +39,7 @@ void receipts_free(struct receipts *receipts)
     if (receipts == NULL)
         return;
     while (receipts->first != NULL)
-        remove_home(&receipts->first);
+        remove_origin(&receipts->first);
     mem_free(receipts);
 }
 
@@ -48,32 +48,32 @@ size_t receipts_size(const struct receipts *receipts)
     return receipts->size;
 }
 
-uint64_t receipts_next_home(const struct receipts *receipts, uint64_t after)
+uint64_t receipts_next_origin(const struct receipts *receipts, uint64_t after)
 {
-    for (const struct home_receipts *own = receipts->first; own != NULL; own = own->next) {
-        if (own->home > after && own->bytes.size > 0)
-            return own->home;
+    for (const struct origin_receipts *own = receipts->first; own != NULL; own = own->next) {
+        if (own->origin > after && own->bytes.size > 0)
+            return own->origin;
     }
     return 0;
 }
 
-static struct bytes bytes_of_home(const struct receipts *receipts, uint64_t home)
+static struct bytes bytes_of_origin(const struct receipts *receipts, uint64_t origin)
 {
-    for (const struct home_receipts *own = receipts->first; own != NULL; own = own->next) {
-        if (own->home == home)
+    for (const struct origin_receipts *own = receipts->first; own != NULL; own = own->next) {
+        if (own->origin == origin)
             return buf_bytes(&own->bytes);
     }
     return bytes_of(NULL, 0);
 }
 
-static struct home_receipts *find_or_add_home(struct receipts *receipts, uint64_t home)
+static struct origin_receipts *find_or_add_origin(struct receipts *receipts, uint64_t origin)
 {
-    struct home_receipts **link = &receipts->first;
-    while (*link != NULL && (*link)->home < home)
+    struct origin_receipts **link = &receipts->first;
+    while (*link != NULL && (*link)->origin < origin)
         link = &(*link)->next;
-    if (*link == NULL || (*link)->home != home) {
-        struct home_receipts *added = mem_zero(sizeof(*added));
-        *added = (struct home_receipts){.next = *link, .home = home};
+    if (*link == NULL || (*link)->origin != origin) {
+        struct origin_receipts *added = mem_zero(sizeof(*added));
+        *added = (struct origin_receipts){.next = *link, .origin = origin};
         *link = added;
     }
     return *link;
@@ -145,7 +145,8 @@ void receipts_append_open(const struct receipts *receipts, const struct open_req
                           struct buf *out)
 {
     struct receipt receipt;
-    for (struct bytes rest = bytes_of_home(receipts, open->home); receipt_next(&rest, &receipt);) {
+    for (struct bytes rest = bytes_of_origin(receipts, open->origin);
+         receipt_next(&rest, &receipt);) {
         if (is_open(&receipt, open))
             append_receipt(out, &receipt);
     }
@@ -154,7 +155,8 @@ void receipts_append_open(const struct receipts *receipts, const struct open_req
 static bool has_needless_receipt(const struct receipts *receipts, const struct open_requests *open)
 {
     struct receipt receipt;
-    for (struct bytes rest = bytes_of_home(receipts, open->home); receipt_next(&rest, &receipt);) {
+    for (struct bytes rest = bytes_of_origin(receipts, open->origin);
+         receipt_next(&rest, &receipt);) {
         bool stays = open->incarnation == 0 && receipt.number == RECEIPT_TOMBSTONE;
         if (!stays && !is_open(&receipt, open))
             return true;
@@ -181,13 +183,14 @@ void receipts_append_deletion(const struct receipts *receipts, const struct open
     put_u64(&value, applied_index);
     put_u64(&value, open->bound);
     size_t head_size = value.size;
-    for (struct bytes rest = bytes_of_home(receipts, open->home); receipt_next(&rest, &receipt);) {
+    for (struct bytes rest = bytes_of_origin(receipts, open->origin);
+         receipt_next(&rest, &receipt);) {
         if (receipt.number < open->bound && is_open(&receipt, open))
             put_u64(&value, receipt.number);
     }
     qsort(value.data + head_size, (value.size - head_size) / NUMBER_SIZE, NUMBER_SIZE,
           compare_numbers);
-    row_key_append_request(&key, open->home, open->incarnation, 0);
+    row_key_append_request(&key, open->origin, open->incarnation, 0);
     rows_append(rows, ROW_PUT, buf_bytes(&key), buf_bytes(&value));
     buf_free(&key);
     buf_free(&value);
@@ -195,27 +198,27 @@ void receipts_append_deletion(const struct receipts *receipts, const struct open
 
 /* ---- applying entries ---- */
 
-static void add_receipt(struct receipts *receipts, uint64_t home, struct receipt receipt)
+static void add_receipt(struct receipts *receipts, uint64_t origin, struct receipt receipt)
 {
     uint8_t flags = receipt.value.data[0] | RECEIPT_LACKS_REPLY;
     if (receipt.value.size > RECEIPT_SHORT_SIZE &&
         receipts->size + RECEIPT_HEAD_SIZE + receipt.value.size > RECEIPTS_SIZE_MAX)
         receipt.value = bytes_of(&flags, 1);
-    struct home_receipts *own = find_or_add_home(receipts, home);
+    struct origin_receipts *own = find_or_add_origin(receipts, origin);
     append_receipt(&own->bytes, &receipt);
     own->is_changed = true;
     receipts->size += RECEIPT_HEAD_SIZE + receipt.value.size;
 }
 
 /* `row` has the fields of the S row with the deletion. */
-static void delete_receipts(struct receipts *receipts, uint64_t home, const struct receipt *row)
+static void delete_receipts(struct receipts *receipts, uint64_t origin, const struct receipt *row)
 {
     struct fields fields = fields_of(row->value);
     uint64_t last_index = read_u64(&fields), bound = read_u64(&fields);
-    struct open_requests open = {home, row->incarnation, bound, fields.rest};
+    struct open_requests open = {origin, row->incarnation, bound, fields.rest};
     if (fields.is_short)
         return;
-    struct home_receipts *own = find_or_add_home(receipts, home);
+    struct origin_receipts *own = find_or_add_origin(receipts, origin);
     struct buf kept = {0};
     struct receipt receipt;
     for (struct bytes rest = buf_bytes(&own->bytes); receipt_next(&rest, &receipt);) {
@@ -239,8 +242,8 @@ void receipts_apply(struct receipts *receipts, uint64_t term, uint64_t index, st
     struct row row;
     while (rows.size > ROWS_HEADER_SIZE && rows.data[ROWS_HEADER_SIZE] == ROW_KIND_REQUEST &&
            rows_next(&rows, &row) == ROWS_OK) {
-        uint64_t home = row.key.size == KEY_SIZE ? get_be64(row.key.data + 1) : 0;
-        if (home == 0 || row.value.size == 0)
+        uint64_t origin = row.key.size == KEY_SIZE ? get_be64(row.key.data + 1) : 0;
+        if (origin == 0 || row.value.size == 0)
             continue;
         struct receipt receipt = {.incarnation = get_be64(row.key.data + 9),
                                   .number = get_be64(row.key.data + 17),
@@ -248,57 +251,57 @@ void receipts_apply(struct receipts *receipts, uint64_t term, uint64_t index, st
                                   .index = index,
                                   .value = row.value};
         if (receipt.number == 0)
-            delete_receipts(receipts, home, &receipt);
+            delete_receipts(receipts, origin, &receipt);
         else
-            add_receipt(receipts, home, receipt);
+            add_receipt(receipts, origin, receipt);
     }
 }
 
 /* ---- the rows in LevelDB ---- */
 
-void receipts_append_key(struct buf *out, uint64_t home)
+void receipts_append_key(struct buf *out, uint64_t origin)
 {
-    row_key_append_request(out, home, 0, 0);
+    row_key_append_request(out, origin, 0, 0);
 }
 
-static void append_stored_row(struct buf *rows, uint64_t home, struct bytes value)
+static void append_stored_row(struct buf *rows, uint64_t origin, struct bytes value)
 {
     struct buf key = {0};
-    receipts_append_key(&key, home);
+    receipts_append_key(&key, origin);
     rows_append(rows, value.size == 0 ? ROW_DELETE : ROW_PUT, buf_bytes(&key), value);
     buf_free(&key);
 }
 
 void receipts_take_changes(struct receipts *receipts, struct buf *rows)
 {
-    struct buf homes = {0};
+    struct buf origins = {0};
     size_t size_before = rows->size;
-    for (struct home_receipts **link = &receipts->first; *link != NULL;) {
-        struct home_receipts *own = *link;
+    for (struct origin_receipts **link = &receipts->first; *link != NULL;) {
+        struct origin_receipts *own = *link;
         if (own->is_changed)
-            append_stored_row(rows, own->home, buf_bytes(&own->bytes));
+            append_stored_row(rows, own->origin, buf_bytes(&own->bytes));
         own->is_changed = false;
         if (own->bytes.size == 0) {
-            remove_home(link);
+            remove_origin(link);
             continue;
         }
-        put_u64(&homes, own->home);
+        put_u64(&origins, own->origin);
         link = &own->next;
     }
     if (rows->size > size_before)
-        append_stored_row(rows, 0, buf_bytes(&homes));
-    buf_free(&homes);
+        append_stored_row(rows, 0, buf_bytes(&origins));
+    buf_free(&origins);
 }
 
-bool receipts_load_home(struct receipts *receipts, uint64_t home, struct bytes value)
+bool receipts_load_origin(struct receipts *receipts, uint64_t origin, struct bytes value)
 {
     struct receipt receipt;
     struct bytes rest = value;
     while (receipt_next(&rest, &receipt))
         continue;
-    if (rest.size > 0 || home == 0 || bytes_of_home(receipts, home).size > 0)
+    if (rest.size > 0 || origin == 0 || bytes_of_origin(receipts, origin).size > 0)
         return false;
-    buf_append(&find_or_add_home(receipts, home)->bytes, value);
+    buf_append(&find_or_add_origin(receipts, origin)->bytes, value);
     receipts->size += value.size;
     return true;
 }

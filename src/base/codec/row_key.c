@@ -79,10 +79,10 @@ void row_key_append_expiry(struct buf *out, uint64_t expire_ms, uint32_t ksid, u
     append_name(out, key);
 }
 
-void row_key_append_request(struct buf *out, uint64_t home, uint64_t incarnation, uint64_t number)
+void row_key_append_request(struct buf *out, uint64_t origin, uint64_t incarnation, uint64_t number)
 {
     uint8_t *at = append_kind(out, ROW_KIND_REQUEST, 24);
-    put_be64(at, home);
+    put_be64(at, origin);
     put_be64(at + 8, incarnation);
     put_be64(at + 16, number);
 }
@@ -198,7 +198,7 @@ static void read_sweep(struct reader *reader, struct row_key *out)
 
 static void read_request(struct reader *reader, struct row_key *out)
 {
-    out->home = get_be64(read_bytes(reader, 8));
+    out->origin = get_be64(read_bytes(reader, 8));
     out->incarnation = get_be64(read_bytes(reader, 8));
     out->number = get_be64(read_bytes(reader, 8));
 }

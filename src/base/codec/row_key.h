@@ -60,7 +60,7 @@ struct row_key {
     /* The next three fields are set in S rows, which name a forwarded request
      * (router/forward/effect.h).
      */
-    uint64_t home;
+    uint64_t origin;
     uint64_t incarnation;
     uint64_t number;
     enum row_sweep sweep; /* in G rows: what the row names */
@@ -74,7 +74,8 @@ void row_key_append_key(struct buf *out, uint32_t ksid, uint16_t slot, uint64_t 
 void row_key_append_element(struct buf *out, uint64_t object, struct bytes element);
 void row_key_append_expiry(struct buf *out, uint64_t expire_ms, uint32_t ksid, uint16_t slot,
                            struct bytes key);
-void row_key_append_request(struct buf *out, uint64_t home, uint64_t incarnation, uint64_t number);
+void row_key_append_request(struct buf *out, uint64_t origin, uint64_t incarnation,
+                            uint64_t number);
 void row_key_append_sweep_object(struct buf *out, uint64_t object);
 void row_key_append_sweep_keyspace(struct buf *out, uint32_t ksid);
 void row_key_append_keyspace(struct buf *out, uint32_t ksid);

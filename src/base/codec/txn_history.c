@@ -17,9 +17,9 @@ bool txn_change_next(struct bytes *rest, struct txn_change *change)
             change->positions = row.value;
             return true;
         } else if (txn_row_key_decode(row.key, ROW_KIND_PREPARED, &change->id)) {
-            change->kind = is_put       ? TXN_PART_PREPARED
-                           : has_finish ? TXN_PART_COMMITTED
-                                        : TXN_PART_ABORTED;
+            change->kind = is_put       ? TXN_PARTICIPANT_PREPARED
+                           : has_finish ? TXN_PARTICIPANT_COMMITTED
+                                        : TXN_PARTICIPANT_ABORTED;
             return true;
         }
     }

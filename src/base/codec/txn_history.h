@@ -5,11 +5,11 @@
 #include "base/codec/txn_rows.h"
 
 enum txn_change_kind {
-    TXN_PART_PREPARED,    /* a P row is put */
-    TXN_DECISION_MADE,    /* a D row is put */
-    TXN_PART_COMMITTED,   /* a P row is deleted after an F row */
-    TXN_PART_ABORTED,     /* a P row is deleted without an F row */
-    TXN_DECISION_DELETED, /* All parts are committed. */
+    TXN_PARTICIPANT_PREPARED,  /* a P row is put */
+    TXN_DECISION_MADE,         /* a D row is put */
+    TXN_PARTICIPANT_COMMITTED, /* a P row is deleted after an F row */
+    TXN_PARTICIPANT_ABORTED,   /* a P row is deleted without an F row */
+    TXN_DECISION_DELETED,      /* All participants are committed. */
 };
 
 struct txn_change {

@@ -66,27 +66,28 @@ bool txn_delta_next(struct bytes *rest, struct txn_delta *delta)
     return fields_take_rest(&fields, rest);
 }
 
-void txn_prepared_append_row(struct buf *rows, struct txn_id id, const struct txn_prepared *part)
+void txn_prepared_append_row(struct buf *rows, struct txn_id id,
+                             const struct txn_prepared *prepared)
 {
     enum { FIXED_SIZE = 9 };
     uint32_t lock_count;
-    bool has_valid_locks = txn_count_locks(part->locks, &lock_count);
-    size_t size = FIXED_SIZE + part->locks.size + part->deltas.size + part->rows.size;
-    ASSERT(has_valid_locks && part->deltas.size % TXN_DELTA_SIZE == 0 && size <= UINT32_MAX);
+    bool has_valid_locks = txn_count_locks(prepared->locks, &lock_count);
+    size_t size = FIXED_SIZE + prepared->locks.size + prepared->deltas.size + prepared->rows.size;
+    ASSERT(has_valid_locks && prepared->deltas.size % TXN_DELTA_SIZE == 0 && size <= UINT32_MAX);
     struct buf key = {0};
     txn_row_key_append(&key, ROW_KIND_PREPARED, id);
     (void)rows_append_space(rows, ROW_PUT, buf_bytes(&key), size);
     buf_free(&key);
     rows->size -= size; /* The fields below fill this space. */
-    put_u8(rows, part->is_whole);
+    put_u8(rows, prepared->is_whole);
     put_u32(rows, lock_count);
-    buf_append(rows, part->locks);
-    put_u32(rows, (uint32_t)(part->deltas.size / TXN_DELTA_SIZE));
-    buf_append(rows, part->deltas);
-    buf_append(rows, part->rows);
+    buf_append(rows, prepared->locks);
+    put_u32(rows, (uint32_t)(prepared->deltas.size / TXN_DELTA_SIZE));
+    buf_append(rows, prepared->deltas);
+    buf_append(rows, prepared->rows);
 }
 
-bool txn_prepared_decode(struct bytes value, struct txn_prepared *part)
+bool txn_prepared_decode(struct bytes value, struct txn_prepared *prepared)
 {
     struct fields fields = fields_of(value);
     uint8_t is_whole = read_u8(&fields);
@@ -96,10 +97,10 @@ bool txn_prepared_decode(struct bytes value, struct txn_prepared *part)
         if (!txn_lock_next(&rest, &lock))
             return false;
     }
-    part->is_whole = is_whole == 1;
-    part->locks = read_bytes(&fields, fields.rest.size - rest.size);
-    part->deltas = read_bytes(&fields, (size_t)read_u32(&fields) * TXN_DELTA_SIZE);
-    part->rows = rest = fields.rest;
+    prepared->is_whole = is_whole == 1;
+    prepared->locks = read_bytes(&fields, fields.rest.size - rest.size);
+    prepared->deltas = read_bytes(&fields, (size_t)read_u32(&fields) * TXN_DELTA_SIZE);
+    prepared->rows = rest = fields.rest;
     struct row row;
     enum rows_err err;
     while ((err = rows_next(&rest, &row)) == ROWS_OK)

@@ -1,6 +1,7 @@
 /* The rows of transactions over several shards (L13). exec/txn/README.md explains the protocol.
  *
- *   "P" id -> is_whole:u8 lock_count:le32 lock* delta_count:le32 delta* rows    a prepared part
+ *   "P" id -> is_whole:u8 lock_count:le32 lock* delta_count:le32 delta* rows
+ *                                                            a participant is prepared
  *   "D" id -> positions                                      the transaction is committed
  *   "F"    -> positions                                      only in the entry of a finish
  *
@@ -40,9 +41,9 @@ static inline uint64_t txn_id_hash(struct txn_id id)
 void txn_row_key_append(struct buf *out, uint8_t kind, struct txn_id id);
 MUST_USE bool txn_row_key_decode(struct bytes key, uint8_t kind, struct txn_id *id);
 
-/* A key that a part locks. */
+/* A key that a participant locks. */
 struct txn_lock {
-    uint8_t keyspace; /* a position in hot->databases: a database, or an internal keyspace */
+    uint8_t keyspace; /* a position in cache->databases: a database, or an internal keyspace */
     bool is_exclusive;
     struct bytes key;
 };
@@ -54,7 +55,7 @@ MUST_USE bool txn_lock_next(struct bytes *rest, struct txn_lock *lock);
 /* Returns false if `locks` is not a sequence of valid locks. */
 MUST_USE bool txn_count_locks(struct bytes locks, uint32_t *count);
 
-/* What a part adds to the N row of a keyspace. Other requests change this row meanwhile. */
+/* What a participant adds to the N row of a keyspace. Other requests change this row meanwhile. */
 struct txn_delta {
     uint32_t ksid;
     int64_t keys, expiring, size;
@@ -63,19 +64,21 @@ struct txn_delta {
 void txn_delta_append(struct buf *out, struct txn_delta delta);
 MUST_USE bool txn_delta_next(struct bytes *rest, struct txn_delta *delta);
 
-/* The value of a P row. To commit the part, fold `rows`, and add the deltas to the N rows. */
+/* The value of a P row. To commit the participant, fold `rows`, and add the deltas to the N
+ * rows. */
 struct txn_prepared {
-    /* The part locks its whole shard. Its rows may then include M and N rows, and it has no deltas.
-     * Otherwise it has only K, E, T and G rows. It never has a C row. */
+    /* The participant locks its whole shard. Its rows may then include M and N rows, and it has no
+     * deltas. Otherwise it has only K, E, T and G rows. It never has a C row. */
     bool is_whole;
     struct bytes locks, deltas; /* for txn_lock_next and txn_delta_next */
     struct bytes rows;          /* base/codec/rows.h */
 };
 
 /* Appends a complete P row to the rows of an entry. */
-void txn_prepared_append_row(struct buf *rows, struct txn_id id, const struct txn_prepared *part);
+void txn_prepared_append_row(struct buf *rows, struct txn_id id,
+                             const struct txn_prepared *prepared);
 /* The result points into `value`. Checks the locks, the deltas and the framing of the rows. */
-MUST_USE bool txn_prepared_decode(struct bytes value, struct txn_prepared *part);
+MUST_USE bool txn_prepared_decode(struct bytes value, struct txn_prepared *prepared);
 
 struct txn_position {
     uint32_t shard;

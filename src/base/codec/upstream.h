@@ -23,7 +23,7 @@ enum {
 /* Begins the error of a batch with a command that cannot be executed. No item has had an effect. */
 #define UPSTREAM_FAILURE "IMPORT "
 
-/* ---- the target: one record of the cluster ---- */
+/* ---- the target: one catalog entry ---- */
 
 enum upstream_kind { UPSTREAM_NONE, UPSTREAM_SERVER, UPSTREAM_FILES };
 
@@ -59,9 +59,9 @@ static inline bool upstream_is_incomplete(enum upstream_mode mode)
 
 enum upstream_link { UPSTREAM_DOWN, UPSTREAM_SYNCING, UPSTREAM_UP };
 
-/* All zero: the shard has no such record. */
+/* All zero: the shard has no such catalog entry. */
 struct upstream_position {
-    enum upstream_mode mode; /* the first byte of the record */
+    enum upstream_mode mode; /* the first byte of the catalog entry */
     uint64_t epoch;          /* of the target */
     uint64_t version;        /* a new random number after each batch */
     /* The shard has the effects of the commands of this history up to this offset, and of no later

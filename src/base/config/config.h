@@ -181,7 +181,7 @@ struct config {
     int cluster_version_max; /* base/util/version.h; 0: no limit */
     int64_t election_timeout_ms;
     bool balance_leaders;
-    /* The longest time for which pulses report a busy event loop as alive. */
+    /* The longest time for which keepalives report a busy event loop as alive. */
     int64_t busy_max_ms;
     /* The longest time for which a forwarded request waits for a leader. */
     int64_t forward_timeout_ms;

@@ -7,7 +7,7 @@
     /* L1: A reply is sent before its log entry is committed. */                                   \
     X(gates_are_open)                                                                              \
     /* L1: The reply to a read does not wait until the value that it contains is committed. */     \
-    X(reads_ignore_ahead)                                                                          \
+    X(reads_ignore_unapplied)                                                                      \
     /* L1: Entries count as durable before the log has written them. */                            \
     X(promise_before_sync)                                                                         \
     /* L2: A flush does not wait until the log has synced the entries of its rows. */              \
@@ -16,13 +16,13 @@
     X(failed_flush_counts)                                                                         \
     /* L2: LevelDB points to values that are not synced yet. */                                    \
     X(pointers_before_values)                                                                      \
-    /* A value file is deleted although a reader still needs it. */                                \
-    X(value_files_ignore_readers)                                                                  \
+    /* A blob file is deleted although a reader still needs it. */                                 \
+    X(blob_files_ignore_readers)                                                                   \
     /* L7: After a value was replaced, its old position is still used. */                          \
     X(positions_are_kept)                                                                          \
     /* Freeing disk space replaces new values by old ones. */                                      \
     X(moved_values_return)                                                                         \
-    /* L3: The snapshot mark moves to the applied index instead of the flushed index. */           \
+    /* L3: The logged flushed index moves to the applied index instead of the flushed index. */    \
     X(mark_before_flush)                                                                           \
     /* L4: A start does not sync the LevelDB files that a killed process has left. */              \
     X(found_is_trusted)                                                                            \
@@ -46,8 +46,8 @@
     X(scripts_propose_halves)                                                                      \
     /* ---- bugs that only a cluster can show ---- */                                              \
     /* L9: After a lost leadership, memory keeps changes that are not committed. */                \
-    X(step_down_keeps_ahead)                                                                       \
-    /* A message of another member leaves its shard quiet (raft/group/agenda.h). */                \
+    X(step_down_keeps_unapplied)                                                                   \
+    /* A message of another member leaves its shard idle (raft/group/active_set.h). */             \
     X(messages_wake_no_shard)                                                                      \
     /* The leader deletes an evicted key only in memory, and its log entry has no delete. */       \
     X(evictions_are_not_logged)                                                                    \
@@ -91,17 +91,17 @@
     X(txn_finishes_ignore_causal_time)                                                             \
     /* L15: The entry that deletes a D row may be earlier than a finish. */                        \
     X(txn_deletions_ignore_causal_time)                                                            \
-    /* L15: A cut lacks the prepared parts of committed transactions. */                           \
-    X(txn_cuts_lack_prepared_parts)                                                                \
-    /* L15: A cut has the prepared parts of transactions without a D row. */                       \
-    X(txn_cuts_have_undecided_parts)                                                               \
+    /* L15: A cut lacks the prepared participants of committed transactions. */                    \
+    X(txn_cuts_lack_prepared_participants)                                                         \
+    /* L15: A cut has the prepared participants of transactions without a D row. */                \
+    X(txn_cuts_have_undecided_participants)                                                        \
     /* L15: The C row of a decision has only the changes of the first shard. */                    \
-    X(txn_decisions_lack_changes_of_parts)                                                         \
+    X(txn_decisions_lack_changes_of_participants)                                                  \
     /* L15: A replica read does not wait for the other entries of an applied transaction. */       \
     X(txn_replicas_do_not_wait)                                                                    \
-    /* L15: A home does not wait for the entries that the parts of a request have read. */         \
-    X(txn_reports_lack_positions_of_parts)                                                         \
-    /* L15: A home does not wait for an entry that was not applied when a request read it. */      \
+    /* L15: An origin does not wait for the entries that the participants have read. */            \
+    X(txn_reports_lack_positions_of_participants)                                                  \
+    /* L15: An origin does not wait for an entry that was unapplied when a request read it. */     \
     X(txn_reports_lack_positions_of_gates)                                                         \
     /* L15: A coordinator replies to its own client with a cache, however much its node lags. */   \
     X(txn_coordinators_reply_to_caches_at_once)                                                    \
@@ -125,7 +125,7 @@
     X(followers_invalidate_nothing)                                                                \
     /* CLIENT TRACKING: A received snapshot causes no invalidation. */                             \
     X(snapshots_invalidate_nothing)                                                                \
-    /* CLIENT TRACKING: The home replies to a write before it has applied it. */                   \
+    /* CLIENT TRACKING: The origin node replies to a write before it has applied it. */            \
     X(forwarded_writes_invalidate_late)                                                            \
     /* CLIENT TRACKING: The keys of a forwarded read are not recorded. */                          \
     X(forwarded_reads_are_not_tracked)                                                             \
@@ -137,9 +137,9 @@
     X(invalidations_overtake_replies)                                                              \
     /* L8: The log entry with the effect of a forwarded request does not name the request. */      \
     X(effects_are_not_recorded)                                                                    \
-    /* L8: The receipts for a home wait for the commit index, not the last one of the log. */      \
-    X(homes_learn_the_commit_index)                                                                \
-    /* L8: A deposed leader reports to its own home that no dropped request has had an effect. */  \
+    /* L8: The receipts for an origin wait for the commit index, not the last one of the log. */   \
+    X(origins_learn_the_commit_index)                                                              \
+    /* L8: A deposed leader reports to its own origin that no dropped request had an effect. */    \
     X(dropped_effects_are_forgotten)                                                               \
     /* A flush does not write the receipts. */                                                     \
     X(flushes_lack_receipts)                                                                       \
@@ -186,7 +186,7 @@
     /* L8: A snapshot for another node does not contain the stored replies. */                     \
     X(snapshots_lack_tokens)                                                                       \
     /* A crash of a single node loses a write, but not a later write to another shard. */          \
-    X(runs_delay_earlier_writes)                                                                   \
+    X(tasks_delay_earlier_writes)                                                                  \
     /* A muted write fails for lack of a leader, and its connection continues. */                  \
     X(failed_muted_writes_are_hidden)                                                              \
     /* L1: PUBLISH is executed although an earlier write has failed for lack of a leader. */       \
@@ -222,7 +222,7 @@
     X(forwarded_requests_overtake_messages)                                                        \
     /* A leader answers before the messages of the request have reached all nodes. */              \
     X(results_overtake_messages)                                                                   \
-    /* A home uses the reply in a receipt before these messages have reached all nodes. */         \
+    /* An origin node uses the reply in a receipt before these messages have reached all nodes. */ \
     X(logged_replies_overtake_messages)                                                            \
     /* A write does not wait for an earlier write of its connection to another shard. */           \
     X(shards_reorder_writes)                                                                       \
@@ -234,33 +234,33 @@
     X(waits_ignore_written_shards)                                                                 \
     /* The requests of a closed connection stay blocked at the leader, and take elements. */       \
     X(closed_connections_stay_blocked)                                                             \
-    /* L13: The coordinator decides before the parts with changes have voted. */                   \
+    /* L13: The coordinator decides before the participants with changes have voted. */            \
     X(txn_decision_before_votes)                                                                   \
     /* L13: Requests of one shard use keys that a transaction has locked. */                       \
     X(txn_commands_ignore_locks)                                                                   \
-    /* L13: A part reports its finish before that entry is committed. */                           \
+    /* L13: A participant reports its finish before that entry is committed. */                    \
     X(txn_decision_is_deleted_early)                                                               \
-    /* L13: A leader that does not have the part votes for the transaction. */                     \
+    /* L13: A leader that does not have the participant votes for the transaction. */              \
     X(txn_deposed_reader_votes)                                                                    \
     /* A younger transaction waits for an older one, so both may wait for each other. */           \
     X(txn_everybody_waits)                                                                         \
     /* L13: A new leader does not lock the keys of the P rows. */                                  \
     X(txn_locks_are_not_restored)                                                                  \
-    /* L13: A new leader continues a part whose earlier steps it has not executed. */              \
+    /* L13: A new leader continues a participant whose earlier steps it has not executed. */       \
     X(txn_new_leader_prepares)                                                                     \
     /* L13: A step does not wait until the earlier changes of its keys are applied. */             \
-    X(txn_part_reads_uncommitted)                                                                  \
-    /* L13: A prepared part aborts by itself when its first shard has another leader. */           \
-    X(txn_prepared_part_gives_up)                                                                  \
-    /* L13: A part that has only read unlocks its keys after each step. */                         \
+    X(txn_participant_reads_uncommitted)                                                           \
+    /* L13: A prepared participant aborts by itself when its first shard has another leader. */    \
+    X(txn_prepared_participant_gives_up)                                                           \
+    /* L13: A participant that has only read unlocks its keys after each step. */                  \
     X(txn_reader_unlocks_early)                                                                    \
-    /* L13: The parts receive the outcome before the D row is committed. */                        \
+    /* L13: The participants receive the outcome before the D row is committed. */                 \
     X(txn_report_before_commit)                                                                    \
     /* L13: A new leader reports an abort before it has applied the earlier entries. */            \
     X(txn_report_before_ready)                                                                     \
     /* L13: A query gets an abort although the coordinator still runs the attempt. */              \
     X(txn_running_is_aborted)                                                                      \
-    /* L13: A part votes before its P row is committed. */                                         \
+    /* L13: A participant votes before its P row is committed. */                                  \
     X(txn_vote_before_commit)
 
 /* The simulator has no reader of the archive, so the crash matrix must detect these bugs. */

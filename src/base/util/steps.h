@@ -2,7 +2,7 @@
  * data being durable. Each step has a name in the list below and is written in the code as
  *
  *     err = DURABLE_STEP(flush_written, ops->write(kv, batch, error));
- *     DURABLE_STEP_VOID(mark_put, wal_put_mark(wal, id, position, members));
+ *     DURABLE_STEP_VOID(flushed_index_put, wal_put_flushed_index(wal, id, position, members));
  *
  * In normal builds, the macros only make the call. With -DDURABLE_STEPS the linked test is called
  * before and after each step. The test can then stop the simulated machine on either side of the
@@ -78,26 +78,26 @@
     X(hard_state_put)          /* The next batch of the log contains the term and the vote. */     \
     X(members_put)             /* The next batch of the log contains a change of the members. */   \
     X(stored_reported)         /* The Raft core may acknowledge what the log has stored. */        \
-    /* ---- flush, then mark, then compaction (L3) ---- */                                         \
-    X(flush_written)      /* The rows and the applied index are durable, as one batch. */          \
-    X(flush_noted)        /* The snapshot mark may move up to the flushed rows. */                 \
-    X(memory_pushed_out)  /* Durable rows were moved from LevelDB's log to a table. */             \
-    X(store_reopened)     /* LevelDB was closed after an error and opened again. */                \
-    X(value_file_named)   /* The name of a new value file is durable. */                           \
-    X(values_written)     /* Some values of a batch were written, but are not synced yet. */       \
-    X(values_synced)      /* All values of a batch are durable. LevelDB may point to them. */      \
-    X(batch_written)      /* LevelDB durably has the pointers and the small rows of a batch. */    \
-    X(values_cut)         /* The values of a failed batch were deleted. */                         \
-    X(values_moved)       /* LevelDB durably points to the new places of some values. */           \
-    X(value_file_deleted) /* A value file that no reader needs was deleted. */                     \
-    X(database_deleted)   /* The LevelDB files of a generation were deleted, after its values. */  \
-    X(archive_written)    /* Entries were written to the archive, but are not synced yet. */       \
-    X(archive_synced)     /* These entries are durable, unless their file is new. */               \
-    X(archive_named)      /* The name of a new file of the archive is durable. */                  \
-    X(archive_noted)      /* The snapshot mark may move up to the archived entries. */             \
+    /* ---- flush, log the flushed index, then compaction (L3) ---- */                             \
+    X(flush_written)     /* The rows and the applied index are durable, as one batch. */           \
+    X(flush_noted)       /* The logged flushed index may move up to the flushed rows. */           \
+    X(memory_pushed_out) /* Durable rows were moved from LevelDB's log to a table. */              \
+    X(store_reopened)    /* LevelDB was closed after an error and opened again. */                 \
+    X(blob_file_named)   /* The name of a new blob file is durable. */                             \
+    X(values_written)    /* Some values of a batch were written, but are not synced yet. */        \
+    X(values_synced)     /* All values of a batch are durable. LevelDB may point to them. */       \
+    X(batch_written)     /* LevelDB durably has the pointers and the small rows of a batch. */     \
+    X(values_cut)        /* The values of a failed batch were deleted. */                          \
+    X(values_moved)      /* LevelDB durably points to the new places of some values. */            \
+    X(blob_file_deleted) /* A blob file that no reader needs was deleted. */                       \
+    X(database_deleted)  /* The LevelDB files of a generation were deleted, after its values. */   \
+    X(archive_written)   /* Entries were written to the archive, but are not synced yet. */        \
+    X(archive_synced)    /* These entries are durable, unless their file is new. */                \
+    X(archive_named)     /* The name of a new file of the archive is durable. */                   \
+    X(archive_noted)     /* The logged flushed index may move up to the archived entries. */       \
     X(archive_file_deleted) /* A file of the archive was deleted. */                               \
-    X(mark_put)             /* The next batch of the log contains the snapshot mark. */            \
-    X(mark_noted)           /* The mark is durable. The log may be compacted up to it. */          \
+    X(flushed_index_put)    /* The next batch of the log contains the flushed index. */            \
+    X(flushed_index_noted)  /* It is durable. The log may be compacted up to it. */                \
     X(base_put)             /* The next batch of the log contains the log start. */                \
     X(base_noted)           /* The log start is durable. Earlier entries may leave memory. */      \
     /* ---- installs (L5) ---- */                                                                  \

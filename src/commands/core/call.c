@@ -3,9 +3,9 @@
 #include "commands/core/call.h"
 
 #include "commands/core/call_run.h"
-#include "data/keyspace/hot_held.h"
-#include "data/keyspace/hot_pages.h"
-#include "data/keyspace/records.h"
+#include "data/keyspace/cache_held.h"
+#include "data/keyspace/cache_pages.h"
+#include "data/keyspace/catalog.h"
 #include "data/paged/chunks.h"
 #include "data/registry/types.h"
 
@@ -25,14 +25,14 @@ static void make_reply_wait_for(struct call *c, uint64_t index)
 
 void call_wait_for_all_changes(struct call *c)
 {
-    make_reply_wait_for(c, hot_last_change_index(c->shard.hot));
+    make_reply_wait_for(c, cache_last_change_index(c->shard.cache));
 }
 
 void call_use_database(struct call *c, int database)
 {
     ASSERT(database >= 0 && database < DATABASE_COUNT);
     c->database = database;
-    c->shard.keyspace = c->shard.hot == NULL ? NULL : call_choose_keyspace(c, c->shard.hot);
+    c->shard.keyspace = c->shard.cache == NULL ? NULL : call_choose_keyspace(c, c->shard.cache);
     call_clear_lookups(c); /* the same argument names another key in the new database */
 }
 
@@ -48,8 +48,8 @@ static bool is_argument(const struct call *c, struct bytes key)
     return false;
 }
 
-static void cache_lookup(struct call *c, struct bytes key, uint64_t order, bool has_value,
-                         struct object *object)
+static void remember_lookup(struct call *c, struct bytes key, uint64_t order, bool has_value,
+                            struct object *object)
 {
     if (c->lookups.count == CALL_FOUND_MAX || !is_argument(c, key))
         return;
@@ -76,7 +76,7 @@ static bool is_expired(const struct call *c, const struct object *object)
 /* Returns whether only the commands of an upstream may delete expired keys and fields. */
 static bool follows_upstream(const struct call *c)
 {
-    return records_upstream_mode(c->shard.hot->records) != UPSTREAM_OFF;
+    return catalog_upstream_mode(c->shard.cache->catalog) != UPSTREAM_OFF;
 }
 
 /* Deletes the key if it has expired, and returns its object or NULL. The deletion is a change of
@@ -87,8 +87,9 @@ static struct object *delete_if_expired(struct call *c, struct object *object)
     if (object == NULL || !object_is_present(object) || !is_expired(c, object))
         return object;
     if ((c->env->keeps_expired && (c->command->flags & CMD_WRITE) == 0) || follows_upstream(c) ||
-        hot_keeps_expired(c->shard.hot)) {
-        make_reply_wait_for(c, hot_object_change_index(c->shard.hot, c->shard.keyspace, object));
+        cache_keeps_expired(c->shard.cache)) {
+        make_reply_wait_for(c,
+                            cache_object_change_index(c->shard.cache, c->shard.keyspace, object));
         return NULL;
     }
     struct bytes key = object_key(object);
@@ -105,7 +106,7 @@ static struct object *delete_if_expired(struct call *c, struct object *object)
         buf_append(&long_name, key);
         name_data = long_name.data;
     }
-    hot_delete_expired_key(c->shard.hot, c->shard.keyspace, object);
+    cache_delete_expired_key(c->shard.cache, c->shard.keyspace, object);
     object = table_find(&c->shard.keyspace->table, order, bytes_of(name_data, name_size));
     buf_free(&long_name);
     call_clear_lookups(c);
@@ -124,8 +125,8 @@ static struct object *delete_expired_elements(struct call *c, struct object *obj
 {
     while (object != NULL && has_expired_elements(c, object) && !follows_upstream(c) &&
            !c->is_aborted) {
-        if (hot_keeps_expired(c->shard.hot)) {
-            hot_note_needed_expiry(c->shard.hot);
+        if (cache_keeps_expired(c->shard.cache)) {
+            cache_note_needed_expiry(c->shard.cache);
             c->is_aborted = true;
             return NULL;
         }
@@ -134,9 +135,10 @@ static struct object *delete_expired_elements(struct call *c, struct object *obj
         uint64_t order = object->order;
         struct buf name = {0};
         buf_append(&name, key);
-        uint32_t count = hot_expire_elements(c->shard.hot, c->shard.keyspace, object, c->now_ms);
+        uint32_t count =
+            cache_expire_elements(c->shard.cache, c->shard.keyspace, object, c->now_ms);
         c->counts.expired_subkeys += keyspace_is_internal(c->shard.keyspace) ? 0 : count;
-        c->changes += c->is_aborted; /* A page fault has failed, so the run must be undone. */
+        c->changes += c->is_aborted; /* A page fault has failed, so the task must be undone. */
         object = table_find(&c->shard.keyspace->table, order, buf_bytes(&name));
         if (object == NULL || !object_is_present(object))
             c->env->notify(c, 'g', "del", buf_bytes(&name));
@@ -159,7 +161,7 @@ static struct object *hide_expired(struct call *c, struct object *object, bool u
         return object;
     bool may_hide = !object_is_paged(object) || uses_pages;
     if (may_hide && value_has_expired_elements(object_tail_pointer(object), c->now_ms))
-        hot_hide_expired_elements(c->shard.hot, c->shard.keyspace, object, c->now_ms);
+        cache_hide_expired_elements(c->shard.cache, c->shard.keyspace, object, c->now_ms);
     return value_must_be_deleted(object_tail_pointer(object)) ? NULL : object;
 }
 
@@ -171,14 +173,14 @@ static bool takes_string_parts(const struct call *c)
 /* The commands of an upstream must not fail, so they load a string of any size. */
 static bool is_string_too_long(const struct call *c, const struct object *object)
 {
-    return hot_is_string_too_long(c->shard.hot, c->shard.keyspace, object) &&
+    return cache_is_string_too_long(c->shard.cache, c->shard.keyspace, object) &&
            !call_is_from_upstream(c);
 }
 
 /* Returns whether the object is the head of a string that is not loaded for this command. */
 static bool stays_on_disk(const struct call *c, const struct object *object)
 {
-    return takes_string_parts(c) ? hot_may_page_string(c->shard.hot, c->shard.keyspace, object)
+    return takes_string_parts(c) ? cache_may_page_string(c->shard.cache, c->shard.keyspace, object)
                                  : is_string_too_long(c, object);
 }
 
@@ -187,19 +189,20 @@ static bool stays_on_disk(const struct call *c, const struct object *object)
 static bool find_in_memory(struct call *c, struct bytes key, bool needs_value, uint64_t order,
                            struct object **object)
 {
-    enum hot_need need = needs_value ? HOT_VALUE : HOT_HEAD;
-    enum hot_found found = hot_find(c->shard.hot, c->shard.keyspace, order, key, need, object);
+    enum cache_need need = needs_value ? CACHE_VALUE : CACHE_HEAD;
+    enum cache_found found =
+        cache_find(c->shard.cache, c->shard.keyspace, order, key, need, object);
     /* A transaction has changed a key that this command has not declared, or the other way round.
      * Such a key is as unavailable as one of another shard. */
-    if (*object != NULL && (*object)->is_ahead &&
-        !hot_may_use_ahead_object(c->shard.hot, *object)) {
+    if (*object != NULL && (*object)->is_unapplied &&
+        !cache_may_use_unapplied_object(c->shard.cache, *object)) {
         c->is_aborted = c->wrong_shard = true;
         *object = NULL;
         return true;
     }
     if (*object != NULL && !c->keeps_access && (c->command->runs & RUN_NO_TOUCH) == 0)
-        hot_touch_object(c->shard.hot, *object, c->random ^ order << 16);
-    return found != HOT_COLD || (*object != NULL && stays_on_disk(c, *object));
+        cache_touch_object(c->shard.cache, *object, c->random ^ order << 16);
+    return found != CACHE_COLD || (*object != NULL && stays_on_disk(c, *object));
 }
 
 bool call_find_in_memory(struct call *c, struct bytes key, bool needs_value, uint64_t *order,
@@ -213,27 +216,28 @@ bool call_find_in_memory(struct call *c, struct bytes key, bool needs_value, uin
     }
     bool is_hashed =
         c->lookups.hashed_key.data == key.data && c->lookups.hashed_key.size == key.size;
-    *order = is_hashed
-                 ? c->lookups.hashed_order
-                 : hot_key_order(c->shard.hot,
-                                 keyspace_slot_of_key(c->shard.hot, c->shard.keyspace, key), key);
+    *order =
+        is_hashed
+            ? c->lookups.hashed_order
+            : cache_key_order(c->shard.cache,
+                              keyspace_slot_of_key(c->shard.cache, c->shard.keyspace, key), key);
     if (!find_in_memory(c, key, needs_value, *order, object))
         return false;
     *object = c->is_replica ? hide_expired(c, *object, false) : delete_if_expired(c, *object);
     if (*object != NULL && !c->is_replica && has_expired_elements(c, *object) &&
         !object_is_paged(*object))
         *object = delete_expired_elements(c, *object);
-    cache_lookup(c, key, *order, needs_value, *object);
+    remember_lookup(c, key, *order, needs_value, *object);
     return true;
 }
 
-/* Returns true if the key belongs to this shard, and otherwise aborts the run. The router has
+/* Returns true if the key belongs to this shard, and otherwise aborts the task. The router has
  * checked only the keys that the command declares. A script could use other keys and create a key
  * in the wrong shard, where no later request would find it. */
 static bool check_key_is_in_shard(struct call *c, uint64_t order)
 {
     uint64_t slot = order >> 48;
-    if (slot >= c->shard.hot->first_slot && slot <= c->shard.hot->last_slot)
+    if (slot >= c->shard.cache->first_slot && slot <= c->shard.cache->last_slot)
         return true;
     c->is_aborted = c->wrong_shard = true;
     return false;
@@ -256,14 +260,14 @@ static bool expires_elements_for_head(const struct call *c, const struct object 
  * could still have ended with WRONGTYPE. */
 static struct object *use_paged_value(struct call *c, struct object *object, bool needs_value)
 {
-    struct hot *hot = c->shard.hot;
-    call_begin_page_use(c, hot);
-    hot_offer_for_conversion(hot, c->shard.keyspace, object);
+    struct object_cache *cache = c->shard.cache;
+    call_begin_page_use(c, cache);
+    cache_offer_for_conversion(cache, c->shard.keyspace, object);
     bool has_expired = value_has_expired_elements(object_tail_pointer(object), c->expired_ms);
     if (!needs_value && !(has_expired && expires_elements_for_head(c, object)))
         return object;
     bool may_edit = has_expired || (c->command->flags & CMD_WRITE) != 0;
-    if (may_edit && c->env->context == NULL && !hot->is_only_copy) {
+    if (may_edit && c->env->context == NULL && !cache->is_only_copy) {
         ASSERT(c->changes == 0);
         call_fail_pages(c, CALL_PAGES_NEED_FIBER);
     } else if (has_expired) {
@@ -274,7 +278,7 @@ static struct object *use_paged_value(struct call *c, struct object *object, boo
 }
 
 /* Looks up a key, and loads it first if it is cold. Returns its object, which may be that of a
- * deleted key (OBJECT_ABSENT). Returns NULL if there is no such key or the run was aborted. */
+ * deleted key (OBJECT_ABSENT). Returns NULL if there is no such key or the task was aborted. */
 static struct object *find_object(struct call *c, struct bytes key, bool needs_value,
                                   uint64_t *order)
 {
@@ -293,7 +297,7 @@ static struct object *find_object(struct call *c, struct bytes key, bool needs_v
         return NULL;
     if (object != NULL && object_is_paged(object))
         object = use_paged_value(c, object, needs_value);
-    make_reply_wait_for(c, hot_object_change_index(c->shard.hot, c->shard.keyspace, object));
+    make_reply_wait_for(c, cache_object_change_index(c->shard.cache, c->shard.keyspace, object));
     return object;
 }
 
@@ -372,8 +376,8 @@ static struct object *use_long_string(struct call *c, struct object *object)
         call_fail_pages(c, CALL_PAGES_TOO_MANY);
         return NULL;
     }
-    call_begin_page_use(c, c->shard.hot);
-    hot_page_string(c->shard.hot, c->shard.keyspace, object);
+    call_begin_page_use(c, c->shard.cache);
+    cache_page_string(c->shard.cache, c->shard.keyspace, object);
     return object;
 }
 
@@ -449,7 +453,7 @@ static void finish_change(struct call *c)
     ASSERT(!c->is_replica);
     call_clear_lookups(c);
     c->changes++;
-    make_reply_wait_for(c, c->shard.hot->open_index);
+    make_reply_wait_for(c, c->shard.cache->open_index);
 }
 
 /* Returns true if an expiry is in the past, so that the key must be deleted. */
@@ -472,7 +476,7 @@ void call_set_string(struct call *c, struct bytes key, struct bytes value, int64
         (void)call_delete(c, key);
         return;
     }
-    (void)hot_set_string(c->shard.hot, c->shard.keyspace, order, key, object, value, expire_ms);
+    (void)cache_set_string(c->shard.cache, c->shard.keyspace, order, key, object, value, expire_ms);
     finish_change(c);
     if (!is_present)
         call_notify(c, 'n', "new", key);
@@ -486,9 +490,9 @@ void call_write_string(struct call *c, struct bytes key, size_t offset, struct b
         return;
     ASSERT(object != NULL && object_is_present(object));
     if (object->state == OBJECT_HEAD &&
-        !chunks_prepare_write(hot_paged_of(object), offset, bytes.size))
+        !chunks_prepare_write(cache_paged_of(object), offset, bytes.size))
         return;
-    (void)hot_write_string(c->shard.hot, c->shard.keyspace, object, offset, bytes);
+    (void)cache_write_string(c->shard.cache, c->shard.keyspace, object, offset, bytes);
     finish_change(c);
 }
 
@@ -499,7 +503,7 @@ void call_set_int(struct call *c, struct bytes key, int64_t value)
     if (c->is_aborted)
         return;
     ASSERT(object != NULL && object_is_present(object));
-    (void)hot_set_int(c->shard.hot, c->shard.keyspace, object, value);
+    (void)cache_set_int(c->shard.cache, c->shard.keyspace, object, value);
     finish_change(c);
 }
 
@@ -515,7 +519,7 @@ bool call_edit_begin(struct call *c, struct bytes key, enum object_type type, st
     }
     if (!call_check_edit_size(c))
         return false;
-    hot_edit_begin(c->shard.hot, c->shard.keyspace, order, key, object, type, edit);
+    cache_edit_begin(c->shard.cache, c->shard.keyspace, order, key, object, type, edit);
     return true;
 }
 
@@ -523,13 +527,13 @@ void call_edit_end(struct call *c, struct bytes key, struct edit *edit, bool has
 {
     struct object *object = edit->object;
     bool existed = object != NULL;
-    if (hot_has_page_failure(c->shard.hot))
-        has_changed = existed; /* The run must be undone. */
+    if (cache_has_page_failure(c->shard.cache))
+        has_changed = existed; /* The task must be undone. */
     if (!existed)
         object =
             table_find(&c->shard.keyspace->table, edit->order, key); /* a deleted key, or NULL */
-    object =
-        hot_edit_end(c->shard.hot, c->shard.keyspace, edit->order, key, object, edit, has_changed);
+    object = cache_edit_end(c->shard.cache, c->shard.keyspace, edit->order, key, object, edit,
+                            has_changed);
     /* A key that did not exist before and does not exist now has no rows, so nothing has
      * changed. */
     bool exists = object != NULL && object_is_present(object);
@@ -557,7 +561,7 @@ void call_set_value(struct call *c, struct bytes key, struct value *value, int64
         (void)call_delete(c, key);
         return;
     }
-    (void)hot_set_value(c->shard.hot, c->shard.keyspace, order, key, object, value, expire_ms);
+    (void)cache_set_value(c->shard.cache, c->shard.keyspace, order, key, object, value, expire_ms);
     finish_change(c);
     if (!is_present)
         call_notify(c, 'n', "new", key);
@@ -569,7 +573,7 @@ bool call_delete(struct call *c, struct bytes key)
     struct object *object = find_object(c, key, false, &order);
     if (c->is_aborted || object == NULL || !object_is_present(object))
         return false;
-    hot_delete_key(c->shard.hot, c->shard.keyspace, object);
+    cache_delete_key(c->shard.cache, c->shard.keyspace, object);
     finish_change(c);
     return true;
 }
@@ -583,9 +587,9 @@ void call_set_expire(struct call *c, struct bytes key, int64_t expire_ms)
         return;
     ASSERT(object != NULL && object_is_present(object));
     if (is_expiry_past(c, expire_ms))
-        hot_delete_key(c->shard.hot, c->shard.keyspace, object);
+        cache_delete_key(c->shard.cache, c->shard.keyspace, object);
     else
-        (void)hot_set_expire(c->shard.hot, c->shard.keyspace, object, expire_ms);
+        (void)cache_set_expire(c->shard.cache, c->shard.keyspace, object, expire_ms);
     finish_change(c);
 }
 
@@ -594,60 +598,61 @@ void call_rename(struct call *c, struct bytes from, struct bytes to)
     ASSERT(!bytes_equal(from, to));
     uint64_t from_order, to_order;
     (void)call_delete(c, to);
-    /* `from` must be looked up first. Looking up `to` may suspend the run to load a cold key.
+    /* `from` must be looked up first. Looking up `to` may suspend the task to load a cold key.
      * Meanwhile the object of a deleted key may be freed, but not the object of an existing key. */
     struct object *from_object = find_object(c, from, false, &from_order);
     struct object *to_object = find_object(c, to, false, &to_order);
     if (c->is_aborted)
         return;
     ASSERT(from_object != NULL && object_is_present(from_object) && from_object != to_object);
-    hot_rename_key(c->shard.hot, c->shard.keyspace, from_object, to_order, to, to_object);
+    cache_rename_key(c->shard.cache, c->shard.keyspace, from_object, to_order, to, to_object);
     finish_change(c);
     call_notify(c, 'n', "new", to);
 }
 
-void call_note_record_changes(struct call *c, size_t size)
+void call_note_catalog_changes(struct call *c, size_t size)
 {
-    c->shard.hot->open_size += size;
+    c->shard.cache->open_size += size;
     finish_change(c);
 }
 
-static bool put_record(struct call *c, int kind, struct bytes name, struct bytes data)
+static bool put_catalog_entry(struct call *c, int kind, struct bytes name, struct bytes data)
 {
-    ASSERT((c->command->runs & RUN_CHANGES_RECORDS) != 0 && c->shard.hot->is_open);
-    if (name.size > RECORD_NAME_MAX) {
-        call_error(c, "ERR the name is longer than %d bytes", RECORD_NAME_MAX);
+    ASSERT((c->command->runs & RUN_CHANGES_CATALOG) != 0 && c->shard.cache->is_open);
+    if (name.size > CATALOG_NAME_MAX) {
+        call_error(c, "ERR the name is longer than %d bytes", CATALOG_NAME_MAX);
         return false;
     }
     if (!call_check_entry_size(c, name.size + data.size))
         return false;
-    records_put(c->shard.hot->records, c->shard.hot->open_index, (enum record_kind)kind, name,
+    catalog_put(c->shard.cache->catalog, c->shard.cache->open_index, (enum catalog_kind)kind, name,
                 data);
-    call_note_record_changes(c, name.size + data.size);
+    call_note_catalog_changes(c, name.size + data.size);
     return true;
 }
 
-bool call_put_record(struct call *c, int kind, struct bytes name, struct bytes data)
+bool call_put_catalog_entry(struct call *c, int kind, struct bytes name, struct bytes data)
 {
-    ASSERT(kind != RECORD_LIBRARY);
-    return put_record(c, kind, name, data);
+    ASSERT(kind != CATALOG_LIBRARY);
+    return put_catalog_entry(c, kind, name, data);
 }
 
 bool call_put_library(struct call *c, struct bytes name, struct bytes data, struct bytes code)
 {
-    if (!put_record(c, RECORD_LIBRARY, name, data))
+    if (!put_catalog_entry(c, CATALOG_LIBRARY, name, data))
         return false;
-    hot_describe_loaded_library(c->shard.hot, code);
+    cache_describe_loaded_library(c->shard.cache, code);
     return true;
 }
 
-void call_delete_record(struct call *c, int kind, struct bytes name)
+void call_delete_catalog_entry(struct call *c, int kind, struct bytes name)
 {
-    ASSERT((c->command->runs & RUN_CHANGES_RECORDS) != 0 && c->shard.hot->is_open);
-    if (kind == RECORD_LIBRARY)
-        hot_describe_deleted_library(c->shard.hot, name);
-    records_delete(c->shard.hot->records, c->shard.hot->open_index, (enum record_kind)kind, name);
-    call_note_record_changes(c, name.size);
+    ASSERT((c->command->runs & RUN_CHANGES_CATALOG) != 0 && c->shard.cache->is_open);
+    if (kind == CATALOG_LIBRARY)
+        cache_describe_deleted_library(c->shard.cache, name);
+    catalog_delete(c->shard.cache->catalog, c->shard.cache->open_index, (enum catalog_kind)kind,
+                   name);
+    call_note_catalog_changes(c, name.size);
 }
 
 bool call_permits_key(const struct call *c, struct bytes name, uint32_t key_flags)

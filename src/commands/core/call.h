@@ -19,7 +19,7 @@
 #include "data/keyspace/object.h"
 #include "data/value/value.h"
 
-struct hot;
+struct object_cache;
 struct keyspace;
 struct page_read;
 struct paged;
@@ -40,8 +40,8 @@ struct call_found {
 
 /* The lookups that need not be repeated. */
 struct call_lookups {
-    /* An argument that was hashed before the run, and its result of hot_key_order. The argument is
-     * compared by address. data NULL: none. */
+    /* An argument that was hashed before the run, and its result of cache_key_order. The argument
+     * is compared by address. data NULL: none. */
     struct bytes hashed_key;
     uint64_t hashed_order;
     int count;
@@ -50,9 +50,9 @@ struct call_lookups {
 
 /* The shard whose keys the command uses. */
 struct call_shard {
-    struct hot *hot;           /* NULL for RUN_LOCAL and RUN_ALL_SHARDS */
-    struct keyspace *keyspace; /* the keyspace of call.database, or that of a service */
-    /* Log index of the newest unapplied change that the reply depends on; see hot.h. */
+    struct object_cache *cache; /* NULL for RUN_LOCAL and RUN_ALL_SHARDS */
+    struct keyspace *keyspace;  /* the keyspace of call.database, or that of a service */
+    /* Log index of the newest unapplied change that the reply depends on; see cache.h. */
     uint64_t gate;
     uint64_t entry_size_max; /* maximum size of the log entry, checked by call_check_entry_size */
 };
@@ -89,7 +89,8 @@ enum call_page_result {
 
 /* The use of paged values by the present command (call_pages.c). */
 struct call_pages {
-    struct hot *hot; /* the command is the user of the pager of this shard; NULL: of none */
+    /* The command is the user of the pager of this shard; NULL: of none. */
+    struct object_cache *cache;
     enum call_page_result result; /* the first failure */
     size_t reply_begin;           /* size of the reply buffer before the first use */
     /* Bytes of all pages of the shard, plus 1, before a transaction or script first used one. */
@@ -113,10 +114,10 @@ struct call_limits {
 /* Functions and settings that exec/ provides to commands. exec/ fills it in, and
  * commands only read it. */
 struct call_env {
-    /* Suspends the run and reads the rows of a cold key. Returns false if the read failed; a later
+    /* Suspends the task and reads the rows of a cold key. Returns false if the read failed; a later
      * call may succeed. */
     bool (*load_cold_key)(struct call *c, uint64_t order, struct bytes key, bool needs_value);
-    /* Loads pages as pager.fault does (data/paged/pager.h), and may suspend the run. */
+    /* Loads pages as pager.fault does (data/paged/pager.h), and may suspend the task. */
     enum call_page_result (*load_pages)(struct call *c, struct paged *paged,
                                         struct page_read **reads, size_t count);
     void (*report_damaged_pages)(struct call *c);
@@ -128,7 +129,7 @@ struct call_env {
     bool (*permits_key)(const struct call *c, struct bytes key, uint32_t key_flags);
     /* See call_check_further_key. Before it returns false, it lets the request start again. */
     bool (*may_use_further_key)(const struct call *c, struct bytes key);
-    void *context;          /* the run, if it can be suspended; otherwise NULL */
+    void *context;          /* the task, if it can be suspended; otherwise NULL */
     uint64_t long_work_min; /* see call_expect_work; usually CALL_LONG_WORK */
     int databases;          /* number of databases that clients can use */
     bool refuses_writes;    /* writes are refused now; see call_may_store_result */
@@ -168,10 +169,10 @@ struct call {
      * keys as missing, and change, count and notify nothing. call_run replaces the reply by an
      * error. */
     bool is_aborted;
-    bool wrong_shard; /* the run was aborted because a key belongs to another shard */
+    bool wrong_shard; /* the task was aborted because a key belongs to another shard */
     /* The command has failed for a reason that Redis does not have: a key of another shard,
      * entry-max, or unreadable rows. A transaction or script must not continue without it. */
-    bool fails_run;
+    bool fails_task;
     uint64_t changes;  /* number of keys changed so far */
     uint64_t gap_size; /* bytes of zeros that the run has added to strings without logging them */
     const struct type_env *types; /* NULL if the command runs without a shard */
@@ -215,8 +216,8 @@ void call_error_not_integer(struct call *c); /* ERR value is not an integer or o
 void call_error_not_float(struct call *c);   /* ERR value is not a valid float */
 
 /* Like call_error, for a reason that Redis does not have. It also ends the transaction or script
- * (fails_run). */
-void call_error_and_fail_run(struct call *c, const char *text);
+ * (fails_task). */
+void call_error_and_fail_task(struct call *c, const char *text);
 
 /* Sets has_failed, after the caller has written an error to c->reply with other functions. */
 void call_note_error(struct call *c);
@@ -392,7 +393,7 @@ void call_rename(struct call *c, struct bytes from, struct bytes to);
  * request is blocked, and the command must return at once without a reply. When one of its keys
  * changes in any way, the command function is called again from its beginning. Several blocked
  * requests run in the order of their arrival. The request also ends by timeout or CLIENT UNBLOCK.
- * Changes that the run made before stay, such as the new consumer of XREADGROUP.
+ * Changes that the task made before stay, such as the new consumer of XREADGROUP.
  *
  * If the result is false, the command must reply nil, because it runs in a transaction or has timed
  * out.
@@ -421,17 +422,17 @@ void call_set_awaited_group(struct call *c, struct bytes group, bool claims);
  * such requests wait for the same change, so call_retry_after counts only for the first of them. */
 void call_await_service_key(struct call *c);
 
-/* These functions write or delete a record of the cluster: an ACL user or a function library
- * (data/keyspace/records.h). Only RUN_CHANGES_RECORDS commands may call these functions; they
+/* These functions write or delete a catalog entry: an ACL user or a function library
+ * (data/keyspace/catalog.h). Only RUN_CHANGES_CATALOG commands may call these functions; they
  * run on the first shard. The change belongs to the open log entry, and the reply waits for this
- * entry. call_put_record replies an error and returns false if the record does not fit into the
- * entry. A deleted record must exist. */
-bool call_put_record(struct call *c, int kind, struct bytes name, struct bytes data);
-/* call_put_record for a function library. `code` is the argument of FUNCTION LOAD. */
+ * entry. call_put_catalog_entry replies an error and returns false if the catalog entry does not
+ * fit into the log entry. A deleted catalog entry must exist. */
+bool call_put_catalog_entry(struct call *c, int kind, struct bytes name, struct bytes data);
+/* call_put_catalog_entry for a function library. `code` is the argument of FUNCTION LOAD. */
 bool call_put_library(struct call *c, struct bytes name, struct bytes data, struct bytes code);
-void call_delete_record(struct call *c, int kind, struct bytes name);
-/* For a command that has changed the records itself, and so added `size` bytes to the entry. */
-void call_note_record_changes(struct call *c, size_t size);
+void call_delete_catalog_entry(struct call *c, int kind, struct bytes name);
+/* For a command that has changed the catalog itself, and so added `size` bytes to the entry. */
+void call_note_catalog_changes(struct call *c, size_t size);
 
 /* For the commands of services: returns whether the client's user may run this command with a key
  * that its key specs do not name. key_flags (enum key_flag) say what the command does with the key;
@@ -439,7 +440,7 @@ void call_note_record_changes(struct call *c, size_t size);
 bool call_permits_key(const struct call *c, struct bytes name, uint32_t key_flags);
 
 /* For the command of a service in a request of one shard: returns whether it may use the key. If
- * the key is in another shard or is locked, aborts the run, which then starts again as a
+ * the key is in another shard or is locked, aborts the task, which then starts again as a
  * transaction. */
 MUST_USE bool call_check_further_key(struct call *c, struct bytes key);
 

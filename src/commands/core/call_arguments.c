@@ -40,9 +40,9 @@ void call_error_not_float(struct call *c)
     call_error(c, "ERR value is not a valid float");
 }
 
-void call_error_and_fail_run(struct call *c, const char *text)
+void call_error_and_fail_task(struct call *c, const char *text)
 {
-    c->fails_run = true;
+    c->fails_task = true;
     call_error(c, "%s", text);
 }
 

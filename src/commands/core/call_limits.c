@@ -1,8 +1,8 @@
 /* Checks of limits: the sizes of keys, strings and log entries, and the work on the loop. See
  * call.h. */
 #include "commands/core/call_run.h"
-#include "data/keyspace/hot_held.h"
-#include "data/keyspace/records.h"
+#include "data/keyspace/cache_held.h"
+#include "data/keyspace/catalog.h"
 #include "data/registry/types.h"
 
 #define ENTRY_TOO_LARGE "ERR the change does not fit into one log entry (entry-max)"
@@ -21,18 +21,18 @@ bool call_check_entry_size(struct call *c, size_t size)
      * open_size is the size of the earlier changes in the open entry, for example those of the same
      * transaction. */
     uint64_t rows = (uint64_t)size + (size / STRING_CHUNK_SIZE + 4) * 64;
-    bool counts_twice = hot_has_change_stream(c->shard.hot);
-    if (c->shard.hot->open_size + (rows << counts_twice) <= c->shard.entry_size_max)
+    bool counts_twice = cache_has_change_stream(c->shard.cache);
+    if (c->shard.cache->open_size + (rows << counts_twice) <= c->shard.entry_size_max)
         return true;
-    call_error_and_fail_run(c, counts_twice ? ENTRY_TOO_LARGE
-                                   "; it counts twice while the change stream is on"
-                                            : ENTRY_TOO_LARGE);
+    call_error_and_fail_task(c, counts_twice ? ENTRY_TOO_LARGE
+                                    "; it counts twice while the change stream is on"
+                                             : ENTRY_TOO_LARGE);
     return false;
 }
 
 bool call_has_exceeded_entry_size(const struct call *c)
 {
-    return c->fails_run &&
+    return c->fails_task &&
            bytes_start_with(buf_bytes(c->reply.out), BYTES_LITERAL("-" ENTRY_TOO_LARGE));
 }
 
@@ -61,7 +61,7 @@ bool call_check_gap_size(struct call *c, uint64_t size)
         c->gap_size += size;
         return true;
     }
-    call_error_and_fail_run(
+    call_error_and_fail_task(
         c, "ERR a script or transaction may fill at most 1 GB of strings with zeros");
     return false;
 }
@@ -74,10 +74,10 @@ void call_reserve_entry_size(struct call *c, uint64_t size)
 bool call_may_store_result(const struct call *c, size_t size)
 {
     bool is_read_only =
-        c->expired_ms != 0 && records_upstream_mode(c->shard.hot->records) != UPSTREAM_OFF;
+        c->expired_ms != 0 && catalog_upstream_mode(c->shard.cache->catalog) != UPSTREAM_OFF;
     return !c->is_replica && !c->env->refuses_writes && !is_read_only &&
-           !hot_keeps_expired(c->shard.hot) &&
-           c->shard.hot->open_size + size <= c->shard.entry_size_max;
+           !cache_keeps_expired(c->shard.cache) &&
+           c->shard.cache->open_size + size <= c->shard.entry_size_max;
 }
 
 bool call_has_long_key(const struct command *command, const struct bytes *argv, int argc)

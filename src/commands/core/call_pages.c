@@ -1,13 +1,13 @@
-/* Connects a command with the pager of its shard (data/keyspace/hot_pages.h). A fault that exec/
+/* Connects a command with the pager of its shard (data/keyspace/cache_pages.h). A fault that exec/
  * cannot resolve at once aborts the call, like a key that cannot be read. See call_run.h. */
 #include "commands/core/call_run.h"
-#include "data/keyspace/hot_pages.h"
+#include "data/keyspace/cache_pages.h"
 
 void call_fail_pages(struct call *c, enum call_page_result result)
 {
     ASSERT(result != CALL_PAGES_LOADED);
-    if (c->pages.hot != NULL)
-        hot_fail_page_use(c->pages.hot);
+    if (c->pages.cache != NULL)
+        cache_fail_page_use(c->pages.cache);
     if (c->pages.result == CALL_PAGES_LOADED)
         c->pages.result = result;
     c->needs_fiber |= c->pages.result == CALL_PAGES_NEED_FIBER;
@@ -27,25 +27,25 @@ static void handle_damage(void *context)
     call_fail_pages(context, CALL_PAGES_DAMAGED);
 }
 
-void call_begin_page_use(struct call *c, struct hot *hot)
+void call_begin_page_use(struct call *c, struct object_cache *cache)
 {
-    if (c->pages.hot == hot)
+    if (c->pages.cache == cache)
         return;
-    ASSERT(c->pages.hot == NULL);
-    c->pages.hot = hot;
+    ASSERT(c->pages.cache == NULL);
+    c->pages.cache = cache;
     c->pages.reply_begin = c->reply.out->size;
     if (c->in_transaction && c->pages.memory_before == 0)
-        c->pages.memory_before = hot_paged_totals(hot).memory + 1;
-    hot_begin_page_use(hot, (struct page_user){handle_fault, handle_damage, c});
+        c->pages.memory_before = cache_paged_totals(cache).memory + 1;
+    cache_begin_page_use(cache, (struct page_user){handle_fault, handle_damage, c});
 }
 
 void call_end_page_use(struct call *c)
 {
     ASSERT(!c->has_moved);
-    if (c->pages.hot == NULL)
+    if (c->pages.cache == NULL)
         return;
     if (c->pages.result == CALL_PAGES_DAMAGED)
         c->env->report_damaged_pages(c);
-    hot_end_page_use(c->pages.hot);
-    c->pages.hot = NULL;
+    cache_end_page_use(c->pages.cache);
+    c->pages.cache = NULL;
 }

@@ -19,7 +19,7 @@ static void fetch_keys(const struct call *c)
     count = count < KEYS_MAX ? count : KEYS_MAX;
     for (int i = 0; i < count; i++) {
         struct bytes key = c->argv[keys[i].position];
-        orders[i] = hot_order_of_key(c->shard.hot, key);
+        orders[i] = cache_order_of_key(c->shard.cache, key);
         table_prefetch(&c->shard.keyspace->table, orders[i]);
     }
     for (int i = 0; i < count; i++)
@@ -45,7 +45,7 @@ static void end_aborted_command(struct call *c, size_t reply_begin)
         c->counts.hits = c->counts.misses = 0; /* The next start repeats the lookups. */
         return;
     }
-    c->fails_run = true;
+    c->fails_task = true;
     call_error(c, "%s", choose_abort_error(c));
     c->wrong_shard = false;
     c->pages.result = CALL_PAGES_LOADED;
@@ -59,7 +59,7 @@ static inline void run_function(struct call *c)
         c->has_moved = false;
         c->env->end_long_work(c);
     }
-    if (c->pages.hot != NULL)
+    if (c->pages.cache != NULL)
         call_end_page_use(c);
 }
 
@@ -154,8 +154,8 @@ void call_begin_inner(struct call *c, uint64_t random)
 
 bool call_end_inner(struct call *c)
 {
-    bool may_continue = !c->fails_run;
-    c->fails_run = false;
+    bool may_continue = !c->fails_task;
+    c->fails_task = false;
     return may_continue;
 }
 
@@ -175,7 +175,7 @@ bool call_run_action(struct call *c, struct service_step *step, const struct com
     c->step = step;
     run_function(c);
     bool has_failed = c->has_failed;
-    c->has_failed = c->fails_run;
+    c->has_failed = c->fails_task;
     c->step = NULL;
     c->reply = outer.reply;
     call_set_command(c, outer.command, outer.argv, outer.argc);

@@ -9,7 +9,7 @@
 
 #include "commands/core/call.h"
 #include "commands/core/service.h"
-#include "data/keyspace/hot.h"
+#include "data/keyspace/cache.h"
 
 /* The input of a call. Each field has the meaning of the same field in struct call or in one of its
  * parts. All pointers are borrowed until the call has ended. */
@@ -67,18 +67,19 @@ static inline void call_init(struct call *c, const struct call_setup *setup)
     c->lookups.hashed_order = setup->hashed_order;
 }
 
-/* Returns the keyspace that the present command of the call uses in this hot memory. */
-static inline struct keyspace *call_choose_keyspace(const struct call *c, const struct hot *hot)
+/* Returns the keyspace that the present command of the call uses in this object cache. */
+static inline struct keyspace *call_choose_keyspace(const struct call *c,
+                                                    const struct object_cache *cache)
 {
-    return hot->databases[command_keyspace(c->command, c->database)];
+    return cache->databases[command_keyspace(c->command, c->database)];
 }
 
-/* Gives a new call the hot memory of the shard that owns its keys. */
-static inline void call_use_shard(struct call *c, struct hot *hot)
+/* Gives a new call the object cache of the shard that owns its keys. */
+static inline void call_use_shard(struct call *c, struct object_cache *cache)
 {
-    c->types = &hot->env;
-    c->shard.hot = hot;
-    c->shard.keyspace = call_choose_keyspace(c, hot);
+    c->types = &cache->env;
+    c->shard.cache = cache;
+    c->shard.keyspace = call_choose_keyspace(c, cache);
 }
 
 /* Returns true if the command has failed at call_setup.entry_size_max. REQUIRES: the buffer of the
@@ -105,7 +106,7 @@ static inline bool call_needs_values(const struct command *command, const struct
 bool call_find_in_memory(struct call *c, struct bytes key, bool needs_value, uint64_t *order,
                          struct object **object);
 
-/* Runs the command function. If the run was aborted, its reply is replaced by an error. */
+/* Runs the command function. If the task was aborted, its reply is replaced by an error. */
 void call_run(struct call *c);
 
 /* Makes the reply wait until all present changes of the shard are committed and applied. Needed for
@@ -124,14 +125,14 @@ static inline bool call_awaits_pages(const struct call *c)
 
 /* A command may use the paged values of a shard between these calls. The lookups of call.h call the
  * first function, and call_run calls the second one. Both may be repeated. */
-void call_begin_page_use(struct call *c, struct hot *hot);
+void call_begin_page_use(struct call *c, struct object_cache *cache);
 void call_end_page_use(struct call *c);
 
 /* Aborts the call, and fails its paged values. The first reason counts. */
 void call_fail_pages(struct call *c, enum call_page_result result);
 
 /* Clears the cached lookups. Necessary after anything that may move or free an object: a change, a
- * load, or a suspension of the run. */
+ * load, or a suspension of the task. */
 static inline void call_clear_lookups(struct call *c)
 {
     c->lookups.count = 0;
@@ -157,7 +158,7 @@ void call_ignore_expiry(struct call *c);
 /* Sets is_aborted: the command finds no more keys and changes nothing more. */
 void call_abort(struct call *c);
 
-/* Resets the result after the changes of the run were undone and its reply was replaced by an
+/* Resets the result after the changes of the task were undone and its reply was replaced by an
  * error. `database` is the database with which the call began. */
 void call_discard_result(struct call *c, int database);
 
@@ -192,11 +193,11 @@ void call_begin_inner(struct call *c, uint64_t random);
 MUST_USE bool call_end_inner(struct call *c);
 
 /* Like call_run, for the next command of a transaction or script. Returns false if the transaction
- * or script must not continue without this command (fails_run). */
+ * or script must not continue without this command (fails_task). */
 MUST_USE bool call_run_inner(struct call *c, uint64_t random);
 
 /* Runs an action of a service inside the command of its step (commands/service/step.h), and appends
  * its reply to `out`. Returns whether the reply is an error. The step itself fails only with
- * fails_run. */
+ * fails_task. */
 bool call_run_action(struct call *c, struct service_step *step, const struct command *command,
                      const struct bytes *argv, int argc, struct buf *out);

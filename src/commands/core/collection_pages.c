@@ -1,7 +1,7 @@
 /* Loads the pages of a paged value before a command uses them. See collection.h. */
 #include "base/util/prng.h"
 #include "commands/core/collection.h"
-#include "data/keyspace/hot.h"
+#include "data/keyspace/cache.h"
 #include "data/paged/collections.h"
 #include "data/registry/types.h"
 

@@ -51,8 +51,8 @@ enum command_run {
     RUN_LOCAL = 1 << 0,       /* executed by server/ without a shard, like CLIENT */
     RUN_QUEUE = 1 << 1,       /* runs the commands that the connection has queued (EXEC) */
     RUN_ALL_SHARDS = 1 << 2,  /* uses all shards of the database, like KEYS and FLUSHALL */
-    RUN_SUSPENDS = 1 << 3,    /* runs on a fiber, because the run may be suspended */
-    RUN_INTERLEAVED = 1 << 4, /* a suspended run does not block its shards, like SCAN */
+    RUN_SUSPENDS = 1 << 3,    /* runs on a fiber, because the task may be suspended */
+    RUN_INTERLEAVED = 1 << 4, /* a suspended task does not block its shards, like SCAN */
     RUN_SCRIPT = 1 << 5,      /* runs other commands; may write unless it is CMD_READONLY */
     RUN_HEAD_ONLY = 1 << 6,   /* needs only type, expiry and size of its keys, not their values */
     RUN_PARTS = 1 << 7,       /* uses a long string in pages (string/string_parts.h) */
@@ -60,7 +60,7 @@ enum command_run {
     RUN_MAKES_ROOM = 1 << 9,  /* only deletes data, so it is accepted while the disk is full */
     RUN_UNQUEUED = 1 << 10,   /* executed immediately between MULTI and EXEC, not queued */
     RUN_IN_CLUSTER = 1 << 11, /* refused if the directive cluster-enabled is no */
-    RUN_CHANGES_RECORDS = 1 << 12, /* changes records of the cluster, like ACL SETUSER */
+    RUN_CHANGES_CATALOG = 1 << 12, /* changes the catalog of the cluster, like ACL SETUSER */
     RUN_WRAPS = 1 << 13,           /* ONCE: another command begins after ONCE_ARGUMENTS arguments */
     RUN_FUNCTION = 1 << 14,        /* with RUN_SCRIPT: argv[1] is the name of a function (FCALL) */
     /* With RUN_LOCAL: affects only its own connection, and need not wait for its earlier writes. */

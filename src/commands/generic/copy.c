@@ -1,7 +1,7 @@
 /* COPY and MOVE: copy a value with its expiry to another key or another database. */
 #include "commands/core/call.h"
 #include "commands/generic/generic_commands.h"
-#include "data/keyspace/hot.h"
+#include "data/keyspace/cache.h"
 #include "data/registry/types.h"
 
 struct copy_options {
@@ -73,7 +73,7 @@ static enum copy_result copy_typed_value(struct call *c, const struct object *ob
     return COPY_DONE;
 }
 
-/* Copies a value to another key. First makes a copy outside of the source object, because the run
+/* Copies a value to another key. First makes a copy outside of the source object, because the task
  * may be suspended to load the destination. In that time, the source may be removed from memory.
  * call_check_entry_size limits the size of the copy. */
 static enum copy_result copy_value(struct call *c, struct bytes from, int database, struct bytes to)

@@ -4,7 +4,7 @@
 #include "data/registry/types.h"
 
 /* Implements DEL and UNLINK. Both do the same, because a helper thread always frees large values
- * (data/keyspace/hot.h). */
+ * (data/keyspace/cache.h). */
 void generic_del(struct call *c)
 {
     enum { ROW_SIZE = 64 }; /* approximate size of the row of a deletion, without the key */

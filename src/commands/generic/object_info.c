@@ -4,7 +4,7 @@
 #include "commands/core/call.h"
 #include "commands/core/help.h"
 #include "commands/generic/generic_commands.h"
-#include "data/keyspace/hot_pages.h"
+#include "data/keyspace/cache_pages.h"
 #include "data/registry/types.h"
 
 enum { EMBSTR_SIZE_MAX = 44 };
@@ -106,6 +106,6 @@ void memory_usage(struct call *c)
         reply_null(&c->reply);
     else
         reply_int(&c->reply, (int64_t)(object_is_paged(object) || object->state == OBJECT_HEAD
-                                           ? hot_recorded_size(object)
-                                           : hot_object_memory(object)));
+                                           ? cache_recorded_size(object)
+                                           : cache_object_memory(object)));
 }

@@ -1,6 +1,6 @@
 /* SORT and SORT_RO. They reply the sorted elements of a list, set or sorted set, or the values of
  * other keys whose names contain these elements. All elements are copied first, because looking up
- * other keys may suspend the run. */
+ * other keys may suspend the task. */
 #include <stdio.h>
 #include <math.h>
 #include <stdlib.h>
@@ -57,7 +57,7 @@ static bool pattern_is_allowed(struct call *c, const char *option, struct bytes 
     char text[80];
     (void)snprintf(text, sizeof(text), "ERR %s option of SORT is not supported with several shards",
                    option);
-    call_error_and_fail_run(c, text);
+    call_error_and_fail_task(c, text);
     return false;
 }
 

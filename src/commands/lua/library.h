@@ -21,7 +21,7 @@ struct script_function {
     struct bytes description;
 };
 
-/* A library in the form in which the cluster stores it (data/keyspace/records.h):
+/* A library in the form in which the cluster stores it (data/keyspace/catalog.h):
  *
  *   count:le32 function{count} code
  *   function := name_size:le32 name flags:le32 has_description:u8 size:le32 description

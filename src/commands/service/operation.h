@@ -2,9 +2,10 @@
  * shards. It does so only by *operations*: a query reads such a key, and an order changes it.
  *
  * In a request of one shard, an operation is a plain call. If its key belongs to another shard or
- * is locked, the run is aborted, and the request starts again as a transaction. There the action is
- * a step in the shard of its subject (commands/service/step.h), and its operations are collected.
- * The coordinator executes them, and repeats the action until all its queries have an answer.
+ * is locked, the task is aborted, and the request starts again as a transaction. There the action
+ * is a step in the shard of its subject (commands/service/step.h), and its operations are
+ * collected. The coordinator executes them, and repeats the action until all its queries have an
+ * answer.
  *
  *   text       := size:le32 bytes
  *   operations := (text text text)*       name, key and data

@@ -84,7 +84,7 @@ void service_run_step(struct call *c)
     struct buf reply = {0};
     service_step_init(&step, c->argv[SERVICE_STEP_SUBJECT_AT], action.permits_all, action.answers);
     bool has_failed = call_run_action(c, &step, action.command, action.argv, action.argc, &reply);
-    if (c->fails_run)
+    if (c->fails_task)
         reply_append(&c->reply, buf_bytes(&reply));
     else
         reply_result(c, &step, has_failed, buf_bytes(&reply));

@@ -142,7 +142,7 @@ static bool remove_from_source(struct call *c, struct bytes from,
     struct edit edit;
     if (NODE_MUTANT(dead_letters_stay_in_their_queue))
         return true;
-    /* This edit can only fail if the run is aborted, which undoes the addition. */
+    /* This edit can only fail if the task is aborted, which undoes the addition. */
     if (!call_edit_begin(c, from, TYPE_QUEUE, &edit))
         return false;
     queue_remove(&edit, message);

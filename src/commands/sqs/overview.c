@@ -6,14 +6,14 @@
 /* Each queue may need several loads, during which the command holds the shard. */
 enum { DESCRIBED_MAX = 100 };
 
-/* The walk begins anew for each queue, because loading a queue may drop pages of the catalog. */
+/* The walk begins anew for each queue, because loading a queue may drop pages of the directory. */
 static bool find_next_name(struct call *c, struct sqs_name *name)
 {
     const struct bytes none = {0};
     const struct sqs_name after = *name;
-    struct catalog_walk walk =
-        catalog_begin_walk(c, CATALOG_QUEUES, none, none, sqs_name_bytes(&after));
-    while (catalog_next_name(&walk, name)) {
+    struct queue_directory_walk walk =
+        queue_directory_begin_walk(c, QUEUE_DIRECTORY_QUEUES, none, none, sqs_name_bytes(&after));
+    while (queue_directory_next_name(&walk, name)) {
         if (service_permits_key(c, sqs_name_bytes(name), 0))
             return true;
     }

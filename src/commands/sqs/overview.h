@@ -1,7 +1,7 @@
 /* The depths of many queues, for DescribeQueues and for the metrics. */
 #pragma once
 
-#include "commands/sqs/catalog.h"
+#include "commands/sqs/queue_directory.h"
 
 struct sqs_description {
     struct sqs_name name;

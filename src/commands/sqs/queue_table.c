@@ -6,7 +6,7 @@
 #include "commands/sqs/queue_commands.h"
 
 /* Each action runs on a fiber, because it may need keys that its arguments do not name: the
- * catalog, or a dead-letter queue. */
+ * directory, or a dead-letter queue. */
 #define ACTION(name_, arity_, flags_, runs_, function_, complexity_, summary_)                     \
     .name = (name_), .summary = (summary_), .complexity = (complexity_), .since = "7.2.0",         \
     .group = GROUP_SQS, .arity = (arity_), .flags = (flags_), .service = &sqs_service,             \

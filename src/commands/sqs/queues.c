@@ -1,8 +1,8 @@
 /* The actions that create, list, change, purge and delete queues. */
+#include "commands/sqs/move_tasks.h"
 #include "commands/sqs/queue_commands.h"
 #include "commands/sqs/settings.h"
 #include "commands/sqs/tags.h"
-#include "commands/sqs/tasks.h"
 
 enum {
     PAUSE_MS = 60 * 1000, /* between two purges, and between a deletion and a creation */
@@ -80,7 +80,7 @@ static void confirm_existing_queue(struct call *c, const struct sqs_settings *wa
 static void create_new_queue(struct call *c, const struct sqs_settings *wanted,
                              const struct sqs_members *members)
 {
-    if (catalog_read_note(c, CATALOG_DELETED, wanted->name, NULL))
+    if (queue_directory_read_note(c, QUEUE_DIRECTORY_DELETED, wanted->name, NULL))
         sqs_error(c, "QueueDeletedRecently",
                   "You must wait 60 seconds after deleting a queue before you can create another "
                   "with the same name.");
@@ -123,7 +123,7 @@ void sqs_get_queue_url(struct call *c)
         reply_name(c, c->argv[SQS_QUEUE_AT]);
 }
 
-/* The sources of a deleted dead-letter queue keep their policies, and stay in the catalog. */
+/* The sources of a deleted dead-letter queue keep their policies, and stay in the directory. */
 void sqs_delete_queue(struct call *c)
 {
     struct bytes name = c->argv[SQS_QUEUE_AT], text = {0};
@@ -136,11 +136,12 @@ void sqs_delete_queue(struct call *c)
     if (!call_check_edit_size(c))
         return;
     (void)call_delete(c, name);
-    catalog_remove(c, CATALOG_QUEUES, (struct bytes){0}, name);
+    queue_directory_remove(c, QUEUE_DIRECTORY_QUEUES, (struct bytes){0}, name);
     if (target.size > 0)
-        catalog_remove(c, CATALOG_SOURCES, sqs_name_bytes(&target), name);
+        queue_directory_remove(c, QUEUE_DIRECTORY_SOURCES, sqs_name_bytes(&target), name);
     move_tasks_store(c, name, &(struct move_tasks){0});
-    catalog_write_note(c, CATALOG_DELETED, name, BYTES_LITERAL(""), c->now_ms + PAUSE_MS);
+    queue_directory_write_note(c, QUEUE_DIRECTORY_DELETED, name, BYTES_LITERAL(""),
+                               c->now_ms + PAUSE_MS);
     reply_map(&c->reply, 0);
 }
 
@@ -292,9 +293,10 @@ static bool parse_page(struct call *c, const struct sqs_members *members,
     return !c->has_failed;
 }
 
-static bool next_permitted_name(struct call *c, struct catalog_walk *walk, struct sqs_name *name)
+static bool next_permitted_name(struct call *c, struct queue_directory_walk *walk,
+                                struct sqs_name *name)
 {
-    while (catalog_next_name(walk, name)) {
+    while (queue_directory_next_name(walk, name)) {
         if (service_permits_key(c, sqs_name_bytes(name), 0))
             return true;
     }
@@ -302,8 +304,8 @@ static bool next_permitted_name(struct call *c, struct catalog_walk *walk, struc
 }
 
 /* Replies the next names of the walk. Without names, omits their member if it is optional. */
-static void reply_page(struct call *c, struct catalog_walk walk, const struct page_of_names *page,
-                       const char *member, bool is_optional)
+static void reply_page(struct call *c, struct queue_directory_walk walk,
+                       const struct page_of_names *page, const char *member, bool is_optional)
 {
     struct sqs_name name, last = {0};
     bool has_more = next_permitted_name(c, &walk, &name);
@@ -344,8 +346,9 @@ void sqs_list_queues(struct call *c)
     if (!sqs_parse_members(c, table, SQS_QUEUE_AT, &members) || !parse_page(c, &members, &page))
         return;
     const struct bytes *prefix = sqs_value(&members, LIST_PREFIX);
-    struct catalog_walk walk = catalog_begin_walk(
-        c, CATALOG_QUEUES, none, prefix == NULL ? none : *prefix, sqs_name_bytes(&page.after));
+    struct queue_directory_walk walk =
+        queue_directory_begin_walk(c, QUEUE_DIRECTORY_QUEUES, none, prefix == NULL ? none : *prefix,
+                                   sqs_name_bytes(&page.after));
     reply_page(c, walk, &page, "QueueUrls", true);
 }
 
@@ -357,7 +360,8 @@ void sqs_list_dead_letter_source_queues(struct call *c)
     struct page_of_names page;
     if (sqs_begin_action(c, table, &members) == NULL || !parse_page(c, &members, &page))
         return;
-    struct catalog_walk walk = catalog_begin_walk(c, CATALOG_SOURCES, c->argv[SQS_QUEUE_AT],
-                                                  (struct bytes){0}, sqs_name_bytes(&page.after));
+    struct queue_directory_walk walk =
+        queue_directory_begin_walk(c, QUEUE_DIRECTORY_SOURCES, c->argv[SQS_QUEUE_AT],
+                                   (struct bytes){0}, sqs_name_bytes(&page.after));
     reply_page(c, walk, &page, "queueUrls", false);
 }

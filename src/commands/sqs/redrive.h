@@ -2,7 +2,7 @@
  * The functions that return bool fill in the failure if they return false. */
 #pragma once
 
-#include "commands/sqs/catalog.h"
+#include "commands/sqs/queue_directory.h"
 
 struct redrive_policy {
     struct sqs_name target; /* the dead-letter queue */

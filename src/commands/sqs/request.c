@@ -195,7 +195,7 @@ size_t sqs_xml_text_size(struct bytes text)
 
 /* ---- queues ---- */
 
-/* The keyspace of the queues also has keys of other types, such as the catalog. */
+/* The keyspace of the queues also has keys of other types, such as the directory. */
 const struct value *sqs_look_up_queue(struct call *c, struct bytes name)
 {
     const struct object *object = name.size > QUEUE_NAME_MAX ? NULL : service_find_key(c, name);

@@ -1,17 +1,18 @@
 /* The row of the queues in the table of services. */
 #include "commands/service/step.h"
 #include "commands/sqs/move.h"
+#include "commands/sqs/move_tasks.h"
 #include "commands/sqs/overview.h"
 #include "commands/sqs/queue_commands.h"
 #include "commands/sqs/redrive.h"
-#include "commands/sqs/tasks.h"
 
 static const struct service_operation *const queries[] = {
-    &catalog_page_query, &redrive_objection_query, &sqs_depths_query, &sqs_target_query, NULL};
+    &queue_directory_page_query, &redrive_objection_query, &sqs_depths_query, &sqs_target_query,
+    NULL};
 
-static const struct service_operation *const orders[] = {&catalog_add_order, &catalog_remove_order,
-                                                         &move_tasks_step_order,
-                                                         &sqs_add_message_order, NULL};
+static const struct service_operation *const orders[] = {
+    &queue_directory_add_order, &queue_directory_remove_order, &move_tasks_step_order,
+    &sqs_add_message_order, NULL};
 
 /* An action on a move task uses the source queue of the task, and the others the list of queues. */
 static struct bytes find_subject(const struct command *action, const struct bytes *argv, int argc)
@@ -19,8 +20,9 @@ static struct bytes find_subject(const struct command *action, const struct byte
     struct bytes source;
     bool lists_queues =
         action->function == sqs_list_queues || action->function == sqs_describe_queues;
-    return !lists_queues && move_tasks_find_source(argv, argc, &source) ? source
-                                                                        : CATALOG_QUEUES_KEY;
+    return !lists_queues && move_tasks_find_source(argv, argc, &source)
+               ? source
+               : QUEUE_DIRECTORY_QUEUES_KEY;
 }
 
 const struct service sqs_service = {

@@ -351,10 +351,10 @@ bool sqs_settings_store(const struct sqs_settings *settings, struct call *c)
     store_in_queue(settings, c, &edit, is_new);
     call_edit_end(c, name, &edit, true);
     if (is_new)
-        catalog_add(c, CATALOG_QUEUES, (struct bytes){0}, name);
+        queue_directory_add(c, QUEUE_DIRECTORY_QUEUES, (struct bytes){0}, name);
     if (old_target.size > 0 && !bytes_equal(target, old_target))
-        catalog_remove(c, CATALOG_SOURCES, old_target, name);
+        queue_directory_remove(c, QUEUE_DIRECTORY_SOURCES, old_target, name);
     if (target.size > 0 && !bytes_equal(target, old_target))
-        catalog_add(c, CATALOG_SOURCES, target, name);
+        queue_directory_add(c, QUEUE_DIRECTORY_SOURCES, target, name);
     return !c->has_failed;
 }

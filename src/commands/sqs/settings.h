@@ -64,6 +64,6 @@ MUST_USE bool sqs_settings_apply(struct sqs_settings *settings, struct call *c,
 MUST_USE bool sqs_settings_set_policy(struct sqs_settings *settings, struct call *c,
                                       struct bytes policy);
 
-/* Writes the settings to the queue and to the catalog. Creates the queue if it does not exist.
+/* Writes the settings to the queue and to the directory. Creates the queue if it does not exist.
  * Returns false if the command has failed. */
 MUST_USE bool sqs_settings_store(const struct sqs_settings *settings, struct call *c);

@@ -8,7 +8,7 @@ enum { CANDIDATES_MAX = 64 };
 
 struct candidate_key {
     uint32_t keyspace_id;
-    uint64_t order; /* hot_key_order */
+    uint64_t order; /* cache_key_order */
     struct buf name;
 };
 

@@ -4,7 +4,7 @@
  *   N ksid        -> keys:le64 expiring:le64 size:le64    */
 #pragma once
 
-#include "data/keyspace/hot.h"
+#include "data/keyspace/cache.h"
 
 enum {
     DATABASE_MAP_SIZE = 4 + 4 * DATABASE_COUNT,

@@ -1,7 +1,7 @@
 #include "data/keyspace/garbage.h"
 
 #include "base/util/mem.h"
-#include "data/keyspace/hot.h"
+#include "data/keyspace/cache.h"
 #include "data/keyspace/paged_values.h"
 #include "data/registry/types.h"
 

@@ -47,7 +47,7 @@ int64_t head_row_earliest_expiry_ms(struct bytes value);
 /* Bytes that each key adds to the size in an N row. */
 enum { HEAD_ROW_KEY_OVERHEAD = 48 };
 
-/* Returns the result of hot_recorded_size for a key that has no object. */
+/* Returns the result of cache_recorded_size for a key that has no object. */
 static inline uint64_t head_row_recorded_size(size_t key_size, const struct head *head)
 {
     return HEAD_ROW_KEY_OVERHEAD + key_size + (head->expire_ms != 0 ? 8U : 0U) + head->size;

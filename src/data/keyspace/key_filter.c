@@ -90,7 +90,7 @@ static bool update_filter(struct filter *filter, enum row_op op, uint64_t order)
 
 /* Records a change during the read of a slice. If the buffer is full, the change is not recorded.
  * key_filter_end_scan_slice notices this by the size of the buffer, and the slice is read again. */
-static void record_change(struct key_filter *keys, const struct row *row)
+static void catalog_change(struct key_filter *keys, const struct row *row)
 {
     ASSERT(keys->is_reading);
     if (keys->notes.size < KEY_FILTER_NOTES_SIZE_MAX)
@@ -125,7 +125,7 @@ void key_filter_apply_row(struct key_filter *keys, const struct row *row, uint64
      * recorded. */
     if (bytes_compare(row->key, buf_bytes(&keys->position)) >= 0) {
         if (keys->is_reading)
-            record_change(keys, row);
+            catalog_change(keys, row);
     } else if (!update_filter(keys->building, row->op, order)) {
         disable_filter(keys);
     }

@@ -58,7 +58,7 @@ void key_filter_reset(struct key_filter *keys);
 
 uint64_t key_filter_memory(const struct key_filter *keys); /* bytes */
 
-/* False if the key certainly does not exist. order: slot << 48 | hash48, as in hot.h. */
+/* False if the key certainly does not exist. order: slot << 48 | hash48, as in cache.h. */
 bool key_filter_may_have(const struct key_filter *keys, uint64_t order);
 void key_filter_prefetch(const struct key_filter *keys, uint64_t order); /* see filter_prefetch */
 

@@ -10,7 +10,7 @@
  *
  * If the size of the tail changes, the object may move to another address. Only data/keyspace/
  * knows which pointers refer to an object, so all functions that may move an object are in
- * data/keyspace/hot.h. The functions of data/ never move an object: they only change the value to
+ * data/keyspace/cache.h. The functions of data/ never move an object: they only change the value to
  * which the tail points. */
 #pragma once
 
@@ -35,7 +35,7 @@ enum {
  * tombstone), or a load found no row. HEAD: type, expiry, size and object id are in memory, but the
  * elements are not. Only the load itself may change an object in state LOADING or LOADING_BODY. An
  * object in state LOADING_BODY still has the content that its head describes, and may be in the
- * ahead ring. */
+ * ring of unapplied changes. */
 enum object_state {
     OBJECT_ABSENT,
     OBJECT_LOADING,
@@ -57,13 +57,14 @@ enum object_encoding {
 
 struct object {
     uint64_t order; /* cluster slot << 48 | hash of the key; K rows are sorted by this number */
-    /* While the object is in the ahead ring, its slot there has `access`. So use hot_access. */
+    /* While the object is in the ring of unapplied changes, its slot there has `access`. So use
+     * cache_access. */
     union {
         uint32_t
             access; /* time of the last use, and how often it was used; see data/keyspace/use.h */
-        /* With is_ahead: the lower 31 bits of its position in the ring (hot.h), or OBJECT_HELD and
-         * the position of its held slot (hot_held.h). */
-        uint32_t ahead;
+        /* With is_unapplied: the lower 31 bits of its position in the ring (cache.h), or
+         * OBJECT_HELD and the position of its held slot (cache_held.h). */
+        uint32_t unapplied_at;
     };
     uint32_t short_tail_size : 8;
     uint32_t short_key_size : 7;
@@ -73,11 +74,11 @@ struct object {
     /* Number of loads of this key whose requests have not run yet. The object stays in memory until
      * this number is 0. */
     uint32_t pins : 2;
-    uint32_t type : 4;      /* enum object_type; TYPE_NONE when ABSENT or LOADING */
-    uint32_t is_ahead : 1;  /* the object is in the ahead ring, or held */
-    uint32_t is_logged : 1; /* the key has a K row as of the newest closed entry */
-    uint32_t is_stale : 1;  /* a row was applied during the load, so the key must be loaded again */
-    /* Expired elements were removed in memory only; see hot_hide_expired_elements. */
+    uint32_t type : 4;         /* enum object_type; TYPE_NONE when ABSENT or LOADING */
+    uint32_t is_unapplied : 1; /* the object is in the ring of unapplied changes, or held */
+    uint32_t is_logged : 1;    /* the key has a K row as of the newest closed entry */
+    uint32_t is_stale : 1; /* a row was applied during the load, so the key must be loaded again */
+    /* Expired elements were removed in memory only; see cache_hide_expired_elements. */
     uint32_t is_pruned : 1;
     uint8_t data[];
 };
@@ -91,7 +92,7 @@ _Static_assert(TYPE_COUNT <= 16, "object.type has four bits");
 /* Returns whether the object has changes of a transaction that is not committed here yet. */
 static inline bool object_is_held(const struct object *object)
 {
-    return object->is_ahead && (object->ahead & OBJECT_HELD) != 0;
+    return object->is_unapplied && (object->unapplied_at & OBJECT_HELD) != 0;
 }
 
 /* What follows the head if short_key_size is OBJECT_LONG_SIZES. */

@@ -6,9 +6,9 @@
 enum {
     TIME_BITS = 24, /* of object.access, if uses are counted */
     TIME_MASK = (1 << TIME_BITS) - 1,
-    CLOCK_SHIFT = 2, /* a unit of this time has four units of hot->clock */
+    CLOCK_SHIFT = 2, /* a unit of this time has four units of cache->clock */
     COUNTER_MAX = 255,
-    DENSITY_UNIT = 4096, /* scales the quotient of HOT_ORDER_DENSITY, which would be too coarse */
+    DENSITY_UNIT = 4096, /* scales the quotient of CACHE_ORDER_DENSITY, which would be too coarse */
 
     COLD_PART_MIN = 64,
     COLD_SLOTS_PER_KEY = 2,
@@ -37,21 +37,21 @@ static uint64_t minutes_at(uint64_t units)
     return (units << (16 + CLOCK_SHIFT)) / 60000000;
 }
 
-uint32_t use_with_counter(const struct hot_policy *policy, uint32_t clock, uint8_t counter)
+uint32_t use_with_counter(const struct cache_policy *policy, uint32_t clock, uint8_t counter)
 {
     if (!use_is_counted(policy))
         return clock;
     return (clock >> CLOCK_SHIFT) << 8 | counter;
 }
 
-uint32_t use_with_idle(const struct hot_policy *policy, uint32_t clock, uint32_t access,
+uint32_t use_with_idle(const struct cache_policy *policy, uint32_t clock, uint32_t access,
                        uint32_t idle)
 {
     return use_is_counted(policy) ? use_with_counter(policy, clock - idle, (uint8_t)access)
                                   : clock - idle;
 }
 
-uint8_t use_counter(const struct hot_policy *policy, uint32_t clock, uint32_t access)
+uint8_t use_counter(const struct cache_policy *policy, uint32_t clock, uint32_t access)
 {
     ASSERT(use_is_counted(policy));
     uint8_t counter = (uint8_t)access;
@@ -64,7 +64,7 @@ uint8_t use_counter(const struct hot_policy *policy, uint32_t clock, uint32_t ac
     return periods < counter ? (uint8_t)(counter - periods) : 0;
 }
 
-uint32_t use_count(const struct hot_policy *policy, uint32_t clock, uint32_t access,
+uint32_t use_count(const struct cache_policy *policy, uint32_t clock, uint32_t access,
                    uint64_t random)
 {
     uint8_t counter = use_counter(policy, clock, access);
@@ -74,19 +74,20 @@ uint32_t use_count(const struct hot_policy *policy, uint32_t clock, uint32_t acc
     return use_with_counter(policy, clock, (uint8_t)(counter + grows));
 }
 
-uint32_t use_idle(const struct hot_policy *policy, uint32_t clock, uint32_t access)
+uint32_t use_idle(const struct cache_policy *policy, uint32_t clock, uint32_t access)
 {
     return use_is_counted(policy) ? elapsed_units(clock, access) << CLOCK_SHIFT : clock - access;
 }
 
-uint64_t use_score(const struct hot_policy *policy, uint32_t clock, uint32_t access, uint64_t size)
+uint64_t use_score(const struct cache_policy *policy, uint32_t clock, uint32_t access,
+                   uint64_t size)
 {
     uint64_t idle = use_idle(policy, clock, access);
-    if (policy->order == HOT_ORDER_FREQUENCY)
+    if (policy->order == CACHE_ORDER_FREQUENCY)
         /* Among objects with the same counter, the least recently used one has the highest
          * score. */
         return (uint64_t)(COUNTER_MAX - use_counter(policy, clock, access)) << 32 | idle;
-    if (policy->order == HOT_ORDER_DENSITY)
+    if (policy->order == CACHE_ORDER_DENSITY)
         return (idle + 1) * size * DENSITY_UNIT / (1U + use_counter(policy, clock, access));
     return idle;
 }
@@ -161,12 +162,12 @@ static void advance_epoch(struct cold_uses *uses)
     }
 }
 
-/* With HOT_ORDER_FREQUENCY, the ranks decay like the counters. Otherwise they sink with the number
- * of keys that leave memory. */
-static void advance_if_due(struct cold_uses *uses, const struct hot_policy *policy, uint32_t clock,
-                           uint64_t keys)
+/* With CACHE_ORDER_FREQUENCY, the ranks decay like the counters. Otherwise they sink with the
+ * number of keys that leave memory. */
+static void advance_if_due(struct cold_uses *uses, const struct cache_policy *policy,
+                           uint32_t clock, uint64_t keys)
 {
-    if (policy->order != HOT_ORDER_FREQUENCY) {
+    if (policy->order != CACHE_ORDER_FREQUENCY) {
         uses->recorded++;
         if (uses->recorded >= COLD_RECORDED_MIN && uses->recorded >= keys / COLD_EPOCHS)
             advance_epoch(uses);
@@ -182,16 +183,16 @@ static void advance_if_due(struct cold_uses *uses, const struct hot_policy *poli
 }
 
 /* Returns the rank of a key that leaves memory now. */
-static int level_of(const struct hot_policy *policy, uint32_t clock, uint32_t access)
+static int level_of(const struct cache_policy *policy, uint32_t clock, uint32_t access)
 {
     if (!use_is_counted(policy))
         return 0;
     int counter = use_counter(policy, clock, access);
-    int level = policy->order == HOT_ORDER_FREQUENCY ? counter : counter / 4;
+    int level = policy->order == CACHE_ORDER_FREQUENCY ? counter : counter / 4;
     return level < COLD_LEVEL_MAX ? level : COLD_LEVEL_MAX;
 }
 
-void cold_uses_record(struct cold_uses *uses, const struct hot_policy *policy, uint32_t clock,
+void cold_uses_record(struct cold_uses *uses, const struct cache_policy *policy, uint32_t clock,
                       uint64_t order, uint64_t keys, uint32_t access)
 {
     struct cold_uses_part *part = &uses->parts[part_of(order)];

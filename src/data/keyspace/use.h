@@ -4,7 +4,7 @@
  * The field object.access has one of two formats, depending on the policy:
  *
  *   policies that count uses    time:24 in units of 2^18 µs, counter:8
- *   all others                  time:32 in units of 2^16 µs, like hot->clock
+ *   all others                  time:32 in units of 2^16 µs, like cache->clock
  *
  * The counter grows logarithmically and decays with time, as in Redis: a counter of c grows with
  * the probability 1 / ((c - 5) * log_factor + 1). After a change of the policy, old fields are read
@@ -15,18 +15,18 @@
 
 #include "data/keyspace/object.h"
 
-enum hot_order {
-    HOT_ORDER_RECENCY = 0, /* the least recently used object is removed first */
-    HOT_ORDER_FREQUENCY,   /* the least frequently used object */
-    HOT_ORDER_DENSITY,     /* the object with the fewest uses per byte and time */
-    HOT_ORDER_RANDOM,
-    HOT_ORDER_EXPIRY, /* the object that expires first */
+enum cache_order {
+    CACHE_ORDER_RECENCY = 0, /* the least recently used object is removed first */
+    CACHE_ORDER_FREQUENCY,   /* the least frequently used object */
+    CACHE_ORDER_DENSITY,     /* the object with the fewest uses per byte and time */
+    CACHE_ORDER_RANDOM,
+    CACHE_ORDER_EXPIRY, /* the object that expires first */
 };
 
 /* The rules by which keys are evicted. All zero: no key is evicted, and the least recently used
  * objects leave memory first. */
-struct hot_policy {
-    enum hot_order order;
+struct cache_policy {
+    enum cache_order order;
     bool is_evicting;
     bool only_expiring; /* only keys with an expiry are evicted */
     uint32_t samples;   /* the directive maxmemory-samples */
@@ -36,40 +36,41 @@ struct hot_policy {
 
 enum { USE_COUNTER_FIRST = 5 }; /* counter of a new key */
 
-static inline bool use_is_counted(const struct hot_policy *policy)
+static inline bool use_is_counted(const struct cache_policy *policy)
 {
-    return policy->order == HOT_ORDER_FREQUENCY || policy->order == HOT_ORDER_DENSITY;
+    return policy->order == CACHE_ORDER_FREQUENCY || policy->order == CACHE_ORDER_DENSITY;
 }
 
 /* Returns the field `access` of an object with this counter that is used now. */
-uint32_t use_with_counter(const struct hot_policy *policy, uint32_t clock, uint8_t counter);
+uint32_t use_with_counter(const struct cache_policy *policy, uint32_t clock, uint8_t counter);
 
 /* Returns the field `access` of a counted object after one more use. random: a new random
  * number. */
-uint32_t use_count(const struct hot_policy *policy, uint32_t clock, uint32_t access,
+uint32_t use_count(const struct cache_policy *policy, uint32_t clock, uint32_t access,
                    uint64_t random);
 
 /* Returns the field `access` of an object after one more use. */
-static inline uint32_t use_next(const struct hot_policy *policy, uint32_t clock, uint32_t access,
+static inline uint32_t use_next(const struct cache_policy *policy, uint32_t clock, uint32_t access,
                                 uint64_t random)
 {
     return use_is_counted(policy) ? use_count(policy, clock, access, random) : clock;
 }
 
 /* Returns the counter after its decay. REQUIRES: the policy counts uses. */
-uint8_t use_counter(const struct hot_policy *policy, uint32_t clock, uint32_t access);
+uint8_t use_counter(const struct cache_policy *policy, uint32_t clock, uint32_t access);
 
-/* Returns the field `access` of an object that was last used `idle` units of hot->clock ago. */
-uint32_t use_with_idle(const struct hot_policy *policy, uint32_t clock, uint32_t access,
+/* Returns the field `access` of an object that was last used `idle` units of cache->clock ago. */
+uint32_t use_with_idle(const struct cache_policy *policy, uint32_t clock, uint32_t access,
                        uint32_t idle);
 
-/* Returns how long the object was not used, in units of hot->clock. */
-uint32_t use_idle(const struct hot_policy *policy, uint32_t clock, uint32_t access);
+/* Returns how long the object was not used, in units of cache->clock. */
+uint32_t use_idle(const struct cache_policy *policy, uint32_t clock, uint32_t access);
 
 /* Returns a number that is higher if the object should leave memory, or be evicted, earlier.
- * `size`: bytes of the key and its value. With HOT_ORDER_RANDOM and HOT_ORDER_EXPIRY, the result
- * depends on the recency. */
-uint64_t use_score(const struct hot_policy *policy, uint32_t clock, uint32_t access, uint64_t size);
+ * `size`: bytes of the key and its value. With CACHE_ORDER_RANDOM and CACHE_ORDER_EXPIRY, the
+ * result depends on the recency. */
+uint64_t use_score(const struct cache_policy *policy, uint32_t clock, uint32_t access,
+                   uint64_t size);
 
 /* ---- cold keys ---- */
 
@@ -98,7 +99,7 @@ struct cold_uses {
 void cold_uses_free(struct cold_uses *uses); /* NULL is legal */
 
 /* Records the last use of a key that leaves memory. keys: number of existing keys. */
-void cold_uses_record(struct cold_uses *uses, const struct hot_policy *policy, uint32_t clock,
+void cold_uses_record(struct cold_uses *uses, const struct cache_policy *policy, uint32_t clock,
                       uint64_t order, uint64_t keys, uint32_t access);
 
 /* Returns the rank of a cold key, -128 to 127. The key with the lowest rank should be evicted

@@ -1,27 +1,28 @@
 /* Loads the pages that a command will need, many at a time.
  *
- * A *wish* is a key or rank. It is followed from the root as far as the pages are in memory, and is
- * kept if it ends at a missing page. Each round loads these pages, and follows the wishes again. */
+ * An *expectation* is a key or rank. It is followed from the root as far as the pages are in
+ * memory, and is kept if it ends at a missing page. Each round loads these pages, and follows the
+ * expectations again. */
 #include "base/util/mem.h"
 #include "data/paged/derived.h"
 #include "data/paged/descent.h"
 
 enum {
-    WISHES_SIZE_MAX = 1024 * 1024, /* further pages are loaded by ordinary faults */
-    ROUNDS_MAX = 16,               /* The pager may drop a page before the next round pins it. */
+    EXPECTATIONS_SIZE_MAX = 1024 * 1024, /* further pages are loaded by ordinary faults */
+    ROUNDS_MAX = 16, /* The pager may drop a page before the next round pins it. */
 };
 
-enum wish_kind {
-    WISH_RANK,
-    WISH_KEY,
-    WISH_CHANGE, /* the key of an element row, and the pages that a change of this row needs */
+enum expectation_kind {
+    EXPECT_RANK,
+    EXPECT_KEY,
+    EXPECT_CHANGE, /* the key of an element row, and the pages that a change of this row needs */
 };
 
 /* In paged.expected, the key follows. */
-struct wish {
+struct expectation {
     uint64_t rank;
     uint64_t key_size;
-    enum wish_kind kind;
+    enum expectation_kind kind;
     int order;
 };
 
@@ -30,11 +31,12 @@ struct batch {
     size_t count;
 };
 
-static void follow(struct paged *paged, struct wish wish, struct bytes key, struct batch *batch);
+static void follow(struct paged *paged, struct expectation expectation, struct bytes key,
+                   struct batch *batch);
 
 static void follow_key(struct paged *paged, int order, struct bytes key, struct batch *batch)
 {
-    follow(paged, (struct wish){.kind = WISH_KEY, .order = order}, key, batch);
+    follow(paged, (struct expectation){.kind = EXPECT_KEY, .order = order}, key, batch);
 }
 
 static void follow_derived(struct paged *paged, struct paged_row element, struct batch *batch)
@@ -105,7 +107,7 @@ static void add_to_batch(struct paged *paged, const struct descent *path, struct
         load_batch(paged, batch);
 }
 
-static void forget_wishes_of_earlier_command(struct paged *paged)
+static void forget_earlier_expectations(struct paged *paged)
 {
     if (paged->expected_in_command != paged->pager->command)
         buf_free(&paged->expected);
@@ -113,23 +115,24 @@ static void forget_wishes_of_earlier_command(struct paged *paged)
 }
 
 /* Adds the missing page to the batch, unless that is NULL. */
-static void follow(struct paged *paged, struct wish wish, struct bytes key, struct batch *batch)
+static void follow(struct paged *paged, struct expectation expectation, struct bytes key,
+                   struct batch *batch)
 {
-    if (paged->pager == NULL || wish.rank >= paged_count(paged, wish.order))
+    if (paged->pager == NULL || expectation.rank >= paged_count(paged, expectation.order))
         return;
     struct descent path;
-    descent_init(&path, wish.order, DESCENT_PIN);
-    if (wish.kind == WISH_RANK ? descent_to_rank(paged, &path, wish.rank)
-                               : descent_to_key(paged, &path, key)) {
-        if (wish.kind == WISH_CHANGE)
+    descent_init(&path, expectation.order, DESCENT_PIN);
+    if (expectation.kind == EXPECT_RANK ? descent_to_rank(paged, &path, expectation.rank)
+                                        : descent_to_key(paged, &path, key)) {
+        if (expectation.kind == EXPECT_CHANGE)
             follow_change(paged, &path, batch);
         return;
     }
-    forget_wishes_of_earlier_command(paged);
-    if (paged->expected.size >= WISHES_SIZE_MAX)
+    forget_earlier_expectations(paged);
+    if (paged->expected.size >= EXPECTATIONS_SIZE_MAX)
         return;
-    wish.key_size = key.size;
-    buf_append(&paged->expected, bytes_of(&wish, sizeof(wish)));
+    expectation.key_size = key.size;
+    buf_append(&paged->expected, bytes_of(&expectation, sizeof(expectation)));
     buf_append(&paged->expected, key);
     if (batch != NULL)
         add_to_batch(paged, &path, batch);
@@ -142,13 +145,13 @@ void paged_expect_key(struct paged *paged, int order, struct bytes key)
 
 void paged_expect_rank(struct paged *paged, int order, uint64_t rank)
 {
-    follow(paged, (struct wish){.kind = WISH_RANK, .order = order, .rank = rank}, bytes_of(NULL, 0),
-           NULL);
+    follow(paged, (struct expectation){.kind = EXPECT_RANK, .order = order, .rank = rank},
+           bytes_of(NULL, 0), NULL);
 }
 
 void paged_expect_delete(struct paged *paged, struct bytes key)
 {
-    follow(paged, (struct wish){.kind = WISH_CHANGE, .order = PAGED_ELEMENTS}, key, NULL);
+    follow(paged, (struct expectation){.kind = EXPECT_CHANGE, .order = PAGED_ELEMENTS}, key, NULL);
 }
 
 void paged_expect_put(struct paged *paged, struct paged_row element)
@@ -159,18 +162,18 @@ void paged_expect_put(struct paged *paged, struct paged_row element)
 
 static void run_round(struct paged *paged)
 {
-    struct buf wishes = paged->expected;
+    struct buf expectations = paged->expected;
     struct batch batch;
     batch.count = 0;
     paged->expected = (struct buf){0};
-    for (size_t at = 0; at < wishes.size;) {
-        struct wish wish;
-        memcpy(&wish, wishes.data + at, sizeof(wish));
-        at += sizeof(wish);
-        follow(paged, wish, bytes_of(wishes.data + at, wish.key_size), &batch);
-        at += wish.key_size;
+    for (size_t at = 0; at < expectations.size;) {
+        struct expectation expectation;
+        memcpy(&expectation, expectations.data + at, sizeof(expectation));
+        at += sizeof(expectation);
+        follow(paged, expectation, bytes_of(expectations.data + at, expectation.key_size), &batch);
+        at += expectation.key_size;
     }
-    buf_free(&wishes);
+    buf_free(&expectations);
     load_batch(paged, &batch);
 }
 
@@ -178,7 +181,7 @@ void paged_await_expected(struct paged *paged)
 {
     if (paged->expected.size == 0)
         return;
-    forget_wishes_of_earlier_command(paged);
+    forget_earlier_expectations(paged);
     for (int round = 0; round < ROUNDS_MAX && paged->expected.size > 0; round++)
         run_round(paged);
     buf_free(&paged->expected);

@@ -11,11 +11,11 @@
  * of neighbouring rows, which one read loads. Functions are O(log n) unless their comment differs.
  *
  * Page faults. A function that needs a page which is not in memory calls the pager, which may
- * suspend the run. The pager may also *fail* the value: because the command will start again after
+ * suspend the task. The pager may also *fail* the value: because the command will start again after
  * the load, or because the page is unreadable, does not fit into memory, or the leadership is lost.
  * From then until the end of the command, all functions find nothing, return 0 and change nothing.
  * The type must then return any harmless result, without an assertion and without an endless loop.
- * exec/ discards the reply, and undoes the changes of the run by dropping the value (L7). A fault
+ * exec/ discards the reply, and undoes the changes of the task by dropping the value (L7). A fault
  * inside an edit, or after a change, never makes the command start again.
  *
  * Bytes that these functions return point into a page. They are valid until the value changes or

@@ -8,7 +8,7 @@
  * value keeps this form until it is deleted. The form on disk is independent of the form in memory.
  * While only the K row of a large value is loaded, its form in memory is VALUE_FORM_HEAD.
  *
- * All changes are made with an edit (struct edit), which data/keyspace/hot.h or
+ * All changes are made with an edit (struct edit), which data/keyspace/cache.h or
  * commands/core/call.h begins and ends. The functions of a type that change a value take the edit.
  * They append the rows of their changes with edit_put_row and edit_delete_row, and set edit->value
  * if the value has moved. If an element changes twice in one log entry, the entry contains two rows

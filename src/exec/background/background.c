@@ -9,7 +9,7 @@
 #include "exec/background/service_job.h"
 #include "exec/paging/paging.h"
 #include "exec/state/state.h"
-#include "exec/task/run.h"
+#include "exec/task/task.h"
 
 struct background *background_new(uint32_t shard_count)
 {
@@ -51,8 +51,8 @@ void background_continue(struct exec *exec)
     }
     evict_in_background(exec);
     big_keys_continue(exec);
-    paging_continue(exec, exec->runs->culprits.is_stopping);
-    /* This step is the last one, because its run may hold the shard. */
+    paging_continue(exec, exec->tasks->poison.is_stopping);
+    /* This step is the last one, because its task may hold the shard. */
     EXEC_FOR_EACH_ACTIVE(exec, es)
         element_expiry_continue(es);
 }

@@ -57,7 +57,7 @@ struct background {
     struct big_key_search *big_keys; /* NULL: nobody requests them */
     uint64_t reserved_memory;        /* see budget_reserve */
     bool expires_actively;
-    struct hot_mirror mirror;         /* see budget_get_mirror */
+    struct cache_mirror mirror;       /* see budget_get_mirror */
     uint64_t mirror_us;               /* the turn for which mirror.room was measured */
     struct list own_requests;         /* the active ones (own_request.h) */
     struct service_job *service_jobs; /* the first one, or NULL */

@@ -125,7 +125,7 @@ static void examine_row(struct big_key_search *search, const struct row *row, ui
     struct head head;
     if (!row_key_decode(row->key, &key) || !head_row_decode(row->value, &head))
         return;
-    /* If a string is in a value file, only its beginning was read. */
+    /* If a string is in a blob file, only its beginning was read. */
     head.size += value_size > row->value.size ? value_size - row->value.size : 0;
     if (head.expire_ms != 0 && (uint64_t)head.expire_ms < search->rows.es->exec->now.wall_us / 1000)
         return;
@@ -186,7 +186,7 @@ static void start_read(struct big_key_search *search, struct exec_shard *es)
 
 static void examine_object(struct big_key_search *search, const struct object *object)
 {
-    struct big_key *big = insert_key(search, object_key(object), hot_recorded_size(object));
+    struct big_key *big = insert_key(search, object_key(object), cache_recorded_size(object));
     if (big == NULL)
         return;
     big->type = object->type;
@@ -217,9 +217,10 @@ static void examine_objects(struct big_key_search *search, const struct exec *ex
 
 /* Returns the keyspace of the current database. Returns NULL if it is empty, or if the database was
  * flushed or swapped since its first slice. */
-static const struct keyspace *find_keyspace(struct big_key_search *search, const struct hot *hot)
+static const struct keyspace *find_keyspace(struct big_key_search *search,
+                                            const struct object_cache *cache)
 {
-    const struct keyspace *keyspace = hot->databases[search->database];
+    const struct keyspace *keyspace = cache->databases[search->database];
     if (search->rows.from.size == 0 && search->cursor == 0)
         search->ksid = keyspace->id;
     return keyspace->id == search->ksid && keyspace->keys > 0 ? keyspace : NULL;
@@ -231,16 +232,16 @@ static void continue_pass(struct big_key_search *search, struct exec *exec)
     while (!search->is_resting) {
         struct exec_shard *es = &exec->shards[search->shard];
         /* A flush or swap must not be shown before it is applied (L1), and the objects of a
-         * suspended run may be half changed. */
-        if (exec_is_lent(es) || es->hot->map_index > es->hot->released ||
-            (es->hot->is_only_copy && es->holder != NULL))
+         * suspended task may be half changed. */
+        if (exec_is_lent(es) || es->cache->map_index > es->cache->released ||
+            (es->cache->is_only_copy && es->holder != NULL))
             return;
-        const struct keyspace *keyspace = find_keyspace(search, es->hot);
+        const struct keyspace *keyspace = find_keyspace(search, es->cache);
         if (keyspace == NULL) {
             advance_database(search, exec);
             continue;
         }
-        if (es->hot->is_only_copy)
+        if (es->cache->is_only_copy)
             examine_objects(search, exec, keyspace);
         else
             start_read(search, es);

@@ -12,7 +12,7 @@ struct big_key {
     struct buf name;
     int database;
     uint8_t type;           /* enum object_type */
-    uint64_t size;          /* as hot_recorded_size */
+    uint64_t size;          /* as cache_recorded_size */
     uint64_t element_count; /* 0: a string */
 };
 

@@ -1,14 +1,14 @@
 #include "exec/background/budget.h"
 
 #include "base/util/mem.h"
-#include "data/keyspace/hot_pages.h"
+#include "data/keyspace/cache_pages.h"
 #include "exec/background/background.h"
 #include "exec/background/evict.h"
 #include "exec/load/load.h"
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
 #include "exec/task/offload.h"
-#include "exec/task/run.h"
+#include "exec/task/task.h"
 
 enum {
     PAGE_OUT_TRIES_MAX = 4096, /* maximum number of objects examined per turn and shard */
@@ -34,12 +34,12 @@ struct free_job {
 
 void budget_keep_largest_changed_value(struct exec_shard *es)
 {
-    const struct hot *hot = es->hot;
-    const struct hot_slot *largest = NULL;
+    const struct object_cache *cache = es->cache;
+    const struct cache_slot *largest = NULL;
     uint64_t size_min = KEPT_SIZE_MIN;
-    for (uint64_t at = hot->open_from; at < hot->tail; at++) {
-        const struct hot_slot *slot = &hot->ring[at & hot->ring_mask];
-        uint64_t size = slot->object == NULL ? 0 : hot_object_memory(slot->object);
+    for (uint64_t at = cache->open_from; at < cache->tail; at++) {
+        const struct cache_slot *slot = &cache->ring[at & cache->ring_mask];
+        uint64_t size = slot->object == NULL ? 0 : cache_object_memory(slot->object);
         if (size >= size_min) {
             size_min = size;
             largest = slot;
@@ -61,11 +61,11 @@ static struct keyspace *pin_kept_value(struct exec_shard *es, const struct kept_
 {
     if (kept->shard != es->id || es->exec->now.boot_us >= kept->until_us)
         return NULL;
-    struct keyspace *keyspace = hot_find_keyspace(es->hot, kept->keyspace_id);
+    struct keyspace *keyspace = cache_find_keyspace(es->cache, kept->keyspace_id);
     struct object *object =
         keyspace == NULL ? NULL : table_find(&keyspace->table, kept->order, buf_bytes(&kept->key));
-    return object != NULL && object->state == OBJECT_LOADED && hot_pin_object(object) ? keyspace
-                                                                                      : NULL;
+    return object != NULL && object->state == OBJECT_LOADED && cache_pin_object(object) ? keyspace
+                                                                                        : NULL;
 }
 
 /* ---- paging out ---- */
@@ -90,13 +90,13 @@ static uint64_t object_memory_max(const struct exec *exec)
 
 static void page_out_tokens(struct exec_shard *es)
 {
-    if (tasks_use_objects(es) || es->hot->is_only_copy ||
-        es->hot->databases[KEYSPACE_TOKENS]->table.count == 0)
+    if (tasks_use_objects(es) || es->cache->is_only_copy ||
+        es->cache->databases[KEYSPACE_TOKENS]->table.count == 0)
         return;
-    uint64_t memory = hot_token_memory(es->hot), memory_max = evict_token_memory_max(es);
+    uint64_t memory = cache_token_memory(es->cache), memory_max = evict_token_memory_max(es);
     if (memory > memory_max)
-        es->exec->counters.paged_out += hot_page_out_tokens(
-            es->hot, memory - memory_max, PAGE_OUT_TRIES_MAX, prng_next(&es->exec->prng));
+        es->exec->counters.paged_out += cache_page_out_tokens(
+            es->cache, memory - memory_max, PAGE_OUT_TRIES_MAX, prng_next(&es->exec->prng));
 }
 
 static void page_out_whole_objects(struct exec_shard *es, uint64_t bytes)
@@ -105,28 +105,28 @@ static void page_out_whole_objects(struct exec_shard *es, uint64_t bytes)
     const struct kept_value *kept = &exec->background->kept;
     struct keyspace *pinned_in = pin_kept_value(es, kept);
     exec->counters.paged_out +=
-        hot_page_out_objects(es->hot, bytes, PAGE_OUT_TRIES_MAX, prng_next(&exec->prng));
+        cache_page_out_objects(es->cache, bytes, PAGE_OUT_TRIES_MAX, prng_next(&exec->prng));
     if (pinned_in != NULL)
-        hot_unpin_object(pinned_in, kept->order, buf_bytes(&kept->key));
+        cache_unpin_object(pinned_in, kept->order, buf_bytes(&kept->key));
 }
 
 /* Pages and whole objects leave memory in proportion to their bytes. If one kind cannot free its
  * part, the other one frees more. */
 static void page_out_of_shard(struct exec_shard *es, uint64_t bytes)
 {
-    struct hot *hot = es->hot;
-    uint64_t memory = hot_memory(hot), pages = hot_paged_totals(hot).memory;
+    struct object_cache *cache = es->cache;
+    uint64_t memory = cache_memory(cache), pages = cache_paged_totals(cache).memory;
     if (pages == 0) {
         page_out_whole_objects(es, bytes);
         return;
     }
     uint64_t dropped =
-        hot_drop_pages(hot, (uint64_t)((double)bytes * (double)pages / (double)memory) + 1);
+        cache_drop_pages(cache, (uint64_t)((double)bytes * (double)pages / (double)memory) + 1);
     if (dropped < bytes)
         page_out_whole_objects(es, bytes - dropped);
-    dropped = memory > hot_memory(hot) ? memory - hot_memory(hot) : 0;
+    dropped = memory > cache_memory(cache) ? memory - cache_memory(cache) : 0;
     if (dropped < bytes)
-        (void)hot_drop_pages(hot, bytes - dropped);
+        (void)cache_drop_pages(cache, bytes - dropped);
 }
 
 void budget_page_out_postponed(struct exec_shard *es)
@@ -231,8 +231,8 @@ static uint64_t count_rows(struct bytes rows)
 }
 
 /* Objects above the limit are paged out at the end of the turn. */
-struct hot_mirror *budget_get_mirror(struct exec_shard *es, const struct entry *entry,
-                                     struct bytes rows)
+struct cache_mirror *budget_get_mirror(struct exec_shard *es, const struct entry *entry,
+                                       struct bytes rows)
 {
     struct exec *exec = es->exec;
     struct background *background = exec->background;
@@ -275,10 +275,10 @@ static void count_freed_garbage(struct job *job)
 static void start_garbage_job(struct exec_shard *es)
 {
     struct exec *exec = es->exec;
-    struct hot *hot = es->hot;
+    struct object_cache *cache = es->cache;
     if (exec_is_lent(es))
         return;
-    if (garbage_is_empty(&hot->garbage) || worker_is_full(exec->freer))
+    if (garbage_is_empty(&cache->garbage) || worker_is_full(exec->freer))
         return;
     if (offload_count(es) > 0)
         return; /* Do not free yet: an offload may still be reading one of these values. */
@@ -286,7 +286,7 @@ static void start_garbage_job(struct exec_shard *es)
     work->count = loan_shard_garbage_count(es);
     work->job =
         (struct job){.run = free_garbage_of_job, .done = count_freed_garbage, .owner = exec};
-    work->garbage = garbage_take(&hot->garbage);
+    work->garbage = garbage_take(&cache->garbage);
     bool is_submitted = worker_submit(exec->freer, &work->job);
     ASSERT(is_submitted);
     exec->counters.freeing += work->count;

@@ -15,7 +15,7 @@ void budget_reserve(struct exec *exec, uint64_t size);
 /* ---- for exec/ ---- */
 
 /* Pages out objects if there are too many, and frees garbage. To be called at the end of a turn,
- * when only suspended runs still have pointers to objects. */
+ * when only suspended tasks still have pointers to objects. */
 void budget_reduce(struct exec *exec);
 
 /* Keeps the largest value of the open entry in memory for a few seconds, if it is large. The value
@@ -37,12 +37,12 @@ bool budget_may_replace_followed_objects(const struct exec *exec);
  * entries should wait for the next turn. False if they are too many to wait. */
 bool budget_should_mirror_later(const struct exec_shard *es);
 
-/* Returns the argument for hot_mirror_entry, with the room that is left in this turn, and counts
+/* Returns the argument for cache_mirror_entry, with the room that is left in this turn, and counts
  * the entry as work of this turn. `rows` is from large_entry_rows_for_memory. Returns NULL if the
  * objects must be dropped instead: without warm-keys, or if the turn would become too long. */
-struct hot_mirror *budget_get_mirror(struct exec_shard *es, const struct entry *entry,
-                                     struct bytes rows);
+struct cache_mirror *budget_get_mirror(struct exec_shard *es, const struct entry *entry,
+                                       struct bytes rows);
 
-/* Pages out what had to stay at the end of the last turn, because a suspended run used the objects
- * of the shard. REQUIRES: no run holds the shard. */
+/* Pages out what had to stay at the end of the last turn, because a suspended task used the objects
+ * of the shard. REQUIRES: no task holds the shard. */
 void budget_page_out_postponed(struct exec_shard *es);

@@ -29,7 +29,7 @@ bool defragment_is_active(const struct exec *exec)
 
 static uint64_t unused_pool_memory_of_shard(const struct exec_shard *es)
 {
-    return exec_is_lent(es) ? 0 : hot_unused_pool_memory(es->hot);
+    return exec_is_lent(es) ? 0 : cache_unused_pool_memory(es->cache);
 }
 
 uint64_t defragment_unused_memory(const struct exec *exec)
@@ -58,12 +58,12 @@ void defragment_continue(struct exec *exec)
     while (pass->is_active && left > 0) {
         struct exec_shard *es = &exec->shards[pass->shard];
         exec_activate(es);
-        /* A suspended run or a helper thread may have pointers to objects or values. */
+        /* A suspended task or a helper thread may have pointers to objects or values. */
         if (es->holder != NULL || offload_count(es) > 0)
             return;
-        struct keyspace *keyspace = es->hot->databases[pass->database];
+        struct keyspace *keyspace = es->cache->databases[pass->database];
         uint64_t count = left < keyspace->table.count ? left : keyspace->table.count;
-        if (count == 0 || !hot_defragment(es->hot, keyspace, &pass->cursor, count))
+        if (count == 0 || !cache_defragment(es->cache, keyspace, &pass->cursor, count))
             end_database(exec);
         left -= count;
     }

@@ -1,4 +1,4 @@
-/* Defragmentation of the memory of all objects, a few in each turn (hot_defragment). */
+/* Defragmentation of the memory of all objects, a few in each turn (cache_defragment). */
 #pragma once
 
 #include "exec/state/state.h"

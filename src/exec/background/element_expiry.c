@@ -3,7 +3,7 @@
 #include "base/codec/slot.h"
 #include "base/util/mem.h"
 #include "commands/core/call_run.h"
-#include "data/keyspace/hot_pages.h"
+#include "data/keyspace/cache_pages.h"
 #include "data/registry/types.h"
 #include "exec/background/background.h"
 #include "exec/background/own_request.h"
@@ -13,7 +13,7 @@
 #include "exec/task/undo.h"
 
 enum {
-    RUNS_MAX = 8, /* in one turn; each deletes about a hundred elements */
+    TASKS_MAX = 8, /* in one turn; each deletes about a hundred elements */
     /* A command deletes the expired elements of a value with at most this many elements itself. */
     SMALL_COUNT_MAX = 256,
 };
@@ -22,7 +22,7 @@ struct element_expiry {
     struct candidates keys; /* paged values with expired elements */
     struct candidate_key key;
     struct own_request own;
-    uint64_t failed_id; /* of a value whose last run has failed; no request waits for it */
+    uint64_t failed_id; /* of a value whose last task has failed; no request waits for it */
 };
 
 static struct element_expiry *get_or_create_expiry(struct exec_shard *es)
@@ -39,11 +39,12 @@ static void delete_elements(struct exec_shard *es, struct keyspace *keyspace, st
     uint64_t order = object->order;
     open_entry_begin(es);
     (void)events_record(es, keyspace->database, 'h', "hexpired", name);
-    uint32_t count = hot_expire_elements(es->hot, keyspace, object, (int64_t)(es->now_us / 1000));
-    if (hot_has_page_failure(es->hot))
+    uint32_t count =
+        cache_expire_elements(es->cache, keyspace, object, (int64_t)(es->now_us / 1000));
+    if (cache_has_page_failure(es->cache))
         return;
     es->exec->counters.expired_subkeys += keyspace_is_internal(keyspace) ? 0 : count;
-    if (hot_find(es->hot, keyspace, order, name, HOT_HEAD, &object) == HOT_MISSING)
+    if (cache_find(es->cache, keyspace, order, name, CACHE_HEAD, &object) == CACHE_MISSING)
         (void)events_record(es, keyspace->database, 'g', "del", name);
 }
 
@@ -51,16 +52,16 @@ void element_expiry_delete(struct exec_shard *es, struct keyspace *keyspace, str
                            struct bytes name)
 {
     const struct value *value = object_tail_pointer(object);
-    if (value->object_id != 0 && value->object_id == es->hot->pages->frozen_id)
+    if (value->object_id != 0 && value->object_id == es->cache->pages->frozen_id)
         return; /* A later pass finds the value again, after its conversion. */
-    if (!value_is_paged(value) || es->hot->is_only_copy) {
+    if (!value_is_paged(value) || es->cache->is_only_copy) {
         delete_elements(es, keyspace, object, name);
         return;
     }
     (void)candidates_add(&get_or_create_expiry(es)->keys, keyspace->id, object->order, name, false);
 }
 
-/* ---- runs ---- */
+/* ---- tasks ---- */
 
 /* `object` may be NULL. A pruned value differs from its rows, and must be loaded again. */
 static bool is_due(const struct exec_shard *es, const struct object *object, int64_t now_ms)
@@ -68,14 +69,14 @@ static bool is_due(const struct exec_shard *es, const struct object *object, int
     if (object == NULL || !object_is_paged(object) || object->is_pruned)
         return false;
     const struct value *value = object_tail_pointer(object);
-    return value->object_id != es->hot->pages->frozen_id &&
+    return value->object_id != es->cache->pages->frozen_id &&
            value_has_expired_elements(value, now_ms);
 }
 
 /* Returns the paged value of the key if it is in memory and has expired elements, or NULL. */
 static struct object *find_due_object(struct exec_shard *es, const struct candidate_key *key)
 {
-    struct keyspace *keyspace = hot_find_keyspace(es->hot, key->keyspace_id);
+    struct keyspace *keyspace = cache_find_keyspace(es->cache, key->keyspace_id);
     struct object *object =
         keyspace == NULL ? NULL : table_find(&keyspace->table, key->order, buf_bytes(&key->name));
     return is_due(es, object, (int64_t)(es->now_us / 1000)) ? object : NULL;
@@ -83,15 +84,15 @@ static struct object *find_due_object(struct exec_shard *es, const struct candid
 
 static void expire_some_elements(struct call *c)
 {
-    struct exec_shard *es = run_of(c)->shard;
+    struct exec_shard *es = task_of(c)->shard;
     struct element_expiry *expiry = background_of(es)->elements;
     const struct candidate_key *key = &expiry->key;
     struct object *object = find_due_object(es, key);
     uint64_t object_id = ((const struct value *)object_tail_pointer(object))->object_id;
-    call_begin_page_use(c, es->hot);
-    delete_elements(es, hot_find_keyspace(es->hot, key->keyspace_id), object,
+    call_begin_page_use(c, es->cache);
+    delete_elements(es, cache_find_keyspace(es->cache, key->keyspace_id), object,
                     buf_bytes(&key->name));
-    if (c->is_aborted && !run_of(c)->is_aborted)
+    if (c->is_aborted && !task_of(c)->is_aborted)
         expiry->failed_id = object_id;
     else if (expiry->failed_id == object_id)
         expiry->failed_id = 0;
@@ -106,12 +107,12 @@ static const struct command expiry_command = {.name = "expire-elements",
                                               .runs = RUN_SUSPENDS,
                                               .function = expire_some_elements};
 
-static void execute_expiry(struct run *run)
+static void execute_expiry(struct task *task)
 {
-    call_run(&run->call);
-    if (run->call.fails_run)
-        undo_fail_task_with_reply(run, 0);
-    undo_or_keep_changes(run, 0);
+    call_run(&task->call);
+    if (task->call.fails_task)
+        undo_fail_task_with_reply(task, 0);
+    undo_or_keep_changes(task, 0);
 }
 
 static void end_request(struct element_expiry *expiry)
@@ -120,28 +121,28 @@ static void end_request(struct element_expiry *expiry)
     own_request_clear(&expiry->own);
 }
 
-/* The run was suspended, so another turn must start the next one. */
+/* The task was suspended, so another turn must start the next one. */
 static void end_resumed_request(struct exec *exec, struct own_request *own)
 {
     end_request(CONTAINER_OF(own, struct element_expiry, own));
     schedule_turn_now(exec);
 }
 
-static void start_run(struct exec_shard *es, struct element_expiry *expiry)
+static void start_task(struct exec_shard *es, struct element_expiry *expiry)
 {
     struct exec *exec = es->exec;
     struct request *request =
         own_request_begin(exec, &expiry->own, &expiry_command, end_resumed_request);
     request_begin(request);
-    struct run *run = task_new(exec, request, es, false, execute_expiry);
-    call_init(&run->call, &(struct call_setup){.argv = request->argv,
-                                               .argc = 1,
-                                               .command = &expiry_command,
-                                               .reply = request->reply,
-                                               .now_us = es->now_us,
-                                               .env = &exec->env});
-    call_use_shard(&run->call, es->hot);
-    if (task_resume(run) == EXEC_DONE)
+    struct task *task = task_new(exec, request, es, false, execute_expiry);
+    call_init(&task->call, &(struct call_setup){.argv = request->argv,
+                                                .argc = 1,
+                                                .command = &expiry_command,
+                                                .reply = request->reply,
+                                                .now_us = es->now_us,
+                                                .env = &exec->env});
+    call_use_shard(&task->call, es->cache);
+    if (task_resume(task) == EXEC_DONE)
         end_request(expiry);
 }
 
@@ -149,10 +150,10 @@ static bool may_delete_elements(const struct exec_shard *es)
 {
     const struct exec *exec = es->exec;
     return !exec->env.keeps_expired && exec->refusal.error == NULL && !following_is_on(es) &&
-           !exec->runs->culprits.is_stopping;
+           !exec->tasks->poison.is_stopping;
 }
 
-static bool may_start_run(const struct exec_shard *es, const struct element_expiry *expiry)
+static bool may_start_task(const struct exec_shard *es, const struct element_expiry *expiry)
 {
     return !expiry->own.is_active && expiry->keys.count > 0 && leader_may_change_shard(es) &&
            may_delete_elements(es) && shard_backlog_bytes(es->shard) < es->exec->limits.backlog_max;
@@ -161,26 +162,27 @@ static bool may_start_run(const struct exec_shard *es, const struct element_expi
 void element_expiry_continue(struct exec_shard *es)
 {
     struct element_expiry *expiry = background_of(es)->elements;
-    for (int runs = 0; expiry != NULL && runs < RUNS_MAX && may_start_run(es, expiry); runs++) {
+    for (int tasks = 0; expiry != NULL && tasks < TASKS_MAX && may_start_task(es, expiry);
+         tasks++) {
         expiry->key = candidates_take(&expiry->keys);
         if (find_due_object(es, &expiry->key) != NULL &&
-            !locking_is_key_locked(es, hot_find_keyspace(es->hot, expiry->key.keyspace_id),
+            !locking_is_key_locked(es, cache_find_keyspace(es->cache, expiry->key.keyspace_id),
                                    buf_bytes(&expiry->key.name)))
-            start_run(es, expiry);
+            start_task(es, expiry);
         else
             buf_free(&expiry->key.name);
     }
-    if (expiry != NULL && may_start_run(es, expiry))
+    if (expiry != NULL && may_start_task(es, expiry))
         schedule_turn_now(es->exec);
 }
 
 /* ---- requests that wait ---- */
 
-/* Adds the key to the next runs if it has many elements, of which some have expired at due_ms. */
+/* Adds the key to the next tasks if it has many elements, of which some have expired at due_ms. */
 static bool request_expiry(struct exec_shard *es, const struct keyspace *keyspace, struct bytes key,
                            int64_t due_ms)
 {
-    uint64_t order = hot_order_of_key(es->hot, key);
+    uint64_t order = cache_order_of_key(es->cache, key);
     const struct object *object = table_find(&keyspace->table, order, key);
     if (!is_due(es, object, due_ms))
         return false;
@@ -210,8 +212,8 @@ static bool request_expiry_for_command(struct exec_shard *es, const struct keysp
 
 bool element_expiry_is_awaited(struct exec_shard *es, struct request *request)
 {
-    const struct keyspace *keyspace = es->hot->databases[request->database];
-    if (paged_values_totals(keyspace->paged).values == 0 || es->hot->is_only_copy ||
+    const struct keyspace *keyspace = es->cache->databases[request->database];
+    if (paged_values_totals(keyspace->paged).values == 0 || es->cache->is_only_copy ||
         es->stall.reason != NULL || !may_delete_elements(es))
         return false;
     int64_t due_ms = request->wait.expiry_since_ms;

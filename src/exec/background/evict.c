@@ -200,11 +200,11 @@ static uint64_t part_of_limit(const struct exec *exec, uint64_t share, uint64_t 
 static void count_tombstone(struct exec_shard *es, uint64_t bytes)
 {
     struct eviction *eviction = get_eviction(es);
-    if (eviction->older.index <= es->hot->released) {
+    if (eviction->older.index <= es->cache->released) {
         eviction->older = eviction->newer;
         eviction->newer = (struct evicted){0};
     }
-    eviction->newer.index = es->hot->open_index;
+    eviction->newer.index = es->cache->open_index;
     eviction->newer.bytes += bytes;
 }
 
@@ -215,26 +215,26 @@ void evict_key_of_object(struct exec_shard *es, struct keyspace *keyspace, struc
     es->exec->counters.evicted_keys++;
     open_entry_begin(es);
     struct eviction *eviction = get_eviction(es);
-    if (eviction->open.index != es->hot->open_index)
-        eviction->open = (struct evicted){.index = es->hot->open_index};
-    eviction->open.bytes += hot_recorded_size(object);
+    if (eviction->open.index != es->cache->open_index)
+        eviction->open = (struct evicted){.index = es->cache->open_index};
+    eviction->open.bytes += cache_recorded_size(object);
     (void)events_record(es, keyspace->database, 'e', "evicted", object_key(object));
     count_tombstone(es, sizeof(*object) + object_key_size(object));
-    hot_evict_key(es->hot, keyspace, object);
+    cache_evict_key(es->cache, keyspace, object);
     open_entry_close_if_full(es);
 }
 
 /* Returns how many keys in memory have about this many bytes, but at least 1 and at most
- * HOT_VICTIMS_MAX. */
+ * CACHE_VICTIMS_MAX. */
 static uint32_t keys_with_size(const struct exec_shard *es, uint64_t bytes)
 {
-    uint64_t count = (uint64_t)hot_count_keys(es->hot).in_memory + 1;
-    uint64_t keys = bytes / (hot_memory(es->hot) / count + 1) + 1;
-    return keys < HOT_VICTIMS_MAX ? (uint32_t)keys : HOT_VICTIMS_MAX;
+    uint64_t count = (uint64_t)cache_count_keys(es->cache).in_memory + 1;
+    uint64_t keys = bytes / (cache_memory(es->cache) / count + 1) + 1;
+    return keys < CACHE_VICTIMS_MAX ? (uint32_t)keys : CACHE_VICTIMS_MAX;
 }
 
 /* Returns how many bytes the eviction frees, with the tombstone. */
-static uint64_t evict_and_measure(struct exec_shard *es, const struct hot_victim *victim)
+static uint64_t evict_and_measure(struct exec_shard *es, const struct cache_victim *victim)
 {
     struct keyspace *keyspace = victim->keyspace;
     uint64_t before = keyspace->memory;
@@ -249,9 +249,9 @@ static bool evict_from_memory(struct exec_shard *es, struct eviction *eviction, 
                               uint64_t *bytes)
 {
     while (*bytes > 0 && eviction->left > 0) {
-        struct hot_victim victims[HOT_VICTIMS_MAX];
-        uint32_t count = hot_choose_victims(es->hot, prng_next(&es->exec->prng),
-                                            keys_with_size(es, *bytes), victims);
+        struct cache_victim victims[CACHE_VICTIMS_MAX];
+        uint32_t count = cache_choose_victims(es->cache, prng_next(&es->exec->prng),
+                                              keys_with_size(es, *bytes), victims);
         if (count == 0)
             return false;
         for (uint32_t i = 0; i < count && *bytes != 0 && eviction->left > 0; i++) {
@@ -268,11 +268,11 @@ static bool evict_from_memory(struct exec_shard *es, struct eviction *eviction, 
 /* ---- deciding ---- */
 
 /* Returns whether the next victim should be searched in LevelDB and not in memory. */
-static bool should_search_rows(const struct exec_shard *es, const struct hot_key_counts *counts)
+static bool should_search_rows(const struct exec_shard *es, const struct cache_key_counts *counts)
 {
-    if (es->hot->is_only_copy)
+    if (es->cache->is_only_copy)
         return false; /* There are no rows. */
-    if (es->hot->policy.only_expiring && counts->expiring < counts->all / EXPIRING_SHARE_MIN)
+    if (es->cache->policy.only_expiring && counts->expiring < counts->all / EXPIRING_SHARE_MIN)
         return true;
     int64_t cold = counts->all - counts->in_memory;
     return cold > 0 && cold * COLD_SHARE_MIN >= counts->all;
@@ -301,10 +301,10 @@ static uint64_t evict_worse_keys_of_other_shard(struct exec_shard *es, uint64_t 
     struct exec_shard *other = &exec->shards[(es->id + distance) % exec->shard_count];
     if (!may_evict_now(other))
         return bytes;
-    struct hot_key_counts counts = hot_count_keys(other->hot);
-    struct hot_victim own;
+    struct cache_key_counts counts = cache_count_keys(other->cache);
+    struct cache_victim own;
     if (counts.in_memory == 0 || should_search_rows(other, &counts) ||
-        hot_choose_victims(es->hot, prng_next(&exec->prng), 1, &own) == 0)
+        cache_choose_victims(es->cache, prng_next(&exec->prng), 1, &own) == 0)
         return bytes;
     exec_activate(other);
     if (own.score < UINT64_MAX)
@@ -316,8 +316,8 @@ static uint64_t evict_worse_keys_of_other_shard(struct exec_shard *es, uint64_t 
 static bool evict_some(struct exec_shard *es, struct excess excess, uint64_t reserve)
 {
     ASSERT(is_over(excess));
-    const struct hot_policy *policy = &es->hot->policy;
-    struct hot_key_counts counts = hot_count_keys(es->hot);
+    const struct cache_policy *policy = &es->cache->policy;
+    struct cache_key_counts counts = cache_count_keys(es->cache);
     if (!policy->is_evicting || (policy->only_expiring ? counts.expiring : counts.all) == 0)
         return false;
     if (excess.memory > 0 && counts.in_memory == 0)
@@ -329,7 +329,7 @@ static bool evict_some(struct exec_shard *es, struct excess excess, uint64_t res
         wanted = evict_worse_keys_of_other_shard(es, wanted);
     if (!searches && evict_from_memory(es, get_eviction(es), 0, &wanted))
         return true;
-    if (es->hot->is_only_copy)
+    if (es->cache->is_only_copy)
         return !policy->only_expiring;
     /* A sample of objects may contain no victim although there are some: the others may be pinned
      * or already deleted, or only few keys may have an expiry. */
@@ -341,8 +341,8 @@ static bool evict_some(struct exec_shard *es, struct excess excess, uint64_t res
 /* Returns whether a check in this entry has found enough room for what was added since. */
 static bool has_checked_room(const struct exec_shard *es, const struct eviction *eviction)
 {
-    return es->hot->is_open && eviction->checked_index == es->hot->open_index &&
-           es->hot->open_size < eviction->checked_until;
+    return es->cache->is_open && eviction->checked_index == es->cache->open_index &&
+           es->cache->open_size < eviction->checked_until;
 }
 
 /* ---- shards without victims ---- */
@@ -370,7 +370,7 @@ static bool evict_from_other_shards(const struct exec_shard *es, const struct us
 /* The shard may have another leader, and may be lent. */
 static bool has_evictable_keys(const struct exec_shard *es)
 {
-    const struct hot_policy *policy = &es->exec->limits.policy;
+    const struct cache_policy *policy = &es->exec->limits.policy;
     for (int database = 0; database < DATABASE_COUNT && policy->is_evicting; database++) {
         struct exec_database_counts counts = loan_shard_database_counts(es, database);
         if ((policy->only_expiring ? counts.expiring : counts.keys) > 0)
@@ -414,7 +414,7 @@ static const struct exec_shard *find_shard_without_victims(const struct exec *ex
 }
 
 /* The writes of a shard without victims wait for the other leaders. These notice the excess when
- * they apply its entries, and also evict from their quiet shards, which the turn would not visit.
+ * they apply its entries, and also evict from their idle shards, which the turn would not visit.
  * The last entry of a leader is applied elsewhere only after its next heartbeat. So after the first
  * excess they keep a reserve; otherwise each write would wait for two heartbeats.
  * Returns whether keys may have been evicted. */
@@ -466,8 +466,8 @@ enum exec_room evict_make_room(struct exec_shard *es)
         }
     }
     open_entry_begin(es);
-    eviction->checked_index = es->hot->open_index;
-    eviction->checked_until = es->hot->open_size + (size_t)reserve / 2;
+    eviction->checked_index = es->cache->open_index;
+    eviction->checked_until = es->cache->open_size + (size_t)reserve / 2;
     return ROOM_FREE;
 }
 
@@ -475,8 +475,8 @@ enum exec_room evict_make_room(struct exec_shard *es)
 static void keep_room(struct exec_shard *es, const struct usage *usage)
 {
     struct exec *exec = es->exec;
-    struct hot_key_counts counts = hot_count_keys(es->hot);
-    bool searches = es->hot->policy.is_evicting && should_search_rows(es, &counts);
+    struct cache_key_counts counts = cache_count_keys(es->cache);
+    bool searches = es->cache->policy.is_evicting && should_search_rows(es, &counts);
     uint64_t reserve = searches ? part_of_limit(exec, EARLY_RESERVE_SHARE, EARLY_RESERVE_MAX) : 0;
     struct excess excess = find_excess(es, usage, reserve);
     bool evicts = is_over(excess) && evict_some(es, excess, 0);

@@ -127,12 +127,12 @@ static void delete_expired_object(struct exec_shard *es, struct keyspace *keyspa
                                   struct object *object, struct bytes name)
 {
     int64_t now_ms = (int64_t)(es->now_us / 1000);
-    ASSERT(object_is_present(object) && hot_earliest_expiry_ms(object) <= now_ms);
+    ASSERT(object_is_present(object) && cache_earliest_expiry_ms(object) <= now_ms);
     open_entry_begin(es);
-    if (object_expire_ms(object) == hot_earliest_expiry_ms(object)) {
+    if (object_expire_ms(object) == cache_earliest_expiry_ms(object)) {
         es->exec->counters.expired_keys += !keyspace_is_internal(keyspace);
         (void)events_record(es, keyspace->database, 'x', "expired", name);
-        hot_delete_expired_key(es->hot, keyspace, object);
+        cache_delete_expired_key(es->cache, keyspace, object);
         return;
     }
     element_expiry_delete(es, keyspace, object, name);
@@ -153,7 +153,7 @@ static size_t examine_slice(struct exec_shard *es, struct keyspace *keyspace, si
     for (size_t at = 0; at < objects.size; at += sizeof(struct object *)) {
         struct object *object;
         memcpy(&object, objects.data + at, sizeof(struct object *));
-        int64_t due_ms = object_is_present(object) ? hot_earliest_expiry_ms(object) : 0;
+        int64_t due_ms = object_is_present(object) ? cache_earliest_expiry_ms(object) : 0;
         if (due_ms != 0 && due_ms <= (int64_t)(es->now_us / 1000) &&
             !locking_is_key_locked(es, keyspace, object_key(object))) {
             buf_clear(&name);
@@ -185,7 +185,7 @@ static void expire_objects(struct expiry_scan *scan)
         return;
     scan->due_us = exec->now.boot_us;
     for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        struct keyspace *keyspace = es->hot->databases[i];
+        struct keyspace *keyspace = es->cache->databases[i];
         while (examined < max && keyspace_may_have_expired(keyspace, now_ms))
             expired += examine_slice(es, keyspace, &examined);
     }
@@ -210,11 +210,11 @@ void expiry_start_reading(struct exec_shard *es)
         delete_due_rows(scan);
     if (scan->due_rows.size > 0 || exec->now.boot_us < scan->due_us)
         return;
-    if (es->hot->is_only_copy) {
+    if (es->cache->is_only_copy) {
         expire_objects(scan);
         return;
     }
-    scan->due_us = agenda_next_review_us(exec->now.boot_us);
+    scan->due_us = active_set_next_scan_us(exec->now.boot_us);
     if (scan->is_in_pass || begin_pass_if_due(scan))
         (void)row_scan_read(&scan->rows, EXPIRY_ROWS_MAX);
 }
@@ -225,7 +225,7 @@ void expiry_start_reading(struct exec_shard *es)
 static void look_up_key(struct call *c)
 {
     const struct object *object = call_find_head(c, c->argv[1]);
-    int64_t due_ms = object == NULL ? 0 : hot_earliest_expiry_ms(object);
+    int64_t due_ms = object == NULL ? 0 : cache_earliest_expiry_ms(object);
     if (due_ms != 0 && due_ms <= c->now_ms)
         (void)call_peek(c, c->argv[1]);
     reply_ok(&c->reply);
@@ -239,8 +239,8 @@ static const struct command LOOKUP_COMMAND = {
     .key_specs = {{.begin = KEY_BEGIN_INDEX, .begin_index = 1, .step = 1, .flags = KEY_RO}},
 };
 
-/* A part with an exclusive lock deletes the expired key itself. The choice among several keys is
- * random, so that a key whose rows cannot be read does not hide the others. */
+/* A participant with an exclusive lock deletes the expired key itself. The choice among several
+ * keys is random, so that a key whose rows cannot be read does not hide the others. */
 static void note_overdue_key(struct exec_shard *es, const struct keyspace *keyspace,
                              struct bytes name)
 {
@@ -280,7 +280,7 @@ static void delete_expiry_row(struct exec_shard *es, struct bytes row_key)
 {
     ASSERT(exec_leads(es) && row_key.size > 0);
     open_entry_begin(es);
-    hot_delete_row(es->hot, row_key);
+    cache_delete_row(es->cache, row_key);
 }
 
 /* Deletes the key of a due T row, or the expired elements of that key, if the TTL in the row is
@@ -293,29 +293,29 @@ static void delete_due_key(struct exec_shard *es, struct keyspace *keyspace,
         note_overdue_key(es, keyspace, due->name);
         return; /* A later pass reads the row again. */
     }
-    uint64_t order = hot_key_order(es->hot, due->slot, due->name);
+    uint64_t order = cache_key_order(es->cache, due->slot, due->name);
     struct object *object;
-    enum hot_found found = hot_find(es->hot, keyspace, order, due->name, HOT_HEAD, &object);
-    if (found == HOT_COLD) {
+    enum cache_found found = cache_find(es->cache, keyspace, order, due->name, CACHE_HEAD, &object);
+    if (found == CACHE_COLD) {
         if (due->expire_ms < background_of(es)->expiry->seen_ms)
             note_overdue_key(es, keyspace, due->name);
         /* The next pass deletes the loaded key. */
         (void)loader_load_key(es, keyspace, order, due->name, object, false);
         return;
     }
-    int64_t due_ms = found == HOT_PRESENT ? hot_earliest_expiry_ms(object) : 0;
+    int64_t due_ms = found == CACHE_PRESENT ? cache_earliest_expiry_ms(object) : 0;
     if (due_ms == 0 || due_ms != (int64_t)due->expire_ms) {
         /* If the key has a change that is not applied yet, the log entry of that change also
          * deletes the T row. */
-        if (object == NULL || hot_object_change_index(es->hot, keyspace, object) == 0)
+        if (object == NULL || cache_object_change_index(es->cache, keyspace, object) == 0)
             delete_expiry_row(es, row_key);
         return;
     }
     if (due_ms > (int64_t)(es->now_us / 1000))
         return;
-    ASSERT(found == HOT_PRESENT); /* No other key has a TTL. */
+    ASSERT(found == CACHE_PRESENT); /* No other key has a TTL. */
     if (object_expire_ms(object) == due_ms ||
-        hot_find(es->hot, keyspace, order, due->name, HOT_VALUE, &object) == HOT_PRESENT)
+        cache_find(es->cache, keyspace, order, due->name, CACHE_VALUE, &object) == CACHE_PRESENT)
         delete_expired_object(es, keyspace, object, due->name);
     else
         (void)loader_load_key(es, keyspace, order, due->name, object, true);
@@ -329,7 +329,7 @@ static void delete_due_keys(struct exec_shard *es, struct bytes rows)
         struct row_key due;
         if (!row_key_decode(row.key, &due) || due.kind != ROW_KIND_EXPIRY)
             continue;
-        struct keyspace *keyspace = hot_find_keyspace(es->hot, due.ksid);
+        struct keyspace *keyspace = cache_find_keyspace(es->cache, due.ksid);
         if (keyspace == NULL)
             delete_expiry_row(es, row.key);
         else
@@ -339,7 +339,7 @@ static void delete_due_keys(struct exec_shard *es, struct bytes rows)
 }
 
 /* The rows are kept while the shard cannot be changed. If they were read again instead, each read
- * might end while another run holds the shard. */
+ * might end while another task holds the shard. */
 static void delete_due_rows(struct expiry_scan *scan)
 {
     struct exec_shard *es = scan->rows.es;

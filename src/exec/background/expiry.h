@@ -4,7 +4,7 @@
 #include "exec/state/state.h"
 
 /* Starts the next read of keys that are due to expire, if it is time for one. REQUIRES: this node
- * leads the shard, and no run holds it. */
+ * leads the shard, and no task holds it. */
 void expiry_start_reading(struct exec_shard *es);
 
 /* Returns a request that deletes a due key which passes find locked or cold, or NULL. The

@@ -36,11 +36,11 @@ struct filter_scan {
 };
 
 /* Returns the next keyspace whose keys must be read, or NULL if there is none. */
-static struct keyspace *find_keyspace_to_scan(const struct hot *hot)
+static struct keyspace *find_keyspace_to_scan(const struct object_cache *cache)
 {
     for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        if (key_filter_needs_scan(&hot->databases[i]->filter))
-            return hot->databases[i];
+        if (key_filter_needs_scan(&cache->databases[i]->filter))
+            return cache->databases[i];
     }
     return NULL;
 }
@@ -51,7 +51,7 @@ static const struct row_scan_kind filter_rows = {
     .on_slice = handle_filter_slice,
     .slice_size_max = FILTER_SLICE_SIZE,
     .heads_only = true,
-    .uses_hot_memory = true,
+    .uses_cache = true,
 };
 
 static struct filter_scan *get_filter_scan(struct exec_shard *es)
@@ -82,14 +82,14 @@ void filter_scan_start_reading(struct exec_shard *es)
     uint64_t now_us = es->exec->now.boot_us;
     if (scan->rows.is_running || (scan->resets == resets && now_us < scan->due_us))
         return;
-    struct keyspace *keyspace = find_keyspace_to_scan(es->hot);
+    struct keyspace *keyspace = find_keyspace_to_scan(es->cache);
     scan->resets = resets;
-    scan->due_us = keyspace == NULL ? agenda_next_review_us(now_us) : 0;
-    if (keyspace == NULL || es->hot->is_updating_filters || !shard_can_read(es->shard))
+    scan->due_us = keyspace == NULL ? active_set_next_scan_us(now_us) : 0;
+    if (keyspace == NULL || es->cache->is_updating_filters || !shard_can_read(es->shard))
         return;
     /* key_filter records the changes that are applied during the read. Both must start at the same
      * log entry, so that no change is missing. */
-    ASSERT(es->hot->released == shard_applied_index(es->shard));
+    ASSERT(es->cache->released == shard_applied_index(es->shard));
     set_read_range(scan, keyspace);
     if (!row_scan_read(&scan->rows, (size_t)FILTER_ROWS >> scan->rows_shift))
         key_filter_cancel_scan_slice(&keyspace->filter);
@@ -100,7 +100,7 @@ void filter_scan_start_reading(struct exec_shard *es)
  * reading. */
 static struct keyspace *find_scanned_keyspace(const struct filter_scan *scan)
 {
-    struct keyspace *keyspace = hot_find_keyspace(scan->rows.es->hot, scan->ksid);
+    struct keyspace *keyspace = cache_find_keyspace(scan->rows.es->cache, scan->ksid);
     return keyspace != NULL && keyspace->filter.is_reading ? keyspace : NULL;
 }
 
@@ -111,8 +111,8 @@ static void handle_damaged_slice(struct filter_scan *scan, struct keyspace *keys
         scan->rows_shift = shift < SHIFT_MAX ? shift : SHIFT_MAX;
         key_filter_cancel_scan_slice(&keyspace->filter);
     } else {
-        hot_skip_filter_scan_slice(scan->rows.es->hot, keyspace,
-                                   (uint64_t)1 << (GAP_SHIFT_MIN + scan->gaps));
+        cache_skip_filter_scan_slice(scan->rows.es->cache, keyspace,
+                                     (uint64_t)1 << (GAP_SHIFT_MIN + scan->gaps));
         scan->gaps += scan->gaps < GAP_SHIFT_MAX - GAP_SHIFT_MIN;
     }
 }
@@ -121,8 +121,8 @@ static void handle_slice(struct filter_scan *scan, struct keyspace *keyspace)
 {
     scan->rows_shift -= scan->rows_shift > 0;
     scan->gaps = 0;
-    hot_end_filter_scan_slice(scan->rows.es->hot, keyspace, buf_bytes(&scan->rows.read.rows),
-                              buf_bytes(&scan->rows.read.next));
+    cache_end_filter_scan_slice(scan->rows.es->cache, keyspace, buf_bytes(&scan->rows.read.rows),
+                                buf_bytes(&scan->rows.read.next));
 }
 
 static void handle_filter_slice(struct row_scan *rows, enum store_err err)

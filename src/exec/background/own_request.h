@@ -1,4 +1,4 @@
-/* Requests that exec makes itself, for background work that needs a run: it may have to load keys
+/* Requests that exec makes itself, for background work that needs a task: it may have to load keys
  * or pages. Such a request has no client and no permissions to check, and
  * dispatch_next_finished never returns it. exec_free cancels those that are active. */
 #pragma once

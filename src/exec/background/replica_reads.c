@@ -4,7 +4,7 @@
 #include "exec/background/background.h"
 #include "exec/load/load.h"
 #include "exec/state/leader.h"
-#include "router/forward/home.h"
+#include "router/forward/origin.h"
 #include "router/forward/read_sample.h"
 
 static void sample_command(const struct exec_shard *es, int database, const struct queued *command)
@@ -13,39 +13,39 @@ static void sample_command(const struct exec_shard *es, int database, const stru
     if ((command->command->runs & RUN_NO_TOUCH) != 0)
         return;
     command_key_list_init(&list, command->command, command->argv, command->argc);
-    for (int i = 0; i < list.count && home_samples_reads(es->exec->home, es->id); i++) {
+    for (int i = 0; i < list.count && origin_samples_reads(es->exec->origin, es->id); i++) {
         if ((list.keys[i].flags & KEY_NOT_KEY) == 0)
-            home_sample_read(es->exec->home, es->id, (uint32_t)database,
-                             command->argv[list.keys[i].position]);
+            origin_sample_read(es->exec->origin, es->id, (uint32_t)database,
+                               command->argv[list.keys[i].position]);
     }
     command_key_list_fini(&list);
 }
 
 void replica_reads_sample(const struct exec_shard *es, const struct request *request)
 {
-    const struct home *home = es->exec->home;
-    if (home == NULL || request->keeps_access || !home_samples_reads(home, es->id))
+    const struct origin *origin = es->exec->origin;
+    if (origin == NULL || request->keeps_access || !origin_samples_reads(origin, es->id))
         return;
     struct queued only = {request->command, request->argv, request->argc};
     const struct queued *commands = request->queue == NULL ? &only : request->queue;
     int count = request->queue == NULL ? 1 : request->queue_count;
-    for (int i = 0; i < count && home_samples_reads(home, es->id); i++)
+    for (int i = 0; i < count && origin_samples_reads(origin, es->id); i++)
         sample_command(es, request->database, &commands[i]);
 }
 
 /* Only an object records its use. So the head of a cold key is loaded if it could be evicted. */
 static void use_key(struct exec_shard *es, struct keyspace *keyspace, struct bytes key)
 {
-    struct hot *hot = es->hot;
-    uint16_t slot = slot_of_key(hot->slot_rules, key);
-    if (slot < hot->first_slot || slot > hot->last_slot)
+    struct object_cache *cache = es->cache;
+    uint16_t slot = slot_of_key(cache->slot_rules, key);
+    if (slot < cache->first_slot || slot > cache->last_slot)
         return;
-    uint64_t order = hot_key_order(hot, slot, key);
+    uint64_t order = cache_key_order(cache, slot, key);
     struct object *object;
-    enum hot_found found = hot_find(hot, keyspace, order, key, HOT_HEAD, &object);
-    if (found == HOT_PRESENT)
-        hot_touch_object(hot, object, prng_next(&es->exec->prng));
-    else if (found == HOT_COLD && hot->policy.is_evicting)
+    enum cache_found found = cache_find(cache, keyspace, order, key, CACHE_HEAD, &object);
+    if (found == CACHE_PRESENT)
+        cache_touch_object(cache, object, prng_next(&es->exec->prng));
+    else if (found == CACHE_COLD && cache->policy.is_evicting)
         (void)loader_load_key(es, keyspace, order, key, object, false);
 }
 
@@ -60,7 +60,7 @@ bool replica_reads_use_sample(struct exec *exec, uint32_t shard, struct bytes sa
     background_note_uses(es);
     while (read_sample_next(&sample, &database, &key)) {
         if (database < DATABASE_COUNT)
-            use_key(es, es->hot->databases[database], key);
+            use_key(es, es->cache->databases[database], key);
     }
     return true;
 }

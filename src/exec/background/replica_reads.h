@@ -1,5 +1,5 @@
 /* Reads of replicas count for eviction. A replica adds the keys that it reads to the sample of its
- * home (router/forward/read_sample.h). The leader passes the received samples to
+ * origin node (router/forward/read_sample.h). The leader passes the received samples to
  * replica_reads_use_sample. */
 #pragma once
 

@@ -60,4 +60,4 @@ enum service_job_result service_job_poll(struct service_job *job, const struct e
 
 /* Returns the job that was added first, or NULL. */
 struct service_job *service_job_first(const struct exec *exec);
-void service_job_free_all(struct exec *exec); /* after the runs of exec */
+void service_job_free_all(struct exec *exec); /* after the tasks of exec */

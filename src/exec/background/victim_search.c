@@ -42,7 +42,7 @@ enum {
     PAUSE_US = 1000000,    /* after a pass that evicted no key, or a failed read */
     /* Keys that were chosen earlier are not evicted, because they may have been used since. */
     CHOSEN_US = 1000000,
-    /* With HOT_ORDER_EXPIRY, a pass that takes longer begins again: newer keys may expire earlier
+    /* With CACHE_ORDER_EXPIRY, a pass that takes longer begins again: newer keys may expire earlier
      * than those that are left. */
     EXPIRY_PASS_US = 10000000,
 };
@@ -91,7 +91,7 @@ static const struct row_scan_kind victim_rows = {
     .on_slice = handle_victim_slice,
     .slice_size_max = SLICE_SIZE,
     .heads_only = true,
-    .uses_hot_memory = true,
+    .uses_cache = true,
 };
 
 static struct victim_search *get_search(struct exec_shard *es)
@@ -121,12 +121,12 @@ static void advance_database(struct victim_search *search)
 static bool begin_pass_if_due(struct victim_search *search)
 {
     uint64_t now_us = search->rows.es->exec->now.boot_us;
-    const struct hot_policy *policy = &search->rows.es->hot->policy;
+    const struct cache_policy *policy = &search->rows.es->cache->policy;
     /* Millions of tokens may precede the first key, so the time counts from the first victim. */
     if (!search->has_evicted)
         search->pass_us = now_us;
     if (search->reads_expiries != policy->only_expiring ||
-        (policy->order == HOT_ORDER_EXPIRY && now_us >= search->pass_us + EXPIRY_PASS_US)) {
+        (policy->order == CACHE_ORDER_EXPIRY && now_us >= search->pass_us + EXPIRY_PASS_US)) {
         buf_clear(&search->rows.from);
         search->reads_expiries = policy->only_expiring;
         search->database = 0;
@@ -142,7 +142,7 @@ static bool begin_pass_if_due(struct victim_search *search)
     search->has_evicted = false;
     search->pass_us = now_us;
     search->due_us = search->is_exhausted ? now_us + PAUSE_US : now_us;
-    search->exhausted_index = search->rows.es->hot->released;
+    search->exhausted_index = search->rows.es->cache->released;
     return !search->is_exhausted;
 }
 
@@ -150,10 +150,10 @@ static bool begin_pass_if_due(struct victim_search *search)
  * start. */
 static void set_range_of_keys(struct victim_search *search)
 {
-    const struct hot *hot = search->rows.es->hot;
-    while (hot->databases[search->database]->keys == 0 && search->database + 1 < DATABASE_COUNT)
+    const struct object_cache *cache = search->rows.es->cache;
+    while (cache->databases[search->database]->keys == 0 && search->database + 1 < DATABASE_COUNT)
         advance_database(search);
-    uint32_t ksid = hot->databases[search->database]->id;
+    uint32_t ksid = cache->databases[search->database]->id;
     if (search->rows.from.size == 0 || search->ksid != ksid) {
         buf_clear(&search->rows.from);
         row_key_append_key_prefix(&search->rows.from, ksid);
@@ -168,10 +168,10 @@ static void set_range_of_keys(struct victim_search *search)
  * wider. */
 static void limit_range_of_keys(struct victim_search *search, uint64_t rows)
 {
-    const struct hot *hot = search->rows.es->hot;
-    uint64_t keys = (uint64_t)hot->databases[search->database]->keys + 1;
-    uint64_t begin = (uint64_t)hot->first_slot << 48;
-    uint64_t end = ((uint64_t)hot->last_slot + 1) << 48;
+    const struct object_cache *cache = search->rows.es->cache;
+    uint64_t keys = (uint64_t)cache->databases[search->database]->keys + 1;
+    uint64_t begin = (uint64_t)cache->first_slot << 48;
+    uint64_t end = ((uint64_t)cache->last_slot + 1) << 48;
     uint64_t per_key = (end - begin) / keys;
     if (search->rows.from.size >= ROW_KEY_K_SIZE)
         begin = get_be64(search->rows.from.data + ROW_KEY_K_SIZE - sizeof(uint64_t));
@@ -229,17 +229,17 @@ static uint64_t find_full_size(const struct candidate *candidate)
 static int64_t score_of(const struct victim_search *search, const struct candidate *candidate,
                         bool is_in_memory)
 {
-    const struct hot *hot = search->rows.es->hot;
-    int rank = is_in_memory ? RANK_IN_MEMORY : cold_uses_rank(hot->cold_uses, candidate->order);
-    switch (hot->policy.order) {
-    case HOT_ORDER_EXPIRY:
+    const struct object_cache *cache = search->rows.es->cache;
+    int rank = is_in_memory ? RANK_IN_MEMORY : cold_uses_rank(cache->cold_uses, candidate->order);
+    switch (cache->policy.order) {
+    case CACHE_ORDER_EXPIRY:
         return INT64_MAX - candidate->expire_ms;
-    case HOT_ORDER_RANDOM:
+    case CACHE_ORDER_RANDOM:
         return (int64_t)(prng_next(&search->rows.es->exec->prng) >> 1);
-    case HOT_ORDER_DENSITY:
+    case CACHE_ORDER_DENSITY:
         return (int64_t)find_full_size(candidate) * (RANK_IN_MEMORY + 1 - rank);
-    case HOT_ORDER_RECENCY:
-    case HOT_ORDER_FREQUENCY:
+    case CACHE_ORDER_RECENCY:
+    case CACHE_ORDER_FREQUENCY:
         return -rank;
     }
     UNREACHABLE();
@@ -250,19 +250,19 @@ static int64_t score_of(const struct victim_search *search, const struct candida
 static bool decode_candidate(const struct victim_search *search, const struct row *row,
                              uint32_t value_size, struct candidate *candidate)
 {
-    const struct hot *hot = search->rows.es->hot;
+    const struct object_cache *cache = search->rows.es->cache;
     struct row_key key;
     if (!row_key_decode(row->key, &key) ||
         key.kind != (search->reads_expiries ? ROW_KIND_EXPIRY : ROW_KIND_KEY))
         return false;
-    const struct keyspace *keyspace = hot_find_keyspace(hot, key.ksid);
+    const struct keyspace *keyspace = cache_find_keyspace(cache, key.ksid);
     if (keyspace == NULL || (keyspace_is_internal(keyspace) && !NODE_MUTANT(tokens_are_evicted)))
         return false;
     *candidate = (struct candidate){
         .keyspace = keyspace,
         .expire_ms = (int64_t)key.expire_ms,
-        .order =
-            search->reads_expiries ? hot_key_order(hot, key.slot, key.name) : row_key_order(&key),
+        .order = search->reads_expiries ? cache_key_order(cache, key.slot, key.name)
+                                        : row_key_order(&key),
         .ksid = key.ksid,
         .value_size = value_size,
         .name = key.name,
@@ -328,7 +328,7 @@ static void forget_chosen_keys(struct victim_search *search)
     buf_free(&search->slice);
 }
 
-/* Chooses the next victims. T rows are sorted by time, so with HOT_ORDER_EXPIRY all keys of the
+/* Chooses the next victims. T rows are sorted by time, so with CACHE_ORDER_EXPIRY all keys of the
  * slice expire before the others. */
 static void choose_victims(struct victim_search *search)
 {
@@ -338,7 +338,7 @@ static void choose_victims(struct victim_search *search)
     size_t count = collect_candidates(search, search->chosen);
     search->has_only_tokens = search->reads_expiries && count == 0;
     qsort(search->chosen, count, sizeof(*search->chosen), compare_candidates);
-    bool takes_all = search->rows.es->hot->policy.order == HOT_ORDER_EXPIRY;
+    bool takes_all = search->rows.es->cache->policy.order == CACHE_ORDER_EXPIRY;
     search->chosen_count = takes_all ? count : (count + VICTIM_SHARE - 1) / VICTIM_SHARE;
     search->chosen_us = search->rows.es->exec->now.boot_us;
     if (search->chosen_count == 0)
@@ -361,10 +361,10 @@ static void handle_victim_slice(struct row_scan *rows, enum store_err err)
 {
     struct victim_search *search = CONTAINER_OF(rows, struct victim_search, rows);
     struct exec_shard *es = rows->es;
-    /* Choosing changes nothing, so a suspended run may hold the shard. Otherwise a series of long
+    /* Choosing changes nothing, so a suspended task may hold the shard. Otherwise a series of long
      * reads would discard all slices, and writes would wait for room until it ends. */
-    bool is_valid = exec_leads(es) && es->hot->policy.is_evicting &&
-                    es->hot->policy.only_expiring == search->reads_expiries;
+    bool is_valid = exec_leads(es) && es->cache->policy.is_evicting &&
+                    es->cache->policy.only_expiring == search->reads_expiries;
     if (err != STORE_OK) {
         /* The next pass may find the same damaged rows. Meanwhile, keys in memory are evicted. */
         buf_clear(&search->rows.from);
@@ -383,7 +383,7 @@ static void handle_victim_slice(struct row_scan *rows, enum store_err err)
 static bool evict_object(struct victim_search *search, struct keyspace *keyspace,
                          struct object *object)
 {
-    if (!hot_may_evict_object(search->rows.es->hot, object) ||
+    if (!cache_may_evict_object(search->rows.es->cache, object) ||
         locking_is_key_locked(search->rows.es, keyspace, object_key(object)))
         return false;
     evict_key_of_object(search->rows.es, keyspace, object);
@@ -397,11 +397,12 @@ static bool evict_loaded_key(struct victim_search *search, struct keyspace *keys
                              uint64_t order, struct bytes name)
 {
     struct object *object;
-    enum hot_found found = hot_find(search->rows.es->hot, keyspace, order, name, HOT_HEAD, &object);
-    search->has_evicted |= found == HOT_MISSING; /* it was evicted or deleted meanwhile */
-    if (found == HOT_PRESENT)
+    enum cache_found found =
+        cache_find(search->rows.es->cache, keyspace, order, name, CACHE_HEAD, &object);
+    search->has_evicted |= found == CACHE_MISSING; /* it was evicted or deleted meanwhile */
+    if (found == CACHE_PRESENT)
         (void)evict_object(search, keyspace, object);
-    return found != HOT_COLD || object == NULL; /* NULL: the load has failed */
+    return found != CACHE_COLD || object == NULL; /* NULL: the load has failed */
 }
 
 void victim_search_evict(struct exec_shard *es)
@@ -417,7 +418,7 @@ void victim_search_evict(struct exec_shard *es)
         struct row_key key;
         bool is_key = row_key_decode(row.key, &key);
         ASSERT(is_key && key.kind == ROW_KIND_KEY);
-        struct keyspace *keyspace = hot_find_keyspace(es->hot, key.ksid);
+        struct keyspace *keyspace = cache_find_keyspace(es->cache, key.ksid);
         if (keyspace != NULL && !evict_loaded_key(search, keyspace, row_key_order(&key), key.name))
             rows_append(&left, ROW_DELETE, row.key, bytes_of(NULL, 0));
     }
@@ -464,19 +465,19 @@ static void load_and_evict(struct victim_search *search, struct keyspace *keyspa
     buf_free(&key);
 }
 
-/* The object of hot_load_victim may lack the bytes of its string, and no load can add them. So it
+/* The object of cache_load_victim may lack the bytes of its string, and no load can add them. So it
  * must not stay in memory if the key stays, for instance because a transaction has locked it. */
 static void evict_cold_key(struct victim_search *search, struct keyspace *keyspace,
                            const struct candidate *victim)
 {
     struct object *object = NULL;
     if (is_row_valid(search, victim))
-        object = hot_load_victim(search->rows.es->hot, keyspace, victim->order, victim->name,
-                                 victim->value, victim->value_size);
+        object = cache_load_victim(search->rows.es->cache, keyspace, victim->order, victim->name,
+                                   victim->value, victim->value_size);
     if (object == NULL)
         load_and_evict(search, keyspace, victim);
     else if (!evict_object(search, keyspace, object))
-        (void)hot_drop_key(search->rows.es->hot, keyspace, victim->order, victim->name);
+        (void)cache_drop_key(search->rows.es->cache, keyspace, victim->order, victim->name);
 }
 
 /* Evicts a chosen key, or begins to load it. A key that was used since it was chosen is not
@@ -484,25 +485,26 @@ static void evict_cold_key(struct victim_search *search, struct keyspace *keyspa
 static void process_victim(struct victim_search *search, const struct candidate *victim)
 {
     struct object *object;
-    struct hot *hot = search->rows.es->hot;
-    struct keyspace *keyspace = hot_find_keyspace(hot, victim->ksid);
+    struct object_cache *cache = search->rows.es->cache;
+    struct keyspace *keyspace = cache_find_keyspace(cache, victim->ksid);
     if (keyspace == NULL)
         return;
-    enum hot_found found = hot_find(hot, keyspace, victim->order, victim->name, HOT_HEAD, &object);
+    enum cache_found found =
+        cache_find(cache, keyspace, victim->order, victim->name, CACHE_HEAD, &object);
     /* A missing key was evicted or deleted meanwhile. A key that is being loaded may be evicted
      * later. */
-    search->has_evicted |= found == HOT_MISSING || (found == HOT_COLD && object != NULL);
-    if (found == HOT_COLD && object == NULL)
+    search->has_evicted |= found == CACHE_MISSING || (found == CACHE_COLD && object != NULL);
+    if (found == CACHE_COLD && object == NULL)
         evict_cold_key(search, keyspace, victim);
-    else if (found == HOT_PRESENT && search->reads_expiries)
+    else if (found == CACHE_PRESENT && search->reads_expiries)
         (void)evict_object(search, keyspace, object);
 }
 
 /* Returns about how many keys have so many bytes. */
-static uint64_t count_keys_with_size(const struct hot *hot, uint64_t size)
+static uint64_t count_keys_with_size(const struct object_cache *cache, uint64_t size)
 {
-    uint64_t keys = (uint64_t)hot_count_keys(hot).all + 1;
-    return size / (hot_data_size(hot) / keys + 1) + 1;
+    uint64_t keys = (uint64_t)cache_count_keys(cache).all + 1;
+    return size / (cache_data_size(cache) / keys + 1) + 1;
 }
 
 static void process_chosen_keys(struct victim_search *search, uint64_t keys)
@@ -521,7 +523,7 @@ static void forget_old_keys(struct victim_search *search)
     if (search->chosen == NULL)
         return;
     if (es->exec->now.boot_us < search->chosen_us + CHOSEN_US &&
-        search->reads_expiries == es->hot->policy.only_expiring &&
+        search->reads_expiries == es->cache->policy.only_expiring &&
         (search->reads_expiries || search->next_chosen == 0 || !is_slice_outdated(search)))
         return;
     search->has_evicted = true; /* These keys could have been evicted. */
@@ -532,9 +534,9 @@ bool victim_search_continue(struct exec_shard *es, uint64_t wanted)
 {
     struct victim_search *search = get_search(es);
     uint64_t now_us = es->exec->now.boot_us;
-    uint64_t keys = count_keys_with_size(es->hot, wanted);
+    uint64_t keys = count_keys_with_size(es->cache, wanted);
     bool is_loading = search->loading.size > 0;
-    /* The background work evicts loaded victims only if no run holds the shard at the end of the
+    /* The background work evicts loaded victims only if no task holds the shard at the end of the
      * turn, so a request that needs room evicts them, too. */
     if (is_loading && search->examined_us != now_us)
         victim_search_evict(es);
@@ -545,7 +547,8 @@ bool victim_search_continue(struct exec_shard *es, uint64_t wanted)
         process_chosen_keys(search, keys);
         return true;
     }
-    bool is_outdated = search->exhausted_index != 0 && search->exhausted_index != es->hot->released;
+    bool is_outdated =
+        search->exhausted_index != 0 && search->exhausted_index != es->cache->released;
     if (now_us < search->due_us && !is_outdated)
         return !search->is_exhausted;
     if (!begin_pass_if_due(search))

@@ -1,8 +1,9 @@
-/* Each change checks its whole argument first, so that it changes all of its records or none. */
+/* Each change checks its whole argument first, so that it changes all of its catalog entries or
+ * none. */
 #include "exec/catalog/changes.h"
 
 #include "base/codec/fields.h"
-#include "exec/catalog/record_entry.h"
+#include "exec/catalog/edit.h"
 #include "exec/catalog/stored_scripts.h"
 #include "exec/catalog/writer.h"
 
@@ -12,7 +13,7 @@ enum pause_mode { PAUSE_END = 0, PAUSE_WRITES = 1, PAUSE_ALL = 2 };
 
 /* ---- settings ---- */
 
-void record_change_append_setting(struct buf *argument, struct bytes name, struct bytes value)
+void catalog_change_append_setting(struct buf *argument, struct bytes name, struct bytes value)
 {
     put_sized(argument, name);
     put_sized(argument, value);
@@ -22,10 +23,10 @@ static bool read_setting(struct fields *fields, struct bytes *name, struct bytes
 {
     *name = read_sized(fields);
     *value = read_sized(fields);
-    return !fields->is_short && name->size <= RECORD_NAME_MAX;
+    return !fields->is_short && name->size <= CATALOG_NAME_MAX;
 }
 
-static const char *write_settings(struct record_entry *entry, struct bytes argument)
+static const char *write_settings(struct catalog_edit *edit, struct bytes argument)
 {
     struct bytes name, value;
     for (struct fields fields = fields_of(argument); fields.rest.size > 0;) {
@@ -33,34 +34,34 @@ static const char *write_settings(struct record_entry *entry, struct bytes argum
             return MALFORMED;
     }
     for (struct fields fields = fields_of(argument); read_setting(&fields, &name, &value);)
-        record_entry_put(entry, RECORD_SETTING, name, value);
+        catalog_edit_put(edit, CATALOG_SETTING, name, value);
     return NULL;
 }
 
 /* ---- the pause ---- */
 
-void record_change_append_pause(struct buf *argument, uint64_t duration_us, bool is_all,
-                                bool ends_pause)
+void catalog_change_append_pause(struct buf *argument, uint64_t duration_us, bool is_all,
+                                 bool ends_pause)
 {
     put_u8(argument, ends_pause ? PAUSE_END : is_all ? PAUSE_ALL : PAUSE_WRITES);
     put_u64(argument, duration_us);
 }
 
-struct pause_record pause_record_parse(struct bytes data)
+struct pause_entry pause_entry_parse(struct bytes data)
 {
     struct fields fields = fields_of(data);
-    struct pause_record pause;
+    struct pause_entry pause;
     pause.written_us = read_u64(&fields);
     pause.until_us = read_u64(&fields);
     pause.is_all = read_u8(&fields) != 0;
     bool is_valid = fields_are_complete(&fields) && pause.written_us <= pause.until_us &&
                     pause.until_us <= INT64_MAX;
-    return is_valid ? pause : (struct pause_record){0};
+    return is_valid ? pause : (struct pause_entry){0};
 }
 
 /* The end of a pause is written, too, even if there is no pause. The reply then waits for this
  * entry, and so for an earlier end that is not applied yet. */
-static const char *write_pause(struct record_entry *entry, struct bytes argument)
+static const char *write_pause(struct catalog_edit *edit, struct bytes argument)
 {
     struct fields fields = fields_of(argument);
     uint8_t mode = read_u8(&fields);
@@ -68,69 +69,69 @@ static const char *write_pause(struct record_entry *entry, struct bytes argument
     if (!fields_are_complete(&fields) || mode > PAUSE_ALL || duration_us > INT64_MAX / 2)
         return MALFORMED;
     struct bytes name = BYTES_LITERAL(""), old_data = {0};
-    (void)records_find(entry->records, RECORD_PAUSE, name, &old_data);
-    struct pause_record old = pause_record_parse(old_data);
-    uint64_t until_us = entry->now_us + (mode == PAUSE_END ? 0 : duration_us);
-    bool continues = mode != PAUSE_END && old.until_us > entry->now_us;
+    (void)catalog_find(edit->catalog, CATALOG_PAUSE, name, &old_data);
+    struct pause_entry old = pause_entry_parse(old_data);
+    uint64_t until_us = edit->now_us + (mode == PAUSE_END ? 0 : duration_us);
+    bool continues = mode != PAUSE_END && old.until_us > edit->now_us;
     struct buf data = {0};
-    put_u64(&data, entry->now_us);
+    put_u64(&data, edit->now_us);
     put_u64(&data, continues && old.until_us > until_us ? old.until_us : until_us);
     put_u8(&data, mode == PAUSE_ALL || (continues && old.is_all));
-    record_entry_put(entry, RECORD_PAUSE, name, buf_bytes(&data));
+    catalog_edit_put(edit, CATALOG_PAUSE, name, buf_bytes(&data));
     buf_free(&data);
     return NULL;
 }
 
 /* ---- readers of the archive ---- */
 
-void record_change_append_reader(struct buf *argument, struct bytes name, uint64_t lifetime_us,
-                                 bool is_use)
+void catalog_change_append_reader(struct buf *argument, struct bytes name, uint64_t lifetime_us,
+                                  bool is_use)
 {
     put_u8(argument, is_use);
     put_u64(argument, lifetime_us);
     buf_append(argument, name);
 }
 
-struct reader_record reader_record_parse(struct bytes data)
+struct reader_entry reader_entry_parse(struct bytes data)
 {
     struct fields fields = fields_of(data);
-    struct reader_record reader;
+    struct reader_entry reader;
     reader.written_us = read_u64(&fields);
     reader.since_us = read_u64(&fields);
     reader.used_us = read_u64(&fields);
     reader.until_us = read_u64(&fields);
     bool is_valid = fields_are_complete(&fields) && reader.written_us <= INT64_MAX &&
                     reader.used_us <= reader.until_us && reader.until_us <= INT64_MAX;
-    return is_valid ? reader : (struct reader_record){0};
+    return is_valid ? reader : (struct reader_entry){0};
 }
 
-static const char *write_reader(struct record_entry *entry, struct bytes argument)
+static const char *write_reader(struct catalog_edit *edit, struct bytes argument)
 {
     struct fields fields = fields_of(argument);
     bool is_use = read_u8(&fields) != 0;
     uint64_t lifetime_us = read_u64(&fields);
     struct bytes name = fields.rest, old_data = {0};
-    if (fields.is_short || lifetime_us > INT64_MAX / 2 || name.size > RECORD_NAME_MAX)
+    if (fields.is_short || lifetime_us > INT64_MAX / 2 || name.size > CATALOG_NAME_MAX)
         return MALFORMED;
-    (void)records_find(entry->records, RECORD_READER, name, &old_data);
-    struct reader_record old = reader_record_parse(old_data);
+    (void)catalog_find(edit->catalog, CATALOG_READER, name, &old_data);
+    struct reader_entry old = reader_entry_parse(old_data);
     if (!is_use && old.until_us <= old.used_us + lifetime_us)
         return NULL;
-    uint64_t used_us = is_use ? entry->now_us : old.used_us;
+    uint64_t used_us = is_use ? edit->now_us : old.used_us;
     struct buf data = {0};
-    put_u64(&data, entry->now_us > old.written_us ? entry->now_us : old.written_us + 1);
+    put_u64(&data, edit->now_us > old.written_us ? edit->now_us : old.written_us + 1);
     put_u64(&data, old.until_us > used_us ? old.since_us : used_us);
     put_u64(&data, used_us);
     put_u64(&data, used_us + lifetime_us);
-    record_entry_put(entry, RECORD_READER, name, buf_bytes(&data));
+    catalog_edit_put(edit, CATALOG_READER, name, buf_bytes(&data));
     buf_free(&data);
     return NULL;
 }
 
 /* ---- the upstream ---- */
 
-void record_change_append_upstream(struct buf *argument, const struct upstream_target *target,
-                                   bool is_initial)
+void catalog_change_append_upstream(struct buf *argument, const struct upstream_target *target,
+                                    bool is_initial)
 {
     put_u8(argument, is_initial);
     upstream_target_append(argument, target);
@@ -138,7 +139,7 @@ void record_change_append_upstream(struct buf *argument, const struct upstream_t
 
 /* The epoch is a time, so that it also exceeds the epochs in other shards if shard 0 was recovered
  * from a node that lacked its last entries. */
-static const char *write_upstream(struct record_entry *entry, struct bytes argument)
+static const char *write_upstream(struct catalog_edit *edit, struct bytes argument)
 {
     struct fields fields = fields_of(argument);
     bool is_initial = read_u8(&fields) != 0;
@@ -146,14 +147,14 @@ static const char *write_upstream(struct record_entry *entry, struct bytes argum
     struct bytes name = BYTES_LITERAL(""), old_data = {0};
     if (!upstream_target_parse(fields.rest, &target) || target.kind == UPSTREAM_FILES)
         return MALFORMED;
-    bool exists = records_find(entry->records, RECORD_UPSTREAM, name, &old_data);
+    bool exists = catalog_find(edit->catalog, CATALOG_UPSTREAM, name, &old_data);
     (void)upstream_target_parse(old_data, &old);
     if (exists ? is_initial : target.kind == UPSTREAM_NONE)
         return NULL;
     struct buf data = {0};
-    target.epoch = entry->now_us > old.epoch ? entry->now_us : old.epoch + 1;
+    target.epoch = edit->now_us > old.epoch ? edit->now_us : old.epoch + 1;
     upstream_target_append(&data, &target);
-    record_entry_put(entry, RECORD_UPSTREAM, name, buf_bytes(&data));
+    catalog_edit_put(edit, CATALOG_UPSTREAM, name, buf_bytes(&data));
     buf_free(&data);
     return NULL;
 }
@@ -161,40 +162,40 @@ static const char *write_upstream(struct record_entry *entry, struct bytes argum
 /* ---- the last backup ---- */
 
 /* Several backups may run at once, so the time only increases. */
-static const char *write_backup(struct record_entry *entry, struct bytes argument)
+static const char *write_backup(struct catalog_edit *edit, struct bytes argument)
 {
     struct bytes name = BYTES_LITERAL(""), old = {0};
     if (argument.size != sizeof(uint64_t))
         return MALFORMED;
-    (void)records_find(entry->records, RECORD_BACKUP, name, &old);
+    (void)catalog_find(edit->catalog, CATALOG_BACKUP, name, &old);
     if (old.size != argument.size || get_le64(old.data) < get_le64(argument.data))
-        record_entry_put(entry, RECORD_BACKUP, name, argument);
+        catalog_edit_put(edit, CATALOG_BACKUP, name, argument);
     return NULL;
 }
 
 /* ---- all changes ---- */
 
-const char *record_change_execute(struct record_entry *entry, struct stored_scripts *scripts,
-                                  enum record_change change, struct bytes argument)
+const char *catalog_change_execute(struct catalog_edit *edit, struct stored_scripts *scripts,
+                                   enum catalog_change change, struct bytes argument)
 {
     switch (change) {
-    case RECORD_CHANGE_EVAL_SCRIPT:
-        return stored_scripts_write_evaluated(scripts, entry, argument) ? NULL : MALFORMED;
-    case RECORD_CHANGE_LOAD_SCRIPT:
-        return stored_scripts_write_loaded(scripts, entry, argument);
-    case RECORD_CHANGE_FLUSH_SCRIPTS:
-        stored_scripts_write_flush(scripts, entry);
+    case CATALOG_CHANGE_EVAL_SCRIPT:
+        return stored_scripts_write_evaluated(scripts, edit, argument) ? NULL : MALFORMED;
+    case CATALOG_CHANGE_LOAD_SCRIPT:
+        return stored_scripts_write_loaded(scripts, edit, argument);
+    case CATALOG_CHANGE_FLUSH_SCRIPTS:
+        stored_scripts_write_flush(scripts, edit);
         return NULL;
-    case RECORD_CHANGE_UPSTREAM:
-        return write_upstream(entry, argument);
-    case RECORD_CHANGE_BACKUP:
-        return write_backup(entry, argument);
-    case RECORD_CHANGE_SETTINGS:
-        return write_settings(entry, argument);
-    case RECORD_CHANGE_PAUSE:
-        return write_pause(entry, argument);
-    case RECORD_CHANGE_READER:
-        return write_reader(entry, argument);
+    case CATALOG_CHANGE_UPSTREAM:
+        return write_upstream(edit, argument);
+    case CATALOG_CHANGE_BACKUP:
+        return write_backup(edit, argument);
+    case CATALOG_CHANGE_SETTINGS:
+        return write_settings(edit, argument);
+    case CATALOG_CHANGE_PAUSE:
+        return write_pause(edit, argument);
+    case CATALOG_CHANGE_READER:
+        return write_reader(edit, argument);
     }
     UNREACHABLE();
 }

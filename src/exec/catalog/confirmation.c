@@ -21,19 +21,19 @@ struct status_link {
     uint64_t late_index, late_round; /* The node is late until it has reported both. */
 };
 
-struct record_confirmation {
+struct catalog_confirmation {
     struct rpc *rpc;
     struct status_link links[RPC_NODES_MAX];
     size_t link_count;
     uint64_t round;
 };
 
-struct record_confirmation *record_confirmation_new(void)
+struct catalog_confirmation *catalog_confirmation_new(void)
 {
-    return mem_zero(sizeof(struct record_confirmation));
+    return mem_zero(sizeof(struct catalog_confirmation));
 }
 
-void record_confirmation_free(struct record_confirmation *confirmation)
+void catalog_confirmation_free(struct catalog_confirmation *confirmation)
 {
     mem_free(confirmation);
 }
@@ -46,8 +46,8 @@ static bool is_late(const struct status_link *link)
            link->received.answered_round < link->late_round;
 }
 
-bool record_confirmation_is_applied(const struct record_confirmation *confirmation, uint64_t index,
-                                    bool skips_late_nodes)
+bool catalog_confirmation_is_applied(const struct catalog_confirmation *confirmation,
+                                     uint64_t index, bool skips_late_nodes)
 {
     for (size_t i = 0; i < confirmation->link_count; i++) {
         const struct status_link *link = &confirmation->links[i];
@@ -57,13 +57,13 @@ bool record_confirmation_is_applied(const struct record_confirmation *confirmati
     return true;
 }
 
-uint64_t record_confirmation_begin_round(struct record_confirmation *confirmation)
+uint64_t catalog_confirmation_begin_round(struct catalog_confirmation *confirmation)
 {
     return ++confirmation->round;
 }
 
-bool record_confirmation_is_answered(const struct record_confirmation *confirmation, uint64_t round,
-                                     uint64_t *index)
+bool catalog_confirmation_is_answered(const struct catalog_confirmation *confirmation,
+                                      uint64_t round, uint64_t *index)
 {
     *index = 0;
     for (size_t i = 0; i < confirmation->link_count; i++) {
@@ -76,8 +76,8 @@ bool record_confirmation_is_answered(const struct record_confirmation *confirmat
     return true;
 }
 
-void record_confirmation_mark_late_nodes(struct record_confirmation *confirmation, uint64_t index,
-                                         uint64_t round)
+void catalog_confirmation_mark_late_nodes(struct catalog_confirmation *confirmation, uint64_t index,
+                                          uint64_t round)
 {
     for (size_t i = 0; i < confirmation->link_count; i++) {
         struct status_link *link = &confirmation->links[i];
@@ -90,7 +90,7 @@ void record_confirmation_mark_late_nodes(struct record_confirmation *confirmatio
 
 /* ---- the status of this node ---- */
 
-static void answer_rounds(struct status_link *link, struct record_status status)
+static void answer_rounds(struct status_link *link, struct catalog_status status)
 {
     if (status.ended_write >= link->open_write)
         link->answered_round = link->open_round;
@@ -102,7 +102,8 @@ static void answer_rounds(struct status_link *link, struct record_status status)
         link->answered_round = link->open_round;
 }
 
-void record_confirmation_send(struct record_confirmation *confirmation, struct record_status status)
+void catalog_confirmation_send(struct catalog_confirmation *confirmation,
+                               struct catalog_status status)
 {
     for (size_t i = 0; i < confirmation->link_count; i++) {
         struct status_link *link = &confirmation->links[i];
@@ -115,7 +116,7 @@ void record_confirmation_send(struct record_confirmation *confirmation, struct r
         put_u64(&message, next.applied_index);
         put_u64(&message, next.round);
         put_u64(&message, next.answered_round);
-        link->is_sent = rpc_send(confirmation->rpc, link->node, RPC_RECORDS, buf_bytes(&message));
+        link->is_sent = rpc_send(confirmation->rpc, link->node, RPC_CATALOG, buf_bytes(&message));
         link->sent = next;
         buf_free(&message);
     }
@@ -123,7 +124,7 @@ void record_confirmation_send(struct record_confirmation *confirmation, struct r
 
 /* ---- other nodes ---- */
 
-static struct status_link *find_link(struct record_confirmation *confirmation, uint64_t node)
+static struct status_link *find_link(struct catalog_confirmation *confirmation, uint64_t node)
 {
     for (size_t i = 0; i < confirmation->link_count; i++) {
         if (confirmation->links[i].node == node)
@@ -134,7 +135,7 @@ static struct status_link *find_link(struct record_confirmation *confirmation, u
 
 static void handle_link(void *context, uint64_t node, bool is_up)
 {
-    struct record_confirmation *confirmation = context;
+    struct catalog_confirmation *confirmation = context;
     struct status_link *old = find_link(confirmation, node);
     if (old != NULL)
         *old = confirmation->links[--confirmation->link_count];
@@ -164,10 +165,10 @@ static enum rpc_outcome receive_status(void *context, const struct rpc_message *
     return RPC_ANSWERED;
 }
 
-void record_confirmation_connect(struct record_confirmation *confirmation, struct rpc *rpc)
+void catalog_confirmation_connect(struct catalog_confirmation *confirmation, struct rpc *rpc)
 {
     static const struct rpc_handler handler = {
         .name = "Records", .on_request = receive_status, .on_link = handle_link};
     confirmation->rpc = rpc;
-    rpc_register(rpc, RPC_RECORDS, &handler, confirmation);
+    rpc_register(rpc, RPC_CATALOG, &handler, confirmation);
 }

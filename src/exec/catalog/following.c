@@ -1,12 +1,12 @@
 #include "exec/catalog/following.h"
 
-#include "exec/catalog/upstream_records.h"
+#include "exec/catalog/upstream_entries.h"
 
 #define NO_NAME BYTES_LITERAL("")
 
 const char *following_find_error(const struct exec_shard *es, const struct request *request)
 {
-    enum upstream_mode mode = records_upstream_mode(es->records);
+    enum upstream_mode mode = catalog_upstream_mode(es->catalog);
     const struct command *command = request->command;
     if (mode == UPSTREAM_OFF || (command->runs & RUN_INTERNAL) != 0 ||
         (mode == UPSTREAM_ABANDONED && command_flushes(command)))
@@ -33,7 +33,7 @@ static const char *find_loading_error(const struct exec *exec, bool ignores_lock
 {
     const char *error = NULL;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
-        enum upstream_mode mode = records_upstream_mode(exec->shards[id].records);
+        enum upstream_mode mode = catalog_upstream_mode(exec->shards[id].catalog);
         if (mode == UPSTREAM_LOADING)
             return EXEC_LOADING;
         if (mode == UPSTREAM_ABANDONED &&
@@ -56,8 +56,8 @@ const char *following_early_loading_error(const struct exec *exec)
 
 bool following_in_active_shard(const struct exec *exec)
 {
-    AGENDA_FOR_EACH(exec->replicas, id) {
-        if (records_upstream_mode(exec->shards[id].records) != UPSTREAM_OFF)
+    ACTIVE_SET_FOR_EACH(exec->replicas, id) {
+        if (catalog_upstream_mode(exec->shards[id].catalog) != UPSTREAM_OFF)
             return true;
     }
     return false;
@@ -67,7 +67,7 @@ struct upstream_position following_newest_position(const struct exec_shard *es)
 {
     struct upstream_position position = {0};
     struct bytes data;
-    if (records_find(es->records, RECORD_UPSTREAM_POSITION, NO_NAME, &data))
+    if (catalog_find(es->catalog, CATALOG_UPSTREAM_POSITION, NO_NAME, &data))
         (void)upstream_position_parse(data, &position);
     return position;
 }
@@ -76,7 +76,7 @@ void following_get_position(const struct exec *exec, uint32_t shard,
                             struct upstream_position *position)
 {
     struct bytes data = {0};
-    (void)records_find_applied(exec->shards[shard].records, RECORD_UPSTREAM_POSITION, NO_NAME,
+    (void)catalog_find_applied(exec->shards[shard].catalog, CATALOG_UPSTREAM_POSITION, NO_NAME,
                                &data);
     (void)upstream_position_parse(data, position);
 }
@@ -84,7 +84,7 @@ void following_get_position(const struct exec *exec, uint32_t shard,
 void following_get_target(const struct exec *exec, struct upstream_target *target)
 {
     struct bytes data = {0};
-    (void)records_find_applied(exec->shards[0].records, RECORD_UPSTREAM, NO_NAME, &data);
+    (void)catalog_find_applied(exec->shards[0].catalog, CATALOG_UPSTREAM, NO_NAME, &data);
     (void)upstream_target_parse(data, target);
 }
 
@@ -106,9 +106,9 @@ void following_encode_new_position(const struct exec_shard *es, struct upstream_
 
 void following_put_encoded_position(struct exec_shard *es, struct bytes data)
 {
-    ASSERT(es->hot->is_open && !hot_has_savepoint(es->hot));
-    records_put(es->records, es->hot->open_index, RECORD_UPSTREAM_POSITION, NO_NAME, data);
-    es->hot->open_size += data.size;
+    ASSERT(es->cache->is_open && !cache_has_savepoint(es->cache));
+    catalog_put(es->catalog, es->cache->open_index, CATALOG_UPSTREAM_POSITION, NO_NAME, data);
+    es->cache->open_size += data.size;
 }
 
 void following_put_position(struct exec_shard *es, struct upstream_position *position)
@@ -121,7 +121,7 @@ void following_put_position(struct exec_shard *es, struct upstream_position *pos
 
 void following_forget_abandoned_import(struct exec_shard *es)
 {
-    if (records_upstream_mode(es->records) != UPSTREAM_ABANDONED)
+    if (catalog_upstream_mode(es->catalog) != UPSTREAM_ABANDONED)
         return;
     struct upstream_position position = {.epoch = following_newest_position(es).epoch};
     following_put_position(es, &position);

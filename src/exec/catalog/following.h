@@ -1,10 +1,10 @@
 /* What clients may do with a shard that imports the commands of an upstream
- * (base/codec/upstream.h). The position record of the shard decides this, so the rules change
- * together with its data. */
+ * (base/codec/upstream.h). The position catalog entry of the shard decides this, so the rules
+ * change together with its data. */
 #pragma once
 
 #include "base/codec/upstream.h"
-#include "data/keyspace/records.h"
+#include "data/keyspace/catalog.h"
 #include "exec/state/state.h"
 
 #define EXEC_READ_ONLY        "READONLY You can't write against a read only replica."
@@ -13,15 +13,15 @@
 /* Returns whether only the upstream changes keys. They neither expire nor are evicted then. */
 static inline bool following_is_on(const struct exec_shard *es)
 {
-    return records_upstream_mode(es->records) != UPSTREAM_OFF;
+    return catalog_upstream_mode(es->catalog) != UPSTREAM_OFF;
 }
 
 /* Returns the error for a request that is about to use the shard, or NULL if it may run. */
 const char *following_find_error(const struct exec_shard *es, const struct request *request);
 
 /* Like following_loading_error, for requests that admission has not seen yet. A FLUSHALL over
- * shards has its reply before its parts are finished. So a request for a locked shard must wait for
- * the lock, and is refused only if the shard is still incomplete then. */
+ * shards has its reply before its participants are finished. So a request for a locked shard must
+ * wait for the lock, and is refused only if the shard is still incomplete then. */
 const char *following_early_loading_error(const struct exec *exec);
 
 /* Returns whether this is the command UPSTREAM_JOINT_REQUEST. */

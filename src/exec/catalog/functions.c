@@ -9,17 +9,18 @@ struct library {
     struct hash_node by_name;
     struct list link; /* functions->libraries */
     struct list functions;
-    struct buf name, data; /* copied from the record of the library */
+    struct buf name, data; /* copied from the catalog entry of the library */
     struct script_library *code;
     bool is_current;
 };
 
 struct functions {
-    const struct records *records;
+    const struct catalog *catalog;
     struct script_engine *engine;
     struct list libraries;
     struct hash_index libraries_by_name, by_name;
-    uint64_t version; /* version of the records from which the libraries were last updated */
+    /* Version of the catalog entries from which the libraries were last updated. */
+    uint64_t version;
 };
 
 static uint64_t hash_name(struct bytes name)
@@ -100,40 +101,40 @@ static void remove_old_libraries(struct functions *functions)
     }
 }
 
-/* If a record has changed, removes the libraries whose records have changed or were deleted, and
- * adds the new ones. */
+/* If a catalog entry has changed, removes the libraries whose catalog entries have changed or were
+ * deleted, and adds the new ones. */
 static void update_libraries(void *context)
 {
     struct functions *functions = context;
-    const struct records *records = functions->records;
-    const struct record *record = NULL;
-    if (functions->version == records_library_version(records))
+    const struct catalog *catalog = functions->catalog;
+    const struct catalog_entry *entry = NULL;
+    if (functions->version == catalog_library_version(catalog))
         return;
-    functions->version = records_library_version(records);
-    while ((record = records_next(records, RECORD_LIBRARY, record)) != NULL) {
-        struct library *library = find_library(functions, buf_bytes(&record->name));
+    functions->version = catalog_library_version(catalog);
+    while ((entry = catalog_next(catalog, CATALOG_LIBRARY, entry)) != NULL) {
+        struct library *library = find_library(functions, buf_bytes(&entry->name));
         if (library != NULL)
             library->is_current =
-                bytes_equal(buf_bytes(&library->data), record_newest_data(record));
+                bytes_equal(buf_bytes(&library->data), catalog_entry_newest_data(entry));
     }
     remove_old_libraries(functions);
-    while ((record = records_next(records, RECORD_LIBRARY, record)) != NULL) {
-        if (find_library(functions, buf_bytes(&record->name)) == NULL)
-            add_library(functions, buf_bytes(&record->name), record_newest_data(record));
+    while ((entry = catalog_next(catalog, CATALOG_LIBRARY, entry)) != NULL) {
+        if (find_library(functions, buf_bytes(&entry->name)) == NULL)
+            add_library(functions, buf_bytes(&entry->name), catalog_entry_newest_data(entry));
     }
     ASSERT(functions->libraries_by_name.count > 0 || functions->by_name.count == 0);
 }
 
-struct functions *functions_new(struct record_owner *owner, const struct records *records,
+struct functions *functions_new(struct catalog_owner *owner, const struct catalog *catalog,
                                 struct script_engine *engine)
 {
     struct functions *functions = mem_zero(sizeof(*functions));
-    functions->records = records;
+    functions->catalog = catalog;
     functions->engine = engine;
     list_init(&functions->libraries);
-    record_owner_set_handler(
-        owner, RECORD_LIBRARY,
-        (struct record_handler){.finish = update_libraries, .context = functions});
+    catalog_owner_set_handler(
+        owner, CATALOG_LIBRARY,
+        (struct catalog_handler){.finish = update_libraries, .context = functions});
     return functions;
 }
 

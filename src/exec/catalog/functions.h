@@ -1,10 +1,10 @@
-/* The functions that FCALL executes. Each node keeps the libraries of the cluster's records
- * (data/keyspace/records.h) with an index of their functions. It loads a library when one of its
+/* The functions that FCALL executes. Each node keeps the libraries of the cluster's catalog entries
+ * (data/keyspace/catalog.h) with an index of their functions. It loads a library when one of its
  * functions is called first.
  *
- * On the leader of the first shard, the functions follow the newest records, which may not be
- * applied yet. So a transaction can load a library and call its functions. The reply of FCALL then
- * waits for the entry with the library (L1). */
+ * On the leader of the first shard, the functions follow the newest catalog entries, which may not
+ * be applied yet. So a transaction can load a library and call its functions. The reply of FCALL
+ * then waits for the entry with the library (L1). */
 #pragma once
 
 #include "commands/lua/library.h"
@@ -21,15 +21,15 @@ struct function {
     uint32_t flags; /* SCRIPT_NO_WRITES etc. */
 };
 
-/* Borrows all arguments, and sets the handler for RECORD_LIBRARY. */
-struct functions *functions_new(struct record_owner *owner, const struct records *records,
+/* Borrows all arguments, and sets the handler for CATALOG_LIBRARY. */
+struct functions *functions_new(struct catalog_owner *owner, const struct catalog *catalog,
                                 struct script_engine *engine);
 /* To be called before the script engine is freed. */
 void functions_free(struct functions *functions);
 
-/* Returns NULL if there is no such function. The result is valid until a record changes. */
+/* Returns NULL if there is no such function. The result is valid until a catalog entry changes. */
 const struct function *functions_find(struct functions *functions, struct bytes name);
 
-/* Return the library of the function, and its name. Valid until a record changes. */
+/* Return the library of the function, and its name. Valid until a catalog entry changes. */
 struct script_library *function_library(const struct function *function);
 struct bytes function_library_name(const struct function *function);

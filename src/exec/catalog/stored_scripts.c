@@ -1,15 +1,15 @@
-/* An index of the newest records of scripts, which on the leader of shard 0 include changes that
- * are not applied yet. The index has the sizes and the order for the limits. */
+/* An index of the newest catalog entries of scripts, which on the leader of shard 0 include changes
+ * that are not applied yet. The index has the sizes and the order for the limits. */
 #include "exec/catalog/stored_scripts.h"
 
 #include "base/codec/fields.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
+#include "exec/catalog/edit.h"
 #include "exec/catalog/owner.h"
-#include "exec/catalog/record_entry.h"
 #include "exec/catalog/writer.h"
 
-/* Describes a script in the newest records. Only the record has its text. */
+/* Describes a script in the newest catalog entries. Only the catalog entry has its text. */
 struct stored_script {
     struct hash_node by_sha;
     struct list link; /* in scripts->evaluated if only EVAL has stored the script, else in loaded */
@@ -20,16 +20,16 @@ struct stored_script {
 };
 
 struct stored_scripts {
-    struct records *records;
-    struct record_writer *writer;
+    struct catalog *catalog;
+    struct catalog_writer *writer;
     struct script_engine *engine;
     struct hash_index by_sha;
     struct list evaluated; /* ordered by index */
     struct list loaded;    /* the scripts of SCRIPT LOAD */
     uint64_t evaluated_count;
     size_t evaluated_size, loaded_size;
-    uint64_t flushes;     /* number of SCRIPT FLUSH commands in the applied records */
-    uint64_t flush_write; /* number of the last record write of this node for SCRIPT FLUSH */
+    uint64_t flushes;     /* number of SCRIPT FLUSH commands in the applied catalog entries */
+    uint64_t flush_write; /* number of the last catalog write of this node for SCRIPT FLUSH */
 };
 
 #define FLUSHES_NAME BYTES_LITERAL("")
@@ -85,14 +85,14 @@ static struct stored_script *find_script(const struct stored_scripts *scripts, c
     return NULL;
 }
 
-/* The data of a record: is_loaded:u8 index:le64 text. It may come from a damaged disk. */
+/* The data of a catalog entry: is_loaded:u8 index:le64 text. It may come from a damaged disk. */
 struct content {
     bool is_loaded;
     uint64_t index;
     struct bytes text;
 };
 
-static bool parse_record(struct bytes data, struct content *content)
+static bool parse_entry(struct bytes data, struct content *content)
 {
     struct fields fields = fields_of(data);
     content->is_loaded = read_u8(&fields) != 0;
@@ -101,7 +101,7 @@ static bool parse_record(struct bytes data, struct content *content)
     return !fields.is_short;
 }
 
-/* ---- following the records ---- */
+/* ---- following the catalog entries ---- */
 
 /* Inserts the script into the list, which is ordered by log index. A new script belongs at the end.
  * After a restart, the scripts are added in another order. */
@@ -134,11 +134,11 @@ static void add_script(struct stored_scripts *scripts, const char *sha,
         return;
     }
     list_push_back(&scripts->loaded, &script->link);
-    script->size += RECORD_OVERHEAD;
+    script->size += CATALOG_OVERHEAD;
     scripts->loaded_size += script->size;
 }
 
-/* Adds, replaces or removes a script to match its newest record. */
+/* Adds, replaces or removes a script to match its newest catalog entry. */
 static void update_script(struct stored_scripts *scripts, struct bytes name)
 {
     struct bytes data;
@@ -148,7 +148,7 @@ static void update_script(struct stored_scripts *scripts, struct bytes name)
     const char *sha = (const char *)name.data;
     struct stored_script *old = find_script(scripts, sha);
     bool exists =
-        records_find(scripts->records, RECORD_SCRIPT, name, &data) && parse_record(data, &content);
+        catalog_find(scripts->catalog, CATALOG_SCRIPT, name, &data) && parse_entry(data, &content);
     if (exists && old != NULL && old->index == content.index && old->is_loaded == content.is_loaded)
         return;
     if (old != NULL)
@@ -160,15 +160,15 @@ static void update_script(struct stored_scripts *scripts, struct bytes name)
 
 void stored_scripts_reload(struct stored_scripts *scripts)
 {
-    const struct record *record = NULL;
+    const struct catalog_entry *entry = NULL;
     remove_all_scripts(scripts);
-    while ((record = records_next(scripts->records, RECORD_SCRIPT, record)) != NULL)
-        update_script(scripts, buf_bytes(&record->name));
+    while ((entry = catalog_next(scripts->catalog, CATALOG_SCRIPT, entry)) != NULL)
+        update_script(scripts, buf_bytes(&entry->name));
 }
 
-static void apply_script(void *context, const struct record *record)
+static void apply_script(void *context, const struct catalog_entry *entry)
 {
-    update_script(context, buf_bytes(&record->name));
+    update_script(context, buf_bytes(&entry->name));
 }
 
 static uint64_t parse_flush_count(struct bytes data)
@@ -177,30 +177,30 @@ static uint64_t parse_flush_count(struct bytes data)
 }
 
 /* SCRIPT FLUSH also removes the compiled scripts. Those that were stored after it are compiled
- * again from their records. */
-static void apply_flushes(void *context, const struct record *record)
+ * again from their catalog entries. */
+static void apply_flushes(void *context, const struct catalog_entry *entry)
 {
     struct stored_scripts *scripts = context;
-    uint64_t flushes = parse_flush_count(buf_bytes(&record->data));
-    if (!record->exists || flushes == scripts->flushes)
+    uint64_t flushes = parse_flush_count(buf_bytes(&entry->data));
+    if (!entry->exists || flushes == scripts->flushes)
         return;
     scripts->flushes = flushes;
     script_remove_all(scripts->engine);
 }
 
-struct stored_scripts *stored_scripts_new(struct record_owner *owner, struct records *records,
+struct stored_scripts *stored_scripts_new(struct catalog_owner *owner, struct catalog *catalog,
                                           struct script_engine *engine)
 {
     struct stored_scripts *scripts = mem_zero(sizeof(*scripts));
-    scripts->records = records;
-    scripts->writer = record_owner_writer(owner);
+    scripts->catalog = catalog;
+    scripts->writer = catalog_owner_writer(owner);
     scripts->engine = engine;
     list_init(&scripts->evaluated);
     list_init(&scripts->loaded);
-    record_owner_set_handler(owner, RECORD_SCRIPT,
-                             (struct record_handler){.apply = apply_script, .context = scripts});
-    record_owner_set_handler(owner, RECORD_SCRIPT_FLUSHES,
-                             (struct record_handler){.apply = apply_flushes, .context = scripts});
+    catalog_owner_set_handler(owner, CATALOG_SCRIPT,
+                              (struct catalog_handler){.apply = apply_script, .context = scripts});
+    catalog_owner_set_handler(owner, CATALOG_SCRIPT_FLUSHES,
+                              (struct catalog_handler){.apply = apply_flushes, .context = scripts});
     return scripts;
 }
 
@@ -217,7 +217,7 @@ void stored_scripts_free(struct stored_scripts *scripts)
 
 static uint64_t count_pending_flushes(const struct stored_scripts *scripts)
 {
-    return record_writer_count(scripts->writer, RECORD_CHANGE_FLUSH_SCRIPTS);
+    return catalog_writer_count(scripts->writer, CATALOG_CHANGE_FLUSH_SCRIPTS);
 }
 
 static bool find_applied(const struct stored_scripts *scripts, struct bytes sha,
@@ -226,9 +226,9 @@ static bool find_applied(const struct stored_scripts *scripts, struct bytes sha,
     char lower[SCRIPT_SHA_SIZE];
     struct bytes data;
     return count_pending_flushes(scripts) == 0 && script_copy_sha(sha, lower) &&
-           records_find_applied(scripts->records, RECORD_SCRIPT, bytes_of(lower, sizeof(lower)),
+           catalog_find_applied(scripts->catalog, CATALOG_SCRIPT, bytes_of(lower, sizeof(lower)),
                                 &data) &&
-           parse_record(data, content);
+           parse_entry(data, content);
 }
 
 /* Finds the text in a pending write that no SCRIPT FLUSH of this node follows. */
@@ -237,11 +237,11 @@ static bool find_pending(const struct stored_scripts *scripts, struct bytes sha,
     char lower[SCRIPT_SHA_SIZE];
     if (!script_copy_sha(sha, lower))
         return false;
-    const struct record_write *write =
-        record_writer_find(scripts->writer, bytes_of(lower, sizeof(lower)), scripts->flush_write);
+    const struct catalog_write *write =
+        catalog_writer_find(scripts->writer, bytes_of(lower, sizeof(lower)), scripts->flush_write);
     if (write == NULL)
         return false;
-    size_t from = write->change == RECORD_CHANGE_EVAL_SCRIPT ? sizeof(uint64_t) : 0;
+    size_t from = write->change == CATALOG_CHANGE_EVAL_SCRIPT ? sizeof(uint64_t) : 0;
     *text = write->argument.size == from
                 ? BYTES_LITERAL("")
                 : bytes_of(write->argument.data + from, write->argument.size - from);
@@ -258,7 +258,7 @@ const struct script *stored_scripts_find(struct stored_scripts *scripts, struct 
         return script;
     script = script_find_or_compile(scripts->engine, content.text, &error);
     buf_free(&error);
-    /* The record may be damaged. */
+    /* The catalog entry may be damaged. */
     return script != NULL && bytes_equal_nocase(bytes_of_string(script_sha(script)), sha) ? script
                                                                                           : NULL;
 }
@@ -302,26 +302,27 @@ void stored_scripts_submit_evaluated(struct stored_scripts *scripts, const struc
     struct buf argument = {0};
     put_u64(&argument, scripts->flushes + pending_flushes);
     buf_append(&argument, text);
-    record_write_release(record_writer_submit(scripts->writer, RECORD_CHANGE_EVAL_SCRIPT, sha,
-                                              buf_bytes(&argument), NULL));
+    catalog_write_release(catalog_writer_submit(scripts->writer, CATALOG_CHANGE_EVAL_SCRIPT, sha,
+                                                buf_bytes(&argument), NULL));
     buf_free(&argument);
 }
 
-struct record_write *stored_scripts_submit_loaded(struct stored_scripts *scripts,
-                                                  const struct script *script,
-                                                  const struct record_author *author)
+struct catalog_write *stored_scripts_submit_loaded(struct stored_scripts *scripts,
+                                                   const struct script *script,
+                                                   const struct catalog_author *author)
 {
-    return record_writer_submit(scripts->writer, RECORD_CHANGE_LOAD_SCRIPT,
-                                bytes_of(script_sha(script), SCRIPT_SHA_SIZE), script_text(script),
-                                author);
+    return catalog_writer_submit(scripts->writer, CATALOG_CHANGE_LOAD_SCRIPT,
+                                 bytes_of(script_sha(script), SCRIPT_SHA_SIZE), script_text(script),
+                                 author);
 }
 
 /* The compiled scripts are removed at once, for the next commands of a transaction. */
-struct record_write *stored_scripts_submit_flush(struct stored_scripts *scripts,
-                                                 const struct record_author *author)
+struct catalog_write *stored_scripts_submit_flush(struct stored_scripts *scripts,
+                                                  const struct catalog_author *author)
 {
-    struct record_write *write = record_writer_submit(scripts->writer, RECORD_CHANGE_FLUSH_SCRIPTS,
-                                                      bytes_of(NULL, 0), bytes_of(NULL, 0), author);
+    struct catalog_write *write =
+        catalog_writer_submit(scripts->writer, CATALOG_CHANGE_FLUSH_SCRIPTS, bytes_of(NULL, 0),
+                              bytes_of(NULL, 0), author);
     if (write == NULL)
         return NULL;
     scripts->flush_write = write->number;
@@ -334,7 +335,7 @@ struct record_write *stored_scripts_submit_flush(struct stored_scripts *scripts,
 static uint64_t find_newest_flush_count(const struct stored_scripts *scripts)
 {
     struct bytes data = {0};
-    (void)records_find(scripts->records, RECORD_SCRIPT_FLUSHES, FLUSHES_NAME, &data);
+    (void)catalog_find(scripts->catalog, CATALOG_SCRIPT_FLUSHES, FLUSHES_NAME, &data);
     return parse_flush_count(data);
 }
 
@@ -346,28 +347,28 @@ static void compute_sha(struct bytes text, char out[static SCRIPT_SHA_SIZE])
     buf_free(&sha);
 }
 
-static void write_script(struct stored_scripts *scripts, struct record_entry *entry,
-                         const char *sha, struct bytes text, bool is_loaded)
+static void write_script(struct stored_scripts *scripts, struct catalog_edit *edit, const char *sha,
+                         struct bytes text, bool is_loaded)
 {
     struct bytes name = bytes_of(sha, SCRIPT_SHA_SIZE);
     struct buf data = {0};
     put_u8(&data, is_loaded);
-    put_u64(&data, entry->index);
+    put_u64(&data, edit->index);
     buf_append(&data, text);
-    record_entry_put(entry, RECORD_SCRIPT, name, buf_bytes(&data));
+    catalog_edit_put(edit, CATALOG_SCRIPT, name, buf_bytes(&data));
     buf_free(&data);
     update_script(scripts, name);
 }
 
-static void delete_oldest_script(struct stored_scripts *scripts, struct record_entry *entry)
+static void delete_oldest_script(struct stored_scripts *scripts, struct catalog_edit *edit)
 {
     struct stored_script *oldest =
         CONTAINER_OF(scripts->evaluated.next, struct stored_script, link);
-    record_entry_delete(entry, RECORD_SCRIPT, bytes_of(oldest->sha, SCRIPT_SHA_SIZE));
+    catalog_edit_delete(edit, CATALOG_SCRIPT, bytes_of(oldest->sha, SCRIPT_SHA_SIZE));
     remove_script(scripts, oldest);
 }
 
-bool stored_scripts_write_evaluated(struct stored_scripts *scripts, struct record_entry *entry,
+bool stored_scripts_write_evaluated(struct stored_scripts *scripts, struct catalog_edit *edit,
                                     struct bytes argument)
 {
     char sha[SCRIPT_SHA_SIZE];
@@ -378,40 +379,40 @@ bool stored_scripts_write_evaluated(struct stored_scripts *scripts, struct recor
     compute_sha(fields.rest, sha);
     if (flushes < find_newest_flush_count(scripts) || find_script(scripts, sha) != NULL)
         return true;
-    write_script(scripts, entry, sha, fields.rest, false);
+    write_script(scripts, edit, sha, fields.rest, false);
     while (scripts->evaluated_count > STORED_EVAL_MAX ||
            scripts->evaluated_size > STORED_EVAL_SIZE_MAX)
-        delete_oldest_script(scripts, entry);
+        delete_oldest_script(scripts, edit);
     return true;
 }
 
 /* A script that is loaded already is written again. Its entry may not be applied on all nodes yet,
  * and the reply waits only for the entry of its own write. */
-const char *stored_scripts_write_loaded(struct stored_scripts *scripts, struct record_entry *entry,
+const char *stored_scripts_write_loaded(struct stored_scripts *scripts, struct catalog_edit *edit,
                                         struct bytes text)
 {
     char sha[SCRIPT_SHA_SIZE];
     compute_sha(text, sha);
     const struct stored_script *old = find_script(scripts, sha);
-    size_t size = text.size + RECORD_OVERHEAD;
-    if (size > entry->size_max)
+    size_t size = text.size + CATALOG_OVERHEAD;
+    if (size > edit->size_max)
         return "ERR the script is larger than entry-max";
     if ((old == NULL || !old->is_loaded) && scripts->loaded_size + size > STORED_LOAD_SIZE_MAX)
         return "ERR the scripts of SCRIPT LOAD are too large; delete them with SCRIPT FLUSH";
-    write_script(scripts, entry, sha, text, true);
+    write_script(scripts, edit, sha, text, true);
     return NULL;
 }
 
-void stored_scripts_write_flush(struct stored_scripts *scripts, struct record_entry *entry)
+void stored_scripts_write_flush(struct stored_scripts *scripts, struct catalog_edit *edit)
 {
-    const struct record *record, *next = records_next(scripts->records, RECORD_SCRIPT, NULL);
+    const struct catalog_entry *entry, *next = catalog_next(scripts->catalog, CATALOG_SCRIPT, NULL);
     uint8_t flushes[sizeof(uint64_t)];
     put_le64(flushes, find_newest_flush_count(scripts) + 1);
-    while ((record = next) != NULL) {
-        next = records_next(scripts->records, RECORD_SCRIPT, record);
-        record_entry_delete(entry, RECORD_SCRIPT, buf_bytes(&record->name));
+    while ((entry = next) != NULL) {
+        next = catalog_next(scripts->catalog, CATALOG_SCRIPT, entry);
+        catalog_edit_delete(edit, CATALOG_SCRIPT, buf_bytes(&entry->name));
     }
-    record_entry_put(entry, RECORD_SCRIPT_FLUSHES, FLUSHES_NAME,
+    catalog_edit_put(edit, CATALOG_SCRIPT_FLUSHES, FLUSHES_NAME,
                      bytes_of(flushes, sizeof(flushes)));
     remove_all_scripts(scripts);
 }

@@ -5,43 +5,43 @@
 #include "base/resp/resp_reader.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
-#include "router/forward/home.h"
+#include "router/forward/origin.h"
 
 #define NO_LEADER "CLUSTERDOWN Shard 0 had no leader within forward-timeout; nothing was changed"
 #define UNKNOWN   "INDETERMINATE This node could not find out whether the change was committed"
 
-struct record_writer {
-    struct home *home; /* NULL: the node has no links */
+struct catalog_writer {
+    struct origin *origin; /* NULL: the node has no links */
     struct list pending;
     /* The first write that is SENT or QUEUED, and the first that is QUEUED; &pending: none. */
     struct list *unanswered, *unsent;
     struct hash_index by_name;
     uint64_t last_number;
-    uint64_t count, counts[RECORD_CHANGE_COUNT]; /* of the pending writes */
-    size_t size;                                 /* bytes of their arguments and users */
+    uint64_t count, counts[CATALOG_CHANGE_COUNT]; /* of the pending writes */
+    size_t size;                                  /* bytes of their arguments and users */
 };
 
-const char *record_change_name(enum record_change change)
+const char *catalog_change_name(enum catalog_change change)
 {
-    static const char *const names[RECORD_CHANGE_COUNT] = {
-        [RECORD_CHANGE_EVAL_SCRIPT] = "eval-script",
-        [RECORD_CHANGE_LOAD_SCRIPT] = "load-script",
-        [RECORD_CHANGE_FLUSH_SCRIPTS] = "flush-scripts",
-        [RECORD_CHANGE_BACKUP] = "backup",
-        [RECORD_CHANGE_READER] = "reader",
-        [RECORD_CHANGE_UPSTREAM] = "upstream",
-        [RECORD_CHANGE_SETTINGS] = "settings",
-        [RECORD_CHANGE_PAUSE] = "pause",
+    static const char *const names[CATALOG_CHANGE_COUNT] = {
+        [CATALOG_CHANGE_EVAL_SCRIPT] = "eval-script",
+        [CATALOG_CHANGE_LOAD_SCRIPT] = "load-script",
+        [CATALOG_CHANGE_FLUSH_SCRIPTS] = "flush-scripts",
+        [CATALOG_CHANGE_BACKUP] = "backup",
+        [CATALOG_CHANGE_READER] = "reader",
+        [CATALOG_CHANGE_UPSTREAM] = "upstream",
+        [CATALOG_CHANGE_SETTINGS] = "settings",
+        [CATALOG_CHANGE_PAUSE] = "pause",
     };
     return names[change];
 }
 
-static struct record_write *write_of_link(struct list *link)
+static struct catalog_write *write_of_link(struct list *link)
 {
-    return CONTAINER_OF(link, struct record_write, link);
+    return CONTAINER_OF(link, struct catalog_write, link);
 }
 
-static void free_unused_write(struct record_write *write)
+static void free_unused_write(struct catalog_write *write)
 {
     if (write->is_held || !list_is_empty(&write->link))
         return;
@@ -53,7 +53,8 @@ static void free_unused_write(struct record_write *write)
 }
 
 /* error is empty if the write is applied. */
-static void end_write(struct record_writer *writer, struct record_write *write, struct bytes error)
+static void end_write(struct catalog_writer *writer, struct catalog_write *write,
+                      struct bytes error)
 {
     size_t size = write->argument.size + write->user.size;
     ASSERT(!list_is_empty(&write->link) && writer->size >= size);
@@ -67,21 +68,21 @@ static void end_write(struct record_writer *writer, struct record_write *write, 
     writer->count--;
     writer->counts[write->change]--;
     writer->size -= size;
-    write->state = error.size == 0 ? RECORD_WRITE_APPLIED : RECORD_WRITE_FAILED;
+    write->state = error.size == 0 ? CATALOG_WRITE_APPLIED : CATALOG_WRITE_FAILED;
     buf_append(&write->error, error);
     buf_append_u8(&write->error, 0);
     free_unused_write(write);
 }
 
-struct record_writer *record_writer_new(void)
+struct catalog_writer *catalog_writer_new(void)
 {
-    struct record_writer *writer = mem_zero(sizeof(*writer));
+    struct catalog_writer *writer = mem_zero(sizeof(*writer));
     list_init(&writer->pending);
     writer->unanswered = writer->unsent = &writer->pending;
     return writer;
 }
 
-void record_writer_free(struct record_writer *writer)
+void catalog_writer_free(struct catalog_writer *writer)
 {
     if (writer == NULL)
         return;
@@ -93,18 +94,18 @@ void record_writer_free(struct record_writer *writer)
     mem_free(writer);
 }
 
-void record_writer_set_home(struct record_writer *writer, struct home *home)
+void catalog_writer_set_origin(struct catalog_writer *writer, struct origin *origin)
 {
-    ASSERT(writer->home == NULL && writer->last_number == 0);
-    writer->home = home;
+    ASSERT(writer->origin == NULL && writer->last_number == 0);
+    writer->origin = origin;
 }
 
 /* ---- submitting and sending ---- */
 
-static void send_write(struct home *home, const struct record_write *write)
+static void send_write(struct origin *origin, const struct catalog_write *write)
 {
-    const struct record_author *author = &write->author;
-    struct bytes argv[4] = {bytes_of_string(record_change_name(write->change)),
+    const struct catalog_author *author = &write->author;
+    struct bytes argv[4] = {bytes_of_string(catalog_change_name(write->change)),
                             buf_bytes(&write->argument)};
     struct forward_command command = {argv, 2};
     struct forward_request request = {.protocol = 2,
@@ -117,36 +118,37 @@ static void send_write(struct home *home, const struct record_write *write)
         argv[command.argc++] = bytes_of_string(author->command);
         argv[command.argc++] = bytes_of_string(author->subcommand);
     }
-    (void)home_send(home, 0, RECORD_WRITER_CLIENT, &request);
+    (void)origin_send(origin, 0, CATALOG_WRITER_CLIENT, &request);
 }
 
-static void send_writes(struct record_writer *writer)
+static void send_writes(struct catalog_writer *writer)
 {
-    while (writer->home != NULL && writer->unsent != &writer->pending &&
-           home_accepts(writer->home, RECORD_WRITER_CLIENT)) {
-        struct record_write *write = write_of_link(writer->unsent);
-        send_write(writer->home, write);
-        write->state = RECORD_WRITE_SENT;
+    while (writer->origin != NULL && writer->unsent != &writer->pending &&
+           origin_accepts(writer->origin, CATALOG_WRITER_CLIENT)) {
+        struct catalog_write *write = write_of_link(writer->unsent);
+        send_write(writer->origin, write);
+        write->state = CATALOG_WRITE_SENT;
         writer->unsent = write->link.next;
     }
 }
 
-static bool is_full(const struct record_writer *writer, enum record_change change, size_t size)
+static bool is_full(const struct catalog_writer *writer, enum catalog_change change, size_t size)
 {
-    if (change == RECORD_CHANGE_EVAL_SCRIPT)
-        return writer->count >= RECORD_EVAL_WRITES_MAX ||
-               writer->size + size > RECORD_EVAL_WRITES_SIZE_MAX;
-    return writer->count >= RECORD_WRITES_MAX || writer->size + size > RECORD_WRITES_SIZE_MAX;
+    if (change == CATALOG_CHANGE_EVAL_SCRIPT)
+        return writer->count >= CATALOG_EVAL_WRITES_MAX ||
+               writer->size + size > CATALOG_EVAL_WRITES_SIZE_MAX;
+    return writer->count >= CATALOG_WRITES_MAX || writer->size + size > CATALOG_WRITES_SIZE_MAX;
 }
 
-struct record_write *record_writer_submit(struct record_writer *writer, enum record_change change,
-                                          struct bytes name, struct bytes argument,
-                                          const struct record_author *author)
+struct catalog_write *catalog_writer_submit(struct catalog_writer *writer,
+                                            enum catalog_change change, struct bytes name,
+                                            struct bytes argument,
+                                            const struct catalog_author *author)
 {
     size_t size = argument.size + (author == NULL ? 0 : author->user.size);
     if (is_full(writer, change, size))
         return NULL;
-    struct record_write *write = mem_zero(sizeof(*write));
+    struct catalog_write *write = mem_zero(sizeof(*write));
     write->change = change;
     write->number = ++writer->last_number;
     write->is_held = true;
@@ -172,7 +174,7 @@ struct record_write *record_writer_submit(struct record_writer *writer, enum rec
     return write;
 }
 
-void record_write_release(struct record_write *write)
+void catalog_write_release(struct catalog_write *write)
 {
     if (write == NULL)
         return;
@@ -181,38 +183,38 @@ void record_write_release(struct record_write *write)
     free_unused_write(write);
 }
 
-void record_writer_cancel(struct record_writer *writer, struct record_write *write,
-                          const char *error)
+void catalog_writer_cancel(struct catalog_writer *writer, struct catalog_write *write,
+                           const char *error)
 {
-    ASSERT(write->state == RECORD_WRITE_QUEUED);
+    ASSERT(write->state == CATALOG_WRITE_QUEUED);
     end_write(writer, write, bytes_of_string(error));
 }
 
 /* ---- pending writes ---- */
 
-const struct record_write *record_writer_find(const struct record_writer *writer, struct bytes name,
-                                              uint64_t after)
+const struct catalog_write *catalog_writer_find(const struct catalog_writer *writer,
+                                                struct bytes name, uint64_t after)
 {
     struct hash_node *node = hash_index_find(&writer->by_name, hash_bytes(name, 0));
     for (; node != NULL; node = hash_index_find_next(&writer->by_name, node)) {
-        const struct record_write *write = CONTAINER_OF(node, struct record_write, by_name);
+        const struct catalog_write *write = CONTAINER_OF(node, struct catalog_write, by_name);
         if (write->number > after && bytes_equal(buf_bytes(&write->name), name))
             return write;
     }
     return NULL;
 }
 
-uint64_t record_writer_count(const struct record_writer *writer, enum record_change change)
+uint64_t catalog_writer_count(const struct catalog_writer *writer, enum catalog_change change)
 {
     return writer->counts[change];
 }
 
-uint64_t record_writer_last_number(const struct record_writer *writer)
+uint64_t catalog_writer_last_number(const struct catalog_writer *writer)
 {
     return writer->last_number;
 }
 
-uint64_t record_writer_ended_number(const struct record_writer *writer)
+uint64_t catalog_writer_ended_number(const struct catalog_writer *writer)
 {
     return list_is_empty(&writer->pending) ? writer->last_number
                                            : write_of_link(writer->pending.next)->number - 1;
@@ -220,21 +222,21 @@ uint64_t record_writer_ended_number(const struct record_writer *writer)
 
 /* ---- results ---- */
 
-struct record_write *record_writer_next_unsent(const struct record_writer *writer)
+struct catalog_write *catalog_writer_next_unsent(const struct catalog_writer *writer)
 {
-    bool has_one = writer->home == NULL && writer->unsent != &writer->pending;
+    bool has_one = writer->origin == NULL && writer->unsent != &writer->pending;
     return has_one ? write_of_link(writer->unsent) : NULL;
 }
 
-void record_writer_set_result(struct record_writer *writer, struct record_write *write,
-                              uint64_t index, struct bytes error)
+void catalog_writer_set_result(struct catalog_writer *writer, struct catalog_write *write,
+                               uint64_t index, struct bytes error)
 {
     ASSERT(writer->unanswered == &write->link);
     if (error.size > 0) {
         end_write(writer, write, error);
         return;
     }
-    write->state = RECORD_WRITE_WRITTEN;
+    write->state = CATALOG_WRITE_WRITTEN;
     write->index = index;
     writer->unanswered = write->link.next;
     if (writer->unsent == &write->link)
@@ -242,24 +244,24 @@ void record_writer_set_result(struct record_writer *writer, struct record_write 
 }
 
 /* Returns the error without '-' and the line end, or no bytes if the write has succeeded. */
-static struct bytes error_of_answer(const struct home_answer *answer)
+static struct bytes error_of_answer(const struct origin_answer *answer)
 {
-    if (answer->result == HOME_NOT_EXECUTED || answer->result == HOME_NOT_REPEATED)
+    if (answer->result == ORIGIN_NOT_EXECUTED || answer->result == ORIGIN_NOT_REPEATED)
         return bytes_of_string(NO_LEADER);
     struct bytes error = resp_error_text(answer->reply);
-    bool is_unknown = answer->result == HOME_UNKNOWN || answer->reply.size == 0 ||
+    bool is_unknown = answer->result == ORIGIN_UNKNOWN || answer->reply.size == 0 ||
                       (answer->has_failed && error.size == 0);
     return is_unknown ? bytes_of_string(UNKNOWN) : error;
 }
 
-void record_writer_handle_answer(struct record_writer *writer, const struct home_answer *answer)
+void catalog_writer_handle_answer(struct catalog_writer *writer, const struct origin_answer *answer)
 {
-    ASSERT(writer->unanswered != writer->unsent); /* The home answers each request once. */
-    record_writer_set_result(writer, write_of_link(writer->unanswered), answer->index,
-                             error_of_answer(answer));
+    ASSERT(writer->unanswered != writer->unsent); /* The origin node answers each request once. */
+    catalog_writer_set_result(writer, write_of_link(writer->unanswered), answer->index,
+                              error_of_answer(answer));
 }
 
-void record_writer_update(struct record_writer *writer, uint64_t applied_index)
+void catalog_writer_update(struct catalog_writer *writer, uint64_t applied_index)
 {
     while (writer->pending.next != writer->unanswered &&
            write_of_link(writer->pending.next)->index <= applied_index)

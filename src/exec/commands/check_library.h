@@ -8,7 +8,7 @@
 bool library_find_by_function(struct exec *exec, struct bytes name, struct bytes *library);
 
 /* For FUNCTION LOAD: compiles a library and runs its code once. Appends the library to `data` in
- * the form of its record (commands/lua/library.h). Returns false and writes the reason to `error`
- * if the code is invalid. May suspend the run. REQUIRES: the command runs on a fiber
+ * the form of its catalog entry (commands/lua/library.h). Returns false and writes the reason to
+ * `error` if the code is invalid. May suspend the task. REQUIRES: the command runs on a fiber
  * (RUN_SUSPENDS). */
 bool library_check_code(struct exec *exec, struct bytes code, struct buf *data, struct buf *error);

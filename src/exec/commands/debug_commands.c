@@ -11,7 +11,7 @@
 #include "exec/commands/debug.h"
 #include "exec/commands/tables.h"
 #include "exec/state/state.h"
-#include "exec/task/run.h"
+#include "exec/task/task.h"
 
 /* Stops the whole loop, as in Redis. Tests use the command to simulate a node that hangs. */
 static void debug_sleep(struct call *c)
@@ -30,7 +30,7 @@ static void debug_sleep(struct call *c)
 
 static void debug_active_expiry(struct call *c)
 {
-    background_set_active_expiry(run_of(c)->exec, !bytes_equal(c->argv[2], BYTES_LITERAL("0")));
+    background_set_active_expiry(task_of(c)->exec, !bytes_equal(c->argv[2], BYTES_LITERAL("0")));
     reply_ok(&c->reply);
 }
 
@@ -40,7 +40,7 @@ static void debug_long_work(struct call *c)
     int64_t work;
     if (!call_parse_int_range(c, 2, 1, INT_MAX, &work, NULL))
         return;
-    run_of(c)->exec->env.long_work_min = (uint64_t)work;
+    task_of(c)->exec->env.long_work_min = (uint64_t)work;
     reply_ok(&c->reply);
 }
 
@@ -141,7 +141,7 @@ static void debug_error(struct call *c)
 static void debug_log(struct call *c)
 {
     int size = (int)(c->argv[2].size < LOG_LINE_MAX ? c->argv[2].size : LOG_LINE_MAX);
-    log_write(run_of(c)->exec->log, LOG_LEVEL_WARNING, "DEBUG LOG: %.*s", size,
+    log_write(task_of(c)->exec->log, LOG_LEVEL_WARNING, "DEBUG LOG: %.*s", size,
               (const char *)c->argv[2].data);
     reply_ok(&c->reply);
 }
@@ -216,7 +216,7 @@ static void debug_help(struct call *c)
 
 static void debug_command(struct call *c)
 {
-    ASSERT(run_of(c) != NULL);
+    ASSERT(task_of(c) != NULL);
     for (size_t i = 0; i < COUNT_OF(subcommands); i++) {
         if (call_is_word(c, 1, subcommands[i].name) && c->argc >= subcommands[i].argc_min &&
             c->argc <= subcommands[i].argc_max) {

@@ -4,7 +4,7 @@
 
 #include "base/codec/slot.h"
 #include "commands/core/call_run.h"
-#include "data/keyspace/hot_pages.h"
+#include "data/keyspace/cache_pages.h"
 #include "data/registry/types.h"
 #include "exec/commands/debug.h"
 #include "exec/commands/debug_digest.h"
@@ -16,9 +16,9 @@
 #include "exec/state/state.h"
 #include "exec/task/key_walk.h"
 #include "exec/task/outcome.h"
-#include "exec/task/run.h"
 #include "exec/task/shards.h"
 #include "exec/task/suspend.h"
+#include "exec/task/task.h"
 
 enum {
     RELOAD_SLICE = 1024,
@@ -52,7 +52,7 @@ static size_t serialized_size(const struct object *object)
     return value_rows_size(object_tail_pointer(object));
 }
 
-/* The run may not have locked this shard, if another node leads it. */
+/* The task may not have locked this shard, if another node leads it. */
 static struct exec_shard *shard_of_key(const struct exec *exec, struct bytes key)
 {
     struct exec_shard *es = &exec->shards[exec_shard_of_key(exec, key)];
@@ -61,60 +61,60 @@ static struct exec_shard *shard_of_key(const struct exec *exec, struct bytes key
 }
 
 /* A request that is limited to one shard leaves the other keys to the requests for their shards. */
-static bool includes_key(const struct run *run, struct bytes key)
+static bool includes_key(const struct task *task, struct bytes key)
 {
-    return request_includes_shard(run->request, exec_shard_of_key(run->exec, key));
+    return request_includes_shard(task->request, exec_shard_of_key(task->exec, key));
 }
 
-static void close_entries(const struct run *run)
+static void close_entries(const struct task *task)
 {
-    for (uint32_t id = 0; id < run->exec->shard_count; id++) {
-        if (run->exec->shards[id].holder == run)
-            open_entry_close(&run->exec->shards[id]);
+    for (uint32_t id = 0; id < task->exec->shard_count; id++) {
+        if (task->exec->shards[id].holder == task)
+            open_entry_close(&task->exec->shards[id]);
     }
 }
 
 /* Returns the object of a key with its value, or NULL if the key does not exist. Loads a cold key.
  * The reply waits for the last change of the key, which may be its deletion (L1). */
-static struct object *find_or_load_object(struct run *run, struct exec_shard *es, int database,
+static struct object *find_or_load_object(struct task *task, struct exec_shard *es, int database,
                                           struct bytes key)
 {
-    ASSERT(!run->is_aborted);
-    uint64_t order = hot_key_order(
-        es->hot, keyspace_slot_of_key(es->hot, es->hot->databases[database], key), key);
-    enum run_wake wake = RUN_WOKEN;
-    while (wake == RUN_WOKEN) {
-        loan_take_back(es); /* If the run does not hold it, another one may have lent it. */
-        struct keyspace *keyspace = es->hot->databases[database];
+    ASSERT(!task->is_aborted);
+    uint64_t order = cache_key_order(
+        es->cache, keyspace_slot_of_key(es->cache, es->cache->databases[database], key), key);
+    enum task_wake wake = TASK_WOKEN;
+    while (wake == TASK_WOKEN) {
+        loan_take_back(es); /* If the task does not hold it, another one may have lent it. */
+        struct keyspace *keyspace = es->cache->databases[database];
         struct object *object;
-        enum hot_found found = hot_find(es->hot, keyspace, order, key, HOT_VALUE, &object);
-        if (found != HOT_COLD) {
-            outcome_add_gate(run, es, hot_object_change_index(es->hot, keyspace, object));
-            return found == HOT_PRESENT ? object : NULL;
+        enum cache_found found = cache_find(es->cache, keyspace, order, key, CACHE_VALUE, &object);
+        if (found != CACHE_COLD) {
+            outcome_add_gate(task, es, cache_object_change_index(es->cache, keyspace, object));
+            return found == CACHE_PRESENT ? object : NULL;
         }
-        wake = task_load_key_and_wait(run, es, keyspace, order, key, object, true);
+        wake = task_load_key_and_wait(task, es, keyspace, order, key, object, true);
     }
-    call_abort(&run->call); /* call_run replies with IOERR. */
+    call_abort(&task->call); /* call_run replies with IOERR. */
     return NULL;
 }
 
 void debug_object(struct call *c)
 {
-    struct run *run = run_of(c);
-    struct exec_shard *es = shard_of_key(run->exec, c->argv[2]);
-    struct object *object = find_or_load_object(run, es, c->database, c->argv[2]);
+    struct task *task = task_of(c);
+    struct exec_shard *es = shard_of_key(task->exec, c->argv[2]);
+    struct object *object = find_or_load_object(task, es, c->database, c->argv[2]);
     if (object == NULL) {
         call_error(c, "ERR no such key");
         return;
     }
     struct buf text = {0};
     uint64_t idle_ms =
-        (uint64_t)use_idle(&es->hot->policy, es->hot->clock, hot_access(es->hot, object)) *
+        (uint64_t)use_idle(&es->cache->policy, es->cache->clock, cache_access(es->cache, object)) *
         IDLE_UNIT_MS;
     buf_printf(&text, "Value at:%p refcount:1 encoding:%s", (void *)object, encoding_name(object));
     if (!call_is_word(c, 3, "fast"))
         buf_printf(&text, " serializedlength:%zu", serialized_size(object));
-    buf_printf(&text, " lru:%u lru_seconds_idle:%llu", hot_access(es->hot, object),
+    buf_printf(&text, " lru:%u lru_seconds_idle:%llu", cache_access(es->cache, object),
                (unsigned long long)(idle_ms / 1000));
     buf_append_u8(&text, 0);
     reply_simple(&c->reply, (const char *)text.data);
@@ -123,34 +123,35 @@ void debug_object(struct call *c)
 
 /* ---- RELOAD ---- */
 
-/* Loads all keys of the slice. Returns false if the run was aborted. Keys that could not be read
+/* Loads all keys of the slice. Returns false if the task was aborted. Keys that could not be read
  * are counted in exec->counters.load_errors. */
-static bool load_keys_of_slice(struct run *run, struct exec_shard *es, int database,
+static bool load_keys_of_slice(struct task *task, struct exec_shard *es, int database,
                                const struct key_slice *slice)
 {
-    ASSERT(!run->is_aborted);
+    ASSERT(!task->is_aborted);
     for (size_t i = 0; i < slice->count; i++) {
-        struct keyspace *keyspace = es->hot->databases[database];
+        struct keyspace *keyspace = es->cache->databases[database];
         struct object *object;
         const struct walked_key *key = &slice->keys[i];
-        if (hot_find(es->hot, keyspace, key->order, key->key, HOT_VALUE, &object) != HOT_COLD)
+        if (cache_find(es->cache, keyspace, key->order, key->key, CACHE_VALUE, &object) !=
+            CACHE_COLD)
             continue;
         struct load *load = loader_load_key(es, keyspace, key->order, key->key, object, true);
         if (load != NULL)
-            loader_join(load, run->request);
+            loader_join(load, task->request);
     }
-    return task_wait_for_loads(run, RUN_KEEPS_NOTHING) != RUN_ABORTED;
+    return task_wait_for_loads(task, TASK_KEEPS_NOTHING) != TASK_ABORTED;
 }
 
-static bool load_database(struct run *run, struct exec_shard *es, int database)
+static bool load_database(struct task *task, struct exec_shard *es, int database)
 {
-    ASSERT(es->holder == run && !run->is_aborted);
+    ASSERT(es->holder == task && !task->is_aborted);
     uint64_t from = 0;
     for (bool is_complete = false; !is_complete;) {
         struct key_slice slice;
-        if (!key_slice_read(run, es, database, from, RELOAD_SLICE, &slice))
+        if (!key_slice_read(task, es, database, from, RELOAD_SLICE, &slice))
             return false;
-        is_complete = !load_keys_of_slice(run, es, database, &slice) || slice.is_complete;
+        is_complete = !load_keys_of_slice(task, es, database, &slice) || slice.is_complete;
         from = slice.next;
         key_slice_free(&slice);
     }
@@ -177,28 +178,29 @@ static bool check_reload_options(struct call *c)
 }
 
 /* Waits until all rows are in LevelDB, removes all objects from memory, and loads every key again.
- * The run has locked its shards, so no key changes meanwhile. */
+ * The task has locked its shards, so no key changes meanwhile. */
 void debug_reload(struct call *c)
 {
-    ASSERT(run_of(c) != NULL && run_of(c)->is_exclusive);
+    ASSERT(task_of(c) != NULL && task_of(c)->is_exclusive);
     if (!check_reload_options(c))
         return;
-    struct run *run = run_of(c);
-    struct exec *exec = run->exec;
-    close_entries(run);
-    bool is_ok = task_wait_until_flushed(run) == RUN_WOKEN;
+    struct task *task = task_of(c);
+    struct exec *exec = task->exec;
+    close_entries(task);
+    bool is_ok = task_wait_until_flushed(task) == TASK_WOKEN;
     uint64_t errors = exec->counters.load_errors;
-    for (uint32_t id = 0; id < exec->shard_count && is_ok && !run->is_aborted; id++) {
-        /* If this node has won a shard during the run, other runs may use objects of that shard. */
-        if (exec->shards[id].holder != run)
+    for (uint32_t id = 0; id < exec->shard_count && is_ok && !task->is_aborted; id++) {
+        /* If this node has won a shard during the task, other tasks may use objects of that
+         * shard. */
+        if (exec->shards[id].holder != task)
             continue;
         /* Objects with changes that are not applied would stay in memory. */
-        ASSERT(exec->shards[id].hot->head == exec->shards[id].hot->tail);
-        exec->counters.paged_out += hot_page_out_all(exec->shards[id].hot);
-        for (int database = 0; database < KEYSPACE_COUNT && is_ok && !run->is_aborted; database++)
+        ASSERT(exec->shards[id].cache->head == exec->shards[id].cache->tail);
+        exec->counters.paged_out += cache_page_out_all(exec->shards[id].cache);
+        for (int database = 0; database < KEYSPACE_COUNT && is_ok && !task->is_aborted; database++)
             is_ok = database == KEYSPACE_TOKENS ||
-                    exec->shards[id].hot->databases[database]->keys == 0 ||
-                    load_database(run, &exec->shards[id], database);
+                    exec->shards[id].cache->databases[database]->keys == 0 ||
+                    load_database(task, &exec->shards[id], database);
     }
     if (is_ok && exec->counters.load_errors == errors)
         reply_ok(&c->reply);
@@ -208,48 +210,49 @@ void debug_reload(struct call *c)
 
 /* ---- DIGEST ---- */
 
-/* Lets the run read the pages of a paged value, until call_end_page_use. Returns false if the run
+/* Lets the task read the pages of a paged value, until call_end_page_use. Returns false if the task
  * does not hold the shard, because the value could change during a page fault. */
-static bool begin_reading_value(struct run *run, struct exec_shard *es, const struct object *object)
+static bool begin_reading_value(struct task *task, struct exec_shard *es,
+                                const struct object *object)
 {
-    if (object_is_paged(object) && es->holder == run)
-        call_begin_page_use(&run->call, es->hot);
-    return !object_is_paged(object) || es->holder == run;
+    if (object_is_paged(object) && es->holder == task)
+        call_begin_page_use(&task->call, es->cache);
+    return !object_is_paged(object) || es->holder == task;
 }
 
-/* Adds the keys of the slice to the digest. Returns false if the run was aborted or a key could not
- * be read. */
-static bool add_keys_to_digest(struct run *run, struct exec_shard *es, int database,
+/* Adds the keys of the slice to the digest. Returns false if the task was aborted or a key could
+ * not be read. */
+static bool add_keys_to_digest(struct task *task, struct exec_shard *es, int database,
                                const struct key_slice *slice, struct digest *sum)
 {
-    ASSERT(es->holder == run); /* No other request changes the objects. */
+    ASSERT(es->holder == task); /* No other request changes the objects. */
     for (size_t i = 0; i < slice->count; i++) {
         const struct walked_key *key = &slice->keys[i];
-        if (!walked_key_is_alive(key, run->call.now_ms))
+        if (!walked_key_is_alive(key, task->call.now_ms))
             continue;
-        const struct object *object = find_or_load_object(run, es, database, key->key);
-        if (object == NULL || !begin_reading_value(run, es, object))
+        const struct object *object = find_or_load_object(task, es, database, key->key);
+        if (object == NULL || !begin_reading_value(task, es, object))
             return false;
         digest_add_key(sum, database, key->key, object);
-        call_end_page_use(&run->call);
-        if (run->call.is_aborted)
+        call_end_page_use(&task->call);
+        if (task->call.is_aborted)
             return false;
     }
     return true;
 }
 
-static bool add_database_to_digest(struct run *run, struct exec_shard *es, int database,
+static bool add_database_to_digest(struct task *task, struct exec_shard *es, int database,
                                    struct digest *sum)
 {
-    ASSERT(es->holder == run && !run->is_aborted);
+    ASSERT(es->holder == task && !task->is_aborted);
     uint64_t from = 0;
     for (bool is_complete = false; !is_complete;) {
         struct key_slice slice;
-        if (!key_slice_read(run, es, database, from, RELOAD_SLICE, &slice))
+        if (!key_slice_read(task, es, database, from, RELOAD_SLICE, &slice))
             return false;
         /* All keys of the slice are loaded at the same time, which is faster than one by one. */
-        bool is_ok = load_keys_of_slice(run, es, database, &slice) &&
-                     add_keys_to_digest(run, es, database, &slice, sum);
+        bool is_ok = load_keys_of_slice(task, es, database, &slice) &&
+                     add_keys_to_digest(task, es, database, &slice, sum);
         is_complete = slice.is_complete;
         from = slice.next;
         key_slice_free(&slice);
@@ -269,14 +272,14 @@ static void reply_digest(struct reply *reply, const struct digest *digest)
 /* Replies a digest of all databases and queues. It does not depend on the order of the keys. */
 void debug_digest(struct call *c)
 {
-    struct run *run = run_of(c);
-    ASSERT(run->is_exclusive); /* Otherwise the digest would show several moments. */
+    struct task *task = task_of(c);
+    ASSERT(task->is_exclusive); /* Otherwise the digest would show several moments. */
     struct digest sum = {0};
-    for (uint32_t id = 0; id < run->exec->shard_count; id++) {
-        struct exec_shard *es = &run->exec->shards[id];
-        for (int database = 0; database < KEYSPACE_COUNT && es->holder == run; database++) {
-            if (database == KEYSPACE_TOKENS || es->hot->databases[database]->keys == 0 ||
-                add_database_to_digest(run, es, database, &sum))
+    for (uint32_t id = 0; id < task->exec->shard_count; id++) {
+        struct exec_shard *es = &task->exec->shards[id];
+        for (int database = 0; database < KEYSPACE_COUNT && es->holder == task; database++) {
+            if (database == KEYSPACE_TOKENS || es->cache->databases[database]->keys == 0 ||
+                add_database_to_digest(task, es, database, &sum))
                 continue;
             call_error(c, "IOERR keys could not be read from disk; see the log");
             return;
@@ -288,16 +291,16 @@ void debug_digest(struct call *c)
 /* Replies a digest of the value of each key; zeros if there is no such key. */
 void debug_digest_value(struct call *c)
 {
-    struct run *run = run_of(c);
-    ASSERT(run->is_exclusive && c->argc >= 2);
+    struct task *task = task_of(c);
+    ASSERT(task->is_exclusive && c->argc >= 2);
     struct buf digests = {0};
     for (int i = 2; i < c->argc && !c->is_aborted && !c->has_failed; i++) {
         struct digest digest = {0};
         struct exec_shard *es =
-            includes_key(run, c->argv[i]) ? shard_of_key(run->exec, c->argv[i]) : NULL;
+            includes_key(task, c->argv[i]) ? shard_of_key(task->exec, c->argv[i]) : NULL;
         struct object *object =
-            es == NULL ? NULL : find_or_load_object(run, es, c->database, c->argv[i]);
-        if (object != NULL && begin_reading_value(run, es, object))
+            es == NULL ? NULL : find_or_load_object(task, es, c->database, c->argv[i]);
+        if (object != NULL && begin_reading_value(task, es, object))
             digest = digest_of_value(object);
         else if (object != NULL)
             call_error(c,
@@ -318,13 +321,13 @@ void debug_digest_value(struct call *c)
 
 /* Returns whether new entries must wait: a shard has too many unflushed rows, or its leadership is
  * being transferred, and the next leader would not have them. */
-static bool must_pause(const struct run *run)
+static bool must_pause(const struct task *task)
 {
-    const struct exec *exec = run->exec;
+    const struct exec *exec = task->exec;
     bool must_pause = false;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         const struct shard *shard = exec->shards[id].shard;
-        must_pause |= exec->shards[id].holder == run &&
+        must_pause |= exec->shards[id].holder == task &&
                       (shard_backlog_bytes(shard) >= exec->limits.backlog_max ||
                        shard_is_transferring(shard));
     }
@@ -332,52 +335,52 @@ static bool must_pause(const struct run *run)
 }
 
 /* Proposes the changes so far, and lets the loop do other work. */
-static void propose_created_keys(struct run *run)
+static void propose_created_keys(struct task *task)
 {
-    struct exec *exec = run->exec;
-    ASSERT(!run->is_aborted);
-    close_entries(run);
-    enum run_wake wake = RUN_WOKEN;
+    struct exec *exec = task->exec;
+    ASSERT(!task->is_aborted);
+    close_entries(task);
+    enum task_wake wake = TASK_WOKEN;
     do {
-        wake = task_wait_for_next_turn(run, RUN_KEEPS_NOTHING);
-    } while (wake == RUN_WOKEN && exec->refusal.error == NULL && must_pause(run));
+        wake = task_wait_for_next_turn(task, TASK_KEEPS_NOTHING);
+    } while (wake == TASK_WOKEN && exec->refusal.error == NULL && must_pause(task));
 }
 
 /* Creates a key, unless it exists. */
-static void create_key(struct run *run, struct bytes key, struct bytes value)
+static void create_key(struct task *task, struct bytes key, struct bytes value)
 {
-    struct exec_shard *es = shard_of_key(run->exec, key);
-    if (!run->is_aborted && es->hot->is_open &&
-        es->hot->open_size + value.size >= EXEC_ENTRY_CLOSE_SIZE)
-        propose_created_keys(run);
-    if (run->is_aborted || run->exec->refusal.error != NULL)
+    struct exec_shard *es = shard_of_key(task->exec, key);
+    if (!task->is_aborted && es->cache->is_open &&
+        es->cache->open_size + value.size >= EXEC_ENTRY_CLOSE_SIZE)
+        propose_created_keys(task);
+    if (task->is_aborted || task->exec->refusal.error != NULL)
         return;
-    ASSERT(es->holder == run);
-    if (find_or_load_object(run, es, run->call.database, key) != NULL || run->call.is_aborted)
+    ASSERT(es->holder == task);
+    if (find_or_load_object(task, es, task->call.database, key) != NULL || task->call.is_aborted)
         return;
     struct call inner;
-    prepare_call_in_shard(es, &inner, run->request);
+    prepare_call_in_shard(es, &inner, task->request);
     open_entry_begin(es);
-    ASSERT(es->hot->is_open);
+    ASSERT(es->cache->is_open);
     call_set_string(&inner, key, value, CALL_NO_EXPIRE);
-    run->call.changes += inner.changes;
-    counters_add_expired(run->exec, inner.counts);
-    outcome_add_gate(run, es, es->hot->open_index);
+    task->call.changes += inner.changes;
+    counters_add_expired(task->exec, inner.counts);
+    outcome_add_gate(task, es, es->cache->open_index);
 }
 
 /* Returns the error if DEBUG POPULATE is not possible, or NULL. In a transaction, all keys would
  * have to fit into one log entry. */
-static const char *find_populate_error(const struct run *run)
+static const char *find_populate_error(const struct task *task)
 {
-    if (run->call.in_transaction)
+    if (task->call.in_transaction)
         return "ERR DEBUG POPULATE is not possible inside a transaction";
-    for (uint32_t id = 0; id < run->exec->shard_count; id++) {
-        const struct exec_shard *es = &run->exec->shards[id];
+    for (uint32_t id = 0; id < task->exec->shard_count; id++) {
+        const struct exec_shard *es = &task->exec->shards[id];
         /* A READONLY client holds the replicas. */
-        if (request_includes_shard(run->request, id) && (es->holder != run || !exec_leads(es)))
+        if (request_includes_shard(task->request, id) && (es->holder != task || !exec_leads(es)))
             return "ERR DEBUG POPULATE needs a node that leads all shards";
     }
-    return run->exec->refusal.error;
+    return task->exec->refusal.error;
 }
 
 /* DEBUG POPULATE count [prefix] [size] creates the strings prefix:0, prefix:1 and so on. If the
@@ -385,14 +388,14 @@ static const char *find_populate_error(const struct run *run)
  * it again is harmless, because it leaves existing keys as they are. */
 void debug_populate(struct call *c)
 {
-    struct run *run = run_of(c);
+    struct task *task = task_of(c);
     struct bytes prefix = c->argc > 3 ? c->argv[3] : BYTES_LITERAL("key");
     const char *range_error = "ERR value is out of range, must be positive";
     int64_t count, size = 0;
     if (!call_parse_int_range(c, 2, 0, INT64_MAX, &count, range_error) ||
         (c->argc > 4 && !call_parse_int_range(c, 4, 0, STRING_SIZE_MAX, &size, range_error)))
         return;
-    const char *refusal = find_populate_error(run);
+    const char *refusal = find_populate_error(task);
     if (prefix.size > OBJECT_KEY_MAX - 32)
         refusal = "ERR the prefix is too long";
     if (refusal != NULL) {
@@ -401,31 +404,31 @@ void debug_populate(struct call *c)
     }
     /* Each key must fit into an entry. With several shards, the call has none of its own. */
     struct call first;
-    prepare_call_in_shard(task_next_shard(run, 0), &first, run->request);
+    prepare_call_in_shard(task_next_shard(task, 0), &first, task->request);
     if (!call_check_entry_size(&first, prefix.size + (size_t)size)) {
         call_note_error(c);
         return;
     }
     struct buf key = {0}, value = {0};
-    for (int64_t i = 0; i < count && !c->is_aborted && run->exec->refusal.error == NULL; i++) {
+    for (int64_t i = 0; i < count && !c->is_aborted && task->exec->refusal.error == NULL; i++) {
         if (i % POPULATE_SLICE == POPULATE_SLICE - 1) /* also if all keys exist already */
-            propose_created_keys(run);
+            propose_created_keys(task);
         buf_clear(&key);
         buf_clear(&value);
         buf_append(&key, prefix);
         buf_printf(&key, ":%lld", (long long)i);
-        if (!includes_key(run, buf_bytes(&key)))
+        if (!includes_key(task, buf_bytes(&key)))
             continue;
         buf_printf(&value, "value:%lld", (long long)i);
         if (size > (int64_t)value.size)
             memset(buf_extend(&value, (size_t)size - value.size), 0, (size_t)size - value.size);
-        create_key(run, buf_bytes(&key),
+        create_key(task, buf_bytes(&key),
                    bytes_of(value.data, size > 0 ? (size_t)size : value.size));
     }
     buf_free(&key);
     buf_free(&value);
-    if (run->exec->refusal.error != NULL) /* The disk has become full meanwhile. */
-        call_error(c, "%s", run->exec->refusal.error);
+    if (task->exec->refusal.error != NULL) /* The disk has become full meanwhile. */
+        call_error(c, "%s", task->exec->refusal.error);
     else
         reply_ok(&c->reply);
 }

@@ -7,7 +7,7 @@
 #include "base/util/mutants.h"
 #include "base/util/number.h"
 #include "commands/core/call_run.h"
-#include "data/keyspace/records.h"
+#include "data/keyspace/catalog.h"
 #include "exec/background/evict.h"
 #include "exec/catalog/functions.h"
 #include "exec/catalog/stored_scripts.h"
@@ -20,14 +20,14 @@
 #include "exec/state/state.h"
 #include "exec/task/outcome.h"
 #include "exec/task/reports.h"
-#include "exec/task/run.h"
 #include "exec/task/suspend.h"
+#include "exec/task/task.h"
 #include "exec/task/undo.h"
 #include "router/slots/router.h"
 
 enum {
     SLICE_US = 5000,             /* After this time a script is suspended for one turn. */
-    UNPUBLISHED_MAX = 256 << 20, /* bytes of events and messages that wait for the end of a run */
+    UNPUBLISHED_MAX = 256 << 20, /* bytes of events and messages that wait for the end of a task */
 };
 
 #define KILLED "Script killed by user with SCRIPT KILL..."
@@ -36,7 +36,7 @@ enum {
 struct evaluation {
     struct script_run script;
     struct call *call;
-    struct run *run;
+    struct task *task;
     /* When the script started, and when it was last resumed (clock measure_us). */
     uint64_t began_us, slice_us;
     /* The busy time of the request when a command last caused a check of the clock. */
@@ -54,55 +54,55 @@ struct evaluation {
 
 /* ---- callbacks of the script engine ---- */
 
-/* Returns false if the script was killed, or if its run was aborted or has failed. The engine then
+/* Returns false if the script was killed, or if its task was aborted or has failed. The engine then
  * ends the script at once, even inside of pcall. */
 static bool script_may_continue(struct evaluation *evaluation)
 {
     const char *error = evaluation->script.end_error;
-    if (evaluation->run->is_aborted)
+    if (evaluation->task->is_aborted)
         error = "this node does not lead the shard any more";
     else if (evaluation->is_killed)
         error = KILLED;
-    else if (task_has_failed(evaluation->run))
+    else if (task_has_failed(evaluation->task))
         error = "a command has failed"; /* Its error becomes the reply. */
     return script_end_if_error(&evaluation->script, error);
 }
 
 /* Returns the error if the command needs other shards, or NULL. The keys are checked here only if
  * the command cannot be undone; otherwise the lookup of each key does this at no cost. */
-static const char *get_other_shard_error(const struct run *run, const struct command *command,
+static const char *get_other_shard_error(const struct task *task, const struct command *command,
                                          const struct bytes *argv, int argc)
 {
-    uint32_t shard_count = run->exec->shard_count, shard = run->shard->id;
+    uint32_t shard_count = task->exec->shard_count, shard = task->shard->id;
     if (shard_count == 1 || (command->runs & RUN_LOCAL) != 0 ||
-        (run->undo.may_start_again && exec_has_transactions(run->exec)))
+        (task->undo.may_start_again && exec_has_transactions(task->exec)))
         return NULL;
     if ((command->runs & RUN_ALL_SHARDS) != 0)
         return "ERR This command uses all shards, which is not possible in a script";
-    bool may_run = run->undo.has_savepoint ||
-                   router_find_shard_of_command(run->exec->slot_map, command, argv, argc, &shard);
+    bool may_run = task->undo.has_savepoint ||
+                   router_find_shard_of_command(task->exec->slot_map, command, argv, argc, &shard);
     return may_run ? NULL : CALL_CROSS_SLOT;
 }
 
-/* Returns the error if the run has collected too many events and messages, or NULL. They are not
+/* Returns the error if the task has collected too many events and messages, or NULL. They are not
  * part of the log entry, so entry-max does not limit them. */
-static const char *get_unpublished_error(const struct run *run)
+static const char *get_unpublished_error(const struct task *task)
 {
-    return run->request->result.unpublished.size > UNPUBLISHED_MAX
+    return task->request->result.unpublished.size > UNPUBLISHED_MAX
                ? "ERR The script has caused too many messages and keyspace events"
                : NULL;
 }
 
 static const char *get_denial(const struct evaluation *evaluation, const struct exec_inner *inner)
 {
-    struct run *run = evaluation->run;
-    const struct exec_permissions *permissions = run->exec->sessions.permissions;
+    struct task *task = evaluation->task;
+    const struct exec_permissions *permissions = task->exec->sessions.permissions;
     const char *denial =
         permissions->check_script_command(inner->session, inner->command, inner->container,
-                                          inner->argv, inner->argc, run->undo.may_start_again);
-    if (denial == NULL || !run->undo.may_start_again)
+                                          inner->argv, inner->argc, task->undo.may_start_again);
+    if (denial == NULL || !task->undo.may_start_again)
         return denial;
-    reports_add(run, INNER_DENIAL, inner); /* This may replace the text. */
+    reports_add(task, INNER_DENIAL, inner); /* This may replace the text. */
     return permissions->check_script_command(inner->session, inner->command, inner->container,
                                              inner->argv, inner->argc, true);
 }
@@ -135,7 +135,7 @@ static const char *get_forbidden_command_error(const struct evaluation *evaluati
         return "ERR Write commands are not allowed from read-only scripts.";
     if (evaluation->lacks_room && !evaluation->has_written && (command->flags & CMD_DENYOOM) != 0)
         return EXEC_NO_ROOM;
-    return (command->flags & CMD_WRITE) != 0 ? task_script_write_error(evaluation->run) : NULL;
+    return (command->flags & CMD_WRITE) != 0 ? task_script_write_error(evaluation->task) : NULL;
 }
 
 /* Runs the command like a queued command of EXEC. It uses the struct call of the EVAL, whose fields
@@ -145,8 +145,8 @@ static void run_command(struct evaluation *evaluation, const struct command *com
                         struct reply reply)
 {
     struct call *c = evaluation->call;
-    ASSERT(!evaluation->run->is_aborted);
-    struct txn *txn = task_txn(evaluation->run);
+    ASSERT(!evaluation->task->is_aborted);
+    struct txn *txn = task_txn(evaluation->task);
     bool needs_room =
         (command->flags & CMD_DENYOOM) != 0 && !evaluation->has_written && !evaluation->allows_oom;
     if (txn != NULL && (command->flags & CMD_WRITE) != 0)
@@ -154,8 +154,8 @@ static void run_command(struct evaluation *evaluation, const struct command *com
     evaluation->has_written |= (command->flags & CMD_WRITE) != 0;
     const struct call_outer outer = call_enter_script_command(c, command, argv, argc, reply);
     /* The time up to now was spent by the script itself, not by the command that it calls. */
-    exec_add_busy_time(evaluation->run->exec, evaluation->run->request);
-    multi_run_inner_command(evaluation->run, container);
+    exec_add_busy_time(evaluation->task->exec, evaluation->task->request);
+    multi_run_inner_command(evaluation->task, container);
     call_leave_script_command(c, &outer);
 }
 
@@ -176,7 +176,7 @@ static void report_refused_command(const struct evaluation *evaluation,
         .has_failed = true,
         .error = bytes_of_string(refusal),
     };
-    reports_add(evaluation->run, INNER_COMMAND, &inner);
+    reports_add(evaluation->task, INNER_COMMAND, &inner);
 }
 
 /* Suspends the script for one turn if it has run for SLICE_US. The engine calls this function after
@@ -184,27 +184,27 @@ static void report_refused_command(const struct evaluation *evaluation,
 static bool suspend_long_script(struct script_run *script)
 {
     struct evaluation *evaluation = script->context;
-    struct run *run = evaluation->run;
-    struct exec *exec = run->exec;
-    ASSERT(run_of(evaluation->call) == run);
+    struct task *task = evaluation->task;
+    struct exec *exec = task->exec;
+    ASSERT(task_of(evaluation->call) == task);
     uint64_t now_us = exec_measure_us(exec);
     if (now_us - evaluation->slice_us < SLICE_US)
         return script_may_continue(evaluation);
-    ASSERT(exec->measure_us != NULL && run->shard != NULL);
-    ASSERT(run->shard->holder == run || !run->is_exclusive || NODE_MUTANT(holder_is_ignored));
+    ASSERT(exec->measure_us != NULL && task->shard != NULL);
+    ASSERT(task->shard->holder == task || !task->is_exclusive || NODE_MUTANT(holder_is_ignored));
     uint64_t threshold_us = exec->limits.busy_threshold_us;
     bool is_late = threshold_us != 0 && now_us - evaluation->began_us >= threshold_us;
-    if (is_late && task_txn(run) != NULL && !evaluation->is_killed) {
-        culprits_blame_task(run, now_us - evaluation->began_us);
-        txn_report_slow_script(task_txn(run), evaluation->is_function);
-    } else if (is_late && run->busy_error == NULL && !evaluation->is_killed) {
-        task_refuse_waiting_requests(run, evaluation->is_function ? EXEC_BUSY_FUNCTION
-                                                                  : EXEC_BUSY_SCRIPT);
+    if (is_late && task_txn(task) != NULL && !evaluation->is_killed) {
+        poison_blame_task(task, now_us - evaluation->began_us);
+        txn_report_slow_script(task_txn(task), evaluation->is_function);
+    } else if (is_late && task->busy_error == NULL && !evaluation->is_killed) {
+        task_refuse_waiting_requests(task, evaluation->is_function ? EXEC_BUSY_FUNCTION
+                                                                   : EXEC_BUSY_SCRIPT);
     }
     schedule_turn_now(exec);
-    if (NODE_MUTANT(scripts_propose_halves) && run->is_exclusive)
-        open_entry_close(run->shard);
-    if (task_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_WOKEN)
+    if (NODE_MUTANT(scripts_propose_halves) && task->is_exclusive)
+        open_entry_close(task->shard);
+    if (task_wait_for_next_turn(task, TASK_KEEPS_NOTHING) == TASK_WOKEN)
         evaluation->slice_us = exec->measure_us();
     return script_may_continue(evaluation);
 }
@@ -214,7 +214,7 @@ static bool suspend_long_script(struct script_run *script)
 static bool call_command_for_script(struct script_run *script, const struct bytes *argv, int argc)
 {
     struct evaluation *evaluation = script->context;
-    ASSERT(run_of(evaluation->call) == evaluation->run);
+    ASSERT(task_of(evaluation->call) == evaluation->task);
     const struct command *container;
     const struct command *command =
         command_table_resolve(evaluation->call->table, argv, argc, &container);
@@ -223,11 +223,11 @@ static bool call_command_for_script(struct script_run *script, const struct byte
     struct reply reply = {.out = &script->reply, .protocol = script->protocol, .bound = &bound};
     const char *refusal = get_forbidden_command_error(evaluation, command, container, argv, argc);
     if (refusal == NULL) {
-        refusal = get_other_shard_error(evaluation->run, command, argv, argc);
+        refusal = get_other_shard_error(evaluation->task, command, argv, argc);
         if (refusal == NULL)
-            refusal = get_unpublished_error(evaluation->run);
-        if (refusal != NULL && request_may_write(evaluation->run->request))
-            undo_fail_task(evaluation->run, bytes_of_string(refusal));
+            refusal = get_unpublished_error(evaluation->task);
+        if (refusal != NULL && request_may_write(evaluation->task->request))
+            undo_fail_task(evaluation->task, bytes_of_string(refusal));
     }
     if (refusal != NULL) {
         reply_error(&reply, "%s", refusal);
@@ -241,7 +241,7 @@ static bool call_command_for_script(struct script_run *script, const struct byte
         reply_error(&reply, SCRIPT_REPLY_TOO_BIG);
     }
     /* A loop of slow commands executes few instructions, so the engine would check too rarely. */
-    uint64_t busy_us = evaluation->run->request->result.busy_us;
+    uint64_t busy_us = evaluation->task->request->result.busy_us;
     if (!script_may_continue(evaluation) || busy_us - evaluation->checked_busy_us < SLICE_US)
         return script->end_error == NULL;
     evaluation->checked_busy_us = busy_us;
@@ -259,7 +259,7 @@ void eval_write_log(const struct exec *exec, int level, struct bytes text)
 static void write_log_for_script(struct script_run *script, int level, struct bytes text)
 {
     const struct evaluation *evaluation = script->context;
-    eval_write_log(evaluation->run->exec, level, text);
+    eval_write_log(evaluation->task->exec, level, text);
 }
 
 /* Implements redis.acl_check_cmd. Returns 1 if the command is permitted, 0 if not, and -1 if it
@@ -273,7 +273,7 @@ static int check_permission_for_script(struct script_run *script, const struct b
         command_table_resolve(evaluation->call->table, argv, argc, &container);
     if (command == NULL || !command_arity_fits(command, argc))
         return -1;
-    return evaluation->run->exec->sessions.permissions->check_script_command(
+    return evaluation->task->exec->sessions.permissions->check_script_command(
                evaluation->call->session, command, container, argv, argc, true) == NULL;
 }
 
@@ -296,9 +296,9 @@ static void execute_callable(struct call *c, const struct callable *callable, in
     ASSERT(key_count >= 0 && key_count <= c->argc - 3);
     ASSERT((callable->script == NULL) != (callable->library == NULL));
     ASSERT(!c->in_script); /* A script cannot call another one. */
-    struct run *run = run_of(c);
-    struct exec *exec = run->exec;
-    ASSERT(run->shard != NULL && (run->is_exclusive || task_txn(run) != NULL));
+    struct task *task = task_of(c);
+    struct exec *exec = task->exec;
+    ASSERT(task->shard != NULL && (task->is_exclusive || task_txn(task) != NULL));
     uint64_t now_us = exec_measure_us(exec);
     struct evaluation evaluation = {
         .script = {.host = &host,
@@ -310,7 +310,7 @@ static void execute_callable(struct call *c, const struct callable *callable, in
                    .seed = (uint32_t)c->random,
                    .out = c->reply},
         .call = c,
-        .run = run,
+        .task = task,
         .began_us = now_us,
         .slice_us = now_us,
         .argv = c->argv,
@@ -319,19 +319,19 @@ static void execute_callable(struct call *c, const struct callable *callable, in
         .is_readonly =
             (callable->flags & SCRIPT_NO_WRITES) != 0 || (c->command->flags & CMD_READONLY) != 0,
         .allows_oom = (callable->flags & SCRIPT_ALLOW_OOM) != 0,
-        .lacks_room = evict_is_shard_full(run->shard) && (callable->flags & SCRIPT_ALLOW_OOM) == 0,
+        .lacks_room = evict_is_shard_full(task->shard) && (callable->flags & SCRIPT_ALLOW_OOM) == 0,
     };
     int database = c->database;
     size_t reply_begin = c->reply.out->size;
-    run->evaluation = &evaluation;
+    task->evaluation = &evaluation;
     if (callable->script != NULL)
         script_run(callable->script, &evaluation.script);
     else
         script_run_function(callable->library, callable->function, &evaluation.script);
-    ASSERT(run_of(c) == run && !c->in_script && c->argv == evaluation.argv);
-    run->evaluation = NULL;
+    ASSERT(task_of(c) == task && !c->in_script && c->argv == evaluation.argv);
+    task->evaluation = NULL;
     if (evaluation.is_killed)
-        undo_fail_task_with_reply(run, reply_begin);
+        undo_fail_task_with_reply(task, reply_begin);
     c->is_error_counted = evaluation.script.is_error_counted;
     call_use_database(c, database); /* A SELECT in the script has no effect after the script. */
 }
@@ -340,14 +340,14 @@ static void execute_callable(struct call *c, const struct callable *callable, in
 static void execute_if_allowed(struct call *c, const struct callable *callable, int key_count)
 {
     bool may_write = callable->has_flags && (callable->flags & SCRIPT_NO_WRITES) == 0;
-    if ((callable->flags & SCRIPT_NO_CLUSTER) != 0 && run_of(c)->exec->limits.is_cluster)
+    if ((callable->flags & SCRIPT_NO_CLUSTER) != 0 && task_of(c)->exec->limits.is_cluster)
         call_error(c, "ERR Can not run script on cluster, 'no-cluster' flag is set.");
     else if (may_write && (c->command->flags & CMD_READONLY) != 0)
         call_error(c, "ERR Can not execute a script with write flag using *_ro command.");
-    else if (may_write && evict_is_shard_full(run_of(c)->shard) &&
+    else if (may_write && evict_is_shard_full(task_of(c)->shard) &&
              (callable->flags & SCRIPT_ALLOW_OOM) == 0)
         call_error(c, EXEC_NO_ROOM);
-    else if (may_write && !c->in_transaction && leader_lacks_replicas(run_of(c)->shard))
+    else if (may_write && !c->in_transaction && leader_lacks_replicas(task_of(c)->shard))
         call_error(c, EXEC_NO_REPLICAS);
     else
         execute_callable(c, callable, key_count);
@@ -355,9 +355,9 @@ static void execute_if_allowed(struct call *c, const struct callable *callable, 
 
 static void run_script(struct call *c, const struct script *script, int key_count)
 {
-    ASSERT(!run_of(c)->is_aborted);
-    if (run_of(c)->exec->refusal.error == NULL)
-        stored_scripts_submit_evaluated(run_of(c)->exec->stored_scripts, script);
+    ASSERT(!task_of(c)->is_aborted);
+    if (task_of(c)->exec->refusal.error == NULL)
+        stored_scripts_submit_evaluated(task_of(c)->exec->stored_scripts, script);
     struct callable callable = {
         .script = script, .flags = script_flags(script), .has_flags = script_has_shebang(script)};
     execute_if_allowed(c, &callable, key_count);
@@ -388,7 +388,7 @@ static void eval_command(struct call *c)
         return;
     struct buf error = {0};
     const struct script *script =
-        script_find_or_compile(run_of(c)->exec->scripts, c->argv[1], &error);
+        script_find_or_compile(task_of(c)->exec->scripts, c->argv[1], &error);
     if (script == NULL)
         call_error(c, "ERR %.*s", (int)error.size, (const char *)error.data);
     else
@@ -399,7 +399,7 @@ static void eval_command(struct call *c)
 static void evalsha_command(struct call *c)
 {
     int key_count;
-    const struct script *script = stored_scripts_find(run_of(c)->exec->stored_scripts, c->argv[1]);
+    const struct script *script = stored_scripts_find(task_of(c)->exec->stored_scripts, c->argv[1]);
     if (script == NULL)
         call_error(c, "NOSCRIPT No matching script. Please use EVAL.");
     else if (parse_key_count(c, &key_count))
@@ -409,12 +409,12 @@ static void evalsha_command(struct call *c)
 /* ---- FCALL ---- */
 
 /* On the leader of the first shard, the library may be in an entry that is not applied yet. */
-static void wait_for_libraries(struct run *run)
+static void wait_for_libraries(struct task *task)
 {
-    const struct exec_shard *first = &run->exec->shards[0];
-    uint64_t index = records_library_index(first->records);
+    const struct exec_shard *first = &task->exec->shards[0];
+    uint64_t index = catalog_library_index(first->catalog);
     if (exec_leads(first) && index > shard_applied_index(first->shard))
-        outcome_add_gate(run, first, index);
+        outcome_add_gate(task, first, index);
 }
 
 static void run_function(struct call *c, const struct function *function, int key_count)
@@ -431,8 +431,8 @@ static void run_function(struct call *c, const struct function *function, int ke
 static void fcall_command(struct call *c)
 {
     int64_t key_count;
-    wait_for_libraries(run_of(c));
-    const struct function *function = functions_find(run_of(c)->exec->functions, c->argv[1]);
+    wait_for_libraries(task_of(c));
+    const struct function *function = functions_find(task_of(c)->exec->functions, c->argv[1]);
     if (function == NULL)
         call_error(c, "ERR Function not found");
     else if (!number_parse_i64(c->argv[2], &key_count))
@@ -450,8 +450,8 @@ struct script_engine *eval_script_engine(struct exec *exec)
 
 static struct evaluation *find_oldest_evaluation(const struct exec *exec, bool is_function)
 {
-    for (struct list *at = exec->runs->all.next; at != &exec->runs->all; at = at->next) {
-        struct evaluation *evaluation = CONTAINER_OF(at, struct run, link)->evaluation;
+    for (struct list *at = exec->tasks->all.next; at != &exec->tasks->all; at = at->next) {
+        struct evaluation *evaluation = CONTAINER_OF(at, struct task, link)->evaluation;
         if (evaluation != NULL && evaluation->is_function == is_function)
             return evaluation;
     }
@@ -460,17 +460,17 @@ static struct evaluation *find_oldest_evaluation(const struct exec *exec, bool i
 
 static enum exec_kill kill_evaluation(struct evaluation *evaluation, bool is_function)
 {
-    struct run *run = evaluation->run;
-    ASSERT(!run->has_ended);
+    struct task *task = evaluation->task;
+    ASSERT(!task->has_ended);
     if (evaluation->is_function != is_function)
         return EXEC_KILL_OTHER;
-    struct txn *txn = task_txn(run);
-    if (evaluation->has_written && !run->undo.has_savepoint && txn == NULL)
+    struct txn *txn = task_txn(task);
+    if (evaluation->has_written && !task->undo.has_savepoint && txn == NULL)
         return EXEC_KILL_REFUSED;
     evaluation->is_killed = true;
-    task_note_killed_script(run, run->request->queue != NULL ? EXEC_DISCARDED "ERR " KILLED
-                                                             : "ERR " KILLED);
-    if (txn != NULL && run->awaits_shards) /* The script may wait for a lock. */
+    task_note_killed_script(task, task->request->queue != NULL ? EXEC_DISCARDED "ERR " KILLED
+                                                               : "ERR " KILLED);
+    if (txn != NULL && task->awaits_shards) /* The script may wait for a lock. */
         txn_fail(txn, BYTES_LITERAL("ERR " KILLED));
     return EXEC_KILL_DONE;
 }
@@ -478,8 +478,8 @@ static enum exec_kill kill_evaluation(struct evaluation *evaluation, bool is_fun
 enum exec_kill eval_kill(struct exec *exec, bool is_function)
 {
     enum exec_kill result = EXEC_KILL_NONE;
-    for (struct list *at = exec->runs->all.next; at != &exec->runs->all; at = at->next) {
-        struct evaluation *evaluation = CONTAINER_OF(at, struct run, link)->evaluation;
+    for (struct list *at = exec->tasks->all.next; at != &exec->tasks->all; at = at->next) {
+        struct evaluation *evaluation = CONTAINER_OF(at, struct task, link)->evaluation;
         enum exec_kill one =
             evaluation == NULL ? EXEC_KILL_NONE : kill_evaluation(evaluation, is_function);
         result = one > result ? one : result;

@@ -10,8 +10,8 @@
 #include "exec/state/open_entry.h"
 #include "exec/state/state.h"
 #include "exec/task/outcome.h"
-#include "exec/task/run.h"
 #include "exec/task/suspend.h"
+#include "exec/task/task.h"
 
 static bool check_flush_arguments(struct call *c)
 {
@@ -26,7 +26,7 @@ static bool check_flush_arguments(struct call *c)
 /* ---- effects on watched keys ---- */
 
 struct watched {
-    struct hot *hot;
+    struct object_cache *cache;
     int database;
     int64_t now_ms;
 };
@@ -38,13 +38,13 @@ enum watched_state { WATCHED_MISSING, WATCHED_EXPIRED, WATCHED_PRESENT };
 static enum watched_state find_watched_state(const struct watched *watched, struct bytes key)
 {
     ASSERT(watched->database >= 0 && watched->database < DATABASE_COUNT);
-    struct keyspace *keyspace = watched->hot->databases[watched->database];
+    struct keyspace *keyspace = watched->cache->databases[watched->database];
     struct object *object;
-    uint64_t order = hot_order_of_key(watched->hot, key);
-    enum hot_found found = hot_find(watched->hot, keyspace, order, key, HOT_HEAD, &object);
-    if (found == HOT_MISSING || keyspace->keys == 0)
+    uint64_t order = cache_order_of_key(watched->cache, key);
+    enum cache_found found = cache_find(watched->cache, keyspace, order, key, CACHE_HEAD, &object);
+    if (found == CACHE_MISSING || keyspace->keys == 0)
         return WATCHED_MISSING;
-    bool is_expired = found == HOT_PRESENT && object_is_expired(object, watched->now_ms);
+    bool is_expired = found == CACHE_PRESENT && object_is_expired(object, watched->now_ms);
     return is_expired ? WATCHED_EXPIRED : WATCHED_PRESENT;
 }
 
@@ -70,35 +70,35 @@ static bool is_present_after_swap(void *context, struct bytes key, bool *was_exp
 
 /* An entry that has changed databases cannot be divided at a savepoint. Also, it would not get the
  * K rows of flushed keys, which the sweep needs to find element rows that a savepoint has added. */
-static void open_entry_for_databases(struct run *run, struct exec_shard *es)
+static void open_entry_for_databases(struct task *task, struct exec_shard *es)
 {
     open_entry_begin(es);
-    if (run->shard == es && !es->hot->is_only_copy)
-        task_separate_earlier_changes(run);
-    ASSERT(es->hot->is_open);
+    if (task->shard == es && !es->cache->is_only_copy)
+        task_separate_earlier_changes(task);
+    ASSERT(es->cache->is_open);
 }
 
 static void flush_shard(struct call *c, struct exec_shard *es, int database)
 {
-    ASSERT(exec_leads(es) && run_of(c)->is_exclusive);
-    struct watched watched = {es->hot, database, c->now_ms};
-    open_entry_for_databases(run_of(c), es);
+    ASSERT(exec_leads(es) && task_of(c)->is_exclusive);
+    struct watched watched = {es->cache, database, c->now_ms};
+    open_entry_for_databases(task_of(c), es);
     watch_notify_database(es->watches, database, is_changed_by_removal, &watched);
-    c->changes += (uint64_t)es->hot->databases[database]->keys;
-    struct keyspace *old = hot_flush_database(es->hot, database);
+    c->changes += (uint64_t)es->cache->databases[database]->keys;
+    struct keyspace *old = cache_flush_database(es->cache, database);
     loader_abandon(es, old);
-    outcome_add_gate(run_of(c), es, es->hot->open_index);
+    outcome_add_gate(task_of(c), es, es->cache->open_index);
 }
 
 static void flush_databases(struct call *c, int first, int last)
 {
     ASSERT(first >= 0 && first <= last && last < DATABASE_COUNT);
-    struct run *run = run_of(c);
-    for (uint32_t id = 0; id < run->exec->shard_count; id++) {
-        for (int database = first; database <= last && shard_set_has(&run->shards, id); database++)
-            flush_shard(c, &run->exec->shards[id], database);
-        if (first != last && shard_set_has(&run->shards, id))
-            following_forget_abandoned_import(&run->exec->shards[id]);
+    struct task *task = task_of(c);
+    for (uint32_t id = 0; id < task->exec->shard_count; id++) {
+        for (int database = first; database <= last && shard_set_has(&task->shards, id); database++)
+            flush_shard(c, &task->exec->shards[id], database);
+        if (first != last && shard_set_has(&task->shards, id))
+            following_forget_abandoned_import(&task->exec->shards[id]);
     }
     call_use_database(c, c->database); /* The database has a new keyspace. */
     reply_ok(&c->reply);
@@ -136,35 +136,35 @@ static bool parse_database_arguments(struct call *c, int *a, int *b)
 
 static void swap_databases(struct call *c, struct exec_shard *es, int a, int b)
 {
-    ASSERT(a != b && exec_leads(es) && run_of(c)->is_exclusive);
-    open_entry_for_databases(run_of(c), es);
-    struct watched in_a = {es->hot, a, c->now_ms}, in_b = {es->hot, b, c->now_ms};
+    ASSERT(a != b && exec_leads(es) && task_of(c)->is_exclusive);
+    open_entry_for_databases(task_of(c), es);
+    struct watched in_a = {es->cache, a, c->now_ms}, in_b = {es->cache, b, c->now_ms};
     watch_notify_database(es->watches, a, is_changed_by_removal, &in_a);
     watch_notify_database(es->watches, b, is_changed_by_removal, &in_b);
-    hot_swap_databases(es->hot, a, b);
+    cache_swap_databases(es->cache, a, b);
     watch_notify_database(es->watches, a, is_present_after_swap, &in_a);
     watch_notify_database(es->watches, b, is_present_after_swap, &in_b);
-    outcome_add_gate(run_of(c), es, es->hot->open_index);
+    outcome_add_gate(task_of(c), es, es->cache->open_index);
 }
 
 /* Implements SWAPDB. A watched key of the two databases counts as changed if it exists before or
  * after the swap. */
 static void swapdb_command(struct call *c)
 {
-    ASSERT(run_of(c) != NULL && !run_of(c)->is_replica);
-    struct exec *exec = run_of(c)->exec;
+    ASSERT(task_of(c) != NULL && !task_of(c)->is_replica);
+    struct exec *exec = task_of(c)->exec;
     int a, b;
     if (!parse_database_arguments(c, &a, &b))
         return;
     /* Each shard gets the SWAPDB of an upstream in a batch of its own. */
-    if (run_of(c)->shard == NULL || (exec->shard_count > 1 && run_of(c)->request->step == NULL &&
-                                     !command_is_upstream_batch(run_of(c)->request->command))) {
+    if (task_of(c)->shard == NULL || (exec->shard_count > 1 && task_of(c)->request->step == NULL &&
+                                      !command_is_upstream_batch(task_of(c)->request->command))) {
         call_error(c, "ERR SWAPDB with several shards needs %s",
                    exec->is_memory_only ? "`memory-only no`" : "`cluster-enabled no`");
         return;
     }
     if (a != b)
-        swap_databases(c, run_of(c)->shard, a, b);
+        swap_databases(c, task_of(c)->shard, a, b);
     c->changes += 1;
     call_use_database(c, c->database); /* The database may have another keyspace. */
     reply_ok(&c->reply);

@@ -13,8 +13,8 @@
 #include "exec/state/state.h"
 #include "exec/task/key_walk.h"
 #include "exec/task/outcome.h"
-#include "exec/task/run.h"
 #include "exec/task/shards.h"
+#include "exec/task/task.h"
 #include "router/slots/gather.h"
 #include "router/slots/router.h"
 
@@ -69,11 +69,11 @@ static void add_keys_of_slice(struct call *c, const struct key_slice *slice, str
 static bool add_keys_of_shard(struct call *c, struct exec_shard *es, struct bytes pattern,
                               struct key_list *list)
 {
-    ASSERT(task_includes_shard(run_of(c), es));
+    ASSERT(task_includes_shard(task_of(c), es));
     uint64_t from = 0;
     for (;;) {
         struct key_slice slice;
-        if (!key_slice_read(run_of(c), es, c->database, from, KEYS_SLICE, &slice))
+        if (!key_slice_read(task_of(c), es, c->database, from, KEYS_SLICE, &slice))
             return false;
         add_keys_of_slice(c, &slice, pattern, list);
         bool is_complete = slice.is_complete;
@@ -84,17 +84,17 @@ static bool add_keys_of_shard(struct call *c, struct exec_shard *es, struct byte
     }
 }
 
-/* The run has locked its shards, so the reply shows the keys of one moment, as in Redis. */
+/* The task has locked its shards, so the reply shows the keys of one moment, as in Redis. */
 static void keys_command(struct call *c)
 {
-    ASSERT(run_of(c) != NULL && !run_of(c)->is_aborted);
-    struct exec *exec = run_of(c)->exec;
+    ASSERT(task_of(c) != NULL && !task_of(c)->is_aborted);
+    struct exec *exec = task_of(c)->exec;
     struct key_list list;
     init_key_list(&list, c);
     const struct exec_shard *failed = NULL;
     for (uint32_t id = 0; id < exec->shard_count && failed == NULL; id++) {
         struct exec_shard *es = &exec->shards[id];
-        if (task_includes_shard(run_of(c), es) && !add_keys_of_shard(c, es, c->argv[1], &list))
+        if (task_includes_shard(task_of(c), es) && !add_keys_of_shard(c, es, c->argv[1], &list))
             failed = es;
     }
     if (failed == NULL) {
@@ -197,13 +197,13 @@ static void reply_scan(struct call *c, struct key_list *list, struct bytes next)
     buf_free(&list->out);
 }
 
-/* Returns the next shard that the run includes, starting with `shard`. Returns shard_count if there
- * is none. */
-static uint32_t next_included_shard(const struct run *run, uint32_t shard)
+/* Returns the next shard that the task includes, starting with `shard`. Returns shard_count if
+ * there is none. */
+static uint32_t next_included_shard(const struct task *task, uint32_t shard)
 {
-    const struct exec *exec = run->exec;
+    const struct exec *exec = task->exec;
     ASSERT(shard <= exec->shard_count);
-    while (shard < exec->shard_count && !task_includes_shard(run, &exec->shards[shard]))
+    while (shard < exec->shard_count && !task_includes_shard(task, &exec->shards[shard]))
         shard++;
     return shard;
 }
@@ -216,18 +216,18 @@ static uint32_t shard_of_cursor(const struct exec *exec, uint64_t cursor)
                : slot_map_shard_of_slot(exec->slot_map, (uint16_t)(cursor >> 48));
 }
 
-/* Examines about scan->count keys of the shards of the run, and advances the cursor. Returns false
+/* Examines about scan->count keys of the shards of the task, and advances the cursor. Returns false
  * after it has replied an error. */
 static bool scan_shards(struct call *c, const struct scan *scan, uint64_t *cursor,
                         struct key_list *list)
 {
-    struct run *run = run_of(c);
-    struct exec *exec = run->exec;
-    uint32_t first = shard_of_cursor(exec, *cursor), shard = next_included_shard(run, first);
+    struct task *task = task_of(c);
+    struct exec *exec = task->exec;
+    uint32_t first = shard_of_cursor(exec, *cursor), shard = next_included_shard(task, first);
     uint64_t from = shard == first ? *cursor : 0;
     for (size_t examined = 0; shard < exec->shard_count && examined < (size_t)scan->count;) {
         struct key_slice slice;
-        if (!key_slice_read(run, &exec->shards[shard], c->database,
+        if (!key_slice_read(task, &exec->shards[shard], c->database,
                             from != 0 ? from : first_order_number(exec, shard),
                             (size_t)scan->count - examined, &slice)) {
             key_slice_reply_error(c, &exec->shards[shard]);
@@ -241,11 +241,11 @@ static bool scan_shards(struct call *c, const struct scan *scan, uint64_t *curso
         if (!is_complete)
             return true;
         from = 0;
-        if (request_only_shard(run->request) != SHARD_ALL) { /* Another run has the next shard. */
+        if (request_only_shard(task->request) != SHARD_ALL) { /* Another task has the next shard. */
             shard++;
             break;
         }
-        shard = next_included_shard(run, shard + 1);
+        shard = next_included_shard(task, shard + 1);
     }
     *cursor = shard < exec->shard_count ? first_order_number(exec, shard) : 0;
     return true;
@@ -334,15 +334,15 @@ static uint64_t order_number_after_shard(const struct exec *exec, const struct e
 static void scan_one_shard(struct call *c, const struct scan *scan, uint64_t from)
 {
     ASSERT(from < scan->end && scan->end <= (uint64_t)SLOT_COUNT << 48);
-    struct exec *exec = run_of(c)->exec;
+    struct exec *exec = task_of(c)->exec;
     struct exec_shard *es = exec_shard_of_slot(exec, (uint16_t)(from >> 48));
     char text[CLUSTER_CURSOR_SIZE_MAX];
     struct key_slice slice;
-    if (es != run_of(c)->shard) { /* The cursor of a script may belong to any shard. */
+    if (es != task_of(c)->shard) { /* The cursor of a script may belong to any shard. */
         call_error(c, CALL_CROSS_SLOT);
         return;
     }
-    if (!key_slice_read(run_of(c), es, c->database, from, (size_t)scan->count, &slice)) {
+    if (!key_slice_read(task_of(c), es, c->database, from, (size_t)scan->count, &slice)) {
         key_slice_reply_error(c, es);
         return;
     }
@@ -358,7 +358,7 @@ static void scan_one_shard(struct call *c, const struct scan *scan, uint64_t fro
  * request with a key. */
 static void cluster_scan_command(struct call *c)
 {
-    ASSERT(run_of(c) != NULL && !run_of(c)->is_aborted);
+    ASSERT(task_of(c) != NULL && !task_of(c)->is_aborted);
     struct scan scan;
     uint64_t from;
     char text[CLUSTER_CURSOR_SIZE_MAX];
@@ -408,9 +408,9 @@ static bool reply_random_from_memory(struct call *c, const struct keyspace *keys
 static int reply_random_from_rows(struct call *c, struct exec_shard *es, uint64_t from,
                                   struct prng *prng)
 {
-    ASSERT(task_includes_shard(run_of(c), es));
+    ASSERT(task_includes_shard(task_of(c), es));
     struct key_slice slice;
-    if (!key_slice_read(run_of(c), es, c->database, from, RANDOM_SLICE, &slice))
+    if (!key_slice_read(task_of(c), es, c->database, from, RANDOM_SLICE, &slice))
         return -1;
     size_t alive = 0;
     for (size_t i = 0; i < slice.count; i++) {
@@ -432,33 +432,33 @@ static uint64_t random_order_number(const struct exec *exec, uint32_t shard, str
     return low + prng_below(prng, high - low);
 }
 
-static int64_t count_keys(const struct run *run, uint32_t shard, int database)
+static int64_t count_keys(const struct task *task, uint32_t shard, int database)
 {
-    ASSERT(shard < run->exec->shard_count);
-    const struct exec_shard *es = &run->exec->shards[shard];
-    return task_includes_shard(run, es) ? loan_shard_database_counts(es, database).keys : 0;
+    ASSERT(shard < task->exec->shard_count);
+    const struct exec_shard *es = &task->exec->shards[shard];
+    return task_includes_shard(task, es) ? loan_shard_database_counts(es, database).keys : 0;
 }
 
-static int64_t count_included_keys(const struct run *run, int database)
+static int64_t count_included_keys(const struct task *task, int database)
 {
     int64_t keys = 0;
-    for (uint32_t id = 0; id < run->exec->shard_count; id++)
-        keys += count_keys(run, id, database);
+    for (uint32_t id = 0; id < task->exec->shard_count; id++)
+        keys += count_keys(task, id, database);
     return keys;
 }
 
 /* Chooses a shard with a probability in proportion to its number of keys. Returns NULL if the
  * database is empty. */
-static struct exec_shard *choose_random_shard(const struct run *run, int database,
+static struct exec_shard *choose_random_shard(const struct task *task, int database,
                                               struct prng *prng)
 {
-    struct exec *exec = run->exec;
-    int64_t keys = count_included_keys(run, database);
+    struct exec *exec = task->exec;
+    int64_t keys = count_included_keys(task, database);
     if (keys <= 0)
         return NULL;
     uint64_t at = prng_below(prng, (uint64_t)keys);
     for (uint32_t id = 0; id < exec->shard_count; id++) {
-        uint64_t here = (uint64_t)count_keys(run, id, database);
+        uint64_t here = (uint64_t)count_keys(task, id, database);
         if (at < here)
             return &exec->shards[id];
         at -= here;
@@ -470,27 +470,27 @@ static struct exec_shard *choose_random_shard(const struct run *run, int databas
  * count or for "no such key" (L1). */
 static void add_gates_of_all_shards(struct call *c)
 {
-    struct exec *exec = run_of(c)->exec;
+    struct exec *exec = task_of(c)->exec;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
-        if (task_includes_shard(run_of(c), &exec->shards[id]))
-            outcome_add_gate(run_of(c), &exec->shards[id],
+        if (task_includes_shard(task_of(c), &exec->shards[id]))
+            outcome_add_gate(task_of(c), &exec->shards[id],
                              loan_last_change_index(&exec->shards[id]));
     }
 }
 
 static void randomkey_command(struct call *c)
 {
-    struct exec *exec = run_of(c)->exec;
+    struct exec *exec = task_of(c)->exec;
     struct prng prng = prng_init(c->random);
     for (int i = 0; i < RANDOM_TRIES; i++) {
-        /* The previous attempt may have suspended the run. Meanwhile other requests may have
+        /* The previous attempt may have suspended the task. Meanwhile other requests may have
          * changed keys, so the gates are added again. */
         add_gates_of_all_shards(c);
-        struct exec_shard *es = choose_random_shard(run_of(c), c->database, &prng);
+        struct exec_shard *es = choose_random_shard(task_of(c), c->database, &prng);
         if (es == NULL)
             break;
         const struct keyspace *keyspace =
-            es->holder == NULL ? es->hot->databases[c->database] : NULL;
+            es->holder == NULL ? es->cache->databases[c->database] : NULL;
         if (keyspace != NULL && keyspace->is_complete &&
             reply_random_from_memory(c, keyspace, &prng))
             return;
@@ -510,7 +510,7 @@ static void randomkey_command(struct call *c)
 static void dbsize_command(struct call *c)
 {
     add_gates_of_all_shards(c);
-    reply_int(&c->reply, count_included_keys(run_of(c), c->database));
+    reply_int(&c->reply, count_included_keys(task_of(c), c->database));
 }
 
 static const struct command_history SCAN_HISTORY[] = {{"6.0.0", "Added the `TYPE` subcommand."},

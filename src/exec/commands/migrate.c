@@ -1,7 +1,7 @@
 /* MIGRATE sends keys to another server with RESTORE commands in the format of Redis, and then
  * deletes the keys that the target server has stored.
  *
- * The run first loads its keys and waits until all changes that it has read are committed, because
+ * The task first loads its keys and waits until all changes that it has read are committed, because
  * the target server must not receive uncommitted data (L1). A worker thread then sends the keys.
  * Meanwhile the shard is locked, so the keys cannot change. Other shards continue. If the
  * leadership is lost or the process ends, the worker closes the connection within a tenth of a
@@ -14,8 +14,8 @@
 #include "exec/commands/tables.h"
 #include "exec/state/state.h"
 #include "exec/task/offload.h"
-#include "exec/task/run.h"
 #include "exec/task/suspend.h"
+#include "exec/task/task.h"
 
 enum {
     TIMEOUT_DEFAULT_MS = 1000,
@@ -26,12 +26,12 @@ enum {
 
 /* A key that is sent to the target server, with its value in the format of DUMP. */
 struct payload {
-    struct bytes key; /* borrowed from the request while the run is active */
+    struct bytes key; /* borrowed from the request while the task is active */
     /* A copy for the worker, which may continue after the request was freed. */
     struct buf owned_key;
     int64_t ttl_ms; /* remaining time to live; 0: the key does not expire */
     struct rdb_source source;
-    /* The serialized value. The run serializes small values, the worker big ones. */
+    /* The serialized value. The task serializes small values, the worker big ones. */
     struct buf bytes;
     bool is_stored; /* The target server has stored the key. */
 };
@@ -56,15 +56,15 @@ struct migration {
     char target_error[ERROR_SIZE]; /* the first error that the target server returned; "": none */
 };
 
-/* Returns true if the worker thread may read the value in hot memory (exec/task/offload.h). Only
- * the run can load the pages of a paged value. */
+/* Returns true if the worker thread may read the value in the object cache (exec/task/offload.h).
+ * Only the task can load the pages of a paged value. */
 static bool is_big(const struct rdb_source *source)
 {
-    return dump_source_size(source) >= HOT_GARBAGE_SIZE &&
+    return dump_source_size(source) >= CACHE_GARBAGE_SIZE &&
            (source->value == NULL || !value_is_paged(source->value));
 }
 
-/* Frees the migration. Called on the loop thread, after the run has ended or the worker thread has
+/* Frees the migration. Called on the loop thread, after the task has ended or the worker thread has
  * finished. */
 static void migration_free(struct offload_work *work)
 {
@@ -277,15 +277,15 @@ static bool parse_arguments(struct call *c, struct migration *migration, int *fi
 /* ---- functions on the loop thread ---- */
 
 /* Waits until all changes that the command reads are committed, because they become visible in the
- * reply and on the target server (L1). Returns false if the run was aborted, and after an error
+ * reply and on the target server (L1). Returns false if the task was aborted, and after an error
  * reply. */
 static bool wait_until_committed(struct call *c, const struct bytes *keys, int count)
 {
     for (int i = 0; i < count && !c->is_aborted; i++)
         (void)call_find(c, keys[i]);
-    if (c->is_aborted || task_wait_until_committed(run_of(c)) != RUN_WOKEN)
+    if (c->is_aborted || task_wait_until_committed(task_of(c)) != TASK_WOKEN)
         return false;
-    const struct exec_stall *stall = &run_of(c)->shard->stall;
+    const struct exec_stall *stall = &task_of(c)->shard->stall;
     if (stall->is_commit)
         call_error(c, "CLUSTERDOWN %s", stall->reason);
     return !stall->is_commit;
@@ -306,8 +306,8 @@ static void prepare_payload(struct call *c, struct migration *migration, struct 
         rdb_write_payload(&payload->source, &payload->bytes);
 }
 
-/* Prepares all existing keys for the worker, which reads big values in hot memory. These values
- * remain there, because offload_run keeps the objects of its run. */
+/* Prepares all existing keys for the worker, which reads big values in the object cache. These
+ * values remain there, because offload_run keeps the objects of its task. */
 static bool prepare_payloads(struct call *c, struct migration *migration, const struct bytes *keys,
                              int count)
 {
@@ -326,7 +326,7 @@ static bool prepare_payloads(struct call *c, struct migration *migration, const 
  * stored, and replies. */
 static void finish_migration(struct call *c, const struct migration *migration)
 {
-    ASSERT(run_of(c)->is_exclusive);
+    ASSERT(task_of(c)->is_exclusive);
     ASSERT(!c->is_aborted && migration->count > 0);
     for (size_t i = 0; i < migration->count && !migration->copies; i++) {
         const struct payload *payload = &migration->payloads[i];
@@ -341,14 +341,14 @@ static void finish_migration(struct call *c, const struct migration *migration)
         reply_ok(&c->reply);
 }
 
-/* Executes MIGRATE. Returns false if the run was aborted during the offload. exec then frees the
+/* Executes MIGRATE. Returns false if the task was aborted during the offload. exec then frees the
  * migration. */
 static bool migrate_keys(struct call *c, struct migration *migration)
 {
     int first, count;
     if (!parse_arguments(c, migration, &first, &count))
         return true;
-    ASSERT(run_of(c) != NULL && !c->in_transaction);
+    ASSERT(task_of(c) != NULL && !c->in_transaction);
     const struct bytes *keys = c->argv + first;
     if (!wait_until_committed(c, keys, count) || !prepare_payloads(c, migration, keys, count))
         return true;
@@ -356,13 +356,13 @@ static bool migrate_keys(struct call *c, struct migration *migration)
         reply_simple(&c->reply, "NOKEY");
         return true;
     }
-    struct run *run = run_of(c);
+    struct task *task = task_of(c);
     /* A redirect would mean that the command had no effect. */
-    run->lost_text =
+    task->lost_text =
         "IOERR this node lost the leadership during MIGRATE. It deleted no key, but the target "
         "server may have stored some";
-    ASSERT(run->call.changes == 0); /* The error says that this node deleted no key. */
-    if (!offload_run(run, run->exec->migrate_workers, &migration->work))
+    ASSERT(task->call.changes == 0); /* The error says that this node deleted no key. */
+    if (!offload_run(task, task->exec->migrate_workers, &migration->work))
         return false;
     finish_migration(c, migration);
     return true;

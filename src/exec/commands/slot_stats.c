@@ -9,8 +9,8 @@
 #include "base/util/mem.h"
 #include "exec/state/state.h"
 #include "exec/task/key_walk.h"
-#include "exec/task/run.h"
 #include "exec/task/shards.h"
+#include "exec/task/task.h"
 #include "router/slots/router.h"
 
 enum { STATS_SLICE = 4096 };
@@ -108,13 +108,13 @@ static void count_keys_of_slice(const struct call *c, const struct key_slice *sl
 static bool count_keys_of_slots(struct call *c, struct exec_shard *es, int64_t first, int64_t last,
                                 struct slot_stat *slots)
 {
-    ASSERT(task_includes_shard(run_of(c), es));
+    ASSERT(task_includes_shard(task_of(c), es));
     ASSERT(first >= 0 && first <= last && last < SLOT_COUNT);
     uint64_t from = (uint64_t)first << 48, end = (uint64_t)(last + 1) << 48;
     bool is_complete = false;
     while (!is_complete && from < end) {
         struct key_slice slice;
-        if (!key_slice_read(run_of(c), es, c->database, from, STATS_SLICE, &slice)) {
+        if (!key_slice_read(task_of(c), es, c->database, from, STATS_SLICE, &slice)) {
             key_slice_reply_error(c, es);
             return false;
         }
@@ -126,17 +126,17 @@ static bool count_keys_of_slots(struct call *c, struct exec_shard *es, int64_t f
     return true;
 }
 
-/* Counts the keys of all shards that the run includes. */
+/* Counts the keys of all shards that the task includes. */
 static bool count_keys(struct call *c, struct slot_stats *stats)
 {
     ASSERT(stats->first >= 0 && stats->last < SLOT_COUNT && stats->slots != NULL);
-    struct exec *exec = run_of(c)->exec;
+    struct exec *exec = task_of(c)->exec;
     for (int64_t first = stats->first, last; first <= stats->last; first = last + 1) {
         uint32_t id = slot_map_shard_of_slot(exec->slot_map, (uint16_t)first);
         last = slot_map_range(exec->slot_map, id).last;
         last = last < stats->last ? last : stats->last;
         ASSERT(last >= first); /* Otherwise the loop would not end. */
-        if (!task_includes_shard(run_of(c), &exec->shards[id]))
+        if (!task_includes_shard(task_of(c), &exec->shards[id]))
             continue;
         if (!count_keys_of_slots(c, &exec->shards[id], first, last, stats->slots))
             return false;

@@ -6,8 +6,8 @@
 #include "exec/state/leader.h"
 #include "exec/state/state.h"
 #include "exec/task/key_walk.h"
-#include "exec/task/run.h"
 #include "exec/task/shards.h"
+#include "exec/task/task.h"
 #include "router/slots/router.h"
 
 enum { SLOT_SLICE = 4096 };
@@ -36,14 +36,14 @@ static bool visit_keys_of_slice(struct call *c, const struct key_slice *slice, u
 static bool visit_keys_of_slot(struct call *c, struct exec_shard *es, uint16_t slot,
                                slot_key_fn *fn, void *context)
 {
-    ASSERT(task_includes_shard(run_of(c), es));
+    ASSERT(task_includes_shard(task_of(c), es));
     ASSERT(slot < SLOT_COUNT);
     uint64_t from = (uint64_t)slot << 48;
     uint64_t end = from + (1ULL << 48);
     bool needs_more = true;
     while (needs_more && from < end) {
         struct key_slice slice;
-        if (!key_slice_read(run_of(c), es, c->database, from, SLOT_SLICE, &slice))
+        if (!key_slice_read(task_of(c), es, c->database, from, SLOT_SLICE, &slice))
             return false;
         needs_more = visit_keys_of_slice(c, &slice, slot, fn, context) && !slice.is_complete;
         from = slice.next;
@@ -75,8 +75,8 @@ struct exec_redirect slots_count_keys(struct call *c)
         call_error(c, "ERR Invalid slot");
         return none;
     }
-    struct exec_shard *es = shard_of_slot(run_of(c)->exec, slot);
-    if (!task_includes_shard(run_of(c), es))
+    struct exec_shard *es = shard_of_slot(task_of(c)->exec, slot);
+    if (!task_includes_shard(task_of(c), es))
         return leader_get_redirect(es, (int)slot);
     if (visit_keys_of_slot(c, es, (uint16_t)slot, count_key, &count))
         reply_int(&c->reply, count);
@@ -127,8 +127,8 @@ struct exec_redirect slots_get_keys(struct call *c)
         call_error(c, "ERR Invalid slot or number of keys");
         return none;
     }
-    struct exec_shard *es = shard_of_slot(run_of(c)->exec, slot);
-    if (!task_includes_shard(run_of(c), es))
+    struct exec_shard *es = shard_of_slot(task_of(c)->exec, slot);
+    if (!task_includes_shard(task_of(c), es))
         return leader_get_redirect(es, (int)slot);
     reply_keys_of_slot(c, es, (uint16_t)slot, max);
     return none;

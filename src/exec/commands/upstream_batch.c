@@ -23,8 +23,8 @@
 #include "exec/request/multi.h"
 #include "exec/request/over_shards.h"
 #include "exec/state/loan.h"
-#include "exec/task/run.h"
 #include "exec/task/suspend.h"
+#include "exec/task/task.h"
 #include "exec/task/undo.h"
 
 enum {
@@ -35,7 +35,7 @@ enum {
 };
 
 struct application {
-    struct run *run;
+    struct task *task;
     struct call *c;
     const struct command_table *table;
     struct upstream_batch batch;
@@ -47,7 +47,7 @@ struct application {
 
 static bool may_continue(const struct application *application)
 {
-    return !application->run->is_aborted && !task_has_failed(application->run);
+    return !application->task->is_aborted && !task_has_failed(application->task);
 }
 
 /* ---- one item ---- */
@@ -70,7 +70,7 @@ static const struct command *find_command(const struct application *application,
 
 static void store_script(struct application *application, struct bytes text)
 {
-    struct exec *exec = application->run->exec;
+    struct exec *exec = application->task->exec;
     struct buf error = {0};
     const struct script *script = script_find_or_compile(exec->scripts, text, &error);
     if (script != NULL)
@@ -96,11 +96,11 @@ static struct buf describe_failure(const struct upstream_item *item, struct byte
     return text;
 }
 
-/* A script makes the run fail by itself, for example if it is killed or needs another shard. */
-static void handle_failed_script(struct run *run, const struct upstream_item *item)
+/* A script makes the task fail by itself, for example if it is killed or needs another shard. */
+static void handle_failed_script(struct task *task, const struct upstream_item *item)
 {
-    struct buf text = describe_failure(item, buf_bytes(&run->undo.error));
-    undo_prefix_error(run, buf_bytes(&text));
+    struct buf text = describe_failure(item, buf_bytes(&task->undo.error));
+    undo_prefix_error(task, buf_bytes(&text));
     buf_free(&text);
 }
 
@@ -108,7 +108,7 @@ static void handle_failed_script(struct run *run, const struct upstream_item *it
 static void handle_error(struct application *application, const struct upstream_item *item,
                          bool may_skip)
 {
-    struct exec *exec = application->run->exec;
+    struct exec *exec = application->task->exec;
     struct bytes error = resp_error_text(buf_bytes(&application->reply));
     struct buf text = describe_failure(item, error);
     buf_append(&text, error);
@@ -116,7 +116,7 @@ static void handle_error(struct application *application, const struct upstream_
         log_write_limited(exec->log, exec->now.boot_us, LOG_LEVEL_WARNING, "Skipped: %.*s",
                           (int)text.size, (const char *)text.data);
     else
-        undo_fail_task(application->run, buf_bytes(&text));
+        undo_fail_task(application->task, buf_bytes(&text));
     buf_free(&text);
 }
 
@@ -127,9 +127,9 @@ static bool run_command(struct application *application, const struct command *c
     struct call *c = application->c;
     call_use_database(c, (int)item->database);
     call_set_command(c, command, item->argv, item->argc);
-    bool is_complete = multi_execute_inner_command(application->run);
+    bool is_complete = multi_execute_inner_command(application->task);
     if (command_publishes(command))
-        application->run->has_published = true;
+        application->task->has_published = true;
     return is_complete;
 }
 
@@ -163,8 +163,8 @@ static void apply_item(struct application *application, const struct upstream_it
     bool is_expected = is_complete && command != NULL && (command->runs & RUN_SCRIPT) != 0 &&
                        c->changes != changes;
     /* A transaction also fails by conflicts and by its own limits, which are no faults of items. */
-    if (task_has_failed(application->run) && task_txn(application->run) == NULL)
-        handle_failed_script(application->run, item);
+    if (task_has_failed(application->task) && task_txn(application->task) == NULL)
+        handle_failed_script(application->task, item);
     else if (may_continue(application) && resp_error_text(reply).size > 0 && !is_expected)
         handle_error(application, item, is_complete && !continues_copied_value(application, item));
 }
@@ -174,7 +174,7 @@ static void apply_item(struct application *application, const struct upstream_it
 static void begin_loads(struct application *application, const struct upstream_item *item)
 {
     struct call *c = application->c;
-    if (item->database >= DATABASE_COUNT || c->shard.hot->databases[item->database]->is_complete)
+    if (item->database >= DATABASE_COUNT || c->shard.cache->databases[item->database]->is_complete)
         return;
     const struct command *command = find_command(application, item);
     struct command_key keys[PRELOADED_KEYS_MAX];
@@ -191,10 +191,10 @@ static void begin_loads(struct application *application, const struct upstream_i
         if ((keys[i].flags & KEY_NOT_KEY) != 0 ||
             call_find_in_memory(c, key, needs_value, &order, &object))
             continue;
-        struct load *load = loader_load_key(application->run->shard, c->shard.keyspace, order, key,
+        struct load *load = loader_load_key(application->task->shard, c->shard.keyspace, order, key,
                                             object, needs_value);
         if (load != NULL)
-            loader_join(load, application->run->request);
+            loader_join(load, application->task->request);
     }
 }
 
@@ -205,18 +205,18 @@ static void load_keys_of_slice(struct application *application, struct bytes ite
     struct upstream_item item;
     for (int i = 0; i < SLICE_ITEMS && upstream_item_read(&items, &application->args, &item); i++)
         begin_loads(application, &item);
-    enum run_wake wake = task_wait_for_loads(application->run, RUN_KEEPS_NOTHING);
+    enum task_wake wake = task_wait_for_loads(application->task, TASK_KEEPS_NOTHING);
     (void)wake;
 }
 
 static void yield_if_due(struct application *application)
 {
-    struct exec *exec = application->run->exec;
+    struct exec *exec = application->task->exec;
     if (!may_continue(application) ||
         exec_measure_us(exec) - application->slice_began_us < SLICE_US)
         return;
     schedule_turn_now(exec);
-    if (task_wait_for_next_turn(application->run, RUN_KEEPS_NOTHING) == RUN_WOKEN)
+    if (task_wait_for_next_turn(application->task, TASK_KEEPS_NOTHING) == TASK_WOKEN)
         application->slice_began_us = exec_measure_us(exec);
 }
 
@@ -229,7 +229,7 @@ static void apply_slice(struct application *application, struct bytes *items)
         if (upstream_item_read(items, &application->args, &item))
             apply_item(application, &item);
         else
-            undo_fail_task(application->run, BYTES_LITERAL("ERR the batch is malformed"));
+            undo_fail_task(application->task, BYTES_LITERAL("ERR the batch is malformed"));
         if (i % ITEMS_PER_CHECK == 0)
             yield_if_due(application);
     }
@@ -239,7 +239,7 @@ static void apply_items(struct application *application,
                         void (*apply_next_slice)(struct application *, struct bytes *items))
 {
     struct call *c = application->c;
-    const struct request *request = application->run->request;
+    const struct request *request = application->task->request;
     struct reply own =
         call_swap_reply(c, (struct reply){.out = &application->reply, .protocol = 2});
     call_begin_transaction(c);
@@ -250,16 +250,16 @@ static void apply_items(struct application *application,
     call_end_transaction(c);
     (void)call_swap_reply(c, own);
     call_set_command(c, request->command, request->argv, request->argc);
-    if (!application->run->is_aborted)
+    if (!application->task->is_aborted)
         call_use_database(c, request->database);
 }
 
 static struct application begin_application(struct call *c)
 {
-    return (struct application){.run = run_of(c),
+    return (struct application){.task = task_of(c),
                                 .c = c,
                                 .table = command_table_before_renames(c->table),
-                                .slice_began_us = exec_measure_us(run_of(c)->exec)};
+                                .slice_began_us = exec_measure_us(task_of(c)->exec)};
 }
 
 static void end_application(struct application *application)
@@ -286,12 +286,12 @@ static void reply_position(struct call *c, const struct upstream_position *posit
 static void apply_batch(struct application *application)
 {
     struct call *c = application->c;
-    undo_set_savepoint(application->run);
+    undo_set_savepoint(application->task);
     apply_items(application, apply_slice);
     if (may_continue(application)) {
-        budget_keep_largest_changed_value(application->run->shard);
-        following_put_position(application->run->shard, &application->batch.position);
-        call_note_record_changes(c, 0);
+        budget_keep_largest_changed_value(application->task->shard);
+        following_put_position(application->task->shard, &application->batch.position);
+        call_note_catalog_changes(c, 0);
         reply_position(c, &application->batch.position, buf_bytes(&application->replies));
     }
     end_application(application);
@@ -299,15 +299,16 @@ static void apply_batch(struct application *application)
 
 static void batch_command(struct call *c)
 {
-    struct run *run = run_of(c);
+    struct task *task = task_of(c);
     struct application application = begin_application(c);
     if (c->argv[2].size == 0) {
-        struct upstream_position stored = following_newest_position(run->shard);
-        c->shard.gate = loan_last_change_index(run->shard);
+        struct upstream_position stored = following_newest_position(task->shard);
+        c->shard.gate = loan_last_change_index(task->shard);
         reply_position(c, &stored, BYTES_LITERAL(""));
-    } else if (run->exec->is_memory_only || !upstream_batch_parse(c->argv[2], &application.batch)) {
+    } else if (task->exec->is_memory_only ||
+               !upstream_batch_parse(c->argv[2], &application.batch)) {
         call_error(c, "ERR the batch is malformed");
-    } else if (!following_may_replace_position(run->shard, &application.batch.position)) {
+    } else if (!following_may_replace_position(task->shard, &application.batch.position)) {
         call_error(c, "ERR " EXEC_POSITION_CHANGED);
     } else {
         apply_batch(&application);
@@ -318,7 +319,7 @@ const struct command exec_upstream_batch_command = {
     .name = UPSTREAM_REQUEST,
     .arity = 3,
     .flags = CMD_WRITE | CMD_SKIP_MONITOR | CMD_SKIP_SLOWLOG,
-    .runs = RUN_CHANGES_RECORDS | RUN_SUSPENDS | RUN_INTERNAL,
+    .runs = RUN_CHANGES_CATALOG | RUN_SUSPENDS | RUN_INTERNAL,
     .function = batch_command,
     .key_specs = {{.begin = KEY_BEGIN_INDEX, .begin_index = 1, .step = 1, .flags = KEY_NOT_KEY}},
 };
@@ -354,9 +355,9 @@ static bool read_slice(struct application *application, struct bytes *items, str
     return slice->count > 0;
 }
 
-static void check_reply_of_step(struct run *run, size_t reply_begin)
+static void check_reply_of_step(struct task *task, size_t reply_begin)
 {
-    const struct call *c = &run->call;
+    const struct call *c = &task->call;
     struct application *application = CONTAINER_OF(c->reply.out, struct application, reply);
     struct upstream_item item = {UPSTREAM_COMMAND, (uint32_t)c->database, c->argv, c->argc};
     ASSERT(reply_begin == 0);
@@ -374,11 +375,11 @@ static int apply_round(struct application *application, const struct slice *slic
     if (queued->command != NULL) {
         buf_clear(&application->reply);
         call_use_database(application->c, (int)slice->database);
-        int count = over_shards_run_queued(application->run, queued, slice->count - at,
+        int count = over_shards_run_queued(application->task, queued, slice->count - at,
                                            check_reply_of_step);
         if (count > 0)
             return count;
-        txn_declare_keys(task_txn(application->run), queued, true);
+        txn_declare_keys(task_txn(application->task), queued, true);
     }
     apply_item(application, &(struct upstream_item){UPSTREAM_COMMAND, slice->database, queued->argv,
                                                     queued->argc});
@@ -389,7 +390,7 @@ static void apply_joint_slice(struct application *application, struct bytes *ite
 {
     struct slice *slice = mem_zero(sizeof(*slice));
     if (!read_slice(application, items, slice))
-        undo_fail_task(application->run, BYTES_LITERAL("ERR the batch is malformed"));
+        undo_fail_task(application->task, BYTES_LITERAL("ERR the batch is malformed"));
     for (int at = 0; at < slice->count && may_continue(application); yield_if_due(application))
         at += apply_round(application, slice, at);
     buf_free(&slice->args);
@@ -399,11 +400,12 @@ static void apply_joint_slice(struct application *application, struct bytes *ite
 /* The lock makes the call wait for the finish of the previous joint batch. */
 static struct txn_call make_position_call(struct application *application, uint32_t shard)
 {
-    struct txn *txn = task_txn(application->run);
+    struct txn *txn = task_txn(application->task);
     struct upstream_position position = application->batch.position;
-    struct bytes name = bytes_of_string(part_position_command.name);
+    struct bytes name = bytes_of_string(participant_position_command.name);
     struct buf data = {0};
-    position.version = get_le64(application->run->request->argv[1].data + shard * sizeof(uint64_t));
+    position.version =
+        get_le64(application->task->request->argv[1].data + shard * sizeof(uint64_t));
     upstream_position_append(&data, &position);
     struct bytes *argv = txn_allocate(txn, 2 * sizeof(*argv) + data.size);
     argv[0] = name;
@@ -414,14 +416,14 @@ static struct txn_call make_position_call(struct application *application, uint3
         .shard = shard, .flags = TXN_COMMAND_INTERNAL, .argv = argv, .argc = 2};
 }
 
-/* Stores the position in the shards from `first` to before `end` that have a part. */
+/* Stores the position in the shards from `first` to before `end` that have a participant. */
 static void put_positions(struct application *application, uint32_t first, uint32_t end)
 {
-    struct txn *txn = task_txn(application->run);
+    struct txn *txn = task_txn(application->task);
     struct txn_call *calls = txn_allocate(txn, (end - first) * sizeof(*calls));
     size_t count = 0;
     for (uint32_t shard = first; shard < end; shard++) {
-        if (txn_has_part(txn, shard))
+        if (txn_has_participant(txn, shard))
             calls[count++] = make_position_call(application, shard);
     }
     bool has_results = count > 0 && txn_execute(txn, calls, count);
@@ -441,8 +443,8 @@ static void put_positions(struct application *application, uint32_t first, uint3
 static void joint_batch_command(struct call *c)
 {
     struct application application = begin_application(c);
-    struct txn *txn = task_txn(application.run);
-    uint32_t count = application.run->exec->shard_count;
+    struct txn *txn = task_txn(application.task);
+    uint32_t count = application.task->exec->shard_count;
     if (txn == NULL || c->argv[1].size != count * sizeof(uint64_t) ||
         !upstream_batch_parse(c->argv[2], &application.batch)) {
         call_error(c, "ERR the batch is malformed");
@@ -462,6 +464,6 @@ const struct command exec_joint_batch_command = {
     .name = UPSTREAM_JOINT_REQUEST,
     .arity = 3,
     .flags = CMD_WRITE | CMD_SKIP_MONITOR | CMD_SKIP_SLOWLOG,
-    .runs = RUN_CHANGES_RECORDS | RUN_SUSPENDS | RUN_INTERNAL,
+    .runs = RUN_CHANGES_CATALOG | RUN_SUSPENDS | RUN_INTERNAL,
     .function = joint_batch_command,
 };

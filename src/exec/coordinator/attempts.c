@@ -45,7 +45,7 @@ static void declare_contended_locks(struct txn *txn)
 void txn_begin_attempt(struct txn *txn)
 {
     struct coordinators *coordinators = txn->coordinators;
-    ASSERT(txn->stage == TXN_IDLE && !txn_run(txn)->is_aborted);
+    ASSERT(txn->stage == TXN_IDLE && !txn_task(txn)->is_aborted);
     exec_activate(txn->first);
     txn->id = (struct txn_id){.shard = txn->first->id,
                               .term = txn->first->leadership.term,
@@ -96,10 +96,10 @@ bool txn_collect_votes(struct txn *txn, bool needs_entry)
     txn->stage = TXN_VOTING;
     txn->coordinators->voting_count++;
     for (uint32_t i = 0; i < txn->count && txn->stage != TXN_IDLE; i++) {
-        struct participant *part = &txn->participants[i];
-        bool is_awaited = !(NODE_MUTANT(txn_decision_before_votes) && part->has_changes);
-        if (part->is_started && !(needs_entry && part->shard == txn->first->id))
-            txn_send(txn, part, (struct txn_message){.kind = TXN_PREPARE}, is_awaited);
+        struct participant_view *participant = &txn->participants[i];
+        bool is_awaited = !(NODE_MUTANT(txn_decision_before_votes) && participant->has_changes);
+        if (participant->is_started && !(needs_entry && participant->shard == txn->first->id))
+            txn_send(txn, participant, (struct txn_message){.kind = TXN_PREPARE}, is_awaited);
     }
     if (!txn_await_answers(txn))
         return false;
@@ -108,17 +108,18 @@ bool txn_collect_votes(struct txn *txn, bool needs_entry)
     return true;
 }
 
-/* A part that locks the whole shard is its holder, and is idle between its steps. */
+/* A participant that locks the whole shard is its holder, and is idle between its steps. */
 static bool holds_first_shard(const struct txn *txn)
 {
-    const struct participant *part = txn_find_participant(txn, txn->first->id);
-    return txn->stage != TXN_IDLE && part != NULL && part->is_whole && part->is_started;
+    const struct participant_view *participant = txn_find_participant(txn, txn->first->id);
+    return txn->stage != TXN_IDLE && participant != NULL && participant->is_whole &&
+           participant->is_started;
 }
 
 static void wait_for_first_shard(struct txn *txn)
 {
     bool awaits_holder = txn->first->holder != NULL && !holds_first_shard(txn);
-    if (task_wait_for_own_shard(txn_run(txn), awaits_holder) == RUN_ABORTED)
+    if (task_wait_for_own_shard(txn_task(txn), awaits_holder) == TASK_ABORTED)
         txn_end_attempt(txn, TXN_END_FINAL, txn->first->id);
 }
 
@@ -131,50 +132,52 @@ static bool may_use_first_shard(const struct txn *txn)
 
 bool txn_await_first_shard(struct txn *txn)
 {
-    const struct run *run = txn_run(txn);
-    while (!may_use_first_shard(txn) && !run->is_aborted && !task_has_failed(run))
+    const struct task *task = txn_task(txn);
+    while (!may_use_first_shard(txn) && !task->is_aborted && !task_has_failed(task))
         wait_for_first_shard(txn);
-    return !run->is_aborted && !task_has_failed(run);
+    return !task->is_aborted && !task_has_failed(task);
 }
 
-/* The change stream may have been turned on since the parts have executed their steps, but not
- * while a part has held the first shard. Hot memory then shows only the state of that part. */
+/* The change stream may have been turned on since the participants have executed their steps, but
+ * not while a participant has held the first shard. The object cache then shows only the state of
+ * that participant. */
 static bool lacks_changes_for_stream(struct txn *txn)
 {
     struct exec_shard *es = txn->first;
     if (holds_first_shard(txn))
         return txn->lacks_changes && txn_find_participant(txn, es->id)->is_described;
-    if (!es->hot->is_open)
+    if (!es->cache->is_open)
         change_stream_update(es);
-    return txn->lacks_changes && hot_has_change_stream(es->hot);
+    return txn->lacks_changes && cache_has_change_stream(es->cache);
 }
 
-static struct bytes list_prepared_parts(const struct txn *txn)
+static struct bytes list_prepared_participants(const struct txn *txn)
 {
     struct buf *positions = &txn->coordinators->positions;
     buf_clear(positions);
     for (uint32_t i = 0; i < txn->count; i++) {
-        const struct participant *part = &txn->participants[i];
-        if (part->prepared_index != 0)
-            txn_position_append(positions,
-                                (struct txn_position){part->shard, part->prepared_index});
+        const struct participant_view *participant = &txn->participants[i];
+        if (participant->prepared_index != 0)
+            txn_position_append(
+                positions, (struct txn_position){participant->shard, participant->prepared_index});
     }
     return buf_bytes(positions);
 }
 
-static enum parts_commit_verdict commit_first_part(struct txn *txn)
+static enum participants_commit_verdict commit_first_participant(struct txn *txn)
 {
     struct exec_shard *es = txn->first;
     if (!may_use_first_shard(txn))
-        return PARTS_BUSY;
+        return PARTICIPANTS_BUSY;
     if (lacks_changes_for_stream(txn)) {
         txn->step_flags |= TXN_DESCRIBED;
         txn_end_attempt(txn, TXN_END_REPEAT, es->id);
-        return PARTS_LOST;
+        return PARTICIPANTS_LOST;
     }
-    struct parts_decision decision = {
-        .id = txn->id, .positions = list_prepared_parts(txn), .changes = buf_bytes(&txn->changes)};
-    return parts_commit(es->exec->txn_parts, &decision);
+    struct participants_decision decision = {.id = txn->id,
+                                             .positions = list_prepared_participants(txn),
+                                             .changes = buf_bytes(&txn->changes)};
+    return participants_commit(es->exec->participants, &decision);
 }
 
 bool txn_decide(struct txn *txn)
@@ -183,28 +186,28 @@ bool txn_decide(struct txn *txn)
     if (txn->stage == TXN_IDLE)
         return txn->end == TXN_END_NONE;
     ASSERT(txn->stage == TXN_VOTING && txn->awaited_count == 0);
-    switch (commit_first_part(txn)) {
-    case PARTS_BUSY:
+    switch (commit_first_participant(txn)) {
+    case PARTICIPANTS_BUSY:
         wait_for_first_shard(txn);
         return false;
-    case PARTS_LOST:
+    case PARTICIPANTS_LOST:
         txn_end_attempt(txn, TXN_END_NO_LEADER, es->id);
         return false;
-    case PARTS_COMMITTED:
+    case PARTICIPANTS_COMMITTED:
         break;
     }
     count_success(txn, &txn->coordinators->counters.committed);
-    if (open_entry_has_content(es, es->hot))
-        task_note_decision(txn_run(txn));
+    if (open_entry_has_content(es, es->cache))
+        task_note_decision(txn_task(txn));
     return true;
 }
 
 /* ---- the next attempt ---- */
 
-static void replace_error(struct run *run, const char *error)
+static void replace_error(struct task *task, const char *error)
 {
-    undo_clear_error(run);
-    undo_fail_task(run, bytes_of_string(error));
+    undo_clear_error(task);
+    undo_fail_task(task, bytes_of_string(error));
 }
 
 static bool has_waited_too_long(const struct txn *txn)
@@ -219,29 +222,29 @@ static bool has_waited_too_long(const struct txn *txn)
 static bool wait_for_leader(struct txn *txn)
 {
     struct coordinators *coordinators = txn->coordinators;
-    const struct run *run = txn_run(txn);
+    const struct task *task = txn_task(txn);
     if (txn->leaderless_since_us == 0)
         txn->leaderless_since_us = coordinators->exec->now.boot_us;
     do {
-        if (has_waited_too_long(txn) || run->is_cancelled)
+        if (has_waited_too_long(txn) || task->is_cancelled)
             return false;
         txn->delay_end_us = coordinators->exec->now.boot_us + RESTART_DELAY_US;
         list_push_back(&coordinators->delayed, &txn->delay_link);
         txn_suspend(txn);
         list_remove(&txn->delay_link);
-    } while (!run->is_aborted &&
+    } while (!task->is_aborted &&
              coordinators_find_leader(coordinators, txn->troubled_shard).node == 0);
-    return !run->is_aborted;
+    return !task->is_aborted;
 }
 
 bool txn_restart(struct txn *txn)
 {
-    struct run *run = txn_run(txn);
-    txn_abort(txn); /* The run may have failed by itself. */
-    if (run->is_aborted || txn->end == TXN_END_FINAL)
+    struct task *task = txn_task(txn);
+    txn_abort(txn); /* The task may have failed by itself. */
+    if (task->is_aborted || txn->end == TXN_END_FINAL)
         return false;
-    if (run->lost_text != NULL) { /* The run was killed, or has changed another server. */
-        replace_error(run, run->lost_text);
+    if (task->lost_text != NULL) { /* The task was killed, or has changed another server. */
+        replace_error(task, task->lost_text);
         return false;
     }
     if (txn->end != TXN_END_NO_LEADER) {
@@ -252,10 +255,10 @@ bool txn_restart(struct txn *txn)
                        "CLUSTERDOWN Shard %u has had no leader for forward-timeout; nothing was "
                        "changed",
                        txn->troubled_shard);
-        replace_error(run, error);
+        replace_error(task, error);
         return false;
     }
-    undo_clear_error(run);
+    undo_clear_error(task);
     return true;
 }
 

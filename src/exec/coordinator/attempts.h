@@ -1,11 +1,11 @@
 /* The life of one transaction at its coordinator. exec/request/over_shards.c calls these functions
- * in this order, on the fiber of a run that holds no shard:
+ * in this order, on the fiber of a task that holds no shard:
  *
  *   txn_new -> txn_begin_attempt -> steps.h -> txn_collect_votes -> txn_decide -> txn_free
  *                      ^                 |              |               |
  *                      +-- txn_restart <-+--------------+---------------+
  *
- * When an attempt ends without a decision, all its parts are aborted, and its run fails
+ * When an attempt ends without a decision, all its participants are aborted, and its task fails
  * (task_has_failed). All functions then return false at once. */
 #pragma once
 
@@ -20,7 +20,7 @@ enum txn_scope { TXN_SCOPE_KEYS, TXN_SCOPE_FIRST_SHARD, TXN_SCOPE_ALL_SHARDS };
 /* Creates the transaction of a request, whose first shard this node leads. The caller stores it in
  * request->wait.txn. */
 struct txn *txn_new(struct exec_shard *first, struct request *request, enum txn_scope scope);
-/* Ends the attempt and the waiters, if there are any. REQUIRES: the request has no run. */
+/* Ends the attempt and the waiters, if there are any. REQUIRES: the request has no task. */
 void txn_free(struct txn *txn);
 
 /* Begins an attempt. Sends nothing. */
@@ -59,19 +59,20 @@ void txn_end_command(struct txn *txn);
  * ones. */
 struct buf *txn_changes(struct txn *txn);
 
-/* These functions return the shards in which the attempt has a part, or has declared locks. */
-bool txn_has_part(const struct txn *txn, uint32_t shard);
-uint32_t txn_count_parts(const struct txn *txn);
+/* These functions return the shards in which the attempt has a participant, or has declared
+ * locks. */
+bool txn_has_participant(const struct txn *txn, uint32_t shard);
+uint32_t txn_count_participants(const struct txn *txn);
 
 /* To be called again and again while a script has run for longer than busy-reply-threshold. The
  * requests that wait for the locks of the attempt then get BUSY. */
 void txn_report_slow_script(struct txn *txn, bool is_function);
 
-/* Waits until the run may use the hot memory of the first shard. */
+/* Waits until the task may use the object cache of the first shard. */
 MUST_USE bool txn_await_first_shard(struct txn *txn);
 
-/* Prepares the parts. If no part has changes and needs_entry is false, this ends the transaction,
- * and txn_decide does nothing. */
+/* Prepares the participants. If no participant has changes and needs_entry is false, this ends the
+ * transaction, and txn_decide does nothing. */
 MUST_USE bool txn_collect_votes(struct txn *txn, bool needs_entry);
 
 /* Commits the transaction in the open entry of its first shard, and makes this entry the gate of
@@ -79,20 +80,20 @@ MUST_USE bool txn_collect_votes(struct txn *txn, bool needs_entry);
  * call must then be repeated. */
 MUST_USE bool txn_decide(struct txn *txn);
 
-/* Ends the attempt without an effect and without a next attempt. The run does not fail. */
+/* Ends the attempt without an effect and without a next attempt. The task does not fail. */
 void txn_abort(struct txn *txn);
 
 /* To be called after an attempt has ended without a decision. Returns true if the next attempt can
- * begin; the failure of the run is then cleared. May wait for a leader. Otherwise the run has
+ * begin; the failure of the task is then cleared. May wait for a leader. Otherwise the task has
  * failed with the error for the client, or is aborted. */
 MUST_USE bool txn_restart(struct txn *txn);
 
-/* To be called after the last attempt of a run. is_blocked: it has left waiters. Ends the waiters
- * of an earlier run. */
-void txn_end_run(struct txn *txn, bool is_blocked);
+/* To be called after the last attempt of a task. is_blocked: it has left waiters. Ends the waiters
+ * of an earlier task. */
+void txn_end_task(struct txn *txn, bool is_blocked);
 /* Returns whether the request must run again although it has just been blocked. */
 bool txn_is_woken(const struct txn *txn);
 
-/* To be called when the client has disconnected during the run. Ends the transaction if it has not
+/* To be called when the client has disconnected during the task. Ends the transaction if it has not
  * begun to execute, or if it would take an element for nobody. */
 void txn_handle_disconnect(struct txn *txn);

@@ -1,5 +1,5 @@
-/* Creates and frees transactions, passes the messages of the parts to them, and ends the attempts
- * whose parts cannot answer any more. */
+/* Creates and frees transactions, passes the messages of the participants to them, and ends the
+ * attempts whose participants cannot answer any more. */
 #include "exec/coordinator/coordinators.h"
 
 #include "base/codec/fields.h"
@@ -13,7 +13,7 @@
  * than KEPT_SIZE_MAX. */
 enum { UNUSED_MAX = 256, KEPT_SIZE_MAX = 4096, KEPT_PARTICIPANTS_MAX = 32 };
 
-/* ---- messages of the parts ---- */
+/* ---- messages of the participants ---- */
 
 static struct txn *find_running(const struct coordinators *coordinators, struct txn_id id)
 {
@@ -62,7 +62,7 @@ static void handle_failure(struct txn *txn, const struct txn_message *message)
         txn_end_attempt(txn, TXN_END_NO_LEADER, message->shard);
 }
 
-static void handle_result(struct txn *txn, struct participant *from,
+static void handle_result(struct txn *txn, struct participant_view *from,
                           const struct txn_message *message)
 {
     bool has_changes = (message->flags & TXN_HAS_CHANGES) != 0;
@@ -75,11 +75,11 @@ static void handle_result(struct txn *txn, struct participant *from,
     from->is_described = (message->flags & TXN_DESCRIBED) != 0;
     txn->lacks_changes |= has_changes && !from->is_described;
     const struct exec_origin *origin = txn->request->origin;
-    if (origin != NULL && !NODE_MUTANT(txn_reports_lack_positions_of_parts))
+    if (origin != NULL && !NODE_MUTANT(txn_reports_lack_positions_of_participants))
         report_add_position(origin->report, (struct txn_position){from->shard, message->index});
 }
 
-/* Messages of attempts that have ended are ignored. Their parts have received an abort. */
+/* Messages of attempts that have ended are ignored. Their participants have received an abort. */
 static bool handle_message(void *ctx, uint64_t node, const struct txn_message *message)
 {
     struct coordinators *coordinators = ctx;
@@ -90,7 +90,7 @@ static bool handle_message(void *ctx, uint64_t node, const struct txn_message *m
             txn_wake_waiters(txn);
         return true;
     }
-    struct participant *from = txn == NULL ? NULL : txn_find_participant(txn, message->shard);
+    struct participant_view *from = txn == NULL ? NULL : txn_find_participant(txn, message->shard);
     if (from == NULL || !from->is_started || from->leader.node != node || from->has_voted)
         return true;
     if (message->status != TXN_OK) {
@@ -121,22 +121,24 @@ static bool is_lost(const struct coordinators *coordinators, uint32_t shard,
     return leader.node == lost_node || leader.node != now.node || leader.term != now.term;
 }
 
-/* A vote stays valid: the part is prepared, or its reads are confirmed. But its waiters are
+/* A vote stays valid: the participant is prepared, or its reads are confirmed. But its waiters are
  * gone. */
-static void check_participants(struct txn *txn, uint64_t lost_node)
+static void check_participant_views(struct txn *txn, uint64_t lost_node)
 {
     for (uint32_t i = 0; i < txn->count && txn->stage != TXN_IDLE; i++) {
-        struct participant *part = &txn->participants[i];
-        if (NODE_MUTANT(txn_new_leader_prepares) && !part->is_awaited) {
-            part->leader = txn->coordinators->leaders[part->shard];
+        struct participant_view *participant = &txn->participants[i];
+        if (NODE_MUTANT(txn_new_leader_prepares) && !participant->is_awaited) {
+            participant->leader = txn->coordinators->leaders[participant->shard];
             continue;
         }
-        if (!part->is_started || !is_lost(txn->coordinators, part->shard, part->leader, lost_node))
+        if (!participant->is_started ||
+            !is_lost(txn->coordinators, participant->shard, participant->leader, lost_node))
             continue;
-        if (part->has_voted)
+        if (participant->has_voted)
             txn_wake_waiters(txn);
-        else if (!NODE_MUTANT(txn_deposed_reader_votes) || part->has_changes || part->is_awaited)
-            txn_end_attempt(txn, TXN_END_NO_LEADER, part->shard);
+        else if (!NODE_MUTANT(txn_deposed_reader_votes) || participant->has_changes ||
+                 participant->is_awaited)
+            txn_end_attempt(txn, TXN_END_NO_LEADER, participant->shard);
     }
 }
 
@@ -155,7 +157,7 @@ static void check_transactions(void *ctx, uint64_t lost_node)
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &coordinators->all) {
         struct txn *txn = CONTAINER_OF(at, struct txn, link);
-        check_participants(txn, lost_node);
+        check_participant_views(txn, lost_node);
         check_waiters(txn, lost_node);
     }
 }
@@ -165,18 +167,19 @@ void coordinators_end_aborted_attempts(struct coordinators *coordinators)
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &coordinators->all) {
         struct txn *txn = CONTAINER_OF(at, struct txn, link);
-        if (txn_run(txn) != NULL && txn_run(txn)->is_aborted)
+        if (txn_task(txn) != NULL && txn_task(txn)->is_aborted)
             txn_end_attempt(txn, TXN_END_FINAL, txn->first->id);
     }
 }
 
-/* A node that stops does not wait for a culprit, but it would wait for the parts of a culprit. */
-static void end_culprits(struct coordinators *coordinators)
+/* A node that stops does not wait for a poison request, but it would wait for the participants of a
+ * poison request. */
+static void end_poison_requests(struct coordinators *coordinators)
 {
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &coordinators->all) {
         struct txn *txn = CONTAINER_OF(at, struct txn, link);
-        if (txn->stage == TXN_EXECUTING && txn->request->result.is_culprit)
+        if (txn->stage == TXN_EXECUTING && txn->request->result.is_poison)
             txn_fail(txn, BYTES_LITERAL("ABORTED A node has stopped while it was busy with this "
                                         "request; nothing was changed"));
     }
@@ -186,8 +189,8 @@ void coordinators_begin_turn(struct coordinators *coordinators)
 {
     if (list_is_empty(&coordinators->all))
         return;
-    if (coordinators->exec->runs->culprits.is_stopping)
-        end_culprits(coordinators);
+    if (coordinators->exec->tasks->poison.is_stopping)
+        end_poison_requests(coordinators);
     for (uint32_t shard = 0; shard < coordinators->exec->shard_count; shard++)
         (void)coordinators_find_leader(coordinators, shard);
     if (coordinators->has_new_leaders)
@@ -240,7 +243,7 @@ struct txn *txn_new(struct exec_shard *first, struct request *request, enum txn_
     return txn;
 }
 
-static void free_participants(struct txn *txn)
+static void free_participant_views(struct txn *txn)
 {
     for (uint32_t i = 0; i < txn->capacity; i++) {
         buf_free(&txn->participants[i].locks);
@@ -253,7 +256,7 @@ static void free_participants(struct txn *txn)
 
 static void destroy_txn(struct txn *txn)
 {
-    free_participants(txn);
+    free_participant_views(txn);
     txn_free_memory(txn);
     mem_free(txn);
 }
@@ -262,8 +265,8 @@ static bool has_large_buffers(const struct txn *txn)
 {
     bool is_large = txn->capacity > KEPT_PARTICIPANTS_MAX;
     for (uint32_t i = 0; i < txn->capacity && !is_large; i++) {
-        const struct participant *part = &txn->participants[i];
-        is_large = part->locks.capacity + part->commands.capacity > KEPT_SIZE_MAX;
+        const struct participant_view *participant = &txn->participants[i];
+        is_large = participant->locks.capacity + participant->commands.capacity > KEPT_SIZE_MAX;
     }
     return is_large;
 }
@@ -271,8 +274,8 @@ static bool has_large_buffers(const struct txn *txn)
 void txn_free(struct txn *txn)
 {
     struct coordinators *coordinators = txn->coordinators;
-    ASSERT(txn_run(txn) == NULL);
-    if (txn->stage != TXN_IDLE) /* The run was abandoned, because the process ends. */
+    ASSERT(txn_task(txn) == NULL);
+    if (txn->stage != TXN_IDLE) /* The task was abandoned, because the process ends. */
         txn_abort(txn);
     txn_end_waiters(txn);
     txn_end_command(txn);
@@ -286,7 +289,7 @@ void txn_free(struct txn *txn)
         return;
     }
     if (has_large_buffers(txn))
-        free_participants(txn);
+        free_participant_views(txn);
     coordinators->unused_count++;
     list_push_front(&coordinators->unused, &txn->link);
 }
@@ -338,12 +341,12 @@ static uint64_t find_leader(void *ctx, uint32_t shard)
     return coordinators_find_leader(ctx, shard).node;
 }
 
-struct parts_coordinators coordinators_for_parts(struct coordinators *coordinators)
+struct participants_coordinators coordinators_for_participants(struct coordinators *coordinators)
 {
-    return (struct parts_coordinators){.is_running = is_running,
-                                       .find_leader = find_leader,
-                                       .find_session = find_session,
-                                       .ctx = coordinators};
+    return (struct participants_coordinators){.is_running = is_running,
+                                              .find_leader = find_leader,
+                                              .find_session = find_session,
+                                              .ctx = coordinators};
 }
 
 struct coordinators *coordinators_new(struct exec *exec, struct txn_wire *wire)
@@ -361,7 +364,7 @@ struct coordinators *coordinators_new(struct exec *exec, struct txn_wire *wire)
     return coordinators;
 }
 
-/* The request of an abandoned run may be freed already, if its client had disconnected before. */
+/* The request of an abandoned task may be freed already, if its client had disconnected before. */
 void coordinators_free(struct coordinators *coordinators)
 {
     struct list *at, *after;

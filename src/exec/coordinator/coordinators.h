@@ -4,22 +4,22 @@
 #pragma once
 
 #include "base/util/histogram.h"
-#include "exec/participant/parts.h"
+#include "exec/participant/participants.h"
 
 struct coordinators;
 
 /* Calls txn_wire_set_coordinators, and borrows the wire. */
 struct coordinators *coordinators_new(struct exec *exec, struct txn_wire *wire);
-void coordinators_free(struct coordinators *coordinators); /* REQUIRES: no run is left */
+void coordinators_free(struct coordinators *coordinators); /* REQUIRES: no task is left */
 
-/* Returns the functions for parts_new. */
-struct parts_coordinators coordinators_for_parts(struct coordinators *coordinators);
+/* Returns the functions for participants_new. */
+struct participants_coordinators coordinators_for_participants(struct coordinators *coordinators);
 
 /* Ends the attempts whose leaders have changed, and continues those whose delay is over. To be
  * called in each turn, before messages are delivered. O(1) without transactions. */
 void coordinators_begin_turn(struct coordinators *coordinators);
 
-/* To be called after runs were aborted. Ends their attempts. */
+/* To be called after tasks were aborted. Ends their attempts. */
 void coordinators_end_aborted_attempts(struct coordinators *coordinators);
 
 /* Returns whether a transaction waits for a time, so that the loop may sleep only briefly. */

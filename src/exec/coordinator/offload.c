@@ -31,9 +31,9 @@ bool txn_offload(struct txn *txn, void (*run)(void *context), void *context)
 {
     struct txn_job own = {{.run = run_job, .done = end_job}, txn, run, context};
     while (!worker_submit(txn_exec(txn)->readers, &own.job)) {
-        if (task_wait_for_next_turn(txn_run(txn), RUN_KEEPS_NOTHING) == RUN_ABORTED)
+        if (task_wait_for_next_turn(txn_task(txn), TASK_KEEPS_NOTHING) == TASK_ABORTED)
             return txn_await_answers(txn);
     }
-    enum run_wake wake = task_suspend(txn_run(txn), RUN_KEEPS_NOTHING);
-    return txn_await_answers(txn) && wake == RUN_WOKEN;
+    enum task_wake wake = task_suspend(txn_task(txn), TASK_KEEPS_NOTHING);
+    return txn_await_answers(txn) && wake == TASK_WOKEN;
 }

@@ -14,9 +14,9 @@
 
 void txn_declare_lock(struct txn *txn, uint32_t shard, struct txn_lock lock)
 {
-    struct participant *part = txn_use_participant(txn, shard);
-    if (!part->is_whole)
-        txn_lock_append(&part->locks, lock);
+    struct participant_view *participant = txn_use_participant(txn, shard);
+    if (!participant->is_whole)
+        txn_lock_append(&participant->locks, lock);
 }
 
 void txn_declare_keys(struct txn *txn, const struct queued *command, bool may_write)
@@ -66,34 +66,35 @@ void txn_add_step_flags(struct txn *txn, uint16_t flags)
 /* ---- rounds ---- */
 
 /* Returns false if the step cannot be sent, which ends the attempt. */
-static bool check_step(struct txn *txn, struct participant *part)
+static bool check_step(struct txn *txn, struct participant_view *participant)
 {
-    if (part->locks.size + part->commands.size > TXN_MESSAGE_MAX) {
+    if (participant->locks.size + participant->commands.size > TXN_MESSAGE_MAX) {
         txn_fail(txn, BYTES_LITERAL(TXN_TOO_LARGE "its commands for one shard exceed 1000 MiB"));
         return false;
     }
-    if (!part->is_started)
-        part->leader = coordinators_find_leader(txn->coordinators, part->shard);
-    if (part->leader.node == 0)
-        txn_end_attempt(txn, TXN_END_NO_LEADER, part->shard);
-    return part->leader.node != 0;
+    if (!participant->is_started)
+        participant->leader = coordinators_find_leader(txn->coordinators, participant->shard);
+    if (participant->leader.node == 0)
+        txn_end_attempt(txn, TXN_END_NO_LEADER, participant->shard);
+    return participant->leader.node != 0;
 }
 
-static void send_step(struct txn *txn, struct participant *part)
+static void send_step(struct txn *txn, struct participant_view *participant)
 {
-    uint16_t flags = (uint16_t)(txn->step_flags | (txn->is_queued ? TXN_MAY_WAIT : 0) |
-                                (part->is_whole && !part->is_started ? TXN_WHOLE_SHARD : 0) |
-                                (txn_run(txn)->call.keeps_access ? TXN_NO_TOUCH : 0));
-    txn_send(txn, part,
+    uint16_t flags =
+        (uint16_t)(txn->step_flags | (txn->is_queued ? TXN_MAY_WAIT : 0) |
+                   (participant->is_whole && !participant->is_started ? TXN_WHOLE_SHARD : 0) |
+                   (txn_task(txn)->call.keeps_access ? TXN_NO_TOUCH : 0));
+    txn_send(txn, participant,
              (struct txn_message){.kind = TXN_STEP,
                                   .flags = flags,
                                   .time_us = txn->time_us,
-                                  .locks = buf_bytes(&part->locks),
-                                  .payload = buf_bytes(&part->commands)},
+                                  .locks = buf_bytes(&participant->locks),
+                                  .payload = buf_bytes(&participant->commands)},
              true);
-    part->needs_step = false;
-    buf_clear(&part->locks);
-    buf_clear(&part->commands);
+    participant->needs_step = false;
+    buf_clear(&participant->locks);
+    buf_clear(&participant->commands);
 }
 
 /* `only` is the one shard that takes part in the round, or SHARD_ALL. All leaders are checked
@@ -105,19 +106,19 @@ static bool run_round(struct txn *txn, uint32_t only)
     if (txn->stage == TXN_IDLE)
         return false;
     for (uint32_t i = 0; i < txn->count; i++) {
-        struct participant *part = &txn->participants[i];
-        has_locks |= part->is_started;
-        if (!part->needs_step || (only != SHARD_ALL && part->shard != only))
+        struct participant_view *participant = &txn->participants[i];
+        has_locks |= participant->is_started;
+        if (!participant->needs_step || (only != SHARD_ALL && participant->shard != only))
             continue;
-        if (!check_step(txn, part))
+        if (!check_step(txn, participant))
             return false;
         steps++;
     }
     txn->is_queued = steps == 1 && !has_locks;
     for (uint32_t i = 0; i < txn->count && txn->stage != TXN_IDLE; i++) {
-        struct participant *part = &txn->participants[i];
-        if (part->needs_step && (only == SHARD_ALL || part->shard == only))
-            send_step(txn, part);
+        struct participant_view *participant = &txn->participants[i];
+        if (participant->needs_step && (only == SHARD_ALL || participant->shard == only))
+            send_step(txn, participant);
     }
     return txn_await_answers(txn);
 }
@@ -155,18 +156,18 @@ static bool add_events(struct txn *txn, struct bytes rest)
 
 static void read_result(struct txn *txn, struct txn_call *call)
 {
-    struct participant *part = txn_find_participant(txn, call->shard);
+    struct participant_view *participant = txn_find_participant(txn, call->shard);
     struct txn_result *result = &call->result;
-    if (!txn_result_next(&part->results, result) || !add_events(txn, result->events)) {
-        txn_wire_note_malformed(txn->coordinators->wire, part->leader.node);
+    if (!txn_result_next(&participant->results, result) || !add_events(txn, result->events)) {
+        txn_wire_note_malformed(txn->coordinators->wire, participant->leader.node);
         txn_fail(txn, BYTES_LITERAL("ERR the leader of a shard has sent an invalid result"));
         return;
     }
-    if (call->shard == txn->id.shard || !NODE_MUTANT(txn_decisions_lack_changes_of_parts))
+    if (call->shard == txn->id.shard || !NODE_MUTANT(txn_decisions_lack_changes_of_participants))
         buf_append(&txn->changes, result->changes);
-    txn_run(txn)->call.changes += result->changed_keys;
+    txn_task(txn)->call.changes += result->changed_keys;
     txn_count_lookups(txn, result->hits, result->misses);
-    if ((result->flags & TXN_RESULT_FAILS_RUN) == 0)
+    if ((result->flags & TXN_RESULT_FAILS_TASK) == 0)
         return;
     struct bytes error = resp_error_text(result->reply);
     txn_fail(txn, error.size > 0 ? error : BYTES_LITERAL("ERR the request was ended"));
@@ -184,7 +185,7 @@ bool txn_execute(struct txn *txn, struct txn_call *calls, size_t count)
                            call->flags, call->argv, call->argc);
     }
     if (txn_find_participant(txn, txn->first->id) == NULL)
-        (void)txn_use_participant(txn, txn->first->id); /* The decision needs a part. */
+        (void)txn_use_participant(txn, txn->first->id); /* The decision needs a participant. */
     if (!run_round(txn, SHARD_ALL))
         return false;
     for (size_t i = 0; i < count && txn->stage != TXN_IDLE; i++)
@@ -226,12 +227,12 @@ void txn_add_event(struct txn *txn, char event_class, struct txn_event event)
 
 void txn_count_lookups(struct txn *txn, uint32_t hits, uint32_t misses)
 {
-    call_add_lookups(&txn_run(txn)->call, hits, misses);
+    call_add_lookups(&txn_task(txn)->call, hits, misses);
 }
 
 void txn_set_abort_error(struct txn *txn, const char *error)
 {
-    txn_run(txn)->lost_text = error;
+    txn_task(txn)->lost_text = error;
 }
 
 struct buf *txn_changes(struct txn *txn)

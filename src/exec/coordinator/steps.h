@@ -3,8 +3,8 @@
  *
  * The call of the command has its arguments, database, time, reply and block state, but no keys.
  * The coordinator locks the declared keys of the command with its first step, in all their shards.
- * A part locks any other key when a command names it. After a conflict or a lost part, the
- * coordinator discards the reply, and runs the whole request again. */
+ * A participant locks any other key when a command names it. After a conflict or a lost
+ * participant, the coordinator discards the reply, and runs the whole request again. */
 #pragma once
 
 #include "commands/core/call.h"
@@ -27,7 +27,7 @@ struct txn_call {
 
 /* Executes the calls: those of one shard in their order, and the shards in parallel. Suspends the
  * fiber until all have a result. Adds their events, changes and counts to the transaction, in the
- * order of `calls`. Returns false if the attempt has ended, also by TXN_RESULT_FAILS_RUN: the
+ * order of `calls`. Returns false if the attempt has ended, also by TXN_RESULT_FAILS_TASK: the
  * caller must then free its memory and return, and its reply is discarded. */
 MUST_USE bool txn_execute(struct txn *txn, struct txn_call *calls, size_t count);
 
@@ -48,7 +48,7 @@ void *txn_allocate(struct txn *txn, size_t size);
  * database of the call. */
 void txn_add_event(struct txn *txn, char event_class, struct txn_event event);
 
-/* Adds to keyspace_hits and keyspace_misses, for lookups that the parts have not counted. */
+/* Adds to keyspace_hits and keyspace_misses, for lookups that the participants have not counted. */
 void txn_count_lookups(struct txn *txn, uint32_t hits, uint32_t misses);
 
 /* Makes the whole request fail with this error, which has no '-': nothing of it takes effect. The
@@ -67,5 +67,5 @@ MUST_USE bool txn_offload(struct txn *txn, void (*run)(void *context), void *con
  * leave waiters, and then calls call_block(c, …) like any command. The coordinator commits the
  * attempt, and blocks the request. The request runs again after TXN_WAKE, at its timeout, after
  * call_retry_after, and when one of its shards changes its leader. When that later attempt has
- * ended, or the request is complete or cancelled, the parts of the blocked attempt receive an
- * OUTCOME with TXN_ENDS_WAIT. */
+ * ended, or the request is complete or cancelled, the participants of the blocked attempt receive
+ * an OUTCOME with TXN_ENDS_WAIT. */

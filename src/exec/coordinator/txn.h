@@ -5,7 +5,7 @@
 #include "exec/coordinator/attempts.h"
 #include "exec/coordinator/coordinators.h"
 #include "exec/coordinator/steps.h"
-#include "exec/task/run.h"
+#include "exec/task/task.h"
 #include "exec/txn/wire.h"
 
 /* The leader of a shard, as this node sees it. */
@@ -14,11 +14,11 @@ struct leader_view {
     uint64_t term;
 };
 
-/* The part of an attempt in one shard, as its coordinator sees it. */
-struct participant {
+/* The participant of an attempt in one shard, as its coordinator sees it. */
+struct participant_view {
     uint32_t shard;
     struct leader_view leader; /* set by the first STEP */
-    uint64_t term;             /* of the part; 0 until its first RESULT */
+    uint64_t term;             /* of the participant; 0 until its first RESULT */
     uint64_t prepared_index;   /* of its P row; 0: none */
     bool is_whole;
     bool needs_step; /* The next round sends a STEP, with `locks` and `commands`. */
@@ -40,7 +40,7 @@ enum txn_stage { TXN_IDLE, TXN_EXECUTING, TXN_VOTING };
 enum txn_end {
     TXN_END_NONE,
     TXN_END_CONFLICT,  /* The next attempt first waits for a lock in `troubled_shard`. */
-    TXN_END_NO_LEADER, /* The part in `troubled_shard` is lost, or could not be created. */
+    TXN_END_NO_LEADER, /* The participant in `troubled_shard` is lost, or could not be created. */
     TXN_END_REPEAT,    /* The next attempt needs other flags, and begins at once. */
     TXN_END_FINAL,     /* There is no next attempt. */
 };
@@ -90,11 +90,11 @@ struct txn {
     uint64_t time_us;
     bool is_suspended;  /* The fiber waits for txn_wake. */
     bool is_queued;     /* The only step of the attempt may wait for a lock, and holds none. */
-    bool lacks_changes; /* A part has changes, but has not described them. */
+    bool lacks_changes; /* A participant has changes, but has not described them. */
     const struct call *undeclared; /* see txn_declare_lazily */
     uint32_t awaited_count;
     uint32_t count, capacity; /* of `participants`; the unused ones keep their buffers */
-    struct participant *participants;
+    struct participant_view *participants;
     struct buf changes;
     struct txn_memory memory;
     /* For each shard, its position in `participants`. Never cleared: a value is valid if the
@@ -121,23 +121,25 @@ struct coordinators {
     struct leader_view leaders[];
 };
 
-static inline struct run *txn_run(const struct txn *txn)
+static inline struct task *txn_task(const struct txn *txn)
 {
-    return txn->request->wait.run;
+    return txn->request->wait.task;
 }
 
-/* ---- participants.c ---- */
+/* ---- participant_views.c ---- */
 
 struct leader_view coordinators_find_leader(struct coordinators *coordinators, uint32_t shard);
 
-struct participant *txn_find_participant(const struct txn *txn, uint32_t shard); /* NULL: none */
+/* NULL: none. */
+struct participant_view *txn_find_participant(const struct txn *txn, uint32_t shard);
 /* Returns the participant, which is created if necessary, and sets its needs_step. The result is
  * valid until the next call. */
-struct participant *txn_use_participant(struct txn *txn, uint32_t shard);
+struct participant_view *txn_use_participant(struct txn *txn, uint32_t shard);
 
 /* Fills in the id, the age, the shard and the term, and sends the message. If `is_awaited` is true,
  * the participant must answer. Ends the attempt if the message cannot be sent. */
-void txn_send(struct txn *txn, struct participant *to, struct txn_message message, bool is_awaited);
+void txn_send(struct txn *txn, struct participant_view *to, struct txn_message message,
+              bool is_awaited);
 
 /* Suspends the fiber until all awaited participants have answered. Returns false if the attempt has
  * ended. */
@@ -147,18 +149,18 @@ MUST_USE bool txn_await_answers(struct txn *txn);
 void txn_suspend(struct txn *txn);
 void txn_wake(struct txn *txn);
 
-/* Aborts all parts, and makes the run fail, so that it executes nothing more. `shard` is the cause,
- * if there is one. No effect in the stage TXN_IDLE. */
+/* Aborts all participants, and makes the task fail, so that it executes nothing more. `shard` is
+ * the cause, if there is one. No effect in the stage TXN_IDLE. */
 void txn_end_attempt(struct txn *txn, enum txn_end end, uint32_t shard);
 /* Sets the stage TXN_IDLE, and sends nothing. */
 void txn_leave_attempt(struct txn *txn);
-void txn_abort_parts(struct txn *txn);
+void txn_abort_participants(struct txn *txn);
 
 void txn_free_memory(struct txn *txn);
 
 /* ---- waiters.c ---- */
 
-/* Sends TXN_ENDS_WAIT to the parts of the attempt that has left waiters, if there is one. */
+/* Sends TXN_ENDS_WAIT to the participants of the attempt that has left waiters, if there is one. */
 void txn_end_waiters(struct txn *txn);
 /* Makes the request run again if it is blocked, or as soon as it is. */
 void txn_wake_waiters(struct txn *txn);

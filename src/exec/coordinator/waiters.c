@@ -1,5 +1,6 @@
 /* A blocking command over several shards leaves a waiter in the queues of its keys. The request is
- * then blocked at its coordinator, without a run and without locks, until a part sends WAKE. */
+ * then blocked at its coordinator, without a task and without locks, until a participant sends
+ * WAKE. */
 #include "exec/coordinator/txn.h"
 #include "exec/state/schedule.h"
 
@@ -26,9 +27,9 @@ static void keep_waiters(struct txn *txn)
 {
     struct txn_waiters *waiters = &txn->waiters;
     for (uint32_t i = 0; i < txn->count; i++) {
-        const struct participant *part = &txn->participants[i];
-        struct waiter_place place = {part->shard, part->leader};
-        if (part->is_started)
+        const struct participant_view *participant = &txn->participants[i];
+        struct waiter_place place = {participant->shard, participant->leader};
+        if (participant->is_started)
             buf_append(&waiters->places, bytes_of(&place, sizeof(place)));
     }
     waiters->id = txn->id;
@@ -36,7 +37,7 @@ static void keep_waiters(struct txn *txn)
         hash_index_add(&txn->coordinators->blocked, &waiters->by_id, txn_id_hash(txn->id));
 }
 
-void txn_end_run(struct txn *txn, bool is_blocked)
+void txn_end_task(struct txn *txn, bool is_blocked)
 {
     ASSERT(txn->stage == TXN_IDLE);
     txn_end_waiters(txn);

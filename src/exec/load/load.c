@@ -2,8 +2,8 @@
 
 #include "base/codec/row_key.h"
 #include "base/util/mem.h"
+#include "data/keyspace/cache_pages.h"
 #include "data/keyspace/head_row.h"
-#include "data/keyspace/hot_pages.h"
 #include "data/registry/types.h"
 #include "exec/load/load_internal.h"
 #include "exec/state/loan.h"
@@ -102,7 +102,7 @@ static void load_free(struct load *load)
     string_raw_free(load->body.raw);
     /* A stale, failed or abandoned load may have so many elements that the turn would be long. */
     if (load->body.value != NULL && load->body.value->count >= load->es->exec->env.long_work_min)
-        garbage_add_value(&load->es->hot->garbage, load->body.value);
+        garbage_add_value(&load->es->cache->garbage, load->body.value);
     else
         value_free(load->body.value);
     buf_free(&load->key_row);
@@ -121,7 +121,7 @@ static void unpin_object(struct load *load)
     bool is_key = row_key_decode(buf_bytes(&load->key_row), &key);
     ASSERT(is_key);
     if (load->keyspace != NULL)
-        hot_unpin_object(load->keyspace, row_key_order(&key), key.name);
+        cache_unpin_object(load->keyspace, row_key_order(&key), key.name);
     load->is_pinned = false;
 }
 
@@ -241,7 +241,7 @@ void load_fail(struct load *load)
 {
     ASSERT(!load->is_finished && !load->is_running);
     if (load->keyspace != NULL && load->object != NULL)
-        hot_cancel_load(load->es->hot, load->keyspace, load->object);
+        cache_cancel_load(load->es->cache, load->keyspace, load->object);
     load->es->exec->counters.load_errors++;
     load_end(load, true);
 }
@@ -262,26 +262,26 @@ static void store_loaded_value(struct load *load)
     struct exec_shard *es = load->es;
     /* Only a follower changes the rows of a key that is being loaded. */
     if (load->object->is_stale) {
-        hot_cancel_load(es->hot, load->keyspace, load->object);
+        cache_cancel_load(es->cache, load->keyspace, load->object);
         load_end(load, false); /* The requests load the key again. */
         return;
     }
-    struct hot_body body = load->body;
+    struct cache_body body = load->body;
     struct object *object = load->object;
-    load->body = (struct hot_body){0};
+    load->body = (struct cache_body){0};
     es->exec->counters.loads++;
     if (object->state == OBJECT_LOADING_BODY)
-        hot_end_body_load(es->hot, load->keyspace, object, body);
+        cache_end_body_load(es->cache, load->keyspace, object, body);
     else
-        object = hot_end_load(es->hot, load->keyspace, object, load->has_row,
-                              buf_bytes(&load->value), body);
+        object = cache_end_load(es->cache, load->keyspace, object, load->has_row,
+                                buf_bytes(&load->value), body);
     if (object == NULL) {
         load->body = body;
         fail_damaged_load(load);
         return;
     }
     ASSERT(object->state != OBJECT_LOADING && object->state != OBJECT_LOADING_BODY);
-    load->is_pinned = !list_is_empty(&load->waiters) && hot_pin_object(object);
+    load->is_pinned = !list_is_empty(&load->waiters) && cache_pin_object(object);
     load_end(load, false);
 }
 
@@ -304,7 +304,7 @@ static void release_waiters(struct load *load)
 
 void loader_abandon(struct exec_shard *es, const struct keyspace *keyspace)
 {
-    ASSERT(keyspace == NULL || es->hot->databases[keyspace->database] != keyspace);
+    ASSERT(keyspace == NULL || es->cache->databases[keyspace->database] != keyspace);
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &loads_of(es)->all) {
         struct load *load = CONTAINER_OF(at, struct load, link);
@@ -313,7 +313,7 @@ void loader_abandon(struct exec_shard *es, const struct keyspace *keyspace)
         /* A flushed keyspace is freed together with its objects. All other keyspaces remain, so the
          * object must leave the state LOADING, or be unpinned. */
         if (keyspace == NULL && !load->is_finished && load->object != NULL)
-            hot_cancel_load(es->hot, load->keyspace, load->object);
+            cache_cancel_load(es->cache, load->keyspace, load->object);
         else if (keyspace == NULL)
             unpin_object(load);
         load->keyspace = NULL;
@@ -409,7 +409,7 @@ static bool start_value_read(struct load *load, uint8_t type, uint64_t object_id
                              struct bytes bytes)
 {
     ASSERT(object_id != 0 && load->body.raw == NULL && load->body.value == NULL);
-    load->env = load->es->hot->env;
+    load->env = load->es->cache->env;
     load->body.value = value_decode(type, object_id, bytes, &load->env);
     if (load->body.value == NULL)
         return false;
@@ -441,9 +441,10 @@ static bool must_read_elements(const struct load *load, const struct head *head)
 {
     ASSERT(head->object_id != 0);
     if (head->index_id != 0 || type_is_always_paged(head->type) ||
-        hot_needs_index_first(load->es->hot, head->type, head->size))
+        cache_needs_index_first(load->es->cache, head->type, head->size))
         return false;
-    if (head->type == TYPE_STRING && hot_pages_string(load->es->hot, load->keyspace, head->size))
+    if (head->type == TYPE_STRING &&
+        cache_pages_string(load->es->cache, load->keyspace, head->size))
         return false;
     return load->needs_value;
 }
@@ -658,7 +659,7 @@ static struct load *load_new_for_key(struct exec_shard *es, struct keyspace *key
     struct load *load = load_new(es, keyspace);
     load->needs_value = needs_value;
     (void)make_key_row(&load->key_row, keyspace, order, key);
-    load->object = hot_begin_load(es->hot, keyspace, order, key, object);
+    load->object = cache_begin_load(es->cache, keyspace, order, key, object);
     ASSERT(load->object->state == OBJECT_LOADING || load->object->state == OBJECT_LOADING_BODY);
     hash_index_add(&loads_of(es)->by_object, &load->by_object, order);
     return load;
@@ -670,11 +671,11 @@ void loader_drop_key_read_now(struct exec_shard *es, const struct call *c)
     ASSERT(exec->loader->has_read_now);
     if (exec->loader->is_memory_full && c->lookups.count == 1 && es->holder == NULL &&
         prng_below(&exec->prng, KEPT_SHARE) != 0)
-        exec->counters.paged_out += hot_drop_key(
-            es->hot, c->shard.keyspace, c->lookups.found[0].order, c->lookups.found[0].key);
+        exec->counters.paged_out += cache_drop_key(
+            es->cache, c->shard.keyspace, c->lookups.found[0].order, c->lookups.found[0].key);
 }
 
-/* A run that holds the shard must not wait for a conversion, which needs the shard. */
+/* A task that holds the shard must not wait for a conversion, which needs the shard. */
 static struct load *load_elements(struct exec_shard *es, struct keyspace *keyspace,
                                   struct object *object, bool needs_value)
 {
@@ -745,18 +746,18 @@ bool loader_load_replaced_key(struct exec_shard *es, struct keyspace *keyspace, 
     ASSERT(loader->replaced_key.data == NULL && key.data != NULL);
     struct bytes key_row = make_key_row(&loader->key_row, keyspace, order, key), head;
     uint64_t size;
-    if (es->hot->is_replica || !shard_find_head(es->shard, key_row, &head, &size) ||
-        hot_load_victim(es->hot, keyspace, order, key, head, size) == NULL)
+    if (es->cache->is_replica || !shard_find_head(es->shard, key_row, &head, &size) ||
+        cache_load_victim(es->cache, keyspace, order, key, head, size) == NULL)
         return false;
     loader->replaced_key = key;
     loader->replaced_order = order;
     return true;
 }
 
-/* An object that the command has changed is in the ahead ring, so it stays. */
+/* An object that the command has changed has unapplied changes, so it stays. */
 void loader_drop_replaced_key(struct exec_shard *es, struct keyspace *keyspace)
 {
     struct loader *loader = es->exec->loader;
-    (void)hot_drop_key(es->hot, keyspace, loader->replaced_order, loader->replaced_key);
+    (void)cache_drop_key(es->cache, keyspace, loader->replaced_order, loader->replaced_key);
     loader->replaced_key = (struct bytes){0};
 }

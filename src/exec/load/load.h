@@ -14,7 +14,7 @@
 #pragma once
 
 #include "base/util/hash_index.h"
-#include "data/keyspace/hot.h"
+#include "data/keyspace/cache.h"
 #include "exec/state/state.h"
 
 struct load;
@@ -121,7 +121,7 @@ bool loader_request_index(struct exec_shard *es, const struct keyspace *keyspace
                           const struct object *object);
 
 /* Returns a load that ends with loader_end_conversion_wait, which is called whenever a conversion
- * has ended or none is possible. The run that holds the shard must not wait for this load. */
+ * has ended or none is possible. The task that holds the shard must not wait for this load. */
 struct load *loader_await_conversion(struct exec_shard *es);
 void loader_end_conversion_wait(struct exec_shard *es);
 

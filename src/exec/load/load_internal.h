@@ -6,7 +6,7 @@
 /* The part of a load that reads a page of a paged value. All zero: the load reads no page. */
 struct page_load {
     struct page_read *read;
-    struct paged *paged;        /* may be freed during the load (hot_install_page) */
+    struct paged *paged;        /* may be freed during the load (cache_install_page) */
     struct hash_node by_ticket; /* in shard_loads.by_ticket, while `read` is not NULL */
     struct buf rows;            /* the rows that were read so far */
     size_t row_count;
@@ -39,7 +39,7 @@ struct load {
     struct buf from, to;        /* range of the element rows */
     struct buf value;           /* value of the K row, after it was read */
     bool has_row;               /* The K row exists. */
-    struct hot_body body;       /* the value that the reader thread builds */
+    struct cache_body body;     /* the value that the reader thread builds */
     struct type_env env; /* copy for the reader thread, because the settings may change meanwhile */
 };
 

@@ -1,5 +1,5 @@
 /* The part of a load that runs on a reader thread, so that a big value does not block the loop. It
- * uses only its struct load, and neither the hot memory nor the exec. */
+ * uses only its struct load, and neither the object cache nor the exec. */
 #include "base/codec/row_key.h"
 #include "data/registry/types.h"
 #include "exec/load/load_internal.h"

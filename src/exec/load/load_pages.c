@@ -1,6 +1,6 @@
 /* The loads of paged values: the load of one page, and the wait for a page index. See load.h. */
 #include "base/util/mem.h"
-#include "data/keyspace/hot_pages.h"
+#include "data/keyspace/cache_pages.h"
 #include "exec/load/load_internal.h"
 #include "exec/state/state.h"
 
@@ -44,8 +44,8 @@ void load_handle_page_read(struct load *load)
         buf_clear(&load->from);
         buf_append(&load->from, buf_bytes(&load->read.next));
         load_start_read(load);
-    } else if (hot_install_page(es->hot, load->keyspace, page->paged, page->read,
-                                buf_bytes(&page->rows))) {
+    } else if (cache_install_page(es->cache, load->keyspace, page->paged, page->read,
+                                  buf_bytes(&page->rows))) {
         es->exec->counters.page_loads++;
         load_end(load, false);
     } else {
@@ -94,10 +94,10 @@ bool loader_request_index(struct exec_shard *es, const struct keyspace *keyspace
                           const struct object *object)
 {
     if (object == NULL || object->state != OBJECT_HEAD ||
-        !hot_should_convert_object(es->hot, object) ||
-        !hot_needs_index_first(es->hot, object->type, object_value_size(object)))
+        !cache_should_convert_object(es->cache, object) ||
+        !cache_needs_index_first(es->cache, object->type, object_value_size(object)))
         return false;
-    (void)candidates_add(&es->hot->pages->candidates, keyspace->id, object->order,
+    (void)candidates_add(&es->cache->pages->candidates, keyspace->id, object->order,
                          object_key(object), true);
     return true;
 }

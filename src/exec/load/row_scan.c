@@ -18,7 +18,7 @@ void row_scan_fini(struct row_scan *scan)
 static void end_read(struct job *job)
 {
     struct row_scan *scan = CONTAINER_OF(job, struct row_scan, read.job);
-    if (scan->kind->uses_hot_memory && loan_hold_job(scan->es, job, end_read))
+    if (scan->kind->uses_cache && loan_hold_job(scan->es, job, end_read))
         return;
     exec_activate(scan->es);
     scan->is_running = false;

@@ -19,7 +19,7 @@ struct row_scan_kind {
     row_scan_fn *on_slice;
     size_t slice_size_max; /* A slice ends with the row that makes it this large. */
     bool heads_only;       /* as in struct store_read */
-    bool uses_hot_memory;  /* While the shard is lent, the call of on_slice waits. */
+    bool uses_cache;       /* While the shard is lent, the call of on_slice waits. */
 };
 
 struct row_scan {

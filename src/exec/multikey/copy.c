@@ -1,9 +1,9 @@
 /* The rule "copy": the command runs in scratch memory, with the complete values of the keys that it
  * reads and the heads of the others. The changed keys are then replaced in their shards. */
 #include "base/util/number.h"
+#include "exec/multikey/multikey.h"
 #include "exec/multikey/rules.h"
 #include "exec/multikey/scratch.h"
-#include "exec/multikey/spread.h"
 
 /* Runs the command with the keys that were added, and frees the scratch memory. */
 static bool run_and_write_back(struct scratch *scratch)
@@ -15,14 +15,14 @@ static bool run_and_write_back(struct scratch *scratch)
     return continues;
 }
 
-bool spread_copy_sources(struct spread *spread)
+bool multikey_copy_sources(struct multikey *multikey)
 {
     struct scratch scratch;
-    scratch_init(&scratch, spread);
-    for (int i = 0; i < spread->key_count; i++) {
-        bool is_read = (spread->keys[i].flags & KEY_ACCESS) != 0;
+    scratch_init(&scratch, multikey);
+    for (int i = 0; i < multikey->key_count; i++) {
+        bool is_read = (multikey->keys[i].flags & KEY_ACCESS) != 0;
         scratch_add_key(&scratch,
-                        scratch_need_of(spread, i, is_read ? EXCERPT_WHOLE : EXCERPT_HEAD));
+                        scratch_need_of(multikey, i, is_read ? EXCERPT_WHOLE : EXCERPT_HEAD));
     }
     return run_and_write_back(&scratch);
 }
@@ -40,13 +40,13 @@ static int find_database_of_copy(const struct call *c)
     return database;
 }
 
-bool spread_copy_command(struct spread *spread)
+bool multikey_copy_command(struct multikey *multikey)
 {
     struct scratch scratch;
-    struct scratch_need target = scratch_need_of(spread, 1, EXCERPT_HEAD);
-    target.database = find_database_of_copy(spread->c);
-    scratch_init(&scratch, spread);
-    scratch_add_key(&scratch, scratch_need_of(spread, 0, EXCERPT_WHOLE));
+    struct scratch_need target = scratch_need_of(multikey, 1, EXCERPT_HEAD);
+    target.database = find_database_of_copy(multikey->c);
+    scratch_init(&scratch, multikey);
+    scratch_add_key(&scratch, scratch_need_of(multikey, 0, EXCERPT_WHOLE));
     scratch_add_key(&scratch, target);
     return run_and_write_back(&scratch);
 }
@@ -63,14 +63,14 @@ static struct bytes field_of_pattern(struct bytes pattern)
 }
 
 /* Returns what the patterns need of each key that they name. */
-static struct scratch_need find_need_of_patterns(const struct spread *spread)
+static struct scratch_need find_need_of_patterns(const struct multikey *multikey)
 {
-    const struct call *c = spread->c;
-    struct bytes *fields = txn_allocate(spread->txn, (size_t)c->argc * sizeof(*fields));
+    const struct call *c = multikey->c;
+    struct bytes *fields = txn_allocate(multikey->txn, (size_t)c->argc * sizeof(*fields));
     struct scratch_need need = {
         .database = c->database, .kind = EXCERPT_FIELDS, .arguments = fields};
     for (int at = c->command->options_at, option;
-         (option = spread_next_option(c->command, c->argv, c->argc, &at)) != 0;) {
+         (option = multikey_next_option(c->command, c->argv, c->argc, &at)) != 0;) {
         fields[need.argument_count] = field_of_pattern(c->argv[option + 1]);
         need.argument_count += fields[need.argument_count].size > 0;
     }
@@ -88,12 +88,12 @@ static bool fetch_keys_of_patterns(struct scratch *scratch, struct scratch_need 
     return true;
 }
 
-bool spread_has_undeclared_keys(const struct command *command, const struct bytes *argv, int argc)
+bool multikey_has_undeclared_keys(const struct command *command, const struct bytes *argv, int argc)
 {
     if (!command_has_trait(command, TRAIT_KEY_PATTERNS))
         return false;
     for (int at = command->options_at, option;
-         (option = spread_next_option(command, argv, argc, &at)) != 0;) {
+         (option = multikey_next_option(command, argv, argc, &at)) != 0;) {
         struct bytes value = argv[option + 1];
         if ((bytes_is_word(argv[option], "by") || bytes_is_word(argv[option], "get")) &&
             value.size > 0 && memchr(value.data, '*', value.size) != NULL)
@@ -102,19 +102,19 @@ bool spread_has_undeclared_keys(const struct command *command, const struct byte
     return false;
 }
 
-bool spread_sort(struct spread *spread)
+bool multikey_sort(struct multikey *multikey)
 {
-    const struct call *c = spread->c;
-    if (!spread_has_undeclared_keys(c->command, c->argv, c->argc))
-        return spread_store_result(spread);
+    const struct call *c = multikey->c;
+    if (!multikey_has_undeclared_keys(c->command, c->argv, c->argc))
+        return multikey_store_result(multikey);
     struct scratch scratch;
-    struct scratch_need need = find_need_of_patterns(spread);
-    scratch_init(&scratch, spread);
+    struct scratch_need need = find_need_of_patterns(multikey);
+    scratch_init(&scratch, multikey);
     scratch.keeps_changes = true;
-    scratch_add_key(&scratch, scratch_need_of(spread, 0, EXCERPT_WHOLE));
-    if (spread->key_count > 1) { /* A pattern may name the destination, too. */
+    scratch_add_key(&scratch, scratch_need_of(multikey, 0, EXCERPT_WHOLE));
+    if (multikey->key_count > 1) { /* A pattern may name the destination, too. */
         struct scratch_need target = need;
-        target.key = spread_key(spread, 1);
+        target.key = multikey_key(multikey, 1);
         target.is_exclusive = true;
         scratch_add_key(&scratch, target);
     }

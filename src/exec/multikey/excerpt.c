@@ -110,7 +110,7 @@ static struct value *cut_value(struct call *c, const struct object *object, enum
 static bool check_size(struct call *c, uint64_t size)
 {
     if (size > EXCERPTS_SIZE_MAX)
-        call_error_and_fail_run(c, EXCERPTS_TOO_LARGE);
+        call_error_and_fail_task(c, EXCERPTS_TOO_LARGE);
     return size <= EXCERPTS_SIZE_MAX;
 }
 

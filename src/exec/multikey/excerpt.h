@@ -2,7 +2,7 @@
  * of its keys, the command has the same reply and events as with their complete values. Each
  * excerpt of a value with an unsuitable type is a head.
  *
- * A part replies nil for a missing key, and otherwise a bulk string:
+ * A participant replies nil for a missing key, and otherwise a bulk string:
  *
  *   excerpt := payload expire_ms:le64 type:u8           the type of the key, not of the payload */
 #pragma once

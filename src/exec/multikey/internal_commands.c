@@ -11,7 +11,7 @@
 #include "data/rdb/value.h"
 #include "data/registry/types.h"
 #include "exec/multikey/excerpt.h"
-#include "exec/multikey/spread.h"
+#include "exec/multikey/multikey.h"
 
 static const char *event_of_store(const struct call *c)
 {
@@ -124,7 +124,7 @@ static const struct command COMMANDS[] = {
     RESULT_ROW("sort", -2, generic_sort, 1),
 };
 
-const struct command *spread_find_internal_command(struct bytes name)
+const struct command *multikey_find_internal_command(struct bytes name)
 {
     for (size_t i = 0; i < COUNT_OF(COMMANDS); i++) {
         if (bytes_is_word(name, COMMANDS[i].name))

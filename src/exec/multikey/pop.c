@@ -9,7 +9,7 @@
  * of its keys has the type that it awaits (call_should_examine_keys). */
 static const struct scratch_key *choose_key(const struct scratch *scratch)
 {
-    const struct call *c = scratch->spread->c;
+    const struct call *c = scratch->multikey->c;
     uint8_t awaited_type = c->command->group == GROUP_LIST ? TYPE_LIST : TYPE_ZSET;
     const struct scratch_key *chosen = NULL;
     for (const struct scratch_key *key = scratch->first; key != NULL; key = key->next) {
@@ -21,20 +21,20 @@ static const struct scratch_key *choose_key(const struct scratch *scratch)
     return NULL;
 }
 
-static bool pop_from_key(const struct spread *spread, struct bytes key)
+static bool pop_from_key(const struct multikey *multikey, struct bytes key)
 {
-    struct call *c = spread->c;
-    int first = spread->keys[0].position, end = first + spread->key_count;
+    struct call *c = multikey->c;
+    int first = multikey->keys[0].position, end = first + multikey->key_count;
     if (end == c->argc) /* numkeys has taken the last option for a key, which is an error. */
-        return scratch_run_without_keys(spread);
-    struct bytes *argv = spread_copy_arguments(spread, first, 1 + c->argc - end);
+        return scratch_run_without_keys(multikey);
+    struct bytes *argv = multikey_copy_arguments(multikey, first, 1 + c->argc - end);
     if (c->command->key_specs[0].find == KEY_FIND_KEYNUM)
         argv[first - 1] = BYTES_LITERAL("1");
     argv[first] = key;
     memcpy(argv + first + 1, c->argv + end, (size_t)(c->argc - end) * sizeof(*argv));
     struct txn_call call =
-        spread_make_call(spread, key, txn_reply_flags(c), argv, first + 1 + c->argc - end);
-    if (!txn_execute(spread->txn, &call, 1))
+        multikey_make_call(multikey, key, txn_reply_flags(c), argv, first + 1 + c->argc - end);
+    if (!txn_execute(multikey->txn, &call, 1))
         return false;
     txn_pass_reply(c, &call.result);
     return true;
@@ -44,15 +44,15 @@ static bool pop_from_key(const struct spread *spread, struct bytes key)
  * message, and if one of them exists, no other shard is used. Workers with the same lists also
  * wait for each other there, instead of dying at each other's locks. A request that may already
  * have locks or reservations in other shards gains nothing. */
-static int count_leading_keys(const struct spread *spread)
+static int count_leading_keys(const struct multikey *multikey)
 {
-    const struct call *c = spread->c;
+    const struct call *c = multikey->c;
     if (c->in_transaction || c->block.was_blocked)
-        return spread->key_count;
-    uint32_t first = txn_shard_of_key(spread->txn, spread_key(spread, 0));
+        return multikey->key_count;
+    uint32_t first = txn_shard_of_key(multikey->txn, multikey_key(multikey, 0));
     int count = 1;
-    while (count < spread->key_count &&
-           txn_shard_of_key(spread->txn, spread_key(spread, count)) == first)
+    while (count < multikey->key_count &&
+           txn_shard_of_key(multikey->txn, multikey_key(multikey, count)) == first)
         count++;
     return count;
 }
@@ -60,46 +60,46 @@ static int count_leading_keys(const struct spread *spread)
 static bool fetch_heads(struct scratch *scratch, int from, int end)
 {
     for (int i = from; i < end; i++)
-        scratch_add_key(scratch, scratch_need_of(scratch->spread, i, EXCERPT_HEAD));
+        scratch_add_key(scratch, scratch_need_of(scratch->multikey, i, EXCERPT_HEAD));
     return scratch_fetch(scratch);
 }
 
-bool spread_pop(struct spread *spread)
+bool multikey_pop(struct multikey *multikey)
 {
     struct scratch scratch;
-    int leading = count_leading_keys(spread);
-    scratch_init(&scratch, spread);
-    txn_declare_lazily(spread->txn, NULL);
+    int leading = count_leading_keys(multikey);
+    scratch_init(&scratch, multikey);
+    txn_declare_lazily(multikey->txn, NULL);
     bool continues = fetch_heads(&scratch, 0, leading);
-    if (continues && leading < spread->key_count && choose_key(&scratch) == NULL)
-        continues = fetch_heads(&scratch, leading, spread->key_count);
+    if (continues && leading < multikey->key_count && choose_key(&scratch) == NULL)
+        continues = fetch_heads(&scratch, leading, multikey->key_count);
     if (continues) {
         const struct scratch_key *key = choose_key(&scratch);
-        continues =
-            key != NULL ? pop_from_key(spread, key->need.key) : scratch_run_without_keys(spread);
+        continues = key != NULL ? pop_from_key(multikey, key->need.key)
+                                : scratch_run_without_keys(multikey);
     }
     scratch_fini(&scratch);
     return continues;
 }
 
-bool spread_block(const struct spread *spread, const struct call_block *block)
+bool multikey_block(const struct multikey *multikey, const struct call_block *block)
 {
-    struct call *c = spread->c;
-    struct spread awaited = *spread;
+    struct call *c = multikey->c;
+    struct multikey awaited = *multikey;
     /* A move does not wait for its destination, which is its last key. */
-    awaited.key_count -= (spread->keys[spread->key_count - 1].flags & KEY_INSERT) != 0;
+    awaited.key_count -= (multikey->keys[multikey->key_count - 1].flags & KEY_INSERT) != 0;
     uint8_t wait[AWAIT_SIZE] = {[AWAIT_TYPE] = block->awaited_type,
                                 [AWAIT_GROUP] = block->awaits_group,
                                 [AWAIT_CLAIMS] = block->awaits_claims,
                                 [AWAIT_LEAVES_DATA] = block->leaves_data};
     struct bytes head[] = {BYTES_LITERAL(AWAIT_COMMAND), bytes_of(wait, sizeof(wait)),
                            block->awaited_group};
-    struct split split = spread_split_keys(
+    struct split split = multikey_split_keys(
         &awaited, (struct split_form){.head = head,
                                       .head_count = COUNT_OF(head),
                                       .width = 1,
                                       .flags = TXN_COMMAND_INTERNAL | TXN_COMMAND_MAY_BLOCK});
-    if (!spread_execute_checked(spread, split.calls, split.count))
+    if (!multikey_execute_checked(multikey, split.calls, split.count))
         return false;
     if (block->retry_ms > 0)
         call_retry_after(c, block->retry_ms);

@@ -6,57 +6,59 @@
 
 #include "exec/coordinator/steps.h"
 
-/* One command that spread_run executes. */
-struct spread {
+/* One command that multikey_run executes. */
+struct multikey {
     struct txn *txn;
     struct call *c;
     const struct command_key *keys; /* the declared keys, in the order of the key specs */
     int key_count;                  /* at least 1 */
 };
 
-typedef bool spread_rule_fn(struct spread *spread);
+typedef bool multikey_rule_fn(struct multikey *multikey);
 
 /* split.c: each shard runs the command with its own keys. */
-spread_rule_fn spread_mget, spread_mset, spread_sum, spread_migrate;
+multikey_rule_fn multikey_mget, multikey_mset, multikey_sum, multikey_migrate;
 /* pop.c: only the first key that exists is changed. */
-spread_rule_fn spread_pop;
+multikey_rule_fn multikey_pop;
 /* streams.c */
-spread_rule_fn spread_read_streams;
+multikey_rule_fn multikey_read_streams;
 /* pass.c: only the moved elements, or the result, leave the shard of the source. */
-spread_rule_fn spread_move_elements, spread_move_member, spread_store_result;
+multikey_rule_fn multikey_move_elements, multikey_move_member, multikey_store_result;
 /* copy.c: the command runs in scratch memory, with copies of its keys. */
-spread_rule_fn spread_copy_sources, spread_copy_command, spread_sort;
+multikey_rule_fn multikey_copy_sources, multikey_copy_command, multikey_sort;
 
-static inline struct bytes spread_key(const struct spread *spread, int index)
+static inline struct bytes multikey_key(const struct multikey *multikey, int index)
 {
-    return spread->c->argv[spread->keys[index].position];
+    return multikey->c->argv[multikey->keys[index].position];
 }
 
-/* Returns the name under which the parts find the command, if possible as the client spelled it. */
-struct bytes spread_command_name(const struct call *c);
+/* Returns the name under which the participants find the command, if possible as the client spelled
+ * it. */
+struct bytes multikey_command_name(const struct call *c);
 
 /* Returns the first `count` arguments with this name, and room for `more` arguments after them. */
-struct bytes *spread_copy_arguments(const struct spread *spread, int count, int more);
+struct bytes *multikey_copy_arguments(const struct multikey *multikey, int count, int more);
 
 /* Returns a call for the shard of the key, in the database of the command. Its arguments are a copy
  * of `argv` in the memory of the transaction; their bytes are borrowed. */
-struct txn_call spread_make_call(const struct spread *spread, struct bytes key, uint8_t flags,
-                                 const struct bytes *argv, int argc);
+struct txn_call multikey_make_call(const struct multikey *multikey, struct bytes key, uint8_t flags,
+                                   const struct bytes *argv, int argc);
 
 /* Returns a text in the memory of the transaction. */
-struct bytes spread_format_number(const struct spread *spread, int64_t number);
+struct bytes multikey_format_number(const struct multikey *multikey, int64_t number);
 
 /* Executes calls that the command has already checked. So any error fails the transaction. */
-MUST_USE bool spread_execute_checked(const struct spread *spread, struct txn_call *calls,
-                                     size_t count);
+MUST_USE bool multikey_execute_checked(const struct multikey *multikey, struct txn_call *calls,
+                                       size_t count);
 
-/* Fails the transaction because a part has replied something else than its command can reply (L11).
- * Returns false. */
-bool spread_fail_bad_reply(const struct spread *spread);
+/* Fails the transaction because a participant has replied something else than its command can reply
+ * (L11). Returns false. */
+bool multikey_fail_bad_reply(const struct multikey *multikey);
 
 /* Finds the next option of the command's key_options from argument *at on, and moves *at behind its
  * values. Returns the position of the option, or 0 if no complete option follows. */
-int spread_next_option(const struct command *command, const struct bytes *argv, int argc, int *at);
+int multikey_next_option(const struct command *command, const struct bytes *argv, int argc,
+                         int *at);
 
 /* ---- dividing the keys by shards (split.c) ---- */
 
@@ -77,10 +79,10 @@ struct split {
     uint32_t *call_of_key; /* for each key, its position in `calls` */
 };
 
-struct split spread_split_keys(const struct spread *spread, struct split_form form);
+struct split multikey_split_keys(const struct multikey *multikey, struct split_form form);
 
 /* ---- blocking (pop.c) ---- */
 
 /* Leaves a waiter in the queues of the keys, and blocks the command as `block` describes. REQUIRES:
  * the keys are locked, and the command function has blocked in scratch memory. */
-MUST_USE bool spread_block(const struct spread *spread, const struct call_block *block);
+MUST_USE bool multikey_block(const struct multikey *multikey, const struct call_block *block);

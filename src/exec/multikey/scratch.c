@@ -19,10 +19,10 @@ struct scratch_event {
 static void record_event(struct call *c, char event_class, const char *name, struct bytes key);
 static enum call_thread begin_long_work(struct call *c);
 
-void scratch_init(struct scratch *scratch, const struct spread *spread)
+void scratch_init(struct scratch *scratch, const struct multikey *multikey)
 {
-    const struct exec *exec = txn_exec(spread->txn);
-    *scratch = (struct scratch){.spread = spread,
+    const struct exec *exec = txn_exec(multikey->txn);
+    *scratch = (struct scratch){.multikey = multikey,
                                 .env = {.begin_long_work = begin_long_work,
                                         .notify = record_event,
                                         .long_work_min = exec->env.long_work_min,
@@ -70,25 +70,26 @@ void scratch_add_key(struct scratch *scratch, struct scratch_need need)
         key->need.is_exclusive = is_exclusive;
         return;
     }
-    key = txn_allocate(scratch->spread->txn, sizeof(*key));
+    key = txn_allocate(scratch->multikey->txn, sizeof(*key));
     *key = (struct scratch_key){.need = need};
     hash_index_add(&scratch->keys, &key->by_name, hash_bytes(need.key, scratch->types.hash_seed));
     *scratch->end = key;
     scratch->end = &key->next;
 }
 
-struct scratch_need scratch_need_of(const struct spread *spread, int index, enum excerpt_kind kind)
+struct scratch_need scratch_need_of(const struct multikey *multikey, int index,
+                                    enum excerpt_kind kind)
 {
-    return (struct scratch_need){.database = spread->c->database,
-                                 .key = spread_key(spread, index),
-                                 .is_exclusive = (spread->c->command->flags & CMD_WRITE) != 0,
+    return (struct scratch_need){.database = multikey->c->database,
+                                 .key = multikey_key(multikey, index),
+                                 .is_exclusive = (multikey->c->command->flags & CMD_WRITE) != 0,
                                  .kind = kind};
 }
 
-static struct txn_call make_fetch(const struct spread *spread, const struct scratch_need *need)
+static struct txn_call make_fetch(const struct multikey *multikey, const struct scratch_need *need)
 {
     int argc = 3 + need->argument_count;
-    struct bytes *argv = txn_allocate(spread->txn, (size_t)argc * sizeof(*argv) + 1);
+    struct bytes *argv = txn_allocate(multikey->txn, (size_t)argc * sizeof(*argv) + 1);
     uint8_t *kind = (uint8_t *)(argv + argc);
     *kind = (uint8_t)need->kind;
     argv[0] = need->is_exclusive ? BYTES_LITERAL(EXCERPT_FOR_CHANGE_COMMAND)
@@ -97,7 +98,7 @@ static struct txn_call make_fetch(const struct spread *spread, const struct scra
     argv[2] = bytes_of(kind, 1);
     for (int i = 0; i < need->argument_count; i++)
         argv[3 + i] = need->arguments[i];
-    return (struct txn_call){.shard = txn_shard_of_key(spread->txn, need->key),
+    return (struct txn_call){.shard = txn_shard_of_key(multikey->txn, need->key),
                              .database = (uint8_t)need->database,
                              .flags = TXN_COMMAND_INTERNAL,
                              .argv = argv,
@@ -106,25 +107,25 @@ static struct txn_call make_fetch(const struct spread *spread, const struct scra
 
 bool scratch_fetch(struct scratch *scratch)
 {
-    const struct spread *spread = scratch->spread;
+    const struct multikey *multikey = scratch->multikey;
     struct scratch_key *first = *scratch->unfetched;
     size_t count = 0;
     for (const struct scratch_key *key = first; key != NULL; key = key->next)
         count++;
-    struct txn_call *calls = txn_allocate(spread->txn, count * sizeof(*calls)), *call = calls;
+    struct txn_call *calls = txn_allocate(multikey->txn, count * sizeof(*calls)), *call = calls;
     for (const struct scratch_key *key = first; key != NULL; key = key->next)
-        *call++ = make_fetch(spread, &key->need);
+        *call++ = make_fetch(multikey, &key->need);
     scratch->unfetched = scratch->end;
-    if (!spread_execute_checked(spread, calls, count))
+    if (!multikey_execute_checked(multikey, calls, count))
         return false;
     call = calls;
     for (struct scratch_key *key = first; key != NULL; key = key->next, call++) {
         if (!excerpt_decode(call->result.reply, &key->excerpt))
-            return spread_fail_bad_reply(spread);
+            return multikey_fail_bad_reply(multikey);
         scratch->fetched_size += key->excerpt.payload.size;
     }
     if (scratch->fetched_size > EXCERPTS_SIZE_MAX)
-        txn_fail(spread->txn, BYTES_LITERAL(EXCERPTS_TOO_LARGE));
+        txn_fail(multikey->txn, BYTES_LITERAL(EXCERPTS_TOO_LARGE));
     return scratch->fetched_size <= EXCERPTS_SIZE_MAX;
 }
 
@@ -160,33 +161,33 @@ static enum call_thread begin_long_work(struct call *c)
                                                                  : CALL_SAME_THREAD;
 }
 
-static bool load_key(struct hot *hot, const struct scratch_key *key)
+static bool load_key(struct object_cache *cache, const struct scratch_key *key)
 {
-    struct keyspace *keyspace = hot->databases[key->need.database];
+    struct keyspace *keyspace = cache->databases[key->need.database];
     struct bytes name = key->need.key;
     struct rdb_result result;
     if (key->excerpt.type == TYPE_NONE)
         return true;
-    if (rdb_read_payload(key->excerpt.payload, &hot->env, &result) != RDB_OK)
+    if (rdb_read_payload(key->excerpt.payload, &cache->env, &result) != RDB_OK)
         return false;
-    uint64_t order = hot_order_of_key(hot, name);
+    uint64_t order = cache_order_of_key(cache, name);
     if (result.value == NULL)
-        (void)hot_set_string(hot, keyspace, order, name, NULL, buf_bytes(&result.text),
-                             key->excerpt.expire_ms);
+        (void)cache_set_string(cache, keyspace, order, name, NULL, buf_bytes(&result.text),
+                               key->excerpt.expire_ms);
     else
-        (void)hot_set_value(hot, keyspace, order, name, NULL, rdb_result_take_value(&result),
-                            key->excerpt.expire_ms);
+        (void)cache_set_value(cache, keyspace, order, name, NULL, rdb_result_take_value(&result),
+                              key->excerpt.expire_ms);
     rdb_result_free(&result);
     return true;
 }
 
-static void save_key(struct hot *hot, struct scratch_key *key)
+static void save_key(struct object_cache *cache, struct scratch_key *key)
 {
     char text[STRING_INT_TEXT_MAX];
     struct bytes name = key->need.key;
     struct object *object;
-    if (hot_find(hot, hot->databases[key->need.database], hot_order_of_key(hot, name), name,
-                 HOT_VALUE, &object) != HOT_PRESENT)
+    if (cache_find(cache, cache->databases[key->need.database], cache_order_of_key(cache, name),
+                   name, CACHE_VALUE, &object) != CACHE_PRESENT)
         return;
     struct rdb_source source = dump_source_of(object, text);
     source.is_lossless = true;
@@ -194,9 +195,9 @@ static void save_key(struct hot *hot, struct scratch_key *key)
     key->expire_ms = object_expire_ms(object);
 }
 
-static void prepare_call(struct scratch *scratch, struct hot *hot)
+static void prepare_call(struct scratch *scratch, struct object_cache *cache)
 {
-    const struct call *outer = scratch->spread->c;
+    const struct call *outer = scratch->multikey->c;
     struct call *c = &scratch->call;
     struct reply reply = {&scratch->reply, outer->reply.protocol, &scratch->bound};
     buf_clear(&scratch->reply);
@@ -214,7 +215,7 @@ static void prepare_call(struct scratch *scratch, struct hot *hot)
                      .random = outer->random,
                      .in_transaction = outer->in_transaction,
                      .env = &scratch->env,
-                     .entry_size_max = UINT64_MAX, /* The parts check their own entries. */
+                     .entry_size_max = UINT64_MAX, /* The participants check their own entries. */
                      .was_blocked = outer->block.was_blocked,
                      .is_timed_out = outer->block.is_timed_out,
                      .block_state = outer->block.state_out == NULL ? NULL : &scratch->block_state,
@@ -223,47 +224,48 @@ static void prepare_call(struct scratch *scratch, struct hot *hot)
         (void)call_enter_script_command(c, c->command, c->argv, c->argc, reply);
     if (call_is_from_upstream(outer))
         call_ignore_expiry(c);
-    call_use_shard(c, hot);
+    call_use_shard(c, cache);
 }
 
 static void run_in_new_memory(void *context)
 {
     struct scratch *scratch = context;
-    struct hot *hot = hot_new(scratch->types.hash_seed);
-    hot_set_shard(hot, (struct hot_shard){.last_slot = SLOT_COUNT - 1, .is_memory_only = true});
-    hot_set_encoding_limits(hot, &scratch->types);
-    hot_set_term(hot, 1);
-    hot_open_entry(hot, 1);
+    struct object_cache *cache = cache_new(scratch->types.hash_seed);
+    cache_set_shard(cache,
+                    (struct cache_shard){.last_slot = SLOT_COUNT - 1, .is_memory_only = true});
+    cache_set_encoding_limits(cache, &scratch->types);
+    cache_set_term(cache, 1);
+    cache_open_entry(cache, 1);
     for (struct scratch_key *key = scratch->first; key != NULL; key = key->next) {
         key->is_changed = false;
         buf_clear(&key->payload);
-        scratch->has_bad_excerpt |= !load_key(hot, key);
+        scratch->has_bad_excerpt |= !load_key(cache, key);
     }
-    prepare_call(scratch, hot);
+    prepare_call(scratch, cache);
     call_run(&scratch->call);
     for (struct scratch_key *key = scratch->first; key != NULL; key = key->next) {
         if (key->is_changed && scratch->keeps_changes)
-            save_key(hot, key);
+            save_key(cache, key);
     }
-    hot_free(hot);
+    cache_free(cache);
 }
 
 bool scratch_run(struct scratch *scratch)
 {
     ASSERT(*scratch->unfetched == NULL);
-    struct reply_bound *bound = scratch->spread->c->reply.bound;
+    struct reply_bound *bound = scratch->multikey->c->reply.bound;
     scratch->bound = bound != NULL ? *bound : (struct reply_bound){.size_max = SIZE_MAX};
     scratch->is_on_loop = scratch->fetched_size <= LOOP_SIZE_MAX;
     if (scratch->is_on_loop)
         run_in_new_memory(scratch);
     if (!scratch->is_on_loop || scratch->call.needs_fiber) {
         scratch->is_on_loop = false;
-        if (!txn_offload(scratch->spread->txn, run_in_new_memory, scratch))
+        if (!txn_offload(scratch->multikey->txn, run_in_new_memory, scratch))
             return false;
     }
     if (bound != NULL && scratch->bound.is_exceeded)
         bound->is_exceeded = true;
-    return !scratch->has_bad_excerpt || spread_fail_bad_reply(scratch->spread);
+    return !scratch->has_bad_excerpt || multikey_fail_bad_reply(scratch->multikey);
 }
 
 /* ---- the result ---- */
@@ -275,7 +277,7 @@ size_t scratch_add_missed_keys(struct scratch *scratch, struct scratch_need need
     for (struct scratch_event event; next_event(&rest, &event, &key);) {
         if (find_key(scratch, event.database, key) != NULL)
             continue;
-        uint8_t *copy = txn_allocate(scratch->spread->txn, key.size);
+        uint8_t *copy = txn_allocate(scratch->multikey->txn, key.size);
         memcpy(copy, key.data, key.size);
         need.key = bytes_of(copy, key.size);
         scratch_add_key(scratch, need);
@@ -286,70 +288,70 @@ size_t scratch_add_missed_keys(struct scratch *scratch, struct scratch_need need
 
 bool scratch_report(struct scratch *scratch)
 {
-    const struct spread *spread = scratch->spread;
+    const struct multikey *multikey = scratch->multikey;
     const struct call *c = &scratch->call;
     struct bytes rest = buf_bytes(&scratch->events), key;
-    ASSERT(!c->fails_run);
+    ASSERT(!c->fails_task);
     for (struct scratch_event event; next_event(&rest, &event, &key);) {
         struct bytes name = bytes_of(event.name, strlen(event.name));
-        txn_add_event(spread->txn, event.event_class,
+        txn_add_event(multikey->txn, event.event_class,
                       (struct txn_event){(uint8_t)event.database, name, key});
     }
-    txn_count_lookups(spread->txn, c->counts.hits, c->counts.misses);
+    txn_count_lookups(multikey->txn, c->counts.hits, c->counts.misses);
     if (c->block.is_blocked)
-        return spread_block(spread, &c->block);
-    reply_append(&spread->c->reply, buf_bytes(&scratch->reply));
+        return multikey_block(multikey, &c->block);
+    reply_append(&multikey->c->reply, buf_bytes(&scratch->reply));
     if (c->has_failed)
-        call_note_error(spread->c);
+        call_note_error(multikey->c);
     return true;
 }
 
-static struct txn_call make_write(const struct spread *spread, const struct scratch_key *key)
+static struct txn_call make_write(const struct multikey *multikey, const struct scratch_key *key)
 {
     struct bytes name = key->need.key;
     struct bytes restore[] = {BYTES_LITERAL("restore"),
                               name,
-                              spread_format_number(spread, key->expire_ms),
+                              multikey_format_number(multikey, key->expire_ms),
                               buf_bytes(&key->payload),
                               BYTES_LITERAL("replace"),
                               BYTES_LITERAL("absttl")};
     struct bytes del[] = {BYTES_LITERAL("del"), name};
     struct txn_call call =
         key->payload.size > 0
-            ? spread_make_call(spread, name, TXN_COMMAND_QUIET, restore, COUNT_OF(restore))
-            : spread_make_call(spread, name, TXN_COMMAND_QUIET, del, COUNT_OF(del));
+            ? multikey_make_call(multikey, name, TXN_COMMAND_QUIET, restore, COUNT_OF(restore))
+            : multikey_make_call(multikey, name, TXN_COMMAND_QUIET, del, COUNT_OF(del));
     call.database = (uint8_t)key->need.database;
     return call;
 }
 
 bool scratch_write_back(struct scratch *scratch)
 {
-    const struct spread *spread = scratch->spread;
+    const struct multikey *multikey = scratch->multikey;
     ASSERT(scratch->keeps_changes);
-    struct txn_call *calls = txn_allocate(spread->txn, scratch->keys.count * sizeof(*calls));
+    struct txn_call *calls = txn_allocate(multikey->txn, scratch->keys.count * sizeof(*calls));
     size_t count = 0;
     for (const struct scratch_key *key = scratch->first; key != NULL; key = key->next) {
         if (key->is_changed)
-            calls[count++] = make_write(spread, key);
+            calls[count++] = make_write(multikey, key);
     }
-    return spread_execute_checked(spread, calls, count);
+    return multikey_execute_checked(multikey, calls, count);
 }
 
-bool scratch_run_without_keys(const struct spread *spread)
+bool scratch_run_without_keys(const struct multikey *multikey)
 {
     struct scratch scratch;
-    scratch_init(&scratch, spread);
+    scratch_init(&scratch, multikey);
     bool continues = scratch_run(&scratch) && scratch_report(&scratch);
     scratch_fini(&scratch);
     return continues;
 }
 
-bool scratch_lock_keys(const struct spread *spread)
+bool scratch_lock_keys(const struct multikey *multikey)
 {
     struct scratch scratch;
-    scratch_init(&scratch, spread);
-    for (int i = 0; i < spread->key_count; i++)
-        scratch_add_key(&scratch, scratch_need_of(spread, i, EXCERPT_HEAD));
+    scratch_init(&scratch, multikey);
+    for (int i = 0; i < multikey->key_count; i++)
+        scratch_add_key(&scratch, scratch_need_of(multikey, i, EXCERPT_HEAD));
     bool continues = scratch_fetch(&scratch);
     scratch_fini(&scratch);
     return continues;

@@ -1,6 +1,6 @@
-/* Runs the unchanged function of a command at the coordinator, in *scratch memory*: a private hot
- * memory without rows, which has excerpts of the keys (excerpt.h). So the reply, the precedence of
- * errors, the events and the hits are those of one shard.
+/* Runs the unchanged function of a command at the coordinator, in *scratch memory*: a private
+ * object cache without rows, which has excerpts of the keys (excerpt.h). So the reply, the
+ * precedence of errors, the events and the hits are those of one shard.
  *
  *   scratch_add_key ... -> scratch_fetch -> scratch_run -> scratch_report -> scratch_write_back
  *
@@ -35,7 +35,7 @@ struct scratch_key {
 
 /* The rules only read the fields, except for keeps_changes. */
 struct scratch {
-    const struct spread *spread;
+    const struct multikey *multikey;
     bool keeps_changes; /* scratch_run serializes the changed keys for scratch_write_back */
     struct hash_index keys;
     struct scratch_key *first, **end, **unfetched;
@@ -54,7 +54,7 @@ struct scratch {
 };
 
 /* The struct must not move. */
-void scratch_init(struct scratch *scratch, const struct spread *spread);
+void scratch_init(struct scratch *scratch, const struct multikey *multikey);
 void scratch_fini(struct scratch *scratch);
 
 /* Adds a key, which is missing for the command otherwise. If it was added before, it keeps the
@@ -62,7 +62,8 @@ void scratch_fini(struct scratch *scratch);
 void scratch_add_key(struct scratch *scratch, struct scratch_need need);
 
 /* Returns the need for a declared key, without arguments. */
-struct scratch_need scratch_need_of(const struct spread *spread, int index, enum excerpt_kind kind);
+struct scratch_need scratch_need_of(const struct multikey *multikey, int index,
+                                    enum excerpt_kind kind);
 
 /* Locks the keys that were added since the last call, and reads their excerpts, in one round. */
 MUST_USE bool scratch_fetch(struct scratch *scratch);
@@ -83,7 +84,7 @@ MUST_USE bool scratch_report(struct scratch *scratch);
 MUST_USE bool scratch_write_back(struct scratch *scratch);
 
 /* Runs and reports the command as if none of its keys existed. It must not change any. */
-MUST_USE bool scratch_run_without_keys(const struct spread *spread);
+MUST_USE bool scratch_run_without_keys(const struct multikey *multikey);
 
 /* Only locks the declared keys exclusively. */
-MUST_USE bool scratch_lock_keys(const struct spread *spread);
+MUST_USE bool scratch_lock_keys(const struct multikey *multikey);

@@ -140,7 +140,7 @@ static bool block_action(struct call *c, int64_t wait_ms)
     return call_block(c, wait_ms, bytes_of(NULL, 0));
 }
 
-bool spread_run_service_action(struct txn *txn, struct call *c)
+bool multikey_run_service_action(struct txn *txn, struct call *c)
 {
     struct action_run run = {.txn = txn, .c = c};
     struct service_result result;

@@ -5,5 +5,5 @@
 
 #include "exec/coordinator/steps.h"
 
-/* Like spread_run, for the command of a service. */
-MUST_USE bool spread_run_service_action(struct txn *txn, struct call *c);
+/* Like multikey_run, for the command of a service. */
+MUST_USE bool multikey_run_service_action(struct txn *txn, struct call *c);

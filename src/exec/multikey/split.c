@@ -8,16 +8,17 @@
 /* ---- dividing the keys ---- */
 
 /* Chooses the call of each key, and counts the arguments of each call. */
-static void assign_keys(const struct spread *spread, struct split_form form, struct split *split)
+static void assign_keys(const struct multikey *multikey, struct split_form form,
+                        struct split *split)
 {
     uint32_t newest[EXEC_SHARDS_MAX]; /* of each shard, 1 plus the position of its last call */
-    memset(newest, 0, txn_exec(spread->txn)->shard_count * sizeof(*newest));
-    for (int i = 0; i < spread->key_count; i++) {
-        uint32_t shard = txn_shard_of_key(spread->txn, spread_key(spread, i));
+    memset(newest, 0, txn_exec(multikey->txn)->shard_count * sizeof(*newest));
+    for (int i = 0; i < multikey->key_count; i++) {
+        uint32_t shard = txn_shard_of_key(multikey->txn, multikey_key(multikey, i));
         if (newest[shard] == 0 || (form.keeps_order && newest[shard] != split->count)) {
             split->calls[split->count++] =
                 (struct txn_call){.shard = shard,
-                                  .database = (uint8_t)spread->c->database,
+                                  .database = (uint8_t)multikey->c->database,
                                   .flags = form.flags,
                                   .argc = form.head_count};
             newest[shard] = (uint32_t)split->count;
@@ -27,14 +28,14 @@ static void assign_keys(const struct spread *spread, struct split_form form, str
     }
 }
 
-struct split spread_split_keys(const struct spread *spread, struct split_form form)
+struct split multikey_split_keys(const struct multikey *multikey, struct split_form form)
 {
-    struct txn *txn = spread->txn;
-    size_t keys = (size_t)spread->key_count, shards = txn_exec(txn)->shard_count;
+    struct txn *txn = multikey->txn;
+    size_t keys = (size_t)multikey->key_count, shards = txn_exec(txn)->shard_count;
     size_t calls_max = form.keeps_order || keys < shards ? keys : shards;
     struct split split = {.calls = txn_allocate(txn, calls_max * sizeof(*split.calls)),
                           .call_of_key = txn_allocate(txn, keys * sizeof(uint32_t))};
-    assign_keys(spread, form, &split);
+    assign_keys(multikey, form, &split);
 
     size_t total = split.count * (size_t)form.head_count + keys * (size_t)form.width;
     struct bytes *arguments = txn_allocate(txn, total * sizeof(*arguments));
@@ -47,79 +48,80 @@ struct split spread_split_keys(const struct spread *spread, struct split_form fo
     }
     for (size_t i = 0; i < keys; i++) {
         for (int k = 0; k < form.width; k++)
-            *ends[split.call_of_key[i]]++ = spread->c->argv[spread->keys[i].position + k];
+            *ends[split.call_of_key[i]]++ = multikey->c->argv[multikey->keys[i].position + k];
     }
     return split;
 }
 
-static bool has_events(const struct spread *spread)
+static bool has_events(const struct multikey *multikey)
 {
-    return txn_exec(spread->txn)->limits.events[0] != 0;
+    return txn_exec(multikey->txn)->limits.events[0] != 0;
 }
 
 /* For a command that has only keys, or pairs of key and value, and fails for no reason of Redis. */
-static bool run_on_all_shards(const struct spread *spread, int width, struct split *split)
+static bool run_on_all_shards(const struct multikey *multikey, int width, struct split *split)
 {
-    struct bytes name = spread_command_name(spread->c);
-    *split = spread_split_keys(spread, (struct split_form){.head = &name,
-                                                           .head_count = 1,
-                                                           .width = width,
-                                                           .flags = txn_reply_flags(spread->c),
-                                                           .keeps_order = has_events(spread)});
-    return spread_execute_checked(spread, split->calls, split->count);
+    struct bytes name = multikey_command_name(multikey->c);
+    *split =
+        multikey_split_keys(multikey, (struct split_form){.head = &name,
+                                                          .head_count = 1,
+                                                          .width = width,
+                                                          .flags = txn_reply_flags(multikey->c),
+                                                          .keeps_order = has_events(multikey)});
+    return multikey_execute_checked(multikey, split->calls, split->count);
 }
 
 /* ---- MGET, MSET, DEL, UNLINK, EXISTS, TOUCH ---- */
 
-bool spread_mget(struct spread *spread)
+bool multikey_mget(struct multikey *multikey)
 {
-    struct reply *reply = &spread->c->reply;
+    struct reply *reply = &multikey->c->reply;
     struct split split;
     size_t total_size = 0, count;
-    if (!run_on_all_shards(spread, 1, &split))
+    if (!run_on_all_shards(multikey, 1, &split))
         return false;
-    struct bytes *values = txn_allocate(spread->txn, split.count * sizeof(*values));
+    struct bytes *values = txn_allocate(multikey->txn, split.count * sizeof(*values));
     for (size_t i = 0; i < split.count; i++) {
         values[i] = split.calls[i].result.reply;
         if (!resp_read_head(&values[i], RESP_ARRAY, &count))
-            return spread_fail_bad_reply(spread);
+            return multikey_fail_bad_reply(multikey);
         total_size += values[i].size;
     }
-    reply_array(reply, (size_t)spread->key_count);
+    reply_array(reply, (size_t)multikey->key_count);
     reply_reserve(reply, total_size);
-    for (int i = 0; i < spread->key_count; i++) {
+    for (int i = 0; i < multikey->key_count; i++) {
         struct bytes value = resp_read_reply(&values[split.call_of_key[i]]);
         if (value.size == 0)
-            return spread_fail_bad_reply(spread);
+            return multikey_fail_bad_reply(multikey);
         reply_append(reply, value);
     }
     return true;
 }
 
-bool spread_mset(struct spread *spread)
+bool multikey_mset(struct multikey *multikey)
 {
     struct split split;
-    if (spread->c->argc % 2 == 0) /* The command function has the error. */
-        return scratch_run_without_keys(spread);
-    if (!run_on_all_shards(spread, 2, &split))
+    if (multikey->c->argc % 2 == 0) /* The command function has the error. */
+        return scratch_run_without_keys(multikey);
+    if (!run_on_all_shards(multikey, 2, &split))
         return false;
-    reply_ok(&spread->c->reply);
+    reply_ok(&multikey->c->reply);
     return true;
 }
 
-bool spread_sum(struct spread *spread)
+bool multikey_sum(struct multikey *multikey)
 {
     struct split split;
     int64_t sum = 0, count;
-    if (!run_on_all_shards(spread, 1, &split))
+    if (!run_on_all_shards(multikey, 1, &split))
         return false;
     for (size_t i = 0; i < split.count; i++) {
         struct bytes rest = split.calls[i].result.reply;
         if (!resp_read_integer(&rest, &count) || count < 0 || count >= split.calls[i].argc)
-            return spread_fail_bad_reply(spread);
+            return multikey_fail_bad_reply(multikey);
         sum += count;
     }
-    reply_int(&spread->c->reply, sum);
+    reply_int(&multikey->c->reply, sum);
     return true;
 }
 
@@ -135,24 +137,24 @@ static int rank_migration(const struct txn_result *result)
 
 /* Each shard sends its keys over a connection of its own. No attempt can undo this. So all keys are
  * locked first, and the request does not start again afterwards. */
-bool spread_migrate(struct spread *spread)
+bool multikey_migrate(struct multikey *multikey)
 {
-    struct call *c = spread->c;
+    struct call *c = multikey->c;
     if (c->in_transaction || c->argv[3].size > 0) /* The command function has the errors. */
-        return scratch_run_without_keys(spread);
-    if (!scratch_lock_keys(spread))
+        return scratch_run_without_keys(multikey);
+    if (!scratch_lock_keys(multikey))
         return false;
-    int head_count = spread->keys[0].position;
-    const struct bytes *head = spread_copy_arguments(spread, head_count, 0);
-    struct split split = spread_split_keys(
-        spread, (struct split_form){.head = head,
-                                    .head_count = head_count,
-                                    .width = 1,
-                                    .flags = txn_reply_flags(c) | TXN_COMMAND_MAY_BLOCK});
-    txn_set_abort_error(spread->txn,
+    int head_count = multikey->keys[0].position;
+    const struct bytes *head = multikey_copy_arguments(multikey, head_count, 0);
+    struct split split = multikey_split_keys(
+        multikey, (struct split_form){.head = head,
+                                      .head_count = head_count,
+                                      .width = 1,
+                                      .flags = txn_reply_flags(c) | TXN_COMMAND_MAY_BLOCK});
+    txn_set_abort_error(multikey->txn,
                         "IOERR a shard lost its leader during MIGRATE. No key was deleted, but the "
                         "target server may have stored some");
-    if (!txn_execute(spread->txn, split.calls, split.count))
+    if (!txn_execute(multikey->txn, split.calls, split.count))
         return false;
     const struct txn_result *chosen = &split.calls[0].result;
     for (size_t i = 1; i < split.count; i++) {

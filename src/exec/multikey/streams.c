@@ -23,15 +23,15 @@ static bool reads_group(const struct call *c)
 
 static void add_streams(struct scratch *scratch)
 {
-    const struct call *c = scratch->spread->c;
+    const struct call *c = scratch->multikey->c;
     const struct bytes *group = NULL;
     for (int at = c->command->options_at, option;
-         (option = spread_next_option(c->command, c->argv, c->argc, &at)) != 0;) {
+         (option = multikey_next_option(c->command, c->argv, c->argc, &at)) != 0;) {
         if (call_is_word(c, option, "group"))
             group = &c->argv[option + 1];
     }
-    for (int i = 0; i < scratch->spread->key_count; i++) {
-        struct scratch_need need = scratch_need_of(scratch->spread, i, EXCERPT_STREAM);
+    for (int i = 0; i < scratch->multikey->key_count; i++) {
+        struct scratch_need need = scratch_need_of(scratch->multikey, i, EXCERPT_STREAM);
         need.arguments = group;
         need.argument_count = group != NULL;
         scratch_add_key(scratch, need);
@@ -49,27 +49,27 @@ static bool is_decided(const struct scratch *scratch)
 }
 
 /* Returns the id after which a stream is read. A blocked request has stored what `$` meant. */
-static struct bytes find_id(const struct spread *spread, int index)
+static struct bytes find_id(const struct multikey *multikey, int index)
 {
-    const struct call *c = spread->c;
-    if (reads_group(c) || c->block.state.size != (size_t)spread->key_count * STATE_ID_SIZE)
-        return c->argv[spread->keys[index].position + spread->key_count];
+    const struct call *c = multikey->c;
+    if (reads_group(c) || c->block.state.size != (size_t)multikey->key_count * STATE_ID_SIZE)
+        return c->argv[multikey->keys[index].position + multikey->key_count];
     struct fields id =
         fields_of(bytes_of(c->block.state.data + (size_t)index * STATE_ID_SIZE, STATE_ID_SIZE));
     uint64_t ms = read_u64(&id), seq = read_u64(&id);
-    char *text = txn_allocate(spread->txn, ID_TEXT_SIZE);
+    char *text = txn_allocate(multikey->txn, ID_TEXT_SIZE);
     return bytes_of(text, (size_t)snprintf(text, ID_TEXT_SIZE, "%" PRIu64 "-%" PRIu64, ms, seq));
 }
 
-static struct txn_call make_read(const struct spread *spread, int index)
+static struct txn_call make_read(const struct multikey *multikey, int index)
 {
-    const struct call *c = spread->c;
-    int first = spread->keys[0].position;
-    struct bytes *argv = spread_copy_arguments(spread, first, 2);
-    argv[first] = spread_key(spread, index);
-    argv[first + 1] = find_id(spread, index);
+    const struct call *c = multikey->c;
+    int first = multikey->keys[0].position;
+    struct bytes *argv = multikey_copy_arguments(multikey, first, 2);
+    argv[first] = multikey_key(multikey, index);
+    argv[first + 1] = find_id(multikey, index);
     uint8_t flags = txn_reply_flags(c) | (reads_group(c) ? TXN_COMMAND_INTERNAL : 0);
-    return spread_make_call(spread, argv[first], flags, argv, first + 2);
+    return multikey_make_call(multikey, argv[first], flags, argv, first + 2);
 }
 
 /* Appends the row of a stream to the reply, and returns whether there is one. Otherwise the result
@@ -85,14 +85,14 @@ static bool append_row(struct reply *reply, struct bytes result, int64_t *retry_
     return result.size > 0;
 }
 
-static bool read_entries(const struct spread *spread, struct call_block block)
+static bool read_entries(const struct multikey *multikey, struct call_block block)
 {
-    struct reply *reply = &spread->c->reply;
-    size_t count = (size_t)spread->key_count, rows = 0;
-    struct txn_call *calls = txn_allocate(spread->txn, count * sizeof(*calls));
-    for (int i = 0; i < spread->key_count; i++)
-        calls[i] = make_read(spread, i);
-    if (!spread_execute_checked(spread, calls, count))
+    struct reply *reply = &multikey->c->reply;
+    size_t count = (size_t)multikey->key_count, rows = 0;
+    struct txn_call *calls = txn_allocate(multikey->txn, count * sizeof(*calls));
+    for (int i = 0; i < multikey->key_count; i++)
+        calls[i] = make_read(multikey, i);
+    if (!multikey_execute_checked(multikey, calls, count))
         return false;
     struct buf table = {0};
     struct reply table_reply = {.out = &table, .protocol = reply->protocol, .bound = reply->bound};
@@ -106,17 +106,17 @@ static bool read_entries(const struct spread *spread, struct call_block block)
         reply_null_array(reply);
     }
     buf_free(&table);
-    return rows > 0 || !block.is_blocked || spread_block(spread, &block);
+    return rows > 0 || !block.is_blocked || multikey_block(multikey, &block);
 }
 
-bool spread_read_streams(struct spread *spread)
+bool multikey_read_streams(struct multikey *multikey)
 {
     struct scratch scratch;
-    scratch_init(&scratch, spread);
+    scratch_init(&scratch, multikey);
     add_streams(&scratch);
     bool continues = scratch_fetch(&scratch) && scratch_run(&scratch) &&
                      (is_decided(&scratch) ? scratch_report(&scratch)
-                                           : read_entries(spread, scratch.call.block));
+                                           : read_entries(multikey, scratch.call.block));
     scratch_fini(&scratch);
     return continues;
 }

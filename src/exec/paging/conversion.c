@@ -1,6 +1,6 @@
 #include "exec/paging/conversion.h"
 
-#include "data/keyspace/hot_pages.h"
+#include "data/keyspace/cache_pages.h"
 #include "data/paged/builder.h"
 #include "data/registry/types.h"
 #include "exec/load/load.h"
@@ -67,7 +67,7 @@ static void become_idle(struct conversion *conversion)
     struct exec_shard *es = conversion->rows.es;
     free_value_state(conversion);
     conversion->stage = CONVERSION_IDLE;
-    hot_freeze_value(es->hot, 0);
+    cache_freeze_value(es->cache, 0);
     loader_end_conversion_wait(es);
 }
 
@@ -75,12 +75,12 @@ static void become_idle(struct conversion *conversion)
 static void refuse_value(struct conversion *conversion, const char *why)
 {
     struct exec_shard *es = conversion->rows.es;
-    struct paging_policy policy = es->hot->pages->policy;
+    struct paging_policy policy = es->cache->pages->policy;
     log_write_limited(es->exec->log, es->exec->now.boot_us, LOG_LEVEL_WARNING,
                       "Shard %u: a large value could not be converted for paging: %s", es->id, why);
     conversion->refused_id = policy.refused_id = conversion->object_id;
     conversion->refused_until_us = es->exec->now.boot_us + REFUSED_US;
-    hot_set_paging_policy(es->hot, &policy);
+    cache_set_paging_policy(es->cache, &policy);
     become_idle(conversion);
 }
 
@@ -94,7 +94,7 @@ static void propose_changes(struct conversion *conversion)
 /* ---- finding the value ---- */
 
 struct found_value {
-    enum hot_found found;
+    enum cache_found found;
     struct keyspace *keyspace;
     struct object *object;
 };
@@ -102,19 +102,19 @@ struct found_value {
 /* After FINDING, another value under the same key counts as missing. */
 static struct found_value find_value(const struct conversion *conversion)
 {
-    struct hot *hot = conversion->rows.es->hot;
+    struct object_cache *cache = conversion->rows.es->cache;
     const struct candidate_key *key = &conversion->key;
-    struct found_value at = {HOT_MISSING, hot_find_keyspace(hot, key->keyspace_id), NULL};
+    struct found_value at = {CACHE_MISSING, cache_find_keyspace(cache, key->keyspace_id), NULL};
     if (at.keyspace != NULL)
-        at.found =
-            hot_find(hot, at.keyspace, key->order, buf_bytes(&key->name), HOT_HEAD, &at.object);
-    if (at.found != HOT_PRESENT)
+        at.found = cache_find(cache, at.keyspace, key->order, buf_bytes(&key->name), CACHE_HEAD,
+                              &at.object);
+    if (at.found != CACHE_PRESENT)
         return at;
     const struct value *value =
         at.object->encoding == ENCODING_VALUE ? object_tail_pointer(at.object) : NULL;
     if (value == NULL ||
         (conversion->stage != CONVERSION_FINDING && value->object_id != conversion->object_id))
-        at.found = HOT_MISSING;
+        at.found = CACHE_MISSING;
     return at;
 }
 
@@ -136,10 +136,10 @@ static bool load_head(struct conversion *conversion, struct found_value at)
 static bool take_candidate(struct conversion *conversion)
 {
     struct exec_shard *es = conversion->rows.es;
-    struct hot_pages *pages = es->hot->pages;
+    struct cache_pages *pages = es->cache->pages;
     if (pages->unfinished_index_id != 0) {
         open_entry_begin(es);
-        hot_discard_unfinished_index(es->hot);
+        cache_discard_unfinished_index(es->cache);
         propose_changes(conversion);
         return false;
     }
@@ -156,7 +156,7 @@ static bool take_candidate(struct conversion *conversion)
 static bool freeze_value(struct conversion *conversion, const struct object *object)
 {
     struct exec_shard *es = conversion->rows.es;
-    if (!hot_should_convert_object(es->hot, object)) {
+    if (!cache_should_convert_object(es->cache, object)) {
         become_idle(conversion);
         return true;
     }
@@ -164,7 +164,7 @@ static bool freeze_value(struct conversion *conversion, const struct object *obj
     conversion->object_id = value->object_id;
     conversion->has_expiring_elements = value_earliest_expiry_ms(value) != 0;
     conversion->stage = CONVERSION_FROZEN;
-    hot_freeze_value(es->hot, value->object_id);
+    cache_freeze_value(es->cache, value->object_id);
     propose_changes(conversion);
     return true;
 }
@@ -188,14 +188,14 @@ static bool convert_frozen_value(struct conversion *conversion, struct found_val
     struct exec_shard *es = conversion->rows.es;
     open_entry_begin(es);
     if (object_is_paged(at.object)) {
-        hot_remove_index(es->hot, at.keyspace, at.object);
+        cache_remove_index(es->cache, at.keyspace, at.object);
         es->exec->counters.index_removals++;
         become_idle(conversion);
         return true;
     }
     conversion->builder =
         paged_builder_new(type_of(at.object->type)->paged, conversion->object_id,
-                          hot_begin_index(es->hot), es->hot->pages->policy.limits);
+                          cache_begin_index(es->cache), es->cache->pages->policy.limits);
     propose_changes(conversion);
     bool has_pass = begin_pass(conversion);
     ASSERT(has_pass);
@@ -216,7 +216,7 @@ static bool log_index_rows(struct conversion *conversion)
     if (is_valid && rows.size > 0) {
         open_entry_close(es); /* Both parts together could exceed entry-max. */
         open_entry_begin(es);
-        hot_add_rows(es->hot, buf_bytes(&rows));
+        cache_add_rows(es->cache, buf_bytes(&rows));
         propose_changes(conversion);
     }
     buf_free(&rows);
@@ -242,7 +242,8 @@ static bool finish_index(struct conversion *conversion, struct found_value at)
 {
     struct exec_shard *es = conversion->rows.es;
     open_entry_begin(es);
-    hot_finish_index(es->hot, at.keyspace, at.object, paged_builder_finish(conversion->builder));
+    cache_finish_index(es->cache, at.keyspace, at.object,
+                       paged_builder_finish(conversion->builder));
     conversion->builder = NULL;
     es->exec->counters.index_builds++;
     propose_changes(conversion);
@@ -267,7 +268,7 @@ static bool continue_with_value(struct conversion *conversion, struct found_valu
         return continue_pass(conversion);
     if (conversion->stage == CONVERSION_APPLYING && begin_pass(conversion))
         return true;
-    if (at.found == HOT_COLD)
+    if (at.found == CACHE_COLD)
         return load_head(conversion, at);
     conversion->head_loads = 0;
     if (conversion->stage == CONVERSION_FINDING)
@@ -276,9 +277,9 @@ static bool continue_with_value(struct conversion *conversion, struct found_valu
                                                   : finish_index(conversion, at);
 }
 
-/* The K row that a part will write, or has written into its P row, names the present index. A lock
- * alone does not end the conversion, because its part may wait for the index. */
-static bool is_changed_by_part(const struct conversion *conversion, struct found_value at)
+/* The K row that a participant will write, or has written into its P row, names the present index.
+ * A lock alone does not end the conversion, because its participant may wait for the index. */
+static bool is_changed_by_participant(const struct conversion *conversion, struct found_value at)
 {
     return (at.object != NULL && object_is_held(at.object)) ||
            locking_is_key_prepared(conversion->rows.es, at.keyspace,
@@ -292,10 +293,10 @@ static bool do_step(struct conversion *conversion)
     if (conversion->stage == CONVERSION_IDLE)
         return take_candidate(conversion);
     struct found_value at = find_value(conversion);
-    if (at.found == HOT_MISSING || is_changed_by_part(conversion, at))
+    if (at.found == CACHE_MISSING || is_changed_by_participant(conversion, at))
         become_idle(conversion);
     else if (conversion->stage != CONVERSION_FINDING &&
-             conversion->rows.es->hot->pages->frozen_id == 0)
+             conversion->rows.es->cache->pages->frozen_id == 0)
         refuse_value(conversion, "a command that does not declare its key has changed it");
     else
         return continue_with_value(conversion, at);
@@ -305,7 +306,7 @@ static bool do_step(struct conversion *conversion)
 bool conversion_has_work(const struct conversion *conversion)
 {
     const struct exec_shard *es = conversion->rows.es;
-    const struct hot_pages *pages = es->hot->pages;
+    const struct cache_pages *pages = es->cache->pages;
     return conversion->stage != CONVERSION_IDLE || pages->candidates.count > 0 ||
            pages->unfinished_index_id != 0 || loads_of(es)->conversion != NULL;
 }
@@ -313,7 +314,7 @@ bool conversion_has_work(const struct conversion *conversion)
 void conversion_continue(struct conversion *conversion)
 {
     struct exec_shard *es = conversion->rows.es;
-    struct hot_pages *pages = es->hot->pages;
+    struct cache_pages *pages = es->cache->pages;
     bool is_idle = conversion->stage == CONVERSION_IDLE;
     if (!conversion_has_work(conversion))
         return;

@@ -2,7 +2,7 @@
 
 #include "base/util/mem.h"
 #include "commands/core/call_run.h"
-#include "data/keyspace/hot_pages.h"
+#include "data/keyspace/cache_pages.h"
 #include "exec/catalog/following.h"
 #include "exec/paging/conversion.h"
 #include "exec/paging/search.h"
@@ -71,16 +71,16 @@ static struct paging_policy choose_sizes(const struct exec *exec)
     const struct exec_limits *limits = &exec->limits;
     struct paging_policy policy = {0};
     if (limits->paged_size_min != 0) {
-        policy.hot_min = policy.cold_min = limits->paged_size_min;
+        policy.cache_min = policy.cold_min = limits->paged_size_min;
         policy.kept_min = limits->paged_size_min / KEPT_SHARE;
         return policy;
     }
     if (limits->evicts_from_memory) /* All data are in memory. */
         return (struct paging_policy){
-            .hot_min = UINT64_MAX, .cold_min = UINT64_MAX, .kept_min = UINT64_MAX};
+            .cache_min = UINT64_MAX, .cold_min = UINT64_MAX, .kept_min = UINT64_MAX};
     uint64_t data_size = counters_data_size(exec), large = share_of_memory(exec, SHARE_IF_DATA_FIT);
     bool fits = data_size <= limits->memory_max;
-    policy.hot_min = fits ? large : share_of_memory(exec, SHARE_IF_DATA_EXCEED);
+    policy.cache_min = fits ? large : share_of_memory(exec, SHARE_IF_DATA_EXCEED);
     policy.cold_min = fits ? large : PAGED_SIZE_MIN;
     policy.kept_min = (data_size <= limits->memory_max / 2 ? large : PAGED_SIZE_MIN) / KEPT_SHARE;
     return policy;
@@ -116,7 +116,7 @@ void paging_continue(struct exec *exec, bool is_stopping)
         struct paging_policy policy = common;
         policy.converts &= exec_leads(es) && es->stall.reason == NULL && !following_is_on(es);
         policy.refused_id = conversion_refused_id(&paging_of(es)->conversion);
-        hot_set_paging_policy(es->hot, &policy);
+        cache_set_paging_policy(es->cache, &policy);
         conversion_continue(&paging_of(es)->conversion);
         paging_search_continue(&paging_of(es)->search);
     }

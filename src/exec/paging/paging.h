@@ -13,12 +13,12 @@ void paging_continue(struct exec *exec, bool is_stopping);
 /* Returns whether a value of the shard is being converted, or waits for that. */
 bool paging_has_conversion_work(const struct exec_shard *es);
 
-/* Continues only the conversion of one shard. To be called when a suspended run has ended, because
- * the next run may hold the shard again before the turn ends. */
+/* Continues only the conversion of one shard. To be called when a suspended task has ended, because
+ * the next task may hold the shard again before the turn ends. */
 void paging_continue_conversion(struct exec_shard *es);
 
 /* Returns whether the request would change the elements of the value that is being converted. It
- * must then join loader_await_conversion. REQUIRES: hot_has_frozen_value. */
+ * must then join loader_await_conversion. REQUIRES: cache_has_frozen_value. */
 bool paging_would_disturb_conversion(const struct exec_shard *es, const struct request *request);
 
 /* Returns the size of the largest string that a command may load, and of the largest reply that it

@@ -1,6 +1,6 @@
 /* A decision passes through these states:
  *
- *   PROPOSED --applied--> REPORTED --all parts have finished--> DELETABLE --> DELETED --applied-->
+ *   PROPOSED --applied--> REPORTED --all have finished--> DELETABLE --> DELETED --applied-->
  */
 #include "exec/participant/decisions.h"
 
@@ -33,7 +33,7 @@ struct decision {
 struct decisions {
     struct exec *exec;
     struct txn_wire *wire;
-    const struct parts_coordinators *coordinators;
+    const struct participants_coordinators *coordinators;
     struct hash_index by_id;
     struct list all;
     uint64_t deletable_count;
@@ -41,7 +41,7 @@ struct decisions {
 };
 
 struct decisions *decisions_new(struct exec *exec, struct txn_wire *wire,
-                                const struct parts_coordinators *coordinators)
+                                const struct participants_coordinators *coordinators)
 {
     struct decisions *decisions =
         mem_zero(sizeof(*decisions) + exec->shard_count * sizeof(*decisions->deletable));
@@ -127,7 +127,7 @@ static void send_commit(const struct decisions *decisions, const struct decision
 
 static void report(struct decisions *decisions, struct decision *decision)
 {
-    const struct parts_coordinators *coordinators = decisions->coordinators;
+    const struct participants_coordinators *coordinators = decisions->coordinators;
     struct txn_position position;
     for (struct bytes rest = buf_bytes(&decision->unfinished); txn_position_next(&rest, &position);)
         send_commit(decisions, decision,
@@ -171,14 +171,15 @@ void decisions_answer_query(struct decisions *decisions, uint64_t node,
                             const struct txn_message *query)
 {
     const struct exec_shard *es = &decisions->exec->shards[query->id.shard];
-    const struct parts_coordinators *coordinators = decisions->coordinators;
+    const struct participants_coordinators *coordinators = decisions->coordinators;
     const struct decision *decision = find_decision(decisions, query->id);
     if (!exec_leads(es) || es->leadership.term < query->id.term ||
         (!shard_may_execute(es->shard) && !NODE_MUTANT(txn_report_before_ready)))
         return;
     if (decision != NULL && decision->state != DECISION_PROPOSED)
         send_commit(decisions, decision, node, query->shard);
-    /* The planted bug spares the part in the first shard, whose abort would prevent the commit. */
+    /* The planted bug spares the participant in the first shard, whose abort would prevent the
+     * commit. */
     bool ignores_attempt = NODE_MUTANT(txn_running_is_aborted) && query->shard != query->id.shard;
     if (decision != NULL ||
         (coordinators->is_running(coordinators->ctx, query->id) && !ignores_attempt))
@@ -195,7 +196,7 @@ static void add_row(struct exec_shard *es, enum row_op op, struct txn_id id, str
     struct buf key = {0}, row = {0};
     txn_row_key_append(&key, ROW_KIND_DECISION, id);
     rows_append(&row, op, buf_bytes(&key), value);
-    hot_add_rows(es->hot, buf_bytes(&row));
+    cache_add_rows(es->cache, buf_bytes(&row));
     buf_free(&key);
     buf_free(&row);
 }
@@ -208,7 +209,7 @@ void decisions_propose(struct decisions *decisions, struct txn_id id, struct byt
     struct decision *decision = add_decision(decisions, id);
     if (!NODE_MUTANT(txn_report_before_commit))
         return;
-    set_positions(decisions, decision, positions, es->hot->open_index);
+    set_positions(decisions, decision, positions, es->cache->open_index);
     report(decisions, decision);
 }
 
@@ -253,8 +254,8 @@ static void delete_rows(struct decisions *decisions, struct exec_shard *es)
 {
     const struct list *deletable = &decisions->deletable[es->id];
     const struct decision *oldest = CONTAINER_OF(deletable->next, struct decision, deletable_link);
-    if (!leader_may_change_shard(es) ||
-        (oldest->due_us > es->exec->now.boot_us && !(es->hot->is_open && hot_has_changes(es->hot))))
+    if (!leader_may_change_shard(es) || (oldest->due_us > es->exec->now.boot_us &&
+                                         !(es->cache->is_open && cache_has_changes(es->cache))))
         return;
     while (!list_is_empty(deletable)) {
         struct decision *decision = CONTAINER_OF(deletable->next, struct decision, deletable_link);

@@ -1,14 +1,14 @@
 /* The D rows of all shards of this node. Every replica has those that it has applied. The leader
- * sends their outcome until each part has finished, deletes them, and answers queries. */
+ * sends their outcome until each participant has finished, deletes them, and answers queries. */
 #pragma once
 
-#include "exec/participant/parts.h"
+#include "exec/participant/participants.h"
 
 struct decisions;
 
 /* Borrows the wire and the coordinators. */
 struct decisions *decisions_new(struct exec *exec, struct txn_wire *wire,
-                                const struct parts_coordinators *coordinators);
+                                const struct participants_coordinators *coordinators);
 void decisions_free(struct decisions *decisions);
 
 /* Adds a D row to the open entry of the shard id.shard. */

@@ -33,17 +33,17 @@ struct remote_waiters *remote_waiters_new(uint32_t shard_count);
 void remote_waiters_free(struct remote_waiters *all);
 
 /* Adds a waiter for the keys of a command that has called call_block, or lets the waiter of this
- * age sleep again. REQUIRES: the part of the attempt locks these keys. */
+ * age sleep again. REQUIRES: the participant of the attempt locks these keys. */
 void remote_waiters_add(struct exec_shard *es, struct remote_origin origin, const struct call *c);
 
 /* To be called directly before a step takes its locks. Ends the reservation of its request. */
 void remote_waiters_note_step(struct exec_shard *es, struct txn_age age);
 
-/* To be called when a part is asked to vote or to commit. Unless it has blocked again, its request
- * no longer waits, and the next waiter is woken before any other request gets the keys. */
+/* To be called when a participant is asked to vote or to commit. Unless it has blocked again, its
+ * request no longer waits, and the next waiter is woken before any other request gets the keys. */
 void remote_waiters_note_last_step(struct exec_shard *es, struct txn_age age);
 
-/* To be called when a part has ended. */
+/* To be called when a participant has ended. */
 void remote_waiters_note_unlock(struct exec_shard *es, struct txn_age age);
 
 /* Removes the waiter that this attempt has added, unless a later attempt has taken it over. */

@@ -5,22 +5,22 @@
 #include "base/util/mutants.h"
 #include "commands/core/call_run.h"
 #include "commands/lua/engine.h"
-#include "data/keyspace/hot_pages.h"
+#include "data/keyspace/cache_pages.h"
 #include "data/keyspace/watch.h"
-#include "exec/load/bulk_load.h"
+#include "exec/load/batch_preload.h"
 #include "exec/load/load.h"
 #include "exec/paging/paging.h"
-#include "exec/participant/part.h"
+#include "exec/participant/participant.h"
 #include "exec/participant/remote_waiters.h"
 #include "exec/state/call_counts.h"
 #include "exec/state/gate.h"
 #include "exec/state/open_entry.h"
-#include "exec/task/run.h"
 #include "exec/task/suspend.h"
+#include "exec/task/task.h"
 #include "exec/txn/too_large.h"
 
 enum {
-    PART_SIZE_MAX = 128 << 20,
+    PARTICIPANT_SIZE_MAX = 128 << 20,
     LOCKS_MAX = 1000000, /* on a node; further transactions wait before their first lock */
     /* The results of one step; the rest of a message is left for the events of its last command. */
     RESULTS_SIZE_MAX = TXN_MESSAGE_MAX - (64 << 20),
@@ -37,15 +37,15 @@ struct step_input {
     struct bytes *arguments;
     bool has_locks;
     uint64_t last_change_index; /* of the shard at the first admission, plus 1 */
-    uint64_t background_count;  /* of the parts at the first admission, plus 1 */
+    uint64_t background_count;  /* of the participants at the first admission, plus 1 */
 };
 
 struct step {
     struct request request;
     struct request_step traits;
     struct exec_shard *es;
-    struct list link;  /* parts->steps */
-    struct part *part; /* NULL: the step is abandoned, or has done its work */
+    struct list link;                /* participants->steps */
+    struct participant *participant; /* NULL: the step is abandoned, or has done its work */
     struct step_input input;
     bool is_open, is_idle;
     struct buf reply, events, changes; /* of the present command */
@@ -62,21 +62,21 @@ static struct step *step_of(struct request *request)
     return CONTAINER_OF(request, struct step, request);
 }
 
-struct part *step_get_part(struct request *request)
+struct participant *step_get_participant(struct request *request)
 {
-    ASSERT(request->step != NULL && step_of(request)->part != NULL);
-    return step_of(request)->part;
+    ASSERT(request->step != NULL && step_of(request)->participant != NULL);
+    return step_of(request)->participant;
 }
 
 uint64_t step_size_max(const struct exec *exec)
 {
-    return exec->limits.entry_size_max < PART_SIZE_MAX ? exec->limits.entry_size_max
-                                                       : PART_SIZE_MAX;
+    return exec->limits.entry_size_max < PARTICIPANT_SIZE_MAX ? exec->limits.entry_size_max
+                                                              : PARTICIPANT_SIZE_MAX;
 }
 
 const char *step_size_error(const struct exec *exec)
 {
-    return step_size_max(exec) < PART_SIZE_MAX
+    return step_size_max(exec) < PARTICIPANT_SIZE_MAX
                ? TXN_TOO_LARGE "its changes in one shard exceed entry-max"
                : TXN_TOO_LARGE "its changes in one shard exceed 128 MiB";
 }
@@ -86,9 +86,9 @@ bool step_is_open(const struct step *step)
     return step != NULL && step->is_open;
 }
 
-bool step_has_run(const struct step *step)
+bool step_has_task(const struct step *step)
 {
-    return step != NULL && step->request.wait.run != NULL;
+    return step != NULL && step->request.wait.task != NULL;
 }
 
 bool step_is_idle(const struct step *step)
@@ -98,10 +98,10 @@ bool step_is_idle(const struct step *step)
 
 void step_set_busy_error(struct step *step, const char *busy_error)
 {
-    if (step_has_run(step) && busy_error != NULL)
-        task_refuse_waiting_requests(step->request.wait.run, busy_error);
-    else if (step_has_run(step))
-        step->request.wait.run->busy_error = NULL;
+    if (step_has_task(step) && busy_error != NULL)
+        task_refuse_waiting_requests(step->request.wait.task, busy_error);
+    else if (step_has_task(step))
+        step->request.wait.task->busy_error = NULL;
 }
 
 /* ---- reading the message ---- */
@@ -116,27 +116,27 @@ static void free_input(struct step_input *input)
     *input = (struct step_input){0};
 }
 
-static const struct command *find_command(const struct parts *parts, uint8_t flags,
+static const struct command *find_command(const struct participants *participants, uint8_t flags,
                                           const struct bytes *argv, int argc)
 {
     const struct command *container;
     if ((flags & TXN_COMMAND_INTERNAL) == 0)
-        return command_table_resolve(command_table_before_renames(parts->exec->table), argv, argc,
-                                     &container);
-    return parts->coordinators.find_internal_command == NULL
+        return command_table_resolve(command_table_before_renames(participants->exec->table), argv,
+                                     argc, &container);
+    return participants->coordinators.find_internal_command == NULL
                ? NULL
-               : parts->coordinators.find_internal_command(argv[0]);
+               : participants->coordinators.find_internal_command(argv[0]);
 }
 
-/* Other commands need a session, or a run of their own. */
-static bool may_execute(const struct part *part, const struct queued *queued)
+/* Other commands need a session, or a task of their own. */
+static bool may_execute(const struct participant *participant, const struct queued *queued)
 {
     const uint32_t never = RUN_LOCAL | RUN_QUEUE | RUN_SCRIPT | RUN_WRAPS;
-    const uint32_t whole = RUN_ALL_SHARDS | RUN_CHANGES_RECORDS;
+    const uint32_t whole = RUN_ALL_SHARDS | RUN_CHANGES_CATALOG;
     const struct command *command = queued->command;
     return command != NULL && command->function != NULL && (command->runs & never) == 0 &&
            !command_is_upstream_batch(command) &&
-           (part->held.is_whole || (command->runs & whole) == 0) &&
+           (participant->held.is_whole || (command->runs & whole) == 0) &&
            command_arity_fits(command, queued->argc) &&
            !call_has_long_key(command, queued->argv, queued->argc);
 }
@@ -160,7 +160,7 @@ static bool allocate_commands(struct step_input *input)
     return rest.size == 0;
 }
 
-static bool read_input(const struct part *part, const struct txn_message *message,
+static bool read_input(const struct participant *participant, const struct txn_message *message,
                        struct step_input *input)
 {
     struct txn_lock lock;
@@ -179,9 +179,10 @@ static bool read_input(const struct part *part, const struct txn_message *messag
         const struct txn_command *encoded = &input->encoded[i];
         struct queued *queued = &input->commands[i];
         txn_command_read_arguments(encoded, argv);
-        *queued = (struct queued){find_command(part->parts, encoded->flags, argv, encoded->argc),
-                                  argv, encoded->argc};
-        if (encoded->database >= DATABASE_COUNT || !may_execute(part, queued))
+        *queued = (struct queued){
+            find_command(participant->participants, encoded->flags, argv, encoded->argc), argv,
+            encoded->argc};
+        if (encoded->database >= DATABASE_COUNT || !may_execute(participant, queued))
             return false;
         locking_append(&input->locks, queued, may_write(input, queued));
         argv += encoded->argc;
@@ -189,32 +190,33 @@ static bool read_input(const struct part *part, const struct txn_message *messag
     return true;
 }
 
-static struct step *step_new(struct part *part)
+static struct step *step_new(struct participant *participant)
 {
     struct step *step = mem_zero(sizeof(*step));
-    step->part = part;
-    step->es = shard_of_part(part);
-    step->traits =
-        (struct request_step){.shard = shard_of_part(part)->id, .is_whole = part->held.is_whole};
+    step->participant = participant;
+    step->es = shard_of_participant(participant);
+    step->traits = (struct request_step){.shard = shard_of_participant(participant)->id,
+                                         .is_whole = participant->held.is_whole};
     step->request = (struct request){.command = &STEP_COMMAND,
                                      .argv = &STEP_NAME,
                                      .argc = 1,
                                      .reply = {.out = &step->reply, .protocol = 2},
                                      .step = &step->traits};
     request_begin(&step->request);
-    list_push_back(&part->parts->steps, &step->link);
+    list_push_back(&participant->participants->steps, &step->link);
     return step;
 }
 
-bool step_begin(struct part *part, const struct txn_message *message)
+bool step_begin(struct participant *participant, const struct txn_message *message)
 {
     struct step_input input = {0};
-    ASSERT(part->step == NULL || part->step->is_idle);
-    if (!read_input(part, message, &input)) {
+    ASSERT(participant->step == NULL || participant->step->is_idle);
+    if (!read_input(participant, message, &input)) {
         free_input(&input);
         return false;
     }
-    struct step *step = part->step = part->step != NULL ? part->step : step_new(part);
+    struct step *step = participant->step =
+        participant->step != NULL ? participant->step : step_new(participant);
     input.flags |= step->input.flags & TXN_DESCRIBED; /* Only the first step examines the stream. */
     free_input(&step->input);
     step->input = input;
@@ -222,10 +224,10 @@ bool step_begin(struct part *part, const struct txn_message *message)
     step->request.queue_count = input.count;
     step->traits.writes = (input.flags & TXN_WRITES) != 0;
     step->traits.adds_data = (input.flags & TXN_ADDS_DATA) != 0;
-    step->traits.arrival_us = part->parts->exec->now.boot_us;
+    step->traits.arrival_us = participant->participants->exec->now.boot_us;
     step->is_open = true;
     step->is_idle = false;
-    schedule_ready(part->parts->exec, &step->request);
+    schedule_ready(participant->participants->exec, &step->request);
     return true;
 }
 
@@ -233,7 +235,7 @@ bool step_begin(struct part *part, const struct txn_message *message)
 
 static void step_free(struct step *step)
 {
-    ASSERT(step->part == NULL && step->request.wait.run == NULL);
+    ASSERT(step->participant == NULL && step->request.wait.task == NULL);
     list_remove(&step->link);
     free_input(&step->input);
     buf_free(&step->reply);
@@ -241,16 +243,16 @@ static void step_free(struct step *step)
     buf_free(&step->changes);
     buf_free(&step->results);
     buf_free(&step->request.block_state);
-    bulk_load_free(&step->request);
+    batch_preload_free(&step->request);
     events_drop_held(&step->request);
     mem_free(step);
 }
 
-static void leave_part(struct step *step)
+static void leave_participant(struct step *step)
 {
-    if (step->part != NULL)
-        step->part->step = NULL;
-    step->part = NULL;
+    if (step->participant != NULL)
+        step->participant->step = NULL;
+    step->participant = NULL;
     step->is_open = false;
 }
 
@@ -258,10 +260,10 @@ void step_abandon(struct step *step)
 {
     if (step == NULL)
         return;
-    if (step->is_idle && step_has_run(step))
-        schedule_ready(step->part->parts->exec, &step->request);
+    if (step->is_idle && step_has_task(step))
+        schedule_ready(step->participant->participants->exec, &step->request);
     step->is_idle = false;
-    leave_part(step);
+    leave_participant(step);
 }
 
 void step_fail(struct step *step, enum txn_status status, struct bytes payload)
@@ -269,49 +271,49 @@ void step_fail(struct step *step, enum txn_status status, struct bytes payload)
     if (!step_is_open(step))
         return;
     step->is_open = false;
-    part_send(step->part, (struct txn_message){.kind = TXN_RESULT,
-                                               .status = status,
-                                               .term = step->part->term,
-                                               .payload = payload});
+    participant_send(step->participant, (struct txn_message){.kind = TXN_RESULT,
+                                                             .status = status,
+                                                             .term = step->participant->term,
+                                                             .payload = payload});
 }
 
 static void refuse_step(struct step *step, const char *error)
 {
-    part_abort(step->part, TXN_REFUSED, bytes_of_string(error));
+    participant_abort(step->participant, TXN_REFUSED, bytes_of_string(error));
 }
 
 void step_end(struct request *request)
 {
     struct step *step = step_of(request);
-    struct part *part = step->part;
+    struct participant *participant = step->participant;
     struct bytes error = resp_error_text(buf_bytes(&step->reply));
     bool is_refused = request->result.redirect.reason == EXEC_REDIRECT_NONE && error.size > 0;
     step_fail(step, is_refused ? TXN_REFUSED : TXN_LOST, is_refused ? error : bytes_of(NULL, 0));
-    leave_part(step);
+    leave_participant(step);
     step_free(step);
-    if (part != NULL)
-        part_abort(part, TXN_LOST, bytes_of(NULL, 0));
+    if (participant != NULL)
+        participant_abort(participant, TXN_LOST, bytes_of(NULL, 0));
 }
 
-void step_end_run(struct step *step)
+void step_end_task(struct step *step)
 {
-    struct run *run = step->request.wait.run;
-    struct exec *exec = run->exec;
-    struct run *outer = exec->env.context;
+    struct task *task = step->request.wait.task;
+    struct exec *exec = task->exec;
+    struct task *outer = exec->env.context;
     ASSERT(step->is_idle);
     step->is_idle = false;
-    leave_part(step);
+    leave_participant(step);
     exec->env.context = NULL;
-    enum exec_result result = task_resume(run);
+    enum exec_result result = task_resume(task);
     ASSERT(result == EXEC_DONE);
     exec->env.context = outer;
     step_free(step);
 }
 
-void steps_free(struct parts *parts)
+void steps_free(struct participants *participants)
 {
-    while (!list_is_empty(&parts->steps)) {
-        struct step *step = CONTAINER_OF(parts->steps.next, struct step, link);
+    while (!list_is_empty(&participants->steps)) {
+        struct step *step = CONTAINER_OF(participants->steps.next, struct step, link);
         loader_leave(&step->request);
         list_remove(&step->request.wait.link);
         step_free(step);
@@ -323,7 +325,8 @@ void steps_free(struct parts *parts)
 /* The next attempt first waits for the reported lock. If the conflict is with a request that reads
  * the whole shard, only an exclusive lock waits for that request. Without one, the attempts would
  * die in an endless loop, and the turn would never end. */
-static void end_by_conflict(struct part *part, struct txn_lock conflict, struct bytes wanted)
+static void end_by_conflict(struct participant *participant, struct txn_lock conflict,
+                            struct bytes wanted)
 {
     struct buf payload = {0};
     struct txn_lock lock;
@@ -333,32 +336,32 @@ static void end_by_conflict(struct part *part, struct txn_lock conflict, struct 
     }
     if (conflict.key.data != NULL)
         txn_lock_append(&payload, conflict);
-    part_abort(part, TXN_CONFLICT, buf_bytes(&payload));
+    participant_abort(participant, TXN_CONFLICT, buf_bytes(&payload));
     buf_free(&payload);
 }
 
 static bool would_exceed_lock_limit(const struct step *step)
 {
-    const struct part *part = step->part;
-    return part->parts->exec->locking.lock_count >= LOCKS_MAX &&
-           list_is_empty(&part->locks.owner.held) && step->input.locks.size > 0;
+    const struct participant *participant = step->participant;
+    return participant->participants->exec->locking.lock_count >= LOCKS_MAX &&
+           list_is_empty(&participant->locks.owner.held) && step->input.locks.size > 0;
 }
 
 /* At the limit of locks, only a transaction without locks may wait: others could wait for ever. */
 static enum lock_verdict acquire_locks(struct step *step, struct txn_lock *conflict)
 {
-    struct part *part = step->part;
+    struct participant *participant = step->participant;
     struct lock_request request = {
-        .scope = part->held.is_whole ? LOCK_WHOLE_SHARD : LOCK_KEYS,
-        .keys = part->held.is_whole ? bytes_of(NULL, 0) : buf_bytes(&step->input.locks),
+        .scope = participant->held.is_whole ? LOCK_WHOLE_SHARD : LOCK_KEYS,
+        .keys = participant->held.is_whole ? bytes_of(NULL, 0) : buf_bytes(&step->input.locks),
         .may_wait = (step->input.flags & TXN_MAY_WAIT) != 0 || NODE_MUTANT(txn_everybody_waits)};
-    remote_waiters_note_step(shard_of_part(part), part->locks.owner.age);
+    remote_waiters_note_step(shard_of_participant(participant), participant->locks.owner.age);
     if (!would_exceed_lock_limit(step))
-        return locking_acquire(&part->locks, &request, conflict);
+        return locking_acquire(&participant->locks, &request, conflict);
     struct bytes first = buf_bytes(&step->input.locks);
     bool has_lock = txn_lock_next(&first, conflict);
     ASSERT(has_lock);
-    locking_release(&part->locks);
+    locking_release(&participant->locks);
     return request.may_wait ? LOCK_WAITS : LOCK_DIES;
 }
 
@@ -369,8 +372,8 @@ bool step_take_locks(struct request *request, enum exec_result *result)
     if (step->is_open && (step->input.has_locks || !exec_leads(es)))
         return true;
     if (step->is_open && !shard_may_execute(es->shard)) { /* Further P rows may be applied. */
-        *result = locking_wait(&step->part->locks, request);
-        if (locking_is_wait_late(&step->part->locks))
+        *result = locking_wait(&step->participant->locks, request);
+        if (locking_is_wait_late(&step->participant->locks))
             refuse_step(step,
                         "CLUSTERDOWN The new leader of a shard cannot commit its first entry");
         return false;
@@ -380,15 +383,16 @@ bool step_take_locks(struct request *request, enum exec_result *result)
     step->input.has_locks = verdict == LOCK_GRANTED;
     if (verdict == LOCK_GRANTED)
         return true;
-    const char *error = verdict == LOCK_WAITS ? locking_wait_error(&step->part->locks) : NULL;
+    const char *error =
+        verdict == LOCK_WAITS ? locking_wait_error(&step->participant->locks) : NULL;
     if (verdict == LOCK_WAITS && error == NULL) {
-        *result = locking_wait(&step->part->locks, request);
+        *result = locking_wait(&step->participant->locks, request);
         return false;
     }
     if (verdict == LOCK_WAITS)
         refuse_step(step, error);
     else if (step->is_open)
-        end_by_conflict(step->part, conflict, buf_bytes(&step->input.locks));
+        end_by_conflict(step->participant, conflict, buf_bytes(&step->input.locks));
     *result = gate_complete_request(es->exec, request, 0);
     return false;
 }
@@ -402,14 +406,15 @@ static uint8_t protocol_of(uint8_t flags)
     return (flags & TXN_COMMAND_RESP3) != 0 ? 3 : 2;
 }
 
-/* Records are changed in the first shard, so the coordinator and its client's session are on this
- * node. The session may be freed while the command is suspended. */
-static struct session *find_session(const struct part *part, const struct queued *queued)
+/* Catalog entries are changed in the first shard, so the coordinator and its client's session are
+ * on this node. The session may be freed while the command is suspended. */
+static struct session *find_session(const struct participant *participant,
+                                    const struct queued *queued)
 {
-    const struct parts_coordinators *coordinators = &part->parts->coordinators;
-    return (queued->command->runs & RUN_CHANGES_RECORDS) == 0
+    const struct participants_coordinators *coordinators = &participant->participants->coordinators;
+    return (queued->command->runs & RUN_CHANGES_CATALOG) == 0
                ? NULL
-               : coordinators->find_session(coordinators->ctx, part->id);
+               : coordinators->find_session(coordinators->ctx, participant->id);
 }
 
 /* An import applies a transaction shard by shard if PREPARE refuses its size. So its commands run
@@ -421,10 +426,10 @@ static uint64_t find_entry_size_max(const struct exec *exec, const struct step_i
     return (input->flags & TXN_IMPORTED) != 0 ? exec->limits.entry_size_max : step_size_max(exec);
 }
 
-static void prepare_call(struct run *run, const struct queued *queued, struct txn_command encoded)
+static void prepare_call(struct task *task, const struct queued *queued, struct txn_command encoded)
 {
-    struct step *step = step_of(run->request);
-    struct exec *exec = run->exec;
+    struct step *step = step_of(task->request);
+    struct exec *exec = task->exec;
     bool may_block = (encoded.flags & TXN_COMMAND_MAY_BLOCK) != 0;
     buf_clear(&step->reply);
     buf_clear(&step->request.block_state);
@@ -440,102 +445,106 @@ static void prepare_call(struct run *run, const struct queued *queued, struct tx
         .reply = {&step->reply, protocol_of(encoded.flags), &step->bound},
         .database = encoded.database,
         /* The time of a service must never decrease, and its key may have been locked just now. */
-        .now_us = command_is_service(queued->command) ? run->shard->now_us : step->part->time_us,
+        .now_us =
+            command_is_service(queued->command) ? task->shard->now_us : step->participant->time_us,
         .random = prng_next(&exec->prng),
-        .session = find_session(step->part, queued),
+        .session = find_session(step->participant, queued),
         .in_transaction = !may_block,
         .in_script = in_script,
         .keeps_access =
             (step->input.flags & TXN_NO_TOUCH) != 0 || (encoded.flags & TXN_COMMAND_QUIET) != 0,
         .env = &exec->env,
         .entry_size_max = find_entry_size_max(exec, &step->input),
-        .gap_size = step->part->gap_size,
+        .gap_size = step->participant->gap_size,
         .block_state = may_block ? &step->request.block_state : NULL,
     };
-    call_init(&run->call, &setup);
-    call_use_shard(&run->call, run->shard->hot);
+    call_init(&task->call, &setup);
+    call_use_shard(&task->call, task->shard->cache);
     if ((step->input.flags & TXN_IMPORTED) != 0)
-        call_ignore_expiry(&run->call);
+        call_ignore_expiry(&task->call);
 }
 
-/* Returns false if the part has ended instead. It cannot wait, because it holds the shard. */
-static bool lock_exclusively(struct part *part, const struct queued *queued)
+/* Returns false if the participant has ended instead. It cannot wait, because it holds the
+ * shard. */
+static bool lock_exclusively(struct participant *participant, const struct queued *queued)
 {
     struct buf locks = {0};
     struct txn_lock conflict;
     locking_append(&locks, queued, true);
     const struct lock_request request = {.keys = buf_bytes(&locks)};
-    bool is_granted =
-        part->held.is_whole || locking_acquire(&part->locks, &request, &conflict) == LOCK_GRANTED;
+    bool is_granted = participant->held.is_whole ||
+                      locking_acquire(&participant->locks, &request, &conflict) == LOCK_GRANTED;
     if (!is_granted)
-        end_by_conflict(part, conflict, request.keys);
+        end_by_conflict(participant, conflict, request.keys);
     buf_free(&locks);
     return is_granted;
 }
 
 /* A read that finds expired elements cannot hide them, so it runs again as a write. */
-static void run_command(struct run *run, int at)
+static void run_command(struct task *task, int at)
 {
-    struct step *step = step_of(run->request);
+    struct step *step = step_of(task->request);
     const struct queued *queued = &step->input.commands[at];
     bool only_reads = !may_write(&step->input, queued) && !command_is_service(queued->command);
-    prepare_call(run, queued, step->input.encoded[at]);
-    if ((queued->command->runs & RUN_CHANGES_RECORDS) != 0 && run->call.session == NULL) {
+    prepare_call(task, queued, step->input.encoded[at]);
+    if ((queued->command->runs & RUN_CHANGES_CATALOG) != 0 && task->call.session == NULL) {
         refuse_step(step, "ERR only the leader of the first shard can change records");
         return;
     }
-    hot_keep_expired(run->shard->hot, only_reads);
-    call_run(&run->call);
-    if (run->is_aborted || !step->is_open || !step->part->held.needs_expiry ||
-        !lock_exclusively(step->part, queued))
+    cache_keep_expired(task->shard->cache, only_reads);
+    call_run(&task->call);
+    if (task->is_aborted || !step->is_open || !step->participant->held.needs_expiry ||
+        !lock_exclusively(step->participant, queued))
         return;
-    prepare_call(run, queued, step->input.encoded[at]);
-    hot_keep_expired(run->shard->hot, false);
-    call_run(&run->call);
+    prepare_call(task, queued, step->input.encoded[at]);
+    cache_keep_expired(task->shard->cache, false);
+    call_run(&task->call);
 }
 
 static uint8_t result_flags_of(const struct call *c)
 {
     bool has_failed = resp_is_error(buf_bytes(c->reply.out));
     return (uint8_t)((has_failed ? TXN_RESULT_FAILED : 0) |
-                     (c->fails_run ? TXN_RESULT_FAILS_RUN : 0) |
+                     (c->fails_task ? TXN_RESULT_FAILS_TASK : 0) |
                      (c->block.is_blocked ? TXN_RESULT_BLOCKED : 0));
 }
 
-static void leave_waiter(const struct part *part, const struct call *c)
+static void leave_waiter(const struct participant *participant, const struct call *c)
 {
-    const struct remote_origin origin = {part->node, part->id, part->locks.owner.age};
-    remote_waiters_add(shard_of_part(part), origin, c);
+    const struct remote_origin origin = {participant->node, participant->id,
+                                         participant->locks.owner.age};
+    remote_waiters_add(shard_of_participant(participant), origin, c);
 }
 
-/* The error of a command names entry-max, also if the lower limit of a part was the cause. */
-static void name_limit_of_part(struct run *run)
+/* The error of a command names entry-max, also if the lower limit of a participant was the
+ * cause. */
+static void name_limit_of_participant(struct task *task)
 {
-    struct step *step = step_of(run->request);
-    if (!call_has_exceeded_entry_size(&run->call) ||
-        find_entry_size_max(run->exec, &step->input) == run->exec->limits.entry_size_max)
+    struct step *step = step_of(task->request);
+    if (!call_has_exceeded_entry_size(&task->call) ||
+        find_entry_size_max(task->exec, &step->input) == task->exec->limits.entry_size_max)
         return;
     buf_clear(&step->reply);
-    buf_printf(&step->reply, "-%s%s\r\n", step_size_error(run->exec),
-               hot_has_change_stream(run->shard->hot)
+    buf_printf(&step->reply, "-%s%s\r\n", step_size_error(task->exec),
+               cache_has_change_stream(task->shard->cache)
                    ? "; they count twice while the change stream is on"
                    : "");
 }
 
-static void append_result(struct run *run, uint8_t flags)
+static void append_result(struct task *task, uint8_t flags)
 {
-    struct step *step = step_of(run->request);
-    struct call *c = &run->call;
+    struct step *step = step_of(task->request);
+    struct call *c = &task->call;
     bool is_quiet = (flags & TXN_COMMAND_QUIET) != 0;
     const struct call_counts counts = call_take_counts(c);
-    counters_add_changes(run->exec, counts);
+    counters_add_changes(task->exec, counts);
     buf_clear(&step->events);
     buf_clear(&step->changes);
     if (!is_quiet)
         events_encode_held(&step->request, &step->events);
     events_drop_held(&step->request);
-    hot_take_descriptions(run->shard->hot, &step->changes);
-    name_limit_of_part(run);
+    cache_take_descriptions(task->shard->cache, &step->changes);
+    name_limit_of_participant(task);
     if (step->bound.is_exceeded && (flags & TXN_COMMAND_IN_SCRIPT) != 0) {
         buf_free(&step->reply);
         buf_append(&step->reply, BYTES_LITERAL("-" SCRIPT_REPLY_TOO_BIG "\r\n"));
@@ -555,9 +564,9 @@ static void append_result(struct run *run, uint8_t flags)
                                                            .events = buf_bytes(&step->events),
                                                            .changes = buf_bytes(&step->changes)});
     if (c->block.is_blocked)
-        leave_waiter(step->part, c);
-    step->part->gap_size = c->gap_size;
-    step->part->has_failed = c->fails_run;
+        leave_waiter(step->participant, c);
+    step->participant->gap_size = c->gap_size;
+    step->participant->has_failed = c->fails_task;
 }
 
 static bool is_described(const struct step *step)
@@ -567,96 +576,100 @@ static bool is_described(const struct step *step)
 
 static void send_results(struct step *step)
 {
-    struct part *part = step->part;
-    const struct hot *hot = shard_of_part(part)->hot;
-    part->has_changes = part->held.is_whole
-                            ? hot_has_changes(hot)
-                            : held_has_objects(&part->held) || part->position.size > 0;
-    part->active_us = part->parts->exec->now.boot_us;
+    struct participant *participant = step->participant;
+    const struct object_cache *cache = shard_of_participant(participant)->cache;
+    participant->has_changes = participant->held.is_whole ? cache_has_changes(cache)
+                                                          : held_has_objects(&participant->held) ||
+                                                                participant->position.size > 0;
+    participant->active_us = participant->participants->exec->now.boot_us;
     step->is_open = false;
     if ((step->input.flags & TXN_ANNOUNCES) != 0)
-        shard_announce_new_commit(step->es->shard, part->active_us);
-    part_send(part,
-              (struct txn_message){.kind = TXN_RESULT,
-                                   .flags = (uint16_t)((part->has_changes ? TXN_HAS_CHANGES : 0) |
-                                                       (is_described(step) ? TXN_DESCRIBED : 0)),
-                                   .term = part->term,
-                                   .index = shard_applied_index(step->es->shard),
-                                   .payload = buf_bytes(&step->results)});
+        shard_announce_new_commit(step->es->shard, participant->active_us);
+    participant_send(
+        participant,
+        (struct txn_message){.kind = TXN_RESULT,
+                             .flags = (uint16_t)((participant->has_changes ? TXN_HAS_CHANGES : 0) |
+                                                 (is_described(step) ? TXN_DESCRIBED : 0)),
+                             .term = participant->term,
+                             .index = shard_applied_index(step->es->shard),
+                             .payload = buf_bytes(&step->results)});
     buf_free(&step->results);
-    if (NODE_MUTANT(txn_reader_unlocks_early) && !part->has_changes && !part->held.is_whole)
-        locking_release(&part->locks);
+    if (NODE_MUTANT(txn_reader_unlocks_early) && !participant->has_changes &&
+        !participant->held.is_whole)
+        locking_release(&participant->locks);
 }
 
 /* Lets other shards continue after each slice of a long step. */
-static bool may_run_command(struct run *run, int at)
+static bool may_run_command(struct task *task, int at)
 {
-    struct step *step = step_of(run->request);
-    if (at > 0 && (uint64_t)at % run->exec->env.long_work_min == 0 && !run->is_aborted) {
-        schedule_turn_now(run->exec);
-        (void)!task_wait_for_next_turn(run, RUN_KEEPS_NOTHING);
+    struct step *step = step_of(task->request);
+    if (at > 0 && (uint64_t)at % task->exec->env.long_work_min == 0 && !task->is_aborted) {
+        schedule_turn_now(task->exec);
+        (void)!task_wait_for_next_turn(task, TASK_KEEPS_NOTHING);
     }
-    return !run->is_aborted && step->is_open && !step->part->has_failed;
+    return !task->is_aborted && step->is_open && !step->participant->has_failed;
 }
 
-/* After an abort of the run, the part may be freed, and hot memory must not be used. */
-static void execute_commands(struct run *run)
+/* After an abort of the task, the participant may be freed, and the object cache must not be
+ * used. */
+static void execute_commands(struct task *task)
 {
-    struct step *step = step_of(run->request);
-    hot_describe_held_changes(run->shard->hot, is_described(step));
-    for (int at = 0; at < step->input.count && may_run_command(run, at); at++) {
-        run_command(run, at);
-        if (!run->is_aborted && step->is_open)
-            append_result(run, step->input.encoded[at].flags);
+    struct step *step = step_of(task->request);
+    cache_describe_held_changes(task->shard->cache, is_described(step));
+    for (int at = 0; at < step->input.count && may_run_command(task, at); at++) {
+        run_command(task, at);
+        if (!task->is_aborted && step->is_open)
+            append_result(task, step->input.encoded[at].flags);
     }
-    if (!run->is_aborted && step->is_open)
+    if (!task->is_aborted && step->is_open)
         send_results(step);
 }
 
-/* The run must end without a reply, a gate, a block or events: the coordinator has them. */
-static void clear_call(struct run *run)
+/* The task must end without a reply, a gate, a block or events: the coordinator has them. */
+static void clear_call(struct task *task)
 {
-    struct step *step = step_of(run->request);
+    struct step *step = step_of(task->request);
     buf_clear(&step->reply);
     events_drop_held(&step->request);
-    call_init(&run->call, &(struct call_setup){.argv = &STEP_NAME,
-                                               .argc = 1,
-                                               .command = &STEP_COMMAND,
-                                               .reply = step->request.reply,
-                                               .env = &run->exec->env});
+    call_init(&task->call, &(struct call_setup){.argv = &STEP_NAME,
+                                                .argc = 1,
+                                                .command = &STEP_COMMAND,
+                                                .reply = step->request.reply,
+                                                .env = &task->exec->env});
 }
 
-static void execute_step(struct run *run)
+static void execute_step(struct task *task)
 {
-    struct step *step = step_of(run->request);
-    hot_begin_holding(run->shard->hot, &step->part->held);
-    execute_commands(run);
-    clear_call(run);
-    if (run->is_aborted)
+    struct step *step = step_of(task->request);
+    cache_begin_holding(task->shard->cache, &step->participant->held);
+    execute_commands(task);
+    clear_call(task);
+    if (task->is_aborted)
         return;
-    (void)hot_end_holding(run->shard->hot);
-    leave_part(step);
+    (void)cache_end_holding(task->shard->cache);
+    leave_participant(step);
 }
 
-/* ---- whole parts ---- */
+/* ---- whole participants ---- */
 
-/* The changes of a whole part are undone by a return to the applied state. A stall is reported by
- * parts_continue, which closes the step. Returns false if the run was aborted. */
-static bool wait_until_all_is_applied(struct run *run)
+/* The changes of a whole participant are undone by a return to the applied state. A stall is
+ * reported by participants_continue, which closes the step. Returns false if the task was
+ * aborted. */
+static bool wait_until_all_is_applied(struct task *task)
 {
-    struct exec_shard *es = run->shard;
+    struct exec_shard *es = task->shard;
     open_entry_close(es);
-    while (step_of(run->request)->is_open &&
+    while (step_of(task->request)->is_open &&
            (shard_applied_index(es->shard) < shard_last_index(es->shard) ||
-            hot_has_applied_changes(es->hot) || es->large.entry != NULL)) {
-        if (task_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED)
+            cache_has_applied_changes(es->cache) || es->large.entry != NULL)) {
+        if (task_wait_for_next_turn(task, TASK_KEEPS_NOTHING) == TASK_ABORTED)
             return false;
     }
     open_entry_begin(es);
     return true;
 }
 
-/* The later steps of a whole part pass no admission, because their run holds the shard. */
+/* The later steps of a whole participant pass no admission, because their task holds the shard. */
 static void refuse_if_writes_are_refused(struct step *step)
 {
     const struct exec *exec = step->es->exec;
@@ -667,72 +680,73 @@ static void refuse_if_writes_are_refused(struct step *step)
     }
 }
 
-static void execute_steps_of_whole_part(struct run *run)
+static void execute_steps_of_whole_participant(struct task *task)
 {
-    struct step *step = step_of(run->request);
-    clear_call(run);
-    if (!wait_until_all_is_applied(run))
+    struct step *step = step_of(task->request);
+    clear_call(task);
+    if (!wait_until_all_is_applied(task))
         return;
     if (!step->is_open) {
-        leave_part(step);
+        leave_participant(step);
         return;
     }
-    hot_begin_holding(run->shard->hot, &step->part->held);
-    watch_hold_notifications(run->shard->watches);
-    while (step->part != NULL && !run->is_aborted) {
+    cache_begin_holding(task->shard->cache, &step->participant->held);
+    watch_hold_notifications(task->shard->watches);
+    while (step->participant != NULL && !task->is_aborted) {
         refuse_if_writes_are_refused(step);
-        execute_commands(run);
-        clear_call(run);
-        step->is_idle = !run->is_aborted;
+        execute_commands(task);
+        clear_call(task);
+        step->is_idle = !task->is_aborted;
         if (step->is_idle)
-            (void)!task_suspend(run, RUN_KEEPS_NOTHING);
+            (void)!task_suspend(task, TASK_KEEPS_NOTHING);
     }
 }
 
 /* ---- starting ---- */
 
-static uint64_t find_change_index(const struct hot *hot, struct txn_lock lock)
+static uint64_t find_change_index(const struct object_cache *cache, struct txn_lock lock)
 {
     uint64_t newest = 0;
     int first = lock.keyspace, last = lock.keyspace == 0 ? DATABASE_COUNT - 1 : lock.keyspace;
     for (int i = first; i <= last; i++) {
-        const struct keyspace *keyspace = hot->databases[i];
+        const struct keyspace *keyspace = cache->databases[i];
         if (keyspace->table.count == 0)
             continue;
-        uint16_t slot =
-            i == KEYSPACE_TOKENS ? hot->first_slot : keyspace_slot_of_key(hot, keyspace, lock.key);
+        uint16_t slot = i == KEYSPACE_TOKENS ? cache->first_slot
+                                             : keyspace_slot_of_key(cache, keyspace, lock.key);
         const struct object *object =
-            table_find(&keyspace->table, hot_key_order(hot, slot, lock.key), lock.key);
-        uint64_t index = hot_object_change_index(hot, keyspace, object);
+            table_find(&keyspace->table, cache_key_order(cache, slot, lock.key), lock.key);
+        uint64_t index = cache_object_change_index(cache, keyspace, object);
         newest = index > newest ? index : newest;
     }
     return newest;
 }
 
-/* The part must not show or keep a change that another leader may replace: its transaction commits
- * in another log. A lock of a service covers several keys, so it waits for all earlier changes. */
-static bool has_unapplied_keys(struct step *step, const struct hot *hot)
+/* The participant must not show or keep a change that another leader may replace: its transaction
+ * commits in another log. A lock of a service covers several keys, so it waits for all earlier
+ * changes. */
+static bool has_unapplied_keys(struct step *step, const struct object_cache *cache)
 {
     struct txn_lock lock;
     if (step->input.last_change_index == 0)
-        step->input.last_change_index = hot_last_change_index(hot) + 1;
-    if (hot_last_change_index(hot) == 0)
+        step->input.last_change_index = cache_last_change_index(cache) + 1;
+    if (cache_last_change_index(cache) == 0)
         return false;
     for (struct bytes rest = buf_bytes(&step->input.locks); txn_lock_next(&rest, &lock);) {
         uint64_t index = keyspace_is_of_service(lock.keyspace) ? step->input.last_change_index - 1
-                                                               : find_change_index(hot, lock);
-        bool is_ignored = NODE_MUTANT(txn_part_reads_uncommitted) && !lock.is_exclusive;
-        if (index > hot->released && !is_ignored)
+                                                               : find_change_index(cache, lock);
+        bool is_ignored = NODE_MUTANT(txn_participant_reads_uncommitted) && !lock.is_exclusive;
+        if (index > cache->released && !is_ignored)
             return true;
     }
-    return hot->map_index > hot->released;
+    return cache->map_index > cache->released;
 }
 
-/* A series of whole parts would never leave the shard to expiry, eviction, the deletion of D rows
- * and the other background work. So each of them first waits until that work has run once. */
+/* A series of whole participants would never leave the shard to expiry, eviction, the deletion of D
+ * rows and the other background work. So each of them first waits until that work has run once. */
 static bool awaits_background_work(struct step *step)
 {
-    uint64_t count = step->part->parts->background_count;
+    uint64_t count = step->participant->participants->background_count;
     if (step->input.background_count == 0)
         step->input.background_count = count + 1;
     return count < step->input.background_count;
@@ -742,17 +756,17 @@ static void load_keys(struct exec_shard *es, struct step *step, int at)
 {
     const struct queued *queued = &step->input.commands[at];
     int database = command_keyspace(queued->command, step->input.encoded[at].database);
-    struct keyspace *keyspace = es->hot->databases[database];
+    struct keyspace *keyspace = es->cache->databases[database];
     if (keyspace->is_complete)
         return;
-    bool needs_value = bulk_load_needs_values(queued);
+    bool needs_value = batch_preload_needs_values(queued);
     struct command_key_list list;
     command_key_list_init(&list, queued->command, queued->argv, queued->argc);
     for (int i = 0; i < list.count; i++) {
         struct bytes key = queued->argv[list.keys[i].position];
         uint64_t order;
         struct object *object;
-        if (!bulk_load_needs_key(es, keyspace, key, needs_value, &order, &object))
+        if (!batch_preload_needs_key(es, keyspace, key, needs_value, &order, &object))
             continue;
         struct load *load = loader_load_key(es, keyspace, order, key, object, needs_value);
         if (load != NULL)
@@ -761,44 +775,45 @@ static void load_keys(struct exec_shard *es, struct step *step, int at)
     command_key_list_fini(&list);
 }
 
-/* Returns whether the step has a bulk load, which this function begins if one is needed. */
-static bool begin_bulk_load(struct exec_shard *es, struct step *step)
+/* Returns whether the step has a batch preload, which this function begins if one is needed. */
+static bool begin_batch_preload(struct exec_shard *es, struct step *step)
 {
     struct request *request = &step->request;
-    if (request->wait.bulk_load != NULL ||
-        !bulk_load_is_needed(step->input.commands, step->input.count))
-        return request->wait.bulk_load != NULL;
+    if (request->wait.batch_preload != NULL ||
+        !batch_preload_is_needed(step->input.commands, step->input.count))
+        return request->wait.batch_preload != NULL;
     for (int at = 0; at < step->input.count; at++) {
         int database = step->input.encoded[at].database;
-        if (es->hot->databases[database]->is_complete &&
+        if (es->cache->databases[database]->is_complete &&
             !command_is_service(step->input.commands[at].command))
             continue;
-        if (request->wait.bulk_load == NULL)
-            bulk_load_begin(es, request);
-        bulk_load_add(request, &step->input.commands[at], database);
+        if (request->wait.batch_preload == NULL)
+            batch_preload_begin(es, request);
+        batch_preload_add(request, &step->input.commands[at], database);
     }
-    return request->wait.bulk_load != NULL;
+    return request->wait.batch_preload != NULL;
 }
 
-static enum exec_result start_run(struct exec_shard *es, struct step *step)
+static enum exec_result start_task(struct exec_shard *es, struct step *step)
 {
-    struct part *part = step->part;
-    if (part->time_us < es->now_us && !part->has_time)
-        part->time_us = es->now_us;
-    part->has_time = true;
+    struct participant *participant = step->participant;
+    if (participant->time_us < es->now_us && !participant->has_time)
+        participant->time_us = es->now_us;
+    participant->has_time = true;
     open_entry_begin(es);
-    if (hot_has_change_stream(es->hot))
+    if (cache_has_change_stream(es->cache))
         step->input.flags |= TXN_DESCRIBED;
-    if (step->input.count == 0 && !part->held.is_whole) {
+    if (step->input.count == 0 && !participant->held.is_whole) {
         send_results(step);
-        leave_part(step);
+        leave_participant(step);
         return gate_complete_request(es->exec, &step->request, 0);
     }
-    return task_resume(task_new(es->exec, &step->request, es, false,
-                                part->held.is_whole ? execute_steps_of_whole_part : execute_step));
+    return task_resume(
+        task_new(es->exec, &step->request, es, false,
+                 participant->held.is_whole ? execute_steps_of_whole_participant : execute_step));
 }
 
-enum exec_result step_start_run(struct exec_shard *es, struct request *request)
+enum exec_result step_start_task(struct exec_shard *es, struct request *request)
 {
     struct step *step = step_of(request);
     ASSERT(step->is_open && step->input.has_locks);
@@ -806,15 +821,15 @@ enum exec_result step_start_run(struct exec_shard *es, struct request *request)
         schedule_turn_now(es->exec);
         return schedule_in_shard_queue(es, request);
     }
-    if (has_unapplied_keys(step, es->hot))
+    if (has_unapplied_keys(step, es->cache))
         return schedule_in_shard_queue(es, request);
-    if (hot_has_frozen_value(es->hot) && paging_would_disturb_conversion(es, request))
+    if (cache_has_frozen_value(es->cache) && paging_would_disturb_conversion(es, request))
         loader_join(loader_await_conversion(es), request);
-    bool is_bulk = begin_bulk_load(es, step);
-    if (is_bulk && bulk_load_continue(request))
+    bool is_bulk = begin_batch_preload(es, step);
+    if (is_bulk && batch_preload_continue(request))
         return EXEC_WAITING;
     bool preloads = !is_bulk && request->wait.load_rounds < LOAD_ROUNDS_MAX;
     for (int at = 0; at < step->input.count && preloads; at++)
         load_keys(es, step, at);
-    return request->wait.loads_left > 0 ? schedule_after_loads(request) : start_run(es, step);
+    return request->wait.loads_left > 0 ? schedule_after_loads(request) : start_task(es, step);
 }

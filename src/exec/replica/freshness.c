@@ -93,8 +93,8 @@ void freshness_note_snapshot(struct exec *exec)
         freshness_of(&exec->shards[id])->snapshot_us = exec->now.boot_us;
 }
 
-/* Like needed_us, for the transactions whose other parts the client may have read (L15). All their
- * entries were committed before the request arrived. A snapshot may have parts of any earlier
+/* Like needed_us, for the transactions whose other participants the client may have read (L15). All
+ * their entries were committed before the request arrived. A snapshot may have parts of any earlier
  * transaction. So may the rows that a start has found, but the first read needs a round anyway. */
 static uint64_t needed_for_transactions_us(const struct exec_shard *es,
                                            const struct request *request)

@@ -40,7 +40,7 @@ struct freshness {
     uint64_t pending_us; /* an early round that was not complete when the last one began */
     struct txn_positions transactions;
     uint64_t snapshot_us; /* when this node received the last snapshot of any shard */
-    /* Committed entries are not applied yet, because a suspended run reads the replica. */
+    /* Committed entries are not applied yet, because a suspended task reads the replica. */
     bool has_deferred;
 };
 

@@ -18,7 +18,7 @@ static bool has_transaction(const struct entry *entry, struct txn_id id)
         return false;
     struct bytes rest = entry_rows(entry);
     for (struct txn_change change; txn_change_next(&rest, &change);) {
-        if ((change.kind == TXN_PART_PREPARED || change.kind == TXN_DECISION_MADE) &&
+        if ((change.kind == TXN_PARTICIPANT_PREPARED || change.kind == TXN_DECISION_MADE) &&
             txn_id_equal(change.id, id))
             return true;
     }
@@ -64,7 +64,7 @@ static uint64_t find_position(const struct txn_change *change, uint32_t shard, u
     return otherwise;
 }
 
-/* A suspended run keeps a replica from applying entries, and may still read keys of before the
+/* A suspended task keeps a replica from applying entries, and may still read keys of before the
  * flush. So the flush is reported again when this shard applies it. */
 static void mark_flush_as_reported(struct exec_shard *es, uint64_t index)
 {
@@ -111,7 +111,7 @@ bool txn_positions_note(struct exec_shard *es, uint64_t index, struct bytes rows
     bool is_first = true, has_flush = false;
     struct bytes rest = rows;
     for (struct txn_change change; txn_change_next(&rest, &change);) {
-        if (change.kind != TXN_DECISION_MADE && change.kind != TXN_PART_COMMITTED)
+        if (change.kind != TXN_DECISION_MADE && change.kind != TXN_PARTICIPANT_COMMITTED)
             continue;
         bool is_flush = is_first && events_rows_change_databases(rows);
         note_positions(es->exec, &change, es->exec->tracks_changes && !is_flush);

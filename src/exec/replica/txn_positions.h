@@ -4,13 +4,14 @@
  * entry with another part of the same transaction. D and F rows name these entries:
  *
  *   - A replica read of such a shard waits until the entry is applied (freshness.h). From then on
- *     the part is complete, or its P row sends the read to the leader.
+ *     the participant is complete, or its P row sends the read to the leader.
  *   - CLIENT TRACKING receives the keys of the entry at once. If the log of this node does not
  *     have the entry yet, all keys count as changed.
  *   - A reply of another leader waits until the entries that it shows are applied here
- *     (REPORT_WISH_POSITIONS). So the rule above also covers forwarded requests.
+ *     (REPORT_FLAG_POSITIONS). So the rule above also covers forwarded requests.
  *   - A flush or SWAPDB is reported once for all shards, with the first D or F row that this node
- *     applies. All its parts are locked or complete by then, so no later read shows older data. */
+ *     applies. All its participants are locked or complete by then, so no later read shows older
+ *     data. */
 #pragma once
 
 #include "base/util/assert.h"
@@ -24,7 +25,7 @@ struct txn_positions {
     /* This node has applied an entry of another shard whose transaction has this entry here. */
     uint64_t needed_index;
     uint64_t flush_index;      /* the P or D row of the newest flush that was reported */
-    bool repeats_flush_report; /* A run was reading the older rows when the flush was reported. */
+    bool repeats_flush_report; /* A task was reading the older rows when the flush was reported. */
 };
 
 /* To be called with the rows of each applied entry that has P or D rows. Returns true if

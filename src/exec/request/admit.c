@@ -12,7 +12,7 @@
 #include "exec/request/route.h"
 #include "exec/state/leader.h"
 #include "exec/state/state.h"
-#include "exec/task/run.h"
+#include "exec/task/task.h"
 #include "router/slots/router.h"
 
 /* ---- creating a struct admission ---- */
@@ -319,7 +319,7 @@ static struct admission admit_replica_read(struct exec_shard *es, struct request
         return is_late ? redirect_to_leader(es, request) : admit_to_queue(es);
     if (es->holder != NULL)
         return admit_to_queue(es);
-    /* Entries that had to wait for an earlier run must be applied before another run on a fiber
+    /* Entries that had to wait for an earlier task must be applied before another task on a fiber
      * starts. */
     if (prepare_needs_fiber(request) && freshness_of(es)->has_deferred)
         return admit_to_queue(es);
@@ -327,7 +327,7 @@ static struct admission admit_replica_read(struct exec_shard *es, struct request
 }
 
 /* A request that only reports its timeout uses no key. But ONCE stores this reply, and a shard must
- * have no changes in memory while a whole part is prepared or finished
+ * have no changes in memory while a whole participant is prepared or finished
  * (exec/participant/README.md). */
 static bool must_pass_locks(const struct exec_shard *es, const struct request *request)
 {
@@ -387,13 +387,13 @@ static struct admission admit_for_one_shard(struct exec_shard *es, struct reques
 
 /* ---- transactions over several shards ---- */
 
-/* Makes the checks of the first shard. The parts make those of the other shards. */
+/* Makes the checks of the first shard. The participants make those of the other shards. */
 static struct admission admit_for_coordinator(struct exec_shard *es, struct request *request)
 {
     struct admission admission;
     request->wait.reads_replica = false;
-    /* The home looks for the effect in the shard to which it has sent the request. With
-     * another value of cluster-enabled, the home may have chosen another shard. */
+    /* The origin node looks for the effect in the shard to which it has sent the request. With
+     * another value of cluster-enabled, the origin node may have chosen another shard. */
     if (request->origin != NULL && request->origin->shard != es->id)
         return refuse_request(request, "TRYAGAIN The nodes have chosen different shards");
     if (!exec_leads(es))
@@ -529,23 +529,23 @@ static struct admission check_upstream_of_all(const struct exec *exec,
 }
 
 /* Returns whether this node leads the first shard, but must forward the request to itself. The
- * reply may show entries of other leaders, and only the home can delay it until this node has sent
- * their invalidations (L15). The stored reply of a script may show such entries, too. A culprit
- * must not be forwarded. */
-static bool needs_home(const struct exec *exec, const struct request *request, struct route route)
+ * reply may show entries of other leaders, and only the origin node can delay it until this node
+ * has sent their invalidations (L15). The stored reply of a script may show such entries, too. A
+ * poison request must not be forwarded. */
+static bool needs_origin(const struct exec *exec, const struct request *request, struct route route)
 {
     bool may_show_other_shards =
         route.kind == ROUTE_SEVERAL ||
         (request->token != NULL && route.kind == ROUTE_ONE && request_runs_scripts(request));
     return may_show_other_shards && request->can_be_forwarded && request->has_cache &&
            exec_leads(&exec->shards[route.shard]) && exec_has_transactions(exec) &&
-           !leader_is_single_node(exec) && !request->result.is_culprit &&
+           !leader_is_single_node(exec) && !request->result.is_poison &&
            !NODE_MUTANT(txn_coordinators_reply_to_caches_at_once);
 }
 
 struct admission admit_request(struct exec *exec, struct request *request, struct route route)
 {
-    ASSERT(request->wait.run == NULL && request->result.redirect.reason == EXEC_REDIRECT_NONE);
+    ASSERT(request->wait.task == NULL && request->result.redirect.reason == EXEC_REDIRECT_NONE);
     ASSERT(request->wait.loads_left == 0 && request->wait.stage != STAGE_QUEUED);
     ASSERT(route.kind != ROUTE_ONE || route.shard < exec->shard_count);
     const char *denial = find_lost_permission(exec, request);
@@ -555,7 +555,7 @@ struct admission admit_request(struct exec *exec, struct request *request, struc
         return (struct admission){.verdict = ADMIT_REFUSE,
                                   .error = "IOERR a value could not be read from disk; see the log",
                                   .error_prefix = ""};
-    if (needs_home(exec, request, route))
+    if (needs_origin(exec, request, route))
         return redirect_request(request, (struct exec_redirect){.reason = EXEC_REDIRECT_LEADER,
                                                                 .shard = route.shard,
                                                                 .leader = ""});

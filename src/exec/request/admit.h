@@ -1,7 +1,7 @@
 /* Admission decides whether a request runs now, waits in a queue, is redirected or is refused.
  *
  * No other file of exec/ makes this decision. Admission checks the leadership of the shard, leases
- * and heartbeat rounds (L9), suspended runs that have locked the shard, scripts that run for too
+ * and heartbeat rounds (L9), suspended tasks that have locked the shard, scripts that run for too
  * long (BUSY), refused writes, the backlog of unflushed rows, and the conditions for replica reads.
  * For a request that has waited, it also checks the permissions again. */
 #pragma once

@@ -3,7 +3,7 @@
 #include "base/os/crash.h"
 #include "base/util/mutants.h"
 #include "commands/core/call_run.h"
-#include "data/keyspace/hot_pages.h"
+#include "data/keyspace/cache_pages.h"
 #include "exec/background/background.h"
 #include "exec/background/budget.h"
 #include "exec/background/element_expiry.h"
@@ -11,10 +11,10 @@
 #include "exec/background/own_request.h"
 #include "exec/background/replica_reads.h"
 #include "exec/background/service_job.h"
-#include "exec/load/bulk_load.h"
+#include "exec/load/batch_preload.h"
 #include "exec/load/load.h"
 #include "exec/paging/paging.h"
-#include "exec/participant/parts.h"
+#include "exec/participant/participants.h"
 #include "exec/participant/remote_waiters.h"
 #include "exec/participant/step.h"
 #include "exec/replica/freshness.h"
@@ -31,54 +31,54 @@
 #include "exec/state/open_entry.h"
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"
-#include "exec/task/culprits.h"
-#include "exec/task/run.h"
+#include "exec/task/poison.h"
 #include "exec/task/suspend.h"
+#include "exec/task/task.h"
 #include "exec/task/undo.h"
 #include "exec/txn/wire.h"
 #include "router/forward/report.h"
 
 /* ---- requests on fibers ---- */
 
-static void execute_on_fiber(struct run *run)
+static void execute_on_fiber(struct task *task)
 {
     struct once_reply once;
-    once_begin(&once, run->request, &run->call);
-    size_t reply_begin = run->call.reply.out->size;
-    multi_report_script(run);
-    if (run->request->queue != NULL) {
+    once_begin(&once, task->request, &task->call);
+    size_t reply_begin = task->call.reply.out->size;
+    multi_report_script(task);
+    if (task->request->queue != NULL) {
         struct deferred_commands deferred = {0};
-        multi_run(run, &deferred);
-        local_commands_end_deferred(run, &deferred);
+        multi_run(task, &deferred);
+        local_commands_end_deferred(task, &deferred);
     } else {
-        call_run(&run->call);
+        call_run(&task->call);
     }
     /* A page fault may fail after a part of the changes. */
-    if (run->call.fails_run && run->call.changes > 0)
-        undo_fail_task_with_reply(run, reply_begin);
-    undo_or_keep_changes(run, reply_begin);
-    once_end(&once, run->shard, run->request, &run->call);
+    if (task->call.fails_task && task->call.changes > 0)
+        undo_fail_task_with_reply(task, reply_begin);
+    undo_or_keep_changes(task, reply_begin);
+    once_end(&once, task->shard, task->request, &task->call);
 }
 
-/* `shard` has the keys of the request. NULL: the run uses all shards of its route. */
-static enum exec_result begin_run(struct exec *exec, struct request *request, enum route_kind kind,
-                                  struct exec_shard *shard)
+/* `shard` has the keys of the request. NULL: the task uses all shards of its route. */
+static enum exec_result begin_task(struct exec *exec, struct request *request, enum route_kind kind,
+                                   struct exec_shard *shard)
 {
     ASSERT(shard == NULL || kind != ROUTE_NONE);
-    struct run *run = task_new(exec, request, shard, kind == ROUTE_ALL, execute_on_fiber);
+    struct task *task = task_new(exec, request, shard, kind == ROUTE_ALL, execute_on_fiber);
     if (shard != NULL)
-        prepare_call_in_shard(shard, &run->call, request);
+        prepare_call_in_shard(shard, &task->call, request);
     else
-        prepare_call_without_shard(exec, &run->call, request, exec_read_time_us(&exec->shards[0]));
-    return task_resume(run);
+        prepare_call_without_shard(exec, &task->call, request, exec_read_time_us(&exec->shards[0]));
+    return task_resume(task);
 }
 
-/* Each run that deletes expired elements wakes the queue of the shard. */
-static enum exec_result begin_run_on_shard(struct exec_shard *es, struct request *request)
+/* Each task that deletes expired elements wakes the queue of the shard. */
+static enum exec_result begin_task_on_shard(struct exec_shard *es, struct request *request)
 {
     if (!request->wait.reads_replica && element_expiry_is_awaited(es, request))
         return schedule_in_shard_queue(es, request);
-    return begin_run(es->exec, request, ROUTE_ONE, es);
+    return begin_task(es->exec, request, ROUTE_ONE, es);
 }
 
 /* ---- commands that run without a fiber ---- */
@@ -109,19 +109,19 @@ static enum exec_result wait_for_key_change(struct exec_shard *es, struct reques
 }
 
 /* Starts a long command again, which then moves to a helper thread (lend.h). Before such a command
- * reads a replica, all waiting entries must be applied, as for each run (replica.c). */
+ * reads a replica, all waiting entries must be applied, as for each task (replica.c). */
 static enum exec_result run_on_fiber(struct exec_shard *es, struct request *request)
 {
     ASSERT(es->holder == NULL);
     if (request->wait.reads_replica && freshness_of(es)->has_deferred)
         return schedule_in_shard_queue(es, request);
-    return begin_run_on_shard(es, request);
+    return begin_task_on_shard(es, request);
 }
 
 static enum exec_result run_without_fiber(struct exec_shard *es, struct request *request)
 {
     ASSERT(es->holder == NULL || NODE_MUTANT(holder_is_ignored));
-    ASSERT(request->queue == NULL && request->wait.run == NULL);
+    ASSERT(request->queue == NULL && request->wait.task == NULL);
     struct exec *exec = es->exec;
     struct call c;
     prepare_call_in_shard(es, &c, request);
@@ -150,7 +150,7 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
     request_note_call(request, &c);
     effects_record(es, request, c.shard.gate, (struct effect_facts){0});
     open_entry_close_if_full(es);
-    ASSERT(c.shard.gate == 0 || (exec_leads(es) && c.shard.gate <= es->hot->open_index));
+    ASSERT(c.shard.gate == 0 || (exec_leads(es) && c.shard.gate <= es->cache->open_index));
     return gate_complete_at(es, request, c.shard.gate);
 }
 
@@ -158,7 +158,7 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
 
 static enum exec_result run_on_one_shard(struct exec_shard *es, struct request *request)
 {
-    if (hot_has_frozen_value(es->hot) && paging_would_disturb_conversion(es, request)) {
+    if (cache_has_frozen_value(es->cache) && paging_would_disturb_conversion(es, request)) {
         loader_join(loader_await_conversion(es), request);
         return schedule_after_loads(request);
     }
@@ -169,14 +169,14 @@ static enum exec_result run_on_one_shard(struct exec_shard *es, struct request *
     background_note_uses(es);
     if (request->wait.reads_replica)
         replica_reads_sample(es, request);
-    if ((request->argc > BULK_LOAD_KEYS_MIN || request->queue != NULL) &&
+    if ((request->argc > BATCH_PRELOAD_KEYS_MIN || request->queue != NULL) &&
         !prepare_many_keys(es, request))
         return EXEC_WAITING;
     if (!prepare_needs_fiber(request))
         return run_without_fiber(es, request);
     if (!prepare_read_needs_fiber(request) && !prepare_keys_of_request(es, request))
         return schedule_after_loads(request);
-    return begin_run_on_shard(es, request);
+    return begin_task_on_shard(es, request);
 }
 
 static enum exec_result complete_with_error(struct exec *exec, struct request *request,
@@ -224,9 +224,9 @@ static enum exec_result run_admitted_request(struct exec *exec, struct request *
     struct exec_shard *es = admission->shard;
     ASSERT(kind != ROUTE_CROSS_SLOT && (kind != ROUTE_ONE || es != NULL));
     if (kind != ROUTE_ONE && kind != ROUTE_SEVERAL)
-        return begin_run(exec, request, kind, es);
+        return begin_task(exec, request, kind, es);
     if (request->step != NULL)
-        return step_start_run(es, request);
+        return step_start_task(es, request);
     return request->token != NULL ? run_request_with_token(request, kind, admission)
                                   : run_with_keys(es, request, kind);
 }
@@ -279,8 +279,8 @@ static struct route choose_route(const struct exec *exec, const struct request *
 static enum exec_result start_request(struct exec *exec, struct request *request)
 {
     ASSERT(exec->env.context == NULL);
-    if (request->wait.bulk_load != NULL && bulk_load_may_continue(request) &&
-        bulk_load_continue(request))
+    if (request->wait.batch_preload != NULL && batch_preload_may_continue(request) &&
+        batch_preload_continue(request))
         return EXEC_WAITING;
     struct route route = choose_route(exec, request);
     if (route.kind == ROUTE_ONE || route.kind == ROUTE_SEVERAL)
@@ -309,7 +309,7 @@ static enum exec_result start_request(struct exec *exec, struct request *request
     return gate_complete_request(exec, request, 0);
 }
 
-/* Ends a request that was cancelled during its run, and would now wait for a key or for pages. It
+/* Ends a request that was cancelled during its task, and would now wait for a key or for pages. It
  * would otherwise take an element or a message for a client that no longer exists. */
 static enum exec_result end_cancelled_request(struct exec *exec, struct request *request)
 {
@@ -319,19 +319,19 @@ static enum exec_result end_cancelled_request(struct exec *exec, struct request 
     return EXEC_DONE;
 }
 
-/* Under many page faults, a run holds the shard at the end of each turn. So the background work
+/* Under many page faults, a task holds the shard at the end of each turn. So the background work
  * that needs the shard is also done between two such runs. */
-static enum exec_result resume_run(struct run *run)
+static enum exec_result resume_task(struct task *task)
 {
-    struct exec_shard *es = run->shard;
-    struct exec *exec = run->exec;
-    struct request *request = run->request;
-    bool is_cancelled = run->is_cancelled;
-    enum exec_result result = task_resume(run);
-    if (is_cancelled && result == EXEC_WAITING && request->wait.run == NULL)
+    struct exec_shard *es = task->shard;
+    struct exec *exec = task->exec;
+    struct request *request = task->request;
+    bool is_cancelled = task->is_cancelled;
+    enum exec_result result = task_resume(task);
+    if (is_cancelled && result == EXEC_WAITING && request->wait.task == NULL)
         result = end_cancelled_request(exec, request);
     if (es != NULL && es->holder == NULL && exec_leads(es)) {
-        parts_use_free_shards(exec->txn_parts);
+        participants_use_free_shards(exec->participants);
         budget_page_out_postponed(es);
         paging_continue_conversion(es);
     }
@@ -341,26 +341,26 @@ static enum exec_result resume_run(struct run *run)
 enum exec_result dispatch_start_or_resume(struct exec *exec, struct request *request)
 {
     ASSERT(list_is_empty(&request->wait.link));
-    struct run *run = request->wait.run;
+    struct task *task = request->wait.task;
     const void *subject = crash_swap_subject(request);
-    struct request *outer = culprits_begin_step(&exec->runs->culprits, request);
-    enum exec_result result = run != NULL ? resume_run(run) : start_request(exec, request);
-    culprits_end_step(&exec->runs->culprits, outer);
+    struct request *outer = poison_begin_step(&exec->tasks->poison, request);
+    enum exec_result result = task != NULL ? resume_task(task) : start_request(exec, request);
+    poison_end_step(&exec->tasks->poison, outer);
     (void)crash_swap_subject(subject);
     ASSERT((result == EXEC_DONE) == (request->wait.stage == STAGE_NEW));
     if (result == EXEC_DONE)
         block_leave_keys(exec, request);
     if (result == EXEC_DONE && request->wait.lock_user != NULL)
         locking_leave(request);
-    if (result == EXEC_DONE && request->wait.bulk_load != NULL)
-        bulk_load_free(request);
+    if (result == EXEC_DONE && request->wait.batch_preload != NULL)
+        batch_preload_free(request);
     if (request->wait.txn != NULL)
         over_shards_continue(request, result);
     /* The objects that the request has loaded may now be paged out, unless it waits for more loads.
      * A blocked request may wait for ever. */
     bool needs_no_loads =
         result == EXEC_DONE || request->wait.stage == STAGE_BLOCKED ||
-        (request->wait.stage == STAGE_QUEUED && !bulk_load_keeps_objects(request));
+        (request->wait.stage == STAGE_QUEUED && !batch_preload_keeps_objects(request));
     if (needs_no_loads && !list_is_empty(&request->wait.loads))
         loader_leave(request);
     return result;
@@ -390,7 +390,7 @@ static struct request *next_finished_request(struct exec *exec)
     if (list_is_empty(&exec->queues.finished))
         return NULL;
     struct request *request = CONTAINER_OF(exec->queues.finished.next, struct request, wait.link);
-    ASSERT(request->wait.run == NULL && request->wait.stage == STAGE_NEW);
+    ASSERT(request->wait.task == NULL && request->wait.stage == STAGE_NEW);
     list_remove(&request->wait.link);
     if (request->wait.txn != NULL) /* CLIENT UNBLOCK has ended the request. */
         over_shards_continue(request, EXEC_DONE);
@@ -467,19 +467,19 @@ void dispatch_service_jobs(struct exec *exec)
 
 bool dispatch_cancel(struct exec *exec, struct request *request)
 {
-    ASSERT(request->wait.run == NULL || !request->wait.run->has_ended);
+    ASSERT(request->wait.task == NULL || !request->wait.task->has_ended);
     if (request->wait.txn != NULL)
         over_shards_cancel(request);
-    if (request->wait.run != NULL) {
-        /* The client has disconnected. If the run is aborted, its request must not start again,
+    if (request->wait.task != NULL) {
+        /* The client has disconnected. If the task is aborted, its request must not start again,
          * because it might never end. */
-        task_note_cancelled(request->wait.run);
+        task_note_cancelled(request->wait.task);
         return false;
     }
     block_leave_keys(exec, request);
     locking_leave(request);
     loader_leave(request);
-    bulk_load_free(request);
+    batch_preload_free(request);
     /* Removed last: if a shard was lent, leaving a load completes other loads, which may make the
      * request ready. */
     list_remove(&request->wait.link);
@@ -488,14 +488,14 @@ bool dispatch_cancel(struct exec *exec, struct request *request)
     return true;
 }
 
-/* Resumes the run until it uses no objects any more. It may be suspended again, for instance to
+/* Resumes the task until it uses no objects any more. It may be suspended again, for instance to
  * load another key, so this is a loop. */
 void dispatch_end_aborted_task(struct exec_shard *es)
 {
     while (tasks_use_objects(es)) {
         struct request *request = es->holder->request;
         ASSERT(es->holder->is_aborted);
-        ASSERT(request->wait.run == es->holder);
+        ASSERT(request->wait.task == es->holder);
         list_remove(&request->wait.link);
         if (dispatch_start_or_resume(es->exec, request) == EXEC_DONE)
             schedule_finished(es->exec, request);

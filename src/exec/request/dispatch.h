@@ -22,10 +22,10 @@ MUST_USE bool dispatch_cancel(struct exec *exec, struct request *request);
 
 /* ---- for exec/ ---- */
 
-/* Starts the request, or resumes its suspended run. The request must not be on any list. */
+/* Starts the request, or resumes its suspended task. The request must not be on any list. */
 enum exec_result dispatch_start_or_resume(struct exec *exec, struct request *request);
 
-/* Resumes the aborted run that has locked the shard until it uses no objects any more. Afterwards
+/* Resumes the aborted task that has locked the shard until it uses no objects any more. Afterwards
  * the objects may be freed. */
 void dispatch_end_aborted_task(struct exec_shard *es);
 

@@ -1,5 +1,5 @@
 /* Which shards a command for the whole database needs, if each of them executes it separately. The
- * home of a client and the coordinator of a transaction follow the same plan. */
+ * origin node of a client and the coordinator of a transaction follow the same plan. */
 #include "exec/request/gather_plan.h"
 
 #include "base/codec/slot.h"

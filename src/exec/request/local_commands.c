@@ -30,32 +30,32 @@ static bool needs_all_shards(const struct call *c)
     return (c->command->flags & CMD_ADMIN) != 0 && !command_has_trait(c->command, TRAIT_REPORTS);
 }
 
-bool local_commands_prepare(struct run *run)
+bool local_commands_prepare(struct task *task)
 {
-    struct txn *txn = task_txn(run);
-    if (!needs_all_shards(&run->call) || run->is_replica || !exec_has_transactions(run->exec))
+    struct txn *txn = task_txn(task);
+    if (!needs_all_shards(&task->call) || task->is_replica || !exec_has_transactions(task->exec))
         return true;
     if (txn != NULL)
         return txn_require_all_shards(txn) && txn_lock_declared(txn);
-    undo_start_task_again(run);
+    undo_start_task_again(task);
     return false;
 }
 
 /* ---- deferred commands ---- */
 
 /* WAIT would count no copies after the transaction, whose entry is still open then. */
-bool local_commands_must_defer(const struct run *run, const struct command *command)
+bool local_commands_must_defer(const struct task *task, const struct command *command)
 {
     const uint32_t in_place = TRAIT_SELECTS | TRAIT_WAITS_FOR_REPLICAS;
-    return run->undo.may_start_again && (command->runs & RUN_LOCAL) != 0 &&
+    return task->undo.may_start_again && (command->runs & RUN_LOCAL) != 0 &&
            !command_has_trait(command, in_place) && !command_publishes(command) &&
            !uses_stored_scripts(command);
 }
 
-void local_commands_defer(struct run *run, struct deferred_commands *deferred,
+void local_commands_defer(struct task *task, struct deferred_commands *deferred,
                           const struct queued *queued)
 {
-    struct call *c = &run->call;
+    struct call *c = &task->call;
     const struct deferred_command command = {queued, c->reply.out->size, c->database,
                                              c->reply.protocol};
     buf_append(&deferred->commands, bytes_of(&command, sizeof(command)));
@@ -65,43 +65,44 @@ void local_commands_defer(struct run *run, struct deferred_commands *deferred,
 }
 
 /* `report_at` is the cursor of reports_complete. */
-static void run_command(struct run *run, const struct deferred_command *command, size_t *report_at)
+static void run_command(struct task *task, const struct deferred_command *command,
+                        size_t *report_at)
 {
-    struct call *c = &run->call;
+    struct call *c = &task->call;
     const struct queued *queued = command->queued;
     const struct buf *out = c->reply.out;
     size_t begin = out->size;
-    uint64_t before_us = run->request->result.busy_us;
+    uint64_t before_us = task->request->result.busy_us;
     call_set_command(c, queued->command, queued->argv, queued->argc);
     call_use_database(c, command->database);
-    bool may_continue = call_run_inner(c, prng_next(&run->exec->prng));
-    ASSERT(may_continue); /* Only commands with keys fail a run. */
-    exec_add_busy_time(run->exec, run->request);
-    struct exec_inner outcome = {.busy_us = run->request->result.busy_us - before_us,
+    bool may_continue = call_run_inner(c, prng_next(&task->exec->prng));
+    ASSERT(may_continue); /* Only commands with keys fail a task. */
+    exec_add_busy_time(task->exec, task->request);
+    struct exec_inner outcome = {.busy_us = task->request->result.busy_us - before_us,
                                  .has_failed = resp_is_error(buf_bytes_from(out, begin))};
     if (outcome.has_failed && !c->is_error_counted)
         outcome.error = buf_bytes_from(out, begin + 1);
-    reports_complete(run, report_at, queued->argv, &outcome);
+    reports_complete(task, report_at, queued->argv, &outcome);
 }
 
 /* The permissions were checked when the commands were deferred, and change only by AUTH or
  * HELLO. */
-static void run_commands(struct run *run, const struct deferred_command *commands, size_t count)
+static void run_commands(struct task *task, const struct deferred_command *commands, size_t count)
 {
-    struct buf *out = run->call.reply.out, rest = {0};
+    struct buf *out = task->call.reply.out, rest = {0};
     size_t begin = commands[0].reply_at, report_at = 0;
     bool has_new_user = false;
     ASSERT(commands[count - 1].reply_at <= out->size);
     buf_append(&rest, bytes_of(out->data + begin, out->size - begin));
     out->size = begin;
-    run->call.reply.protocol = commands[0].protocol;
+    task->call.reply.protocol = commands[0].protocol;
     for (size_t i = 0; i < count; i++) {
         const struct queued *queued = commands[i].queued;
-        if (has_new_user && run->exec->sessions.permissions->refuse_queued(
-                                run->request->session, queued, &run->call.reply))
-            reports_complete(run, &report_at, queued->argv, NULL);
+        if (has_new_user && task->exec->sessions.permissions->refuse_queued(
+                                task->request->session, queued, &task->call.reply))
+            reports_complete(task, &report_at, queued->argv, NULL);
         else
-            run_command(run, &commands[i], &report_at);
+            run_command(task, &commands[i], &report_at);
         has_new_user |= (queued->command->flags & CMD_NO_AUTH) != 0;
         size_t from = commands[i].reply_at - begin;
         size_t to = i + 1 < count ? commands[i + 1].reply_at - begin : rest.size;
@@ -111,15 +112,15 @@ static void run_commands(struct run *run, const struct deferred_command *command
     buf_free(&rest);
 }
 
-void local_commands_end_deferred(struct run *run, struct deferred_commands *deferred)
+void local_commands_end_deferred(struct task *task, struct deferred_commands *deferred)
 {
     size_t count = deferred->commands.size / sizeof(struct deferred_command);
-    if (count > 0 && !run->is_aborted && !task_has_failed(run)) {
-        int database = run->call.database;
-        exec_add_busy_time(run->exec, run->request);
-        run_commands(run, (const void *)deferred->commands.data, count);
-        call_use_database(&run->call, database);
-        call_end_transaction(&run->call);
+    if (count > 0 && !task->is_aborted && !task_has_failed(task)) {
+        int database = task->call.database;
+        exec_add_busy_time(task->exec, task->request);
+        run_commands(task, (const void *)deferred->commands.data, count);
+        call_use_database(&task->call, database);
+        call_end_transaction(&task->call);
     }
     buf_free(&deferred->commands);
 }

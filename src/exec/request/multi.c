@@ -8,20 +8,20 @@
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"
 #include "exec/task/reports.h"
-#include "exec/task/run.h"
 #include "exec/task/suspend.h"
+#include "exec/task/task.h"
 #include "exec/task/undo.h"
 
-/* ---- commands inside a run ---- */
+/* ---- commands inside a task ---- */
 
 /* Reports the command for statistics and SLOWLOG, like a command that a client has sent
  * directly. */
-static void report_inner_command(struct run *run, enum inner_report kind,
+static void report_inner_command(struct task *task, enum inner_report kind,
                                  const struct command *container, size_t reply_begin,
                                  uint64_t busy_us)
 {
-    ASSERT(reply_begin <= run->call.reply.out->size);
-    const struct call *c = &run->call;
+    ASSERT(reply_begin <= task->call.reply.out->size);
+    const struct call *c = &task->call;
     const struct buf *out = c->reply.out;
     bool has_failed = resp_is_error(buf_bytes_from(out, reply_begin));
     struct exec_inner inner = {
@@ -35,23 +35,23 @@ static void report_inner_command(struct run *run, enum inner_report kind,
         .in_script = c->in_script,
         .has_failed = has_failed,
     };
-    if (run->is_exclusive && run->shard != NULL && run->shard->leadership.term != 0) {
-        const struct hot *hot = run->shard->hot;
+    if (task->is_exclusive && task->shard != NULL && task->shard->leadership.term != 0) {
+        const struct object_cache *cache = task->shard->cache;
         inner.gate = inner.seen =
-            (struct exec_gate){.shard = run->shard->id, .term = run->shard->leadership.term};
+            (struct exec_gate){.shard = task->shard->id, .term = task->shard->leadership.term};
         /* An entry without content is never proposed, so nothing may wait for it. */
         inner.gate.index =
-            hot->is_open && open_entry_has_content(run->shard, hot) ? hot->open_index : 0;
-        inner.seen.index = hot_last_change_index(hot);
+            cache->is_open && open_entry_has_content(task->shard, cache) ? cache->open_index : 0;
+        inner.seen.index = cache_last_change_index(cache);
     }
     if (has_failed && !c->is_error_counted)
         inner.error = buf_bytes_from(out, reply_begin + 1);
-    reports_add(run, kind, &inner);
+    reports_add(task, kind, &inner);
 }
 
-void multi_report_script(struct run *run)
+void multi_report_script(struct task *task)
 {
-    const struct call *c = &run->call;
+    const struct call *c = &task->call;
     if ((c->command->runs & RUN_SCRIPT) == 0)
         return;
     struct exec_inner inner = {.session = c->session,
@@ -59,113 +59,114 @@ void multi_report_script(struct run *run)
                                .argv = c->argv,
                                .argc = c->argc,
                                .database = c->database};
-    reports_add(run, INNER_SCRIPT, &inner);
+    reports_add(task, INNER_SCRIPT, &inner);
 }
 
-bool multi_execute_inner_command(struct run *run)
+bool multi_execute_inner_command(struct task *task)
 {
-    uint64_t random = prng_next(&run->exec->prng);
-    if (task_txn(run) == NULL)
-        return call_run_inner(&run->call, random);
-    call_begin_inner(&run->call, random);
-    over_shards_run_command(run);
-    return call_end_inner(&run->call);
+    uint64_t random = prng_next(&task->exec->prng);
+    if (task_txn(task) == NULL)
+        return call_run_inner(&task->call, random);
+    call_begin_inner(&task->call, random);
+    over_shards_run_command(task);
+    return call_end_inner(&task->call);
 }
 
-void multi_run_inner_command(struct run *run, const struct command *container)
+void multi_run_inner_command(struct task *task, const struct command *container)
 {
-    struct call *c = &run->call;
-    uint64_t before_us = run->request->result.busy_us;
+    struct call *c = &task->call;
+    uint64_t before_us = task->request->result.busy_us;
     /* This offset remains valid while the command is suspended; see server/session/output.h. */
     size_t reply_begin = c->reply.out->size;
-    ASSERT(!run->is_aborted && !c->is_aborted);
-    if (run->is_replica && command_is_service(c->command)) {
-        task_redirect(run); /* Services are only read at the leader. */
+    ASSERT(!task->is_aborted && !c->is_aborted);
+    if (task->is_replica && command_is_service(c->command)) {
+        task_redirect(task); /* Services are only read at the leader. */
         return;
     }
-    if (c->in_script && run->is_exclusive && run->undo.may_start_again &&
-        !over_shards_check_command(run))
+    if (c->in_script && task->is_exclusive && task->undo.may_start_again &&
+        !over_shards_check_command(task))
         return;
-    if ((c->command->runs & RUN_LOCAL) != 0 && run->undo.may_start_again &&
-        !local_commands_prepare(run))
+    if ((c->command->runs & RUN_LOCAL) != 0 && task->undo.may_start_again &&
+        !local_commands_prepare(task))
         return;
-    multi_report_script(run);
-    bool may_continue = multi_execute_inner_command(run);
-    ASSERT(run_of(c) == run); /* task_suspend restores the current run. */
-    if (!may_continue && (request_may_write(run->request) || c->changes > 0))
-        undo_fail_task_with_reply(run, reply_begin);
+    multi_report_script(task);
+    bool may_continue = multi_execute_inner_command(task);
+    ASSERT(task_of(c) == task); /* task_suspend restores the current task. */
+    if (!may_continue && (request_may_write(task->request) || c->changes > 0))
+        undo_fail_task_with_reply(task, reply_begin);
     if (command_publishes(c->command))
-        run->has_published = true;
-    exec_add_busy_time(run->exec, run->request);
-    if (!run->is_aborted) /* Otherwise the command is counted where it runs again. */
-        report_inner_command(run, INNER_COMMAND, container, reply_begin,
-                             run->request->result.busy_us - before_us);
+        task->has_published = true;
+    exec_add_busy_time(task->exec, task->request);
+    if (!task->is_aborted) /* Otherwise the command is counted where it runs again. */
+        report_inner_command(task, INNER_COMMAND, container, reply_begin,
+                             task->request->result.busy_us - before_us);
 }
 
 /* ---- EXEC ---- */
 
-static void run_queued_command(struct run *run, const struct queued *queued)
+static void run_queued_command(struct task *task, const struct queued *queued)
 {
-    ASSERT(run->call.in_transaction);
-    call_set_command(&run->call, queued->command, queued->argv, queued->argc);
-    multi_run_inner_command(run, NULL);
+    ASSERT(task->call.in_transaction);
+    call_set_command(&task->call, queued->command, queued->argv, queued->argc);
+    multi_run_inner_command(task, NULL);
 }
 
-static void defer_queued_command(struct run *run, struct deferred_commands *deferred,
+static void defer_queued_command(struct task *task, struct deferred_commands *deferred,
                                  const struct queued *queued)
 {
-    local_commands_defer(run, deferred, queued);
-    call_set_command(&run->call, queued->command, queued->argv, queued->argc);
-    report_inner_command(run, INNER_DEFERRED, NULL, run->call.reply.out->size, 0);
+    local_commands_defer(task, deferred, queued);
+    call_set_command(&task->call, queued->command, queued->argv, queued->argc);
+    report_inner_command(task, INNER_DEFERRED, NULL, task->call.reply.out->size, 0);
 }
 
-static void report_queued_step(struct run *run, size_t reply_begin)
+static void report_queued_step(struct task *task, size_t reply_begin)
 {
-    report_inner_command(run, INNER_COMMAND, NULL, reply_begin, 0);
+    report_inner_command(task, INNER_COMMAND, NULL, reply_begin, 0);
 }
 
 /* Runs at least the first of `count` commands, and returns their number. A coordinator sends
  * several ones together, but not beyond the end of a slice. `done` commands have run before. */
-static int run_next_commands(struct run *run, struct deferred_commands *deferred, int done,
+static int run_next_commands(struct task *task, struct deferred_commands *deferred, int done,
                              int count)
 {
-    const struct queued *queue = run->request->queue + done;
-    if (local_commands_must_defer(run, queue->command)) {
-        defer_queued_command(run, deferred, queue);
+    const struct queued *queue = task->request->queue + done;
+    if (local_commands_must_defer(task, queue->command)) {
+        defer_queued_command(task, deferred, queue);
         return 1;
     }
-    if (task_txn(run) != NULL) {
-        int slice = (int)run->exec->env.long_work_min, left = slice - done % slice;
-        count = over_shards_run_queued(run, queue, count < left ? count : left, report_queued_step);
+    if (task_txn(task) != NULL) {
+        int slice = (int)task->exec->env.long_work_min, left = slice - done % slice;
+        count =
+            over_shards_run_queued(task, queue, count < left ? count : left, report_queued_step);
         if (count > 0)
             return count;
     }
-    run_queued_command(run, queue);
+    run_queued_command(task, queue);
     return 1;
 }
 
-/* Lets other shards continue after each slice of a long transaction. Returns false if the run was
+/* Lets other shards continue after each slice of a long transaction. Returns false if the task was
  * aborted or has failed. `done` is the number of queued commands that have run. */
-static bool may_run_next_command(struct run *run, int done)
+static bool may_run_next_command(struct task *task, int done)
 {
-    int slice = (int)run->exec->env.long_work_min;
+    int slice = (int)task->exec->env.long_work_min;
     ASSERT(slice > 0 && done >= 0);
-    if (run->is_aborted || task_has_failed(run))
+    if (task->is_aborted || task_has_failed(task))
         return false;
     if (done == 0 || done % slice != 0)
         return true;
-    schedule_turn_now(run->exec);
-    return task_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_WOKEN;
+    schedule_turn_now(task->exec);
+    return task_wait_for_next_turn(task, TASK_KEEPS_NOTHING) == TASK_WOKEN;
 }
 
 /* Returns the position of the first queued command from `from` on that is not known to be
  * permitted: the user may not run it, or it follows a command that may change the user. */
-static int find_end_of_permitted_commands(const struct run *run, int from)
+static int find_end_of_permitted_commands(const struct task *task, int from)
 {
-    const struct request *request = run->request;
+    const struct request *request = task->request;
     for (int i = from; i < request->queue_count; i++) {
-        if (run->exec->sessions.permissions->refuse_queued(request->session, &request->queue[i],
-                                                           NULL))
+        if (task->exec->sessions.permissions->refuse_queued(request->session, &request->queue[i],
+                                                            NULL))
             return i;
         if ((request->queue[i].command->flags & CMD_NO_AUTH) != 0)
             return i + 1;
@@ -174,43 +175,44 @@ static int find_end_of_permitted_commands(const struct run *run, int from)
 }
 
 /* Runs the queued commands that the user may run. Their permissions are checked in advance.
- * Otherwise a change of the user while the run is suspended would cut the transaction in half. */
-static void run_queued_commands(struct run *run, struct deferred_commands *deferred)
+ * Otherwise a change of the user while the task is suspended would cut the transaction in half. */
+static void run_queued_commands(struct task *task, struct deferred_commands *deferred)
 {
-    const struct request *request = run->request;
+    const struct request *request = task->request;
     int permitted_end = 0;
-    for (int i = 0; i < request->queue_count && may_run_next_command(run, i);) {
+    for (int i = 0; i < request->queue_count && may_run_next_command(task, i);) {
         if (i >= permitted_end)
-            permitted_end = find_end_of_permitted_commands(run, i);
+            permitted_end = find_end_of_permitted_commands(task, i);
         if (i < permitted_end)
-            i += run_next_commands(run, deferred, i, permitted_end - i);
+            i += run_next_commands(task, deferred, i, permitted_end - i);
         else
-            (void)run->exec->sessions.permissions->refuse_queued(
-                request->session, &request->queue[i++], &run->call.reply);
+            (void)task->exec->sessions.permissions->refuse_queued(
+                request->session, &request->queue[i++], &task->call.reply);
     }
 }
 
-void multi_run(struct run *run, struct deferred_commands *deferred)
+void multi_run(struct task *task, struct deferred_commands *deferred)
 {
-    ASSERT(run->exec->env.context == run);
-    struct request *request = run->request;
-    struct call *c = &run->call;
+    ASSERT(task->exec->env.context == task);
+    struct request *request = task->request;
+    struct call *c = &task->call;
     ASSERT(request->queue != NULL && request->queue_count >= 0 && !c->in_transaction);
-    if (watched_keys_have_changed(run)) {
+    if (watched_keys_have_changed(task)) {
         reply_null_array(&c->reply);
-        /* The change of the watched key may not be committed yet (L1). A part has waited for it. */
-        if (task_txn(run) == NULL)
+        /* The change of the watched key may not be committed yet (L1). A participant has waited for
+         * it. */
+        if (task_txn(task) == NULL)
             call_wait_for_all_changes(c);
         return;
     }
     /* The changes of the transaction itself must not count as changes of watched keys. If it may
      * start again, they are not notified before its end, and the watches are needed again. */
-    if (request->watches != NULL && !run->undo.may_start_again)
-        watch_set_clear(run->exec, request->watches);
+    if (request->watches != NULL && !task->undo.may_start_again)
+        watch_set_clear(task->exec, request->watches);
     call_begin_transaction(c);
     /* The time up to now was spent by EXEC itself, not by its first queued command. */
-    exec_add_busy_time(run->exec, request);
+    exec_add_busy_time(task->exec, request);
     reply_array(&c->reply, (size_t)request->queue_count);
-    run_queued_commands(run, deferred);
+    run_queued_commands(task, deferred);
     call_end_transaction(c);
 }

@@ -20,7 +20,7 @@
 #include "exec/state/block.h"
 #include "exec/state/open_entry.h"
 #include "exec/state/state.h"
-#include "exec/task/run.h"
+#include "exec/task/task.h"
 
 enum { DIGEST_SIZE = 16, HEAD_SIZE = DIGEST_SIZE + 1, ENTRY_SHARE = 8 };
 enum outcome { ONCE_STORED = 0, ONCE_TOO_LARGE = 1 };
@@ -80,7 +80,7 @@ static void digest_request(const struct exec *exec, const struct request *reques
  * names other keys by mistake. */
 static uint64_t order_of_token(const struct exec_shard *es, struct bytes token)
 {
-    return hot_key_order(es->hot, es->hot->first_slot, token);
+    return cache_key_order(es->cache, es->cache->first_slot, token);
 }
 
 /* Writes the stored reply, or an error if the token belongs to another command, or to a script that
@@ -115,40 +115,41 @@ static void reply_stored(const struct exec *exec, struct request *request, struc
 
 static bool has_too_many_tokens(const struct exec_shard *es)
 {
-    return es->hot->databases[KEYSPACE_TOKENS]->keys >= (int64_t)es->exec->limits.tokens_max;
+    return es->cache->databases[KEYSPACE_TOKENS]->keys >= (int64_t)es->exec->limits.tokens_max;
 }
 
 /* In the memory-only mode, tokens cannot be paged out. */
 static bool lacks_token_memory(const struct exec_shard *es)
 {
-    return es->hot->is_only_copy && es->hot->databases[KEYSPACE_TOKENS]->keys > 0 &&
-           hot_token_memory(es->hot) >= evict_token_memory_max(es);
+    return es->cache->is_only_copy && es->cache->databases[KEYSPACE_TOKENS]->keys > 0 &&
+           cache_token_memory(es->cache) >= evict_token_memory_max(es);
 }
 
 enum once_state once_check_token(struct exec_shard *es, struct request *request, uint64_t *gate)
 {
     ASSERT(has_token(request) && exec_leads(es) &&
            (es->holder == NULL || request->wait.txn != NULL));
-    struct keyspace *tokens = es->hot->databases[KEYSPACE_TOKENS];
+    struct keyspace *tokens = es->cache->databases[KEYSPACE_TOKENS];
     uint64_t order = order_of_token(es, *request->token);
     struct object *object;
-    enum hot_found found = hot_find(es->hot, tokens, order, *request->token, HOT_VALUE, &object);
-    if (found == HOT_COLD) {
+    enum cache_found found =
+        cache_find(es->cache, tokens, order, *request->token, CACHE_VALUE, &object);
+    if (found == CACHE_COLD) {
         struct load *load = loader_load_key(es, tokens, order, *request->token, object, true);
         if (load != NULL) {
             loader_join(load, request);
             return ONCE_LOADING;
         }
-        found = hot_find(es->hot, tokens, order, *request->token, HOT_VALUE, &object);
+        found = cache_find(es->cache, tokens, order, *request->token, CACHE_VALUE, &object);
     }
-    *gate = hot_object_change_index(es->hot, tokens, object);
-    if (found == HOT_PRESENT && object->type == TYPE_STRING) {
+    *gate = cache_object_change_index(es->cache, tokens, object);
+    if (found == CACHE_PRESENT && object->type == TYPE_STRING) {
         char scratch[STRING_INT_TEXT_MAX];
-        hot_touch_object(es->hot, object, prng_next(&es->exec->prng));
+        cache_touch_object(es->cache, object, prng_next(&es->exec->prng));
         reply_stored(es->exec, request, string_value(object, scratch));
         return ONCE_REPEATED;
     }
-    if (found != HOT_MISSING) {
+    if (found != CACHE_MISSING) {
         reply_error(&request->reply, "IOERR the reply of the token could not be read from disk");
     } else if (block_has_token(es, request)) {
         return ONCE_ACTIVE;
@@ -194,11 +195,11 @@ void once_begin(struct once_reply *once, const struct request *request, struct c
 static bool must_store_reply(const struct request *request, const struct call *c,
                              struct bytes reply)
 {
-    if (request->wait.run != NULL && task_has_failed(request->wait.run))
+    if (request->wait.task != NULL && task_has_failed(request->wait.task))
         return false;
     if (request->queue != NULL)
         return c->in_transaction && !NODE_MUTANT(tokens_of_transactions_are_not_stored);
-    if (request->wait.run != NULL && NODE_MUTANT(tokens_of_scripts_are_not_stored))
+    if (request->wait.task != NULL && NODE_MUTANT(tokens_of_scripts_are_not_stored))
         return false;
     if (NODE_MUTANT(retried_batches_are_doubled) && command_is_service(request->command))
         return false;
@@ -218,38 +219,38 @@ static int64_t end_of_token_ms(const struct exec_shard *es, const struct request
 static void store_reply(struct exec_shard *es, const struct request *request, struct call *c,
                         const struct once_reply *once)
 {
-    struct hot *hot = es->hot;
-    if (NODE_MUTANT(tokens_have_their_own_entries) && request->wait.run == NULL) {
+    struct object_cache *cache = es->cache;
+    if (NODE_MUTANT(tokens_have_their_own_entries) && request->wait.task == NULL) {
         open_entry_close(es);
         open_entry_begin(es);
     }
-    ASSERT(hot->is_open && exec_leads(es));
+    ASSERT(cache->is_open && exec_leads(es));
     bool is_kept = once->stored.size <= reply_size_max(es->exec) && !once->bound.is_exceeded;
     struct buf value = {0};
     digest_request(es->exec, request, buf_extend(&value, DIGEST_SIZE));
     buf_append_u8(&value, is_kept ? ONCE_STORED : ONCE_TOO_LARGE);
     if (is_kept)
         buf_append(&value, buf_bytes(&once->stored));
-    struct keyspace *tokens = hot->databases[KEYSPACE_TOKENS];
+    struct keyspace *tokens = cache->databases[KEYSPACE_TOKENS];
     uint64_t order = order_of_token(es, *request->token);
     struct object *object;
-    enum hot_found found = hot_find(hot, tokens, order, *request->token, HOT_HEAD, &object);
+    enum cache_found found = cache_find(cache, tokens, order, *request->token, CACHE_HEAD, &object);
     /* once_check_token has found that the token is new, and the shard was locked since then. If the
-     * run was suspended, hot memory may have forgotten this. */
-    ASSERT(found == HOT_MISSING || (found == HOT_COLD && object == NULL));
-    (void)hot_set_string(hot, tokens, order, *request->token, object, buf_bytes(&value),
-                         end_of_token_ms(es, request));
-    c->shard.gate = hot->open_index;
+     * task was suspended, the object cache may have forgotten this. */
+    ASSERT(found == CACHE_MISSING || (found == CACHE_COLD && object == NULL));
+    (void)cache_set_string(cache, tokens, order, *request->token, object, buf_bytes(&value),
+                           end_of_token_ms(es, request));
+    c->shard.gate = cache->open_index;
     buf_free(&value);
 }
 
 static bool has_reply(const struct request *request, const struct call *c)
 {
-    const struct run *run = request->wait.run;
+    const struct task *task = request->wait.task;
     bool is_complete = !c->block.is_blocked && !c->needs_fiber && !call_awaits_pages(c);
     /* A failed attempt over several shards has ended in the middle of its reply. */
-    return is_complete &&
-           (run == NULL || !(run->is_aborted || (task_txn(run) != NULL && task_has_failed(run))));
+    return is_complete && (task == NULL || !(task->is_aborted ||
+                                             (task_txn(task) != NULL && task_has_failed(task))));
 }
 
 bool once_stores_reply(const struct once_reply *once, const struct request *request,

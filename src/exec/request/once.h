@@ -46,6 +46,6 @@ bool once_stores_reply(const struct once_reply *once, const struct request *requ
                        const struct call *c);
 
 /* Stores the reply under the token, and sends it to the client. If the command is blocked or needs
- * a fiber, or the run was aborted, only frees `once`. Does nothing if the request has no token. */
+ * a fiber, or the task was aborted, only frees `once`. Does nothing if the request has no token. */
 void once_end(struct once_reply *once, struct exec_shard *es, const struct request *request,
               struct call *c);

@@ -6,8 +6,8 @@
 #include "exec/catalog/following.h"
 #include "exec/coordinator/attempts.h"
 #include "exec/coordinator/coordinators.h"
+#include "exec/multikey/multikey.h"
 #include "exec/multikey/services.h"
-#include "exec/multikey/spread.h"
 #include "exec/participant/upstream_position.h"
 #include "exec/request/gather_plan.h"
 #include "exec/request/multi.h"
@@ -35,53 +35,53 @@ static bool find_only_shard(const struct exec *exec, const struct queued *comman
     return (command->command->runs & RUN_ALL_SHARDS) == 0 &&
            router_find_shard_of_command(exec->slot_map, command->command, command->argv,
                                         command->argc, shard) &&
-           !spread_has_undeclared_keys(command->command, command->argv, command->argc);
+           !multikey_has_undeclared_keys(command->command, command->argv, command->argc);
 }
 
-static void announce_read(const struct run *run, const struct queued *command)
+static void announce_read(const struct task *task, const struct queued *command)
 {
-    bool may_block = (command->command->flags & CMD_BLOCKING) != 0 && !run->call.in_transaction;
+    bool may_block = (command->command->flags & CMD_BLOCKING) != 0 && !task->call.in_transaction;
     if ((command->command->flags & CMD_READONLY) != 0 && !may_block &&
-        run->request->session != NULL)
-        run->exec->sessions.report(EXEC_BEFORE_REMOTE_READ,
-                                   &(struct exec_inner){.session = run->request->session,
-                                                        .command = command->command,
-                                                        .argv = command->argv,
-                                                        .argc = command->argc});
+        task->request->session != NULL)
+        task->exec->sessions.report(EXEC_BEFORE_REMOTE_READ,
+                                    &(struct exec_inner){.session = task->request->session,
+                                                         .command = command->command,
+                                                         .argv = command->argv,
+                                                         .argc = command->argc});
 }
 
 /* The other node may have other names for its commands (rename-command). An upstream uses the
  * declared names. */
-static struct txn_call make_call(struct run *run, uint32_t shard, const struct queued *command)
+static struct txn_call make_call(struct task *task, uint32_t shard, const struct queued *command)
 {
-    const struct command_table *table = run->exec->table;
-    struct txn_call call = {.shard = shard == ROUTER_NONE ? run->shard->id : shard,
-                            .database = (uint8_t)run->call.database,
-                            .flags = txn_reply_flags(&run->call),
+    const struct command_table *table = task->exec->table;
+    struct txn_call call = {.shard = shard == ROUTER_NONE ? task->shard->id : shard,
+                            .database = (uint8_t)task->call.database,
+                            .flags = txn_reply_flags(&task->call),
                             .argv = command->argv,
                             .argc = command->argc};
     if (command_table_before_renames(table) == table ||
-        (call_is_from_upstream(&run->call) && !run->call.in_script))
+        (call_is_from_upstream(&task->call) && !task->call.in_script))
         return call;
     size_t size = (size_t)command->argc * sizeof(*command->argv);
-    struct bytes *argv = memcpy(txn_allocate(task_txn(run), size), command->argv, size);
+    struct bytes *argv = memcpy(txn_allocate(task_txn(task), size), command->argv, size);
     argv[0] = bytes_of_string(command_table_find(table, argv[0])->name);
     call.argv = argv;
     return call;
 }
 
-static void run_on_shard(struct run *run, uint32_t shard, const struct queued *command)
+static void run_on_shard(struct task *task, uint32_t shard, const struct queued *command)
 {
-    struct txn_call call = make_call(run, shard, command);
-    if (txn_execute(task_txn(run), &call, 1))
-        txn_pass_reply(&run->call, &call.result);
+    struct txn_call call = make_call(task, shard, command);
+    if (txn_execute(task_txn(task), &call, 1))
+        txn_pass_reply(&task->call, &call.result);
 }
 
-/* Each part has described FLUSHALL, FLUSHDB or SWAPDB for its own slots. */
-static void replace_changes(struct run *run, size_t begin)
+/* Each participant has described FLUSHALL, FLUSHDB or SWAPDB for its own slots. */
+static void replace_changes(struct task *task, size_t begin)
 {
-    const struct call *c = &run->call;
-    struct buf *changes = txn_changes(task_txn(run));
+    const struct call *c = &task->call;
+    struct buf *changes = txn_changes(task_txn(task));
     struct change_writer writer = {0};
     bool is_swap = !command_flushes(c->command);
     bool is_one = strcmp(c->command->name, "flushdb") == 0;
@@ -101,23 +101,23 @@ static void replace_changes(struct run *run, size_t begin)
 
 /* Returns whether a command for the whole database uses the shard. Without transactions over other
  * nodes, these are the shards of this node, as outside of MULTI. */
-static bool includes_shard(const struct run *run, uint32_t shard)
+static bool includes_shard(const struct task *task, uint32_t shard)
 {
-    return txn_has_part(task_txn(run), shard);
+    return txn_has_participant(task_txn(task), shard);
 }
 
 /* Returns the calls for the shards of the plan that the transaction includes. If there is none,
  * the first shard of the request executes the command: it finds no keys, or replies a redirect. */
-static size_t make_calls_of_plan(struct run *run, const struct queued *command,
+static size_t make_calls_of_plan(struct task *task, const struct queued *command,
                                  struct gather_plan plan, struct txn_call *calls)
 {
     size_t count = 0;
     for (uint32_t i = 0; i < plan.count; i++) {
-        if (includes_shard(run, gather_plan_shard(plan, i)))
-            calls[count++] = make_call(run, gather_plan_shard(plan, i), command);
+        if (includes_shard(task, gather_plan_shard(plan, i)))
+            calls[count++] = make_call(task, gather_plan_shard(plan, i), command);
     }
     if (count == 0)
-        calls[count++] = make_call(run, run->shard->id, command);
+        calls[count++] = make_call(task, task->shard->id, command);
     return count;
 }
 
@@ -135,10 +135,10 @@ static bool gather_replies(struct txn *txn, struct txn_call *calls, size_t count
     return true;
 }
 
-static void run_on_database(struct run *run, const struct queued *command)
+static void run_on_database(struct task *task, const struct queued *command)
 {
-    struct txn *txn = task_txn(run);
-    struct call *c = &run->call;
+    struct txn *txn = task_txn(task);
+    struct call *c = &task->call;
     const uint32_t sorts_slots = RUN_IN_CLUSTER | RUN_INTERLEAVED; /* CLUSTER SLOT-STATS */
     if ((command->command->runs & sorts_slots) == sorts_slots) {
         call_error(c, "ERR With several shards, this command is not allowed inside MULTI");
@@ -146,10 +146,10 @@ static void run_on_database(struct run *run, const struct queued *command)
     }
     if (!txn_require_all_shards(txn))
         return;
-    struct gather gather = {.plan = gather_plan_make(run->exec, command)};
+    struct gather gather = {.plan = gather_plan_make(task->exec, command)};
     struct txn_call *calls = txn_allocate(txn, gather.plan.count * sizeof(*calls));
     size_t changes_begin = txn_changes(txn)->size, reply_begin = c->reply.out->size;
-    size_t count = make_calls_of_plan(run, command, gather.plan, calls);
+    size_t count = make_calls_of_plan(task, command, gather.plan, calls);
     if (!gather_replies(txn, calls, count, &gather)) {
         gather_free(&gather);
         return;
@@ -158,28 +158,28 @@ static void run_on_database(struct run *run, const struct queued *command)
     if (resp_is_error(buf_bytes_from(c->reply.out, reply_begin)))
         call_note_error(c);
     if (request_command_writes(c->command))
-        replace_changes(run, changes_begin);
+        replace_changes(task, changes_begin);
 }
 
-void over_shards_run_command(struct run *run)
+void over_shards_run_command(struct task *task)
 {
-    struct txn *txn = task_txn(run);
-    struct call *c = &run->call;
+    struct txn *txn = task_txn(task);
+    struct call *c = &task->call;
     const struct queued command = {c->command, c->argv, c->argc};
     uint32_t shard;
-    announce_read(run, &command);
+    announce_read(task, &command);
     if ((c->command->runs & (RUN_SCRIPT | RUN_LOCAL)) != 0 ||
         following_is_joint_batch(c->command)) {
         call_run(c);
     } else if ((c->command->runs & RUN_ALL_SHARDS) != 0) {
-        run_on_database(run, &command);
+        run_on_database(task, &command);
     } else if (command_is_service(c->command)) {
-        (void)!spread_run_service_action(txn, c);
-    } else if (!find_only_shard(run->exec, &command, &shard)) {
-        bool continues = spread_run(txn, c);
-        ASSERT(continues || run->is_aborted || task_has_failed(run));
+        (void)!multikey_run_service_action(txn, c);
+    } else if (!find_only_shard(task->exec, &command, &shard)) {
+        bool continues = multikey_run(txn, c);
+        ASSERT(continues || task->is_aborted || task_has_failed(task));
     } else {
-        run_on_shard(run, shard, &command);
+        run_on_shard(task, shard, &command);
     }
     txn_end_command(txn);
 }
@@ -192,31 +192,31 @@ static size_t size_of_command(const struct queued *command)
     return size;
 }
 
-int over_shards_run_queued(struct run *run, const struct queued *queue, int count,
-                           void (*finish)(struct run *run, size_t reply_begin))
+int over_shards_run_queued(struct task *task, const struct queued *queue, int count,
+                           void (*finish)(struct task *task, size_t reply_begin))
 {
-    struct txn *txn = task_txn(run);
+    struct txn *txn = task_txn(task);
     struct buf calls = {0};
     int taken = 0;
     uint32_t shard;
     for (size_t size = 0; taken < count && size < ROUND_SIZE_MAX; taken++) {
         if ((queue[taken].command->runs & (RUN_LOCAL | RUN_SCRIPT)) != 0 ||
             command_is_service(queue[taken].command) ||
-            !find_only_shard(run->exec, &queue[taken], &shard))
+            !find_only_shard(task->exec, &queue[taken], &shard))
             break;
-        struct txn_call call = make_call(run, shard, &queue[taken]);
-        announce_read(run, &queue[taken]);
+        struct txn_call call = make_call(task, shard, &queue[taken]);
+        announce_read(task, &queue[taken]);
         buf_append(&calls, bytes_of(&call, sizeof(call)));
         size += size_of_command(&queue[taken]);
     }
     struct txn_call *first = (void *)calls.data;
     bool has_results = taken > 0 && txn_execute(txn, first, (size_t)taken);
     for (int i = 0; i < taken && has_results; i++) {
-        size_t reply_begin = run->call.reply.out->size;
-        call_set_command(&run->call, queue[i].command, queue[i].argv, queue[i].argc);
-        call_begin_inner(&run->call, 0);
-        txn_pass_reply(&run->call, &first[i].result);
-        finish(run, reply_begin);
+        size_t reply_begin = task->call.reply.out->size;
+        call_set_command(&task->call, queue[i].command, queue[i].argv, queue[i].argc);
+        call_begin_inner(&task->call, 0);
+        txn_pass_reply(&task->call, &first[i].result);
+        finish(task, reply_begin);
     }
     buf_free(&calls);
     txn_end_command(txn);
@@ -232,40 +232,40 @@ static bool may_write_keys(struct exec *exec, const struct queued *command)
             !route_script_is_readonly(exec, command->command, command->argv));
 }
 
-static void declare_queued_keys(struct run *run)
+static void declare_queued_keys(struct task *task)
 {
-    const struct request *request = run->request;
+    const struct request *request = task->request;
     for (int i = 0; i < request->queue_count; i++) {
         const struct queued *queued = &request->queue[i];
         if ((queued->command->runs & RUN_LOCAL) == 0)
-            txn_declare_keys(task_txn(run), queued, may_write_keys(run->exec, queued));
+            txn_declare_keys(task_txn(task), queued, may_write_keys(task->exec, queued));
     }
 }
 
-static void declare_locks(struct run *run)
+static void declare_locks(struct task *task)
 {
-    struct txn *txn = task_txn(run);
-    const struct request *request = run->request;
+    struct txn *txn = task_txn(task);
+    const struct request *request = task->request;
     const struct queued own = {request->command, request->argv, request->argc};
     if (request->token != NULL)
-        txn_declare_lock(txn, run->shard->id,
+        txn_declare_lock(txn, task->shard->id,
                          (struct txn_lock){KEYSPACE_TOKENS, true, *request->token});
     if (request->queue != NULL)
-        declare_queued_keys(run);
-    else if (run->has_scripts || request->token != NULL || txn_follows_conflict(txn))
-        txn_declare_keys(txn, &own, may_write_keys(run->exec, &own));
+        declare_queued_keys(task);
+    else if (task->has_scripts || request->token != NULL || txn_follows_conflict(txn))
+        txn_declare_keys(txn, &own, may_write_keys(task->exec, &own));
     else
-        txn_declare_lazily(txn, &run->call);
+        txn_declare_lazily(txn, &task->call);
 }
 
 static enum txn_scope find_scope(const struct request *request)
 {
     if (request_lists_keys(request))
         return TXN_SCOPE_ALL_SHARDS;
-    return request_changes_records(request) ? TXN_SCOPE_FIRST_SHARD : TXN_SCOPE_KEYS;
+    return request_changes_catalog(request) ? TXN_SCOPE_FIRST_SHARD : TXN_SCOPE_KEYS;
 }
 
-/* A part with a full disk accepts a command that only deletes, as it would from a client. */
+/* A participant with a full disk accepts a command that only deletes, as it would from a client. */
 static uint16_t find_step_flags(const struct request *request)
 {
     bool makes_room = request->queue == NULL && (request->command->runs & RUN_MAKES_ROOM) != 0;
@@ -280,110 +280,111 @@ static uint16_t find_step_flags(const struct request *request)
 /* Returns whether the token is new. Its lock is held, but admission has examined it before that. If
  * another request has used it meanwhile, this one is admitted again, and gets the stored reply.
  * After `true`, the token can be stored without a further wait. */
-static bool is_token_new(struct run *run)
+static bool is_token_new(struct task *task)
 {
-    struct txn *txn = task_txn(run);
-    struct request *request = run->request;
+    struct txn *txn = task_txn(task);
+    struct request *request = task->request;
     enum once_state state = ONCE_LOADING;
     uint64_t gate;
     while (state == ONCE_LOADING && txn_await_first_shard(txn)) {
-        state = once_check_token(run->shard, request, &gate);
-        if (state == ONCE_LOADING && task_wait_for_loads(run, RUN_KEEPS_NOTHING) == RUN_FAILED)
+        state = once_check_token(task->shard, request, &gate);
+        if (state == ONCE_LOADING && task_wait_for_loads(task, TASK_KEEPS_NOTHING) == TASK_FAILED)
             txn_fail(txn,
                      BYTES_LITERAL("IOERR the reply of the token could not be read from disk"));
     }
     if (state != ONCE_NEW && state != ONCE_LOADING)
-        undo_start_task_again(run);
+        undo_start_task_again(task);
     return state == ONCE_NEW;
 }
 
-static void execute_request(struct run *run, struct deferred_commands *deferred)
+static void execute_request(struct task *task, struct deferred_commands *deferred)
 {
-    struct call *c = &run->call;
+    struct call *c = &task->call;
     size_t reply_begin = c->reply.out->size;
-    multi_report_script(run);
-    if (run->request->queue != NULL)
-        multi_run(run, deferred);
+    multi_report_script(task);
+    if (task->request->queue != NULL)
+        multi_run(task, deferred);
     else
-        over_shards_run_command(run);
-    if (c->fails_run)
-        undo_fail_task_with_reply(run, reply_begin);
+        over_shards_run_command(task);
+    if (c->fails_task)
+        undo_fail_task_with_reply(task, reply_begin);
 }
 
 /* The events and messages of a request without a decision also need the first shard. So does a
  * message that has no subscriber on this node, because it is an effect (exec/task/outcome.c). */
-static bool commit_attempt(struct run *run, const struct once_reply *once)
+static bool commit_attempt(struct task *task, const struct once_reply *once)
 {
-    struct txn *txn = task_txn(run);
-    bool stores_token = once_stores_reply(once, run->request, &run->call);
-    if (run->is_aborted || task_has_failed(run) || !txn_collect_votes(txn, stores_token))
+    struct txn *txn = task_txn(task);
+    bool stores_token = once_stores_reply(once, task->request, &task->call);
+    if (task->is_aborted || task_has_failed(task) || !txn_collect_votes(txn, stores_token))
         return false;
-    while (!(stores_token && !is_token_new(run)) && !txn_decide(txn) && !run->is_aborted &&
-           !task_has_failed(run))
+    while (!(stores_token && !is_token_new(task)) && !txn_decide(txn) && !task->is_aborted &&
+           !task_has_failed(task))
         continue;
-    if (!run->has_decision && (run->has_published || run->request->result.unpublished.size > 0))
+    if (!task->has_decision && (task->has_published || task->request->result.unpublished.size > 0))
         return txn_await_first_shard(txn);
-    return !run->is_aborted && !task_has_failed(run);
+    return !task->is_aborted && !task_has_failed(task);
 }
 
-static void prepare_call(struct run *run)
+static void prepare_call(struct task *task)
 {
-    prepare_call_without_shard(run->exec, &run->call, run->request, txn_time_us(task_txn(run)));
+    prepare_call_without_shard(task->exec, &task->call, task->request, txn_time_us(task_txn(task)));
 }
 
-static bool run_attempt(struct run *run)
+static bool run_attempt(struct task *task)
 {
-    struct txn *txn = task_txn(run);
-    struct request *request = run->request;
+    struct txn *txn = task_txn(task);
+    struct request *request = task->request;
     struct once_reply once;
     txn_begin_attempt(txn);
-    declare_locks(run);
+    declare_locks(task);
     if (!txn_await_contended_locks(txn))
         return false;
-    prepare_call(run);
-    if (request->token != NULL && !(txn_lock_first_shard(txn) && is_token_new(run)))
+    prepare_call(task);
+    if (request->token != NULL && !(txn_lock_first_shard(txn) && is_token_new(task)))
         return false;
-    if (run->exec->is_memory_only) { /* The first part cannot undo, so nothing starts again. */
+    if (task->exec
+            ->is_memory_only) { /* The first participant cannot undo, so nothing starts again. */
         if (!txn_lock_declared(txn))
             return false;
         if (request_may_write(request))
-            run->lost_text = "INDETERMINATE A shard lost its leader during EXEC";
+            task->lost_text = "INDETERMINATE A shard lost its leader during EXEC";
     }
-    once_begin(&once, request, &run->call);
+    once_begin(&once, request, &task->call);
     struct deferred_commands deferred = {0};
-    execute_request(run, &deferred);
-    bool is_committed = commit_attempt(run, &once);
-    local_commands_end_deferred(run, &deferred);
-    once_end(&once, run->shard, request, &run->call);
+    execute_request(task, &deferred);
+    bool is_committed = commit_attempt(task, &once);
+    local_commands_end_deferred(task, &deferred);
+    once_end(&once, task->shard, request, &task->call);
     return is_committed;
 }
 
-static void discard_attempt(struct run *run)
+static void discard_attempt(struct task *task)
 {
-    struct request *request = run->request;
+    struct request *request = task->request;
     request->reply.out->size = request->wait.reply_from;
-    if (run->call.block.has_new_state)
+    if (task->call.block.has_new_state)
         buf_free(&request->block_state);
-    undo_discard_messages(run);
-    prepare_call(run);
+    undo_discard_messages(task);
+    prepare_call(task);
 }
 
-static void run_attempts(struct run *run)
+static void run_attempts(struct task *task)
 {
-    struct txn *txn = task_txn(run);
-    const struct request *request = run->request;
+    struct txn *txn = task_txn(task);
+    const struct request *request = task->request;
     bool is_committed;
-    while (!(is_committed = run_attempt(run))) {
-        discard_attempt(run);
+    while (!(is_committed = run_attempt(task))) {
+        discard_attempt(task);
         if (!txn_restart(txn))
             break;
-        reports_drop_held(run);
+        reports_drop_held(task);
     }
     if (is_committed && (request->command->runs & RUN_SCRIPT) != 0)
-        coordinators_note_script(run->exec->coordinators, request->argv[1],
-                                 txn_count_parts(txn) > 1);
-    txn_end_run(txn, run->call.block.is_blocked);
-    undo_or_keep_changes(run, request->wait.reply_from);
+        coordinators_note_script(task->exec->coordinators, request->argv[1],
+                                 txn_count_participants(txn) > 1);
+    txn_end_task(txn, task->call.block.is_blocked);
+    undo_or_keep_changes(task, request->wait.reply_from);
 }
 
 /* ---- for the other files of this folder ---- */
@@ -397,9 +398,9 @@ enum exec_result over_shards_begin(struct exec_shard *first, struct request *req
     }
     if (request->origin != NULL) /* No index of one shard describes what the request reads. */
         report_set_seen(request->origin->report, 0);
-    struct run *run = task_new(first->exec, request, first, false, run_attempts);
-    prepare_call_without_shard(first->exec, &run->call, request, first->now_us);
-    return task_resume(run);
+    struct task *task = task_new(first->exec, request, first, false, run_attempts);
+    prepare_call_without_shard(first->exec, &task->call, request, first->now_us);
+    return task_resume(task);
 }
 
 static void free_txn(struct request *request)
@@ -420,7 +421,7 @@ void over_shards_continue(struct request *request, enum exec_result result)
 
 void over_shards_cancel(struct request *request)
 {
-    if (request->wait.run != NULL)
+    if (request->wait.task != NULL)
         txn_handle_disconnect(request->wait.txn);
     else
         free_txn(request);
@@ -432,39 +433,40 @@ bool over_shards_is_expected(const struct exec *exec, const struct request *requ
            coordinators_know_script(exec->coordinators, request->argv[1]);
 }
 
-bool over_shards_check_command(struct run *run)
+bool over_shards_check_command(struct task *task)
 {
-    const struct call *c = &run->call;
+    const struct call *c = &task->call;
     uint32_t shard;
     if ((c->command->runs & RUN_LOCAL) != 0)
         return true;
-    if (find_only_shard(run->exec, &(struct queued){c->command, c->argv, c->argc}, &shard) &&
-        (shard == ROUTER_NONE || shard == run->shard->id) && !parts_lock_key_of_call(run->shard, c))
+    if (find_only_shard(task->exec, &(struct queued){c->command, c->argv, c->argc}, &shard) &&
+        (shard == ROUTER_NONE || shard == task->shard->id) &&
+        !participants_lock_key_of_call(task->shard, c))
         return true;
-    if (run->is_replica)
-        task_redirect(run);
+    if (task->is_replica)
+        task_redirect(task);
     else
-        undo_start_task_again(run);
+        undo_start_task_again(task);
     return false;
 }
 
 bool over_shards_check_key(const struct call *c, struct bytes key)
 {
-    struct run *run = run_of(c);
-    const struct exec_shard *es = run->shard;
-    uint16_t slot = keyspace_slot_of_key(c->shard.hot, c->shard.keyspace, key);
-    if (slot_map_shard_of_slot(run->exec->slot_map, slot) == es->id &&
+    struct task *task = task_of(c);
+    const struct exec_shard *es = task->shard;
+    uint16_t slot = keyspace_slot_of_key(c->shard.cache, c->shard.keyspace, key);
+    if (slot_map_shard_of_slot(task->exec->slot_map, slot) == es->id &&
         !locking_is_key_locked(es, c->shard.keyspace, key))
         return true;
-    if (run->undo.may_start_again)
-        undo_start_task_again(run);
+    if (task->undo.may_start_again)
+        undo_start_task_again(task);
     return false;
 }
 
 const struct command *over_shards_find_step_command(struct bytes name)
 {
-    const struct command *command = spread_find_internal_command(name);
-    if (command == NULL && bytes_is_word(name, part_position_command.name))
-        return &part_position_command;
+    const struct command *command = multikey_find_internal_command(name);
+    if (command == NULL && bytes_is_word(name, participant_position_command.name))
+        return &participant_position_command;
     return command != NULL ? command : watched_keys_find_command(name);
 }

@@ -25,7 +25,7 @@ uint32_t prefetch_shard_of_key(const struct exec *exec, const struct exec_hashed
 static struct keyspace *find_keyspace(const struct exec_shard *es, int database)
 {
     ASSERT(database >= 0 && database < DATABASE_COUNT);
-    return es->hot == NULL ? NULL : es->hot->databases[database];
+    return es->cache == NULL ? NULL : es->cache->databases[database];
 }
 
 void prefetch_table(const struct exec *exec, int database, struct bytes key,
@@ -47,8 +47,8 @@ void prefetch_place(const struct exec *exec, int database, const struct exec_has
         table_prefetch(&keyspace->table, hashed->order);
 }
 
-/* A suspended run may be in the middle of an edit, during which the pointer of an object to its
- * value is not valid. So no object of a shard that a run holds is returned. */
+/* A suspended task may be in the middle of an edit, during which the pointer of an object to its
+ * value is not valid. So no object of a shard that a task holds is returned. */
 const struct object *prefetch_object(struct exec *exec, int database,
                                      const struct exec_hashed_key *hashed)
 {
@@ -111,7 +111,8 @@ void prefetch_from_disk(struct exec *exec, int database, const struct queued *co
     if (count <= 0 || (key.flags & KEY_NOT_KEY) != 0 || !leader_may_change_shard(es))
         return;
     struct keyspace *keyspace = find_keyspace(es, database);
-    if (hot_find(es->hot, keyspace, hashed->order, hashed->key, HOT_HEAD, &object) != HOT_COLD ||
+    if (cache_find(es->cache, keyspace, hashed->order, hashed->key, CACHE_HEAD, &object) !=
+            CACHE_COLD ||
         object != NULL)
         return;
     bool needs_value = call_needs_values(command->command, command->argv, command->argc);

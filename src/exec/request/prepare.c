@@ -2,21 +2,21 @@
 
 #include "commands/core/call_run.h"
 #include "data/keyspace/watch.h"
-#include "exec/load/bulk_load.h"
+#include "exec/load/batch_preload.h"
 #include "exec/load/load.h"
 #include "exec/request/route.h"
 #include "exec/state/events.h"
 #include "exec/state/open_entry.h"
 #include "exec/state/state.h"
 
-/* Of each queued command, this many keys are loaded before the run. Further keys are loaded when
+/* Of each queued command, this many keys are loaded before the task. Further keys are loaded when
  * the command runs. */
 enum { KEYS_PRELOADED_MAX = 32 };
 
 void prepare_call_in_shard(struct exec_shard *es, struct call *c, struct request *request)
 {
     prepare_call_without_shard(es->exec, c, request, exec_read_time_us(es));
-    call_use_shard(c, es->hot);
+    call_use_shard(c, es->cache);
     /* The command may have caused events before it blocked. Its timeout must not overtake them. */
     if (request->wait.block.is_timed_out)
         c->shard.gate = events_gate_of_queued(es);
@@ -112,21 +112,22 @@ bool prepare_keys_of_call(struct exec_shard *es, struct call *c, struct request 
 
 /* ---- requests on fibers ---- */
 
-/* A command that may block would need a new bulk load whenever it is woken. */
+/* A command that may block would need a new batch preload whenever it is woken. */
 bool prepare_many_keys(struct exec_shard *es, struct request *request)
 {
     const struct queued self = {request->command, request->argv, request->argc};
     const struct queued *commands = request->queue == NULL ? &self : request->queue;
     int count = request->queue == NULL ? 1 : request->queue_count;
-    if (request->wait.bulk_load == NULL) {
-        if (es->hot->databases[request->database]->is_complete ||
-            (request->command->flags & CMD_BLOCKING) != 0 || !bulk_load_is_needed(commands, count))
+    if (request->wait.batch_preload == NULL) {
+        if (es->cache->databases[request->database]->is_complete ||
+            (request->command->flags & CMD_BLOCKING) != 0 ||
+            !batch_preload_is_needed(commands, count))
             return true;
-        bulk_load_begin(es, request);
+        batch_preload_begin(es, request);
         for (int i = 0; i < count; i++)
-            bulk_load_add(request, &commands[i], request->database);
+            batch_preload_add(request, &commands[i], request->database);
     }
-    return !bulk_load_continue(request);
+    return !batch_preload_continue(request);
 }
 
 struct preload {
@@ -178,11 +179,11 @@ static void preload_queued_command(struct preload *preload, const struct queued 
     }
 }
 
-/* Loads all keys at the same time before the run starts. Otherwise the run would lock the shard and
- * wait for one key after the other. */
+/* Loads all keys at the same time before the task starts. Otherwise the task would lock the shard
+ * and wait for one key after the other. */
 bool prepare_keys_of_request(struct exec_shard *es, struct request *request)
 {
-    ASSERT(request->wait.run == NULL);
+    ASSERT(request->wait.task == NULL);
     if (route_only_reports_timeout(request))
         return true;
     struct preload preload = {.es = es, .request = request, .is_loaded = true};
@@ -192,7 +193,7 @@ bool prepare_keys_of_request(struct exec_shard *es, struct request *request)
     open_entry_begin(es);
     if (request->watches != NULL)
         watch_visit_keys(&request->watches->watches, preload_watched_key, &preload);
-    if (request->wait.bulk_load != NULL)
+    if (request->wait.batch_preload != NULL)
         return preload.is_loaded;
     if (request->queue == NULL) {
         struct queued self = {request->command, request->argv, request->argc};

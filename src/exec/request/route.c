@@ -7,7 +7,7 @@
 #include "exec/catalog/following.h"
 #include "exec/catalog/functions.h"
 #include "exec/catalog/stored_scripts.h"
-#include "exec/multikey/spread.h"
+#include "exec/multikey/multikey.h"
 #include "exec/request/prefetch.h"
 #include "exec/request/watched_keys.h"
 #include "exec/state/state.h"
@@ -106,7 +106,7 @@ static bool route_command(const struct exec *exec, const struct queued *command,
                                         command->argc, shard) &&
            !(command_has_trait(command->command, TRAIT_KEY_PATTERNS) &&
              exec_has_transactions(exec) &&
-             spread_has_undeclared_keys(command->command, command->argv, command->argc));
+             multikey_has_undeclared_keys(command->command, command->argv, command->argc));
 }
 
 static bool route_watched_keys(const struct exec *exec, const struct request *request,
@@ -115,7 +115,7 @@ static bool route_watched_keys(const struct exec *exec, const struct request *re
     struct watch_route route = {exec, *shard, true};
     struct bytes listed = watched_keys_listed(request);
     struct txn_lock first;
-    if (listed.size > 0) { /* Only a part finds these watches. */
+    if (listed.size > 0) { /* Only a participant finds these watches. */
         if (*shard == ROUTER_NONE && txn_lock_next(&listed, &first))
             *shard = exec_shard_of_key(exec, first.key);
         return false;
@@ -126,20 +126,20 @@ static bool route_watched_keys(const struct exec *exec, const struct request *re
     return route.is_one;
 }
 
-/* A home keeps such a command, so its shard channels must not count: the leader would choose
- * another shard for the rest of the transaction. */
+/* An origin node keeps such a command, so its shard channels must not count: the leader would
+ * choose another shard for the rest of the transaction. */
 static bool is_for_connection(const struct command *command)
 {
     return (command->runs & RUN_LOCAL) != 0 && !command_publishes(command);
 }
 
-/* Shard 0 stores the records of the cluster. A repeated request must find its token even if it
+/* Shard 0 stores the catalog of the cluster. A repeated request must find its token even if it
  * watches other keys, so these decide last. */
 static bool route_transaction(const struct exec *exec, const struct request *request,
                               uint32_t *shard)
 {
     ASSERT(exec->shard_count > 1 && request->queue != NULL);
-    if (request_changes_records(request))
+    if (request_changes_catalog(request))
         *shard = 0;
     for (int i = 0; i < request->queue_count; i++) {
         const struct queued *queued = &request->queue[i];

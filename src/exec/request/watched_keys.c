@@ -4,7 +4,7 @@
 #include "base/util/mutants.h"
 #include "data/keyspace/watch.h"
 #include "exec/coordinator/attempts.h"
-#include "exec/task/run.h"
+#include "exec/task/task.h"
 
 enum { NAME_SIZE = sizeof(uint64_t) };
 
@@ -14,9 +14,9 @@ enum { NAME_SIZE = sizeof(uint64_t) };
 static bool is_key_expired(const struct exec_shard *es, int database, struct bytes key,
                            int64_t now_ms)
 {
-    const struct hot *hot = es->hot;
+    const struct object_cache *cache = es->cache;
     const struct object *object =
-        table_find(&hot->databases[database]->table, hot_order_of_key(hot, key), key);
+        table_find(&cache->databases[database]->table, cache_order_of_key(cache, key), key);
     return object != NULL && object_is_present(object) && object_is_expired(object, now_ms);
 }
 
@@ -68,7 +68,7 @@ struct bytes watched_keys_listed(const struct request *request)
                : bytes_of(list->data + NAME_SIZE, list->size - NAME_SIZE);
 }
 
-/* ---- the part ---- */
+/* ---- the participant ---- */
 
 static bool is_in_named_set(void *context, const bool *is_dirty)
 {
@@ -138,35 +138,35 @@ static bool has_listed_key_changed(struct txn *txn, struct bytes list)
     return has_changed;
 }
 
-static bool has_key_changed_in_any_shard(struct run *run)
+static bool has_key_changed_in_any_shard(struct task *task)
 {
-    struct request *request = run->request;
+    struct request *request = task->request;
     if (watched_keys_listed(request).size > 0)
-        return has_listed_key_changed(task_txn(run), buf_bytes(&request->block_state));
+        return has_listed_key_changed(task_txn(task), buf_bytes(&request->block_state));
     if (request->watches == NULL)
         return false;
     struct buf list = {0};
     watched_keys_list(request->watches, NULL, &list);
-    bool has_changed = has_listed_key_changed(task_txn(run), buf_bytes(&list));
+    bool has_changed = has_listed_key_changed(task_txn(task), buf_bytes(&list));
     buf_free(&list);
     return has_changed || request->watches->is_dirty;
 }
 
 static bool has_key_expired(void *context, int database, struct bytes key)
 {
-    const struct run *run = context;
-    return is_key_expired(run->shard, database, key, run->call.now_ms);
+    const struct task *task = context;
+    return is_key_expired(task->shard, database, key, task->call.now_ms);
 }
 
-bool watched_keys_have_changed(struct run *run)
+bool watched_keys_have_changed(struct task *task)
 {
-    struct watch_set *watches = run->request->watches;
+    struct watch_set *watches = task->request->watches;
     if (NODE_MUTANT(watches_are_ignored))
         return false;
-    if (task_txn(run) != NULL)
-        return has_key_changed_in_any_shard(run);
+    if (task_txn(task) != NULL)
+        return has_key_changed_in_any_shard(task);
     if (watches == NULL)
         return false;
-    ASSERT(run->shard != NULL || list_is_empty(&watches->watches));
-    return watches->is_dirty || watch_has_expired_key(&watches->watches, has_key_expired, run);
+    ASSERT(task->shard != NULL || list_is_empty(&watches->watches));
+    return watches->is_dirty || watch_has_expired_key(&watches->watches, has_key_expired, task);
 }

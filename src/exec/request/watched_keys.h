@@ -1,8 +1,9 @@
 /* WATCH, and the check of EXEC whether a watched key has changed.
  *
  * Each key is watched at its leader, in a set that has the same name on all nodes. A transaction
- * over several shards locks the watched keys, and each part looks for the watch of that name. A
- * missing watch counts as a change: the leader or the link to it has changed since WATCH. */
+ * over several shards locks the watched keys, and each participant looks for the watch of that
+ * name. A missing watch counts as a change: the leader or the link to it has changed since
+ * WATCH. */
 #pragma once
 
 #include "exec/state/request.h"
@@ -24,7 +25,7 @@ void watched_keys_list(struct watch_set *set, struct list *others, struct buf *o
 
 /* Returns whether EXEC must fail. A key that has expired but is not deleted yet counts as changed.
  * May suspend a coordinator, and also returns true if its attempt has ended. */
-bool watched_keys_have_changed(struct run *run);
+bool watched_keys_have_changed(struct task *task);
 
 /* Returns the locks (txn_lock_next) for the keys of watched_keys_list, if the request has such
  * a list. */

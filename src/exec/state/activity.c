@@ -1,4 +1,4 @@
-/* Begins and ends the visits of shards, sets their time, and keeps the sizes of the quiet ones. */
+/* Begins and ends the visits of shards, sets their time, and keeps the sizes of the idle ones. */
 #include "exec/state/activity.h"
 
 #include "base/util/mutants.h"
@@ -29,10 +29,10 @@ void activity_begin_visit(struct exec_shard *es)
     struct exec *exec = es->exec;
     es->activity.turn = exec->activity.turn;
     exec->activity.visits++;
-    agenda_activate(exec->replicas->agenda, es->id);
+    active_set_activate(exec->replicas->active_set, es->id);
     activity_update_time(es);
     if (!exec_is_lent(es))
-        hot_set_clock(es->hot, exec->now.boot_us);
+        cache_set_clock(es->cache, exec->now.boot_us);
     leader_forget_lease(es);
 }
 
@@ -42,14 +42,14 @@ void activity_end_visit(struct exec_shard *es, struct shard_sizes sizes)
     for (int kind = 0; kind < SHARD_SIZE_COUNT; kind++)
         all->sums.of[kind] += sizes.of[kind] - es->activity.sizes.of[kind];
     es->activity = (struct shard_activity){.sizes = sizes};
-    agenda_deactivate(es->exec->replicas->agenda, es->id);
+    active_set_deactivate(es->exec->replicas->active_set, es->id);
 }
 
 uint64_t activity_sum_of_sizes(const struct exec *exec, enum shard_size kind,
                                uint64_t (*measure)(const struct exec_shard *es))
 {
     uint64_t sum = exec->activity.sums.of[kind];
-    AGENDA_FOR_EACH(exec->replicas, id)
+    ACTIVE_SET_FOR_EACH(exec->replicas, id)
         sum += measure(&exec->shards[id]) - exec->shards[id].activity.sizes.of[kind];
     return sum;
 }

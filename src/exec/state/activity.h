@@ -1,7 +1,7 @@
-/* The part of exec in the agenda (raft/group/agenda.h). A turn visits only the active shards, so
- * the time and the lease of a quiet shard are old. exec_activate (state.h) renews them.
+/* The part of exec in the active set (raft/group/active_set.h). A turn visits only the active
+ * shards, so the time and the lease of an idle shard are old. exec_activate (state.h) renews them.
  *
- * Admitting a request, queuing it, locking a shard for a run, opening an entry, loading a key and
+ * Admitting a request, queuing it, locking a shard for a task, opening an entry, loading a key and
  * completing a row scan all activate the shard. Other code that changes a shard must call
  * exec_activate first. Work that is left for the next turn belongs into has_work of exec/turn.c. */
 #pragma once
@@ -24,8 +24,8 @@ struct shard_sizes {
 };
 
 struct shard_activity {
-    uint64_t turn;            /* the turn for which the time of the shard is set; 0: it is quiet */
-    struct shard_sizes sizes; /* when the shard last became quiet */
+    uint64_t turn;            /* the turn for which the time of the shard is set; 0: it is idle */
+    struct shard_sizes sizes; /* when the shard last became idle */
 };
 
 struct exec_activity {
@@ -44,7 +44,7 @@ void activity_update_time(struct exec_shard *es);
 /* The slow path of exec_activate. */
 void activity_begin_visit(struct exec_shard *es);
 
-/* Makes the shard quiet, and stores the sizes that it has until it is activated again. */
+/* Makes the shard idle, and stores the sizes that it has until it is activated again. */
 void activity_end_visit(struct exec_shard *es, struct shard_sizes sizes);
 
 /* Returns the sum of `measure` for all shards, but calls it only for the active ones. */

@@ -239,7 +239,7 @@ enum exec_result block_request(struct exec_shard *es, struct request *request, c
         request->result.has_ungated_events = true;
         block->timeout_us = block->deadline_us = UINT64_MAX;
         waiter_init(&block->waiter);
-        /* The parts of a transaction leave waiters themselves, except for services. */
+        /* The participants of a transaction leave waiters themselves, except for services. */
         if (request->wait.txn == NULL || command_is_service(c->command))
             block_join_keys(es, &block->waiter, c);
         uint64_t wait_ms = (uint64_t)c->block.timeout_ms, now_us = es->exec->now.boot_us;
@@ -300,10 +300,10 @@ bool block_may_have_data(struct exec_shard *es, const struct awaited *awaited)
         return true;
     if (locking_is_key_locked_for_change(es, awaited->database, awaited->key))
         return true;
-    uint64_t order = hot_order_of_key(es->hot, awaited->key);
-    enum hot_found found = hot_find(es->hot, es->hot->databases[awaited->database], order,
-                                    awaited->key, HOT_HEAD, &object);
-    return found == HOT_COLD || (found == HOT_PRESENT && object->type == awaited->type);
+    uint64_t order = cache_order_of_key(es->cache, awaited->key);
+    enum cache_found found = cache_find(es->cache, es->cache->databases[awaited->database], order,
+                                        awaited->key, CACHE_HEAD, &object);
+    return found == CACHE_COLD || (found == CACHE_PRESENT && object->type == awaited->type);
 }
 
 void block_wake_all(struct exec_shard *es)
@@ -388,7 +388,7 @@ void block_fail_request(struct request *request, const char *error)
  * replies as after a timeout. */
 bool block_end_wait(struct exec *exec, struct request *request, const char *error)
 {
-    ASSERT(request->wait.run == NULL || !block_is_waiting(request));
+    ASSERT(request->wait.task == NULL || !block_is_waiting(request));
     if (!block_is_waiting(request))
         return false;
     ASSERT(request->wait.block.is_waiting && !list_is_empty(&request->wait.link));

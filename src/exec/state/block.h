@@ -36,7 +36,7 @@ struct blocked_requests {
     size_t deadline_count, deadline_capacity;
 };
 
-/* The part of one shard. The queues of its keys are in hot memory. */
+/* The part of one shard. The queues of its keys are in the object cache. */
 struct shard_blocking {
     /* The blocked requests with a token (ONCE). Repeated requests wait in the queue of the shard
      * until the first one is complete. */

@@ -21,7 +21,8 @@ static inline void counters_add_changes(struct exec *exec, struct call_counts co
 }
 
 /* Takes the counts of the call. To be called on the loop when the request has run or is suspended.
- * The home of a forwarded request counts its hits and misses, and this node counts all others. */
+ * The origin node of a forwarded request counts its hits and misses, and this node counts all
+ * others. */
 static inline void counters_add_call(struct exec *exec, const struct request *request,
                                      struct call *c)
 {

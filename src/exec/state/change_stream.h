@@ -1,9 +1,9 @@
 /* The switch of the change stream. While the stream is on, the leaders add a C row to each entry
  * (base/codec/changes.h), also to an empty one.
  *
- * The stream is on until a time of the log. The leader of each shard stores this time as a record
- * of its own shard (RECORD_CHANGE_STREAM). So a new leader continues the stream without a gap, even
- * if it has just started and has not yet applied the entries of the first shard. */
+ * The stream is on until a time of the log. The leader of each shard stores this time as a catalog
+ * entry of its own shard (CATALOG_CHANGE_STREAM). So a new leader continues the stream without a
+ * gap, even if it has just started and has not yet applied the entries of the first shard. */
 #pragma once
 
 #include <stdbool.h>
@@ -19,7 +19,8 @@ struct change_stream_setting {
     uint64_t until_us; /* entries that are opened before this time of the log get a C row */
 };
 
-/* A copy of the record of a shard, which is valid while this node leads the shard in `term`. */
+/* A copy of the catalog entry of a shard, which is valid while this node leads the shard in
+ * `term`. */
 struct shard_change_stream {
     uint64_t term;
     struct change_stream_setting setting;
@@ -31,7 +32,7 @@ struct shard_change_stream {
 void change_stream_set(struct exec *exec, struct change_stream_setting setting);
 
 /* change_stream_must_be_stored returns whether the shard has an older setting than this node.
- * change_stream_store puts the record into the next entry, which the caller must open and
+ * change_stream_store puts the catalog entry into the next entry, which the caller must open and
  * propose at once. Both require leader_may_change_shard. */
 bool change_stream_must_be_stored(struct exec_shard *es);
 void change_stream_store(struct exec_shard *es);

@@ -63,11 +63,11 @@ uint64_t counters_shard_data_size(const struct exec *exec, uint32_t shard)
     return loan_shard_data_size(&exec->shards[shard]);
 }
 
-struct hot_filters counters_key_filters(const struct exec *exec)
+struct cache_filters counters_key_filters(const struct exec *exec)
 {
-    struct hot_filters sum = {0};
+    struct cache_filters sum = {0};
     for (uint32_t id = 0; id < exec->shard_count; id++) {
-        struct hot_filters filters = loan_shard_filters(&exec->shards[id]);
+        struct cache_filters filters = loan_shard_filters(&exec->shards[id]);
         sum.memory += filters.memory;
         sum.keys += filters.keys;
         sum.incomplete += filters.incomplete;
@@ -78,7 +78,7 @@ struct hot_filters counters_key_filters(const struct exec *exec)
 bool counters_need_new_term(const struct exec *exec, uint32_t shard)
 {
     ASSERT(shard < exec->shard_count);
-    return !exec_is_lent(&exec->shards[shard]) && hot_needs_new_term(exec->shards[shard].hot);
+    return !exec_is_lent(&exec->shards[shard]) && cache_needs_new_term(exec->shards[shard].cache);
 }
 
 /* Adds the remaining time to live of some random keys to *sum_ms, and their number to *count. A
@@ -123,7 +123,7 @@ struct exec_database_counts counters_of_database(const struct exec *exec, int da
         counts.in_memory += part.in_memory;
         counts.table_memory += part.table_memory;
         if (!exec_is_lent(es))
-            add_sampled_ttls(es, es->hot->databases[database], &sum_ms, &sampled);
+            add_sampled_ttls(es, es->cache->databases[database], &sum_ms, &sampled);
     }
     double average_ms = sampled == 0 ? 0 : sum_ms / (double)sampled;
     counts.ttl_ms = average_ms < (double)INT64_MAX ? (int64_t)average_ms : INT64_MAX;

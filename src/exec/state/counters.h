@@ -25,7 +25,7 @@ struct exec_database_counts counters_of_database(const struct exec *exec, int da
 /* Returns the bytes of all keys and values in memory. */
 uint64_t counters_object_memory(const struct exec *exec);
 
-/* Returns the bytes of all keys and values, in memory or not (hot_recorded_size). */
+/* Returns the bytes of all keys and values, in memory or not (cache_recorded_size). */
 uint64_t counters_data_size(const struct exec *exec);
 uint64_t counters_shard_data_size(const struct exec *exec, uint32_t shard);
 
@@ -35,7 +35,7 @@ struct exec_counters {
     uint64_t expired_subkeys;               /* fields of hashes */
     uint64_t of_commands[COMMAND_COUNTERS]; /* see call_count */
     uint64_t loads, load_errors; /* cold keys that were loaded into memory, and failed attempts */
-    uint64_t suspensions;        /* how often a run was suspended in the middle of a command */
+    uint64_t suspensions;        /* how often a task was suspended in the middle of a command */
     uint64_t paged_out, evicted_keys;
     uint64_t page_faults, page_loads;      /* of paged values; one fault may load several pages */
     uint64_t index_builds, index_removals; /* values that have got or lost a page index */
@@ -62,7 +62,7 @@ struct exec_delays {
 struct exec_delays counters_take_delays(struct exec *exec);
 
 /* Returns the memory and the state of the key filters, for all shards together. */
-struct hot_filters counters_key_filters(const struct exec *exec);
+struct cache_filters counters_key_filters(const struct exec *exec);
 /* Returns whether the shard needs a new Raft term, because half of the object ids of this term are
  * used. */
 bool counters_need_new_term(const struct exec *exec, uint32_t shard);

@@ -12,18 +12,19 @@ _Static_assert((int)REPORT_POSITIONS_MAX >= (int)EXEC_SHARDS_MAX, "a request may
 static bool may_have_changes(const struct exec_shard *es, const struct request *request)
 {
     /* PFCOUNT is a read, but may store the count in the value. */
-    return (request_may_write(request) || request->result.changes > 0) && hot_has_changes(es->hot);
+    return (request_may_write(request) || request->result.changes > 0) &&
+           cache_has_changes(es->cache);
 }
 
-static bool is_wished(const struct request *request, enum report_wish wish)
+static bool is_requested(const struct request *request, enum report_flag flag)
 {
-    return (request->origin->report->wishes.flags & wish) != 0;
+    return (request->origin->report->options.flags & flag) != 0;
 }
 
 static struct entry_owner describe_owner(const struct exec_shard *es, const struct request *request)
 {
     const struct exec_counters *counters = &es->exec->counters;
-    return (struct entry_owner){request->origin->home, request->origin->number,
+    return (struct entry_owner){request->origin->node, request->origin->number,
                                 counters->expired_keys + counters->expired_subkeys};
 }
 
@@ -32,13 +33,13 @@ static struct entry_owner describe_owner(const struct exec_shard *es, const stru
 static bool owns_entry(const struct exec_shard *es, const struct request *request)
 {
     struct entry_owner then = es->effects.owner, now = describe_owner(es, request);
-    return then.home == now.home && then.number == now.number && then.expiries == now.expiries;
+    return then.origin == now.origin && then.number == now.number && then.expiries == now.expiries;
 }
 
 void effects_begin_request(struct exec_shard *es, const struct request *request)
 {
     report_set_seen(request->origin->report, shard_applied_index(es->shard));
-    if (!is_wished(request, REPORT_WISH_OWN_ENTRY) || !request_may_write(request))
+    if (!is_requested(request, REPORT_FLAG_OWN_ENTRY) || !request_may_write(request))
         return;
     open_entry_close(es);
     es->effects.owner = describe_owner(es, request);
@@ -67,7 +68,8 @@ void effects_report_positions(struct exec *exec, const struct exec_origin *origi
 static void add_report(const struct exec_shard *es, struct request *request, struct effect *effect)
 {
     struct report_writer *writer = request->origin->report;
-    uint64_t used = es->hot->open_size + effect->reply.size, max = es->exec->limits.entry_size_max;
+    uint64_t used = es->cache->open_size + effect->reply.size,
+             max = es->exec->limits.entry_size_max;
     exec_add_busy_time(es->exec, request);
     report_set_outcome(writer, request->result.busy_us,
                        request->result.is_error_counted ? REPORT_IS_ERROR_COUNTED : 0);
@@ -79,7 +81,7 @@ void effects_add(struct exec_shard *es, struct request *request, uint64_t index,
                  struct effect_facts facts)
 {
     const struct exec_origin *origin = request->origin;
-    /* A SCAN may end while another run has locked the shard, or has moved to a helper thread. */
+    /* A SCAN may end while another task has locked the shard, or has moved to a helper thread. */
     if (origin == NULL || !open_entry_exists(es, index) ||
         !(may_have_changes(es, request) || facts.sends_messages || facts.is_decision) ||
         NODE_MUTANT(effects_are_not_recorded) ||
@@ -89,7 +91,7 @@ void effects_add(struct exec_shard *es, struct request *request, uint64_t index,
     ASSERT(request->reply.out->size >= request->wait.reply_from && !request->result.is_recorded);
     const struct buf *out = request->reply.out;
     struct effect effect = {
-        .home = origin->home,
+        .origin = origin->node,
         .incarnation = origin->incarnation,
         .number = origin->number,
         .flags = request->result.has_failed ? EFFECT_HAS_FAILED : 0,
@@ -100,16 +102,17 @@ void effects_add(struct exec_shard *es, struct request *request, uint64_t index,
     if ((facts.has_published || exec_publishes_events(es->exec)) &&
         !NODE_MUTANT(logged_replies_overtake_messages))
         effect.flags |= EFFECT_AWAITS_ENTRY;
-    if (is_wished(request, REPORT_WISH_OWN_ENTRY) && !owns_entry(es, request))
+    if (is_requested(request, REPORT_FLAG_OWN_ENTRY) && !owns_entry(es, request))
         effect.flags |= EFFECT_SHARES_ENTRY;
-    /* The home should not reply before the other nodes use the new records. */
-    if (request_changes_records(request) && (request->command->runs & RUN_INTERNAL) == 0)
+    /* The origin node should not reply before the other nodes use the new catalog entries. */
+    if (request_changes_catalog(request) && (request->command->runs & RUN_INTERNAL) == 0)
         effect.flags |= EFFECT_AWAITS_ENTRY;
-    /* Without its reply, the effect still tells the home not to send the request again. The home
-     * may return the reply as soon as the entry is committed, so the reply must not show entries of
-     * other shards (L1). */
+    /* Without its reply, the effect still tells the origin node not to send the request again. The
+     * origin node may return the reply as soon as the entry is committed, so the reply must not
+     * show entries of other shards (L1). */
     bool is_truncated = request->reply.bound != NULL && request->reply.bound->is_exceeded;
-    if (is_truncated || es->hot->open_size + effect.reply.size > es->exec->limits.entry_size_max ||
+    if (is_truncated ||
+        es->cache->open_size + effect.reply.size > es->exec->limits.entry_size_max ||
         facts.shows_other_shards) {
         effect.flags |= EFFECT_LACKS_REPLY;
         effect.reply = bytes_of(NULL, 0);
@@ -118,9 +121,9 @@ void effects_add(struct exec_shard *es, struct request *request, uint64_t index,
     size_t before = es->effects.rows.size;
     buf_append(&es->effects.rows, origin->earlier);
     effect_append_row(&es->effects.rows, &effect);
-    es->hot->open_size += es->effects.rows.size - before;
+    es->cache->open_size += es->effects.rows.size - before;
     request->result.is_recorded = true;
-    if (is_wished(request, REPORT_WISH_COMMIT))
+    if (is_requested(request, REPORT_FLAG_COMMIT))
         es->effects.announced_index = index;
 }
 
@@ -131,7 +134,8 @@ void effects_record(struct exec_shard *es, struct request *request, uint64_t ind
         return;
     bool was_recorded = request->result.is_recorded;
     effects_add(es, request, index, facts);
-    if (request->result.is_recorded && !was_recorded && is_wished(request, REPORT_WISH_OWN_ENTRY))
+    if (request->result.is_recorded && !was_recorded &&
+        is_requested(request, REPORT_FLAG_OWN_ENTRY))
         open_entry_close(es);
 }
 
@@ -145,7 +149,7 @@ bool effects_may_delete_receipts(const struct exec *exec, uint32_t shard, bool *
     const struct exec_shard *es = &exec->shards[shard];
     if (exec_is_lent(es) || !leader_may_change_shard(es))
         return false;
-    *has_entry = es->hot->is_open && open_entry_has_content(es, es->hot);
+    *has_entry = es->cache->is_open && open_entry_has_content(es, es->cache);
     return *has_entry || (exec->refusal.error == NULL && !shard_backlog_is_full(es->shard));
 }
 
@@ -154,5 +158,5 @@ void effects_delete_receipts(struct exec *exec, uint32_t shard, struct bytes row
     struct exec_shard *es = &exec->shards[shard];
     open_entry_begin(es);
     buf_append(&es->effects.rows, rows);
-    es->hot->open_size += rows.size;
+    es->cache->open_size += rows.size;
 }

@@ -1,4 +1,4 @@
-/* Records the effects of forwarded requests in the log (router/forward/home.h explains why). */
+/* Records the effects of forwarded requests in the log (router/forward/origin.h explains why). */
 #pragma once
 
 #include "exec/state/request.h"
@@ -6,20 +6,20 @@
 struct exec;
 struct exec_shard;
 
-/* The last request before which the open entry was closed (REPORT_WISH_OWN_ENTRY). */
+/* The last request before which the open entry was closed (REPORT_FLAG_OWN_ENTRY). */
 struct entry_owner {
-    uint64_t home, number;
+    uint64_t origin, number;
     uint64_t expiries; /* keys and elements that had expired until then */
 };
 
 struct effects {
     struct entry_owner owner;
     struct buf rows; /* the effects that the open entry will contain */
-    /* A home waits for the commit of the entries up to this index (REPORT_WISH_COMMIT). */
+    /* An origin node waits for the commit of the entries up to this index (REPORT_FLAG_COMMIT). */
     uint64_t announced_index;
 };
 
-/* What the effect of a run depends on, besides its request. All false for other requests. */
+/* What the effect of a task depends on, besides its request. All false for other requests. */
 struct effect_facts {
     bool has_published;
     bool sends_messages;     /* The messages are an effect, even if no key has changed. */
@@ -27,20 +27,20 @@ struct effect_facts {
     bool shows_other_shards; /* The reply shows changes of other shards that are not applied. */
 };
 
-/* To be called before a forwarded request is executed on the shard, which no run holds. Prepares
- * what its home wishes (router/forward/report.h). */
+/* To be called before a forwarded request is executed on the shard, which no task holds. Prepares
+ * what the report flags of the request need (router/forward/report.h). */
 void effects_begin_request(struct exec_shard *es, const struct request *request);
 
 /* Completes the positions in the report of a forwarded request, whose reply waits for these gates,
- * and announces their commits. Its coordinator has added the positions of the parts.
+ * and announces their commits. Its coordinator has added the positions of the participants.
  * REQUIRES: report_needs_positions. */
 void effects_report_positions(struct exec *exec, const struct exec_origin *origin,
                               const struct exec_gate *gates, int gate_count);
 
 /* To be called when a request is complete, before the open entry can close. If another node has
  * forwarded the request, and the entry at `index` is open and may contain its changes, the entry
- * also gets the result of the request, and closes if the home wishes this. No effect for all other
- * requests. */
+ * also gets the result of the request, and closes if the origin node requests this. No effect for
+ * all other requests. */
 void effects_record(struct exec_shard *es, struct request *request, uint64_t index,
                     struct effect_facts facts);
 

@@ -67,7 +67,7 @@ uint64_t events_gate_of_queued(const struct exec_shard *es)
  * events before them. */
 uint64_t events_gate_of_next(const struct exec_shard *es)
 {
-    uint64_t changed = hot_last_change_index(es->hot), queued = events_gate_of_queued(es);
+    uint64_t changed = cache_last_change_index(es->cache), queued = events_gate_of_queued(es);
     return queued > changed ? queued : changed;
 }
 
@@ -87,14 +87,15 @@ uint64_t events_record(struct exec_shard *es, int database, char event_class, co
     /* Internal keyspaces have no keys of clients. */
     if (database >= DATABASE_COUNT || !events_is_class_enabled(es->exec, event_class))
         return 0;
-    ASSERT(database >= 0 && database < DATABASE_COUNT && (event_class == 'm' || es->hot->is_open));
+    ASSERT(database >= 0 && database < DATABASE_COUNT &&
+           (event_class == 'm' || es->cache->is_open));
     struct waiting_event waiting = {.event = event, .name_size = key.size, .database = database};
     if (es->events.held != NULL && !NODE_MUTANT(events_overtake_messages)) {
         buf_append(es->events.held, bytes_of(&waiting, sizeof(waiting)));
         buf_append(es->events.held, key);
         return 0;
     }
-    uint64_t index = event_class == 'm' ? events_gate_of_next(es) : es->hot->open_index;
+    uint64_t index = event_class == 'm' ? events_gate_of_next(es) : es->cache->open_index;
     if (index == 0) { /* The event depends on no uncommitted change. */
         publish_event(es->exec, &waiting, key.data);
         return 0;
@@ -114,7 +115,7 @@ static struct waiting_event describe_message(const struct exec_message *message)
 void events_store_message(struct request *request, const struct exec_message *message)
 {
     struct waiting_event waiting = describe_message(message);
-    ASSERT(request->wait.run != NULL);
+    ASSERT(request->wait.task != NULL);
     buf_append(&request->result.unpublished, bytes_of(&waiting, sizeof(waiting)));
     buf_append(&request->result.unpublished, message->channel);
     buf_append(&request->result.unpublished, message->text);
@@ -261,7 +262,7 @@ bool events_rows_change_databases(struct bytes rows)
     struct row_key key;
     for (struct row row; rows_next(&rows, &row) == ROWS_OK;) {
         if (row.key.data[0] == ROW_KIND_META && row_key_decode(row.key, &key) &&
-            bytes_equal(key.name, HOT_MAP_NAME))
+            bytes_equal(key.name, CACHE_MAP_NAME))
             return true;
     }
     return false;
@@ -283,13 +284,13 @@ static void report_row(const struct exec_shard *es, uint64_t index, struct bytes
 void events_report_changes(const struct exec_shard *es, uint64_t index, struct bytes rows)
 {
     ASSERT(es->exec->tracks_changes);
-    struct txn_prepared part;
+    struct txn_prepared prepared;
     for (struct row row; rows_next(&rows, &row) == ROWS_OK;) {
-        if (row.key.data[0] != ROW_KIND_PREPARED || !txn_prepared_decode(row.value, &part)) {
+        if (row.key.data[0] != ROW_KIND_PREPARED || !txn_prepared_decode(row.value, &prepared)) {
             report_row(es, index, row.key);
             continue;
         }
-        while (rows_next(&part.rows, &row) == ROWS_OK)
+        while (rows_next(&prepared.rows, &row) == ROWS_OK)
             report_row(es, index, row.key);
     }
 }

@@ -2,8 +2,9 @@
  * Commands report both while they run. Each shard has one FIFO queue for them. The node that ran
  * the command publishes an event or message when the log entry with the change is applied (L1).
  *
- * A run that holds a shard collects its events and messages in request->result.unpublished, because
- * it is not known before its end for which entry they must wait, and whether the run is aborted. */
+ * A task that holds a shard collects its events and messages in request->result.unpublished,
+ * because it is not known before its end for which entry they must wait, and whether the task is
+ * aborted. */
 #pragma once
 
 #include "base/util/buf.h"
@@ -47,13 +48,13 @@ struct event_queue {
     struct buf queue; /* events and messages in log order; each waits until its entry is applied */
     size_t published; /* The events in this many bytes at the start are published already. */
     uint64_t newest_term, newest_index; /* log position of the last event */
-    struct buf *held; /* collects new events while a run holds the shard; NULL: none does */
+    struct buf *held; /* collects new events while a task holds the shard; NULL: none does */
 };
 
 /* Stores an event until its log entry is applied. The event belongs to a change in the open entry
  * of the shard, or to a key that was not found (class 'm'). `event` must be a static text. Events
  * whose class is not configured are ignored. Returns the index of that entry, or 0 if the event was
- * ignored, was published at once, or is collected by a run. */
+ * ignored, was published at once, or is collected by a task. */
 uint64_t events_record(struct exec_shard *es, int database, char event_class, const char *event,
                        struct bytes key);
 

@@ -13,14 +13,14 @@ static void assert_entry_has_content(const struct exec *exec, const struct exec_
     ASSERT(gate->shard < exec->shard_count && gate->index > 0 && gate->term > 0);
     const struct exec_shard *es = &exec->shards[gate->shard];
     bool is_open = open_entry_exists(es, gate->index);
-    ASSERT(!is_open || gate->term != es->leadership.term || open_entry_has_content(es, es->hot));
+    ASSERT(!is_open || gate->term != es->leadership.term || open_entry_has_content(es, es->cache));
 }
 
 enum exec_result gate_complete_request(struct exec *exec, struct request *request, int gate_count)
 {
     ASSERT(gate_count >= 0 && (uint32_t)gate_count <= exec->shard_count);
     ASSERT(gate_count == 0 || request->result.redirect.reason == EXEC_REDIRECT_NONE);
-    ASSERT(request->wait.run == NULL);
+    ASSERT(request->wait.task == NULL);
     /* Messages are published if the entry is committed, so they count as changes (L8). */
     bool is_read = gate_count > 0 && !request_may_write(request) && !request->result.has_published;
     for (int i = 0; i < gate_count; i++) {

@@ -33,7 +33,7 @@ static bool process_key_rows(struct exec_shard *es, enum row_op op)
     ASSERT(large->at >= entry->keys_from && large->at <= entry->size);
     struct bytes rest = bytes_of(entry->payload + large->at, entry->size - large->at);
     const uint8_t *from = rest.data;
-    bool is_done = hot_update_filters(es->hot, op, &rest, es->exec->env.long_work_min);
+    bool is_done = cache_update_filters(es->cache, op, &rest, es->exec->env.long_work_min);
     /* The leader reports the keys before it applies the entry, so that no reply overtakes an
      * invalidation. On a follower, a client could then read and cache the old value again. */
     bool is_early =
@@ -51,13 +51,13 @@ bool large_entry_add_new_keys(struct exec_shard *es, struct entry *entry)
     if (es->large.entry == NULL)
         es->large = (struct large_entry){.entry = entry_retain(entry), .at = entry->keys_from};
     /* The entry is committed, so a new leader cannot replace it. */
-    ASSERT(es->large.entry == entry && entry->index == es->hot->released + 1);
+    ASSERT(es->large.entry == entry && entry->index == es->cache->released + 1);
     return process_key_rows(es, ROW_PUT_NEW);
 }
 
 bool large_entry_remove_deleted_keys(struct exec_shard *es)
 {
-    if (es->large.entry == NULL || es->large.entry->index > es->hot->released)
+    if (es->large.entry == NULL || es->large.entry->index > es->cache->released)
         return true;
     if (!process_key_rows(es, ROW_DELETE))
         return false;
@@ -71,5 +71,5 @@ void large_entry_forget(struct exec_shard *es)
         return;
     entry_release(es->large.entry);
     es->large = (struct large_entry){0};
-    hot_end_filter_update(es->hot);
+    cache_end_filter_update(es->cache);
 }

@@ -28,8 +28,8 @@ bool large_entry_add_new_keys(struct exec_shard *es, struct entry *entry);
  * false if the next entry must wait for the next turn. */
 bool large_entry_remove_deleted_keys(struct exec_shard *es);
 
-/* Returns the rows that hot memory needs when the entry is applied. *copy is empty, or has a copy
- * of the rows, which the caller frees. */
+/* Returns the rows that the object cache needs when the entry is applied. *copy is empty, or has a
+ * copy of the rows, which the caller frees. */
 struct bytes large_entry_rows_for_memory(const struct entry *entry, struct buf *copy);
 
 /* Returns the K rows that only the functions above process; empty for all other entries. */

@@ -179,7 +179,7 @@ void leader_set_term(struct exec_shard *es, uint64_t term)
  * must not propose entries, because the next leader would not have them. */
 bool leader_may_change_shard(const struct exec_shard *es)
 {
-    ASSERT(exec_is_lent(es) || !exec_leads(es) || !es->hot->is_replica);
+    ASSERT(exec_is_lent(es) || !exec_leads(es) || !es->cache->is_replica);
     return (es->holder == NULL || NODE_MUTANT(holder_is_ignored)) && leader_may_propose(es);
 }
 

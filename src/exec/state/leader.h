@@ -68,9 +68,9 @@ void leader_note_loss(struct exec_shard *es);
 void leader_set_term(struct exec_shard *es, uint64_t term);
 
 /* Returns whether commands and background jobs may change the shard now. This node must lead the
- * shard and serve requests, and no run may have locked the shard. */
+ * shard and serve requests, and no task may have locked the shard. */
 bool leader_may_change_shard(const struct exec_shard *es);
-/* The same for the run that has locked the shard. */
+/* The same for the task that has locked the shard. */
 bool leader_may_propose(const struct exec_shard *es);
 
 /* L9: returns whether a lease, or a heartbeat round that began after the request arrived, has

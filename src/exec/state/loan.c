@@ -1,7 +1,7 @@
 #include "exec/state/loan.h"
 
 #include "base/util/mem.h"
-#include "data/keyspace/hot_pages.h"
+#include "data/keyspace/cache_pages.h"
 #include "exec/state/open_entry.h"
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"
@@ -12,7 +12,7 @@ struct held_job {
 };
 
 struct loan {
-    struct hot *hot;
+    struct object_cache *cache;
     struct job *job;
     struct request *request;
     struct buf held_jobs; /* struct held_job, in the order of their completion */
@@ -20,17 +20,17 @@ struct loan {
     /* The measurements of the moment before the loan. */
     struct shard_memory memory;
     uint64_t data_size, garbage_count, last_change_index;
-    struct hot_filters filters;
+    struct cache_filters filters;
     struct paged_totals paged;
     struct exec_database_counts databases[DATABASE_COUNT];
 };
 
 void loan_begin(struct exec_shard *es, struct job *job, struct request *request)
 {
-    ASSERT(!exec_is_lent(es) && es->holder == request->wait.run);
+    ASSERT(!exec_is_lent(es) && es->holder == request->wait.task);
     struct loan *loan = mem_alloc(sizeof(*loan));
     *loan = (struct loan){
-        .hot = es->hot,
+        .cache = es->cache,
         .job = job,
         .request = request,
         .memory = loan_shard_memory(es),
@@ -42,28 +42,28 @@ void loan_begin(struct exec_shard *es, struct job *job, struct request *request)
     };
     for (int i = 0; i < DATABASE_COUNT; i++)
         loan->databases[i] = loan_shard_database_counts(es, i);
-    signals_hold(&es->hot->signals);
+    signals_hold(&es->cache->signals);
     es->loan = loan;
-    es->hot = NULL;
+    es->cache = NULL;
     bool is_submitted = worker_submit(es->exec->readers, job);
     ASSERT(is_submitted);
 }
 
 /* Returns the held jobs. The caller frees the buffer. */
-static struct buf return_hot_memory(struct exec_shard *es)
+static struct buf return_cache(struct exec_shard *es)
 {
     struct buf held_jobs = es->loan->held_jobs;
-    es->hot = es->loan->hot;
+    es->cache = es->loan->cache;
     mem_free(es->loan);
     es->loan = NULL;
-    signals_release(&es->hot->signals);
+    signals_release(&es->cache->signals);
     return held_jobs;
 }
 
 void loan_end(struct exec_shard *es)
 {
     struct request *request = es->loan->request;
-    struct buf held_jobs = return_hot_memory(es);
+    struct buf held_jobs = return_cache(es);
     for (size_t at = 0; at < held_jobs.size; at += sizeof(struct held_job)) {
         struct held_job held;
         memcpy(&held, held_jobs.data + at, sizeof(held));
@@ -71,7 +71,7 @@ void loan_end(struct exec_shard *es)
     }
     buf_free(&held_jobs);
     schedule_turn_now(es->exec); /* Deferred loads may have waited for the shard. */
-    /* After a loss, the next leadership_update aborts the run before it can continue. */
+    /* After a loss, the next leadership_update aborts the task before it can continue. */
     if (exec_has_unprocessed_loss(es))
         schedule_next_turn(es->exec, request);
     else
@@ -88,7 +88,7 @@ void loan_take_back(struct exec_shard *es)
 
 void loan_abandon(struct exec_shard *es)
 {
-    struct buf held_jobs = return_hot_memory(es);
+    struct buf held_jobs = return_cache(es);
     buf_free(&held_jobs);
 }
 
@@ -107,27 +107,27 @@ struct shard_memory loan_shard_memory(const struct exec_shard *es)
 {
     if (exec_is_lent(es))
         return es->loan->memory;
-    return (struct shard_memory){hot_memory(es->hot), hot_token_memory(es->hot)};
+    return (struct shard_memory){cache_memory(es->cache), cache_token_memory(es->cache)};
 }
 
 uint64_t loan_shard_data_size(const struct exec_shard *es)
 {
-    return exec_is_lent(es) ? es->loan->data_size : hot_data_size(es->hot);
+    return exec_is_lent(es) ? es->loan->data_size : cache_data_size(es->cache);
 }
 
 uint64_t loan_shard_garbage_count(const struct exec_shard *es)
 {
-    return exec_is_lent(es) ? es->loan->garbage_count : garbage_count(&es->hot->garbage);
+    return exec_is_lent(es) ? es->loan->garbage_count : garbage_count(&es->cache->garbage);
 }
 
-struct hot_filters loan_shard_filters(const struct exec_shard *es)
+struct cache_filters loan_shard_filters(const struct exec_shard *es)
 {
-    return exec_is_lent(es) ? es->loan->filters : hot_filter_statistics(es->hot);
+    return exec_is_lent(es) ? es->loan->filters : cache_filter_statistics(es->cache);
 }
 
 struct paged_totals loan_shard_paged_totals(const struct exec_shard *es)
 {
-    return exec_is_lent(es) ? es->loan->paged : hot_paged_totals(es->hot);
+    return exec_is_lent(es) ? es->loan->paged : cache_paged_totals(es->cache);
 }
 
 struct exec_database_counts loan_shard_database_counts(const struct exec_shard *es, int database)
@@ -135,7 +135,7 @@ struct exec_database_counts loan_shard_database_counts(const struct exec_shard *
     ASSERT(database >= 0 && database < DATABASE_COUNT);
     if (exec_is_lent(es))
         return es->loan->databases[database];
-    const struct keyspace *keyspace = es->hot->databases[database];
+    const struct keyspace *keyspace = es->cache->databases[database];
     ASSERT(keyspace->database == database);
     return (struct exec_database_counts){
         .keys = keyspace->keys,
@@ -149,8 +149,8 @@ uint64_t loan_last_change_index(const struct exec_shard *es)
 {
     if (exec_is_lent(es))
         return es->loan->last_change_index;
-    return open_entry_has_content(es, es->hot) ? es->hot->open_index
-                                               : hot_last_change_index(es->hot);
+    return open_entry_has_content(es, es->cache) ? es->cache->open_index
+                                                 : cache_last_change_index(es->cache);
 }
 
 bool loan_newest_executed_index(const struct exec *exec, uint32_t shard, uint64_t since_us,
@@ -161,7 +161,7 @@ bool loan_newest_executed_index(const struct exec *exec, uint32_t shard, uint64_
     *index = 0;
     if (!exec_leads(es))
         return es->leadership.lost_at_us > since_us;
-    /* The newest entry may be open. Or a helper thread encodes it, or has encoded it, and its run
+    /* The newest entry may be open. Or a helper thread encodes it, or has encoded it, and its task
      * still has to propose it. It may also contain changes of earlier requests. */
     uint64_t changed = loan_last_change_index(es), last = shard_last_index(es->shard);
     *index = changed > last ? changed : last;

@@ -1,8 +1,9 @@
-/* Lends the hot memory of a shard to a helper thread. Until the thread returns it, es->hot is NULL.
+/* Lends the object cache of a shard to a helper thread. Until the thread returns it, es->cache is
+ * NULL.
  *
- * What the event loop would do with the hot memory waits meanwhile: committed entries of the shard
- * are not applied, loads are not finished, and a lost leadership is not processed. If the loop
- * cannot wait, for instance because CONFIG SET changes the limits, it blocks until the thread
+ * What the event loop would do with the object cache waits meanwhile: committed entries of the
+ * shard are not applied, loads are not finished, and a lost leadership is not processed. If the
+ * loop cannot wait, for instance because CONFIG SET changes the limits, it blocks until the thread
  * returns the shard (loan_take_back).
  *
  * Sizes and counts are needed at any time, for INFO and for the limits of all shards together. The
@@ -20,38 +21,39 @@ MUST_USE bool loan_newest_executed_index(const struct exec *exec, uint32_t shard
 
 /* ---- for exec/ ---- */
 
-/* Submits the job of the request, whose run holds the shard, to the readers. The `done` function of
- * the job must call loan_end. REQUIRES: the job queue has room. */
+/* Submits the job of the request, whose task holds the shard, to the readers. The `done` function
+ * of the job must call loan_end. REQUIRES: the job queue has room. */
 void loan_begin(struct exec_shard *es, struct job *job, struct request *request);
 
-/* Takes the hot memory back, completes the held jobs, and wakes the request. */
+/* Takes the object cache back, completes the held jobs, and wakes the request. */
 void loan_end(struct exec_shard *es);
 
 /* Blocks until the helper thread has returned the shard. Does nothing if the shard is not lent. */
 void loan_take_back(struct exec_shard *es);
 
-/* Only takes the hot memory back. To be called when the process ends, after the helper threads. */
+/* Only takes the object cache back. To be called when the process ends, after the helper
+ * threads. */
 void loan_abandon(struct exec_shard *es);
 
-/* For a completed job whose result changes hot memory. If the shard is lent, keeps the job, returns
- * true, and calls `done` when the shard is returned. */
+/* For a completed job whose result changes the object cache. If the shard is lent, keeps the job,
+ * returns true, and calls `done` when the shard is returned. */
 MUST_USE bool loan_hold_job(struct exec_shard *es, struct job *job, job_fn *done);
 
 /* ---- measuring a shard; while it is lent, the results are those of the moment before ---- */
 
 struct shard_memory {
-    uint64_t all;    /* hot_memory */
-    uint64_t tokens; /* hot_token_memory */
+    uint64_t all;    /* cache_memory */
+    uint64_t tokens; /* cache_token_memory */
 };
 struct shard_memory loan_shard_memory(const struct exec_shard *es);
-uint64_t loan_shard_data_size(const struct exec_shard *es); /* hot_data_size */
+uint64_t loan_shard_data_size(const struct exec_shard *es); /* cache_data_size */
 uint64_t loan_shard_garbage_count(const struct exec_shard *es);
-struct hot_filters loan_shard_filters(const struct exec_shard *es);
+struct cache_filters loan_shard_filters(const struct exec_shard *es);
 struct paged_totals loan_shard_paged_totals(const struct exec_shard *es);
 
 /* The result has no average TTL. */
 struct exec_database_counts loan_shard_database_counts(const struct exec_shard *es, int database);
 
 /* Returns the log index of the newest entry with changes that are not applied; 0: none. Unlike
- * hot_last_change_index, it includes changes of records. */
+ * cache_last_change_index, it includes changes of the catalog. */
 uint64_t loan_last_change_index(const struct exec_shard *es);

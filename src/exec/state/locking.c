@@ -158,7 +158,7 @@ enum exec_result locking_wait(struct lock_user *user, struct request *request)
         user->since_us = exec->now.boot_us + 1;
     if (list_is_empty(&user->owner.awaited))
         return schedule_in_shard_queue(user->es, request);
-    ASSERT(request->wait.run == NULL && list_is_empty(&request->wait.link));
+    ASSERT(request->wait.task == NULL && list_is_empty(&request->wait.link));
     user->waiting = request;
     request->wait.lock_user = user;
     request->wait.stage = STAGE_QUEUED;
@@ -242,7 +242,7 @@ void locking_leave(struct request *request)
 {
     struct lock_user *user = request->wait.lock_user;
     request->wait.lock_user = NULL;
-    if (user == NULL || request->step != NULL) /* The user of a step is its part. */
+    if (user == NULL || request->step != NULL) /* The user of a step is its participant. */
         return;
     user->waiting = NULL;
     locking_release(user);
@@ -288,14 +288,14 @@ static enum lock_passage conclude(struct request *request, bool has_passed)
 /* A read deletes the expired keys and elements that it finds. */
 static bool would_expire_data(const struct exec_shard *es, int database, struct bytes locks)
 {
-    const struct keyspace *keyspace = es->hot->databases[database];
+    const struct keyspace *keyspace = es->cache->databases[database];
     struct txn_lock lock;
     while (txn_lock_next(&locks, &lock)) {
         if (!locking_is_key_locked(es, keyspace, lock.key))
             continue;
         const struct object *object =
-            table_find(&keyspace->table, hot_order_of_key(es->hot, lock.key), lock.key);
-        int64_t due_ms = object == NULL ? 0 : hot_earliest_expiry_ms(object);
+            table_find(&keyspace->table, cache_order_of_key(es->cache, lock.key), lock.key);
+        int64_t due_ms = object == NULL ? 0 : cache_earliest_expiry_ms(object);
         if (due_ms != 0 && due_ms <= (int64_t)(es->now_us / 1000))
             return true;
     }
@@ -304,8 +304,8 @@ static bool would_expire_data(const struct exec_shard *es, int database, struct 
 
 enum lock_passage locking_pass(struct exec_shard *es, struct request *request)
 {
-    /* Held objects and whole parts have further guards, which would hide the planted bug. */
-    if (NODE_MUTANT(txn_commands_ignore_locks) && es->hot->held.count == 0 &&
+    /* Held objects and whole participants have further guards, which would hide the planted bug. */
+    if (NODE_MUTANT(txn_commands_ignore_locks) && es->cache->held.count == 0 &&
         !locking_is_whole_shard_locked(es))
         return LOCKS_PASSED;
     bool may_write = request_may_write(request);
@@ -317,7 +317,7 @@ enum lock_passage locking_pass(struct exec_shard *es, struct request *request)
     return conclude(request, passes(es, request, &locks));
 }
 
-static bool passes_prepared_parts(struct exec_shard *es, struct request *request)
+static bool passes_prepared_participants(struct exec_shard *es, struct request *request)
 {
     const struct list *prepared = &es->locks.prepared;
     if (list_is_empty(prepared))
@@ -336,8 +336,8 @@ enum lock_passage locking_pass_all(struct exec *exec, struct request *request)
     for (uint32_t id = 0; id < exec->shard_count && has_passed; id++) {
         struct exec_shard *es = &exec->shards[id];
         if (es->locks.is_used && exec_leads(es) && request_includes_shard(request, id))
-            has_passed =
-                uses_objects ? passes(es, request, &locks) : passes_prepared_parts(es, request);
+            has_passed = uses_objects ? passes(es, request, &locks)
+                                      : passes_prepared_participants(es, request);
     }
     return conclude(request, has_passed);
 }
@@ -359,9 +359,9 @@ bool locking_reads_locked_key(struct exec_shard *es, const struct request *reque
 
 /* ---- background work ---- */
 
-/* Returns the part that has locked the whole shard, but has not used it yet, or NULL. From its
- * first command until it is prepared, such a part is the holder of the shard. */
-static const struct lock_owner *find_unstarted_whole_part(const struct exec_shard *es)
+/* Returns the participant that has locked the whole shard, but has not used it yet, or NULL. From
+ * its first command until it is prepared, such a participant is the holder of the shard. */
+static const struct lock_owner *find_unstarted_whole_participant(const struct exec_shard *es)
 {
     const struct lock_owner *owner = locks_whole_holder(es->locks.table);
     return owner == NULL || owner->is_prepared || es->holder != NULL ? NULL : owner;
@@ -370,8 +370,9 @@ static const struct lock_owner *find_unstarted_whole_part(const struct exec_shar
 bool locking_is_key_locked(const struct exec_shard *es, const struct keyspace *keyspace,
                            struct bytes key)
 {
-    return es->locks.is_used && locks_conflict(es->locks.table, find_unstarted_whole_part(es),
-                                               locking_lock_of_key(keyspace->database, key, true));
+    return es->locks.is_used &&
+           locks_conflict(es->locks.table, find_unstarted_whole_participant(es),
+                          locking_lock_of_key(keyspace->database, key, true));
 }
 
 bool locking_is_key_locked_for_change(const struct exec_shard *es, int keyspace, struct bytes key)
@@ -391,5 +392,5 @@ bool locking_is_key_prepared(const struct exec_shard *es, const struct keyspace 
 bool locking_is_whole_shard_locked(const struct exec_shard *es)
 {
     return es->locks.is_used &&
-           locks_whole_holder(es->locks.table) != find_unstarted_whole_part(es);
+           locks_whole_holder(es->locks.table) != find_unstarted_whole_participant(es);
 }

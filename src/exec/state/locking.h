@@ -1,8 +1,8 @@
 /* The locks of each shard (exec/txn/locks.h), and the requests that wait for them.
  *
- * The parts of transactions hold locks. A request of one shard takes none, because it runs at once
- * or holds its shard: it only waits until no part locks its keys. On a follower, the locks are
- * those of the applied P rows.
+ * The participants of transactions hold locks. A request of one shard takes none, because it runs
+ * at once or holds its shard: it only waits until no participant locks its keys. On a follower, the
+ * locks are those of the applied P rows.
  *
  * A key is locked in all databases together, because SELECT, MOVE and COPY name further databases
  * while they run. In a service, one lock covers all keys of a subject, and an action
@@ -17,15 +17,15 @@ struct exec_shard;
 #define EXEC_LOCKED_TOO_LONG                                                                       \
     "CLUSTERDOWN A transaction over several shards still locks a key of this request"
 
-/* A part, or a request that waits for locks. Only locking.c writes the fields. */
+/* A participant, or a request that waits for locks. Only locking.c writes the fields. */
 struct lock_user {
     struct lock_owner owner;
     struct exec_shard *es;
     struct request *waiting; /* is on locking.waiting; NULL: no request is */
     uint64_t since_us;       /* beginning of the present wait, since boot; 0: there is none */
     const char *busy_error;  /* ends the present wait; NULL: no slow script causes the wait */
-    /* For a prepared part: its number in the order of preparing. For a request that lists keys: the
-     * newest such number at its arrival. */
+    /* For a prepared participant: its number in the order of preparing. For a request that lists
+     * keys: the newest such number at its arrival. */
     uint64_t ticket;
     struct list prepared_link;
 };
@@ -52,13 +52,13 @@ struct locking {
 void locking_init(struct exec_shard *es);
 void locking_free(struct exec_shard *es);
 
-/* Returns the lock that protects the key. `keyspace` is a position in hot->databases. */
+/* Returns the lock that protects the key. `keyspace` is a position in cache->databases. */
 struct txn_lock locking_lock_of_key(int keyspace, struct bytes key, bool is_exclusive);
 
 /* Appends the locks of the declared keys of the command. */
 void locking_append(struct buf *out, const struct queued *command, bool is_exclusive);
 
-/* ---- parts ---- */
+/* ---- participants ---- */
 
 void lock_user_init(struct lock_user *user, struct exec_shard *es, struct txn_age age);
 
@@ -73,9 +73,9 @@ void locking_release(struct lock_user *user);
  * changed, when the wait has become late, and after locking_release. */
 enum exec_result locking_wait(struct lock_user *user, struct request *request);
 
-/* Records that the transaction of a part has succeeded. The younger users of its shard may have
- * waited behind it, so their waits begin anew: a long queue is no failure. Each user has only a
- * limited number of older ones. */
+/* Records that the transaction of a participant has succeeded. The younger users of its shard may
+ * have waited behind it, so their waits begin anew: a long queue is no failure. Each user has only
+ * a limited number of older ones. */
 void locking_note_progress(const struct lock_user *user);
 
 /* Returns whether the user has waited for longer than forward-timeout without such progress. */
@@ -100,14 +100,14 @@ enum lock_passage {
 enum lock_passage locking_pass(struct exec_shard *es, struct request *request);
 
 /* The same for a request that uses all shards which this node leads. Listing or counting keys waits
- * only for the parts that were prepared when the request arrived: other held changes are invisible,
- * and no client has seen their transaction. */
+ * only for the participants that were prepared when the request arrived: other held changes are
+ * invisible, and no client has seen their transaction. */
 enum lock_passage locking_pass_all(struct exec *exec, struct request *request);
 
 /* Ends the wait of such a request. Legal if it has none. */
 void locking_leave(struct request *request);
 
-/* For a replica read: returns whether a part locks a key that the request reads. */
+/* For a replica read: returns whether a participant locks a key that the request reads. */
 bool locking_reads_locked_key(struct exec_shard *es, const struct request *request);
 
 /* To be called in each turn, and with the shard whose leadership is lost. */
@@ -116,12 +116,13 @@ void locking_wake_users(struct exec_shard *es);
 
 /* ---- background work ---- */
 
-/* Returns whether a part locks the key, so that it must not expire or be evicted. A part that has
- * locked the whole shard counts only after it has begun to use it, also for the last function. */
+/* Returns whether a participant locks the key, so that it must not expire or be evicted. A
+ * participant that has locked the whole shard counts only after it has begun to use it, also for
+ * the last function. */
 bool locking_is_key_locked(const struct exec_shard *es, const struct keyspace *keyspace,
                            struct bytes key);
 
-/* The same, but only for an exclusive lock. `keyspace` is a position in hot->databases. */
+/* The same, but only for an exclusive lock. `keyspace` is a position in cache->databases. */
 bool locking_is_key_locked_for_change(const struct exec_shard *es, int keyspace, struct bytes key);
 
 /* Returns whether a P row may have the K row of the key, or may replace all databases. */

@@ -4,32 +4,32 @@
 #include "base/codec/txn_history.h"
 #include "base/util/endian.h"
 #include "base/util/mutants.h"
-#include "data/keyspace/hot_held.h"
+#include "data/keyspace/cache_held.h"
 #include "exec/state/state.h"
 
 enum { EFFECTS_KEPT_MAX = 64 << 10 }; /* a larger buffer is freed when the entry closes */
 
 void open_entry_begin(struct exec_shard *es)
 {
-    if (es->hot->is_open || es->hot->is_replica)
+    if (es->cache->is_open || es->cache->is_replica)
         return;
     ASSERT(exec_leads(es));
     exec_activate(es);
     change_stream_update(es);
-    hot_open_entry(es->hot, shard_next_index(es->shard));
+    cache_open_entry(es->cache, shard_next_index(es->shard));
 }
 
-static bool has_changes_or_effects(const struct exec_shard *es, const struct hot *hot)
+static bool has_changes_or_effects(const struct exec_shard *es, const struct object_cache *cache)
 {
-    return hot_has_changes(hot) || es->effects.rows.size > 0;
+    return cache_has_changes(cache) || es->effects.rows.size > 0;
 }
 
 /* An event may belong to no change: SET with a time in the past creates no key. The entry is
  * proposed nevertheless, because the event and all later ones wait for it. */
-bool open_entry_has_content(const struct exec_shard *es, const struct hot *hot)
+bool open_entry_has_content(const struct exec_shard *es, const struct object_cache *cache)
 {
-    return has_changes_or_effects(es, hot) ||
-           (hot->is_open && es->events.newest_index == hot->open_index &&
+    return has_changes_or_effects(es, cache) ||
+           (cache->is_open && es->events.newest_index == cache->open_index &&
             es->events.newest_term == es->leadership.term);
 }
 
@@ -54,7 +54,7 @@ static bool ignores_causal_time(struct bytes rows)
     while ((ignores_decisions || ignores_finishes || ignores_deletions) &&
            txn_change_next(&rows, &change)) {
         if ((ignores_decisions && change.kind == TXN_DECISION_MADE) ||
-            (ignores_finishes && change.kind == TXN_PART_COMMITTED) ||
+            (ignores_finishes && change.kind == TXN_PARTICIPANT_COMMITTED) ||
             (ignores_deletions && change.kind == TXN_DECISION_DELETED))
             return true;
     }
@@ -74,18 +74,19 @@ static uint64_t propose_payload(struct exec_shard *es, struct buf *payload)
     return shard_propose(es->shard, payload);
 }
 
-void open_entry_encode(struct exec_shard *es, struct hot *hot, struct buf *payload)
+void open_entry_encode(struct exec_shard *es, struct object_cache *cache, struct buf *payload)
 {
-    ASSERT(hot->is_open && payload->size == 0);
-    bool has_content = open_entry_has_content(es, hot);
-    bool has_rows = has_changes_or_effects(es, hot) && !hot->is_only_copy;
-    begin_payload(es, has_rows ? hot->open_size : 0, payload);
-    hot->names_changed_keys = es->exec->tracks_changes;
-    hot_clear_savepoint(hot);
-    hot_close_entry(hot, payload);
+    ASSERT(cache->is_open && payload->size == 0);
+    bool has_content = open_entry_has_content(es, cache);
+    bool has_rows = has_changes_or_effects(es, cache) && !cache->is_only_copy;
+    begin_payload(es, has_rows ? cache->open_size : 0, payload);
+    cache->names_changed_keys = es->exec->tracks_changes;
+    cache_clear_savepoint(cache);
+    cache_close_entry(cache, payload);
     /* Only an entry without content may be discarded, because replies wait for all others. In the
      * memory-only mode, an entry with changes may have no rows. */
-    size_t empty_size = ENTRY_STAMP_SIZE + (hot_has_change_stream(hot) ? CHANGES_ROW_SIZE_MIN : 0);
+    size_t empty_size =
+        ENTRY_STAMP_SIZE + (cache_has_change_stream(cache) ? CHANGES_ROW_SIZE_MIN : 0);
     ASSERT(payload->size > ENTRY_STAMP_SIZE || !has_rows);
     if (payload->size == empty_size && !has_content)
         buf_free(payload);
@@ -93,36 +94,36 @@ void open_entry_encode(struct exec_shard *es, struct hot *hot, struct buf *paylo
 
 void open_entry_propose(struct exec_shard *es, struct buf *payload)
 {
-    ASSERT(exec_leads(es) && es->hot->open_index == shard_next_index(es->shard));
+    ASSERT(exec_leads(es) && es->cache->open_index == shard_next_index(es->shard));
     if (payload->size == 0)
         return;
     uint64_t index = propose_payload(es, payload);
-    ASSERT(index == es->hot->open_index);
+    ASSERT(index == es->cache->open_index);
 }
 
 void open_entry_propose_earlier_changes(struct exec_shard *es)
 {
-    struct hot *hot = es->hot;
-    ASSERT(hot->is_open && hot_has_savepoint(hot));
-    if (!hot_has_earlier_changes(hot) && es->effects.rows.size == 0) {
-        hot_clear_savepoint(hot);
+    struct object_cache *cache = es->cache;
+    ASSERT(cache->is_open && cache_has_savepoint(cache));
+    if (!cache_has_earlier_changes(cache) && es->effects.rows.size == 0) {
+        cache_clear_savepoint(cache);
         return;
     }
     struct buf payload = {0};
-    begin_payload(es, hot->savepoint.open_size, &payload);
-    hot_close_earlier_changes(hot, &payload);
+    begin_payload(es, cache->savepoint.open_size, &payload);
+    cache_close_earlier_changes(cache, &payload);
     uint64_t index = propose_payload(es, &payload);
-    ASSERT(index + 1 == hot->open_index);
+    ASSERT(index + 1 == cache->open_index);
 }
 
 void open_entry_propose_empty(struct exec_shard *es)
 {
-    ASSERT(!es->hot->is_open && es->effects.rows.size == 0);
+    ASSERT(!es->cache->is_open && es->effects.rows.size == 0);
     struct buf payload = {0};
     exec_activate(es);
     begin_payload(es, 0, &payload);
     change_stream_update(es);
-    if (hot_has_change_stream(es->hot))
+    if (cache_has_change_stream(es->cache))
         changes_append_row(&payload, bytes_of(NULL, 0));
     (void)propose_payload(es, &payload);
 }
@@ -130,25 +131,25 @@ void open_entry_propose_empty(struct exec_shard *es)
 static void close_open_entry(struct exec_shard *es)
 {
     struct buf payload = {0};
-    open_entry_encode(es, es->hot, &payload);
+    open_entry_encode(es, es->cache, &payload);
     open_entry_propose(es, &payload);
 }
 
 void open_entry_close(struct exec_shard *es)
 {
-    if (hot_diverts_changes(es->hot)) {
-        struct held_changes *held = hot_end_holding(es->hot);
+    if (cache_diverts_changes(es->cache)) {
+        struct held_changes *held = cache_end_holding(es->cache);
         close_open_entry(es);
         open_entry_begin(es);
-        hot_begin_holding(es->hot, held);
-    } else if (es->hot->is_open && !hot_is_holding(es->hot)) {
+        cache_begin_holding(es->cache, held);
+    } else if (es->cache->is_open && !cache_is_holding(es->cache)) {
         close_open_entry(es);
     }
 }
 
 void open_entry_close_if_full(struct exec_shard *es)
 {
-    if (es->hot->open_size >= EXEC_ENTRY_CLOSE_SIZE)
+    if (es->cache->open_size >= EXEC_ENTRY_CLOSE_SIZE)
         open_entry_close(es);
 }
 
@@ -156,9 +157,9 @@ void open_entry_propose_all(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
     EXEC_FOR_EACH_ACTIVE(exec, es) {
-        /* All changes of a suspended run must be in one entry, which closes when the run ends. */
+        /* All changes of a suspended task must be in one entry, which closes when the task ends. */
         if (es->holder == NULL || NODE_MUTANT(close_in_suspended))
             open_entry_close(es);
-        ASSERT(es->holder != NULL || !es->hot->is_open);
+        ASSERT(es->holder != NULL || !es->cache->is_open);
     }
 }

@@ -1,4 +1,4 @@
-/* The open log entry of a shard: it collects the changes of a turn, or of one suspended run. */
+/* The open log entry of a shard: it collects the changes of a turn, or of one suspended task. */
 #pragma once
 
 #include "exec/state/state.h"
@@ -18,22 +18,22 @@ void open_entry_begin(struct exec_shard *es);
 /* Returns whether the entry at `index` is open, and the loop can add to it. */
 static inline bool open_entry_exists(const struct exec_shard *es, uint64_t index)
 {
-    return !exec_is_lent(es) && es->hot->is_open && es->hot->open_index == index;
+    return !exec_is_lent(es) && es->cache->is_open && es->cache->open_index == index;
 }
 
 /* Returns whether the open entry must be proposed, because it has changes, or results of forwarded
- * requests (effects.h). `hot` is the hot memory of the shard. */
-bool open_entry_has_content(const struct exec_shard *es, const struct hot *hot);
+ * requests (effects.h). `cache` is the object cache of the shard. */
+bool open_entry_has_content(const struct exec_shard *es, const struct object_cache *cache);
 
 /* These functions are the two steps of open_entry_close. open_entry_encode closes the open entry
- * and appends its rows to `payload`; any thread that may use the hot memory of the shard can call
+ * and appends its rows to `payload`; any thread that may use the object cache of the shard can call
  * it. open_entry_propose sets the time of the entry and proposes it. */
-void open_entry_encode(struct exec_shard *es, struct hot *hot, struct buf *payload);
+void open_entry_encode(struct exec_shard *es, struct object_cache *cache, struct buf *payload);
 void open_entry_propose(struct exec_shard *es, struct buf *payload);
 
 /* Closes the open entry and proposes it to Raft. An entry without content is discarded. Does
- * nothing if no entry is open. While a part collects changes (data/keyspace/hot_held.h), only those
- * of other requests are proposed, and an entry is open afterwards. */
+ * nothing if no entry is open. While a participant collects changes (data/keyspace/cache_held.h),
+ * only those of other requests are proposed, and an entry is open afterwards. */
 void open_entry_close(struct exec_shard *es);
 
 /* Does the same if the open entry has reached EXEC_ENTRY_CLOSE_SIZE. */

@@ -17,7 +17,7 @@ static inline bool has_matching_command(const struct request *request,
 
 static bool is_write_command(const struct command *command)
 {
-    return (command->flags & CMD_WRITE) != 0 || (command->runs & RUN_CHANGES_RECORDS) != 0;
+    return (command->flags & CMD_WRITE) != 0 || (command->runs & RUN_CHANGES_CATALOG) != 0;
 }
 
 static bool is_script(const struct command *command)
@@ -79,21 +79,21 @@ bool request_may_write(const struct request *request)
     return request->token != NULL || has_matching_command(request, may_command_write);
 }
 
-static bool changes_records(const struct command *command)
+static bool changes_catalog(const struct command *command)
 {
-    return (command->runs & RUN_CHANGES_RECORDS) != 0;
+    return (command->runs & RUN_CHANGES_CATALOG) != 0;
 }
 
-bool request_changes_records(const struct request *request)
+bool request_changes_catalog(const struct request *request)
 {
-    return has_matching_command(request, changes_records);
+    return has_matching_command(request, changes_catalog);
 }
 
-/* FUNCTION LOAD runs the code of the library. Any later step of a whole part may be one. */
+/* FUNCTION LOAD runs the code of the library. Any later step of a whole participant may be one. */
 static bool runs_lua(const struct command *command)
 {
     return is_script(command) ||
-           ((command->runs & RUN_CHANGES_RECORDS) != 0 && (command->runs & RUN_SUSPENDS) != 0);
+           ((command->runs & RUN_CHANGES_CATALOG) != 0 && (command->runs & RUN_SUSPENDS) != 0);
 }
 
 bool request_runs_scripts(const struct request *request)

@@ -15,7 +15,7 @@ struct exec_shard;
 struct lock_user;
 struct session;
 struct report_writer;
-struct run;
+struct task;
 struct txn;
 
 /* Stands for all shards where a shard id is expected. */
@@ -41,7 +41,7 @@ struct queued {
 struct watch_set {
     struct list watches;
     bool is_dirty; /* A watched key has changed, so EXEC will fail. */
-    uint64_t name; /* under which the parts of a transaction find the watches; 0: none */
+    uint64_t name; /* under which the participants of a transaction find the watches; 0: none */
 };
 
 /* Empties the set, and clears is_dirty. */
@@ -67,7 +67,7 @@ struct request_block {
  *   NEW --> (complete)                           the usual case
  *   NEW --> QUEUED --> READY --> NEW             waits in the queue of a shard (admit.h)
  *   NEW --> LOADING --> READY --> NEW            waits until its keys are loaded
- *   NEW --> RUNNING --> READY --> RUNNING ...    its run is suspended (suspend.h)
+ *   NEW --> RUNNING --> READY --> RUNNING ...    its task is suspended (suspend.h)
  *   NEW --> BLOCKED --> NEW                      waits until a key changes (block.h) */
 enum request_stage {
     STAGE_NEW = 0,
@@ -88,9 +88,10 @@ struct request_wait {
     struct list link;  /* on one of exec's lists of requests */
     struct list loads; /* struct load_waiter: the loads that the request waits for or uses */
     size_t loads_left; /* number of loads that are not finished */
-    struct run *run;   /* the run, if the request runs on a fiber; else NULL */
+    struct task *task; /* the task, if the request runs on a fiber; else NULL */
     struct txn *txn;   /* NULL: the request has not begun as a transaction over several shards */
-    struct bulk_load *bulk_load; /* of a request with very many keys (exec/load/), or NULL */
+    /* Of a request with very many keys (exec/load/), or NULL. */
+    struct batch_preload *batch_preload;
     struct request_block block;
     enum request_stage stage;
     /* For commands on all shards: reads of the shards with smaller ids than this are confirmed. */
@@ -111,8 +112,8 @@ struct request_wait {
     bool reads_replica;
     /* This replica cannot answer the request, so it is redirected to the leader. */
     bool needs_leader;
-    bool needs_coordinator;   /* A run was undone, and starts again as a transaction. */
-    bool is_reported_running; /* The home has received FORWARD_NOTICE_BEGUN, but no end. */
+    bool needs_coordinator;   /* A task was undone, and starts again as a transaction. */
+    bool is_reported_running; /* The origin node has received FORWARD_NOTICE_BEGUN, but no end. */
     size_t reply_from;        /* position in the reply buffer where the reply begins */
 };
 
@@ -135,23 +136,24 @@ struct exec_redirect {
     const char *leader;
 };
 
-/* Where a request comes from that another node has forwarded (router/forward/home.h). */
+/* Where a request comes from that another node has forwarded (router/forward/origin.h). */
 struct exec_origin {
-    uint64_t home, incarnation; /* the node that the client is connected to, and its process */
+    uint64_t node, incarnation; /* the node that the client is connected to, and its process */
     uint64_t number;            /* number of the request at this node */
-    /* The home sends a command for all shards to each of them. This is the shard that the command
-     * must use then, or SHARD_ALL. */
+    /* The origin node sends a command for all shards to each of them. This is the shard that the
+     * command must use then, or SHARD_ALL. */
     uint32_t only_shard;
-    uint32_t shard;      /* to whose leader the home has sent the request */
+    uint32_t shard;      /* to whose leader the origin node has sent the request */
     uint64_t watch_name; /* for WATCH with only_shard: the name of the client's watch_set */
     /* Rows that the log entry with the effect of the request must contain as well. */
     struct bytes earlier;
-    /* The home needs to know when the request is being executed (router/forward/notice.h). */
+    /* The origin node needs to know when the request is being executed
+     * (router/forward/notice.h). */
     bool is_suspect;
     struct report_writer *report; /* collects what the request does (router/forward/report.h) */
 };
 
-/* A key of a request, with its position in the order of K rows (data/keyspace/hot.h). */
+/* A key of a request, with its position in the order of K rows (data/keyspace/cache.h). */
 struct exec_hashed_key {
     struct bytes key; /* data NULL: no key was hashed */
     uint64_t order;
@@ -160,7 +162,7 @@ struct exec_hashed_key {
 /* Describes a request that is a step of a transaction (exec/participant/step.h). */
 struct request_step {
     uint32_t shard;
-    bool is_whole;          /* Its part locks the whole shard. */
+    bool is_whole;          /* Its participant locks the whole shard. */
     bool writes, adds_data; /* A command of the transaction does this, in any shard. */
     uint64_t arrival_us;    /* since boot */
 };
@@ -184,7 +186,7 @@ struct request_result {
     bool has_ungated_events;
     /* The request has occupied this node for too long, so no other node may execute it. Also valid
      * while the request waits. Only request_clear_result resets this field. */
-    bool is_culprit;
+    bool is_poison;
     /* The transaction or script was ended and has had no effect (exec/task/undo.h). The caller must
      * not execute it again. */
     bool is_undone;
@@ -193,7 +195,7 @@ struct request_result {
     bool is_recorded;
     uint64_t changes; /* number of changed keys */
     uint64_t busy_us; /* time that the loop spent on the request, without its waits */
-    /* The events and messages of a run, until it ends (exec/state/events.h). If some remain when
+    /* The events and messages of a task, until it ends (exec/state/events.h). If some remain when
      * the request is complete, they wait for no log entry: the caller calls events_publish_stored.
      */
     struct buf unpublished;
@@ -247,7 +249,7 @@ static inline void request_clear_result(struct request *request)
     struct request_result *result = &request->result;
     result->has_failed = result->is_error_counted = result->has_published = false;
     result->has_ungated_events = false;
-    result->is_culprit = result->is_undone = result->is_recorded = false;
+    result->is_poison = result->is_undone = result->is_recorded = false;
     result->busy_us = 0;
 }
 
@@ -281,8 +283,9 @@ enum exec_result {
     EXEC_WAITING,
 };
 
-/* Returns whether the request, or a command of its transaction, changes records of the cluster. */
-bool request_changes_records(const struct request *request);
+/* Returns whether the request, or a command of its transaction, changes the catalog of the
+ * cluster. */
+bool request_changes_catalog(const struct request *request);
 
 #define EXEC_BUSY_SCRIPT                                                                           \
     "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
@@ -300,7 +303,7 @@ static inline bool request_includes_shard(const struct request *request, uint32_
     return request_only_shard(request) == SHARD_ALL || request_only_shard(request) == id;
 }
 
-/* Returns whether the command writes keys or records. Scripts do not count. */
+/* Returns whether the command writes keys or the catalog. Scripts do not count. */
 bool request_command_writes(const struct command *command);
 
 /* Returns whether a command of the request is not RUN_LOCAL. */
@@ -358,7 +361,7 @@ static inline void request_redirect(struct request *request, struct exec_redirec
     request->result.has_failed = true;
 }
 
-/* Returns whether the state differs from the one that the home has last received. */
+/* Returns whether the state differs from the one that the origin node has last received. */
 static inline bool request_update_reported_state(struct request *request, bool is_running)
 {
     bool has_changed = request->wait.is_reported_running != is_running;

@@ -21,7 +21,7 @@ void schedule_ready(struct exec *exec, struct request *request)
 
 enum exec_result schedule_in_shard_queue(struct exec_shard *es, struct request *request)
 {
-    ASSERT(request->wait.run == NULL && list_is_empty(&request->wait.link));
+    ASSERT(request->wait.task == NULL && list_is_empty(&request->wait.link));
     ASSERT(request->wait.loads_left == 0); /* Otherwise two events could wake the request. */
     exec_activate(es);
     request->wait.stage = STAGE_QUEUED;
@@ -33,7 +33,7 @@ void schedule_wake_shard_queue(struct exec_shard *es)
 {
     while (!list_is_empty(&es->queue)) {
         struct request *request = CONTAINER_OF(es->queue.next, struct request, wait.link);
-        ASSERT(request->wait.stage == (request->wait.run == NULL ? STAGE_QUEUED : STAGE_RUNNING));
+        ASSERT(request->wait.stage == (request->wait.task == NULL ? STAGE_QUEUED : STAGE_RUNNING));
         schedule_ready(es->exec, request);
     }
 }
@@ -42,7 +42,7 @@ void schedule_finished(struct exec *exec, struct request *request)
 {
     /* exec->gates is overwritten when the next request completes, so the request needs a copy. */
     ASSERT(request->result.gate_count <= 1);
-    ASSERT(request->wait.stage == STAGE_NEW && request->wait.run == NULL);
+    ASSERT(request->wait.stage == STAGE_NEW && request->wait.task == NULL);
     ASSERT(!request->wait.block.is_waiting);
     if (request->result.gate_count == 1)
         request_set_gate(request, request->result.gates[0]);
@@ -53,7 +53,7 @@ void schedule_finished(struct exec *exec, struct request *request)
 enum exec_result schedule_after_loads(struct request *request)
 {
     ASSERT(request->wait.loads_left > 0);
-    ASSERT(request->wait.run == NULL); /* A run waits in task_wait_for_loads. */
+    ASSERT(request->wait.task == NULL); /* A task waits in task_wait_for_loads. */
     request->wait.stage = STAGE_LOADING;
     request->wait.load_rounds++;
     return EXEC_WAITING;
@@ -99,7 +99,7 @@ void schedule_begin_turn(struct exec *exec)
     while (!list_is_empty(&exec->queues.next_turn)) {
         struct request *request =
             CONTAINER_OF(exec->queues.next_turn.next, struct request, wait.link);
-        ASSERT(request->wait.run != NULL || request->wait.bulk_load != NULL);
+        ASSERT(request->wait.task != NULL || request->wait.batch_preload != NULL);
         schedule_ready(exec, request);
     }
 }

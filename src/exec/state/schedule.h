@@ -7,7 +7,7 @@ struct exec_shard;
 
 struct request_queues {
     struct list ready;     /* requests that run or continue in this turn */
-    struct list next_turn; /* suspended runs and bulk loads that continue in the next turn */
+    struct list next_turn; /* suspended tasks and batch preloads that continue in the next turn */
     struct list finished;  /* complete requests that dispatch_next_finished has not returned */
     bool wake_now;         /* The next turn starts at once (schedule_turn_now). */
 };
@@ -27,23 +27,23 @@ void schedule_wake_shard_queue(struct exec_shard *es);
  * completes outside of dispatch_request and dispatch_next_finished. */
 void schedule_finished(struct exec *exec, struct request *request);
 
-/* Makes a request without a run wait for the loads that it has joined (exec/load/load.h). */
+/* Makes a request without a task wait for the loads that it has joined (exec/load/load.h). */
 enum exec_result schedule_after_loads(struct request *request);
 
 /* The same after call_awaits_pages. The command starts again with the same call.random. */
 enum exec_result schedule_after_pages(struct request *request, uint64_t random);
 
-/* Makes the request wait after a slice of its bulk load: for the loads that it has joined, or
+/* Makes the request wait after a slice of its batch preload: for the loads that it has joined, or
  * without them for the next turn. */
 void schedule_next_slice(struct exec *exec, struct request *request);
 
-/* Records that the run of the request is suspended. */
+/* Records that the task of the request is suspended. */
 enum exec_result schedule_wait_in_task(struct request *request);
 
-/* Makes the suspended run or the bulk load of the request continue in the next turn. */
+/* Makes the suspended task or the batch preload of the request continue in the next turn. */
 void schedule_next_turn(struct exec *exec, struct request *request);
 
-/* Makes the suspended run continue when the queue of the shard is woken, before its requests. */
+/* Makes the suspended task continue when the queue of the shard is woken, before its requests. */
 void schedule_before_queue(struct exec_shard *es, struct request *request);
 
 /* Makes the requests of schedule_next_turn ready. To be called when a turn begins. */

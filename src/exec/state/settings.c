@@ -2,7 +2,7 @@
 
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
-#include "router/forward/home.h"
+#include "router/forward/origin.h"
 
 /* ---- time ---- */
 
@@ -25,12 +25,12 @@ void exec_advance_causal_time(struct exec *exec, uint64_t time_us)
 
 /* ---- settings ---- */
 
-void exec_pass_entries_to(struct exec *exec, struct home *home)
+void exec_pass_entries_to(struct exec *exec, struct origin *origin)
 {
-    ASSERT(exec->home == NULL);
-    exec->home = home;
+    ASSERT(exec->origin == NULL);
+    exec->origin = origin;
     for (uint32_t id = 0; id < exec->shard_count; id++)
-        home_handle_snapshot(home, id, exec->shards[id].hot->released);
+        origin_handle_snapshot(origin, id, exec->shards[id].cache->released);
 }
 
 const char *exec_get_write_refusal(const struct exec *exec)
@@ -50,10 +50,10 @@ void exec_set_limits(struct exec *exec, struct exec_limits limits)
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         loan_take_back(&exec->shards[id]);
 
-        hot_set_encoding_limits(exec->shards[id].hot, &limits.types);
-        hot_set_policy(exec->shards[id].hot, &limits.policy);
+        cache_set_encoding_limits(exec->shards[id].cache, &limits.types);
+        cache_set_policy(exec->shards[id].cache, &limits.policy);
     }
-    agenda_request_turn_of_all(exec->replicas->agenda);
+    active_set_request_turn_of_all(exec->replicas->active_set);
 }
 
 bool exec_has_transactions(const struct exec *exec)
@@ -65,7 +65,7 @@ void exec_refuse_writes(struct exec *exec, const char *error, size_t deletes_max
 {
     ASSERT(error == NULL || error[0] != 0);
     if ((error == NULL) != (exec->refusal.error == NULL))
-        agenda_request_turn_of_all(exec->replicas->agenda);
+        active_set_request_turn_of_all(exec->replicas->active_set);
     exec->refusal.error = error;
     exec->refusal.deletes_left = deletes_max;
     exec->env.refuses_writes = error != NULL;
@@ -105,9 +105,9 @@ struct exec *exec_of_call(const struct call *c)
     return CONTAINER_OF(c->env, struct exec, env);
 }
 
-struct records *exec_records(const struct exec *exec)
+struct catalog *exec_catalog(const struct exec *exec)
 {
-    return exec->shards[0].records;
+    return exec->shards[0].catalog;
 }
 
 bool exec_take_room_for_deletes(struct exec *exec, size_t size)

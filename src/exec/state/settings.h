@@ -6,7 +6,7 @@
 #include "data/value/keyspaces.h"
 #include "exec/state/request.h"
 
-struct home;
+struct origin;
 struct replicas;
 
 /* Returns whether there are several shards, and a request may use the keys of any of them (L13).
@@ -16,8 +16,8 @@ bool exec_has_transactions(const struct exec *exec);
 /* CLIENT PAUSE: while is_on is true, expired keys are not deleted. Reads treat them as missing. */
 void exec_keep_expired_keys(struct exec *exec, bool is_on);
 
-/* Returns the records of the cluster (data/keyspace/records.h). */
-struct records *exec_records(const struct exec *exec);
+/* Returns the catalog of the cluster (data/keyspace/catalog.h). */
+struct catalog *exec_catalog(const struct exec *exec);
 
 /* Returns the error with which this node refuses writes, for instance on a full disk, or NULL. */
 const char *exec_get_write_refusal(const struct exec *exec);
@@ -34,7 +34,7 @@ struct exec_limits {
     uint64_t data_max;
     /* Keys are evicted when the objects exceed memory_max. Otherwise objects are paged out. */
     bool evicts_from_memory;
-    struct hot_policy policy;
+    struct cache_policy policy;
     bool keeps_warm;         /* the directive warm-keys; false in the memory-only mode */
     uint64_t paged_size_min; /* the directive paged-value-min */
     uint32_t page_rows_max;  /* the directive page-max-elements; 0: the default */
@@ -117,8 +117,8 @@ void exec_advance_causal_time(struct exec *exec, uint64_t time_us);
 
 /* ---- for exec/ ---- */
 
-/* The part of exec_set_home that passes the applied entries to the home. */
-void exec_pass_entries_to(struct exec *exec, struct home *home);
+/* The part of exec_set_origin that passes the applied entries to the origin node. */
+void exec_pass_entries_to(struct exec *exec, struct origin *origin);
 
 /* Sets the time of the turn, which never decreases. */
 void exec_set_time(struct exec *exec, struct turn_time now);

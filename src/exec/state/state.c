@@ -14,16 +14,16 @@ static void init_shard(struct exec *exec, const struct exec_options *options, ui
     struct exec_shard *es = &exec->shards[id];
     *es = (struct exec_shard){.exec = exec, .shard = replicas_get(options->replicas, id), .id = id};
     es->activity.turn = exec->activity.turn; /* There is no time before the first turn. */
-    es->hot = hot_new(options->hash_seed);
-    es->records = es->hot->records;
-    es->watches = es->hot->signals.watches;
-    es->waiters = es->hot->signals.waiters;
+    es->cache = cache_new(options->hash_seed);
+    es->catalog = es->cache->catalog;
+    es->watches = es->cache->signals.watches;
+    es->waiters = es->cache->signals.waiters;
     struct slot_range slots = slot_map_range(exec->slot_map, id);
-    hot_set_shard(es->hot, (struct hot_shard){.slot_rules = exec->slot_map->rules,
-                                              .first_slot = slots.first,
-                                              .last_slot = slots.last,
-                                              .applied_index = shard_applied_index(es->shard),
-                                              .is_memory_only = options->is_memory_only});
+    cache_set_shard(es->cache, (struct cache_shard){.slot_rules = exec->slot_map->rules,
+                                                    .first_slot = slots.first,
+                                                    .last_slot = slots.last,
+                                                    .applied_index = shard_applied_index(es->shard),
+                                                    .is_memory_only = options->is_memory_only});
     locking_init(es);
     list_init(&es->queue);
 }
@@ -64,7 +64,7 @@ static void free_shard(struct exec_shard *es)
     large_entry_forget(es);
     hash_index_fini(&es->blocking.tokens);
     buf_free(&es->blocking.postponed);
-    hot_free(es->hot);
+    cache_free(es->cache);
     locking_free(es);
     events_free_queue(es);
     effects_drop(es);

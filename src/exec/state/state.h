@@ -7,7 +7,7 @@
 #include "base/util/log.h"
 #include "base/util/prng.h"
 #include "base/util/turn_time.h"
-#include "data/keyspace/hot.h"
+#include "data/keyspace/cache.h"
 #include "exec/state/activity.h"
 #include "exec/state/block.h"
 #include "exec/state/change_stream.h"
@@ -22,7 +22,7 @@
 #include "exec/state/schedule.h"
 #include "exec/state/sessions.h"
 #include "exec/state/settings.h"
-#include "raft/group/agenda.h"
+#include "raft/group/active_set.h"
 #include "router/slots/router.h"
 
 enum { EXEC_SHARDS_MAX = SHARD_SET_MAX }; /* maximum of the directive `shards` */
@@ -31,20 +31,20 @@ struct exec_shard {
     struct exec *exec;
     struct shard *shard;
     uint32_t id;
-    /* NULL while a helper thread uses the hot memory (loan.h). So each use by mistake is
+    /* NULL while a helper thread uses the object cache (loan.h). So each use by mistake is
      * noticed. */
-    struct hot *hot;
-    struct loan *loan; /* NULL: the event loop may use the hot memory */
-    /* Parts of the hot memory that only the event loop uses, even while it is lent. */
-    struct records *records;
+    struct object_cache *cache;
+    struct loan *loan; /* NULL: the event loop may use the object cache */
+    /* Parts of the object cache that only the event loop uses, even while it is lent. */
+    struct catalog *catalog;
     struct watch_table *watches;
     struct waiters *waiters;
 
     uint64_t now_us;  /* the time that the leader writes into log entries and uses for TTLs */
     uint64_t read_us; /* time for replica reads; never decreases */
 
-    /* The run that has locked the shard, so that no other request runs on it; NULL: none. */
-    struct run *holder;
+    /* The task that has locked the shard, so that no other request runs on it; NULL: none. */
+    struct task *holder;
     struct list queue; /* requests that wait until the shard can run them (queue.h) */
 
     struct shard_activity activity;
@@ -83,23 +83,23 @@ struct exec {
     const struct slot_map *slot_map;
     bool is_memory_only;
     bool has_forwarding; /* The server forwards requests for shards of other nodes. */
-    /* A clock for the run time of scripts; NULL: scripts are never suspended. */
+    /* A clock for the task time of scripts; NULL: scripts are never suspended. */
     uint64_t (*measure_us)(void);
     struct exec_sessions sessions;
-    struct home *home; /* receives the applied entries; NULL: there are no other nodes */
+    struct origin *origin; /* receives the applied entries; NULL: there are no other nodes */
 
     /* The components of the higher layers, each with its header. exec.c creates and frees them. */
     struct loader *loader;                 /* load/load.h */
     struct freshness *freshness;           /* replica/freshness.h; one for each shard */
-    struct record_owner *record_owner;     /* catalog/owner.h */
+    struct catalog_owner *catalog_owner;   /* catalog/owner.h */
     struct stored_scripts *stored_scripts; /* catalog/stored_scripts.h */
     struct functions *functions;           /* catalog/functions.h */
     struct paging *paging;                 /* paging/paging.h */
-    struct runs *runs;                     /* task/run.h */
+    struct tasks *tasks;                   /* task/run.h */
     struct background *background;         /* background/background.h */
     struct warm *warm;                     /* warm/warm.h */
     struct txn_wire *txn_wire;             /* txn/wire.h */
-    struct parts *txn_parts;               /* participant/parts.h */
+    struct participants *participants;     /* participant/participants.h */
     struct remote_waiters *remote_waiters; /* participant/remote_waiters.h */
     struct coordinators *coordinators;     /* coordinator/coordinators.h */
     struct script_engine *scripts;
@@ -119,7 +119,7 @@ struct exec {
     bool clock_unknown;
     uint64_t causal_us; /* see exec_causal_time_us */
     struct prng prng;
-    /* env.context is the current run; NULL while a command runs without a fiber */
+    /* env.context is the current task; NULL while a command runs without a fiber */
     struct call_env env;
 
     struct outbox outbox;
@@ -134,7 +134,7 @@ struct exec {
     struct exec_histograms histograms;
 };
 
-/* Creates an exec with empty hot memory. Of `env`, only the functions are used. exec_state_free
+/* Creates an exec with empty object cache. Of `env`, only the functions are used. exec_state_free
  * does not free the components. */
 struct exec *exec_state_new(const struct exec_options *options, struct call_env env);
 void exec_state_free(struct exec *exec);
@@ -160,7 +160,7 @@ static inline void exec_activate(struct exec_shard *es)
 /* Returns the first active shard from `id` on, with the time of the turn; NULL: there is none. */
 static inline struct exec_shard *exec_next_active(struct exec *exec, uint32_t id)
 {
-    id = agenda_next(exec->replicas, id);
+    id = active_set_next(exec->replicas, id);
     if (id == exec->shard_count)
         return NULL;
     exec_activate(&exec->shards[id]);
@@ -177,13 +177,13 @@ static inline bool exec_leads(const struct exec_shard *es)
 }
 
 /* Returns whether the leadership was lost, but leadership_update has not processed this yet.
- * Until then, the hot memory has changes that another leader may have replaced. */
+ * Until then, the object cache has changes that another leader may have replaced. */
 static inline bool exec_has_unprocessed_loss(const struct exec_shard *es)
 {
     return es->leadership.term != 0 && !exec_leads(es);
 }
 
-/* Returns whether a helper thread uses the hot memory of the shard now. */
+/* Returns whether a helper thread uses the object cache of the shard now. */
 static inline bool exec_is_lent(const struct exec_shard *es)
 {
     return es->loan != NULL;

@@ -2,7 +2,7 @@
 
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
-#include "data/keyspace/hot_pages.h"
+#include "data/keyspace/cache_pages.h"
 #include "exec/load/load.h"
 #include "exec/paging/paging.h"
 #include "exec/state/state.h"
@@ -21,21 +21,21 @@ enum {
     DELETION_SIZE = 150,
 };
 
-/* A run that uses all shards has no shard of its own. */
+/* A task that uses all shards has no shard of its own. */
 static struct exec_shard *shard_of_pages(const struct call *c)
 {
     struct exec *exec = CONTAINER_OF(c->env, struct exec, env);
-    return exec_shard_of_slot(exec, c->pages.hot->first_slot);
+    return exec_shard_of_slot(exec, c->pages.cache->first_slot);
 }
 
 void faults_report_damaged_pages(struct call *c)
 {
     struct exec_shard *es = shard_of_pages(c);
-    struct run *run = run_of(c);
+    struct task *task = task_of(c);
     es->exec->counters.load_errors++;
     loader_log_damaged_pages(es);
-    if (run != NULL && run->is_replica && !run->is_aborted)
-        task_redirect(run);
+    if (task != NULL && task->is_replica && !task->is_aborted)
+        task_redirect(task);
 }
 
 /* A replica drops the pages of a value with each change, so its reads give up earlier. */
@@ -45,12 +45,12 @@ static bool has_restarts_left(const struct request *request)
            (request->wait.reads_replica ? LOAD_ROUNDS_MAX : (uint32_t)RESTARTS_MAX);
 }
 
-bool faults_may_restart_task(const struct run *run)
+bool faults_may_restart_task(const struct task *task)
 {
     const uint32_t never = RUN_ALL_SHARDS | RUN_EXTERNAL;
-    return run->shard != NULL && run->request->step == NULL && !run->call.in_transaction &&
-           run->lend == NULL && (run->request->command->runs & never) == 0 &&
-           !task_has_changes(run);
+    return task->shard != NULL && task->request->step == NULL && !task->call.in_transaction &&
+           task->lend == NULL && (task->request->command->runs & never) == 0 &&
+           !task_has_changes(task);
 }
 
 /* Returns whether the command has exceeded its memory. A command that deletes many elements frees
@@ -61,39 +61,39 @@ static bool uses_too_much_memory(const struct exec_shard *es, const struct call 
     uint64_t memory_max = es->exec->limits.memory_max;
     uint64_t pinned_max = memory_max / PINNED_SHARE;
     pinned_max = pinned_max > PINNED_SIZE_MIN ? pinned_max : PINNED_SIZE_MIN;
-    const struct edit *edit = es->hot->pages->edit;
-    const struct pager *pager = &es->hot->pages->pager;
+    const struct edit *edit = es->cache->pages->edit;
+    const struct pager *pager = &es->cache->pages->pager;
     return pager->pinned_size + pager->deleted_count * DELETION_SIZE > pinned_max ||
            (edit != NULL && edit->rows != NULL &&
             edit->rows->size - edit->rows_before > pinned_max) ||
            c->reply.out->size > c->pages.reply_begin + paging_large_value_max(es->exec) ||
            (c->pages.memory_before != 0 && c->changes > 0 &&
-            hot_paged_totals(es->hot).memory > c->pages.memory_before + pinned_max &&
+            cache_paged_totals(es->cache).memory > c->pages.memory_before + pinned_max &&
             counters_object_memory(es->exec) > memory_max);
 }
 
-/* While a run keeps objects, nothing else frees memory of its shard. */
+/* While a task keeps objects, nothing else frees memory of its shard. */
 static void make_room_for_pages(struct exec_shard *es)
 {
     uint64_t memory = counters_object_memory(es->exec), memory_max = es->exec->limits.memory_max;
     if (memory > memory_max)
-        (void)hot_drop_pages(es->hot, memory - memory_max);
+        (void)cache_drop_pages(es->cache, memory - memory_max);
 }
 
-/* Returns CALL_PAGES_LOADED if the run must wait for the pages. */
+/* Returns CALL_PAGES_LOADED if the task must wait for the pages. */
 static enum call_page_result choose_reaction(struct exec_shard *es, const struct call *c)
 {
-    const struct run *run = run_of(c);
-    if (c->is_aborted || (run != NULL && run->is_aborted))
+    const struct task *task = task_of(c);
+    if (c->is_aborted || (task != NULL && task->is_aborted))
         return CALL_PAGES_UNREADABLE;
-    if (run == NULL) {
-        /* A command that writes has a run. */
-        ASSERT(es->hot->pages->edit == NULL && c->changes == 0);
+    if (task == NULL) {
+        /* A command that writes has a task. */
+        ASSERT(es->cache->pages->edit == NULL && c->changes == 0);
         return has_restarts_left(es->exec->loader->request) ? CALL_PAGES_AWAITED
                                                             : CALL_PAGES_NEED_FIBER;
     }
-    ASSERT(es->holder == run || NODE_MUTANT(holder_is_ignored));
-    if (faults_may_restart_task(run) && has_restarts_left(run->request))
+    ASSERT(es->holder == task || NODE_MUTANT(holder_is_ignored));
+    if (faults_may_restart_task(task) && has_restarts_left(task->request))
         return CALL_PAGES_AWAITED;
     make_room_for_pages(es);
     /* An import cannot continue after a failed command. */
@@ -102,19 +102,19 @@ static enum call_page_result choose_reaction(struct exec_shard *es, const struct
     return uses_too_much_memory(es, c) ? CALL_PAGES_TOO_MANY : CALL_PAGES_LOADED;
 }
 
-static enum call_page_result wait_for_pages(struct run *run)
+static enum call_page_result wait_for_pages(struct task *task)
 {
-    enum run_wake wake = task_wait_for_loads(run, RUN_KEEPS_OBJECTS);
-    if (wake == RUN_FAILED && run->is_replica)
-        task_redirect(run); /* The leader may be able to read the pages. */
-    return wake == RUN_WOKEN ? CALL_PAGES_LOADED : CALL_PAGES_UNREADABLE;
+    enum task_wake wake = task_wait_for_loads(task, TASK_KEEPS_OBJECTS);
+    if (wake == TASK_FAILED && task->is_replica)
+        task_redirect(task); /* The leader may be able to read the pages. */
+    return wake == TASK_WOKEN ? CALL_PAGES_LOADED : CALL_PAGES_UNREADABLE;
 }
 
 enum call_page_result faults_load_pages(struct call *c, struct paged *paged,
                                         struct page_read **reads, size_t count)
 {
     struct exec_shard *es = shard_of_pages(c);
-    struct run *run = run_of(c);
+    struct task *task = task_of(c);
     enum call_page_result reaction = choose_reaction(es, c);
     if (reaction != CALL_PAGES_LOADED && reaction != CALL_PAGES_AWAITED) {
         for (size_t i = 0; i < count; i++)
@@ -122,9 +122,9 @@ enum call_page_result faults_load_pages(struct call *c, struct paged *paged,
         return reaction;
     }
     es->exec->counters.page_faults++;
-    struct keyspace *keyspace = hot_find_keyspace_of_paged(es->hot, paged);
+    struct keyspace *keyspace = cache_find_keyspace_of_paged(es->cache, paged);
     for (size_t i = 0; i < count; i++)
         loader_join(loader_load_page(es, keyspace, paged, reads[i]),
-                    run != NULL ? run->request : es->exec->loader->request);
-    return reaction == CALL_PAGES_AWAITED ? reaction : wait_for_pages(run);
+                    task != NULL ? task->request : es->exec->loader->request);
+    return reaction == CALL_PAGES_AWAITED ? reaction : wait_for_pages(task);
 }

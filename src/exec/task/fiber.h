@@ -1,4 +1,4 @@
-/* A fiber is a function with its own call stack. Runs that may be suspended in the middle use
+/* A fiber is a function with its own call stack. Tasks that may be suspended in the middle use
  * fibers, for instance a transaction that has to load a cold key. All fibers of a pool belong to
  * one thread. A fiber runs only inside fiber_resume. It returns control by calling fiber_yield or
  * by returning from its main function. */

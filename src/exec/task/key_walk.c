@@ -2,13 +2,13 @@
 
 #include "base/codec/row_key.h"
 #include "base/util/mem.h"
-#include "data/keyspace/ahead_order.h"
 #include "data/keyspace/head_row.h"
+#include "data/keyspace/unapplied_order.h"
 #include "exec/state/state.h"
 #include "exec/task/outcome.h"
-#include "exec/task/run.h"
 #include "exec/task/shards.h"
 #include "exec/task/suspend.h"
+#include "exec/task/task.h"
 #include "exec/task/walk.h"
 
 enum { LARGE_SLICE = 1000 }; /* number of objects that take about a tenth of a millisecond */
@@ -17,7 +17,7 @@ _Static_assert(ROW_KEY_HASH_MAX == (1ULL << TABLE_CURSOR_BITS) - 1,
                "a position in the table takes the place of a hash in an order number");
 
 /* A key with a change that is not applied yet. It is used instead of the K row of the same key. */
-struct ahead_key {
+struct unapplied_key {
     uint64_t order;
     size_t name_at; /* position in slice->names */
     size_t name_size;
@@ -26,8 +26,8 @@ struct ahead_key {
     bool is_present;
 };
 
-struct ahead_keys {
-    struct ahead_key *keys; /* in the order of the K rows */
+struct unapplied_keys {
+    struct unapplied_key *keys; /* in the order of the K rows */
     size_t count;
     bool is_cut; /* More changed keys follow. The first of them has the order number `next`. */
     uint64_t next;
@@ -35,22 +35,23 @@ struct ahead_keys {
 
 /* Copies about keys_max keys whose changes are not applied yet. There may be more, because all keys
  * with the same order number must be in the same slice. */
-static struct ahead_keys copy_changed_keys(struct exec_shard *es, uint32_t ksid, uint64_t from,
-                                           size_t keys_max, struct buf *names)
+static struct unapplied_keys copy_changed_keys(struct exec_shard *es, uint32_t ksid, uint64_t from,
+                                               size_t keys_max, struct buf *names)
 {
-    struct ahead_keys ahead = {0};
+    struct unapplied_keys unapplied = {0};
     struct buf keys = {0};
     const struct object *object;
-    struct ahead_walk walk = ahead_order_begin_walk(es->hot, ksid, from);
-    for (uint64_t last = from; (object = ahead_walk_next(&walk)) != NULL; last = object->order) {
+    struct unapplied_walk walk = unapplied_order_begin_walk(es->cache, ksid, from);
+    for (uint64_t last = from; (object = unapplied_walk_next(&walk)) != NULL;
+         last = object->order) {
         ASSERT(object->order >= last);
-        if (ahead.count >= keys_max && object->order != last) {
-            ahead.is_cut = true;
-            ahead.next = object->order;
+        if (unapplied.count >= keys_max && object->order != last) {
+            unapplied.is_cut = true;
+            unapplied.next = object->order;
             break;
         }
         struct bytes key = object_key(object);
-        struct ahead_key copy = {
+        struct unapplied_key copy = {
             .order = object->order,
             .name_at = names->size,
             .name_size = key.size,
@@ -60,10 +61,10 @@ static struct ahead_keys copy_changed_keys(struct exec_shard *es, uint32_t ksid,
         };
         buf_append(&keys, bytes_of(&copy, sizeof(copy)));
         buf_append(names, key);
-        ahead.count++;
+        unapplied.count++;
     }
-    ahead.keys = (struct ahead_key *)(void *)keys.data;
-    return ahead;
+    unapplied.keys = (struct unapplied_key *)(void *)keys.data;
+    return unapplied;
 }
 
 /* Decodes the next K row of the slice. Returns false at the end. Skips damaged rows, which the
@@ -88,28 +89,29 @@ static bool decode_next_key_row(struct bytes *rest, struct walked_key *walked)
 
 /* Adds a changed key to the result. A tombstone is not added: it only hides the K row of the
  * deleted key. */
-static void add_changed_key(struct key_slice *slice, const struct ahead_key *ahead)
+static void add_changed_key(struct key_slice *slice, const struct unapplied_key *unapplied)
 {
-    ASSERT(ahead->name_at + ahead->name_size <= slice->names.size);
-    if (!ahead->is_present)
+    ASSERT(unapplied->name_at + unapplied->name_size <= slice->names.size);
+    if (!unapplied->is_present)
         return;
     slice->keys[slice->count++] = (struct walked_key){
-        .order = ahead->order,
-        .key = bytes_of(slice->names.data + ahead->name_at, ahead->name_size),
-        .type = ahead->type,
-        .expire_ms = ahead->expire_ms,
+        .order = unapplied->order,
+        .key = bytes_of(slice->names.data + unapplied->name_at, unapplied->name_size),
+        .type = unapplied->type,
+        .expire_ms = unapplied->expire_ms,
     };
 }
 
 /* Returns whether the key of this row has a change that is not applied yet. Different keys can have
  * the same order number, so their names are compared. */
-static bool is_replaced_by_change(const struct key_slice *slice, const struct ahead_keys *ahead,
-                                  size_t at, const struct walked_key *walked)
+static bool is_replaced_by_change(const struct key_slice *slice,
+                                  const struct unapplied_keys *unapplied, size_t at,
+                                  const struct walked_key *walked)
 {
-    ASSERT(at <= ahead->count);
-    for (; at < ahead->count && ahead->keys[at].order == walked->order; at++) {
-        struct bytes name =
-            bytes_of(slice->names.data + ahead->keys[at].name_at, ahead->keys[at].name_size);
+    ASSERT(at <= unapplied->count);
+    for (; at < unapplied->count && unapplied->keys[at].order == walked->order; at++) {
+        struct bytes name = bytes_of(slice->names.data + unapplied->keys[at].name_at,
+                                     unapplied->keys[at].name_size);
         if (bytes_equal(name, walked->key))
             return true;
     }
@@ -118,20 +120,21 @@ static bool is_replaced_by_change(const struct key_slice *slice, const struct ah
 
 /* Merges K rows and changed keys, which have the same order. Keys past the end of the slice are
  * left for the next slice. */
-static void merge_keys(struct key_slice *slice, const struct ahead_keys *ahead)
+static void merge_keys(struct key_slice *slice, const struct unapplied_keys *unapplied)
 {
     ASSERT(slice->count == 0 && slice->keys != NULL);
     struct bytes rest = buf_bytes(&slice->rows.rows);
     struct walked_key walked;
     size_t at = 0;
-    while (decode_next_key_row(&rest, &walked) && (!ahead->is_cut || walked.order < ahead->next)) {
-        while (at < ahead->count && ahead->keys[at].order < walked.order)
-            add_changed_key(slice, &ahead->keys[at++]);
-        if (!is_replaced_by_change(slice, ahead, at, &walked))
+    while (decode_next_key_row(&rest, &walked) &&
+           (!unapplied->is_cut || walked.order < unapplied->next)) {
+        while (at < unapplied->count && unapplied->keys[at].order < walked.order)
+            add_changed_key(slice, &unapplied->keys[at++]);
+        if (!is_replaced_by_change(slice, unapplied, at, &walked))
             slice->keys[slice->count++] = walked;
     }
-    while (at < ahead->count && (slice->is_complete || ahead->keys[at].order < slice->next))
-        add_changed_key(slice, &ahead->keys[at++]);
+    while (at < unapplied->count && (slice->is_complete || unapplied->keys[at].order < slice->next))
+        add_changed_key(slice, &unapplied->keys[at++]);
 }
 
 static size_t count_rows(const struct walk_rows *rows)
@@ -153,12 +156,12 @@ static void set_read_range(struct buf *from, struct buf *to, uint32_t ksid, uint
     row_key_advance_past_prefix(to);
 }
 
-/* Waits while another run has locked the shard, because no other run may read its changes. Returns
- * false if the run was aborted. */
-static bool wait_for_other_runs(struct run *run, const struct exec_shard *es)
+/* Waits while another task has locked the shard, because no other task may read its changes.
+ * Returns false if the task was aborted. */
+static bool wait_for_other_tasks(struct task *task, const struct exec_shard *es)
 {
-    while (es->holder != NULL && es->holder != run) {
-        if (task_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED)
+    while (es->holder != NULL && es->holder != task) {
+        if (task_wait_for_next_turn(task, TASK_KEEPS_NOTHING) == TASK_ABORTED)
             return false;
     }
     return true;
@@ -166,21 +169,21 @@ static bool wait_for_other_runs(struct run *run, const struct exec_shard *es)
 
 /* Starts to read the K rows of the database. walk_start_read may wait for the shard. If FLUSHDB
  * or SWAPDB gives the database another keyspace in the meantime, the read starts again with the new
- * keyspace. Returns false if the rows cannot be read. Another run may then have locked the
+ * keyspace. Returns false if the rows cannot be read. Another task may then have locked the
  * shard. */
-static bool begin_database_walk(struct walk *walk, struct run *run, struct exec_shard *es,
+static bool begin_database_walk(struct walk *walk, struct task *task, struct exec_shard *es,
                                 int database, uint64_t from, size_t keys_max, struct buf *low,
                                 struct buf *high)
 {
     for (;;) {
-        uint32_t ksid = es->hot->databases[database]->id;
+        uint32_t ksid = es->cache->databases[database]->id;
         buf_clear(low);
         buf_clear(high);
         set_read_range(low, high, ksid, from);
-        walk_start_read(walk, run, es, buf_bytes(low), buf_bytes(high), keys_max);
+        walk_start_read(walk, task, es, buf_bytes(low), buf_bytes(high), keys_max);
         if (walk->is_lost)
             return false;
-        if (es->hot->databases[database]->id == ksid)
+        if (es->cache->databases[database]->id == ksid)
             return true;
         struct walk_rows outdated;
         if (walk_finish_read(walk, &outdated))
@@ -190,7 +193,7 @@ static bool begin_database_walk(struct walk *walk, struct run *run, struct exec_
 
 /* Determines where the slice ends. Both the read of the rows and the copy of the changed keys may
  * have stopped at their limit. The slice ends at the smaller of the two positions. */
-static void set_slice_end(struct key_slice *slice, const struct ahead_keys *ahead)
+static void set_slice_end(struct key_slice *slice, const struct unapplied_keys *unapplied)
 {
     ASSERT(slice->count == 0);
     struct row_key next;
@@ -198,21 +201,22 @@ static void set_slice_end(struct key_slice *slice, const struct ahead_keys *ahea
         slice->rows.is_complete || !row_key_decode(buf_bytes(&slice->rows.next), &next);
     if (!slice->is_complete)
         slice->next = row_key_order(&next);
-    if (ahead->is_cut && (slice->is_complete || ahead->next < slice->next)) {
+    if (unapplied->is_cut && (slice->is_complete || unapplied->next < slice->next)) {
         slice->is_complete = false;
-        slice->next = ahead->next;
+        slice->next = unapplied->next;
     }
-    ASSERT(!ahead->is_cut || (!slice->is_complete && slice->next <= ahead->next));
+    ASSERT(!unapplied->is_cut || (!slice->is_complete && slice->next <= unapplied->next));
 }
 
 /* ---- the memory-only mode ---- */
 
 /* Also waits for the next turn before a large slice, so that KEYS does not block the loop. */
-static bool wait_for_objects(struct run *run, const struct exec_shard *es, size_t keys_max)
+static bool wait_for_objects(struct task *task, const struct exec_shard *es, size_t keys_max)
 {
-    if (keys_max >= LARGE_SLICE && task_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED)
+    if (keys_max >= LARGE_SLICE &&
+        task_wait_for_next_turn(task, TASK_KEEPS_NOTHING) == TASK_ABORTED)
         return false;
-    return wait_for_other_runs(run, es);
+    return wait_for_other_tasks(task, es);
 }
 
 /* Copies type, expiry and name of the objects into the slice. Skips tombstones. */
@@ -244,59 +248,59 @@ static void copy_objects(struct key_slice *slice, const struct buf *objects)
 }
 
 /* Reads a slice from the table of objects, which contains all keys. */
-static bool read_slice_of_objects(struct run *run, struct exec_shard *es, int database,
+static bool read_slice_of_objects(struct task *task, struct exec_shard *es, int database,
                                   uint64_t from, size_t keys_max, struct key_slice *slice)
 {
-    ASSERT(es->hot->is_only_copy);
-    if (!wait_for_objects(run, es, keys_max))
+    ASSERT(es->cache->is_only_copy);
+    if (!wait_for_objects(task, es, keys_max))
         return false;
-    const struct keyspace *keyspace = es->hot->databases[database];
+    const struct keyspace *keyspace = es->cache->databases[database];
     uint64_t slot_bits = from & ~ROW_KEY_HASH_MAX, cursor = from & ROW_KEY_HASH_MAX;
     struct buf objects = {0};
     slice->is_complete = !table_read_slice(&keyspace->table, &cursor, keys_max, &objects);
     slice->next = slot_bits | cursor;
     copy_objects(slice, &objects);
     buf_free(&objects);
-    outcome_add_gate(run, es, hot_last_change_index(es->hot));
+    outcome_add_gate(task, es, cache_last_change_index(es->cache));
     return true;
 }
 
-bool key_slice_read(struct run *run, struct exec_shard *es, int database, uint64_t from,
+bool key_slice_read(struct task *task, struct exec_shard *es, int database, uint64_t from,
                     size_t keys_max, struct key_slice *slice)
 {
-    ASSERT(run->exec->env.context == run);
-    ASSERT(!run->is_aborted);
+    ASSERT(task->exec->env.context == task);
+    ASSERT(!task->is_aborted);
     ASSERT(keys_max > 0 && database >= 0 && database < KEYSPACE_COUNT);
     *slice = (struct key_slice){0};
-    if (!wait_for_other_runs(run, es))
+    if (!wait_for_other_tasks(task, es))
         return false;
-    if (es->hot->is_only_copy)
-        return read_slice_of_objects(run, es, database, from, keys_max, slice);
+    if (es->cache->is_only_copy)
+        return read_slice_of_objects(task, es, database, from, keys_max, slice);
     struct buf low = {0}, high = {0};
     struct walk walk;
-    if (!begin_database_walk(&walk, run, es, database, from, keys_max, &low, &high)) {
+    if (!begin_database_walk(&walk, task, es, database, from, keys_max, &low, &high)) {
         buf_free(&low);
         buf_free(&high);
         return false;
     }
-    const struct hot *hot = es->hot;
+    const struct object_cache *cache = es->cache;
     uint64_t term = es->leadership.term;
-    struct ahead_keys ahead =
-        copy_changed_keys(es, hot->databases[database]->id, from, keys_max, &slice->names);
-    outcome_add_gate(run, es, hot_last_change_index(hot));
+    struct unapplied_keys unapplied =
+        copy_changed_keys(es, cache->databases[database]->id, from, keys_max, &slice->names);
+    outcome_add_gate(task, es, cache_last_change_index(cache));
     bool is_ok = walk_finish_read(&walk, &slice->rows);
     /* If the leadership was lost during the read, the rows may be old (L9). */
-    is_ok = is_ok && es->leadership.term == term && task_may_read_shard(run, es);
+    is_ok = is_ok && es->leadership.term == term && task_may_read_shard(task, es);
     buf_free(&low);
     buf_free(&high);
     if (is_ok) {
-        set_slice_end(slice, &ahead);
-        size_t count_max = count_rows(&slice->rows) + ahead.count;
+        set_slice_end(slice, &unapplied);
+        size_t count_max = count_rows(&slice->rows) + unapplied.count;
         slice->keys = mem_alloc((count_max + 1) * sizeof(*slice->keys));
-        merge_keys(slice, &ahead);
+        merge_keys(slice, &unapplied);
         ASSERT(slice->count <= count_max);
     }
-    mem_free(ahead.keys);
+    mem_free(unapplied.keys);
     if (!is_ok)
         key_slice_free(slice);
     return is_ok;
@@ -313,8 +317,8 @@ void key_slice_free(struct key_slice *slice)
 
 void key_slice_reply_error(struct call *c, const struct exec_shard *es)
 {
-    if (task_may_read_shard(run_of(c), es))
-        call_error_and_fail_run(c, "IOERR keys could not be read from disk; see the log");
+    if (task_may_read_shard(task_of(c), es))
+        call_error_and_fail_task(c, "IOERR keys could not be read from disk; see the log");
     else
         call_error(c, "TRYAGAIN This node lost the leadership of a shard while it read the keys");
 }

@@ -12,8 +12,8 @@
 #include "exec/task/faults.h"
 #include "exec/task/fiber.h"
 #include "exec/task/outcome.h"
-#include "exec/task/run.h"
 #include "exec/task/suspend.h"
+#include "exec/task/task.h"
 
 /* A keyspace event that the command has reported on the helper thread. In lend->events, the key
  * follows the struct. */
@@ -28,10 +28,10 @@ struct held_event {
  * load a cold key, and then moves to the thread again. */
 struct lend {
     struct job job;
-    struct run *run;
+    struct task *task;
     struct exec_shard *es;
-    struct hot *hot;     /* the hot memory of the shard */
-    struct call_env env; /* used instead of exec->env, which belongs to the event loop */
+    struct object_cache *cache; /* the object cache of the shard */
+    struct call_env env;        /* used instead of exec->env, which belongs to the event loop */
     struct call_env *loop_env;
     struct buf reply; /* the reply of the command; the client's buffer belongs to the loop */
     struct reply_bound bound;
@@ -42,12 +42,12 @@ struct lend {
 
 /* ---- on the event loop: the job of the helper thread ---- */
 
-/* Resumes the fiber of the run on the helper thread, until the fiber needs the event loop. */
+/* Resumes the fiber of the task on the helper thread, until the fiber needs the event loop. */
 static void run_lend_job(struct job *job)
 {
     struct lend *lend = CONTAINER_OF(job, struct lend, job);
-    const void *outer = crash_swap_subject(lend->run->request);
-    bool is_suspended = fiber_resume(lend->run->fiber);
+    const void *outer = crash_swap_subject(lend->task->request);
+    bool is_suspended = fiber_resume(lend->task->fiber);
     (void)crash_swap_subject(outer);
     ASSERT(is_suspended); /* The fiber ends on the event loop, to which its pool belongs. */
 }
@@ -57,33 +57,33 @@ static void end_lend_job(struct job *job)
     loan_end(CONTAINER_OF(job, struct lend, job)->es);
 }
 
-static struct lend *lend_new(struct run *run)
+static struct lend *lend_new(struct task *task)
 {
-    ASSERT(run->lend == NULL && run->shard != NULL && run->is_exclusive);
+    ASSERT(task->lend == NULL && task->shard != NULL && task->is_exclusive);
     struct lend *lend = mem_zero(sizeof(*lend));
     lend->job = (struct job){.run = run_lend_job, .done = end_lend_job};
-    lend->run = run;
-    lend->es = run->shard;
-    lend->hot = run->shard->hot;
-    run->lend = lend;
+    lend->task = task;
+    lend->es = task->shard;
+    lend->cache = task->shard->cache;
+    task->lend = lend;
     return lend;
 }
 
 static void lend_free(struct lend *lend)
 {
     ASSERT(!exec_is_lent(lend->es) && lend->reply.size == 0);
-    lend->run->lend = NULL;
+    lend->task->lend = NULL;
     buf_free(&lend->events);
     mem_free(lend);
 }
 
-void lend_continue_on_helper(struct run *run)
+void lend_continue_on_helper(struct task *task)
 {
-    ASSERT(run->wants_helper && run->shard->holder == run);
-    run->wants_helper = false;
-    run->keeps_objects = true; /* until the fiber runs on the loop again */
-    run->exec->counters.suspensions++;
-    loan_begin(run->shard, &run->lend->job, run->request);
+    ASSERT(task->wants_helper && task->shard->holder == task);
+    task->wants_helper = false;
+    task->keeps_objects = true; /* until the fiber runs on the loop again */
+    task->exec->counters.suspensions++;
+    loan_begin(task->shard, &task->lend->job, task->request);
 }
 
 void lend_abandon(struct exec_shard *es)
@@ -100,23 +100,23 @@ void lend_abandon(struct exec_shard *es)
 /* Suspends the fiber; task_resume then calls lend_continue_on_helper. Returns true on the
  * helper thread, or false on the event loop if the job queue is full. In both cases, the objects
  * that the command has found are valid: no entry of the shard is applied in between. */
-static bool move_to_helper(struct run *run)
+static bool move_to_helper(struct task *task)
 {
-    ASSERT(run->exec->env.context == run && !exec_is_lent(run->shard));
-    if (worker_is_full(run->exec->readers))
+    ASSERT(task->exec->env.context == task && !exec_is_lent(task->shard));
+    if (worker_is_full(task->exec->readers))
         return false;
-    task_separate_earlier_changes(run);
-    run->wants_helper = true;
-    fiber_yield(run->fiber);
+    task_separate_earlier_changes(task);
+    task->wants_helper = true;
+    fiber_yield(task->fiber);
     return true;
 }
 
 /* Returns on the event loop. */
-static void return_to_loop(struct run *run)
+static void return_to_loop(struct task *task)
 {
-    fiber_yield(run->fiber);
-    ASSERT(run->exec->env.context == run && !exec_is_lent(run->shard));
-    run->keeps_objects = false;
+    fiber_yield(task->fiber);
+    ASSERT(task->exec->env.context == task && !exec_is_lent(task->shard));
+    task->keeps_objects = false;
 }
 
 /* ---- long commands ---- */
@@ -125,14 +125,14 @@ static void return_to_loop(struct run *run)
 static bool load_cold_key_from_helper(struct call *c, uint64_t order, struct bytes key,
                                       bool needs_value)
 {
-    struct run *run = run_of(c);
-    struct lend *lend = run->lend;
-    return_to_loop(run);
+    struct task *task = task_of(c);
+    struct lend *lend = task->lend;
+    return_to_loop(task);
     c->env = lend->loop_env;
     /* If the key cannot be loaded, the command changes nothing more and ends soon. */
-    if (run->is_aborted || !task_load_cold_key(c, order, key, needs_value))
+    if (task->is_aborted || !task_load_cold_key(c, order, key, needs_value))
         return false;
-    if (move_to_helper(run))
+    if (move_to_helper(task))
         c->env = &lend->env;
     return true;
 }
@@ -141,18 +141,18 @@ static bool load_cold_key_from_helper(struct call *c, uint64_t order, struct byt
 static enum call_page_result load_pages_from_helper(struct call *c, struct paged *paged,
                                                     struct page_read **reads, size_t count)
 {
-    struct run *run = run_of(c);
-    return_to_loop(run);
-    c->env = run->lend->loop_env;
+    struct task *task = task_of(c);
+    return_to_loop(task);
+    c->env = task->lend->loop_env;
     enum call_page_result result = faults_load_pages(c, paged, reads, count);
-    if (result == CALL_PAGES_LOADED && move_to_helper(run))
-        c->env = &run->lend->env;
+    if (result == CALL_PAGES_LOADED && move_to_helper(task))
+        c->env = &task->lend->env;
     return result;
 }
 
 static void hold_event(struct call *c, char event_class, const char *event, struct bytes key)
 {
-    struct lend *lend = run_of(c)->lend;
+    struct lend *lend = task_of(c)->lend;
     struct held_event held = {
         .event = event, .key_size = key.size, .database = c->database, .event_class = event_class};
     if (!lend->has_events)
@@ -179,8 +179,8 @@ static void record_held_events(struct lend *lend)
  * ones for other clients. */
 static void prepare_lent_call(struct lend *lend, struct call *c)
 {
-    ASSERT(lend->run == run_of(c));
-    lend->has_events = lend->run->exec->limits.events[0] != 0;
+    ASSERT(lend->task == task_of(c));
+    lend->has_events = lend->task->exec->limits.events[0] != 0;
     lend->loop_env = c->env;
     lend->env = *c->env;
     lend->env.load_cold_key = load_cold_key_from_helper;
@@ -202,22 +202,22 @@ static void use_lent_call(struct lend *lend, struct call *c)
 
 /* A command without a fiber cannot be suspended. It returns at once and is started again on a fiber
  * (run_without_fiber). Three kinds of commands stay on the event loop: those that may wait for a
- * key, because their work is seldom long, commands inside a run that uses all shards, and actions
+ * key, because their work is seldom long, commands inside a task that uses all shards, and actions
  * of services. These read permissions and locks while they run, which belong to the loop. */
 enum call_thread lend_move_to_helper(struct call *c)
 {
-    struct run *run = run_of(c);
+    struct task *task = task_of(c);
     if (command_is_service(c->command))
         return CALL_SAME_THREAD;
-    if (run == NULL)
+    if (task == NULL)
         return (c->command->flags & CMD_BLOCKING) == 0 ? CALL_NEEDS_FIBER : CALL_SAME_THREAD;
-    if (run->shard == NULL || !run->is_exclusive || run->lend != NULL ||
+    if (task->shard == NULL || !task->is_exclusive || task->lend != NULL ||
         ((c->command->flags & CMD_BLOCKING) != 0 && !c->in_transaction))
         return CALL_SAME_THREAD;
-    ASSERT(c == &run->call);
-    struct lend *lend = lend_new(run);
+    ASSERT(c == &task->call);
+    struct lend *lend = lend_new(task);
     prepare_lent_call(lend, c);
-    if (!move_to_helper(run)) {
+    if (!move_to_helper(task)) {
         lend_free(lend);
         return CALL_SAME_THREAD;
     }
@@ -227,16 +227,16 @@ enum call_thread lend_move_to_helper(struct call *c)
 
 void lend_return_to_loop(struct call *c)
 {
-    struct run *run = run_of(c);
-    struct lend *lend = run->lend;
+    struct task *task = task_of(c);
+    struct lend *lend = task->lend;
     if (c->env == &lend->env)
-        return_to_loop(run);
+        return_to_loop(task);
     c->env = lend->loop_env;
     (void)call_swap_reply(c, lend->loop_reply);
     if (lend->bound.is_exceeded)
         c->reply.bound->is_exceeded = true;
     reply_move_from(&c->reply, &lend->reply);
-    if (!run->is_aborted)
+    if (!task->is_aborted)
         record_held_events(lend);
     lend_free(lend);
 }
@@ -247,43 +247,43 @@ void lend_return_to_loop(struct call *c)
  * call_expect_work. */
 enum { ENTRY_BYTES_PER_WORK = 512 };
 
-void lend_close_entry(struct run *run)
+void lend_close_entry(struct task *task)
 {
-    struct exec_shard *es = run->shard;
-    /* An open entry of a run that does not hold its shard belongs to other requests, and so does
+    struct exec_shard *es = task->shard;
+    /* An open entry of a task that does not hold its shard belongs to other requests, and so does
      * that of a step. */
-    bool has_entry = es != NULL && run->is_exclusive && !run->is_replica && !run->is_aborted;
-    if (!has_entry || run->request->step != NULL)
+    bool has_entry = es != NULL && task->is_exclusive && !task->is_replica && !task->is_aborted;
+    if (!has_entry || task->request->step != NULL)
         return;
-    bool is_large = es->hot->is_open && task_has_changes(run) && !run->call.block.is_blocked &&
-                    es->hot->open_size / ENTRY_BYTES_PER_WORK >= run->exec->env.long_work_min;
+    bool is_large = es->cache->is_open && task_has_changes(task) && !task->call.block.is_blocked &&
+                    es->cache->open_size / ENTRY_BYTES_PER_WORK >= task->exec->env.long_work_min;
     /* The writes of earlier requests must be proposed in this turn (server/request/order.h). */
-    if (is_large && !NODE_MUTANT(runs_delay_earlier_writes))
-        task_separate_earlier_changes(run);
-    hot_clear_savepoint(es->hot);
+    if (is_large && !NODE_MUTANT(tasks_delay_earlier_writes))
+        task_separate_earlier_changes(task);
+    cache_clear_savepoint(es->cache);
     if (!is_large)
         return;
-    outcome_record_effect(run);
-    struct lend *lend = lend_new(run);
+    outcome_record_effect(task);
+    struct lend *lend = lend_new(task);
     struct buf payload = {0};
-    bool has_moved = move_to_helper(run);
-    open_entry_encode(es, lend->hot, &payload);
+    bool has_moved = move_to_helper(task);
+    open_entry_encode(es, lend->cache, &payload);
     if (has_moved)
-        return_to_loop(run);
+        return_to_loop(task);
     lend_free(lend);
-    if (!run->is_aborted) {
+    if (!task->is_aborted) {
         open_entry_propose(es, &payload);
         return;
     }
-    buf_free(&payload); /* hot_drop_unapplied_changes drops the changes. */
-    run->request->result.is_recorded = false;
+    buf_free(&payload); /* cache_drop_unapplied_changes drops the changes. */
+    task->request->result.is_recorded = false;
 }
 
 bool lend_has_open_entry(const struct exec *exec, uint32_t shard)
 {
     ASSERT(shard < exec->shard_count);
     const struct exec_shard *es = &exec->shards[shard];
-    /* After a helper thread has encoded the entry of a run, the run still has to propose it. */
+    /* After a helper thread has encoded the entry of a task, the task still has to propose it. */
     bool is_encoding = es->holder != NULL && es->holder->lend != NULL;
-    return is_encoding || es->hot->is_open;
+    return is_encoding || es->cache->is_open;
 }

@@ -1,19 +1,19 @@
 /* Executes long commands on a helper thread, so that the event loop continues meanwhile.
  *
  * A command that will take longer than a few milliseconds moves to a helper thread together with
- * its fiber (call_expect_work). Its run has locked the shard, and the event loop lends the hot
- * memory of the shard to the thread: until the thread returns it, es->hot is NULL.
+ * its fiber (call_expect_work). Its task has locked the shard, and the event loop lends the object
+ * cache of the shard to the thread: until the thread returns it, es->cache is NULL.
  *
- *     event loop   ... run ... | other shards, PING, links, log ...          | run ends, reply
- *     thread                   | command changes hot memory, encodes rows    |
+ *     event loop   ... task .. | other shards, PING, links, log ...          | task ends, reply
+ *     thread                   | command changes the cache, encodes rows     |
  *
  * exec/state/loan.h describes what waits until the shard is returned. */
 #pragma once
 
-#include "exec/task/run.h"
+#include "exec/task/task.h"
 
 /* Returns whether the shard has an open entry. The open entry already uses the next log index, so
- * nothing else may be proposed. While a run is suspended, its entry stays open across turns. */
+ * nothing else may be proposed. While a task is suspended, its entry stays open across turns. */
 bool lend_has_open_entry(const struct exec *exec, uint32_t shard);
 
 /* ---- for exec/ ---- */
@@ -22,14 +22,15 @@ bool lend_has_open_entry(const struct exec *exec, uint32_t shard);
 enum call_thread lend_move_to_helper(struct call *c);
 void lend_return_to_loop(struct call *c);
 
-/* Closes and proposes the open entry of the run. If the entry is large, a helper thread encodes its
- * rows. Called on the fiber of the run, after its last change. Ends the savepoint of the run. */
-void lend_close_entry(struct run *run);
+/* Closes and proposes the open entry of the task. If the entry is large, a helper thread encodes
+ * its rows. Called on the fiber of the task, after its last change. Ends the savepoint of the
+ * task. */
+void lend_close_entry(struct task *task);
 
-/* Submits the job that continues the run on a helper thread. Called when the fiber of the run was
- * suspended with run->wants_helper. */
-void lend_continue_on_helper(struct run *run);
+/* Submits the job that continues the task on a helper thread. Called when the fiber of the task was
+ * suspended with task->wants_helper. */
+void lend_continue_on_helper(struct task *task);
 
-/* Takes the shard back without continuing the run. To be called when the process ends, after the
+/* Takes the shard back without continuing the task. To be called when the process ends, after the
  * helper threads have ended. */
 void lend_abandon(struct exec_shard *es);

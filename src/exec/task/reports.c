@@ -1,9 +1,9 @@
 #include "exec/task/reports.h"
 
 #include "base/codec/fields.h"
-#include "exec/task/run.h"
+#include "exec/task/task.h"
 
-/* In run->reports, the struct is followed by its error, and for a command of a script by its
+/* In task->reports, the struct is followed by its error, and for a command of a script by its
  * arguments, each after its size. The arguments of other commands belong to the request. A
  * deferred command has room for the largest error. */
 struct held_report {
@@ -24,26 +24,26 @@ static void send_report(const struct exec_sessions *sessions, enum inner_report 
         sessions->report(kind == INNER_SCRIPT ? EXEC_BEFORE_SCRIPT : EXEC_AFTER_COMMAND, inner);
 }
 
-void reports_add(struct run *run, enum inner_report kind, const struct exec_inner *inner)
+void reports_add(struct task *task, enum inner_report kind, const struct exec_inner *inner)
 {
-    if (!run->undo.may_start_again) {
-        send_report(&run->exec->sessions, kind, inner);
+    if (!task->undo.may_start_again) {
+        send_report(&task->exec->sessions, kind, inner);
         return;
     }
     struct held_report held = {.kind = kind, .inner = *inner};
     if (held.inner.error.size > ERROR_KEPT_MAX)
         held.inner.error.size = ERROR_KEPT_MAX;
-    buf_append(&run->reports, bytes_of(&held, sizeof(held)));
+    buf_append(&task->reports, bytes_of(&held, sizeof(held)));
     if (kind == INNER_DEFERRED)
-        (void)buf_extend(&run->reports, ERROR_KEPT_MAX);
+        (void)buf_extend(&task->reports, ERROR_KEPT_MAX);
     else
-        buf_append(&run->reports, held.inner.error);
+        buf_append(&task->reports, held.inner.error);
     for (int i = 0; inner->in_script && i < inner->argc; i++) {
-        put_u64(&run->reports, inner->argv[i].size);
-        buf_append(&run->reports, inner->argv[i]);
+        put_u64(&task->reports, inner->argv[i].size);
+        buf_append(&task->reports, inner->argv[i]);
     }
-    if (run->reports.size > HELD_REPORTS_MAX)
-        reports_send_held(run);
+    if (task->reports.size > HELD_REPORTS_MAX)
+        reports_send_held(task);
 }
 
 /* The arguments of a script's command are stored in *arguments. */
@@ -64,28 +64,28 @@ static struct held_report read_report(struct fields *fields, struct buf *argumen
 }
 
 /* Moves *cursor to the next report of a deferred command. Returns false if there is none. */
-static bool find_deferred_report(const struct run *run, size_t *cursor, struct held_report *held)
+static bool find_deferred_report(const struct task *task, size_t *cursor, struct held_report *held)
 {
     struct buf arguments = {0};
-    while (*cursor < run->reports.size) {
+    while (*cursor < task->reports.size) {
         struct fields fields =
-            fields_of(bytes_of(run->reports.data + *cursor, run->reports.size - *cursor));
+            fields_of(bytes_of(task->reports.data + *cursor, task->reports.size - *cursor));
         *held = read_report(&fields, &arguments);
         if (held->kind == INNER_DEFERRED)
             break;
-        *cursor = run->reports.size - fields.rest.size;
+        *cursor = task->reports.size - fields.rest.size;
     }
     buf_free(&arguments);
-    return *cursor < run->reports.size;
+    return *cursor < task->reports.size;
 }
 
-void reports_complete(struct run *run, size_t *cursor, const struct bytes *argv,
+void reports_complete(struct task *task, size_t *cursor, const struct bytes *argv,
                       const struct exec_inner *outcome)
 {
     struct held_report held;
-    if (!find_deferred_report(run, cursor, &held) || held.inner.argv != argv)
+    if (!find_deferred_report(task, cursor, &held) || held.inner.argv != argv)
         return;
-    uint8_t *at = run->reports.data + *cursor;
+    uint8_t *at = task->reports.data + *cursor;
     *cursor += sizeof(held) + ERROR_KEPT_MAX;
     held.is_dropped = outcome == NULL;
     if (outcome != NULL) {
@@ -99,23 +99,23 @@ void reports_complete(struct run *run, size_t *cursor, const struct bytes *argv,
     memcpy(at, &held, sizeof(held));
 }
 
-void reports_send_held(struct run *run)
+void reports_send_held(struct task *task)
 {
     struct buf arguments = {0};
-    for (struct fields fields = fields_of(buf_bytes(&run->reports)); fields.rest.size > 0;) {
+    for (struct fields fields = fields_of(buf_bytes(&task->reports)); fields.rest.size > 0;) {
         struct held_report held = read_report(&fields, &arguments);
         if (held.is_dropped)
             continue;
-        if (run->has_decision)
+        if (task->has_decision)
             held.inner.gate = held.inner.seen = (struct exec_gate){
-                run->shard->id, run->shard->leadership.term, run->call.shard.gate, false};
-        send_report(&run->exec->sessions, held.kind, &held.inner);
+                task->shard->id, task->shard->leadership.term, task->call.shard.gate, false};
+        send_report(&task->exec->sessions, held.kind, &held.inner);
     }
     buf_free(&arguments);
-    reports_drop_held(run);
+    reports_drop_held(task);
 }
 
-void reports_drop_held(struct run *run)
+void reports_drop_held(struct task *task)
 {
-    buf_free(&run->reports);
+    buf_free(&task->reports);
 }

@@ -5,85 +5,85 @@
 #include "exec/state/open_entry.h"
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"
-#include "exec/task/run.h"
+#include "exec/task/task.h"
 
 /* Returns whether KEYS and similar commands include the shard in their result. A node that leads at
  * least one shard includes only the shards that it leads, even for READONLY connections. Clients
  * add up the replies of all masters, and CLUSTER SLOTS lists such a node only as a master.
  *
  * Admission has confirmed reads on all shards that this node led at that time (L9). If this node
- * wins another shard during the run, it may not have applied all committed entries of that shard.
+ * wins another shard during the task, it may not have applied all committed entries of that shard.
  * The shard is included only after an entry of the new term is committed. That commit also proves
  * that this node led the shard after the request arrived. */
-bool task_includes_shard(const struct run *run, const struct exec_shard *es)
+bool task_includes_shard(const struct task *task, const struct exec_shard *es)
 {
-    ASSERT(!run->covers_replicas || run->is_replica);
-    if (run->covers_replicas)
+    ASSERT(!task->covers_replicas || task->is_replica);
+    if (task->covers_replicas)
         return !exec_leads(es) && shard_is_readable(es->shard);
     return exec_leads(es) && shard_may_execute(es->shard) &&
-           request_includes_shard(run->request, es->id);
+           request_includes_shard(task->request, es->id);
 }
 
-/* Returns whether the run may read the shard. A request for one shard may read its replica, even if
- * this node leads other shards. */
-bool task_may_read_shard(const struct run *run, const struct exec_shard *es)
+/* Returns whether the task may read the shard. A request for one shard may read its replica, even
+ * if this node leads other shards. */
+bool task_may_read_shard(const struct task *task, const struct exec_shard *es)
 {
-    if (run->is_replica && run->shard == es)
+    if (task->is_replica && task->shard == es)
         return !exec_leads(es) && shard_is_readable(es->shard);
-    return task_includes_shard(run, es);
+    return task_includes_shard(task, es);
 }
 
-struct exec_shard *task_next_shard(const struct run *run, uint32_t id)
+struct exec_shard *task_next_shard(const struct task *task, uint32_t id)
 {
-    ASSERT(id <= run->exec->shard_count);
-    if (run->shard != NULL)
-        return id <= run->shard->id ? run->shard : NULL;
-    while (id < run->exec->shard_count && !shard_set_has(&run->shards, id))
+    ASSERT(id <= task->exec->shard_count);
+    if (task->shard != NULL)
+        return id <= task->shard->id ? task->shard : NULL;
+    while (id < task->exec->shard_count && !shard_set_has(&task->shards, id))
         id++;
-    return id < run->exec->shard_count ? &run->exec->shards[id] : NULL;
+    return id < task->exec->shard_count ? &task->exec->shards[id] : NULL;
 }
 
-void task_lock_shards(struct run *run, bool uses_all_shards)
+void task_lock_shards(struct task *task, bool uses_all_shards)
 {
-    if (run->shard != NULL)
-        shard_set_add(&run->shards, run->shard->id);
-    for (uint32_t id = 0; uses_all_shards && id < run->exec->shard_count; id++) {
-        if (task_includes_shard(run, &run->exec->shards[id]))
-            shard_set_add(&run->shards, id);
+    if (task->shard != NULL)
+        shard_set_add(&task->shards, task->shard->id);
+    for (uint32_t id = 0; uses_all_shards && id < task->exec->shard_count; id++) {
+        if (task_includes_shard(task, &task->exec->shards[id]))
+            shard_set_add(&task->shards, id);
     }
-    for (struct exec_shard *es = task_next_shard(run, 0); es != NULL;
-         es = task_next_shard(run, es->id + 1)) {
-        ASSERT(exec_leads(es) != run->is_replica);
+    for (struct exec_shard *es = task_next_shard(task, 0); es != NULL;
+         es = task_next_shard(task, es->id + 1)) {
+        ASSERT(exec_leads(es) != task->is_replica);
         exec_activate(es);
-        if (!run->is_exclusive)
+        if (!task->is_exclusive)
             continue;
         ASSERT(es->holder == NULL || NODE_MUTANT(holder_is_ignored));
-        es->holder = run;
-        events_hold(es, run->shard == es ? run->request : NULL);
+        es->holder = task;
+        events_hold(es, task->shard == es ? task->request : NULL);
     }
 }
 
-void task_unlock_shards(struct run *run)
+void task_unlock_shards(struct task *task)
 {
-    for (struct exec_shard *es = task_next_shard(run, 0); es != NULL;
-         es = task_next_shard(run, es->id + 1)) {
-        ASSERT(es->holder == run || !run->is_exclusive || NODE_MUTANT(holder_is_ignored));
-        if (es->holder != run)
+    for (struct exec_shard *es = task_next_shard(task, 0); es != NULL;
+         es = task_next_shard(task, es->id + 1)) {
+        ASSERT(es->holder == task || !task->is_exclusive || NODE_MUTANT(holder_is_ignored));
+        if (es->holder != task)
             continue;
         es->holder = NULL;
         events_hold(es, NULL);
     }
 }
 
-void task_unlock_shards_and_wake_queues(struct run *run)
+void task_unlock_shards_and_wake_queues(struct task *task)
 {
-    ASSERT(run->has_ended);
-    task_unlock_shards(run);
-    for (struct exec_shard *es = task_next_shard(run, 0); es != NULL;
-         es = task_next_shard(run, es->id + 1)) {
+    ASSERT(task->has_ended);
+    task_unlock_shards(task);
+    for (struct exec_shard *es = task_next_shard(task, 0); es != NULL;
+         es = task_next_shard(task, es->id + 1)) {
         if (es->holder != NULL)
             continue;
-        /* If the leadership was lost, hot_drop_unapplied_changes discards the open entry
+        /* If the leadership was lost, cache_drop_unapplied_changes discards the open entry
          * instead. */
         if (exec_leads(es))
             open_entry_close_if_full(es);

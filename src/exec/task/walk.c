@@ -3,8 +3,8 @@
 #include "exec/load/row_scan.h"
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"
-#include "exec/task/run.h"
 #include "exec/task/suspend.h"
+#include "exec/task/task.h"
 
 enum { WALK_SLICE_SIZE = 4 << 20 };
 
@@ -23,51 +23,51 @@ static void keep_slice(struct row_scan *scan, enum store_err err)
         walk->result.rows = row_scan_take_rows(scan);
         walk->result.is_complete = scan->read.complete;
         buf_append(&walk->result.next, buf_bytes(&scan->read.next));
-    } else if (!walk->run->is_aborted) {
+    } else if (!walk->task->is_aborted) {
         log_write_limited(exec->log, exec->now.boot_us, LOG_LEVEL_WARNING,
                           "Shard %u: keys could not be read from LevelDB: %.*s", scan->es->id,
                           (int)scan->read.error.size, (const char *)scan->read.error.data);
     }
-    schedule_ready(exec, walk->run->request);
+    schedule_ready(exec, walk->task->request);
 }
 
 static const struct row_scan_kind walked_rows = {
     .on_slice = keep_slice, .slice_size_max = WALK_SLICE_SIZE, .heads_only = true};
 
-void walk_start_read(struct walk *walk, struct run *run, struct exec_shard *es, struct bytes from,
+void walk_start_read(struct walk *walk, struct task *task, struct exec_shard *es, struct bytes from,
                      struct bytes to, size_t rows_max)
 {
-    ASSERT(run->exec->env.context == run);
+    ASSERT(task->exec->env.context == task);
     ASSERT(bytes_compare(from, to) < 0 && rows_max > 0);
-    *walk = (struct walk){.run = run};
+    *walk = (struct walk){.task = task};
     row_scan_init(&walk->scan, &walked_rows, es);
     buf_append(&walk->scan.from, from);
     buf_append(&walk->scan.to, to);
     do {
-        /* A suspended transaction has locked its shard. Until it ends, no other run may read its
+        /* A suspended transaction has locked its shard. Until it ends, no other task may read its
          * changes. */
-        if (es->holder != NULL && es->holder != run)
+        if (es->holder != NULL && es->holder != task)
             continue;
         if (shard_store_is_lost(es->shard))
             break;
         if (row_scan_read(&walk->scan, rows_max))
             return;
-    } while (task_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_WOKEN);
+    } while (task_wait_for_next_turn(task, TASK_KEEPS_NOTHING) == TASK_WOKEN);
     walk->is_lost = true;
     row_scan_fini(&walk->scan);
 }
 
 bool walk_finish_read(struct walk *walk, struct walk_rows *result)
 {
-    ASSERT(walk->run->exec->env.context == walk->run);
+    ASSERT(walk->task->exec->env.context == walk->task);
     if (walk->is_lost)
         return false;
-    /* Even an aborted run waits, because the reader thread writes to the stack of the run. */
-    enum run_wake wake = RUN_WOKEN;
+    /* Even an aborted task waits, because the reader thread writes to the stack of the task. */
+    enum task_wake wake = TASK_WOKEN;
     while (walk->scan.is_running)
-        wake = task_suspend(walk->run, RUN_KEEPS_NOTHING);
+        wake = task_suspend(walk->task, TASK_KEEPS_NOTHING);
     row_scan_fini(&walk->scan);
-    if (wake != RUN_WOKEN || !walk->is_read) {
+    if (wake != TASK_WOKEN || !walk->is_read) {
         walk_rows_free(&walk->result);
         return false;
     }

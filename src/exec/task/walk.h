@@ -1,8 +1,8 @@
-/* Reads a range of rows for a run. The run is suspended while a reader thread works. */
+/* Reads a range of rows for a task. The task is suspended while a reader thread works. */
 #pragma once
 
 #include "exec/load/row_scan.h"
-#include "exec/task/run.h"
+#include "exec/task/task.h"
 
 struct walk_rows {
     struct buf rows; /* the rows, in the format of base/codec/rows.h */
@@ -12,19 +12,19 @@ struct walk_rows {
 
 struct walk {
     struct row_scan scan;
-    struct run *run;
+    struct task *task;
     struct walk_rows result;
     bool is_read; /* `result` is valid. */
-    bool is_lost; /* The rows are lost, or the run was aborted before it could start the read. */
+    bool is_lost; /* The rows are lost, or the task was aborted before it could start the read. */
 };
 
 /* walk_start_read and walk_finish_read read the rows of the shard from `from` up to, but
  * not including, `to`, at most rows_max rows. The result shows the rows as they are when
- * walk_start_read is called. walk_finish_read suspends the run until the rows were read.
+ * walk_start_read is called. walk_finish_read suspends the task until the rows were read.
  * The caller must therefore copy the changes that are not applied yet between the two calls. The
  * caller must call walk_finish_read unless walk->is_lost. walk_finish_read returns false if
- * the run was aborted, or if the read failed; a failed read is logged. */
-void walk_start_read(struct walk *walk, struct run *run, struct exec_shard *es, struct bytes from,
+ * the task was aborted, or if the read failed; a failed read is logged. */
+void walk_start_read(struct walk *walk, struct task *task, struct exec_shard *es, struct bytes from,
                      struct bytes to, size_t rows_max);
 MUST_USE bool walk_finish_read(struct walk *walk, struct walk_rows *result);
 void walk_rows_free(struct walk_rows *result);

@@ -1,5 +1,5 @@
-/* The locks of one shard, in the memory of its leader. An *owner* is the part of a transaction, or
- * a request for this shard alone, which only waits until nobody locks its keys.
+/* The locks of one shard, in the memory of its leader. An *owner* is the participant of a
+ * transaction, or a request for this shard alone, which only waits until nobody locks its keys.
  *
  * Readers share a lock. An owner takes all locks of one call at once, or none. It is delayed by
  * conflicting holders, and by older owners that wait for a conflicting lock, so nothing starves. A
@@ -47,8 +47,9 @@ void locks_free(struct locks *locks); /* NULL is legal. REQUIRES: locks_are_idle
 
 void lock_owner_init(struct lock_owner *owner, struct txn_age age);
 
-/* Takes locks for a part. Unless the result is LOCK_GRANTED, *conflict is the refused lock, and
- * points into request->keys; its key has the data NULL if the conflict is about the whole shard. */
+/* Takes locks for a participant. Unless the result is LOCK_GRANTED, *conflict is the refused lock,
+ * and points into request->keys; its key has the data NULL if the conflict is about the whole
+ * shard. */
 MUST_USE enum lock_verdict locks_acquire(struct locks *locks, struct lock_owner *owner,
                                          const struct lock_request *request,
                                          struct txn_lock *conflict);

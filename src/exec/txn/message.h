@@ -1,15 +1,15 @@
-/* The messages between the coordinator of a transaction and its parts. README.md explains the
- * protocol, and base/net/PEER.md the encoding. Each message has the id of the attempt, and the
- * shard of the part.
+/* The messages between the coordinator of a transaction and its participants. README.md explains
+ * the protocol, and base/net/PEER.md the encoding. Each message has the id of the attempt, and the
+ * shard of the participant.
  *
- *   coordinator                  part
+ *   coordinator                  participant
  *     STEP     ----------------->  locks, and executes commands
  *              <-----------------  RESULT
  *     PREPARE  ----------------->  commits a P row, or confirms its reads and ends
  *              <-----------------  VOTE
  *     OUTCOME  ----------------->  proposes or drops its rows, and unlocks
  *              <-----------------  FINISHED, when this entry is committed
- *              <-----------------  QUERY, if a prepared part lacks the outcome
+ *              <-----------------  QUERY, if a prepared participant lacks the outcome
  *              <-----------------  WAKE, if an awaited key has data
  *     BUSY     ----------------->  refuses the requests that wait for the locks of a slow script */
 #pragma once
@@ -25,9 +25,10 @@ enum txn_kind {
      * status says */
     TXN_RESULT = 2,
     TXN_PREPARE = 3, /* term */
-    TXN_VOTE = 4, /* status, index: of the P row, or 0 if the part has only read; payload: error */
-    /* flags, payload: the value of the F row. An abort also ends a part that is not prepared, a
-     * step that waits for locks, and the waiters of the attempt. */
+    /* status, index: of the P row, or 0 if the participant has only read; payload: error. */
+    TXN_VOTE = 4,
+    /* flags, payload: the value of the F row. An abort also ends a participant that is not
+     * prepared, a step that waits for locks, and the waiters of the attempt. */
     TXN_OUTCOME = 5,
     TXN_FINISHED = 6, /* The shard has no P row of this committed transaction, and never will. */
     TXN_QUERY = 7,
@@ -38,12 +39,14 @@ enum txn_kind {
 
 enum txn_status {
     TXN_OK = 0,
-    /* An older transaction has a lock (wait-die). The part has ended. The payload is the lock that
-     * was refused (txn_lock_next), or empty for the lock of the whole shard. */
+    /* An older transaction has a lock (wait-die). The participant has ended. The payload is the
+     * lock that was refused (txn_lock_next), or empty for the lock of the whole shard. */
     TXN_CONFLICT = 1,
-    /* This node does not lead the shard, or not in the term of the part, or the part has ended. */
+    /* This node does not lead the shard, or not in the term of the participant, or the participant
+     * has ended. */
     TXN_LOST = 2,
-    /* The part has ended, and the transaction must fail. The payload is the error, without '-'. */
+    /* The participant has ended, and the transaction must fail. The payload is the error, without
+     * '-'. */
     TXN_REFUSED = 3,
     TXN_STATUSES = 4,
 };
@@ -51,23 +54,26 @@ enum txn_status {
 enum txn_flag {
     /* STEP: the transaction has no lock in any shard, so the step may wait for older ones. */
     TXN_MAY_WAIT = 1 << 0,
-    TXN_WHOLE_SHARD = 1 << 1, /* STEP: locks the whole shard; only in the first step of a part */
+    /* STEP: locks the whole shard; only in the first step of a participant. */
+    TXN_WHOLE_SHARD = 1 << 1,
     /* STEP: the results must have their changes as commands, even if the change stream of this
      * shard is off. RESULT: they have them. */
     TXN_DESCRIBED = 1 << 2,
-    TXN_HAS_CHANGES = 1 << 3, /* RESULT: the part has changes, by this step or by an earlier one */
-    TXN_COMMIT = 1 << 4,      /* OUTCOME: commit; else abort */
-    TXN_NO_TOUCH = 1 << 5,    /* STEP: CLIENT NO-TOUCH is on */
-    /* STEP: the transaction has a command that adds data, or writes. So a part without room, or
-     * with a full disk, refuses it before it changes anything. */
+    /* RESULT: the participant has changes, by this step or by an earlier one. */
+    TXN_HAS_CHANGES = 1 << 3,
+    TXN_COMMIT = 1 << 4,   /* OUTCOME: commit; else abort */
+    TXN_NO_TOUCH = 1 << 5, /* STEP: CLIENT NO-TOUCH is on */
+    /* STEP: the transaction has a command that adds data, or writes. So a participant without room,
+     * or with a full disk, refuses it before it changes anything. */
     TXN_ADDS_DATA = 1 << 6,
     TXN_WRITES = 1 << 7,
-    /* OUTCOME: only ends the waiters of the attempt. It is no outcome for a prepared part. */
+    /* OUTCOME: only ends the waiters of the attempt. It is no outcome for a prepared
+     * participant. */
     TXN_ENDS_WAIT = 1 << 8,
     TXN_IN_FUNCTION = 1 << 9, /* BUSY: the script is a function of FCALL */
     TXN_IMPORTED = 1 << 10,   /* STEP: an upstream has sent the commands, which ignore expiry */
-    /* STEP: the home of the request waits until it has applied the index of the RESULT. So the part
-     * announces the commit at once. */
+    /* STEP: the origin node of the request waits until it has applied the index of the RESULT. So
+     * the participant announces the commit at once. */
     TXN_ANNOUNCES = 1 << 11,
 };
 
@@ -86,16 +92,16 @@ static inline bool txn_is_older(struct txn_age a, struct txn_age b)
 struct txn_message {
     enum txn_kind kind;
     struct txn_id id;
-    uint32_t shard; /* of the part */
+    uint32_t shard; /* of the participant */
     enum txn_status status;
     uint16_t flags; /* enum txn_flag */
-    /* The term of the leader that has the part. 0 in the first STEP, which creates the part. A
-     * later STEP or a PREPARE never creates one. */
+    /* The term of the leader that has the participant. 0 in the first STEP, which creates the
+     * participant. A later STEP or a PREPARE never creates one. */
     uint64_t term;
     uint64_t index;
     struct txn_age age;
     uint64_t time_us;   /* the time of the transaction, for TTLs */
-    struct bytes locks; /* txn_lock_next; the part adds the keys of the commands itself */
+    struct bytes locks; /* txn_lock_next; the participant adds the keys of the commands itself */
     struct bytes payload;
 };
 
@@ -103,7 +109,7 @@ void txn_message_encode(struct buf *out, const struct txn_message *message);
 /* Decodes exactly one message, which points into `bytes`. Checks the locks, but not the payload. */
 MUST_USE bool txn_message_decode(struct bytes bytes, struct txn_message *out);
 
-/* ---- the payload of STEP: commands, which the part executes in their order ---- */
+/* ---- the payload of STEP: commands, which the participant executes in their order ---- */
 
 enum txn_command_flag {
     TXN_COMMAND_RESP3 = 1 << 0,
@@ -135,8 +141,8 @@ void txn_command_read_arguments(const struct txn_command *command, struct bytes 
 /* ---- the payload of RESULT: one result for each command ---- */
 
 enum txn_result_flag {
-    TXN_RESULT_FAILED = 1 << 0,    /* the reply is an error */
-    TXN_RESULT_FAILS_RUN = 1 << 1, /* call.fails_run; no further result follows */
+    TXN_RESULT_FAILED = 1 << 0,     /* the reply is an error */
+    TXN_RESULT_FAILS_TASK = 1 << 1, /* call.fails_task; no further result follows */
     TXN_RESULT_BLOCKED = 1 << 2,
 };
 

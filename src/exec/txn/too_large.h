@@ -4,7 +4,8 @@
 #include "base/util/bytes.h"
 
 /* Begins each such error, and no other one; the limit follows. An import recognizes by this text
- * that the shards may still be able to apply the commands one by one (ops/import/lanes.c). */
+ * that the shards may still be able to apply the commands one by one
+ * (ops/import/shard_queues.c). */
 #define TXN_TOO_LARGE "ERR the request is too large for a transaction over several shards: "
 
 /* `error` has no '-' at its beginning. */

@@ -10,7 +10,7 @@ struct txn_wire {
     uint64_t *causal_us;
     struct rpc *rpc;             /* NULL: there are no other nodes */
     struct transport *transport; /* NULL without `rpc` */
-    struct txn_receiver parts, coordinators;
+    struct txn_receiver participants, coordinators;
     /* (node:le64 size:le64 message)*, in the order of arrival. The size 0 reports a lost link. */
     struct buf input;
     struct buf delivered; /* the input that txn_wire_deliver is passing on */
@@ -35,9 +35,9 @@ void txn_wire_free(struct txn_wire *wire)
     mem_free(wire);
 }
 
-void txn_wire_set_parts(struct txn_wire *wire, struct txn_receiver parts)
+void txn_wire_set_participants(struct txn_wire *wire, struct txn_receiver participants)
 {
-    wire->parts = parts;
+    wire->participants = participants;
 }
 
 void txn_wire_set_coordinators(struct txn_wire *wire, struct txn_receiver coordinators)
@@ -173,7 +173,7 @@ static void deliver_message(struct txn_wire *wire, uint64_t node, struct bytes e
     ASSERT(is_valid); /* handle_request has checked the messages of other nodes. */
     bool is_answer =
         message.kind == TXN_RESULT || message.kind == TXN_VOTE || message.kind == TXN_WAKE;
-    const struct txn_receiver *receiver = is_answer ? &wire->coordinators : &wire->parts;
+    const struct txn_receiver *receiver = is_answer ? &wire->coordinators : &wire->participants;
     if (receiver->on_message != NULL && !receiver->on_message(receiver->ctx, node, &message))
         txn_wire_note_malformed(wire, node);
 }
@@ -193,7 +193,7 @@ bool txn_wire_deliver(struct txn_wire *wire)
                 deliver_message(wire, node, encoded);
                 continue;
             }
-            report_lost_link(&wire->parts, node);
+            report_lost_link(&wire->participants, node);
             report_lost_link(&wire->coordinators, node);
         }
         empty_buffer(&wire->delivered);

@@ -23,8 +23,8 @@ struct txn_wire;
 struct txn_wire *txn_wire_new(uint64_t *causal_us);
 void txn_wire_free(struct txn_wire *wire); /* NULL is legal */
 
-/* The coordinators receive RESULT, VOTE and WAKE, and the parts all other kinds. */
-void txn_wire_set_parts(struct txn_wire *wire, struct txn_receiver parts);
+/* The coordinators receive RESULT, VOTE and WAKE, and the participants all other kinds. */
+void txn_wire_set_participants(struct txn_wire *wire, struct txn_receiver participants);
 void txn_wire_set_coordinators(struct txn_wire *wire, struct txn_receiver coordinators);
 
 /* To be called at most once. Until then, only this node can be reached. Borrows `rpc`. */

@@ -11,31 +11,31 @@ enum {
 };
 
 /* The size of a value is left out, because it is not known for a cold key. */
-uint64_t key_uses_score(const struct hot *hot, uint32_t access)
+uint64_t key_uses_score(const struct object_cache *cache, uint32_t access)
 {
-    return use_score(&hot->policy, hot->clock, access, 1);
+    return use_score(&cache->policy, cache->clock, access, 1);
 }
 
-static void append_use(const struct hot *hot, uint32_t database, const struct object *object,
-                       struct key_uses_filter filter, struct buf *uses)
+static void append_use(const struct object_cache *cache, uint32_t database,
+                       const struct object *object, struct key_uses_filter filter, struct buf *uses)
 {
-    uint32_t idle = use_idle(&hot->policy, hot->clock, hot_access(hot, object));
+    uint32_t idle = use_idle(&cache->policy, cache->clock, cache_access(cache, object));
     if (!object_is_present(object) || idle > filter.idle_max ||
-        key_uses_score(hot, hot_access(hot, object)) > filter.score_max)
+        key_uses_score(cache, cache_access(cache, object)) > filter.score_max)
         return;
     struct key_use use = {
         .database = database,
         .key = object_key(object),
         .idle = idle,
-        .counter = use_is_counted(&hot->policy)
-                       ? use_counter(&hot->policy, hot->clock - idle, hot_access(hot, object))
-                       : USE_COUNTER_FIRST,
+        .counter = use_is_counted(&cache->policy) ? use_counter(&cache->policy, cache->clock - idle,
+                                                                cache_access(cache, object))
+                                                  : USE_COUNTER_FIRST,
         .has_value = object->state != OBJECT_HEAD,
     };
     key_use_add(uses, &use);
 }
 
-uint32_t key_uses_append_slice(const struct hot *hot, struct key_uses_cursor *cursor,
+uint32_t key_uses_append_slice(const struct object_cache *cache, struct key_uses_cursor *cursor,
                                struct key_uses_filter filter, struct buf *uses)
 {
     ASSERT(uses->size == 0 && key_uses_cursor_is_valid(*cursor));
@@ -44,12 +44,12 @@ uint32_t key_uses_append_slice(const struct hot *hot, struct key_uses_cursor *cu
     while (!key_uses_has_ended(*cursor) && examined < KEY_USES_SLICE_OBJECTS &&
            uses->size < SLICE_SIZE) {
         buf_clear(&objects);
-        bool has_more = table_read_slice(&hot->databases[cursor->database]->table,
+        bool has_more = table_read_slice(&cache->databases[cursor->database]->table,
                                          &cursor->position, STEP_OBJECTS, &objects);
         for (size_t at = 0; at < objects.size; at += sizeof(struct object *), examined++) {
             const struct object *object;
             memcpy(&object, objects.data + at, sizeof(struct object *));
-            append_use(hot, cursor->database, object, filter, uses);
+            append_use(cache, cursor->database, object, filter, uses);
         }
         if (!has_more)
             *cursor = (struct key_uses_cursor){.database = cursor->database + 1};
@@ -65,24 +65,26 @@ static int compare_scores(const void *left, const void *right)
 }
 
 /* number: below the number of objects in all databases. */
-static const struct table *find_table(const struct hot *hot, uint64_t number)
+static const struct table *find_table(const struct object_cache *cache, uint64_t number)
 {
     int database = 0;
-    while (number >= hot->databases[database]->table.count)
-        number -= hot->databases[database++]->table.count;
-    return &hot->databases[database]->table;
+    while (number >= cache->databases[database]->table.count)
+        number -= cache->databases[database++]->table.count;
+    return &cache->databases[database]->table;
 }
 
-struct key_uses_estimate key_uses_estimate(const struct hot *hot, double share, struct prng *prng)
+struct key_uses_estimate key_uses_estimate(const struct object_cache *cache, double share,
+                                           struct prng *prng)
 {
     ASSERT(share >= 0 && share <= 1);
-    uint64_t count = (uint64_t)hot_count_keys(hot).in_memory, scores[ESTIMATE_OBJECTS], size = 0;
+    uint64_t count = (uint64_t)cache_count_keys(cache).in_memory, scores[ESTIMATE_OBJECTS],
+             size = 0;
     if (count == 0)
         return (struct key_uses_estimate){0};
     for (int i = 0; i < ESTIMATE_OBJECTS; i++) {
         struct object *object;
-        table_random_objects(find_table(hot, prng_below(prng, count)), prng, &object, 1);
-        scores[i] = key_uses_score(hot, hot_access(hot, object));
+        table_random_objects(find_table(cache, prng_below(prng, count)), prng, &object, 1);
+        scores[i] = key_uses_score(cache, cache_access(cache, object));
         size += KEY_USE_HEAD_SIZE + object_key_size(object);
     }
     qsort(scores, ESTIMATE_OBJECTS, sizeof(*scores), compare_scores);

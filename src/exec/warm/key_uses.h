@@ -2,7 +2,7 @@
  * tables of a shard. The objects record their uses anyway, so commands pay nothing for this. */
 #pragma once
 
-#include "data/keyspace/hot.h"
+#include "data/keyspace/cache.h"
 
 enum {
     KEY_USES_SLICE_OBJECTS = 4096, /* a slice examines about this many objects */
@@ -29,21 +29,22 @@ static inline bool key_uses_cursor_is_valid(struct key_uses_cursor cursor)
 
 /* Only keys within both limits are listed. */
 struct key_uses_filter {
-    uint32_t idle_max;  /* in units of hot->clock */
+    uint32_t idle_max;  /* in units of cache->clock */
     uint64_t score_max; /* of key_uses_score */
 };
 
 /* Appends the next slice to `uses`, at most KEY_USES_SIZE_MAX bytes, and advances the cursor.
  * Returns the number of examined objects. The tables may change between two calls. */
-uint32_t key_uses_append_slice(const struct hot *hot, struct key_uses_cursor *cursor,
+uint32_t key_uses_append_slice(const struct object_cache *cache, struct key_uses_cursor *cursor,
                                struct key_uses_filter filter, struct buf *uses);
 
 /* Returns a number that is lower for the more valuable key. access: as in struct object. */
-uint64_t key_uses_score(const struct hot *hot, uint32_t access);
+uint64_t key_uses_score(const struct object_cache *cache, uint32_t access);
 
 /* An estimate from some random objects. All zero if there are no objects. */
 struct key_uses_estimate {
     uint64_t score;    /* the given share of the objects has at most this score */
     uint64_t use_size; /* average bytes of a listed key */
 };
-struct key_uses_estimate key_uses_estimate(const struct hot *hot, double share, struct prng *prng);
+struct key_uses_estimate key_uses_estimate(const struct object_cache *cache, double share,
+                                           struct prng *prng);

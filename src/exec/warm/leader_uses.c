@@ -10,7 +10,8 @@ enum {
     PASS_PAUSE_US = 1000 * 1000,  /* between two passes of a shard, and after a failed request */
     REQUEST_PAUSE_US = 10 * 1000, /* at least, between two requests for any shards */
     LAG_MAX_US = 1000 * 1000,     /* a slice waits this long for the entries that it depends on */
-    IDLE_MARGIN = 16, /* in units of hot->clock: the delay of a request, and the rounding of uses */
+    /* In units of cache->clock: the delay of a request, and the rounding of uses. */
+    IDLE_MARGIN = 16,
 };
 
 /* The passes over the keys of one shard. */
@@ -91,7 +92,7 @@ static enum rpc_outcome answer_request(void *ctx, const struct rpc_message *requ
         last_stamp == background_use_stamp(es))
         cursor.database = DATABASE_COUNT;
     struct buf uses = {0};
-    uint32_t examined = key_uses_append_slice(es->hot, &cursor, filter, &uses);
+    uint32_t examined = key_uses_append_slice(es->cache, &cursor, filter, &uses);
     put_cursor(answer, cursor);
     put_u32(answer, examined);
     put_u64(answer, background_use_stamp(es));

@@ -66,7 +66,7 @@ bool preloader_is_idle(const struct preloader *preloader)
     return preloader->es == NULL;
 }
 
-/* A run that holds the shard may have pointers to objects, and may be undone. */
+/* A task that holds the shard may have pointers to objects, and may be undone. */
 static bool may_change_objects(const struct exec_shard *es)
 {
     return es->holder == NULL && !exec_is_lent(es) && !exec_has_unprocessed_loss(es);
@@ -80,43 +80,43 @@ bool preloader_accepts(const struct preloader *preloader, const struct exec_shar
 /* ---- reading a list ---- */
 
 /* Returns the later use and the higher counter of two fields object.access. */
-static uint32_t merge_access(const struct hot *hot, uint32_t a, uint32_t b)
+static uint32_t merge_access(const struct object_cache *cache, uint32_t a, uint32_t b)
 {
-    const struct hot_policy *policy = &hot->policy;
-    uint32_t idle_a = use_idle(policy, hot->clock, a), idle_b = use_idle(policy, hot->clock, b);
-    uint32_t clock = hot->clock - (idle_a < idle_b ? idle_a : idle_b);
+    const struct cache_policy *policy = &cache->policy;
+    uint32_t idle_a = use_idle(policy, cache->clock, a), idle_b = use_idle(policy, cache->clock, b);
+    uint32_t clock = cache->clock - (idle_a < idle_b ? idle_a : idle_b);
     if (!use_is_counted(policy))
         return clock;
     uint8_t counter_a = use_counter(policy, clock, a), counter_b = use_counter(policy, clock, b);
     return use_with_counter(policy, clock, counter_a > counter_b ? counter_a : counter_b);
 }
 
-static enum hot_found find_key(struct hot *hot, const struct wanted_key *key,
-                               struct object **object)
+static enum cache_found find_key(struct object_cache *cache, const struct wanted_key *key,
+                                 struct object **object)
 {
-    return hot_find(hot, hot->databases[key->use.database], key->order, key->use.key,
-                    key->use.has_value ? HOT_VALUE : HOT_HEAD, object);
+    return cache_find(cache, cache->databases[key->use.database], key->order, key->use.key,
+                      key->use.has_value ? CACHE_VALUE : CACHE_HEAD, object);
 }
 
 /* Records the use in the object of the key. Returns true and sets *key if the key is cold. */
-static bool apply_use(struct hot *hot, const struct key_use *use, struct wanted_key *key)
+static bool apply_use(struct object_cache *cache, const struct key_use *use, struct wanted_key *key)
 {
-    uint16_t slot = slot_of_key(hot->slot_rules, use->key);
-    if (use->database >= DATABASE_COUNT || slot < hot->first_slot || slot > hot->last_slot)
+    uint16_t slot = slot_of_key(cache->slot_rules, use->key);
+    if (use->database >= DATABASE_COUNT || slot < cache->first_slot || slot > cache->last_slot)
         return false;
     struct object *object;
     *key = (struct wanted_key){
         .use = *use,
-        .order = hot_key_order(hot, slot, use->key),
-        .access = use_with_counter(&hot->policy, hot->clock - use->idle, use->counter),
+        .order = cache_key_order(cache, slot, use->key),
+        .access = use_with_counter(&cache->policy, cache->clock - use->idle, use->counter),
     };
-    enum hot_found found = find_key(hot, key, &object);
+    enum cache_found found = find_key(cache, key, &object);
     if (object != NULL) {
-        key->access = merge_access(hot, hot_access(hot, object), key->access);
-        hot_set_access(hot, object, key->access);
+        key->access = merge_access(cache, cache_access(cache, object), key->access);
+        cache_set_access(cache, object, key->access);
     }
-    key->score = key_uses_score(hot, key->access);
-    return found == HOT_COLD;
+    key->score = key_uses_score(cache, key->access);
+    return found == CACHE_COLD;
 }
 
 static int compare_wanted_keys(const void *left, const void *right)
@@ -133,7 +133,7 @@ static bool choose_replacing_keys(struct preloader *preloader)
     struct exec *exec = preloader->exec;
     if (!budget_may_replace_followed_objects(exec))
         return true;
-    uint64_t score_max = key_uses_estimate(preloader->es->hot, KEPT_SHARE, &exec->prng).score;
+    uint64_t score_max = key_uses_estimate(preloader->es->cache, KEPT_SHARE, &exec->prng).score;
     for (size_t i = 0; i < preloader->wanted_count && preloader->wanted[i].score < score_max; i++) {
         if (i == REPLACING_MAX)
             return budget_free_for_objects(exec) >= (preloader->wanted_count - i) * HEAD_SIZE_MAX;
@@ -151,7 +151,7 @@ bool preloader_begin(struct preloader *preloader, struct exec_shard *es, struct 
     struct wanted_key key;
     buf_append(&preloader->uses, uses);
     for (struct bytes rest = buf_bytes(&preloader->uses); key_use_next(&rest, &use);) {
-        if (apply_use(es->hot, &use, &key))
+        if (apply_use(es->cache, &use, &key))
             buf_append(&wanted, bytes_of(&key, sizeof(key)));
     }
     if (wanted.size == 0) {
@@ -178,8 +178,8 @@ static bool is_being_loaded(const struct object *object)
 static bool start_load(struct preloader *preloader, struct wanted_key *key, struct object *head)
 {
     struct exec_shard *es = preloader->es;
-    struct keyspace *keyspace = es->hot->databases[key->use.database];
-    uint64_t size = head == NULL ? HEAD_SIZE_MAX : hot_recorded_size(head);
+    struct keyspace *keyspace = es->cache->databases[key->use.database];
+    uint64_t size = head == NULL ? HEAD_SIZE_MAX : cache_recorded_size(head);
     bool replaces = key->may_replace && !exec_leads(es) &&
                     size <= preloader->exec->limits.memory_max / REPLACING_SHARE;
     if (size > preloader->room && !replaces)
@@ -188,27 +188,27 @@ static bool start_load(struct preloader *preloader, struct wanted_key *key, stru
     key->reserved = size;
     key->is_loading_value = head != NULL;
     if (head != NULL)
-        key->access = hot_access(es->hot, head);
+        key->access = cache_access(es->cache, head);
     (void)loader_load_key(es, keyspace, key->order, key->use.key, head, head != NULL);
     /* The load has marked the object as used now. */
     struct object *object = table_find(&keyspace->table, key->order, key->use.key);
     if (object != NULL)
-        hot_set_access(es->hot, object, key->access);
+        cache_set_access(es->cache, object, key->access);
     return true;
 }
 
 /* Returns whether the key still has an active load. Adds a loaded key to *loaded. */
 static bool continue_key(struct preloader *preloader, struct wanted_key *key, uint32_t *loaded)
 {
-    struct hot *hot = preloader->es->hot;
+    struct object_cache *cache = preloader->es->cache;
     struct object *object;
-    enum hot_found found = find_key(hot, key, &object);
+    enum cache_found found = find_key(cache, key, &object);
     if (is_being_loaded(object))
         return true;
-    if (found == HOT_MISSING && object != NULL && object->pins == 0)
-        (void)hot_drop_key(hot, hot->databases[key->use.database], key->order, key->use.key);
-    *loaded += found == HOT_PRESENT;
-    return found == HOT_COLD && object != NULL && !key->is_loading_value &&
+    if (found == CACHE_MISSING && object != NULL && object->pins == 0)
+        (void)cache_drop_key(cache, cache->databases[key->use.database], key->order, key->use.key);
+    *loaded += found == CACHE_PRESENT;
+    return found == CACHE_COLD && object != NULL && !key->is_loading_value &&
            start_load(preloader, key, object);
 }
 
@@ -222,8 +222,8 @@ static void start_next_keys(struct preloader *preloader)
         if (preloader->room < HEAD_SIZE_MAX && preloader->active_count > 0)
             return;
         preloader->next++;
-        if (find_key(preloader->es->hot, key, &object) == HOT_COLD && !is_being_loaded(object) &&
-            start_load(preloader, key, object))
+        if (find_key(preloader->es->cache, key, &object) == CACHE_COLD &&
+            !is_being_loaded(object) && start_load(preloader, key, object))
             preloader->active[preloader->active_count++] = key;
     }
 }

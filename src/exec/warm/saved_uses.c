@@ -48,7 +48,7 @@ static uint64_t count_objects(const struct exec_shard *es)
 {
     uint64_t count = 0;
     for (int database = 0; database < DATABASE_COUNT && !exec_is_lent(es); database++)
-        count += es->hot->databases[database]->table.count;
+        count += es->cache->databases[database]->table.count;
     return count;
 }
 
@@ -153,9 +153,9 @@ static struct key_uses_filter choose_filter(const struct saved_uses *saved, stru
 {
     struct key_uses_filter filter = {.idle_max = UINT32_MAX, .score_max = UINT64_MAX};
     struct prng *prng = &es->exec->prng;
-    uint64_t size = saved->summary.objects * key_uses_estimate(es->hot, 1, prng).use_size;
+    uint64_t size = saved->summary.objects * key_uses_estimate(es->cache, 1, prng).use_size;
     if (size > FILE_SIZE_MAX)
-        filter.score_max = key_uses_estimate(es->hot, FILE_SIZE_MAX / (double)size, prng).score;
+        filter.score_max = key_uses_estimate(es->cache, FILE_SIZE_MAX / (double)size, prng).score;
     return filter;
 }
 
@@ -166,7 +166,8 @@ static uint32_t collect_block(struct saved_uses *saved, struct exec_shard *es)
     struct key_uses_filter filter = choose_filter(saved, es);
     saved->block.shard = es->id;
     buf_clear(&saved->block.uses);
-    uint32_t examined = key_uses_append_slice(es->hot, &saved->cursor, filter, &saved->block.uses);
+    uint32_t examined =
+        key_uses_append_slice(es->cache, &saved->cursor, filter, &saved->block.uses);
     if (key_uses_has_ended(saved->cursor)) {
         saved->cursor = (struct key_uses_cursor){0};
         saved->shard++;

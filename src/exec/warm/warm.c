@@ -2,7 +2,7 @@
 
 #include "base/util/mem.h"
 #include "exec/background/background.h"
-#include "exec/task/run.h"
+#include "exec/task/task.h"
 #include "exec/warm/leader_uses.h"
 #include "exec/warm/saved_uses.h"
 
@@ -49,7 +49,7 @@ void warm_free(struct warm *warm)
 
 void warm_continue(struct warm *warm)
 {
-    if (!warm->exec->limits.keeps_warm || warm->exec->runs->culprits.is_stopping)
+    if (!warm->exec->limits.keeps_warm || warm->exec->tasks->poison.is_stopping)
         return;
     if (warm->leader_uses != NULL)
         warm->counts.passes += leader_uses_continue(warm->leader_uses);

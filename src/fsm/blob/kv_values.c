@@ -43,7 +43,7 @@ struct values_batch {
     struct values_kv *owner;
     struct kv_batch *inner;
     struct value_block block; /* the values that were not written yet */
-    struct value_file *file;  /* NULL: the batch has no large values */
+    struct blob_file *file;   /* NULL: the batch has no large values */
     uint64_t end;             /* offset of the next block */
     uint64_t count;           /* number of values in the file */
     /* The changes of K rows for the cache of positions (struct value_position). They are not
@@ -66,7 +66,7 @@ struct values_iterator {
     struct kv_iterator *inner;
     uint64_t version;     /* of the snapshot; see struct values_kv */
     struct buf positions; /* found positions that are not in the cache yet */
-    struct buf value;     /* the current value, if it comes from a value file */
+    struct buf value;     /* the current value, if it comes from a blob file */
     bool has_value;
     enum kv_err err;
     struct buf error;
@@ -123,7 +123,7 @@ static void op_batch_free(struct kv_batch *base)
 
 static uint64_t file_size_limit(struct values_kv *self)
 {
-    uint64_t share = value_files_total_size(&self->files) / self->options.files_max * FILES_SHARE;
+    uint64_t share = blob_files_total_size(&self->files) / self->options.files_max * FILES_SHARE;
     share = share < FILE_SIZE_MAX ? share : FILE_SIZE_MAX;
     return share > self->options.file_size ? share : self->options.file_size;
 }
@@ -131,7 +131,7 @@ static uint64_t file_size_limit(struct values_kv *self)
 static void create_file(struct values_batch *batch)
 {
     struct values_kv *self = batch->owner;
-    batch->err = value_files_create(&self->files, &batch->file, &batch->error);
+    batch->err = blob_files_create(&self->files, &batch->file, &batch->error);
     if (batch->err != KV_OK)
         return;
     batch->file->checked_at = self->reclaim.replaced + self->reclaim.deleted;
@@ -142,8 +142,8 @@ static void create_file(struct values_batch *batch)
 static void begin_values(struct values_batch *batch)
 {
     ASSERT(batch->file == NULL && batch->err == KV_OK);
-    struct value_files *files = &batch->owner->files;
-    batch->file = value_files_last(files);
+    struct blob_files *files = &batch->owner->files;
+    batch->file = blob_files_last(files);
     if (batch->file == NULL || batch->file->size >= file_size_limit(batch->owner))
         create_file(batch);
     if (batch->err != KV_OK)
@@ -162,7 +162,7 @@ static void write_block(struct values_batch *batch)
     struct disk_file *handle = batch->file->handle;
     enum disk_err err = DURABLE_STEP(
         values_written, handle->ops->write(handle, batch->end, parts, COUNT_OF(parts)));
-    batch->err = value_files_report(&batch->owner->files, err, "write", &batch->error);
+    batch->err = blob_files_report(&batch->owner->files, err, "write", &batch->error);
     if (err == DISK_OK)
         handle->ops->write_back(handle, batch->end, value_block_size(block));
     batch->end += value_block_size(block);
@@ -172,8 +172,8 @@ static void write_block(struct values_batch *batch)
 
 /* Records the new position of a value for the cache. place NULL: the key has no large value any
  * more. Only K rows are read one by one. */
-static void record_change(struct values_batch *batch, struct bytes key,
-                          const struct value_place *place)
+static void catalog_change(struct values_batch *batch, struct bytes key,
+                           const struct value_place *place)
 {
     if (!batch->records_changes || key.data[0] != ROW_KIND_KEY)
         return;
@@ -195,7 +195,7 @@ static void put_large_value(struct values_batch *batch, struct bytes key, struct
     uint8_t pointer[VALUE_POINTER_SIZE];
     value_pointer_encode(pointer, batch->owner->mark, &place, value);
     value_block_add(&batch->block, key, value, place.checksum);
-    record_change(batch, key, &place);
+    catalog_change(batch, key, &place);
     batch->owner->inner->ops->batch_put(batch->inner, key, bytes_of(pointer, sizeof(pointer)));
     if (value_block_size(&batch->block) >= batch->owner->options.block_size)
         write_block(batch);
@@ -212,7 +212,7 @@ static bool has_long_head(struct bytes key, struct bytes value)
                       (row_value_read_object_id(value, &object) && object != 0));
 }
 
-/* A small value is also stored in a value file if it looks like a pointer. Otherwise a reader could
+/* A small value is also stored in a blob file if it looks like a pointer. Otherwise a reader could
  * not distinguish them. */
 static void op_batch_put(struct kv_batch *base, struct bytes key, struct bytes value)
 {
@@ -226,7 +226,7 @@ static void op_batch_put(struct kv_batch *base, struct bytes key, struct bytes v
         put_large_value(batch, key, value);
         return;
     }
-    record_change(batch, key, NULL);
+    catalog_change(batch, key, NULL);
     self->inner->ops->batch_put(batch->inner, key, value);
 }
 
@@ -234,18 +234,18 @@ static void op_batch_delete(struct kv_batch *base, struct bytes key)
 {
     struct values_batch *batch = batch_of(base);
     batch->owner->reclaim.deleted += 8;
-    record_change(batch, key, NULL);
+    catalog_change(batch, key, NULL);
     batch->owner->inner->ops->batch_delete(batch->inner, key);
 }
 
 static enum kv_err sync_values(struct values_batch *batch)
 {
-    struct value_files *files = &batch->owner->files;
+    struct blob_files *files = &batch->owner->files;
     struct disk_file *handle = batch->file->handle;
     enum disk_err err = DURABLE_STEP(values_synced, handle->ops->sync(handle));
     if (err == DISK_OK && batch->file->size == 0)
-        err = DURABLE_STEP(value_file_named, files->disk->ops->sync_dir(files->disk, files->dir));
-    return value_files_report(files, err, "sync", &batch->error);
+        err = DURABLE_STEP(blob_file_named, files->disk->ops->sync_dir(files->disk, files->dir));
+    return blob_files_report(files, err, "sync", &batch->error);
 }
 
 /* Deletes the values of a batch that LevelDB will not get. On a full disk, this space is needed. */
@@ -295,7 +295,7 @@ static enum kv_err finish_values(struct values_batch *batch)
     if (batch->err != KV_OK)
         return batch->err;
     add_file_row(batch);
-    value_files_set_size(&batch->owner->files, batch->file, batch->end, batch->count);
+    blob_files_set_size(&batch->owner->files, batch->file, batch->end, batch->count);
     return KV_OK;
 }
 
@@ -358,7 +358,7 @@ static struct kv_snapshot *op_snapshot_new(struct kv *kv)
 {
     struct values_kv *self = kv_of(kv);
     struct values_snapshot *snapshot = mem_alloc(sizeof(*snapshot));
-    value_files_pin(&self->files, &snapshot->pin);
+    blob_files_pin(&self->files, &snapshot->pin);
     snapshot->version = self->version;
     snapshot->inner = self->inner->ops->snapshot_new(self->inner);
     return (struct kv_snapshot *)(void *)snapshot;
@@ -369,7 +369,7 @@ static void op_snapshot_free(struct kv *kv, struct kv_snapshot *base)
     struct values_kv *self = kv_of(kv);
     struct values_snapshot *snapshot = (struct values_snapshot *)(void *)base;
     self->inner->ops->snapshot_free(self->inner, snapshot->inner);
-    value_files_unpin(&self->files, &snapshot->pin);
+    blob_files_unpin(&self->files, &snapshot->pin);
     mem_free(snapshot);
 }
 
@@ -386,7 +386,7 @@ static enum kv_err replace_pointer(struct values_kv *self, struct buf *out, size
         return KV_OK;
     *place = value_pointer_decode(stored);
     out->size = before;
-    return value_files_read(&self->files, place, out, error);
+    return blob_files_read(&self->files, place, out, error);
 }
 
 /* Remembers where a reader has found the value of a K row. */
@@ -409,7 +409,7 @@ static bool read_known_value(struct values_kv *self, const struct values_snapsho
         !value_positions_find(self->positions, self->number, key, &place) ||
         self->version != snapshot->version)
         return false;
-    bool is_read = value_files_read(&self->files, &place, out, &error) == KV_OK;
+    bool is_read = blob_files_read(&self->files, &place, out, &error) == KV_OK;
     buf_free(&error);
     return is_read;
 }
@@ -428,12 +428,12 @@ static enum kv_err op_get(struct kv *kv, const struct kv_snapshot *snapshot, str
         return KV_OK;
     }
     if (snapshot == NULL)
-        value_files_pin(&self->files, &pin);
+        blob_files_pin(&self->files, &pin);
     enum kv_err err = self->inner->ops->get(self->inner, inner, key, out, found, error);
     if (err == KV_OK && *found)
         err = replace_pointer(self, out, before, &place, error);
     if (snapshot == NULL)
-        value_files_unpin(&self->files, &pin);
+        blob_files_unpin(&self->files, &pin);
     if (err == KV_OK && is_cached && place.file != 0)
         remember_position(self, snapshot_of(snapshot)->version, key, &place);
     return err;
@@ -445,7 +445,7 @@ static struct kv_iterator *new_iterator(struct kv *kv, const struct kv_snapshot 
     struct values_kv *self = kv_of(kv);
     struct values_iterator *iterator = mem_zero(sizeof(*iterator));
     iterator->owner = self;
-    value_files_pin(&self->files, &iterator->pin);
+    blob_files_pin(&self->files, &iterator->pin);
     iterator->version = snapshot == NULL ? 1 : snapshot_of(snapshot)->version;
     const struct kv_snapshot *inner = snapshot == NULL ? NULL : snapshot_of(snapshot)->inner;
     iterator->inner = fills_cache ? self->inner->ops->iterator_new(self->inner, inner)
@@ -498,7 +498,7 @@ static void op_iterator_free(struct kv_iterator *base)
     add_found_positions(iterator);
     buf_free(&iterator->positions);
     iterator->owner->inner->ops->iterator_free(iterator->inner);
-    value_files_unpin(&iterator->owner->files, &iterator->pin);
+    blob_files_unpin(&iterator->owner->files, &iterator->pin);
     buf_free(&iterator->value);
     buf_free(&iterator->error);
     mem_free(iterator);
@@ -538,7 +538,7 @@ static bool load_value(struct values_iterator *iterator, struct bytes stored)
         return true;
     buf_clear(&iterator->value);
     iterator->err =
-        value_files_read(&iterator->owner->files, &place, &iterator->value, &iterator->error);
+        blob_files_read(&iterator->owner->files, &place, &iterator->value, &iterator->error);
     iterator->has_value = iterator->err == KV_OK;
     return iterator->has_value;
 }
@@ -613,7 +613,7 @@ static enum kv_err op_reclaim_values(struct kv *kv, bool *more, struct buf *erro
 static uint64_t op_size(struct kv *kv)
 {
     struct values_kv *self = kv_of(kv);
-    return self->inner->ops->size(self->inner) + value_files_total_size(&self->files);
+    return self->inner->ops->size(self->inner) + blob_files_total_size(&self->files);
 }
 
 static void op_close(struct kv *kv)
@@ -621,7 +621,7 @@ static void op_close(struct kv *kv)
     struct values_kv *self = kv_of(kv);
     self->inner->ops->close(self->inner);
     value_positions_clear(self->positions);
-    value_files_fini(&self->files);
+    blob_files_fini(&self->files);
     mem_free(self);
 }
 
@@ -664,11 +664,11 @@ static enum kv_err open_file_of_row(struct values_kv *self, struct bytes key, st
     uint64_t size = read_u64(&fields);
     uint64_t count = read_u64(&fields);
     uint32_t number = key.size == VALUES_KEY_SIZE ? get_be32(key.data + 1) : 0;
-    if (fields.is_short || size == 0 || !value_files_number_is_valid(number)) {
+    if (fields.is_short || size == 0 || !blob_files_number_is_valid(number)) {
         buf_printf(error, "%s: the row of a value file is malformed", self->files.dir);
         return KV_DAMAGED;
     }
-    return value_files_open(&self->files, number, size, count, error);
+    return blob_files_open(&self->files, number, size, count, error);
 }
 
 /* Reads the mark of the pointers. A new database has none yet, so its mark is drawn now. */
@@ -707,8 +707,8 @@ static enum kv_err open_files(struct values_kv *self, uint64_t seed, struct buf 
     ops->iterator_free(iterator);
     /* It is not known how many values an earlier process has replaced. So each file is examined
      * once. */
-    self->reclaim.replaced = value_files_total_count(&self->files);
-    return err == KV_OK ? value_files_retire_leftovers(&self->files, error) : err;
+    self->reclaim.replaced = blob_files_total_count(&self->files);
+    return err == KV_OK ? blob_files_retire_leftovers(&self->files, error) : err;
 }
 
 static enum kv_err env_open_database(struct kv_env *env, const char *path,
@@ -727,7 +727,7 @@ static enum kv_err env_open_database(struct kv_env *env, const char *path,
     self->positions = own->positions;
     uint64_t opened = ++own->opened;
     self->number = hash_bytes(bytes_of(&opened, sizeof(opened)), own->options.seed);
-    value_files_init(&self->files, own->disk, path);
+    blob_files_init(&self->files, own->disk, path);
     err = open_files(self, own->options.seed, error);
     if (err == KV_OK)
         *out = &self->kv;
@@ -736,12 +736,12 @@ static enum kv_err env_open_database(struct kv_env *env, const char *path,
     return err;
 }
 
-/* The value files are deleted first, because the other database deletes the directory only if it is
+/* The blob files are deleted first, because the other database deletes the directory only if it is
  * empty. */
 static enum kv_err env_destroy_database(struct kv_env *env, const char *path, struct buf *error)
 {
     struct values_env *own = env_of(env);
-    enum kv_err err = value_files_destroy(own->disk, path, error);
+    enum kv_err err = blob_files_destroy(own->disk, path, error);
     if (err != KV_OK)
         return err;
     return DURABLE_STEP(database_deleted, own->inner->ops->destroy(own->inner, path, error));

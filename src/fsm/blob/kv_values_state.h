@@ -1,9 +1,9 @@
-/* The internals of a database with value files, which kv_values.c, value_reclaim.c and
+/* The internals of a database with blob files, which kv_values.c, value_reclaim.c and
  * value_now.c share. */
 #pragma once
 
+#include "fsm/blob/blob_files.h"
 #include "fsm/blob/kv_values.h"
-#include "fsm/blob/value_files.h"
 #include "fsm/blob/value_positions.h"
 
 /* The file whose living values are being moved, and what is known about dead values. */
@@ -20,7 +20,7 @@ struct values_kv {
     struct kv kv;
     struct kv *inner;
     struct kv_values_options options;
-    struct value_files files;
+    struct blob_files files;
     struct value_positions *positions; /* shared by all databases of the environment */
     uint64_t number;                   /* identifies this database in `positions` */
     /* Odd while a batch is being written, and increased before and after that. If a reader finds
@@ -43,7 +43,7 @@ static inline struct values_kv *kv_of(struct kv *kv)
 enum { VALUES_KEY_SIZE = 5 };
 struct bytes values_key(uint32_t number, uint8_t out[VALUES_KEY_SIZE]);
 
-/* Writes the values of the batch to the value file, but neither syncs them nor writes to LevelDB.
+/* Writes the values of the batch to the blob file, but neither syncs them nor writes to LevelDB.
  * If this fails because the disk is full, the batch can be freed, and other batches can follow. */
 enum kv_err values_write_early(struct kv_batch *batch);
 

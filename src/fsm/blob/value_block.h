@@ -1,4 +1,4 @@
-/* The blocks of a value file, and the pointers to their values. A block has the values of several
+/* The blocks of a blob file, and the pointers to their values. A block has the values of several
  * rows, and an index with their keys. FORMAT.md has the grammar.
  *
  * A reader needs only the pointer in LevelDB. The index is for the job that frees disk space: it
@@ -29,7 +29,7 @@ void value_pointer_encode(uint8_t out[VALUE_POINTER_SIZE], uint64_t mark,
                           const struct value_place *place, struct bytes value);
 
 /* Returns true if a value in LevelDB has the form of a pointer. A value of a client can have this
- * form, too, but it is then stored in a value file itself. */
+ * form, too, but it is then stored in a blob file itself. */
 bool value_is_pointer(uint64_t mark, struct bytes stored);
 
 /* REQUIRES: `stored` is a pointer. */

@@ -8,7 +8,7 @@ enum kv_now values_get_now(struct kv *kv, struct bytes key, struct buf *out)
     struct value_place place;
     if (!value_positions_find(self->positions, self->number, key, &place))
         return KV_NOW_UNKNOWN;
-    return value_files_read_now(&self->files, &place, out);
+    return blob_files_read_now(&self->files, &place, out);
 }
 
 /* A position has no room for an expiry, so only the head of a string without one is known. */

@@ -1,4 +1,4 @@
-/* A cache with the positions of large values in value files.
+/* A cache with the positions of large values in blob files.
  *
  * Looking up a key in LevelDB takes several times as long as reading its value from the page cache.
  * With this cache, the event loop reads such a value itself, without LevelDB and without a helper

@@ -1,7 +1,7 @@
 /* Frees the disk space of values that were replaced or deleted.
  *
  * A put does not read the old row, so nobody counts dead values. Instead, this file looks up a
- * sample of the keys of a value file in LevelDB. A value is dead if LevelDB does not point to it.
+ * sample of the keys of a blob file in LevelDB. A value is dead if LevelDB does not point to it.
  * If most values of the sample are dead, the living values of the file are written again, in a
  * batch like any other, and the file is deleted.
  *
@@ -21,7 +21,7 @@ enum {
     DEAD_WHEN_WRITING = 80,
     DEAD_WHEN_DELETING = 50,
     DEAD_WHEN_SMALL = 95,
-    SMALL_SIZE_MAX = 1 << 30, /* of all value files of a database */
+    SMALL_SIZE_MAX = 1 << 30, /* of all blob files of a database */
     SMALL_SHARE = 8, /* the free disk space is at least so many times as large, for all databases */
     /* A slice ends when it has read and copied about this many bytes. While flushes follow each
      * other without a pause, one slice runs after each of them. So a slice must free at least what
@@ -82,7 +82,7 @@ static enum kv_err finder_free(struct finder *finder, enum kv_err err, struct bu
     return err;
 }
 
-static enum kv_err report_damage(const struct values_kv *self, const struct value_file *file,
+static enum kv_err report_damage(const struct values_kv *self, const struct blob_file *file,
                                  enum kv_err err, struct buf *error)
 {
     if (err != KV_OK)
@@ -93,12 +93,12 @@ static enum kv_err report_damage(const struct values_kv *self, const struct valu
 
 /* ---- choosing a file ---- */
 
-/* Returns whether the value files are small, also compared with the free disk space. The other
+/* Returns whether the blob files are small, also compared with the free disk space. The other
  * databases on this disk may have as many dead values. */
 static bool are_files_small(struct values_kv *self)
 {
     struct disk *disk = self->files.disk;
-    uint64_t size = value_files_total_size(&self->files);
+    uint64_t size = blob_files_total_size(&self->files);
     uint64_t free_bytes = 0;
     return size < SMALL_SIZE_MAX &&
            disk->ops->free_space(disk, self->files.dir, &free_bytes) == DISK_OK &&
@@ -107,12 +107,12 @@ static bool are_files_small(struct values_kv *self)
 
 /* Returns a file that must be rewritten after all, because free disk space has become scarce. The
  * newest file still grows. */
-static struct value_file *find_spared_file(struct values_kv *self)
+static struct blob_file *find_spared_file(struct values_kv *self)
 {
-    struct value_files *files = &self->files;
-    const struct value_file *newest = value_files_last(files);
+    struct blob_files *files = &self->files;
+    const struct blob_file *newest = blob_files_last(files);
     for (size_t i = 0; i < files->count; i++) {
-        struct value_file *file = &files->files[i];
+        struct blob_file *file = &files->files[i];
         if (file->is_spared && file->retired_at == 0 && file != newest)
             return are_files_small(self) ? NULL : file;
     }
@@ -121,23 +121,23 @@ static struct value_file *find_spared_file(struct values_kv *self)
 
 /* Returns the file that was not examined for the longest time, if enough values were replaced since
  * then. The newest file still grows. */
-static struct value_file *choose_file(struct values_kv *self)
+static struct blob_file *choose_file(struct values_kv *self)
 {
-    struct value_files *files = &self->files;
-    struct value_file *spared = find_spared_file(self);
+    struct blob_files *files = &self->files;
+    struct blob_file *spared = find_spared_file(self);
     if (spared != NULL)
         return spared;
-    const struct value_file *newest = value_files_last(files);
-    struct value_file *oldest = NULL;
+    const struct blob_file *newest = blob_files_last(files);
+    struct blob_file *oldest = NULL;
     uint64_t changes = self->reclaim.replaced + self->reclaim.deleted;
     for (size_t i = 0; i < files->count; i++) {
-        struct value_file *file = &files->files[i];
+        struct blob_file *file = &files->files[i];
         if (file->retired_at == 0 && file != newest && file->checked_at <= changes &&
             (oldest == NULL || file->checked_at < oldest->checked_at))
             oldest = file;
     }
     /* `changes` are eighths, so an eighth of all values may be dead since the last time. */
-    bool is_due = oldest != NULL && changes - oldest->checked_at >= value_files_total_count(files);
+    bool is_due = oldest != NULL && changes - oldest->checked_at >= blob_files_total_count(files);
     return is_due ? oldest : NULL;
 }
 
@@ -161,7 +161,7 @@ static void sample_index(struct finder *finder, uint32_t file, struct value_inde
 }
 
 /* Counts the blocks of a file. */
-static enum kv_err count_blocks(const struct value_file *file, uint64_t *count)
+static enum kv_err count_blocks(const struct blob_file *file, uint64_t *count)
 {
     enum kv_err err = KV_OK;
     *count = 0;
@@ -171,7 +171,7 @@ static enum kv_err count_blocks(const struct value_file *file, uint64_t *count)
 }
 
 /* Looks up about SAMPLE_SIZE values, which come from blocks at equal distances. */
-static enum kv_err take_sample(struct values_kv *self, const struct value_file *file,
+static enum kv_err take_sample(struct values_kv *self, const struct blob_file *file,
                                struct sample *sample, struct buf *error)
 {
     uint64_t blocks = 0;
@@ -198,7 +198,7 @@ static enum kv_err take_sample(struct values_kv *self, const struct value_file *
 }
 
 /* Decides whether the file must be rewritten now. */
-static bool judge_file(struct values_kv *self, struct value_file *file, const struct sample *sample)
+static bool judge_file(struct values_kv *self, struct blob_file *file, const struct sample *sample)
 {
     const struct value_reclaim *reclaim = &self->reclaim;
     uint64_t changes = reclaim->replaced + reclaim->deleted - file->checked_at;
@@ -213,7 +213,7 @@ static bool judge_file(struct values_kv *self, struct value_file *file, const st
 
 static enum kv_err examine_next_file(struct values_kv *self, bool *more, struct buf *error)
 {
-    struct value_file *file = choose_file(self);
+    struct blob_file *file = choose_file(self);
     *more = file != NULL;
     if (file == NULL)
         return KV_OK;
@@ -234,7 +234,7 @@ static enum kv_err examine_next_file(struct values_kv *self, bool *more, struct 
 
 struct slice {
     struct values_kv *self;
-    struct value_file file; /* a copy, because the batch may add a file to the array */
+    struct blob_file file; /* a copy, because the batch may add a file to the array */
     struct kv_batch *batch;
     struct finder finder;
     struct buf value;
@@ -251,7 +251,7 @@ static enum kv_err move_value(struct slice *slice, const struct value_entry *ent
                                 .offset = entry->offset,
                                 .checksum = entry->checksum};
     buf_clear(&slice->value);
-    enum kv_err err = value_files_read(&self->files, &place, &slice->value, error);
+    enum kv_err err = blob_files_read(&self->files, &place, &slice->value, error);
     if (err == KV_OK)
         self->kv.ops->batch_put(slice->batch, entry->key, buf_bytes(&slice->value));
     self->reclaim.spent += entry->size;
@@ -309,7 +309,7 @@ static enum kv_err write_moved_values(const struct slice *slice, struct buf *err
     return DURABLE_STEP(values_moved, self->kv.ops->write(&self->kv, slice->batch, error));
 }
 
-static enum kv_err write_slice(struct values_kv *self, const struct value_file *file,
+static enum kv_err write_slice(struct values_kv *self, const struct blob_file *file,
                                struct buf *error)
 {
     struct slice slice = {.self = self, .file = *file};
@@ -328,20 +328,20 @@ static enum kv_err write_slice(struct values_kv *self, const struct value_file *
 static enum kv_err move_values(struct values_kv *self, struct buf *error)
 {
     struct value_reclaim *reclaim = &self->reclaim;
-    struct value_file *file = value_files_find(&self->files, reclaim->file);
-    ASSERT(file != NULL && file->retired_at == 0 && file != value_files_last(&self->files));
+    struct blob_file *file = blob_files_find(&self->files, reclaim->file);
+    ASSERT(file != NULL && file->retired_at == 0 && file != blob_files_last(&self->files));
     uint64_t replaced = reclaim->replaced;
     uint64_t deleted = reclaim->deleted;
     enum kv_err err = write_slice(self, file, error);
     /* Moving values replaces no values of clients. */
     reclaim->replaced = replaced;
     reclaim->deleted = deleted;
-    file = value_files_find(&self->files, reclaim->file);
+    file = blob_files_find(&self->files, reclaim->file);
     if (err == KV_OK && reclaim->end > 0)
         return KV_OK;
     reclaim->file = 0;
     if (err == KV_OK) {
-        value_files_retire(&self->files, file);
+        blob_files_retire(&self->files, file);
     } else if (err == KV_FULL && self->write_err == KV_OK) {
         /* The living values need more space than is free. Other files may have none. */
         file->checked_at = replaced + deleted;
@@ -363,7 +363,7 @@ enum kv_err value_reclaim_slice(struct values_kv *self, bool *more, struct buf *
         else
             err = examine_next_file(self, more, error);
     }
-    if (self->is_durable && err == KV_OK && value_files_delete_retired(&self->files))
+    if (self->is_durable && err == KV_OK && blob_files_delete_retired(&self->files))
         *more = true;
     return err;
 }

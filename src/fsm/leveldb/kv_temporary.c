@@ -291,7 +291,7 @@ static void reclaim(struct kv *kv, struct bytes first, struct bytes last)
 
 static enum kv_err reclaim_values(struct kv *kv, bool *more, struct buf *error)
 {
-    (void)kv; /* there are no value files */
+    (void)kv; /* there are no blob files */
     (void)error;
     *more = false;
     return KV_OK;

@@ -9,7 +9,7 @@
  * before the next one (L2). So if a later batch follows an invalid record, the record was synced,
  * and the file is damaged. If the invalid record is in the last batch, the batch was probably never
  * synced, and its tail is torn. If it was synced nevertheless, the applied index in LevelDB is now
- * lower than the snapshot mark in the write-ahead log, and the start detects the loss (L4).
+ * lower than the flushed index in the write-ahead log, and the start detects the loss (L4).
  *
  *   log    := block*                       32768 bytes each, the last one shorter
  *   block  := record* zeros                zeros if fewer than 7 bytes are left

@@ -11,7 +11,7 @@
 #include "fsm/store/store_state.h"
 
 enum {
-    LARGE_VALUE_MIN = 512, /* kv_values.h stores such values in value files */
+    LARGE_VALUE_MIN = 512, /* kv_values.h stores such values in blob files */
     POINTER_SIZE = 40,     /* what LevelDB then has instead of the value, approximately */
 };
 
@@ -36,15 +36,15 @@ static void add_row(const struct kv_ops *ops, struct kv_batch *batch, const stru
         ops->batch_put(batch, item->key, item->value);
 }
 
-/* True for a large element, such as a chunk of a long string. Its value is stored in a value
+/* True for a large element, such as a chunk of a long string. Its value is stored in a blob
  * file. */
 static bool is_large_element(const struct tree_item *item)
 {
     return item->key.data[0] == ROW_KIND_ELEMENT && item->value.size >= LARGE_VALUE_MIN;
 }
 
-/* Returns how many bytes of the row LevelDB does not get, because they are in a value file. */
-static size_t size_in_value_file(const struct tree_item *item)
+/* Returns how many bytes of the row LevelDB does not get, because they are in a blob file. */
+static size_t size_in_blob_file(const struct tree_item *item)
 {
     bool is_large = item->value.size >= LARGE_VALUE_MIN &&
                     (item->key.data[0] != ROW_KIND_KEY || row_value_is_string(item->value));
@@ -55,7 +55,7 @@ static size_t size_in_value_file(const struct tree_item *item)
  *
  * Most rows are added in descending key order. LevelDB's memtable is a skip list, and searches the
  * place of each row from the beginning. So it accepts rows in descending order in half the time of
- * rows in ascending order. Large elements are added in ascending order, because a value file stores
+ * rows in ascending order. Large elements are added in ascending order, because a blob file stores
  * them in the order of the batch, and they are read in ascending order. */
 static size_t add_rows(const struct kv_ops *ops, struct kv_batch *batch,
                        struct store_frozen *frozen)
@@ -66,7 +66,7 @@ static size_t add_rows(const struct kv_ops *ops, struct kv_batch *batch,
     struct tree_cursor cursor = tree_last(rows);
     frozen->values_size = 0;
     for (; tree_previous(&cursor, &item); count++) {
-        frozen->values_size += size_in_value_file(&item);
+        frozen->values_size += size_in_blob_file(&item);
         if (is_large_element(&item))
             large_count++;
         else
@@ -210,7 +210,7 @@ static void release_flushed_rows(struct store *store, size_t row_count)
     buf_free(&frozen->receipt_rows);
 }
 
-/* The flushed index advances only here, after the batch is durable, because the snapshot mark in
+/* The flushed index advances only here, after the batch is durable, because the flushed index in
  * the WAL follows it (L3). */
 enum store_err store_flush_end(struct store *store, struct store_flush *flush)
 {

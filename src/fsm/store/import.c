@@ -289,8 +289,8 @@ void store_import_write(struct store_import *import, struct bytes rows)
 }
 
 /* Returns whether the received rows may replace the rows of this store. They must be newer, because
- * neither the applied index nor the mark may decrease (L3). If the rows of this store are lost, any
- * received rows may replace them. */
+ * neither the applied index nor the logged flushed index may decrease (L3). If the rows of this
+ * store are lost, any received rows may replace them. */
 static bool may_replace_rows(const struct store *store, uint64_t index)
 {
     return index > store->applied.index || store->phase == STORE_PHASE_FAILED;

@@ -19,9 +19,10 @@
  * durable.
  *
  * The store flushes nothing from the finish step until the import was adopted or abandoned. During
- * this time, CURRENT may name the new generation, so no mark may rise above its index (L3). Once
- * the new generation is published, the store also begins no reads, exports or maintenance. So the
- * jobs that use the old generation end, and the store can switch to the new one.
+ * this time, CURRENT may name the new generation, so no logged flushed index may rise above its
+ * index (L3). Once the new generation is published, the store also begins no reads, exports or
+ * maintenance. So the jobs that use the old generation end, and the store can switch to the new
+ * one.
  *
  * The receiver verifies the checksums of frames. The import verifies the structure: complete rows,
  * only puts, keys that ascend over the whole stream, and none of the store's own M rows. */

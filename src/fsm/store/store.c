@@ -123,8 +123,8 @@ static enum store_err create_first_generation(struct store *store, struct bytes 
  * in the page cache. LevelDB treats them as durable. When it opens, it writes the content of its
  * logs to synced tables and lists these in a new, synced MANIFEST. Then it renames CURRENT, but
  * does not sync the directory. A power cut could therefore restore the old CURRENT, and with it
- * only the part of the old logs that is on the disk. The rows would then be behind the snapshot
- * mark, or lack entries before those that were flushed later (L2, L3). */
+ * only the part of the old logs that is on the disk. The rows would then be behind the logged
+ * flushed index, or lack entries before those that were flushed later (L2, L3). */
 static enum store_err sync_recovered_rows(const struct store *store, struct buf *error)
 {
     struct disk *disk = store->dir.disk;
@@ -387,7 +387,7 @@ size_t store_buffered_bytes(const struct store *store)
 }
 
 /* LevelDB writes each small row twice: first to its log, and later to a table, while the log still
- * exists. A large value is written once to a value file, and the rest of its share is left for
+ * exists. A large value is written once to a blob file, and the rest of its share is left for
  * moving living values. */
 uint64_t store_disk_space_needed(const struct store *store)
 {

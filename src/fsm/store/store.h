@@ -223,7 +223,7 @@ struct store_read {
     size_t rows_max;  /* maximum number of rows of a range; at least 1 */
     size_t bytes_max; /* a range ends with the row that makes it this large; not 0 */
     /* True: of a large value, the rows of a range may contain only the first KV_HEAD_SIZE bytes.
-     * This saves reading it from a value file. */
+     * This saves reading it from a blob file. */
     bool heads_only;
     /* True: the caller needs no more than rows_max rows, so a result with so many is complete. The
      * read then does not search the next row, before which many tombstones may lie. */
@@ -264,7 +264,7 @@ void store_read_fini(struct store_read *read);
  * store_find_buffered_row returns STORE_UNKNOWN for the key. */
 MUST_USE enum kv_now store_read_now(struct store *store, struct bytes key, struct buf *value);
 
-/* Returns true if the newest K row of a key is in a value file, and its head is known without any
+/* Returns true if the newest K row of a key is in a blob file, and its head is known without any
  * read (kv_ops.head_now). */
 MUST_USE bool store_find_head(const struct store *store, struct bytes key, struct bytes *head,
                               uint64_t *value_size);

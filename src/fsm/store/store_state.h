@@ -36,8 +36,8 @@ enum store_phase {
 /* What the store must not do while an import publishes and adopts new rows (import.h). */
 enum store_hold {
     STORE_HOLD_NONE,
-    /* No flushes: CURRENT may name the new generation, so the snapshot mark must not rise above the
-     * index of that generation (L3). */
+    /* No flushes: CURRENT may name the new generation, so the logged flushed index must not rise
+     * above the index of that generation (L3). */
     STORE_HOLD_FLUSHES,
     /* No jobs at all: CURRENT names the new generation, and the store switches to it when the last
      * job that uses the old one has ended. */
@@ -53,7 +53,7 @@ struct store_frozen {
     bool edits_name_garbage;
     struct buf receipt_rows; /* see receipts_take_changes */
     struct meta meta;        /* the log position of LevelDB after the flush */
-    size_t values_size;      /* set by the job: the bytes that go to value files */
+    size_t values_size;      /* set by the job: the bytes that go to blob files */
 };
 
 enum work_kind {
@@ -96,7 +96,7 @@ struct store_preparation {
 /* The rows in LevelDB's memory, which LevelDB would have to replay at its next opening. */
 struct memtable_estimate {
     size_t size;
-    size_t values_size;   /* bytes in value files to which these rows point */
+    size_t values_size;   /* bytes in blob files to which these rows point */
     size_t busy_size_max; /* store_options.busy_memtable_size_max */
 };
 
@@ -146,7 +146,7 @@ struct store {
     bool sweep_pending;
     bool sweep_again; /* new G rows became durable after the current pass had begun */
     struct sweep sweep;
-    bool values_pending;   /* value files may have dead values */
+    bool values_pending;   /* blob files may have dead values */
     uint64_t values_at_ms; /* earliest time of the next slice that moves values */
     struct work work;
     struct store_counters counters;

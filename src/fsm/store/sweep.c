@@ -146,7 +146,7 @@ static void extend_deleted_range(struct sweep *sweep, struct bytes key, size_t v
 }
 
 /* Deletes the T row of a K row that is being deleted, and adds G rows for its E rows. The expiry
- * of a string is in the head of the value, so the value is not read from a value file. Returns
+ * of a string is in the head of the value, so the value is not read from a blob file. Returns
  * false after an error of the iterator. */
 static bool delete_dependent_rows(struct slice *slice, struct bytes key, struct bytes value)
 {

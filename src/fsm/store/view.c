@@ -141,7 +141,7 @@ static enum row_step take_stored_row(struct view_cursor *own, struct bytes *key,
         export->err = store_check_row_sizes(*key, *value, &export->error);
     } else {
         end_stored_rows(own);
-        ASSERT(export->err != STORE_OK); /* The row exists, so its value file is unreadable. */
+        ASSERT(export->err != STORE_OK); /* The row exists, so its blob file is unreadable. */
     }
     return export->err == STORE_OK ? ROW_STEP_ROW : ROW_STEP_FAILED;
 }

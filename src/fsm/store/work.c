@@ -27,7 +27,7 @@ enum {
     /* Pause between two slices that move living values, each of at most about 16 MiB. It limits
      * their share of the disk's throughput. */
     VALUES_PAUSE_MS = 100,
-    /* Value files are also examined without a flush. If another program fills the disk, writes are
+    /* Blob files are also examined without a flush. If another program fills the disk, writes are
      * refused, so no flush may follow, although the files have dead values. */
     VALUES_PERIOD_MS = 10000,
 };
@@ -106,7 +106,7 @@ void store_handle_error(struct store *store, enum store_err err, const struct bu
         return;
     mark_leveldb_failed(store, err, error);
     schedule_open(store);
-    /* After LevelDB is opened again, value files are deleted only after a batch was written. On a
+    /* After LevelDB is opened again, blob files are deleted only after a batch was written. On a
      * full disk writes are refused, so no new row would cause that flush. */
     store->is_doubted |= err == STORE_FULL;
     /* LevelDB needs disk space to open. If it cannot be opened, it cannot be read either. So it

@@ -34,8 +34,8 @@ struct durable_state {
 void durability_capture(const struct cluster_state *cluster, uint64_t since_us, uint64_t written,
                         struct durable_point *out);
 
-/* Sets *out to the committed writes of one shard, which this node leads. For the home of a client,
- * which has the replies to all its writes, and asks one shard after the other. */
+/* Sets *out to the committed writes of one shard, which this node leads. For the origin node of a
+ * client, which has the replies to all its writes, and asks one shard after the other. */
 void durability_capture_shard(const struct cluster_state *cluster, uint32_t shard,
                               struct durable_point *out);
 

@@ -42,7 +42,8 @@ static bool parse_failover(struct call *c, struct failover *failover)
 
 static bool is_better(const struct raft_peer_status *a, const struct raft_peer_status *b)
 {
-    return a->sickness != b->sickness ? a->sickness < b->sickness : a->match > b->match;
+    return a->health_level != b->health_level ? a->health_level < b->health_level
+                                              : a->match > b->match;
 }
 
 /* Finds the voter that becomes the leader: the one at the given address, or the healthiest

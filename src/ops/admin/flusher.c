@@ -1,23 +1,23 @@
 #include "ops/admin/flusher.h"
 
 #include "base/util/mem.h"
-#include "raft/group/agenda.h"
+#include "raft/group/active_set.h"
 
 void flusher_init(struct flusher *flusher, const struct cluster_state *cluster)
 {
     *flusher = (struct flusher){.cluster = cluster,
-                                .marks_wanted =
+                                .flushed_wanted =
                                     mem_zero(cluster->replicas->shard_count * sizeof(uint64_t))};
 }
 
 void flusher_fini(struct flusher *flusher)
 {
-    mem_free(flusher->marks_wanted);
+    mem_free(flusher->flushed_wanted);
 }
 
 void flusher_flush_shard(struct flusher *flusher, uint32_t shard)
 {
-    flusher->marks_wanted[shard] = shard_applied_index(cluster_shard(flusher->cluster, shard));
+    flusher->flushed_wanted[shard] = shard_applied_index(cluster_shard(flusher->cluster, shard));
     shard_request_turn(cluster_shard(flusher->cluster, shard));
 }
 
@@ -29,12 +29,13 @@ void flusher_flush_all(struct flusher *flusher)
 
 bool flusher_needs_flush(struct flusher *flusher, uint32_t shard)
 {
-    uint64_t *wanted = &flusher->marks_wanted[shard];
+    uint64_t *wanted = &flusher->flushed_wanted[shard];
     if (*wanted == 0)
         return false;
-    /* Otherwise the mark could never reach the index, and the shard would flush all the time. */
+    /* Otherwise the logged flushed index could never reach the index, and the shard would flush all
+     * the time. */
     ASSERT(*wanted <= shard_applied_index(cluster_shard(flusher->cluster, shard)));
-    if (shard_status(cluster_shard(flusher->cluster, shard)).mark >= *wanted)
+    if (shard_status(cluster_shard(flusher->cluster, shard)).logged_flushed >= *wanted)
         *wanted = 0;
     return *wanted != 0;
 }
@@ -42,7 +43,7 @@ bool flusher_needs_flush(struct flusher *flusher, uint32_t shard)
 bool flusher_is_active(const struct flusher *flusher)
 {
     for (uint32_t id = 0; id < flusher->cluster->replicas->shard_count; id++) {
-        if (flusher->marks_wanted[id] != 0)
+        if (flusher->flushed_wanted[id] != 0)
             return true;
     }
     return false;

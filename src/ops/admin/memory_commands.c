@@ -8,7 +8,7 @@
 #include "commands/core/help.h"
 #include "commands/generic/generic_commands.h"
 #include "commands/lua/engine.h"
-#include "data/keyspace/hot.h"
+#include "data/keyspace/cache.h"
 #include "exec/commands/eval.h"
 #include "exec/state/counters.h"
 #include "ops/admin/memory_report.h"

@@ -194,7 +194,7 @@ static const char *begin_leadership_transfer(const struct cluster_state *cluster
         return "is a learner and cannot lead";
     if (!membership_can_reach(cluster->membership, cluster->now->boot_us, to))
         return "is not reachable";
-    if (peer.sickness != SICKNESS_NONE)
+    if (peer.health_level != HEALTH_OK)
         return IS_SICK;
     switch (shard_transfer_leadership(cluster_shard(cluster, shard), cluster->now->boot_us, to)) {
     case RAFT_OK:
@@ -216,8 +216,8 @@ static const char *begin_leadership_transfer(const struct cluster_state *cluster
     UNREACHABLE();
 }
 
-/* Replies to RAFT TRANSFER. OK means only that the transfer has begun: the other node still has to
- * win an election. */
+/* Replies to RAFT TRANSFER. OK means only that the leadership transfer has begun: the other node
+ * still has to win an election. */
 static void reply_transfer(const struct cluster_state *cluster, struct call *c, uint32_t shard,
                            uint64_t to, const char *error)
 {
@@ -226,7 +226,7 @@ static void reply_transfer(const struct cluster_state *cluster, struct call *c, 
         reply_ok(&c->reply);
     else if (error == IS_SICK && find_other_member(cluster, shard, to, &peer))
         call_error(c, "ERR shard %u: node %llu %s: %s", shard, (ull)to, error,
-                   sickness_text(peer.sickness));
+                   health_level_text(peer.health_level));
     else
         call_error(c, "ERR shard %u: node %llu %s", shard, (ull)to, error);
 }

@@ -2,7 +2,7 @@
  * tools use the fields aof_* of Redis, which describe the write-ahead log here. */
 #include "ops/admin/storage_metrics.h"
 
-#include "exec/catalog/upstream_records.h"
+#include "exec/catalog/upstream_entries.h"
 #include "fsm/store/store_metrics.h"
 
 /* ---- the log ---- */

@@ -19,7 +19,7 @@ struct archive;
 struct exec;
 struct watermarks;
 
-/* The cluster has one record for each kind of reader, with the time of its last use. */
+/* The cluster has one catalog entry for each kind of reader, with the time of its last use. */
 enum archive_kind {
     ARCHIVE_FOR_BACKUP, /* needs the entries */
     ARCHIVE_FOR_STREAM, /* needs the entries, and C rows in them */
@@ -33,9 +33,9 @@ enum { ARCHIVE_KIND_COUNT = ARCHIVE_FOR_STREAM + 1 };
 const char *archive_refusal(const struct archive *archive);
 
 /* Turns the archive on, or keeps it on for `archive-keep` from now. Call it at each use: it is
- * O(1), and submits a record write at most once a minute. Returns whether the archive is *ready*:
+ * O(1), and submits a catalog write at most once a minute. Returns whether the archive is *ready*:
  *
- *   - this node has applied the record, and
+ *   - this node has applied the catalog entry, and
  *   - for ARCHIVE_FOR_STREAM, the last applied entry of each shard was written with the stream on.
  *
  * So a cut that begins after `true` can be continued by a reader. While the result is false, call

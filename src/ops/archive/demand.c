@@ -1,7 +1,8 @@
 /* Decides for which shards the archive is on, and switches the change stream.
  *
- * The records of the readers decide both. But they belong to shard 0, which this node may apply
- * later than other shards. So the archive of a shard is also on while the records may be outdated:
+ * The catalog entries of the readers decide both. But they belong to shard 0, which this node may
+ * apply later than other shards. So the archive of a shard is also on while the catalog entries may
+ * be outdated:
  *
  *   - after a start that has found files, until shard 0 has caught up, and
  *   - when entries of the shard begin to have C rows, until shard 0 has passed their time.
@@ -14,7 +15,7 @@
 #include "exec/state/change_stream.h"
 #include "ops/archive/internal.h"
 #include "ops/cut/watermarks.h"
-#include "raft/group/agenda.h"
+#include "raft/group/active_set.h"
 
 enum {
     RENEW_MAX_US = 60 * 1000 * 1000,
@@ -28,17 +29,19 @@ static struct bytes name_of_kind(enum archive_kind kind)
     return kind == ARCHIVE_FOR_BACKUP ? BYTES_LITERAL("backup") : BYTES_LITERAL("stream");
 }
 
-/* ---- the records ---- */
+/* ---- the catalog entries ---- */
 
-/* No record is ever deleted, so a deletion only means that the rows of shard 0 are replaced. */
-static void apply_record(void *context, const struct record *record)
+/* No catalog entry is ever deleted, so a deletion only means that the rows of shard 0 are
+ * replaced. */
+static void apply_catalog_entry(void *context, const struct catalog_entry *catalog_entry)
 {
     struct archive *archive = context;
-    for (int kind = 0; kind < ARCHIVE_KIND_COUNT && record->exists; kind++) {
-        if (bytes_equal(buf_bytes(&record->name), name_of_kind((enum archive_kind)kind)))
-            archive->demand.records[kind] = reader_record_parse(buf_bytes(&record->data));
+    for (int kind = 0; kind < ARCHIVE_KIND_COUNT && catalog_entry->exists; kind++) {
+        if (bytes_equal(buf_bytes(&catalog_entry->name), name_of_kind((enum archive_kind)kind)))
+            archive->demand.reader_entries[kind] =
+                reader_entry_parse(buf_bytes(&catalog_entry->data));
     }
-    const struct reader_record *stream = &archive->demand.records[ARCHIVE_FOR_STREAM];
+    const struct reader_entry *stream = &archive->demand.reader_entries[ARCHIVE_FOR_STREAM];
     if (stream->written_us != 0)
         change_stream_set(archive->options.exec,
                           (struct change_stream_setting){.version = stream->written_us,
@@ -47,8 +50,9 @@ static void apply_record(void *context, const struct record *record)
 
 void archive_open_demand(struct archive *archive)
 {
-    record_owner_set_handler(exec_record_owner(archive->options.exec), RECORD_READER,
-                             (struct record_handler){.apply = apply_record, .context = archive});
+    catalog_owner_set_handler(
+        exec_catalog_owner(archive->options.exec), CATALOG_READER,
+        (struct catalog_handler){.apply = apply_catalog_entry, .context = archive});
     REPLICAS_FOR_EACH(archive->options.replicas, id)
         archive->demand.had_files |= archive->shards[id].files.count > 0;
     archive_observe(archive, archive->options.keep_us);
@@ -59,7 +63,7 @@ static uint64_t renewal_interval_us(const struct archive *archive)
     return archive->keep_us / 8 < RENEW_MAX_US ? archive->keep_us / 8 : RENEW_MAX_US;
 }
 
-/* The last use may be one interval later than the time in the record. */
+/* The last use may be one interval later than the time in the catalog entry. */
 static uint64_t lifetime_us(const struct archive *archive)
 {
     return archive->keep_us + renewal_interval_us(archive);
@@ -68,7 +72,7 @@ static uint64_t lifetime_us(const struct archive *archive)
 bool archive_has_reader(const struct archive *archive, enum archive_kind kind)
 {
     return archive->keep_us != 0 &&
-           archive->options.now->wall_us < archive->demand.records[kind].until_us;
+           archive->options.now->wall_us < archive->demand.reader_entries[kind].until_us;
 }
 
 /* ---- using the archive ---- */
@@ -81,25 +85,25 @@ const char *archive_refusal(const struct archive *archive)
                                  : NULL;
 }
 
-static void submit_record(struct archive *archive, enum archive_kind kind, bool is_use)
+static void submit_catalog_entry(struct archive *archive, enum archive_kind kind, bool is_use)
 {
-    struct record_writer *writer = record_owner_writer(exec_record_owner(archive->options.exec));
+    struct catalog_writer *writer = catalog_owner_writer(exec_catalog_owner(archive->options.exec));
     uint64_t now_us = archive->options.now->boot_us, last_us = archive->demand.submitted_us[kind];
     if ((last_us != 0 && now_us - last_us < RESUBMIT_US) ||
-        record_writer_find(writer, name_of_kind(kind), 0) != NULL)
+        catalog_writer_find(writer, name_of_kind(kind), 0) != NULL)
         return;
     archive->demand.submitted_us[kind] = now_us;
     struct buf argument = {0};
-    record_change_append_reader(&argument, name_of_kind(kind), lifetime_us(archive), is_use);
-    record_write_release(record_writer_submit(writer, RECORD_CHANGE_READER, name_of_kind(kind),
-                                              buf_bytes(&argument), NULL));
+    catalog_change_append_reader(&argument, name_of_kind(kind), lifetime_us(archive), is_use);
+    catalog_write_release(catalog_writer_submit(writer, CATALOG_CHANGE_READER, name_of_kind(kind),
+                                                buf_bytes(&argument), NULL));
     buf_free(&argument);
 }
 
 /* An entry from before since_us proves nothing: its leader may have turned the stream off since. */
 static bool is_stream_on_everywhere(const struct archive *archive)
 {
-    uint64_t since_us = archive->demand.records[ARCHIVE_FOR_STREAM].since_us;
+    uint64_t since_us = archive->demand.reader_entries[ARCHIVE_FOR_STREAM].since_us;
     REPLICAS_FOR_EACH(archive->options.replicas, id) {
         const struct archive_shard *as = &archive->shards[id];
         if (as->seen.on_since_us == 0 || shard_watermark_us(as->shard) < since_us)
@@ -111,18 +115,18 @@ static bool is_stream_on_everywhere(const struct archive *archive)
 bool archive_use(struct archive *archive, enum archive_kind kind)
 {
     ASSERT(archive_refusal(archive) == NULL);
-    const struct reader_record *record = &archive->demand.records[kind];
+    const struct reader_entry *catalog_entry = &archive->demand.reader_entries[kind];
     uint64_t now_us = archive->options.now->wall_us, interval_us = renewal_interval_us(archive);
     bool is_ready = archive_has_reader(archive, kind);
     if (is_ready && kind == ARCHIVE_FOR_STREAM && !is_stream_on_everywhere(archive)) {
         watermarks_request(archive->options.watermarks, UINT64_MAX);
         is_ready = false;
     }
-    /* While the stream is not ready, each write of the record also raises the highest watermark.
-     * This is necessary if the log time is ahead of the wall clock. */
-    if (!is_ready || now_us >= record->used_us + interval_us ||
-        now_us + interval_us >= record->until_us)
-        submit_record(archive, kind, true);
+    /* While the stream is not ready, each write of the catalog entry also raises the highest
+     * watermark. This is necessary if the log time is ahead of the wall clock. */
+    if (!is_ready || now_us >= catalog_entry->used_us + interval_us ||
+        now_us + interval_us >= catalog_entry->until_us)
+        submit_catalog_entry(archive, kind, true);
     return is_ready;
 }
 
@@ -142,26 +146,26 @@ bool archive_entry_has_changes(const struct entry *entry)
 
 /* ---- each turn ---- */
 
-/* Applies a lower archive-keep to the records. Only one node does this, because the configuration
- * files of the nodes may differ. */
-static void shorten_records(struct archive *archive)
+/* Applies a lower archive-keep to the catalog entries. Only one node does this, because the
+ * configuration files of the nodes may differ. */
+static void shorten_catalog_entries(struct archive *archive)
 {
     if (shard_lead_term(archive->shards[0].shard) == 0)
         return;
     for (int kind = 0; kind < ARCHIVE_KIND_COUNT; kind++) {
-        const struct reader_record *record = &archive->demand.records[kind];
-        if (record->until_us > archive->options.now->wall_us &&
-            record->until_us > record->used_us + lifetime_us(archive))
-            submit_record(archive, (enum archive_kind)kind, false);
+        const struct reader_entry *catalog_entry = &archive->demand.reader_entries[kind];
+        if (catalog_entry->until_us > archive->options.now->wall_us &&
+            catalog_entry->until_us > catalog_entry->used_us + lifetime_us(archive))
+            submit_catalog_entry(archive, (enum archive_kind)kind, false);
     }
 }
 
-/* The handler of the records runs somewhat later than their entries are applied. */
+/* The handler of the catalog entries runs somewhat later than their entries are applied. */
 static void update_known_state(struct archive *archive)
 {
     struct archive_demand *demand = &archive->demand;
     const struct shard *first = archive->shards[0].shard;
-    if (record_owner_applied_index(exec_record_owner(archive->options.exec)) < demand->next.index)
+    if (catalog_owner_applied_index(exec_catalog_owner(archive->options.exec)) < demand->next.index)
         return;
     demand->known = demand->next;
     demand->next = (struct archive_records_state){
@@ -200,8 +204,8 @@ static bool examine_entries(struct archive_shard *as)
     return true;
 }
 
-/* Returns whether the records may lack a reader that other nodes know. */
-static bool may_lack_record(struct archive *archive, const struct archive_shard *as)
+/* Returns whether the catalog entries may lack a reader that other nodes know. */
+static bool may_lack_catalog_entry(struct archive *archive, const struct archive_shard *as)
 {
     if (archive->keep_us == 0)
         return false;
@@ -218,15 +222,15 @@ void archive_observe(struct archive *archive, uint64_t keep_us)
 {
     archive->keep_us = archive->options.is_memory_only ? 0 : keep_us;
     update_known_state(archive);
-    shorten_records(archive);
+    shorten_catalog_entries(archive);
     bool has_reader = archive_has_reader(archive, ARCHIVE_FOR_BACKUP) ||
                       archive_has_reader(archive, ARCHIVE_FOR_STREAM);
     if (has_reader && !archive->shards[0].is_on)
-        agenda_request_turn_of_all(archive->options.replicas->agenda);
-    AGENDA_FOR_EACH(archive->options.replicas, id) {
+        active_set_request_turn_of_all(archive->options.replicas->active_set);
+    ACTIVE_SET_FOR_EACH(archive->options.replicas, id) {
         struct archive_shard *as = &archive->shards[id];
         archive->progress += examine_entries(as);
-        bool is_needed = has_reader || may_lack_record(archive, as);
+        bool is_needed = has_reader || may_lack_catalog_entry(archive, as);
         if (is_needed && !as->is_on)
             archive_turn_on(as);
         else if (!is_needed && as->is_on)

@@ -28,11 +28,11 @@ struct archive_shard {
     uint64_t failing_since_us; /* in microseconds since boot; 0: the last write has succeeded */
 };
 
-/* The records of the readers, as far as this node has applied them (demand.c). */
+/* The catalog entries of the readers, as far as this node has applied them (demand.c). */
 struct archive_demand {
-    struct reader_record records[ARCHIVE_KIND_COUNT]; /* all zero: there is none */
-    uint64_t submitted_us[ARCHIVE_KIND_COUNT];        /* in microseconds since boot */
-    /* The state of shard 0 that `records` include, and one that they will include next. */
+    struct reader_entry reader_entries[ARCHIVE_KIND_COUNT]; /* all zero: there is none */
+    uint64_t submitted_us[ARCHIVE_KIND_COUNT];              /* in microseconds since boot */
+    /* The state of shard 0 that `reader_entries` include, and one that they will include next. */
     struct archive_records_state {
         uint64_t index, watermark_us;
         bool has_caught_up;

@@ -1,21 +1,22 @@
-/* Decides which entries are written to the files, and which files are deleted.
+/* Decides which entries are written to the files, and which files are deleted (L3).
  *
- *      log start <= mark <= synced_index of the archive <= applied, and synced by the WAL     (L3)
+ *      log start <= logged flushed <= synced_index of the archive <= applied, and synced by the WAL
  *
  * The shard keeps its log above synced_index, so a crash loses no entry: it is in a synced file or
  * still in the WAL. So entries need not be written before a flush waits for them, and an unsynced
  * part of a file is never needed. No file is appended to after an error or a restart. The next file
  * begins at the log start instead, and may overlap the last one.
  *
- * A slow disk delays the mark, and so at last the writes of clients (back-pressure). A disk that
- * fails or does not respond does this only for STALL_US. Then the archive gets a gap instead. */
+ * A slow disk delays the logged flushed index, and so at last the writes of clients
+ * (back-pressure). A disk that fails or does not respond does this only for STALL_US. Then the
+ * archive gets a gap instead. */
 #include <string.h>
 
 #include "base/util/mutants.h"
 #include "base/util/steps.h"
 #include "ops/archive/internal.h"
 #include "ops/cut/watermarks.h"
-#include "raft/group/agenda.h"
+#include "raft/group/active_set.h"
 
 enum {
     JOB_SIZE = 4 << 20, /* a job is due with so many bytes, and takes no further entry then */
@@ -48,7 +49,7 @@ static void begin_at_log_start(struct archive_shard *as)
 }
 
 /* The archive begins with the oldest entry in memory, because this node may have applied entries
- * that a reader needs before it has applied the record of the reader. */
+ * that a reader needs before it has applied the catalog entry of the reader. */
 void archive_turn_on(struct archive_shard *as)
 {
     as->is_on = true;
@@ -124,7 +125,8 @@ static void end_job(struct job *job)
     struct archive_writer *writer = &archive->writer;
     struct archive_shard *as = &archive->shards[writer->shard];
     writer->is_busy = false;
-    shard_request_turn(as->shard); /* Its mark may rise, and the next job may be due. */
+    /* Its logged flushed index may rise, and the next job may be due. */
+    shard_request_turn(as->shard);
     if (writer->write.err != DISK_OK)
         note_failure(archive, as);
     else if (writer->write.entries.size > 0)
@@ -325,10 +327,10 @@ static void submit_due_job(struct archive *archive, struct archive_space space)
     ASSERT(writer->is_busy); /* The worker has no other jobs. */
 }
 
-/* While no active shard has an archive, the next review is early enough for any job. */
+/* While no active shard has an archive, the next periodic scan is early enough for any job. */
 static bool may_have_job(const struct archive *archive)
 {
-    AGENDA_FOR_EACH(archive->options.replicas, id) {
+    ACTIVE_SET_FOR_EACH(archive->options.replicas, id) {
         if (archive->shards[id].is_on || archive->shards[id].files.count > 0)
             return true;
     }
@@ -341,7 +343,7 @@ void archive_continue(struct archive *archive, struct archive_space space)
     archive_free_parked_streams(archive, now_us - min_of(now_us, PARKED_MAX_US));
     if (!archive->writer.is_busy && now_us >= archive->writer.retry_us && may_have_job(archive))
         submit_due_job(archive, space);
-    AGENDA_FOR_EACH(archive->options.replicas, id) {
+    ACTIVE_SET_FOR_EACH(archive->options.replicas, id) {
         if (archive->shards[id].is_on)
             update_kept_log(archive, &archive->shards[id]);
     }

@@ -257,12 +257,14 @@ static void log_command(struct call *c)
 /* Nothing waits for the write: if it fails, INFO shows an older time. */
 static void record_backup(const struct backups *backups, uint64_t time_us)
 {
-    struct record_writer *writer = record_owner_writer(exec_record_owner(backups->cluster->exec));
+    struct catalog_writer *writer =
+        catalog_owner_writer(exec_catalog_owner(backups->cluster->exec));
     uint8_t argument[sizeof(time_us)];
     put_le64(argument, time_us);
-    if (record_writer_count(writer, RECORD_CHANGE_BACKUP) < BACKUPS_MAX)
-        record_write_release(record_writer_submit(writer, RECORD_CHANGE_BACKUP, BYTES_LITERAL(""),
-                                                  bytes_of(argument, sizeof(argument)), NULL));
+    if (catalog_writer_count(writer, CATALOG_CHANGE_BACKUP) < BACKUPS_MAX)
+        catalog_write_release(catalog_writer_submit(writer, CATALOG_CHANGE_BACKUP,
+                                                    BYTES_LITERAL(""),
+                                                    bytes_of(argument, sizeof(argument)), NULL));
 }
 
 static void end_command(struct call *c)
@@ -347,8 +349,8 @@ static void collect(void *context, struct metric_output *out)
     const struct backups *backups = context;
     struct backup_values values = {0};
     struct bytes data;
-    if (records_find_applied(exec_records(backups->cluster->exec), RECORD_BACKUP, BYTES_LITERAL(""),
-                             &data) &&
+    if (catalog_find_applied(exec_catalog(backups->cluster->exec), CATALOG_BACKUP,
+                             BYTES_LITERAL(""), &data) &&
         data.size == sizeof(uint64_t))
         values.last_time_s = get_le64(data.data) / 1000000;
     for (size_t i = 0; i < BACKUPS_MAX; i++)

@@ -7,15 +7,15 @@
 /* A kind that is not listed describes what the old cluster was doing: a pause, the readers of its
  * archive, its last backup, or the master that it followed. A restored cluster that followed this
  * master would lose the restored data with its first full synchronization. */
-static bool is_inherited(enum record_kind kind)
+static bool is_inherited(enum catalog_kind kind)
 {
-    return kind == RECORD_USER || kind == RECORD_LIBRARY || kind == RECORD_SCRIPT ||
-           kind == RECORD_SETTING || kind == RECORD_ACCESS_KEY;
+    return kind == CATALOG_USER || kind == CATALOG_LIBRARY || kind == CATALOG_SCRIPT ||
+           kind == CATALOG_SETTING || kind == CATALOG_ACCESS_KEY;
 }
 
-/* The record of a script has the log index at which it was stored, and the script of EVAL with the
- * lowest index is deleted first (fsm/store/FORMAT.md). The new log begins at index 1 again. With
- * their old indexes, the restored scripts would displace all new ones. */
+/* The catalog entry of a script has the log index at which it was stored, and the script of EVAL
+ * with the lowest index is deleted first (fsm/store/FORMAT.md). The new log begins at index 1
+ * again. With their old indexes, the restored scripts would displace all new ones. */
 static void reset_script_index(struct buf *data)
 {
     enum { INDEX_OFFSET = 1 };
@@ -23,20 +23,20 @@ static void reset_script_index(struct buf *data)
         put_le64(data->data + INDEX_OFFSET, 1);
 }
 
-static bool copy_records(const struct backup_restore *restore, struct dataset *walk)
+static bool copy_catalog(const struct backup_restore *restore, struct dataset *walk)
 {
-    struct dataset_record record;
+    struct dataset_catalog_entry entry;
     struct buf data = {0};
     enum row_step step;
-    while ((step = dataset_next_record(walk, &record)) == ROW_STEP_ROW) {
-        if (!is_inherited(record.kind))
+    while ((step = dataset_next_catalog_entry(walk, &entry)) == ROW_STEP_ROW) {
+        if (!is_inherited(entry.kind))
             continue;
         buf_clear(&data);
-        buf_append(&data, record.data);
-        if (record.kind == RECORD_SCRIPT)
+        buf_append(&data, entry.data);
+        if (entry.kind == CATALOG_SCRIPT)
             reset_script_index(&data);
-        if (!builder_add_record(restore->builder, (uint8_t)record.kind, record.name,
-                                buf_bytes(&data)))
+        if (!bulk_loader_add_catalog_entry(restore->loader, (uint8_t)entry.kind, entry.name,
+                                           buf_bytes(&data)))
             break;
     }
     buf_free(&data);
@@ -46,30 +46,31 @@ static bool copy_records(const struct backup_restore *restore, struct dataset *w
 static bool add_key(const struct backup_restore *restore, int database,
                     const struct dataset_key *key)
 {
-    struct builder *builder = restore->builder;
+    struct bulk_loader *loader = restore->loader;
     /* With other slots, the request of a token may belong to any shard. */
     if (database == KEYSPACE_TOKENS && restore->changes_slots)
-        return builder_add_token(builder, (struct slot_range){0, SLOT_COUNT - 1}, key->name,
-                                 key->row_value);
+        return bulk_loader_add_token(loader, (struct slot_range){0, SLOT_COUNT - 1}, key->name,
+                                     key->row_value);
     if (database == KEYSPACE_TOKENS)
-        return builder_add_token(builder, slot_map_initial_range(restore->shard_count, key->shard),
-                                 key->name, key->row_value);
+        return bulk_loader_add_token(loader,
+                                     slot_map_initial_range(restore->shard_count, key->shard),
+                                     key->name, key->row_value);
     if (keyspace_is_of_service(database))
-        return builder_add_service_key(builder, database, key->name, key->row_value);
-    return builder_add_key(builder, database, key->name, key->row_value);
+        return bulk_loader_add_service_key(loader, database, key->name, key->row_value);
+    return bulk_loader_add_key(loader, database, key->name, key->row_value);
 }
 
 static bool copy_key(const struct backup_restore *restore, struct dataset *walk, int database,
                      const struct dataset_key *key, uint64_t *size)
 {
-    struct builder *builder = restore->builder;
+    struct bulk_loader *loader = restore->loader;
     if (!add_key(restore, database, key))
         return false;
     struct bytes element, value;
     enum row_step step;
     *size += key->name.size + key->row_value.size;
     while ((step = dataset_next_element(walk, &element, &value)) == ROW_STEP_ROW) {
-        if (!builder_add_element(builder, element, value))
+        if (!bulk_loader_add_element(loader, element, value))
             return false;
         *size += element.size + value.size;
     }
@@ -100,12 +101,12 @@ bool backup_restore_finds_incomplete_import(struct row_source *const *sources, u
     bool is_incomplete = false;
     struct dataset *walk = dataset_new(sources, shard_count, 0);
     for (uint32_t shard = 0; shard < shard_count; shard++) {
-        struct dataset_record record;
+        struct dataset_catalog_entry entry;
         struct upstream_position position;
-        dataset_begin_records(walk, shard);
-        while (dataset_next_record(walk, &record) == ROW_STEP_ROW)
-            is_incomplete |= record.kind == RECORD_UPSTREAM_POSITION &&
-                             upstream_position_parse(record.data, &position) &&
+        dataset_begin_catalog(walk, shard);
+        while (dataset_next_catalog_entry(walk, &entry) == ROW_STEP_ROW)
+            is_incomplete |= entry.kind == CATALOG_UPSTREAM_POSITION &&
+                             upstream_position_parse(entry.data, &position) &&
                              upstream_is_incomplete(position.mode);
     }
     dataset_free(walk);
@@ -116,10 +117,10 @@ bool backup_restore_copy(const struct backup_restore *restore, struct buf *error
 {
     struct dataset *walk =
         dataset_new(restore->sources, restore->shard_count, (int64_t)(restore->time_us / 1000));
-    bool is_done = copy_records(restore, walk) && copy_keys(restore, walk);
+    bool is_done = copy_catalog(restore, walk) && copy_keys(restore, walk);
     if (!is_done)
         buf_append_string(error, dataset_error(walk) != NULL ? dataset_error(walk)
-                                                             : builder_error(restore->builder));
+                                                             : bulk_loader_error(restore->loader));
     dataset_free(walk);
     return is_done;
 }

@@ -3,14 +3,14 @@
 #pragma once
 
 #include "base/codec/row_source.h"
-#include "ops/bulkload/builder.h"
+#include "ops/bulkload/bulk_loader.h"
 
 struct backup_restore {
     struct row_source *const *sources; /* one for each shard of the backup */
     uint32_t shard_count;
     uint64_t time_us; /* of the sources; keys that have expired at this time are left out */
-    struct builder *builder;
-    bool changes_slots; /* The builder has other slot rules than the sources. */
+    struct bulk_loader *loader;
+    bool changes_slots; /* The bulk loader has other slot rules than the sources. */
     /* Optional. Called after each key, with the bytes that were copied so far. */
     void (*report_progress)(void *context, uint64_t done_size);
     void *context;
@@ -21,6 +21,6 @@ struct backup_restore {
 bool backup_restore_finds_incomplete_import(struct row_source *const *sources,
                                             uint32_t shard_count);
 
-/* Adds everything to the builder, but does not finish it. Blocks. On false, appends one line to
+/* Adds everything to the bulk loader, but does not finish it. Blocks. On false, appends one line to
  * `error`. */
 MUST_USE bool backup_restore_copy(const struct backup_restore *restore, struct buf *error);

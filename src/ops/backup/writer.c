@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "base/codec/row_key.h"
-#include "data/keyspace/records.h"
+#include "data/keyspace/catalog.h"
 
 void backup_writer_init(struct backup_writer *writer, struct disk *disk, const char *dir,
                         struct backup_manifest *manifest)
@@ -68,11 +68,12 @@ static enum backup_err write_file(struct backup_writer *writer, struct buf *erro
     return BACKUP_OK;
 }
 
-/* A restore makes new T rows, and does not read the rows that only the log has. The records that a
- * backup itself changes are left out, or each backup of an idle cluster would write a file. */
+/* A restore makes new T rows, and does not read the rows that only the log has. The catalog entries
+ * that a backup itself changes are left out, or each backup of an idle cluster would write a
+ * file. */
 static bool is_needed(struct bytes key)
 {
-    if (records_is_key_of_kind(key, RECORD_READER) || records_is_key_of_kind(key, RECORD_BACKUP))
+    if (catalog_is_key_of_kind(key, CATALOG_READER) || catalog_is_key_of_kind(key, CATALOG_BACKUP))
         return false;
     uint8_t first = key.size == 0 ? 0 : key.data[0];
     return first == ROW_KIND_KEY || first == ROW_KIND_ELEMENT || first == ROW_KIND_META ||

@@ -56,8 +56,8 @@ static enum disk_err remove_mark(struct disk *disk, const char *dir)
     return err != DISK_OK ? err : DURABLE_STEP(build_dir_synced, disk->ops->sync_dir(disk, dir));
 }
 
-bool builder_discard_incomplete(struct disk *disk, const char *dir, bool *was_incomplete,
-                                struct buf *error)
+bool bulk_loader_discard_incomplete(struct disk *disk, const char *dir, bool *was_incomplete,
+                                    struct buf *error)
 {
     struct buf names = {0};
     enum disk_err err = disk->ops->list_dir(disk, dir, &names);
@@ -79,43 +79,43 @@ bool builder_discard_incomplete(struct disk *disk, const char *dir, bool *was_in
 }
 
 /* Without this check, a failed build would delete the data of a node. */
-static bool check_has_no_data(struct builder *builder)
+static bool check_has_no_data(struct bulk_loader *loader)
 {
-    struct disk *disk = builder->options.disk;
-    const char *dir = builder->options.dir;
+    struct disk *disk = loader->options.disk;
+    const char *dir = loader->options.dir;
     struct buf names = {0}, error = {0};
     bool was_incomplete;
-    if (!builder_discard_incomplete(disk, dir, &was_incomplete, &error))
-        (void)builder_fail(builder, "%.*s", (int)error.size, (const char *)error.data);
+    if (!bulk_loader_discard_incomplete(disk, dir, &was_incomplete, &error))
+        (void)bulk_loader_fail(loader, "%.*s", (int)error.size, (const char *)error.data);
     else if (disk->ops->list_dir(disk, dir, &names) != DISK_OK)
-        (void)builder_fail(builder, "%s: cannot list the directory", dir);
+        (void)bulk_loader_fail(loader, "%s: cannot list the directory", dir);
     else if (has_name(&names, is_log_or_shard))
-        (void)builder_fail(builder, "%s already contains data", dir);
+        (void)bulk_loader_fail(loader, "%s already contains data", dir);
     buf_free(&names);
     buf_free(&error);
-    return builder->error.size == 0;
+    return loader->error.size == 0;
 }
 
-bool builder_mark_incomplete(struct builder *builder)
+bool bulk_loader_mark_incomplete(struct bulk_loader *loader)
 {
-    if (!check_has_no_data(builder))
+    if (!check_has_no_data(loader))
         return false;
-    const char *dir = builder->options.dir;
+    const char *dir = loader->options.dir;
     struct buf path = {0};
-    builder->has_begun = true;
+    loader->has_begun = true;
     enum disk_err err = DURABLE_STEP(
         build_planned,
-        disk_replace_file(builder->options.disk, dir, path_join(&path, dir, MARK),
+        disk_replace_file(loader->options.disk, dir, path_join(&path, dir, MARK),
                           BYTES_LITERAL("An import or restore is incomplete. The next start of "
                                         "quoin-server deletes what it has written.\n")));
     buf_free(&path);
-    return err == DISK_OK || builder_fail(builder, "%s/" MARK ": %s", dir, disk_err_text(err));
+    return err == DISK_OK || bulk_loader_fail(loader, "%s/" MARK ": %s", dir, disk_err_text(err));
 }
 
-bool builder_mark_complete(struct builder *builder)
+bool bulk_loader_mark_complete(struct bulk_loader *loader)
 {
-    const char *dir = builder->options.dir;
-    enum disk_err err = remove_mark(builder->options.disk, dir);
+    const char *dir = loader->options.dir;
+    enum disk_err err = remove_mark(loader->options.disk, dir);
     return err == DISK_OK ||
-           builder_fail(builder, "%s/" MARK ": cannot delete it: %s", dir, disk_err_text(err));
+           bulk_loader_fail(loader, "%s/" MARK ": cannot delete it: %s", dir, disk_err_text(err));
 }

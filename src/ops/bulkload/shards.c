@@ -5,8 +5,8 @@
 #include "base/os/random.h"
 #include "base/util/endian.h"
 #include "base/util/words.h"
+#include "data/keyspace/cache.h"
 #include "data/keyspace/head_row.h"
-#include "data/keyspace/hot.h"
 #include "fsm/blob/kv_values.h"
 #include "fsm/leveldb/kv_leveldb.h"
 #include "fsm/store/import.h"
@@ -16,7 +16,7 @@ enum {
     CHUNK_SIZE = 4 << 20, /* Each chunk costs up to three syncs. */
     CACHE_SIZE = 1 << 20,
     OPEN_FILES_MAX = 128,
-    VALUE_FILES_SUM = 256, /* The server keeps the value files of all shards open. */
+    BLOB_FILES_SUM = 256, /* The server keeps the blob files of all shards open. */
 };
 
 struct key_counts {
@@ -24,7 +24,7 @@ struct key_counts {
 };
 
 struct writing {
-    struct builder *builder;
+    struct bulk_loader *loader;
     struct kv_env *kv;
     struct worker *worker;
     struct bytes members;
@@ -56,15 +56,15 @@ static bool wait_for_job(struct writing *writing)
     if (import->is_busy) {
         worker_take_job(writing->worker, &import->job);
         if (store_import_end_job(writing->store, import) != STORE_OK)
-            (void)builder_fail(writing->builder, "%.*s", (int)import->error.size,
-                               (const char *)import->error.data);
+            (void)bulk_loader_fail(writing->loader, "%.*s", (int)import->error.size,
+                                   (const char *)import->error.data);
     }
-    return builder_error(writing->builder) == NULL;
+    return bulk_loader_error(writing->loader) == NULL;
 }
 
 static bool write_chunk(struct writing *writing)
 {
-    const struct builder_options *options = &writing->builder->options;
+    const struct bulk_loader_options *options = &writing->loader->options;
     if (!wait_for_job(writing))
         return false;
     struct buf empty = writing->written;
@@ -75,15 +75,15 @@ static bool write_chunk(struct writing *writing)
     submit_job(writing);
     return options->report_progress == NULL ||
            options->report_progress(options->context, writing->done_size,
-                                    writing->builder->rows_size) ||
-           builder_fail(writing->builder, "it was interrupted");
+                                    writing->loader->rows_size) ||
+           bulk_loader_fail(writing->loader, "it was interrupted");
 }
 
 static bool publish_rows(struct writing *writing)
 {
-    const struct store_meta meta = {.applied_index = BUILDER_INDEX,
-                                    .applied_term = BUILDER_TERM,
-                                    .stamp_us = writing->builder->options.stamp_us,
+    const struct store_meta meta = {.applied_index = BULK_LOADER_INDEX,
+                                    .applied_term = BULK_LOADER_TERM,
+                                    .stamp_us = writing->loader->options.stamp_us,
                                     .members = writing->members};
     if (!write_chunk(writing) || !wait_for_job(writing))
         return false;
@@ -115,8 +115,8 @@ static bool copy_rows(struct writing *writing, uint32_t shard, uint8_t end_kind)
 {
     for (; writing->has_next; writing->has_next = sorter_next(writing->cursor, &writing->next)) {
         const struct row *row = &writing->next;
-        struct bytes key =
-            bytes_of(row->key.data + BUILDER_SHARD_SIZE, row->key.size - BUILDER_SHARD_SIZE);
+        struct bytes key = bytes_of(row->key.data + BULK_LOADER_SHARD_SIZE,
+                                    row->key.size - BULK_LOADER_SHARD_SIZE);
         if (get_be16(row->key.data) != shard || key.data[0] >= end_kind)
             break;
         if (key.data[0] == ROW_KIND_KEY)
@@ -132,7 +132,7 @@ static bool copy_rows(struct writing *writing, uint32_t shard, uint8_t end_kind)
 static void append_keyspace_ids(struct buf *rows)
 {
     struct buf key = {0};
-    row_key_append_meta(&key, HOT_MAP_NAME);
+    row_key_append_meta(&key, CACHE_MAP_NAME);
     uint8_t *value = rows_append_space(rows, ROW_PUT, buf_bytes(&key), 4 + 4 * DATABASE_COUNT);
     put_le32(value, DATABASE_COUNT + 1);
     for (int database = 0; database < DATABASE_COUNT; database++)
@@ -156,7 +156,7 @@ static void append_key_counts(const struct key_counts *counts, struct buf *rows)
     buf_free(&key);
 }
 
-/* The order is E, K, "M databases", the records ("M r"), N, T. */
+/* The order is E, K, "M databases", the catalog ("M r"), N, T. */
 static bool write_rows(struct writing *writing, uint32_t shard)
 {
     memset(writing->counts, 0, sizeof(writing->counts));
@@ -169,19 +169,20 @@ static bool write_rows(struct writing *writing, uint32_t shard)
     return copy_rows(writing, shard, UINT8_MAX);
 }
 
-static bool check_nothing_is_repeated(struct builder *builder)
+static bool check_nothing_is_repeated(struct bulk_loader *loader)
 {
-    struct bytes repeated = sorter_repeated_key(builder->sorter);
+    struct bytes repeated = sorter_repeated_key(loader->sorter);
     struct row_key key;
     if (repeated.size == 0)
         return true;
-    repeated = bytes_of(repeated.data + BUILDER_SHARD_SIZE, repeated.size - BUILDER_SHARD_SIZE);
+    repeated =
+        bytes_of(repeated.data + BULK_LOADER_SHARD_SIZE, repeated.size - BULK_LOADER_SHARD_SIZE);
     if (!row_key_decode(repeated, &key) || key.kind != ROW_KIND_KEY)
-        return builder_fail(builder, "a value has the same element twice");
+        return bulk_loader_fail(loader, "a value has the same element twice");
     struct buf name = {0};
     words_append_ascii(&name, key.name);
-    (void)builder_fail(builder, "database %u has the same key twice: %.*s", key.ksid - 1,
-                       (int)name.size, (const char *)name.data);
+    (void)bulk_loader_fail(loader, "database %u has the same key twice: %.*s", key.ksid - 1,
+                           (int)name.size, (const char *)name.data);
     buf_free(&name);
     return false;
 }
@@ -190,19 +191,19 @@ static bool check_nothing_is_repeated(struct builder *builder)
 
 static bool open_store(struct writing *writing, uint32_t shard)
 {
-    struct builder *builder = writing->builder;
+    struct bulk_loader *loader = writing->loader;
     struct buf dir = {0}, error = {0};
-    buf_printf(&dir, "%s/shard-%04u%c", builder->options.dir, shard, 0);
+    buf_printf(&dir, "%s/shard-%04u%c", loader->options.dir, shard, 0);
     const struct store_options options = {.dir = (const char *)dir.data,
-                                          .disk = builder->options.disk,
+                                          .disk = loader->options.disk,
                                           .env = writing->kv,
-                                          .identity = builder->identity.cluster_id,
+                                          .identity = loader->identity.cluster_id,
                                           .shard = shard,
                                           .open_files_max = OPEN_FILES_MAX,
                                           .create = true,
                                           .members = writing->members};
     if (store_open(&writing->store, &options, &error) != STORE_OK)
-        (void)builder_fail(builder, "%.*s", (int)error.size, (const char *)error.data);
+        (void)bulk_loader_fail(loader, "%.*s", (int)error.size, (const char *)error.data);
     buf_free(&dir);
     buf_free(&error);
     return writing->store != NULL;
@@ -214,7 +215,7 @@ static bool write_shard(struct writing *writing, uint32_t shard)
         return false;
     store_import_begin(writing->store, &writing->import);
     submit_job(writing);
-    bool is_ok = write_rows(writing, shard) && check_nothing_is_repeated(writing->builder) &&
+    bool is_ok = write_rows(writing, shard) && check_nothing_is_repeated(writing->loader) &&
                  publish_rows(writing);
     (void)wait_for_job(writing);
     store_import_fini(&writing->import);
@@ -222,26 +223,26 @@ static bool write_shard(struct writing *writing, uint32_t shard)
     return is_ok;
 }
 
-bool builder_write_shards(struct builder *builder, struct bytes members)
+bool bulk_loader_write_shards(struct bulk_loader *loader, struct bytes members)
 {
-    const struct builder_options *options = &builder->options;
-    if (!sorter_finish(builder->sorter, SORTER_SEQUENTIAL))
+    const struct bulk_loader_options *options = &loader->options;
+    if (!sorter_finish(loader->sorter, SORTER_SEQUENTIAL))
         return false;
     struct kv_env *leveldb = NULL, *values = NULL;
     if (options->kv == NULL) {
-        struct kv_values_options wanted = {.files_max = VALUE_FILES_SUM / options->shards + 1,
+        struct kv_values_options wanted = {.files_max = BLOB_FILES_SUM / options->shards + 1,
                                            .database_count = options->shards};
         random_fill(&wanted.seed, sizeof(wanted.seed));
         leveldb = kv_leveldb_new(options->disk, CACHE_SIZE);
         values = kv_values_new(options->disk, leveldb, &wanted);
     }
     struct writing writing = {
-        .builder = builder,
+        .loader = loader,
         .kv = values != NULL ? values : options->kv,
         .worker =
             options->avoids_threads ? worker_new_manual(1) : worker_new("quoin-build", 1, 1, -1),
         .members = members,
-        .cursor = sorter_cursor_new(builder->sorter),
+        .cursor = sorter_cursor_new(loader->sorter),
     };
     writing.has_next = sorter_next(writing.cursor, &writing.next);
     bool is_ok = true;

@@ -6,36 +6,36 @@
 
 #include "base/util/endian.h"
 
-const char *builder_error(const struct builder *builder)
+const char *bulk_loader_error(const struct bulk_loader *loader)
 {
-    if (builder->error.size > 0)
-        return (const char *)builder->error.data;
-    return sorter_error(builder->sorter);
+    if (loader->error.size > 0)
+        return (const char *)loader->error.data;
+    return sorter_error(loader->sorter);
 }
 
-bool builder_fail(struct builder *builder, const char *format, ...)
+bool bulk_loader_fail(struct bulk_loader *loader, const char *format, ...)
 {
     char text[1024];
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    if (builder->error.size == 0)
-        buf_append(&builder->error, bytes_of(text, strlen(text) + 1));
+    if (loader->error.size == 0)
+        buf_append(&loader->error, bytes_of(text, strlen(text) + 1));
     return false;
 }
 
-struct buf *builder_begin_row(struct builder *builder, uint32_t shard)
+struct buf *bulk_loader_begin_row(struct bulk_loader *loader, uint32_t shard)
 {
-    ASSERT(shard < builder->options.shards);
-    buf_clear(&builder->row_key);
-    put_be16(buf_extend(&builder->row_key, BUILDER_SHARD_SIZE), (uint16_t)shard);
-    return &builder->row_key;
+    ASSERT(shard < loader->options.shards);
+    buf_clear(&loader->row_key);
+    put_be16(buf_extend(&loader->row_key, BULK_LOADER_SHARD_SIZE), (uint16_t)shard);
+    return &loader->row_key;
 }
 
-bool builder_put_row(struct builder *builder, enum row_op op, struct bytes value)
+bool bulk_loader_put_row(struct bulk_loader *loader, enum row_op op, struct bytes value)
 {
-    builder->rows_size += builder->row_key.size + value.size;
-    return builder->error.size == 0 &&
-           sorter_add(builder->sorter, op, buf_bytes(&builder->row_key), value);
+    loader->rows_size += loader->row_key.size + value.size;
+    return loader->error.size == 0 &&
+           sorter_add(loader->sorter, op, buf_bytes(&loader->row_key), value);
 }

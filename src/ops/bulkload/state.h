@@ -1,18 +1,19 @@
-/* What the files of the builder share. Each row in the sorter has the key shard:be16 row_key. */
+/* What the files of the bulk loader share. Each row in the sorter has the key shard:be16
+ * row_key. */
 #pragma once
 
-#include "ops/bulkload/builder.h"
+#include "ops/bulkload/bulk_loader.h"
 #include "ops/bulkload/sorter.h"
 
 enum {
-    BUILDER_SHARD_SIZE = 2,
+    BULK_LOADER_SHARD_SIZE = 2,
     /* The log position of the rows. The first leader has a higher term. */
-    BUILDER_INDEX = 1,
-    BUILDER_TERM = 1,
+    BULK_LOADER_INDEX = 1,
+    BULK_LOADER_TERM = 1,
 };
 
 /* The key to which elements are added. */
-struct builder_key {
+struct bulk_loader_key {
     uint32_t shard;
     uint16_t slot;
     uint64_t object_id; /* 0: the key has no E rows */
@@ -23,8 +24,8 @@ struct builder_key {
     int64_t due_ms;  /* the earliest expiry of an element; 0: none */
 };
 
-/* The tokens, until builder_finish chooses among equal ones. Only tokens.c uses the sorter. */
-struct builder_tokens {
+/* The tokens, until bulk_loader_finish chooses among equal ones. Only tokens.c uses the sorter. */
+struct bulk_loader_tokens {
     struct sorter *sorter; /* NULL: no token was added */
     uint64_t count;
     /* The token that was added last. */
@@ -33,14 +34,14 @@ struct builder_tokens {
     struct buf name;
 };
 
-struct builder {
-    struct builder_options options;
+struct bulk_loader {
+    struct bulk_loader_options options;
     struct identity identity;
     struct slot_map slot_map;
     struct sorter *sorter;
     bool has_begun, is_complete; /* BUILDING was written; it was deleted again */
-    struct builder_key current;
-    struct builder_tokens tokens;
+    struct bulk_loader_key current;
+    struct bulk_loader_tokens tokens;
     /* Object ids count from 1. Leaders put their term into the upper bits, which is never 0. */
     uint64_t object_count;
     uint64_t key_count, rows_size;
@@ -49,31 +50,32 @@ struct builder {
 };
 
 /* Records the first error. Returns false. */
-bool builder_fail(struct builder *builder, const char *format, ...)
+bool bulk_loader_fail(struct bulk_loader *loader, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* Clears builder->row_key except for the number of the shard, and returns it. The caller appends a
- * row key, and then calls builder_put_row. */
-struct buf *builder_begin_row(struct builder *builder, uint32_t shard);
-bool builder_put_row(struct builder *builder, enum row_op op, struct bytes value);
+/* Clears loader->row_key except for the number of the shard, and returns it. The caller appends a
+ * row key, and then calls bulk_loader_put_row. */
+struct buf *bulk_loader_begin_row(struct bulk_loader *loader, uint32_t shard);
+bool bulk_loader_put_row(struct bulk_loader *loader, enum row_op op, struct bytes value);
 
 /* Makes the key the current one, and gives it an object id if it has E rows. */
-bool builder_begin_key(struct builder *builder, struct bytes key, bool has_elements);
+bool bulk_loader_begin_key(struct bulk_loader *loader, struct bytes key, bool has_elements);
 /* Adds the K row and the T row of the current key. `head` has its new object id. */
-bool builder_put_head(struct builder *builder, int database, struct bytes key, struct bytes head,
-                      int64_t due_ms);
+bool bulk_loader_put_head(struct bulk_loader *loader, int database, struct bytes key,
+                          struct bytes head, int64_t due_ms);
 
 /* Makes the token the current key, and adds its K row and its T row to one shard. */
-bool builder_put_token(struct builder *builder, uint32_t shard, struct bytes token,
-                       struct bytes head);
+bool bulk_loader_put_token(struct bulk_loader *loader, uint32_t shard, struct bytes token,
+                           struct bytes head);
 
-/* Defined in tokens.c. builder_choose_tokens adds the rows of the tokens that are kept. */
-bool builder_add_token_element(struct builder *builder, struct bytes element, struct bytes value);
-bool builder_choose_tokens(struct builder *builder);
+/* Defined in tokens.c. bulk_loader_choose_tokens adds the rows of the tokens that are kept. */
+bool bulk_loader_add_token_element(struct bulk_loader *loader, struct bytes element,
+                                   struct bytes value);
+bool bulk_loader_choose_tokens(struct bulk_loader *loader);
 
 /* Writes the sorted rows to the stores of the shards. Defined in shards.c. */
-bool builder_write_shards(struct builder *builder, struct bytes members);
+bool bulk_loader_write_shards(struct bulk_loader *loader, struct bytes members);
 
 /* Create and delete BUILDING, durably. Defined in incomplete.c. */
-bool builder_mark_incomplete(struct builder *builder);
-bool builder_mark_complete(struct builder *builder);
+bool bulk_loader_mark_incomplete(struct bulk_loader *loader);
+bool bulk_loader_mark_complete(struct bulk_loader *loader);

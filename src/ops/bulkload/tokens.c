@@ -11,36 +11,37 @@
 enum {
     HEAD,
     ELEMENT,
-    NAME_OFFSET = BUILDER_SHARD_SIZE + 4,
+    NAME_OFFSET = BULK_LOADER_SHARD_SIZE + 4,
     NUMBER_SIZE = 8,
     MEMORY_MAX = 8 << 20,
 };
 
-static bool fail_sorting(struct builder *builder)
+static bool fail_sorting(struct bulk_loader *loader)
 {
-    return builder_fail(builder, "%s", sorter_error(builder->tokens.sorter));
+    return bulk_loader_fail(loader, "%s", sorter_error(loader->tokens.sorter));
 }
 
 /* Adds a row of the last token for each of its shards. */
-static bool add_row(struct builder *builder, uint8_t kind, struct bytes element, struct bytes value)
+static bool add_row(struct bulk_loader *loader, uint8_t kind, struct bytes element,
+                    struct bytes value)
 {
-    const struct builder_tokens *tokens = &builder->tokens;
+    const struct bulk_loader_tokens *tokens = &loader->tokens;
     for (uint32_t shard = tokens->first_shard; shard <= tokens->last_shard; shard++) {
-        struct buf *key = builder_begin_row(builder, shard);
+        struct buf *key = bulk_loader_begin_row(loader, shard);
         put_be32(buf_extend(key, 4), (uint32_t)tokens->name.size);
         buf_append(key, buf_bytes(&tokens->name));
         put_be64(buf_extend(key, NUMBER_SIZE), ~tokens->count);
         buf_append_u8(key, kind);
         buf_append(key, element);
         if (key->size > ROWS_KEY_MAX)
-            return builder_fail(builder, "the row of a token is damaged");
+            return bulk_loader_fail(loader, "the row of a token is damaged");
         if (!sorter_add(tokens->sorter, ROW_PUT_NEW, buf_bytes(key), value))
-            return fail_sorting(builder);
+            return fail_sorting(loader);
     }
     return true;
 }
 
-static struct sorter *new_sorter(const struct builder_options *options)
+static struct sorter *new_sorter(const struct bulk_loader_options *options)
 {
     bool has_less = options->memory_max != 0 && options->memory_max < MEMORY_MAX;
     size_t memory_max = has_less ? options->memory_max : MEMORY_MAX;
@@ -48,70 +49,71 @@ static struct sorter *new_sorter(const struct builder_options *options)
         .disk = options->disk, .dir = options->dir, .memory_max = memory_max});
 }
 
-bool builder_add_token(struct builder *builder, struct slot_range slots, struct bytes token,
-                       struct bytes value)
+bool bulk_loader_add_token(struct bulk_loader *loader, struct slot_range slots, struct bytes token,
+                           struct bytes value)
 {
-    struct builder_tokens *tokens = &builder->tokens;
+    struct bulk_loader_tokens *tokens = &loader->tokens;
     struct head head;
-    if (builder_error(builder) != NULL)
+    if (bulk_loader_error(loader) != NULL)
         return false;
     if (!head_row_decode(value, &head))
-        return builder_fail(builder, "the row of a token is damaged");
+        return bulk_loader_fail(loader, "the row of a token is damaged");
     if (tokens->sorter == NULL)
-        tokens->sorter = new_sorter(&builder->options);
-    tokens->first_shard = slot_map_shard_of_slot(&builder->slot_map, slots.first);
-    tokens->last_shard = slot_map_shard_of_slot(&builder->slot_map, slots.last);
+        tokens->sorter = new_sorter(&loader->options);
+    tokens->first_shard = slot_map_shard_of_slot(&loader->slot_map, slots.first);
+    tokens->last_shard = slot_map_shard_of_slot(&loader->slot_map, slots.last);
     tokens->takes_elements = head.object_id != 0;
     tokens->count++;
-    builder->current = (struct builder_key){0};
+    loader->current = (struct bulk_loader_key){0};
     buf_clear(&tokens->name);
     buf_append(&tokens->name, token);
-    return add_row(builder, HEAD, bytes_of(NULL, 0), value);
+    return add_row(loader, HEAD, bytes_of(NULL, 0), value);
 }
 
-bool builder_add_token_element(struct builder *builder, struct bytes element, struct bytes value)
+bool bulk_loader_add_token_element(struct bulk_loader *loader, struct bytes element,
+                                   struct bytes value)
 {
-    return add_row(builder, ELEMENT, element, value);
+    return add_row(loader, ELEMENT, element, value);
 }
 
-static bool copy_newest_tokens(struct builder *builder, struct sorter_cursor *cursor)
+static bool copy_newest_tokens(struct bulk_loader *loader, struct sorter_cursor *cursor)
 {
     struct buf kept = {0}; /* the shard and the name of the last token that was kept */
     bool is_ok = true, is_kept = false;
     for (struct row row; is_ok && sorter_next(cursor, &row);) {
         struct bytes name =
-            bytes_of(row.key.data + NAME_OFFSET, get_be32(row.key.data + BUILDER_SHARD_SIZE));
+            bytes_of(row.key.data + NAME_OFFSET, get_be32(row.key.data + BULK_LOADER_SHARD_SIZE));
         struct bytes prefix = bytes_of(row.key.data, NAME_OFFSET + name.size);
         size_t offset = prefix.size + NUMBER_SIZE + 1;
         if (row.key.data[offset - 1] == ELEMENT) {
             struct bytes element = bytes_of(row.key.data + offset, row.key.size - offset);
-            is_ok = !is_kept || builder_add_element(builder, element, row.value);
+            is_ok = !is_kept || bulk_loader_add_element(loader, element, row.value);
             continue;
         }
         is_kept = !bytes_equal(prefix, buf_bytes(&kept));
         buf_clear(&kept);
         buf_append(&kept, prefix);
-        is_ok = !is_kept || builder_put_token(builder, get_be16(row.key.data), name, row.value);
+        is_ok = !is_kept || bulk_loader_put_token(loader, get_be16(row.key.data), name, row.value);
     }
     buf_free(&kept);
     return is_ok;
 }
 
-bool builder_choose_tokens(struct builder *builder)
+bool bulk_loader_choose_tokens(struct bulk_loader *loader)
 {
-    struct sorter *sorter = builder->tokens.sorter;
+    struct sorter *sorter = loader->tokens.sorter;
     if (sorter == NULL)
         return true;
     if (!sorter_finish(sorter, SORTER_SEQUENTIAL))
-        return fail_sorting(builder);
+        return fail_sorting(loader);
     struct sorter_cursor *cursor = sorter_cursor_new(sorter);
-    bool is_ok = copy_newest_tokens(builder, cursor);
+    bool is_ok = copy_newest_tokens(loader, cursor);
     sorter_cursor_free(cursor);
     if (sorter_error(sorter) != NULL)
-        is_ok = fail_sorting(builder);
+        is_ok = fail_sorting(loader);
     else if (sorter_repeated_key(sorter).size > 0)
-        is_ok = builder_fail(builder, "a value has the same element twice");
+        is_ok = bulk_loader_fail(loader, "a value has the same element twice");
     sorter_free(sorter);
-    builder->tokens.sorter = NULL;
+    loader->tokens.sorter = NULL;
     return is_ok;
 }

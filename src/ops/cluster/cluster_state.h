@@ -14,7 +14,7 @@
 struct archive;
 struct cuts;
 struct exec;
-struct home;
+struct origin;
 struct saves;
 struct redis_replicas;
 struct upgrade;
@@ -39,8 +39,8 @@ struct cluster_state {
     struct membership *membership;
     const struct upgrade *upgrade;
     const struct health *health;
-    const struct peers *peers; /* NULL: this node has no links */
-    const struct home *home;   /* NULL: this node has no links */
+    const struct peers *peers;   /* NULL: this node has no links */
+    const struct origin *origin; /* NULL: this node has no links */
     /* The other node that sentinel-port names as the master; host "": none. May be NULL. */
     const struct member *named_master;
 };

@@ -9,7 +9,7 @@
 #include "exec/state/counters.h"
 #include "ops/cluster/cluster_metrics.h"
 #include "raft/membership/upgrade.h"
-#include "router/forward/home.h"
+#include "router/forward/origin.h"
 
 /* Returns how many milliseconds have passed since the time boot_us. Returns -1 if boot_us is 0,
  * which means "never". */
@@ -24,7 +24,7 @@ static int64_t ms_ago(const struct cluster_state *cluster, uint64_t boot_us)
 /* ---- the node ---- */
 
 struct node_values {
-    const char *role, *cluster_id, *store_id, *sickness;
+    const char *role, *cluster_id, *store_id, *health_level;
     uint64_t node, joining, refused_entries;
     uint32_t members, shards;
     bool has_majority;
@@ -43,7 +43,7 @@ static const struct metric node_rows[] = {
     {"shards", METRIC_GAUGE, UNIT_COUNT, AT(shards), "Shards of the cluster."},
     {"cluster_id", METRIC_TEXT, UNIT_NONE, AT(cluster_id), "The random id of the cluster."},
     {"store_id", METRIC_TEXT, UNIT_NONE, AT(store_id), "The random id of the data directory."},
-    {"sick", METRIC_TEXT, UNIT_NONE, AT(sickness),
+    {"sick", METRIC_TEXT, UNIT_NONE, AT(health_level),
      "The worst problem that makes this node a bad leader."},
     {"has_majority", METRIC_GAUGE, UNIT_FLAG, AT(has_majority),
      "Whether this node has contact to a majority of the voters."},
@@ -82,7 +82,7 @@ static void collect_node(void *context, struct metric_output *out)
         .shards = cluster->replicas->shard_count,
         .cluster_id = cluster_id,
         .store_id = store_id,
-        .sickness = sickness_name(health_sickness(cluster->health)),
+        .health_level = health_level_name(health_level_of_node(cluster->health)),
         .has_majority = health_has_majority(cluster->health),
     };
     REPLICAS_FOR_EACH(cluster->replicas, id) {
@@ -148,9 +148,9 @@ static const struct metric forwarded_rows[] = {
 static void collect_forwarded(void *context, struct metric_output *out)
 {
     const struct cluster_state *cluster = context;
-    if (cluster->home != NULL)
-        metrics_put(out, &(struct forwarded_values){home_open_count(cluster->home),
-                                                    home_request_count(cluster->home)});
+    if (cluster->origin != NULL)
+        metrics_put(out, &(struct forwarded_values){origin_open_count(cluster->origin),
+                                                    origin_request_count(cluster->origin)});
 }
 
 struct link_values {
@@ -249,7 +249,7 @@ static const struct metric shard_rows[] = {
      "The index of the last applied entry."},
     {"flushed", METRIC_GAUGE, UNIT_NONE, AT(status.flushed),
      "The index of the last entry whose rows are in LevelDB."},
-    {"mark", METRIC_GAUGE, UNIT_NONE, AT(status.mark),
+    {"mark", METRIC_GAUGE, UNIT_NONE, AT(status.logged_flushed),
      "The index up to which a start replays nothing."},
     {"base", METRIC_GAUGE, UNIT_NONE, AT(status.base), "The index up to which the log is deleted."},
     {"leader", METRIC_GAUGE, UNIT_NONE, AT(leader), "The number of the leader; 0 if unknown."},
@@ -304,7 +304,7 @@ static void collect_shards(void *context, struct metric_output *out)
 
 struct follower_values {
     struct raft_peer_status peer;
-    const char *state, *role, *sickness;
+    const char *state, *role, *health_level;
     uint64_t lag, behind_ms;
     int64_t silent_ms;
 };
@@ -325,7 +325,7 @@ static const struct metric follower_rows[] = {
      "For how long the member has lacked entries."},
     {"lost_entries", METRIC_GAUGE, UNIT_FLAG, AT(peer.has_lost_entries),
      "Whether the member has lost entries that it had acknowledged."},
-    {"sick", METRIC_TEXT, UNIT_NONE, AT(sickness),
+    {"sick", METRIC_TEXT, UNIT_NONE, AT(health_level),
      "The worst problem that makes the member a bad leader."},
     {0},
 };
@@ -358,7 +358,7 @@ static void collect_followers(void *context, struct metric_output *out)
                 .peer = *peer,
                 .state = peer_state_name(peer->state),
                 .role = peer->is_voter ? "voter" : "learner",
-                .sickness = sickness_name(peer->sickness),
+                .health_level = health_level_name(peer->health_level),
                 .lag = last - peer->match,
                 .behind_ms = peer->behind_us / 1000,
                 .silent_ms = ms_ago(cluster, peer->contact_us),

@@ -20,7 +20,7 @@
 #include <stdio.h>
 
 #include "base/codec/upstream.h"
-#include "exec/catalog/upstream_records.h"
+#include "exec/catalog/upstream_entries.h"
 #include "exec/state/leader.h"
 
 enum { CUT_OFF_US = 5000000 }; /* as long as a node without a leader remains a master */
@@ -112,7 +112,7 @@ static void describe_progress(const struct cluster_state *cluster, uint64_t peer
             out->lag_s = lag_s > out->lag_s ? lag_s : out->lag_s;
             is_installing |= at->is_installing || at->state == RAFT_SNAPSHOT;
             is_behind |= at->has_lost_entries || (at->state == RAFT_PROBE && lag_s > 0);
-            is_sick |= at->sickness != SICKNESS_NONE;
+            is_sick |= at->health_level != HEALTH_OK;
         }
     }
     out->state = is_installing ? "send_bulk" : is_behind ? "behind" : is_sick ? "sick" : NULL;

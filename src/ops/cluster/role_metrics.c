@@ -3,7 +3,7 @@
 #include <math.h>
 
 #include "base/codec/upstream.h"
-#include "exec/catalog/upstream_records.h"
+#include "exec/catalog/upstream_entries.h"
 #include "exec/state/leader.h"
 #include "ops/cluster/cluster_metrics.h"
 #include "ops/cluster/role.h"

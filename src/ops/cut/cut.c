@@ -18,10 +18,10 @@
 #include "base/util/list.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
-#include "exec/catalog/upstream_records.h"
+#include "exec/catalog/upstream_entries.h"
 #include "exec/replica/freshness_rounds.h"
 #include "fsm/store/view.h"
-#include "raft/group/agenda.h"
+#include "raft/group/active_set.h"
 
 /* A view keeps the row buffers in memory for as long as it is read. So if they have more than
  * KEPT_SIZE bytes, the cut first waits for a flush, but not for longer than FLUSH_WAIT_US. */

@@ -20,8 +20,8 @@ struct dataset {
     struct settled *settled; /* has the sources of the shards */
     int64_t now_ms;
     struct buf from, to;        /* the range of the last seek */
-    struct row_cursor *records; /* NULL: no record was requested yet */
-    uint32_t records_shard;
+    struct row_cursor *catalog; /* NULL: no catalog entry was requested yet */
+    uint32_t catalog_shard;
 
     int database;
     uint32_t shard;              /* of the current key; shard_count: the database has ended */
@@ -61,7 +61,7 @@ void dataset_free(struct dataset *walk)
     if (walk == NULL)
         return;
     leave_shard(walk);
-    row_cursor_free(walk->records);
+    row_cursor_free(walk->catalog);
     settled_free(walk->settled);
     buf_free(&walk->from);
     buf_free(&walk->to);
@@ -93,30 +93,30 @@ static void clear_range(struct dataset *walk)
     buf_clear(&walk->to);
 }
 
-/* ---- records ---- */
+/* ---- catalog ---- */
 
-void dataset_begin_records(struct dataset *walk, uint32_t shard)
+void dataset_begin_catalog(struct dataset *walk, uint32_t shard)
 {
     ASSERT(shard < walk->shard_count);
-    row_cursor_free(walk->records);
-    walk->records = NULL;
-    walk->records_shard = shard;
+    row_cursor_free(walk->catalog);
+    walk->catalog = NULL;
+    walk->catalog_shard = shard;
 }
 
-enum row_step dataset_next_record(struct dataset *walk, struct dataset_record *out)
+enum row_step dataset_next_catalog_entry(struct dataset *walk, struct dataset_catalog_entry *out)
 {
     if (dataset_error(walk) != NULL)
         return ROW_STEP_FAILED;
-    if (walk->records == NULL) {
+    if (walk->catalog == NULL) {
         clear_range(walk);
-        records_append_key_range(&walk->from, &walk->to);
-        walk->records = row_cursor_new(walk->shards[walk->records_shard].source);
-        row_cursor_seek(walk->records, buf_bytes(&walk->from), buf_bytes(&walk->to));
+        catalog_append_key_range(&walk->from, &walk->to);
+        walk->catalog = row_cursor_new(walk->shards[walk->catalog_shard].source);
+        row_cursor_seek(walk->catalog, buf_bytes(&walk->from), buf_bytes(&walk->to));
     }
     struct row row = {.op = ROW_PUT};
-    enum row_step step = next_row(walk, walk->records_shard, walk->records, &row.key, &row.value);
-    if (step == ROW_STEP_ROW && !records_decode_row(&row, &out->kind, &out->name, &out->data))
-        return fail(walk, walk->records_shard, "the row of a record is damaged");
+    enum row_step step = next_row(walk, walk->catalog_shard, walk->catalog, &row.key, &row.value);
+    if (step == ROW_STEP_ROW && !catalog_decode_row(&row, &out->kind, &out->name, &out->data))
+        return fail(walk, walk->catalog_shard, "the row of a record is damaged");
     return step;
 }
 
@@ -138,7 +138,7 @@ static bool read_keyspace_ids(struct dataset *walk, uint32_t shard)
     for (int database = 0; database < KEYSPACE_COUNT; database++)
         own->ids[database] = keyspace_initial_id(database);
     clear_range(walk);
-    row_key_append_meta(&walk->from, HOT_MAP_NAME);
+    row_key_append_meta(&walk->from, CACHE_MAP_NAME);
     struct buf value = {0};
     uint32_t next_id;
     enum row_step step = read_row(walk, shard, &value);

@@ -1,10 +1,10 @@
-/* A walk over the data that row sources contain, one source for each shard: the records, and for
+/* A walk over the data that row sources contain, one source for each shard: the catalog, and for
  * each database its keys with their elements. Rows of deleted values and of flushed databases are
  * never returned. The sources must be the shards at one time; the walk then has each transaction
  * completely or not at all (settle.h). Its memory depends on the prepared parts of that time, but
  * not on the size of the data or of one value.
  *
- *   while (dataset_next_record(walk, &record) == ROW_STEP_ROW) ...
+ *   while (dataset_next_catalog_entry(walk, &entry) == ROW_STEP_ROW) ...
  *   for each database:
  *       dataset_begin_database(walk, database);
  *       while (dataset_next_key(walk, &key) == ROW_STEP_ROW)
@@ -17,8 +17,8 @@
 #pragma once
 
 #include "base/codec/row_source.h"
+#include "data/keyspace/catalog.h"
 #include "data/keyspace/head_row.h"
-#include "data/keyspace/records.h"
 #include "data/value/keyspaces.h"
 
 /* The internal keyspaces are walked like databases with their numbers. The tokens of ONCE are
@@ -35,20 +35,21 @@ void dataset_free(struct dataset *walk); /* before the sources; NULL is legal */
 /* Returns why the walk has failed, with the number of the shard; NULL: it has not failed. */
 const char *dataset_error(const struct dataset *walk);
 
-/* ---- records ---- */
+/* ---- catalog ---- */
 
 /* The bytes are valid until the next call for the walk, and at most until the end of the job. */
-struct dataset_record {
-    enum record_kind kind; /* may be a kind that this program does not know */
+struct dataset_catalog_entry {
+    enum catalog_kind kind; /* may be a kind that this program does not know */
     struct bytes name, data;
 };
 
-/* Lets dataset_next_record return the records of this shard. A new walk returns those of shard 0,
- * which has the records of the cluster. */
-void dataset_begin_records(struct dataset *walk, uint32_t shard);
+/* Lets dataset_next_catalog_entry return the catalog entries of this shard. A new walk returns
+ * those of shard 0, which has the catalog of the cluster. */
+void dataset_begin_catalog(struct dataset *walk, uint32_t shard);
 
-/* Returns the next record. The records are sorted by their kind. */
-MUST_USE enum row_step dataset_next_record(struct dataset *walk, struct dataset_record *out);
+/* Returns the next catalog entry. The catalog entries are sorted by their kind. */
+MUST_USE enum row_step dataset_next_catalog_entry(struct dataset *walk,
+                                                  struct dataset_catalog_entry *out);
 
 /* ---- keys ---- */
 

@@ -1,5 +1,6 @@
 /* A settled source has two layers: the rows of settle_append_rows, sorted by a tree, hide those of
- * the original source. Prepared parts lock their keys, so no two of them have the same row. */
+ * the original source. Prepared participants lock their keys, so no two of them have the same
+ * row. */
 #include "ops/dataset/settle.h"
 
 #include "base/codec/fields.h"
@@ -10,9 +11,9 @@
 #include "base/util/tree.h"
 #include "data/keyspace/database_rows.h"
 
-static const char DAMAGED_PART[] = "the P row of a transaction is damaged";
+static const char DAMAGED_PARTICIPANT[] = "the P row of a transaction is damaged";
 
-/* ---- the rows that end the parts of one shard ---- */
+/* ---- the rows that end the participants of one shard ---- */
 
 static bool has_valid_keys(struct bytes rows)
 {
@@ -40,23 +41,23 @@ static void add_delta(struct buf *sums, struct txn_delta delta)
     buf_append(sums, bytes_of(&delta, sizeof(delta)));
 }
 
-static const char *end_part(struct row row, struct settle_outcomes outcomes, struct buf *rows,
-                            struct buf *sums)
+static const char *end_participant(struct row row, struct settle_outcomes outcomes,
+                                   struct buf *rows, struct buf *sums)
 {
     struct txn_id id;
-    struct txn_prepared part;
+    struct txn_prepared prepared;
     bool is_committed = false;
     if (!txn_row_key_decode(row.key, ROW_KIND_PREPARED, &id))
-        return DAMAGED_PART;
+        return DAMAGED_PARTICIPANT;
     const char *error = outcomes.find(outcomes.context, id, &is_committed);
     rows_append(rows, ROW_DELETE, row.key, bytes_of(NULL, 0));
     if (error != NULL || !is_committed)
         return error;
-    if (!txn_prepared_decode(row.value, &part) || !has_valid_keys(part.rows) ||
-        part.deltas.size / TXN_DELTA_SIZE > KEYSPACE_COUNT)
-        return DAMAGED_PART;
-    buf_append(rows, part.rows);
-    for (struct txn_delta delta; txn_delta_next(&part.deltas, &delta);)
+    if (!txn_prepared_decode(row.value, &prepared) || !has_valid_keys(prepared.rows) ||
+        prepared.deltas.size / TXN_DELTA_SIZE > KEYSPACE_COUNT)
+        return DAMAGED_PARTICIPANT;
+    buf_append(rows, prepared.rows);
+    for (struct txn_delta delta; txn_delta_next(&prepared.deltas, &delta);)
         add_delta(sums, delta);
     return NULL;
 }
@@ -70,7 +71,7 @@ static const char *append_counts(struct row_source *shard, struct txn_delta sum,
     const char *error = step == ROW_STEP_FAILED ? row_source_error(shard) : NULL;
     if (step == ROW_STEP_ROW && !database_decode_counts(buf_bytes(&value), &keys, &expiring, &size))
         error = "an N row is damaged";
-    /* Sizes are estimates, so a part may subtract more than the row has. */
+    /* Sizes are estimates, so a participant may subtract more than the row has. */
     int64_t new_size = (int64_t)((uint64_t)size + (uint64_t)sum.size);
     buf_clear(&value);
     put_u64(&value, (uint64_t)keys + (uint64_t)sum.keys);
@@ -93,7 +94,7 @@ const char *settle_append_rows(struct row_source *shard, struct settle_outcomes 
     enum row_step step = ROW_STEP_ROW;
     row_cursor_seek(cursor, bytes_of(&from, 1), bytes_of(&to, 1));
     while (error == NULL && (step = row_cursor_next(cursor, &row.key, &row.value)) == ROW_STEP_ROW)
-        error = end_part(row, outcomes, rows, &sums);
+        error = end_participant(row, outcomes, rows, &sums);
     row_cursor_free(cursor);
     if (step == ROW_STEP_FAILED)
         error = row_source_error(shard);
@@ -143,15 +144,15 @@ static const char *find_decision(void *context, struct txn_id id, bool *is_commi
 {
     const struct settled *settled = context;
     if (id.shard >= settled->count)
-        return DAMAGED_PART;
+        return DAMAGED_PARTICIPANT;
     struct row_source *first = settled->shards[id.shard].original;
     struct buf key = {0}, value = {0};
     txn_row_key_append(&key, ROW_KIND_DECISION, id);
     enum row_step step = row_source_find(first, buf_bytes(&key), &value);
     buf_free(&key);
     buf_free(&value);
-    *is_committed = (step == ROW_STEP_ROW && !NODE_MUTANT(txn_cuts_lack_prepared_parts)) ||
-                    NODE_MUTANT(txn_cuts_have_undecided_parts);
+    *is_committed = (step == ROW_STEP_ROW && !NODE_MUTANT(txn_cuts_lack_prepared_participants)) ||
+                    NODE_MUTANT(txn_cuts_have_undecided_participants);
     return step == ROW_STEP_FAILED ? row_source_error(first) : NULL;
 }
 

@@ -19,9 +19,9 @@ struct settle_outcomes {
     void *context;
 };
 
-/* Appends the rows (base/codec/rows.h) that end all prepared parts of one shard: the changes of the
- * committed parts, the new N rows, and a delete for each P row. Returns NULL, or why it has failed;
- * the text is valid as long as the sources. */
+/* Appends the rows (base/codec/rows.h) that end all prepared participants of one shard: the changes
+ * of the committed participants, the new N rows, and a delete for each P row. Returns NULL, or why
+ * it has failed; the text is valid as long as the sources. */
 const char *settle_append_rows(struct row_source *shard, struct settle_outcomes outcomes,
                                struct buf *rows);
 

@@ -110,11 +110,11 @@ static bool fail(struct dump *dump, const struct dataset *walk)
 /* ---- steps through the walks ---- */
 
 static enum row_step next_library(struct dump *dump, struct dataset *walk,
-                                  struct dataset_record *record, bool *is_library)
+                                  struct dataset_catalog_entry *entry, bool *is_library)
 {
-    enum row_step step = dataset_next_record(walk, record);
-    *is_library = step == ROW_STEP_ROW && record->kind == RECORD_LIBRARY;
-    dump->read_size += step == ROW_STEP_ROW ? record->data.size : 0;
+    enum row_step step = dataset_next_catalog_entry(walk, entry);
+    *is_library = step == ROW_STEP_ROW && entry->kind == CATALOG_LIBRARY;
+    dump->read_size += step == ROW_STEP_ROW ? entry->data.size : 0;
     return step;
 }
 
@@ -144,13 +144,13 @@ static enum row_step next_key(struct dump *dump, struct dataset *walk)
 
 static bool survey_library(struct dump *dump)
 {
-    struct dataset_record record;
+    struct dataset_catalog_entry entry;
     bool is_library;
-    enum row_step step = next_library(dump, dump->survey, &record, &is_library);
+    enum row_step step = next_library(dump, dump->survey, &entry, &is_library);
     if (is_library) {
         dump->version = RDB_VERSION_WRITTEN;
         buf_append_string(&dump->requirement, "the function library ");
-        append_name(&dump->requirement, record.name);
+        append_name(&dump->requirement, entry.name);
         buf_append(&dump->requirement, BYTES_LITERAL(" needs Redis 7.0 or later\0"));
     }
     if (is_library || step == ROW_STEP_END) {
@@ -273,12 +273,12 @@ static bool write_head(struct dump *dump, struct buf *out)
 
 static bool write_library(struct dump *dump, struct buf *out)
 {
-    struct dataset_record record;
+    struct dataset_catalog_entry entry;
     bool is_library;
-    enum row_step step = next_library(dump, dump->walk, &record, &is_library);
+    enum row_step step = next_library(dump, dump->walk, &entry, &is_library);
     if (is_library) {
         buf_append_u8(out, OPCODE_LIBRARY);
-        rdb_put_string(out, script_read_library_code(record.data));
+        rdb_put_string(out, script_read_library_code(entry.data));
     }
     if (step == ROW_STEP_END) {
         begin_database(dump, dump->walk, 0);

@@ -5,7 +5,7 @@
  * first reads the K rows once without any output (the survey).
  *
  * Memory does not depend on the size of the data or of a value: a dump holds one slice and one
- * element. Only the consumer groups of one stream, and prepared parts, are loaded together
+ * element. Only the consumer groups of one stream, and prepared participants, are loaded together
  * (LIMITS.md). The functions block, so a helper thread calls them; only one thread at a time may
  * use a dump. */
 #pragma once

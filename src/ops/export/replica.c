@@ -6,7 +6,7 @@
 #include "base/codec/hex.h"
 #include "base/codec/upstream.h"
 #include "base/util/mem.h"
-#include "exec/catalog/upstream_records.h"
+#include "exec/catalog/upstream_entries.h"
 #include "ops/export/internal.h"
 
 enum {

@@ -4,7 +4,7 @@
 
 #include "base/util/mem.h"
 #include "base/util/number.h"
-#include "exec/catalog/upstream_records.h"
+#include "exec/catalog/upstream_entries.h"
 #include "ops/archive/archive.h"
 #include "ops/export/dump.h"
 #include "ops/export/save_file.h"

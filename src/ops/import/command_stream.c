@@ -5,9 +5,9 @@
 #include "router/slots/router.h"
 
 void command_stream_init(struct command_stream *stream, struct attempt *attempt,
-                         struct lanes *lanes, struct place place)
+                         struct shard_queues *queues, struct place place)
 {
-    *stream = (struct command_stream){.attempt = attempt, .lanes = lanes, .place = place};
+    *stream = (struct command_stream){.attempt = attempt, .queues = queues, .place = place};
 }
 
 void command_stream_fini(struct command_stream *stream)
@@ -19,22 +19,22 @@ void command_stream_fini(struct command_stream *stream)
 static void add_item(struct command_stream *stream, uint32_t shard,
                      const struct upstream_item *item, uint64_t end)
 {
-    if (!lanes_has_applied(stream->lanes, shard, end))
-        lanes_add(stream->lanes, shard, item);
+    if (!shard_queues_has_applied(stream->queues, shard, end))
+        shard_queues_add(stream->queues, shard, item);
 }
 
 static void add_to_all(struct command_stream *stream, const struct upstream_item *item,
                        uint64_t end)
 {
-    for (uint32_t shard = 0; shard < lanes_count(stream->lanes); shard++)
+    for (uint32_t shard = 0; shard < shard_queues_count(stream->queues); shard++)
         add_item(stream, shard, item, end);
 }
 
 /* Returns whether the next command belongs to a unit, which is opened if possible. */
 static bool use_unit(struct command_stream *stream)
 {
-    return stream->in_transaction ? lanes_has_open_unit(stream->lanes)
-                                  : lanes_open_unit(stream->lanes);
+    return stream->in_transaction ? shard_queues_has_open_unit(stream->queues)
+                                  : shard_queues_open_unit(stream->queues);
 }
 
 /* Handles a command that changes no data, and returns false for any other command. A stream may be
@@ -61,35 +61,39 @@ static bool handle_control_command(struct command_stream *stream, struct cross_c
     return true;
 }
 
-/* Without a unit, each shard flushes a range of slots in the change stream, and a consumer does not
- * know the key groups. So no shard may write between the first and the last of these flushes. */
+/* Adds a command for all shards, such as FLUSHALL, as one unit if possible. Otherwise each shard
+ * gets a copy, and all queues are drained before and after it, so that no shard writes between the
+ * first copy and the last. The reason: the change stream shows each copy as the flush of a range of
+ * slots, and its consumer, which does not know the key groups, might delete such a write. */
 static bool add_for_all_shards(struct command_stream *stream, const struct upstream_item *item,
                                const struct cross_command *in)
 {
     if (use_unit(stream)) {
-        lanes_add(stream->lanes, LANES_SEVERAL, item);
+        shard_queues_add(stream->queues, SHARD_QUEUES_SEVERAL, item);
         return true;
     }
-    bool is_barrier = lanes_count(stream->lanes) > 1;
-    if (is_barrier && !(lanes_advance(stream->lanes, in->begin) && lanes_drain(stream->lanes)))
+    bool is_barrier = shard_queues_count(stream->queues) > 1;
+    if (is_barrier &&
+        !(shard_queues_advance(stream->queues, in->begin) && shard_queues_drain(stream->queues)))
         return false;
     add_to_all(stream, item, in->end.offset);
-    return !is_barrier || (lanes_advance(stream->lanes, in->end) && lanes_drain(stream->lanes));
+    return !is_barrier ||
+           (shard_queues_advance(stream->queues, in->end) && shard_queues_drain(stream->queues));
 }
 
 static bool add_command(struct command_stream *stream, const struct cross_command *in)
 {
     struct upstream_item item = {UPSTREAM_COMMAND, in->begin.database, in->argv, in->argc};
-    uint32_t count = lanes_count(stream->lanes), shard = ROUTER_NONE;
+    uint32_t count = shard_queues_count(stream->queues), shard = ROUTER_NONE;
     if (item.database >= stream->attempt->settings.databases)
         return attempt_skip(stream->attempt, "%.*s uses database %u, which this server lacks",
                             ATTEMPT_SHOWN(in->argv[0]), item.database);
     if ((in->command->runs & RUN_ALL_SHARDS) != 0)
         return add_for_all_shards(stream, &item, in);
-    if (count > 1 && !router_find_shard_of_command(lanes_slot_map(stream->lanes), in->command,
-                                                   in->argv, in->argc, &shard)) {
+    if (count > 1 && !router_find_shard_of_command(shard_queues_slot_map(stream->queues),
+                                                   in->command, in->argv, in->argc, &shard)) {
         (void)use_unit(stream);
-        return cross_shard_apply(stream->attempt, stream->lanes, in);
+        return cross_shard_apply(stream->attempt, stream->queues, in);
     }
     add_item(stream, shard == ROUTER_NONE ? 0 : shard, &item, in->end.offset);
     return true;
@@ -133,10 +137,10 @@ static bool handle_parsed(struct command_stream *stream, const uint8_t *base, bo
             return false;
     }
     stream->place = in.end;
-    if (lanes_unmarked_size(stream->lanes) / lanes_count(stream->lanes) >
+    if (shard_queues_unmarked_size(stream->queues) / shard_queues_count(stream->queues) >
         stream->attempt->settings.entry_size_max)
         return attempt_stop(stream->attempt, "a command or transaction is larger than entry-max");
-    return stream->in_transaction || lanes_advance(stream->lanes, in.end);
+    return stream->in_transaction || shard_queues_advance(stream->queues, in.end);
 }
 
 bool command_stream_consume(struct command_stream *stream, struct buf *input)
@@ -158,5 +162,5 @@ bool command_stream_consume(struct command_stream *stream, struct buf *input)
         buf_consume(input, used);
     if (input->size / 2 > stream->attempt->settings.entry_size_max)
         return attempt_stop(stream->attempt, "a command is larger than entry-max");
-    return lanes_update(stream->lanes);
+    return shard_queues_update(stream->queues);
 }

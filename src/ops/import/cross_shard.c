@@ -8,7 +8,7 @@
 
 struct crossing {
     struct attempt *attempt;
-    struct lanes *lanes;
+    struct shard_queues *queues;
     const struct cross_command *in;
     const struct bytes *argv;
     struct command_key_list keys;
@@ -17,12 +17,13 @@ struct crossing {
 
 static uint32_t shard_of(const struct crossing *crossing, struct bytes key)
 {
-    return slot_map_shard_of_key(lanes_slot_map(crossing->lanes), key);
+    return slot_map_shard_of_key(shard_queues_slot_map(crossing->queues), key);
 }
 
 static bool has_applied(const struct crossing *crossing, struct bytes key)
 {
-    return lanes_has_applied(crossing->lanes, shard_of(crossing, key), crossing->in->end.offset);
+    return shard_queues_has_applied(crossing->queues, shard_of(crossing, key),
+                                    crossing->in->end.offset);
 }
 
 /* Adds an item for the shard of the key, unless this shard has passed the command. */
@@ -31,7 +32,7 @@ static void add_item(struct crossing *crossing, enum upstream_item_kind kind, st
 {
     struct upstream_item item = {kind, crossing->in->begin.database, argv, argc};
     if (!has_applied(crossing, key))
-        lanes_add(crossing->lanes, shard_of(crossing, key), &item);
+        shard_queues_add(crossing->queues, shard_of(crossing, key), &item);
 }
 
 /* The first argument after the name is the key. */
@@ -51,9 +52,9 @@ static bool add_to_unit(struct crossing *crossing)
 {
     const struct cross_command *in = crossing->in;
     struct upstream_item item = {UPSTREAM_COMMAND, in->begin.database, in->argv, in->argc};
-    if (lanes_has_open_unit(crossing->lanes))
-        lanes_add(crossing->lanes, LANES_SEVERAL, &item);
-    return lanes_has_open_unit(crossing->lanes);
+    if (shard_queues_has_open_unit(crossing->queues))
+        shard_queues_add(crossing->queues, SHARD_QUEUES_SEVERAL, &item);
+    return shard_queues_has_open_unit(crossing->queues);
 }
 
 /* ---- commands that need no value of another shard ---- */
@@ -107,13 +108,13 @@ static bool divide_smove(struct crossing *crossing)
  * different times. Then the data belong to no history, so the next attempt copies everything. */
 static bool begin_reads(struct crossing *crossing)
 {
-    if (!lanes_advance(crossing->lanes, crossing->in->begin))
+    if (!shard_queues_advance(crossing->queues, crossing->in->begin))
         return false;
     for (int i = 0; i < crossing->keys.count; i++) {
         if (!has_applied(crossing, crossing->argv[crossing->keys.keys[i].position]))
             continue;
-        if (lanes_drain(crossing->lanes))
-            lanes_set_mode(crossing->lanes, UPSTREAM_LOADING, "");
+        if (shard_queues_drain(crossing->queues))
+            shard_queues_set_mode(crossing->queues, UPSTREAM_LOADING, "");
         return attempt_fail(crossing->attempt, "the offsets of the shards do not fit together");
     }
     return true;
@@ -121,21 +122,21 @@ static bool begin_reads(struct crossing *crossing)
 
 static void add_read(struct crossing *crossing, const struct bytes *argv, int argc)
 {
-    buf_clear(lanes_replies(crossing->lanes, shard_of(crossing, argv[1])));
+    buf_clear(shard_queues_replies(crossing->queues, shard_of(crossing, argv[1])));
     add_item(crossing, UPSTREAM_READ, argv[1], argv, argc);
 }
 
 static bool finish_step(struct crossing *crossing, struct place place)
 {
-    lanes_mark(crossing->lanes, place);
-    return lanes_drain(crossing->lanes);
+    shard_queues_mark(crossing->queues, place);
+    return shard_queues_drain(crossing->queues);
 }
 
 /* Moves the next reply from the shard of the key to `out`: a bulk string, or the digits of an
  * integer. Returns false for nil and negative numbers. */
 static bool take_reply(struct crossing *crossing, struct bytes key, struct buf *out)
 {
-    struct buf *replies = lanes_replies(crossing->lanes, shard_of(crossing, key));
+    struct buf *replies = shard_queues_replies(crossing->queues, shard_of(crossing, key));
     struct bytes rest = buf_bytes(replies);
     struct resp_item item;
     buf_clear(out);
@@ -198,8 +199,8 @@ static void add_command_with_copies(struct crossing *crossing)
 {
     size_t count = (size_t)crossing->keys.count,
            size = (size_t)crossing->in->argc * sizeof(struct bytes);
-    struct shard_tag tag =
-        shard_tag_find(lanes_slot_map(crossing->lanes), shard_of(crossing, crossing->destination));
+    struct shard_tag tag = shard_tag_find(shard_queues_slot_map(crossing->queues),
+                                          shard_of(crossing, crossing->destination));
     struct bytes *argv = memcpy(mem_alloc(size), crossing->argv, size);
     struct buf *copies = mem_zero(count * sizeof(*copies));
     for (size_t i = 0; i < count; i++) {
@@ -281,11 +282,11 @@ static const struct rule {
     {NULL, store_result},
 };
 
-bool cross_shard_apply(struct attempt *attempt, struct lanes *lanes,
+bool cross_shard_apply(struct attempt *attempt, struct shard_queues *queues,
                        const struct cross_command *command)
 {
     struct crossing crossing = {
-        .attempt = attempt, .lanes = lanes, .in = command, .argv = command->argv};
+        .attempt = attempt, .queues = queues, .in = command, .argv = command->argv};
     const struct rule *rule = rules;
     while (rule->name != NULL && !bytes_is_word(command->argv[0], rule->name))
         rule++;

@@ -1,6 +1,6 @@
 /* Applies a command whose keys belong to several shards. Commands such as DEL and MSET are divided
- * by their keys. In a unit (lanes.h), the transaction executes any other command as it is. Without
- * a unit, such a command has one *destination*, and takes three steps:
+ * by their keys. In a unit (shard_queues.h), the transaction executes any other command as it is.
+ * Without a unit, such a command has one *destination*, and takes three steps:
  *
  *   1. The other shards, its *sources*, apply all earlier commands, and return their values.
  *   2. The destination applies its part, and stores the offset after the command.
@@ -10,7 +10,7 @@
  * destination has the effect, or the sources still have the values for it. */
 #pragma once
 
-#include "ops/import/lanes.h"
+#include "ops/import/shard_queues.h"
 
 /* A command of the upstream, and the places before and after it. */
 struct cross_command {
@@ -21,6 +21,6 @@ struct cross_command {
 };
 
 /* Leaves the items of the last step unmarked. May block. Returns false like the functions of
- * lanes.h. */
-MUST_USE bool cross_shard_apply(struct attempt *attempt, struct lanes *lanes,
+ * shard_queues.h. */
+MUST_USE bool cross_shard_apply(struct attempt *attempt, struct shard_queues *queues,
                                 const struct cross_command *command);

@@ -15,7 +15,7 @@ enum { ACK_US = 1000 * 1000 };
 
 struct follower {
     struct attempt *attempt;
-    struct lanes *lanes;
+    struct shard_queues *queues;
     struct master master;
     struct command_stream stream;
     char history[UPSTREAM_HISTORY_SIZE + 1]; /* of all shards; "": they need a full sync */
@@ -30,10 +30,10 @@ struct offer {
     uint64_t offset; /* only if is_full */
 };
 
-static bool has_incomplete_shard(const struct lanes *lanes)
+static bool has_incomplete_shard(const struct shard_queues *queues)
 {
-    for (uint32_t shard = 0; shard < lanes_count(lanes); shard++) {
-        if (upstream_is_incomplete(lanes_position(lanes, shard)->mode))
+    for (uint32_t shard = 0; shard < shard_queues_count(queues); shard++) {
+        if (upstream_is_incomplete(shard_queues_position(queues, shard)->mode))
             return true;
     }
     return false;
@@ -57,22 +57,22 @@ static void log_end(struct log *log, bool is_incomplete, uint64_t lowest, uint64
 }
 
 /* A shard that has this epoch is left as it is, because FLUSHALL may have changed its mode. */
-void follow_nobody(struct attempt *attempt, struct lanes *lanes)
+void follow_nobody(struct attempt *attempt, struct shard_queues *queues)
 {
     uint64_t lowest = UINT64_MAX, highest = 0; /* of the shards that are not left out */
-    bool is_incomplete = has_incomplete_shard(lanes);
-    for (uint32_t shard = 0; shard < lanes_count(lanes); shard++) {
-        const struct upstream_position *position = lanes_position(lanes, shard);
+    bool is_incomplete = has_incomplete_shard(queues);
+    for (uint32_t shard = 0; shard < shard_queues_count(queues); shard++) {
+        const struct upstream_position *position = shard_queues_position(queues, shard);
         if (position->epoch >= attempt->settings.target.epoch) {
-            lanes_leave_out(lanes, shard);
+            shard_queues_leave_out(queues, shard);
             continue;
         }
         lowest = position->offset < lowest ? position->offset : lowest;
         highest = position->offset > highest ? position->offset : highest;
     }
-    lanes_set_mode(lanes, is_incomplete ? UPSTREAM_ABANDONED : UPSTREAM_OFF, "");
-    lanes_restart(lanes, (struct place){0});
-    if (lanes_drain(lanes) && lowest <= highest)
+    shard_queues_set_mode(queues, is_incomplete ? UPSTREAM_ABANDONED : UPSTREAM_OFF, "");
+    shard_queues_restart(queues, (struct place){0});
+    if (shard_queues_drain(queues) && lowest <= highest)
         log_end(attempt->log, is_incomplete, lowest, highest);
 }
 
@@ -85,7 +85,7 @@ static void acknowledge(void *context)
     struct follower *follower = context;
     uint64_t now_us = clock_boot_us(), awaited = follower->stream.awaited_offset;
     uint64_t old = follower->acknowledged_offset;
-    uint64_t offset = follower->is_streaming ? lanes_confirmed_offset(follower->lanes) : 0;
+    uint64_t offset = follower->is_streaming ? shard_queues_confirmed_offset(follower->queues) : 0;
     bool is_due = now_us - follower->acknowledged_us >= ACK_US || (old < awaited && old < offset);
     if (!is_due || follower->master.output.size > 0)
         return;
@@ -124,9 +124,11 @@ static bool parse_offer(const struct follower *follower, struct bytes line, stru
            number_parse_u64(bytes_of(line.data + 1, line.size - 1), &offer->offset);
 }
 
-/* A replica of Redis passes on the id of its master. It may accept PSYNC before it notices that its
- * node has closed the link (ops/export/replica.c). */
-static bool check_origin(struct follower *follower, const struct offer *offer)
+/* Fails the attempt if this cluster has made the replication id of the offer. The upstream is then
+ * a replica of this cluster, because a replica of Redis passes on the id of its master. This
+ * cluster closes the link of such a replica (ops/export/replica.c), but the replica may accept
+ * PSYNC before it notices that. */
+static bool check_not_own_replica(struct follower *follower, const struct offer *offer)
 {
     struct feed_point anchor;
     return !feed_parse_id(follower->attempt->settings.cluster_id, bytes_of_string(offer->history),
@@ -142,7 +144,7 @@ static bool request_sync(struct follower *follower, uint64_t offset, struct offe
     struct buf line = {0};
     (void)number_format_u64(digits, offset + 1);
     master_close(&follower->master);
-    if (!master_open(&follower->master, follower->attempt, follower->lanes))
+    if (!master_open(&follower->master, follower->attempt, follower->queues))
         return false;
     master_send_command(&follower->master,
                         (const char *[]){"PSYNC", can_resume ? follower->history : "?",
@@ -152,15 +154,15 @@ static bool request_sync(struct follower *follower, uint64_t offset, struct offe
         (parse_offer(follower, bytes_of(line.data, line.size - 1), offer) ||
          attempt_fail(follower->attempt, "the master has refused PSYNC: %s", line.data));
     buf_free(&line);
-    return is_accepted && check_origin(follower, offer);
+    return is_accepted && check_not_own_replica(follower, offer);
 }
 
-static uint64_t find_highest_offset(const struct lanes *lanes)
+static uint64_t find_highest_offset(const struct shard_queues *queues)
 {
     uint64_t highest = 0;
-    for (uint32_t shard = 0; shard < lanes_count(lanes); shard++) {
-        if (lanes_position(lanes, shard)->offset > highest)
-            highest = lanes_position(lanes, shard)->offset;
+    for (uint32_t shard = 0; shard < shard_queues_count(queues); shard++) {
+        if (shard_queues_position(queues, shard)->offset > highest)
+            highest = shard_queues_position(queues, shard)->offset;
     }
     return highest;
 }
@@ -168,8 +170,8 @@ static uint64_t find_highest_offset(const struct lanes *lanes)
 static bool adopt_history(struct follower *follower, const struct offer *offer)
 {
     memcpy(follower->history, offer->history, sizeof(follower->history));
-    lanes_set_mode(follower->lanes, UPSTREAM_FOLLOWING, follower->history);
-    return lanes_drain(follower->lanes);
+    shard_queues_set_mode(follower->queues, UPSTREAM_FOLLOWING, follower->history);
+    return shard_queues_drain(follower->queues);
 }
 
 /* A promoted replica has a new id, and accepts the old one up to the offset that it had received. A
@@ -177,7 +179,7 @@ static bool adopt_history(struct follower *follower, const struct offer *offer)
  * shards get the new id. */
 static bool negotiate(struct follower *follower, struct place lowest, struct offer *offer)
 {
-    uint64_t highest = find_highest_offset(follower->lanes);
+    uint64_t highest = find_highest_offset(follower->queues);
     for (;;) {
         if (!request_sync(follower, lowest.offset, offer))
             return false;
@@ -200,31 +202,32 @@ static bool negotiate(struct follower *follower, struct place lowest, struct off
  * complete and have the same history. */
 static bool prepare_shards(struct follower *follower)
 {
-    struct lanes *lanes = follower->lanes;
-    const struct upstream_position *first = lanes_position(lanes, 0);
+    struct shard_queues *queues = follower->queues;
+    const struct upstream_position *first = shard_queues_position(queues, 0);
     bool can_resume = true;
-    for (uint32_t shard = 0; shard < lanes_count(lanes); shard++) {
-        const struct upstream_position *position = lanes_position(lanes, shard);
+    for (uint32_t shard = 0; shard < shard_queues_count(queues); shard++) {
+        const struct upstream_position *position = shard_queues_position(queues, shard);
         can_resume &=
             position->mode == UPSTREAM_FOLLOWING && strcmp(position->history, first->history) == 0;
     }
     if (can_resume)
         memcpy(follower->history, first->history, sizeof(follower->history));
-    lanes_set_mode(lanes, has_incomplete_shard(lanes) ? UPSTREAM_LOADING : UPSTREAM_FOLLOWING,
-                   follower->history);
+    shard_queues_set_mode(queues,
+                          has_incomplete_shard(queues) ? UPSTREAM_LOADING : UPSTREAM_FOLLOWING,
+                          follower->history);
     if (first->epoch == follower->attempt->settings.target.epoch)
-        lanes_set_link(lanes, UPSTREAM_DOWN, first->problem);
-    return lanes_drain(lanes);
+        shard_queues_set_link(queues, UPSTREAM_DOWN, first->problem);
+    return shard_queues_drain(queues);
 }
 
 /* No shard leaves the mode LOADING before all shards have confirmed their keys. */
 static bool copy_data(struct follower *follower, const struct offer *offer, struct place *place)
 {
-    lanes_set_link(follower->lanes, UPSTREAM_SYNCING, "");
+    shard_queues_set_link(follower->queues, UPSTREAM_SYNCING, "");
     *place = (struct place){.offset = offer->offset};
     if (!master_file_load(&follower->master, &place->database))
         return false;
-    lanes_restart(follower->lanes, *place);
+    shard_queues_restart(follower->queues, *place);
     return adopt_history(follower, offer);
 }
 
@@ -232,8 +235,8 @@ static void receive_commands(struct follower *follower, struct place place)
 {
     follower->is_streaming = follower->attempt->has_connected = true;
     follower->acknowledged_us = 0; /* A diskless master waits for the first acknowledgement. */
-    lanes_set_link(follower->lanes, UPSTREAM_UP, "");
-    command_stream_init(&follower->stream, follower->attempt, follower->lanes, place);
+    shard_queues_set_link(follower->queues, UPSTREAM_UP, "");
+    command_stream_init(&follower->stream, follower->attempt, follower->queues, place);
     do
         acknowledge(follower);
     while (command_stream_consume(&follower->stream, &follower->master.input) &&
@@ -241,21 +244,21 @@ static void receive_commands(struct follower *follower, struct place place)
     command_stream_fini(&follower->stream);
 }
 
-void follow_master(struct attempt *attempt, struct lanes *lanes)
+void follow_master(struct attempt *attempt, struct shard_queues *queues)
 {
-    struct follower follower = {.attempt = attempt, .lanes = lanes};
+    struct follower follower = {.attempt = attempt, .queues = queues};
     struct offer offer;
     conn_init_closed(&follower.master.conn);
-    struct place place = lanes_resume(lanes);
+    struct place place = shard_queues_resume(queues);
     if (prepare_shards(&follower) && negotiate(&follower, place, &offer)) {
         log_write(attempt->log, LOG_LEVEL_NOTICE, "Import: %s with %s:%u at offset %llu",
                   offer.is_full ? "full sync" : "partial sync", attempt->settings.text.data,
                   attempt->settings.target.port,
                   (unsigned long long)(offer.is_full ? offer.offset : place.offset));
-        lanes_set_keep_alive(lanes, acknowledge, &follower);
+        shard_queues_set_keep_alive(queues, acknowledge, &follower);
         if (!offer.is_full || copy_data(&follower, &offer, &place))
             receive_commands(&follower, place);
-        lanes_set_keep_alive(lanes, NULL, NULL);
+        shard_queues_set_keep_alive(queues, NULL, NULL);
     }
     master_close(&follower.master);
 }

@@ -13,7 +13,7 @@ static bool wait_for_socket(struct master *master, short events)
 {
     if (clock_boot_us() - master->progress_us > master->attempt->settings.timeout_us)
         return attempt_fail(master->attempt, "the master has not answered within repl-timeout");
-    return lanes_wait(master->lanes, master->conn.source.fd, events) &&
+    return shard_queues_wait(master->queues, master->conn.source.fd, events) &&
            !attempt_must_end(master->attempt);
 }
 
@@ -171,10 +171,10 @@ static bool name_capabilities(struct master *master, struct buf *line)
     return master_read_line(master, line);
 }
 
-bool master_open(struct master *master, struct attempt *attempt, struct lanes *lanes)
+bool master_open(struct master *master, struct attempt *attempt, struct shard_queues *queues)
 {
     struct buf line = {0};
-    *master = (struct master){.attempt = attempt, .lanes = lanes, .progress_us = clock_boot_us()};
+    *master = (struct master){.attempt = attempt, .queues = queues, .progress_us = clock_boot_us()};
     conn_init_closed(&master->conn);
     /* The attempt begins with a problem if the files of TLS cannot be read. */
     bool is_open = attempt->problem[0] == 0 && connect_socket(master) && begin_tls(master) &&

@@ -1,12 +1,13 @@
-/* The connection of the import thread to the master. Its functions block, and keep the lanes going
- * meanwhile. They return false like the functions of lanes.h, and also after an order to finish. */
+/* The connection of the import thread to the master. Its functions block, and keep the shard queues
+ * going meanwhile. They return false like the functions of shard_queues.h, and also after an order
+ * to finish. */
 #pragma once
 
-#include "ops/import/lanes.h"
+#include "ops/import/shard_queues.h"
 
 struct master {
     struct attempt *attempt;
-    struct lanes *lanes;
+    struct shard_queues *queues;
     struct conn conn;
     struct buf input;  /* The caller removes what it has used. */
     struct buf output; /* not sent yet */
@@ -15,7 +16,8 @@ struct master {
 
 /* Connects, logs in, and names the capabilities of this replica. master_close must follow in any
  * case. */
-MUST_USE bool master_open(struct master *master, struct attempt *attempt, struct lanes *lanes);
+MUST_USE bool master_open(struct master *master, struct attempt *attempt,
+                          struct shard_queues *queues);
 void master_close(struct master *master);
 
 /* Appends at least one byte to master->input. */

@@ -16,7 +16,7 @@ enum { PIECE_SIZE = 128 << 10, MARK_SIZE = 40, LARGE_PIECES = 8 };
 struct load {
     struct master *master;
     struct attempt *attempt;
-    struct lanes *lanes;
+    struct shard_queues *queues;
     struct rdb_parser *parser;
     struct buf payload;
     bool has_begun; /* The old data are deleted. */
@@ -28,7 +28,8 @@ struct load {
 static void add_item(struct load *load, uint32_t shard, enum upstream_item_kind kind, int database,
                      const struct bytes *argv, int argc)
 {
-    lanes_add(load->lanes, shard, &(struct upstream_item){kind, (uint32_t)database, argv, argc});
+    shard_queues_add(load->queues, shard,
+                     &(struct upstream_item){kind, (uint32_t)database, argv, argc});
 }
 
 /* The old data are kept until the parser has accepted the beginning of the file. */
@@ -36,22 +37,22 @@ static bool delete_old_data(struct load *load)
 {
     if (load->has_begun)
         return true;
-    if (!lanes_drain(load->lanes))
+    if (!shard_queues_drain(load->queues))
         return false;
     load->has_begun = true;
-    lanes_set_mode(load->lanes, UPSTREAM_LOADING, "");
-    lanes_restart(load->lanes, (struct place){0});
-    for (uint32_t shard = 0; shard < lanes_count(load->lanes); shard++)
+    shard_queues_set_mode(load->queues, UPSTREAM_LOADING, "");
+    shard_queues_restart(load->queues, (struct place){0});
+    for (uint32_t shard = 0; shard < shard_queues_count(load->queues); shard++)
         add_item(load, shard, UPSTREAM_COMMAND, 0, ARGUMENTS(WORD("FLUSHALL")));
     add_item(load, 0, UPSTREAM_COMMAND, 0, ARGUMENTS(WORD("FUNCTION"), WORD("FLUSH")));
     /* The flushes are a barrier, as in command_stream.c. */
-    return lanes_advance(load->lanes, (struct place){0}) &&
-           (lanes_count(load->lanes) == 1 || lanes_drain(load->lanes));
+    return shard_queues_advance(load->queues, (struct place){0}) &&
+           (shard_queues_count(load->queues) == 1 || shard_queues_drain(load->queues));
 }
 
 static void add_piece(struct load *load, const struct rdb_item *item)
 {
-    uint32_t shard = slot_map_shard_of_key(lanes_slot_map(load->lanes), item->key);
+    uint32_t shard = slot_map_shard_of_key(shard_queues_slot_map(load->queues), item->key);
     char digits[NUMBER_INTEGER_SIZE_MAX];
     struct bytes expiry = bytes_of(digits, number_format_i64(digits, item->expire_ms));
     buf_clear(&load->payload);
@@ -88,8 +89,8 @@ static void handle_property(struct load *load, const struct rdb_item *item)
     uint64_t number;
     if (bytes_is_word(item->key, "repl-stream-db") && number_parse_u64(item->text, &number))
         load->database = (uint32_t)number;
-    for (uint32_t shard = 0; bytes_is_word(item->key, "lua") && shard < lanes_count(load->lanes);
-         shard++)
+    for (uint32_t shard = 0;
+         bytes_is_word(item->key, "lua") && shard < shard_queues_count(load->queues); shard++)
         add_item(load, shard, UPSTREAM_SCRIPT, 0, &item->text, 1);
 }
 
@@ -104,7 +105,8 @@ static bool handle_item(struct load *load, const struct rdb_item *item)
                                 ATTEMPT_SHOWN(item->key), item->database);
         add_piece(load, item);
         if (ends_large_value(load, item))
-            return lanes_advance(load->lanes, (struct place){0}) && lanes_drain(load->lanes);
+            return shard_queues_advance(load->queues, (struct place){0}) &&
+                   shard_queues_drain(load->queues);
         break;
     case RDB_ITEM_LIBRARY:
         add_item(load, 0, UPSTREAM_COMMAND, 0,
@@ -117,7 +119,7 @@ static bool handle_item(struct load *load, const struct rdb_item *item)
         return attempt_skip(load->attempt, "cannot import %.*s", (int)item->text.size,
                             (const char *)item->text.data);
     }
-    return lanes_advance(load->lanes, (struct place){0});
+    return shard_queues_advance(load->queues, (struct place){0});
 }
 
 static bool load_file(struct load *load)
@@ -168,14 +170,14 @@ bool master_file_load(struct master *master, uint32_t *database)
     struct attempt *attempt = master->attempt;
     struct load load = {.master = master,
                         .attempt = attempt,
-                        .lanes = master->lanes,
+                        .queues = master->queues,
                         .parser = rdb_parser_new(&attempt->settings.types, PIECE_SIZE)};
     struct buf head = {0};
     bool is_loaded =
         master_read_line(master, &head) &&
         (head.data[0] == '$' || attempt_fail(attempt, "the master has sent %s", head.data)) &&
         load_file(&load) && check_end(&load, bytes_of(head.data + 1, head.size - 2)) &&
-        lanes_drain(load.lanes);
+        shard_queues_drain(load.queues);
     if (is_loaded) {
         last_load_set(attempt->last_load, load.key_count, 0);
         log_write(attempt->log, LOG_LEVEL_NOTICE, "Import: the full sync has loaded %llu keys",

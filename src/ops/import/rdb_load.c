@@ -4,9 +4,9 @@
 #include <inttypes.h>
 
 #include "base/util/words.h"
-#include "data/keyspace/records.h"
+#include "data/keyspace/catalog.h"
 #include "data/rdb/file.h"
-#include "ops/import/library_record.h"
+#include "ops/import/library_entry.h"
 
 enum {
     READ_SIZE = 256 << 10,
@@ -17,7 +17,7 @@ enum {
 
 struct loading {
     const struct rdb_load_options *options;
-    struct builder *builder;
+    struct bulk_loader *loader;
     struct buf *error;
 
     /* The file that is open. */
@@ -51,7 +51,7 @@ static bool report_progress(struct loading *loading, const char *action, uint64_
     loading->logged_us = loading->now_us;
     log_write(options->log, LOG_LEVEL_NOTICE,
               "Import: %s: %" PRIu64 " of %" PRIu64 " MB, %" PRIu64 " keys", action,
-              done_size >> 20, total_size >> 20, builder_key_count(loading->builder));
+              done_size >> 20, total_size >> 20, bulk_loader_key_count(loading->loader));
     return true;
 }
 
@@ -79,11 +79,11 @@ static bool handle_unsupported(struct loading *loading, struct bytes what)
 static bool add_library(struct loading *loading, struct bytes code)
 {
     struct buf name = {0}, data = {0}, reason = {0}, what = {0};
-    bool is_ok = library_record_make(code, &name, &data, &reason);
+    bool is_ok = library_entry_make(code, &name, &data, &reason);
     if (is_ok) {
         loading->library_count++;
-        is_ok = builder_add_record(loading->builder, RECORD_LIBRARY, buf_bytes(&name),
-                                   buf_bytes(&data));
+        is_ok = bulk_loader_add_catalog_entry(loading->loader, CATALOG_LIBRARY, buf_bytes(&name),
+                                              buf_bytes(&data));
     } else {
         buf_append_string(&what, "the function library ");
         words_append_ascii(&what, buf_bytes(&name));
@@ -123,13 +123,14 @@ static bool add_piece(struct loading *loading, const struct rdb_item *item)
     }
     if (item->database >= options->databases)
         return !item->is_first || handle_missing_database(loading, item);
-    return builder_add_piece(loading->builder, &(struct builder_piece){.database = item->database,
-                                                                       .key = item->key,
-                                                                       .expire_ms = item->expire_ms,
-                                                                       .value = item->value,
-                                                                       .text = item->text,
-                                                                       .is_first = item->is_first,
-                                                                       .is_last = item->is_last});
+    return bulk_loader_add_piece(loading->loader,
+                                 &(struct bulk_loader_piece){.database = item->database,
+                                                             .key = item->key,
+                                                             .expire_ms = item->expire_ms,
+                                                             .value = item->value,
+                                                             .text = item->text,
+                                                             .is_first = item->is_first,
+                                                             .is_last = item->is_last});
 }
 
 static bool handle_item(struct loading *loading, const struct rdb_item *item)
@@ -158,10 +159,10 @@ static void close_file(struct loading *loading)
 
 static bool open_file(struct loading *loading, const char *name)
 {
-    struct disk *disk = loading->options->builder.disk;
+    struct disk *disk = loading->options->loader.disk;
     close_file(loading);
     buf_clear(&loading->path);
-    buf_printf(&loading->path, "%s/%s%c", loading->options->builder.dir, name, 0);
+    buf_printf(&loading->path, "%s/%s%c", loading->options->loader.dir, name, 0);
     enum disk_err err =
         disk->ops->open_cached(disk, (const char *)loading->path.data, &loading->file);
     if (err == DISK_OK)
@@ -227,23 +228,24 @@ static bool read_rdb_part(struct loading *loading, uint64_t *rdb_size)
     return is_ok;
 }
 
-/* The records make this node replay the commands (ops/import/replay.h). Until then, the shards
- * refuse clients and keep their expired keys. */
-static bool add_replay_records(struct loading *loading, uint64_t rdb_size)
+/* The catalog entries make this node replay the commands (ops/import/replay.h). Until then, the
+ * shards refuse clients and keep their expired keys. */
+static bool add_replay_entries(struct loading *loading, uint64_t rdb_size)
 {
-    struct builder *builder = loading->builder;
+    struct bulk_loader *loader = loading->loader;
     struct upstream_target target = {.epoch = 1,
                                      .kind = UPSTREAM_FILES,
-                                     .node = builder_identity(builder)->node_id,
+                                     .node = bulk_loader_identity(loader)->node_id,
                                      .offset = rdb_size,
                                      .text = buf_bytes(&loading->options->files->paths)};
     struct buf target_data = {0}, position_data = {0};
     struct bytes name = BYTES_LITERAL("");
     upstream_target_append(&target_data, &target);
     upstream_position_append(&position_data, &(struct upstream_position){.mode = UPSTREAM_LOADING});
-    bool is_added = builder_add_record(builder, RECORD_UPSTREAM, name, buf_bytes(&target_data)) &&
-                    builder_add_record_to_all_shards(builder, RECORD_UPSTREAM_POSITION, name,
-                                                     buf_bytes(&position_data));
+    bool is_added =
+        bulk_loader_add_catalog_entry(loader, CATALOG_UPSTREAM, name, buf_bytes(&target_data)) &&
+        bulk_loader_add_catalog_entry_to_all_shards(loader, CATALOG_UPSTREAM_POSITION, name,
+                                                    buf_bytes(&position_data));
     buf_free(&target_data);
     buf_free(&position_data);
     return is_added;
@@ -274,7 +276,7 @@ static void log_result(struct loading *loading, bool has_commands)
               "Import: loaded %" PRIu64 " keys and %" PRIu64
               " function libraries in %.1f s; %" PRIu64 " keys had expired, %" PRIu64
               " items were skipped. %s",
-              builder_key_count(loading->builder), loading->library_count,
+              bulk_loader_key_count(loading->loader), loading->library_count,
               (double)(loading->now_us - loading->began_us) / 1e6, loading->expired_count,
               loading->skipped_count,
               has_commands ? "The commands of the AOF follow" : "The import is complete");
@@ -290,8 +292,8 @@ static bool build(struct loading *loading)
     if (!read_rdb_part(loading, &rdb_size))
         return false;
     bool has_commands = files->is_aof && rdb_size < total_size;
-    if ((has_commands && !add_replay_records(loading, rdb_size)) ||
-        !builder_finish(loading->builder))
+    if ((has_commands && !add_replay_entries(loading, rdb_size)) ||
+        !bulk_loader_finish(loading->loader))
         return false;
     log_result(loading, has_commands);
     return true;
@@ -302,18 +304,18 @@ bool rdb_load(const struct rdb_load_options *options, struct rdb_load_result *re
 {
     ASSERT(options->files->paths.size > 0 && error->size == 0);
     struct loading loading = {.options = options, .error = error};
-    struct builder_options building = options->builder;
+    struct bulk_loader_options building = options->loader;
     building.report_progress = report_writing;
     building.context = &loading;
-    loading.builder = builder_new(&building);
+    loading.loader = bulk_loader_new(&building);
     bool is_ok = build(&loading);
     if (is_ok)
-        *result = (struct rdb_load_result){.identity = *builder_identity(loading.builder),
-                                           .loaded_keys = builder_key_count(loading.builder),
+        *result = (struct rdb_load_result){.identity = *bulk_loader_identity(loading.loader),
+                                           .loaded_keys = bulk_loader_key_count(loading.loader),
                                            .expired_keys = loading.expired_count};
     else if (error->size == 0)
-        (void)fail(&loading, builder_error(loading.builder));
-    builder_free(loading.builder);
+        (void)fail(&loading, bulk_loader_error(loading.loader));
+    bulk_loader_free(loading.loader);
     close_file(&loading);
     buf_free(&loading.path);
     buf_free(&loading.input);

@@ -1,15 +1,15 @@
 /* Builds the data directory from the files of Redis, before the node opens its log and shards. The
- * files are only read. An RDB file, or the RDB part of an AOF, is passed to the builder. If
- * commands follow it, the same build stores the records that make the node replay them. */
+ * files are only read. An RDB file, or the RDB part of an AOF, is passed to the bulk loader. If
+ * commands follow it, the same build stores the catalog entries that make the node replay them. */
 #pragma once
 
 #include "base/util/log.h"
-#include "ops/bulkload/builder.h"
+#include "ops/bulkload/bulk_loader.h"
 #include "ops/import/redis_files.h"
 
 struct rdb_load_options {
     const struct redis_files *files;
-    struct builder_options builder; /* without its fields for progress */
+    struct bulk_loader_options loader; /* without its fields for progress */
     struct type_env types;
     int databases;          /* the directive; keys of other databases are unsupported */
     bool skips_unsupported; /* the directive import-skip-unsupported */

@@ -5,7 +5,7 @@
 #include "exec/catalog/writer.h"
 #include "exec/state/gate.h"
 #include "ops/import/shard_tag.h"
-#include "router/forward/home.h"
+#include "router/forward/origin.h"
 #include "server/request/lifetime.h"
 #include "server/request/run.h"
 
@@ -86,7 +86,7 @@ static void execute_here(struct relay *relay, struct route *route)
         route->session = session;
     }
     parsed_request_init(&route->parsed, route->argv, COUNT_OF(route->argv), route->argv[2].size);
-    lookup_record_write(route->argv[0], &route->parsed);
+    lookup_catalog_write(route->argv[0], &route->parsed);
     session_execute(route->session, route->argv, COUNT_OF(route->argv), &route->parsed);
 }
 
@@ -129,37 +129,37 @@ static void forward_batch(struct relay *relay, const struct route *route)
         .protocol = 2, .user = BYTES_LITERAL("default"), .commands = &command, .command_count = 1};
     uint32_t shard = route->tag.shard;
     if (forward_request_fits(&request))
-        (void)home_send(relay->requests->forwarding.home, shard, UPSTREAM_CLIENT_FIRST + shard,
-                        &request);
+        (void)origin_send(relay->requests->forwarding.origin, shard, UPSTREAM_CLIENT_FIRST + shard,
+                          &request);
     else
         mailbox_answer(relay->mailbox, shard, TOO_LARGE);
 }
 
-static void handle_answer(void *context, const struct home_answer *answer)
+static void handle_answer(void *context, const struct origin_answer *answer)
 {
     struct relay *relay = context;
     mailbox_answer(relay->mailbox, (uint32_t)(answer->client - UPSTREAM_CLIENT_FIRST),
-                   answer->result == HOME_ANSWERED ? answer->reply : UNCONFIRMED);
+                   answer->result == ORIGIN_ANSWERED ? answer->reply : UNCONFIRMED);
 }
 
 /* ---- all nodes ---- */
 
 void relay_send(struct relay *relay)
 {
-    const struct home *home = relay->requests->forwarding.home;
+    const struct origin *origin = relay->requests->forwarding.origin;
     continue_delayed_requests(relay);
     for (uint32_t shard = 0; shard < relay->mailbox->count; shard++) {
         struct mailbox_slot *slot = &relay->mailbox->slots[shard];
         struct route *route = &relay->routes[shard];
         if (slot->state != SLOT_REQUESTED ||
-            (home != NULL && !home_accepts(home, UPSTREAM_CLIENT_FIRST + shard)))
+            (origin != NULL && !origin_accepts(origin, UPSTREAM_CLIENT_FIRST + shard)))
             continue;
         slot->state = SLOT_SENT;
         bool is_joint = slot->versions.size > 0;
         route->argv[0] = bytes_of_string(is_joint ? UPSTREAM_JOINT_REQUEST : UPSTREAM_REQUEST);
         route->argv[1] = is_joint ? buf_bytes(&slot->versions) : bytes_of_string(route->tag.text);
         route->argv[2] = buf_bytes(&slot->batch);
-        if (home != NULL)
+        if (origin != NULL)
             forward_batch(relay, route);
         else
             execute_here(relay, route);

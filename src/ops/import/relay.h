@@ -1,6 +1,7 @@
 /* Takes the batches of the mailbox to the leaders of their shards, and their replies back. A node
- * with links passes them to its home, like the writes of records. On a node without links, the
- * relay is a front end with one session for each shard. Only the loop calls these functions. */
+ * with links passes them to its origin node, like the writes of the catalog. On a node without
+ * links, the relay is a front end with one session for each shard. Only the loop calls these
+ * functions. */
 #pragma once
 
 #include "ops/import/mailbox.h"

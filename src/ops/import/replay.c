@@ -14,7 +14,7 @@ enum { READ_SIZE = 256 << 10, PROGRESS_US = 5 * 1000 * 1000 };
 
 struct replay {
     struct attempt *attempt;
-    struct lanes *lanes;
+    struct shard_queues *queues;
     struct buf path, input;
     struct place place; /* All commands before it are handled. */
     uint64_t total_size, logged_us;
@@ -69,14 +69,14 @@ static bool check_history(struct replay *replay)
     }
     replay->total_size = part.end;
     (void)snprintf(history, sizeof(history), "files-%llx", (unsigned long long)hash);
-    for (uint32_t shard = 0; shard < lanes_count(replay->lanes); shard++) {
-        const struct upstream_position *position = lanes_position(replay->lanes, shard);
+    for (uint32_t shard = 0; shard < shard_queues_count(replay->queues); shard++) {
+        const struct upstream_position *position = shard_queues_position(replay->queues, shard);
         if (position->offset > 0 &&
             (strcmp(position->history, history) != 0 || position->offset > part.end))
             return attempt_stop(replay->attempt, "the append-only files have changed since the "
                                                  "import began. Start with a new data directory");
     }
-    lanes_set_mode(replay->lanes, UPSTREAM_LOADING, history);
+    shard_queues_set_mode(replay->queues, UPSTREAM_LOADING, history);
     return true;
 }
 
@@ -131,7 +131,7 @@ static bool replay_part(struct replay *replay, const struct part *part)
     if (replay->place.offset == part->begin)
         replay->place.database = 0;
     struct command_stream stream;
-    command_stream_init(&stream, replay->attempt, replay->lanes, replay->place);
+    command_stream_init(&stream, replay->attempt, replay->queues, replay->place);
     bool is_read = read_commands(replay, part, fd, &stream);
     if (is_read && (replay->input.size > 0 || stream.in_transaction))
         is_read = handle_truncated_end(replay, part);
@@ -145,30 +145,30 @@ static bool replay_parts(struct replay *replay)
 {
     if (!check_history(replay))
         return false;
-    replay->place = lanes_resume(replay->lanes);
+    replay->place = shard_queues_resume(replay->queues);
     for (struct part part = {0}; !part.is_last;) {
         if (!find_next_part(replay, &part) || !replay_part(replay, &part))
             return false;
     }
-    return lanes_drain(replay->lanes);
+    return shard_queues_drain(replay->queues);
 }
 
 /* A shard gets the mode OFF only after all shards have confirmed their last command. */
-static bool is_complete(const struct attempt *attempt, const struct lanes *lanes)
+static bool is_complete(const struct attempt *attempt, const struct shard_queues *queues)
 {
-    for (uint32_t shard = 0; shard < lanes_count(lanes); shard++) {
-        const struct upstream_position *position = lanes_position(lanes, shard);
+    for (uint32_t shard = 0; shard < shard_queues_count(queues); shard++) {
+        const struct upstream_position *position = shard_queues_position(queues, shard);
         if (position->mode == UPSTREAM_OFF && position->epoch == attempt->settings.target.epoch)
             return true;
     }
     return false;
 }
 
-void replay_files(struct attempt *attempt, struct lanes *lanes)
+void replay_files(struct attempt *attempt, struct shard_queues *queues)
 {
-    struct replay replay = {.attempt = attempt, .lanes = lanes};
-    if (is_complete(attempt, lanes) || replay_parts(&replay)) {
-        lanes_set_mode(lanes, UPSTREAM_OFF, "");
+    struct replay replay = {.attempt = attempt, .queues = queues};
+    if (is_complete(attempt, queues) || replay_parts(&replay)) {
+        shard_queues_set_mode(queues, UPSTREAM_OFF, "");
         log_write(attempt->log, LOG_LEVEL_NOTICE, "Import: the append-only files are replayed");
     }
     buf_free(&replay.path);

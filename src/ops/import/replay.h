@@ -3,9 +3,9 @@
  * files are only read. */
 #pragma once
 
-#include "ops/import/lanes.h"
+#include "ops/import/shard_queues.h"
 
-/* Runs on the import thread, after lanes_read_positions. The shards stay in the mode LOADING until
- * the last command is confirmed. An incomplete command or transaction at the end of the last file
- * is dropped, because a crash of Redis leaves one there. */
-void replay_files(struct attempt *attempt, struct lanes *lanes);
+/* Runs on the import thread, after shard_queues_read_positions. The shards stay in the mode LOADING
+ * until the last command is confirmed. An incomplete command or transaction at the end of the last
+ * file is dropped, because a crash of Redis leaves one there. */
+void replay_files(struct attempt *attempt, struct shard_queues *queues);

@@ -6,12 +6,12 @@
 #include "base/net/dial.h"
 #include "exec/catalog/changes.h"
 #include "exec/catalog/owner.h"
-#include "exec/catalog/upstream_records.h"
+#include "exec/catalog/upstream_entries.h"
 #include "exec/exec.h"
 #include "exec/state/leader.h"
 #include "ops/cluster/role.h"
+#include "server/request/catalog_wait.h"
 #include "server/request/finish.h"
-#include "server/request/record_wait.h"
 #include "server/session/session.h"
 
 /* ---- waiting ---- */
@@ -31,29 +31,29 @@ static bool have_shards_changed(const struct exec *exec)
 
 static bool is_over(struct session *session, void *state)
 {
-    const struct record_write *write = state;
-    return write->state == RECORD_WRITE_FAILED ||
-           (write->state == RECORD_WRITE_APPLIED && have_shards_changed(session->sessions->exec));
+    const struct catalog_write *write = state;
+    return write->state == CATALOG_WRITE_FAILED ||
+           (write->state == CATALOG_WRITE_APPLIED && have_shards_changed(session->sessions->exec));
 }
 
 static bool release_write(struct session *session, void *state)
 {
     (void)session;
-    record_write_release(state);
+    catalog_write_release(state);
     return true;
 }
 
 static void reply_result(struct session *session, void *state)
 {
     const struct exec *exec = session->sessions->exec;
-    struct record_write *write = state;
+    struct catalog_write *write = state;
     struct upstream_target target;
     struct reply reply = session_begin_reply(session);
     following_get_target(exec, &target);
-    if (write->state == RECORD_WRITE_QUEUED)
-        record_writer_cancel(record_owner_writer(exec_record_owner(exec)), write,
-                             "CLUSTERDOWN Shard 0 has no leader; nothing was changed");
-    if (write->state == RECORD_WRITE_FAILED)
+    if (write->state == CATALOG_WRITE_QUEUED)
+        catalog_writer_cancel(catalog_owner_writer(exec_catalog_owner(exec)), write,
+                              "CLUSTERDOWN Shard 0 has no leader; nothing was changed");
+    if (write->state == CATALOG_WRITE_FAILED)
         reply_error(&reply, "%s", (const char *)write->error.data);
     else if (!is_over(session, state))
         reply_error(&reply, "INDETERMINATE Not all shards have confirmed REPLICAOF in time");
@@ -61,7 +61,7 @@ static void reply_result(struct session *session, void *state)
         reply_error(&reply, "%s", following_loading_error(exec));
     else
         reply_ok(&reply);
-    record_write_release(write);
+    catalog_write_release(write);
     session_finish_delayed_reply(session);
 }
 
@@ -70,16 +70,16 @@ static void change_target(struct call *c, const struct upstream_target *target)
     static const struct wait_kind kind = {
         .name = "replicaof", .is_over = is_over, .resume = reply_result, .cancel = release_write};
     const struct cluster_state *cluster = call_context(c);
-    if (!record_wait_may_change_cluster(c, "REPLICAOF"))
+    if (!catalog_wait_may_change_cluster(c, "REPLICAOF"))
         return;
     struct buf argument = {0};
-    struct record_author author = record_wait_get_author(c, c->command->name);
-    record_change_append_upstream(&argument, target, false);
-    struct record_write *write = record_writer_submit(
-        record_owner_writer(exec_record_owner(cluster->exec)), RECORD_CHANGE_UPSTREAM,
+    struct catalog_author author = catalog_wait_get_author(c, c->command->name);
+    catalog_change_append_upstream(&argument, target, false);
+    struct catalog_write *write = catalog_writer_submit(
+        catalog_owner_writer(exec_catalog_owner(cluster->exec)), CATALOG_CHANGE_UPSTREAM,
         BYTES_LITERAL(""), buf_bytes(&argument), &author);
     buf_free(&argument);
-    /* One timeout is for the record, and one for the shards. */
+    /* One timeout is for the catalog entry, and one for the shards. */
     uint64_t timeout_us = 2 * (uint64_t)cluster->config->forward_timeout_ms * 1000;
     if (write == NULL)
         call_error(c, "ERR too many changes of the cluster are waiting");

@@ -8,7 +8,7 @@
 #include "exec/catalog/changes.h"
 #include "exec/catalog/following.h"
 #include "exec/catalog/owner.h"
-#include "exec/catalog/upstream_records.h"
+#include "exec/catalog/upstream_entries.h"
 #include "exec/exec.h"
 #include "ops/import/follow.h"
 #include "ops/import/relay.h"
@@ -46,17 +46,17 @@ struct upstream {
 static void run_attempt(struct job *job)
 {
     struct attempt *attempt = &CONTAINER_OF(job, struct upstream, job)->attempt;
-    static void (*const functions[])(struct attempt *, struct lanes *) = {
+    static void (*const functions[])(struct attempt *, struct shard_queues *) = {
         [UPSTREAM_NONE] = follow_nobody,
         [UPSTREAM_SERVER] = follow_master,
         [UPSTREAM_FILES] = replay_files,
     };
-    struct lanes *lanes = lanes_new(attempt);
-    if (lanes_read_positions(lanes)) {
-        functions[attempt->settings.target.kind](attempt, lanes);
-        lanes_finish(lanes);
+    struct shard_queues *queues = shard_queues_new(attempt);
+    if (shard_queues_read_positions(queues)) {
+        functions[attempt->settings.target.kind](attempt, queues);
+        shard_queues_finish(queues);
     }
-    lanes_free(lanes);
+    shard_queues_free(queues);
 }
 
 static void free_settings(struct attempt_settings *settings)
@@ -230,15 +230,15 @@ static void apply_directive(struct upstream *upstream)
         following_get_position(cluster->exec, shard, &position);
         upstream->awaits_directive |= position.epoch == 0;
     }
-    struct record_writer *writer = record_owner_writer(exec_record_owner(cluster->exec));
+    struct catalog_writer *writer = catalog_owner_writer(exec_catalog_owner(cluster->exec));
     if (upstream->epoch != 0 || cluster->now->boot_us < upstream->directive_retry_us ||
-        record_writer_count(writer, RECORD_CHANGE_UPSTREAM) > 0)
+        catalog_writer_count(writer, CATALOG_CHANGE_UPSTREAM) > 0)
         return;
     struct upstream_target target = target_of_directive(cluster->config);
     struct buf argument = {0};
-    record_change_append_upstream(&argument, &target, true);
-    record_write_release(record_writer_submit(writer, RECORD_CHANGE_UPSTREAM, BYTES_LITERAL(""),
-                                              buf_bytes(&argument), NULL));
+    catalog_change_append_upstream(&argument, &target, true);
+    catalog_write_release(catalog_writer_submit(writer, CATALOG_CHANGE_UPSTREAM, BYTES_LITERAL(""),
+                                                buf_bytes(&argument), NULL));
     buf_free(&argument);
     upstream->directive_retry_us = cluster->now->boot_us + RETRY_US;
 }

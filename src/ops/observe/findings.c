@@ -294,17 +294,19 @@ static void judge_disk(struct judge *judge, const struct survey_node *node)
     }
 }
 
-/* A sickness that has a finding of its own is left out. */
-static void judge_sickness(struct judge *judge, const struct survey_node *node, bool has_lost_rows)
+/* A health problem that has a finding of its own is left out. */
+static void judge_health_level(struct judge *judge, const struct survey_node *node,
+                               bool has_lost_rows)
 {
     struct bytes name = node->info.sick;
-    unsigned sickness = SICKNESS_NONE;
-    while (sickness <= RAFT_SICKNESS_MAX && !bytes_is_word(name, sickness_name(sickness)))
-        sickness++;
-    bool lacks_space = sickness == SICKNESS_RESERVE || sickness == SICKNESS_FULL;
-    if (sickness != SICKNESS_NONE && !(lacks_space && node->info.writes_refused != 0) &&
-        !(sickness == SICKNESS_DAMAGE && has_lost_rows))
-        add(judge, &SICK, node, "is sick: %s (%.*s)", sickness_text(sickness), TEXT(name));
+    unsigned health_level = HEALTH_OK;
+    while (health_level <= RAFT_HEALTH_LEVEL_MAX &&
+           !bytes_is_word(name, health_level_name(health_level)))
+        health_level++;
+    bool lacks_space = health_level == HEALTH_RESERVE || health_level == HEALTH_FULL;
+    if (health_level != HEALTH_OK && !(lacks_space && node->info.writes_refused != 0) &&
+        !(health_level == HEALTH_DAMAGE && has_lost_rows))
+        add(judge, &SICK, node, "is sick: %s (%.*s)", health_level_text(health_level), TEXT(name));
 }
 
 static void judge_files(struct judge *judge, const struct survey_node *node)
@@ -350,7 +352,7 @@ static void judge_node(struct judge *judge, const struct survey_node *node)
         add(judge, &ROWS_LOST, node, "has damaged or lost rows of %s", rows.text);
     judge_users(judge, node);
     judge_disk(judge, node);
-    judge_sickness(judge, node, rows.count > 0);
+    judge_health_level(judge, node, rows.count > 0);
     judge_files(judge, node);
 }
 

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "exec/catalog/upstream_records.h"
+#include "exec/catalog/upstream_entries.h"
 #include "ops/observe/findings.h"
 #include "ops/observe/internal.h"
 #include "ops/observe/query_wait.h"
@@ -148,7 +148,7 @@ static void reply_import(struct reply *reply, const struct cluster_state *cluste
     field_text_or_null(reply, "error", bytes_of_string(position->problem));
 }
 
-/* The time is a record of the cluster, which a node that lags may not have applied yet. */
+/* The time is a catalog entry, which a node that lags may not have applied yet. */
 static void reply_backup(struct reply *reply, const struct survey *survey, uint64_t now_s)
 {
     uint64_t time_s = 0, in_progress = 0;

@@ -55,7 +55,7 @@ void observe_open(struct observe *observe, const struct observe_options *options
     observe->history =
         history_new(options->metrics, observe->requests->sessions->stats, observe_commands);
     /* The answers are deferred, because messages are received before the node has applied new
-     * records and has checked whether its users are stale. */
+     * catalog entries and has checked whether its users are stale. */
     struct query_kind kind = {
         .kind = RPC_OBSERVE, .name = "OBSERVE", .serve = serve_question, .is_deferred = true};
     queries_init(&observe->queries, options->rpc, kind, observe);

@@ -1,7 +1,7 @@
 #include "ops/observe/survey.h"
 
 #include "base/util/mem.h"
-#include "exec/catalog/upstream_records.h"
+#include "exec/catalog/upstream_entries.h"
 #include "raft/rpc/queries.h"
 
 enum { SILENT_MS = 2000 }; /* a member without a message for this long is down */

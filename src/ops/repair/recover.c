@@ -90,7 +90,7 @@ static const char *find_outcome(void *survey, struct txn_id id, bool *is_committ
     return NULL;
 }
 
-static bool end_prepared_parts(struct run *run, struct kv *kv, struct buf *rows)
+static bool end_prepared_participants(struct run *run, struct kv *kv, struct buf *rows)
 {
     struct settle_outcomes outcomes = {find_outcome, run->plan->transactions};
     struct stored_rows stored;
@@ -115,7 +115,7 @@ static struct kv_batch *new_batch(struct kv *kv, struct bytes rows)
     return batch;
 }
 
-/* Writes the new cluster id, the new member list and the ends of the parts, in one batch. */
+/* Writes the new cluster id, the new member list and the ends of the participants, in one batch. */
 static bool convert_rows(struct run *run, uint32_t id)
 {
     struct meta meta = {0};
@@ -123,7 +123,7 @@ static bool convert_rows(struct run *run, uint32_t id)
     struct kv *kv =
         recover_open_rows(run->options, run->plan, id, &meta, &is_converted, run->error);
     struct buf rows = {0};
-    bool is_ok = kv != NULL && end_prepared_parts(run, kv, &rows);
+    bool is_ok = kv != NULL && end_prepared_participants(run, kv, &rows);
     if (is_ok) {
         buf_clear(&meta.members);
         buf_append(&meta.members, buf_bytes(&run->members));

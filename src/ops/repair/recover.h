@@ -4,7 +4,7 @@
  *
  *   1. write the new identity to quoin.id.recovering       from here on, no server starts
  *   2. for each shard: flush the entries to LevelDB, then write the new cluster id and members
- *      in one batch with the end of its prepared parts (txn_survey.h)
+ *      in one batch with the end of its prepared participants (txn_survey.h)
  *   3. delete the D rows, whose ids and positions mean nothing in the new cluster
  *   4. replace the log by an empty one that begins after the rows
  *   5. rename quoin.id.recovering to quoin.id

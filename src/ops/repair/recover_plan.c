@@ -267,7 +267,7 @@ static bool compare_with_log(struct recover_plan *plan, uint32_t id, bool is_ins
 {
     const struct wal_group_state *group = &plan->log->groups[id];
     struct wal_position applied = plan->shards[id].last;
-    if (applied.index < group->mark.index)
+    if (applied.index < group->flushed.index)
         return refuse_shard(id, "rows are lost, because LevelDB is behind the log", error);
     if (log_has(group, applied))
         return add_entries(plan, id, error);

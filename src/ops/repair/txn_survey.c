@@ -28,8 +28,9 @@ struct txn_survey {
 };
 
 enum {
-    SHOWS_COMMIT = 1 << TXN_DECISION_MADE | 1 << TXN_PART_COMMITTED | 1 << TXN_DECISION_DELETED,
-    SHOWS_ABORT = 1 << TXN_PART_ABORTED,
+    SHOWS_COMMIT =
+        1 << TXN_DECISION_MADE | 1 << TXN_PARTICIPANT_COMMITTED | 1 << TXN_DECISION_DELETED,
+    SHOWS_ABORT = 1 << TXN_PARTICIPANT_ABORTED,
 };
 
 #define ANY_SHARD UINT32_MAX
@@ -104,9 +105,9 @@ static void add_gap(struct txn_survey *survey, struct traces traces, uint32_t sh
     buf_append(&survey->gaps, bytes_of(&gap, sizeof(gap)));
 }
 
-/* An F row names one entry more than a D row. A part can be aborted although there is a D row, if
- * the entry with this D row was never committed. */
-static void find_missing_parts(struct txn_survey *survey, struct traces traces)
+/* An F row names one entry more than a D row. A participant can be aborted although there is a D
+ * row, if the entry with this D row was never committed. */
+static void find_missing_participants(struct txn_survey *survey, struct traces traces)
 {
     const struct trace *longest = traces.begin;
     for (const struct trace *at = traces.begin; at < traces.end; at++)
@@ -124,7 +125,7 @@ static void find_missing_parts(struct txn_survey *survey, struct traces traces)
 
 /* A decision is later than each P row (L15). So if the survey has seen all entries of the first
  * shard from the time of a P row on, this shard does not have the transaction either. */
-static void find_doubtful_parts(struct txn_survey *survey, struct traces traces)
+static void find_doubtful_participants(struct txn_survey *survey, struct traces traces)
 {
     if (survey->unseen[traces.begin->id.shard].time_us <= find_first_time_us(traces))
         return;
@@ -139,9 +140,9 @@ static void judge(struct txn_survey *survey, struct traces traces)
     unsigned kinds = find_kinds(traces, ANY_SHARD);
     if ((kinds & SHOWS_COMMIT) != 0) {
         buf_append(&survey->committed, bytes_of(&traces.begin->id, sizeof(struct txn_id)));
-        find_missing_parts(survey, traces);
+        find_missing_participants(survey, traces);
     } else if ((kinds & SHOWS_ABORT) == 0) {
-        find_doubtful_parts(survey, traces);
+        find_doubtful_participants(survey, traces);
     }
 }
 

@@ -2,7 +2,7 @@
  *
  * The shards of a directory are not at one time, so a missing D row proves nothing: the node may
  * not have received it, or may have applied its deletion already. A transaction counts as committed
- * if any row or log entry shows that it is. All other prepared parts are aborted.
+ * if any row or log entry shows that it is. All other prepared participants are aborted.
  *
  *   txn_survey_add_rows* and txn_survey_set_shard, for each shard --> txn_survey_finish */
 #pragma once
@@ -14,7 +14,7 @@ struct txn_gap {
     struct txn_id id;
     uint64_t time_us; /* of its first entry in the log; 0: it is only in LevelDB */
     uint32_t shard;   /* lacks its changes */
-    /* False: the part of this shard is aborted, but the first shard may have committed the
+    /* False: the participant of this shard is aborted, but the first shard may have committed the
      * transaction, and has compacted that part of its log. */
     bool is_certain;
 };

@@ -1,6 +1,6 @@
 #include "ops/sentinel/monitor.h"
 
-enum { SILENCE_MAX_US = 1000000 }; /* A live node sends a heartbeat or a pulse every 50 ms. */
+enum { SILENCE_MAX_US = 1000000 }; /* A live node sends a heartbeat or a keepalive every 50 ms. */
 
 /* ---- the state of the members ---- */
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/codec/upstream.h"
-#include "exec/catalog/upstream_records.h"
+#include "exec/catalog/upstream_entries.h"
 #include "server/push/pubsub.h"
 
 static const struct topology_node *find_node(const struct topology *topology, uint64_t node)

@@ -49,7 +49,7 @@ void raft_note_leader_contact(struct raft *raft)
     raft_restart_election_timer(raft);
 }
 
-void raft_note_pulse(struct raft *raft, uint64_t now_us, raft_node leader, raft_term term)
+void raft_note_keepalive(struct raft *raft, uint64_t now_us, raft_node leader, raft_term term)
 {
     raft_set_time(raft, now_us);
     bool follows = raft->role == RAFT_FOLLOWER && raft->leader == leader && leader != 0;
@@ -158,7 +158,7 @@ void raft_start_election(struct raft *raft)
         return;
     if (raft_is_lone_voter(raft))
         start_campaign(raft, false);
-    else if (raft->timeouts_skipped < raft->sickness)
+    else if (raft->timeouts_skipped < raft->health_level)
         raft->timeouts_skipped++; /* A healthier voter may win in the meantime. */
     else if (!raft_leader_may_have_lease(raft))
         start_pre_vote(raft);
@@ -418,8 +418,8 @@ void raft_set_election_timeout(struct raft *raft, uint64_t timeout_us)
         raft_restart_election_timer(raft);
 }
 
-void raft_set_sickness(struct raft *raft, uint8_t sickness)
+void raft_set_health_level(struct raft *raft, uint8_t health_level)
 {
-    ASSERT(!raft->in_ready && sickness <= RAFT_SICKNESS_MAX);
-    raft->sickness = sickness;
+    ASSERT(!raft->in_ready && health_level <= RAFT_HEALTH_LEVEL_MAX);
+    raft->health_level = health_level;
 }

@@ -103,7 +103,7 @@ struct raft_peer {
     raft_index received; /* newest index that heartbeat answers reported; not necessarily durable */
     uint32_t stalls;     /* number of successive heartbeat answers without progress */
     bool is_append_slow; /* raft_note_slow_append was called for the next heartbeat answer */
-    uint8_t sickness;
+    uint8_t health_level;
     /* The next fields detect that the peer has lost acknowledged entries (replicate.c). */
     uint64_t match_round;   /* the newest heartbeat round that was sent before `match` increased */
     uint64_t ack_round_min; /* acknowledgements with an older round were sent before the loss */
@@ -181,10 +181,10 @@ struct raft_follower {
     raft_index matched; /* up to here, this log equals the leader's log; >= commit */
     raft_index acked;   /* the newest index acknowledged to this leader */
     bool ack_due;
-    bool sickness_report_due; /* a heartbeat has arrived; see raft_report_sickness */
-    uint64_t leader_round;    /* the newest heartbeat round that was received from this leader */
-    bool entries_lost;        /* the field of the same name in the heartbeat of this round */
-    bool loss_report_due;     /* no raft_ready has reported yet that entries_lost was set */
+    bool health_level_report_due; /* a heartbeat has arrived; see raft_report_health_level */
+    uint64_t leader_round; /* the newest heartbeat round that was received from this leader */
+    bool entries_lost;     /* the field of the same name in the heartbeat of this round */
+    bool loss_report_due;  /* no raft_ready has reported yet that entries_lost was set */
     raft_node offer_from;
     struct raft_install offer;
 };
@@ -219,8 +219,8 @@ struct raft {
     bool rows_lost;
     bool promises_lost;
     bool is_electable;
-    uint8_t sickness;
-    uint8_t timeouts_skipped; /* election timeouts without a campaign because of the sickness */
+    uint8_t health_level;
+    uint8_t timeouts_skipped; /* election timeouts without a campaign because this node is sick */
 
     struct raft_hard_state hard;
     uint64_t hard_generation; /* number of changes of `hard` */
@@ -304,8 +304,8 @@ void raft_on_heartbeat_answer(struct raft *raft, const struct raft_message *mess
 void raft_on_install(struct raft *raft, const struct raft_message *message);
 void raft_advance_commit(struct raft *raft); /* call only on a leader */
 void raft_send_append(struct raft *raft, struct raft_peer *peer);
-void raft_send_ack(struct raft *raft);        /* call only on a follower */
-void raft_report_sickness(struct raft *raft); /* call only on a follower */
+void raft_send_ack(struct raft *raft);            /* call only on a follower */
+void raft_report_health_level(struct raft *raft); /* call only on a follower */
 void raft_answer_stale_leader(struct raft *raft, const struct raft_message *message);
 
 /* functions of lease.c */

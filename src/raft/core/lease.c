@@ -81,7 +81,7 @@ bool raft_quorum_is_in_contact(const struct raft *raft, uint64_t within_us)
     return raft->now_us - contact_us < within_us;
 }
 
-void raft_note_pulse_answer(struct raft *raft, uint64_t now_us, raft_node peer, raft_term term)
+void raft_note_keepalive_answer(struct raft *raft, uint64_t now_us, raft_node peer, raft_term term)
 {
     raft_set_time(raft, now_us);
     struct raft_peer *found = raft_peer_find(raft, peer);

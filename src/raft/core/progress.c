@@ -264,7 +264,7 @@ size_t raft_peers(const struct raft *raft, struct raft_peer_status *out)
             .is_installing = peer->is_installing,
             .has_lost_rows = peer->rows_lost,
             .has_lost_entries = peer->match < peer->lost_match,
-            .sickness = peer->sickness,
+            .health_level = peer->health_level,
             .behind_us = peer->is_catching_up ? raft->now_us - peer->catch_up_since_us : 0,
             .is_caught_up = raft_peer_is_caught_up(raft, peer),
             .state = peer->state,

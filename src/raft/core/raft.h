@@ -48,7 +48,7 @@ enum {
     RAFT_MEMBERS_MAX = 9, /* voters and learners; adding another returns RAFT_FULL */
     /* The maximum number of messages in one raft_ready. */
     RAFT_MESSAGES_MAX = 80,
-    RAFT_SICKNESS_MAX = 15, /* see raft_set_sickness */
+    RAFT_HEALTH_LEVEL_MAX = 15, /* see raft_set_health_level */
 };
 
 /* The last term. The upper 24 bits of an object id contain the term in which a leader created the
@@ -201,8 +201,8 @@ struct raft_append {
 struct raft_append_answer {
     raft_index index;
     bool is_accepted;
-    bool rows_lost;   /* the follower needs a snapshot, even if its log is complete */
-    uint8_t sickness; /* see raft_set_sickness */
+    bool rows_lost;       /* the follower needs a snapshot, even if its log is complete */
+    uint8_t health_level; /* see raft_set_health_level */
     raft_index hint_index;
     raft_term hint_term;
     /* The newest heartbeat round that the follower had received from this leader; 0: none. It shows
@@ -220,12 +220,12 @@ struct raft_heartbeat {
 
 /* The content of HEARTBEAT_ANSWER. */
 struct raft_heartbeat_answer {
-    uint64_t round; /* 0: the answer only reports a sickness, and promises nothing */
+    uint64_t round; /* 0: the answer only reports a health problem, and promises nothing */
     /* Up to this index, the log of the follower equals the log of the leader. The end of this part
      * may not be durable yet. */
     raft_index received;
     bool rows_lost;
-    uint8_t sickness; /* see raft_set_sickness */
+    uint8_t health_level; /* see raft_set_health_level */
 };
 
 /* The content of INSTALL.
@@ -373,16 +373,16 @@ void raft_resume_appends(struct raft *raft, raft_node to);
  * answer then does not count as a sign of lost messages. */
 void raft_note_slow_append(struct raft *raft, raft_node to);
 
-/* Records that a pulse of the leader has arrived. Like a heartbeat, a pulse restarts the election
- * timer, and this node continues to refuse votes for other candidates. Unlike a heartbeat, it is
- * not answered and changes no heartbeat round, lease, commit index or term. The call has no effect
- * unless this node follows `leader` in `term`. */
-void raft_note_pulse(struct raft *raft, uint64_t now_us, raft_node leader, raft_term term);
+/* Records that a keepalive of the leader has arrived. Like a heartbeat, a keepalive restarts the
+ * election timer, and this node continues to refuse votes for other candidates. Unlike a heartbeat,
+ * it is not answered and changes no heartbeat round, lease, commit index or term. The call has no
+ * effect unless this node follows `leader` in `term`. */
+void raft_note_keepalive(struct raft *raft, uint64_t now_us, raft_node leader, raft_term term);
 
-/* Records that a peer has received a pulse of this leader. This counts as contact to the peer, so
- * the leader does not step down after one long command. It does not extend the lease and
+/* Records that a peer has received a keepalive of this leader. This counts as contact to the peer,
+ * so the leader does not step down after one long command. It does not extend the lease and
  * acknowledges no entries. The call has no effect unless this node is the leader in `term`. */
-void raft_note_pulse_answer(struct raft *raft, uint64_t now_us, raft_node peer, raft_term term);
+void raft_note_keepalive_answer(struct raft *raft, uint64_t now_us, raft_node peer, raft_term term);
 
 /* Records that the link to a peer was closed. Messages may be lost, so the leader finds out again
  * which entries the peer has. */
@@ -507,10 +507,10 @@ void raft_set_electable(struct raft *raft, bool is_electable);
  * REQUIRES: timeout_us >= election_min_us. */
 void raft_set_election_timeout(struct raft *raft, uint64_t timeout_us);
 
-/* Sets how badly this node would lead: from 0 (healthy) to RAFT_SICKNESS_MAX. The leader receives
- * the number with each answer. Without a leader, this node lets so many election timeouts pass
- * before it campaigns. So it is elected only if no healthier voter can win. */
-void raft_set_sickness(struct raft *raft, uint8_t sickness);
+/* Sets how badly this node would lead: from 0 (healthy) to RAFT_HEALTH_LEVEL_MAX. The leader
+ * receives the number with each answer. Without a leader, this node lets so many election timeouts
+ * pass before it campaigns. So it is elected only if no healthier voter can win. */
+void raft_set_health_level(struct raft *raft, uint8_t health_level);
 
 enum raft_role raft_role(const struct raft *raft);
 raft_node raft_leader(const struct raft *raft);
@@ -548,7 +548,7 @@ struct raft_peer_status {
     bool has_lost_rows;
     /* The peer has lost entries that it had acknowledged, and does not have them again yet. */
     bool has_lost_entries;
-    uint8_t sickness; /* from the last answer of the peer; see raft_set_sickness */
+    uint8_t health_level; /* from the last answer of the peer; see raft_set_health_level */
     /* For how long the peer has lacked the oldest entry that it lacks, at least; 0: it has all. */
     uint64_t behind_us;
     enum raft_peer_state state;

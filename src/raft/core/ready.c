@@ -54,7 +54,7 @@ static void send_messages(struct raft *raft)
     switch (raft->role) {
     case RAFT_FOLLOWER:
         raft_send_ack(raft);
-        raft_report_sickness(raft);
+        raft_report_health_level(raft);
         return;
     case RAFT_PRE_CANDIDATE:
     case RAFT_CANDIDATE:

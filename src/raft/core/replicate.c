@@ -190,7 +190,7 @@ static void refuse_append(struct raft *raft, const struct raft_message *message)
             {
                 .index = append->prev_index,
                 .rows_lost = raft->rows_lost,
-                .sickness = raft->sickness,
+                .health_level = raft->health_level,
                 .round = raft->follower.leader_round,
                 .hint_index = hint,
                 .hint_term = raft_log_term(&raft->log, hint),
@@ -329,7 +329,7 @@ void raft_send_ack(struct raft *raft)
         .index = index,
         .is_accepted = true,
         .rows_lost = raft->rows_lost,
-        .sickness = raft->sickness,
+        .health_level = raft->health_level,
         .round = raft->follower.leader_round,
     };
     raft->follower.acked = index;
@@ -449,9 +449,9 @@ static void on_append_accepted(struct raft *raft, struct raft_peer *peer,
         raft_advance_commit(raft);
 }
 
-static void note_condition(struct raft_peer *peer, bool rows_lost, uint8_t sickness)
+static void note_condition(struct raft_peer *peer, bool rows_lost, uint8_t health_level)
 {
-    peer->sickness = sickness;
+    peer->health_level = health_level;
     peer->rows_lost = rows_lost;
     if (rows_lost && !peer->is_installing)
         peer->install_wanted = true;
@@ -473,7 +473,7 @@ void raft_on_append_answer(struct raft *raft, const struct raft_message *message
         return;
     }
     peer->contact_us = raft->now_us;
-    note_condition(peer, answer->rows_lost, answer->sickness);
+    note_condition(peer, answer->rows_lost, answer->health_level);
     if (answer->is_accepted)
         on_append_accepted(raft, peer, answer);
     else
@@ -501,26 +501,26 @@ void raft_on_heartbeat(struct raft *raft, const struct raft_message *message)
         .heartbeat_answer =
             {
                 .round = heartbeat->round,
-                .sickness = raft->sickness,
+                .health_level = raft->health_level,
                 .received = raft->follower.matched,
                 .rows_lost = raft->rows_lost,
             },
     };
     raft_queue_answer(raft, &answer);
-    raft->follower.sickness_report_due = true;
+    raft->follower.health_level_report_due = true;
 }
 
 /* A node whose disk is full or stalled may be unable to store the term of its leader. Then all its
  * answers wait, and the leader would not learn why. So the node sends an answer without a round. */
-void raft_report_sickness(struct raft *raft)
+void raft_report_health_level(struct raft *raft)
 {
     ASSERT(raft->role == RAFT_FOLLOWER);
-    bool is_due = raft->follower.sickness_report_due && raft->sickness != 0 && raft->leader != 0 &&
-                  raft->hard_stored != raft->hard_generation;
-    raft->follower.sickness_report_due = false;
+    bool is_due = raft->follower.health_level_report_due && raft->health_level != 0 &&
+                  raft->leader != 0 && raft->hard_stored != raft->hard_generation;
+    raft->follower.health_level_report_due = false;
     if (is_due)
-        raft_add_message(raft, RAFT_HEARTBEAT_ANSWER, raft->leader)->heartbeat_answer.sickness =
-            raft->sickness;
+        raft_add_message(raft, RAFT_HEARTBEAT_ANSWER, raft->leader)->heartbeat_answer.health_level =
+            raft->health_level;
 }
 
 /* Detects lost messages. Messages can be lost although the link stays open. Then the peer makes no
@@ -563,8 +563,9 @@ void raft_on_heartbeat_answer(struct raft *raft, const struct raft_message *mess
         raft_count_refused_message(raft);
         return;
     }
-    if (answer->round == 0 && answer->sickness != 0) {
-        peer->sickness = answer->sickness; /* The peer cannot follow yet, so this is no contact. */
+    if (answer->round == 0 && answer->health_level != 0) {
+        /* The peer cannot follow yet, so this is no contact. */
+        peer->health_level = answer->health_level;
         return;
     }
     bool is_slow = peer->is_append_slow;
@@ -573,7 +574,7 @@ void raft_on_heartbeat_answer(struct raft *raft, const struct raft_message *mess
     if (answer->round > peer->round_acked)
         peer->round_acked = answer->round;
     raft_confirm_rounds(raft);
-    note_condition(peer, answer->rows_lost, answer->sickness);
+    note_condition(peer, answer->rows_lost, answer->health_level);
     switch (peer->state) {
     case RAFT_PROBE:
         peer->is_waiting = peer->is_waiting && is_slow;

@@ -1,12 +1,12 @@
-/* After each flush, the shard writes a new snapshot mark and then a new log start into the
+/* After each flush, the shard writes a new flushed index and then a new log start into the
  * write-ahead log. Each step is durable before the next one begins (L3).
  *
- *   NONE --mark written--> WRITTEN --mark synced, base written--> BASED --base synced--> NONE
+ *   NONE --index written--> WRITTEN --index synced, base written--> BASED --base synced--> NONE
  *
- * The mark is the index up to which LevelDB has all rows. The base is the log start: entries up to
- * it are no longer needed. The entries between the base and the mark are the tail, which the log
- * keeps for slow followers. While the archive is on, both also wait until it has synced the
- * entries. */
+ * LevelDB has all rows up to the flushed index. The *logged* flushed index is the last one that is
+ * durable in the log. The base is the log start: entries up to it are no longer needed. The entries
+ * between the base and the logged flushed index are the tail, which the log keeps for slow
+ * followers. While the archive is on, both also wait until it has synced the entries. */
 #include "base/util/mutants.h"
 #include "base/util/steps.h"
 #include "raft/group/internal.h"
@@ -19,29 +19,31 @@ enum {
     COMPACT_SIZE_MAX = 8 << 20,
 };
 
-/* ---- the mark ---- */
+/* ---- the flushed index ---- */
 
-static bool write_mark(struct shard *shard)
+static bool write_flushed_index(struct shard *shard)
 {
-    ASSERT(shard->compaction.state == SHARD_MARK_NONE);
+    ASSERT(shard->compaction.state == COMPACTION_NONE);
     struct store_meta flushed = NODE_MUTANT(mark_before_flush) ? store_applied(shard->fsm.store)
                                                                : store_flushed(shard->fsm.store);
-    if (flushed.applied_index <= shard->compaction.mark.index ||
+    if (flushed.applied_index <= shard->compaction.logged_flushed.index ||
         flushed.applied_index > shard->compaction.archived_index)
         return false;
     ASSERT(flushed.applied_index <= entry_log_last(&shard->log) && flushed.applied_term > 0);
-    shard->compaction.marking = (struct wal_position){flushed.applied_index, flushed.applied_term};
-    DURABLE_STEP_VOID(
-        mark_put, wal_put_mark(shard->wal, shard->id, shard->compaction.marking, flushed.members));
+    shard->compaction.next_flushed =
+        (struct wal_position){flushed.applied_index, flushed.applied_term};
+    DURABLE_STEP_VOID(flushed_index_put,
+                      wal_put_flushed_index(shard->wal, shard->id, shard->compaction.next_flushed,
+                                            flushed.members));
     shard->compaction.batch = wal_collecting_batch(shard->wal);
-    shard->compaction.state = SHARD_MARK_WRITTEN;
+    shard->compaction.state = COMPACTION_WRITTEN;
     return true;
 }
 
-bool shard_mark_is_durable(const struct shard *shard)
+bool shard_flushed_index_is_logged(const struct shard *shard)
 {
-    return shard->compaction.state == SHARD_MARK_NONE &&
-           store_flushed(shard->fsm.store).applied_index <= shard->compaction.mark.index;
+    return shard->compaction.state == COMPACTION_NONE &&
+           store_flushed(shard->fsm.store).applied_index <= shard->compaction.logged_flushed.index;
 }
 
 /* ---- the base ---- */
@@ -51,15 +53,16 @@ static bool must_keep_tail(const struct shard *shard)
     return shard->members.count > 1 && shard->tail_max > 0;
 }
 
-/* Returns the index after which the log must keep its entries. This is the mark, or a lower index
- * if the log keeps a tail. A slow follower can receive its missing entries from the tail, and needs
- * no snapshot. */
+/* Returns the index after which the log must keep its entries. This is the logged flushed index, or
+ * a lower index if the log keeps a tail. A slow follower can receive its missing entries from the
+ * tail, and needs no snapshot. */
 static uint64_t find_tail_begin(const struct shard *shard)
 {
-    ASSERT(shard->compaction.mark.index <= entry_log_last(&shard->log));
+    ASSERT(shard->compaction.logged_flushed.index <= entry_log_last(&shard->log));
     if (!must_keep_tail(shard))
-        return shard->compaction.mark.index;
-    return entry_log_find_tail(&shard->log, shard->compaction.mark.index, shard->tail_max);
+        return shard->compaction.logged_flushed.index;
+    return entry_log_find_tail(&shard->log, shard->compaction.logged_flushed.index,
+                               shard->tail_max);
 }
 
 /* Moves the log start on disk. The tail is kept on disk as well. Otherwise a follower that lacks
@@ -67,31 +70,33 @@ static uint64_t find_tail_begin(const struct shard *shard)
  * it would keep additional segments on disk. */
 static void write_log_start(struct shard *shard)
 {
-    ASSERT(shard->compaction.state == SHARD_MARK_NONE);
-    ASSERT(wal_synced_batch(shard->wal) >= shard->compaction.batch); /* L3: the mark is durable */
+    ASSERT(shard->compaction.state == COMPACTION_NONE);
+    /* L3: the logged flushed index is durable. */
+    ASSERT(wal_synced_batch(shard->wal) >= shard->compaction.batch);
     uint64_t least = wal_log_start_for_newest_segments(shard->wal, shard->id);
     uint64_t index = find_tail_begin(shard);
     index = index > least ? index : least;
-    index = index < shard->compaction.mark.index ? index : shard->compaction.mark.index;
+    index = index < shard->compaction.logged_flushed.index ? index
+                                                           : shard->compaction.logged_flushed.index;
     index = index < shard->compaction.archived_index ? index : shard->compaction.archived_index;
     if (index <= shard->compaction.base.index)
         return;
     shard->compaction.basing = (struct wal_position){index, raft_term_at(shard->raft, index)};
-    ASSERT(shard->compaction.basing.index <= shard->compaction.mark.index &&
+    ASSERT(shard->compaction.basing.index <= shard->compaction.logged_flushed.index &&
            shard->compaction.basing.term > 0);
     DURABLE_STEP_VOID(base_put, wal_put_base(shard->wal, shard->id, shard->compaction.basing));
     shard->compaction.batch = wal_collecting_batch(shard->wal);
-    shard->compaction.state = SHARD_MARK_BASED;
+    shard->compaction.state = COMPACTION_BASED;
 }
 
 /* True if this shard keeps an old log segment, which would also keep all later segments of other
- * shards on disk. An idle shard has entries below its mark if it keeps a tail, or if the process
- * ended after the mark and before the log start were written. A shard with lost rows still needs
- * its entries, so its log start does not move. */
+ * shards on disk. An idle shard has entries below its logged flushed index if it keeps a tail, or
+ * if the process ended after the logged flushed index and before the log start were written. A
+ * shard with lost rows still needs its entries, so its log start does not move. */
 static bool keeps_old_segment(const struct shard *shard)
 {
-    ASSERT(shard->compaction.base.index <= shard->compaction.mark.index);
-    return shard->compaction.base.index < shard->compaction.mark.index &&
+    ASSERT(shard->compaction.base.index <= shard->compaction.logged_flushed.index);
+    return shard->compaction.base.index < shard->compaction.logged_flushed.index &&
            !shard_has_lost_rows(shard) &&
            wal_log_start_for_newest_segments(shard->wal, shard->id) > shard->compaction.base.index;
 }
@@ -123,8 +128,8 @@ void shard_keep_log_for_archive(struct shard *shard, uint64_t index)
     shard->compaction.archived_index = index;
 }
 
-/* Returns the index up to which this turn frees entries. After a long transfer a million entries
- * may have to be freed one by one, so each turn frees only a part of them. */
+/* Returns the index up to which this turn frees entries. After a long snapshot transfer a million
+ * entries may have to be freed one by one, so each turn frees only a part of them. */
 static uint64_t choose_last_entry_to_free(const struct entry_log *log, uint64_t through)
 {
     ASSERT(through >= log->base && through <= log->last);
@@ -157,44 +162,44 @@ static void free_compacted_entries(struct shard *shard)
 
 /* ---- one step ---- */
 
-static void advance_mark(struct shard *shard)
+static void advance_flushed_index(struct shard *shard)
 {
-    ASSERT(shard->compaction.state == SHARD_MARK_WRITTEN);
+    ASSERT(shard->compaction.state == COMPACTION_WRITTEN);
     ASSERT(wal_synced_batch(shard->wal) >= shard->compaction.batch);
-    /* L3: the mark never decreases. */
-    ASSERT(shard->compaction.marking.index > shard->compaction.mark.index);
-    shard->compaction.mark = shard->compaction.marking;
-    shard->compaction.state = SHARD_MARK_NONE;
+    /* L3: the logged flushed index never decreases. */
+    ASSERT(shard->compaction.next_flushed.index > shard->compaction.logged_flushed.index);
+    shard->compaction.logged_flushed = shard->compaction.next_flushed;
+    shard->compaction.state = COMPACTION_NONE;
     set_compaction_limit(shard);
 }
 
 static void advance_log_start(struct shard *shard)
 {
-    ASSERT(shard->compaction.state == SHARD_MARK_BASED);
+    ASSERT(shard->compaction.state == COMPACTION_BASED);
     ASSERT(wal_synced_batch(shard->wal) >= shard->compaction.batch);
     ASSERT(shard->compaction.basing.index > shard->compaction.base.index &&
-           shard->compaction.basing.index <= shard->compaction.mark.index);
+           shard->compaction.basing.index <= shard->compaction.logged_flushed.index);
     shard->compaction.base = shard->compaction.basing;
-    shard->compaction.state = SHARD_MARK_NONE;
+    shard->compaction.state = COMPACTION_NONE;
     set_compaction_limit(shard);
 }
 
-static void continue_mark_steps(struct shard *shard)
+static void continue_compaction_steps(struct shard *shard)
 {
     ASSERT(shard->compaction.batch <= wal_collecting_batch(shard->wal));
-    if (shard->compaction.state != SHARD_MARK_NONE &&
+    if (shard->compaction.state != COMPACTION_NONE &&
         wal_synced_batch(shard->wal) < shard->compaction.batch)
         return;
     switch (shard->compaction.state) {
-    case SHARD_MARK_NONE:
-        if (!write_mark(shard) && keeps_old_segment(shard))
+    case COMPACTION_NONE:
+        if (!write_flushed_index(shard) && keeps_old_segment(shard))
             write_log_start(shard);
         break;
-    case SHARD_MARK_WRITTEN:
-        DURABLE_STEP_VOID(mark_noted, advance_mark(shard));
+    case COMPACTION_WRITTEN:
+        DURABLE_STEP_VOID(flushed_index_noted, advance_flushed_index(shard));
         write_log_start(shard);
         break;
-    case SHARD_MARK_BASED:
+    case COMPACTION_BASED:
         DURABLE_STEP_VOID(base_noted, advance_log_start(shard));
         break;
     }
@@ -203,12 +208,12 @@ static void continue_mark_steps(struct shard *shard)
 bool shard_has_due_compaction(const struct shard *shard)
 {
     const struct shard_compaction *compaction = &shard->compaction;
-    return (compaction->state == SHARD_MARK_NONE && !shard_mark_is_durable(shard)) ||
+    return (compaction->state == COMPACTION_NONE && !shard_flushed_index_is_logged(shard)) ||
            compaction->compact_to > shard->log.base || shard->replaced.last > shard->replaced.base;
 }
 
 void shard_continue_compaction(struct shard *shard)
 {
-    continue_mark_steps(shard);
+    continue_compaction_steps(shard);
     free_compacted_entries(shard);
 }

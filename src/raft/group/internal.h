@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/codec/members.h"
-#include "raft/group/agenda.h"
+#include "raft/group/active_set.h"
 #include "raft/group/entry_log.h"
 #include "raft/group/shard.h"
 
@@ -16,14 +16,14 @@ struct shard_pending {
     bool is_log_reset;
 };
 
-/* The progress of the mark and of the log start after a flush (compaction.c). */
+/* The progress of the logged flushed index and of the log start after a flush (compaction.c). */
 struct shard_compaction {
-    enum shard_mark_state state;
-    uint64_t batch; /* the WAL batch with the mark or log start that is being written */
-    struct wal_position marking; /* the mark that is being written */
-    struct wal_position mark;    /* the last durable mark */
-    struct wal_position basing;  /* the log start that is being written */
-    struct wal_position base;    /* the last durable log start */
+    enum shard_compaction_state state;
+    uint64_t batch; /* the WAL batch with the flushed index or log start that is being written */
+    struct wal_position next_flushed;   /* the flushed index that is being written */
+    struct wal_position logged_flushed; /* the last durable flushed index */
+    struct wal_position basing;         /* the log start that is being written */
+    struct wal_position base;           /* the last durable log start */
     /* Entries up to this index are no longer needed in memory; each turn frees a part of them. */
     uint64_t compact_to;
     uint64_t archived_index; /* see shard_keep_log_for_archive */
@@ -55,7 +55,7 @@ struct shard {
     uint64_t node_id, store_id;
     struct raft *raft;
     struct wal *wal;
-    struct agenda *agenda; /* NULL: each turn visits the shard */
+    struct active_set *active_set; /* NULL: each turn visits the shard */
     struct fsm fsm;
     struct entry_log log;
     /* The log that a snapshot has replaced; each turn frees a part of it. */

@@ -44,12 +44,12 @@ void shard_set_election_timeout(struct shard *shard, uint64_t timeout_us)
     shard_note_core_input(shard); /* The deadline may be earlier now. */
 }
 
-void shard_set_sickness(struct shard *shard, uint8_t sickness)
+void shard_set_health_level(struct shard *shard, uint8_t health_level)
 {
-    raft_set_sickness(shard->raft, sickness);
+    raft_set_health_level(shard->raft, health_level);
 }
 
-/* ---- transfers ---- */
+/* ---- leadership transfers ---- */
 
 enum raft_err shard_transfer_leadership(struct shard *shard, uint64_t boot_us, uint64_t to)
 {
@@ -69,17 +69,18 @@ static bool can_become_leader(const struct shard *shard, const struct raft_peer_
 
 static bool is_better_successor(const struct raft_peer_status *a, const struct raft_peer_status *b)
 {
-    return a->sickness != b->sickness ? a->sickness < b->sickness : a->contact_us > b->contact_us;
+    return a->health_level != b->health_level ? a->health_level < b->health_level
+                                              : a->contact_us > b->contact_us;
 }
 
 static uint64_t transfer_to_best_voter(struct shard *shard, uint64_t boot_us, uint64_t to,
-                                       uint8_t sickness_max)
+                                       uint8_t health_level_max)
 {
     struct raft_peer_status peers[RAFT_MEMBERS_MAX];
     const struct raft_peer_status *best = NULL;
     size_t count = raft_peers(shard->raft, peers);
     for (size_t i = 0; i < count; i++) {
-        bool is_meant = (to == 0 || peers[i].id == to) && peers[i].sickness <= sickness_max;
+        bool is_meant = (to == 0 || peers[i].id == to) && peers[i].health_level <= health_level_max;
         if (is_meant && can_become_leader(shard, &peers[i]) &&
             (best == NULL || is_better_successor(&peers[i], best)))
             best = &peers[i];
@@ -90,14 +91,14 @@ static uint64_t transfer_to_best_voter(struct shard *shard, uint64_t boot_us, ui
 
 uint64_t shard_transfer_leadership_now(struct shard *shard, uint64_t boot_us, uint64_t to)
 {
-    return transfer_to_best_voter(shard, boot_us, to, RAFT_SICKNESS_MAX);
+    return transfer_to_best_voter(shard, boot_us, to, RAFT_HEALTH_LEVEL_MAX);
 }
 
 uint64_t shard_transfer_leadership_to_healthier(struct shard *shard, uint64_t boot_us,
-                                                uint8_t sickness)
+                                                uint8_t health_level)
 {
-    ASSERT(sickness > 0);
-    return transfer_to_best_voter(shard, boot_us, 0, sickness - 1);
+    ASSERT(health_level > 0);
+    return transfer_to_best_voter(shard, boot_us, 0, health_level - 1);
 }
 
 bool shard_is_transferring(const struct shard *shard)

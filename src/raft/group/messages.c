@@ -87,7 +87,7 @@ static bool is_log_full_above(const struct shard *shard, uint64_t index)
 
 bool shard_log_is_full(const struct shard *shard)
 {
-    return is_log_full_above(shard, shard->compaction.mark.index);
+    return is_log_full_above(shard, shard->compaction.logged_flushed.index);
 }
 
 /* True if the log is full of uncommitted entries of earlier leaders. They are committed only
@@ -202,14 +202,15 @@ void shard_handle_link_down(struct shard *shard, uint64_t node)
     shard_note_core_input(shard);
 }
 
-void shard_handle_pulse(struct shard *shard, uint64_t boot_us, uint64_t leader, uint64_t term)
+void shard_handle_keepalive(struct shard *shard, uint64_t boot_us, uint64_t leader, uint64_t term)
 {
-    raft_note_pulse(shard->raft, boot_us, leader, term);
+    raft_note_keepalive(shard->raft, boot_us, leader, term);
     shard_note_core_input(shard);
 }
 
-void shard_handle_pulse_answer(struct shard *shard, uint64_t boot_us, uint64_t node, uint64_t term)
+void shard_handle_keepalive_answer(struct shard *shard, uint64_t boot_us, uint64_t node,
+                                   uint64_t term)
 {
-    raft_note_pulse_answer(shard->raft, boot_us, node, term);
+    raft_note_keepalive_answer(shard->raft, boot_us, node, term);
     shard_note_core_input(shard);
 }

@@ -1,5 +1,5 @@
 /* Opening a shard. At a start, the log and LevelDB must fit together (L4). If LevelDB is behind the
- * log's snapshot mark, rows are lost, and a snapshot from another member replaces them. If the log
+ * log's flushed index, rows are lost, and a snapshot from another member replaces them. If the log
  * is behind LevelDB, this member has lost entries or votes that it had acknowledged. Then it must
  * not continue under its store id. */
 #include "base/util/mem.h"
@@ -37,8 +37,8 @@ static uint64_t find_term(const struct wal_group_state *group, uint64_t index)
     ASSERT(index >= group->base.index && index <= last_index(group));
     if (index == group->base.index)
         return group->base.term;
-    if (index == group->mark.index)
-        return group->mark.term;
+    if (index == group->flushed.index)
+        return group->flushed.term;
     return group->entries[index - group->base.index - 1]->term;
 }
 
@@ -60,11 +60,11 @@ static bool log_has_applied_entry(const struct wal_group_state *group, struct st
            find_term(group, index) == applied.applied_term;
 }
 
-/* True if LevelDB is behind the mark or the log start. The log may not have the entries between, so
- * the rows cannot be completed from the log. */
+/* True if LevelDB is behind the logged flushed index or the log start. The log may not have the
+ * entries between, so the rows cannot be completed from the log. */
 static bool leveldb_is_behind(const struct wal_group_state *group, uint64_t index)
 {
-    return index < group->mark.index || index < group->base.index;
+    return index < group->flushed.index || index < group->base.index;
 }
 
 void shard_append_repair_command(uint64_t node_id, struct buf *error)
@@ -124,7 +124,7 @@ static enum fit compare_with_log(const struct shard_options *options, struct sto
             options,
             "LevelDB is behind the snapshot mark of the write-ahead log: rows are lost; "
             "applied index, mark",
-            index, group->mark.index, error);
+            index, group->flushed.index, error);
     if (find_term(group, index) != applied.applied_term)
         return refuse_lost_raft_state(
             options,
@@ -199,12 +199,12 @@ static struct raft *new_raft(const struct shard *shard, const struct shard_optio
 static void load_entries(struct shard *shard, const struct wal_group_state *group)
 {
     ASSERT(shard->log.ring == NULL);
-    ASSERT(group->base.index <= group->mark.index); /* wal_open has checked this */
+    ASSERT(group->base.index <= group->flushed.index); /* wal_open has checked this */
     entry_log_init(&shard->log, group->base.index);
     for (size_t i = 0; i < group->entry_count; i++)
         entry_log_append(&shard->log, entry_retain(group->entries[i]));
     shard->synced_index = last_index(group);
-    shard->compaction.mark = group->mark;
+    shard->compaction.logged_flushed = group->flushed;
     shard->compaction.base = group->base;
     shard->compaction.compact_to = group->base.index;
 }
@@ -227,8 +227,9 @@ static struct wal_group_state make_starting_log(const struct shard_options *opti
 {
     struct wal_group_state group = *options->recovered;
     if (fit == FIT_INSTALLED) {
-        ASSERT(applied.applied_index >= group.mark.index); /* L3: the mark never decreases */
-        group.base = group.mark =
+        /* L3: the logged flushed index never decreases. */
+        ASSERT(applied.applied_index >= group.flushed.index);
+        group.base = group.flushed =
             (struct wal_position){applied.applied_index, applied.applied_term};
         group.entry_count = 0;
     }
@@ -268,7 +269,7 @@ static enum shard_start classify_start(const struct shard *shard,
 }
 
 /* Reads the members that were valid at the applied index. If the rows are lost, the members are
- * read from the mark in the WAL, which has the same index or a later one. */
+ * read from the FLUSHED record in the WAL, which has the same index or a later one. */
 static bool read_members(const struct shard_options *options, enum fit fit,
                          struct store_meta applied, struct members *out)
 {

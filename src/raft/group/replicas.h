@@ -8,16 +8,17 @@
 
 /* The owner sets shard_count, and all other fields to zero. */
 struct replicas {
-    uint32_t shard_count;  /* of the cluster; the ids are below this number */
-    struct agenda *agenda; /* NULL: each turn visits all replicas (agenda.h) */
+    uint32_t shard_count;          /* of the cluster; the ids are below this number */
+    struct active_set *active_set; /* NULL: each turn visits all replicas (active_set.h) */
     struct shard *by_id[SHARD_SET_MAX];
 };
 
-/* The table does not own the shard. REQUIRES: it has no shard with this id, and no agenda. */
+/* The table does not own the shard. REQUIRES: it has no shard with this id, and no active set. */
 static inline void replicas_add(struct replicas *replicas, struct shard *shard)
 {
     uint32_t id = shard_id(shard);
-    ASSERT(id < replicas->shard_count && replicas->by_id[id] == NULL && replicas->agenda == NULL);
+    ASSERT(id < replicas->shard_count && replicas->by_id[id] == NULL &&
+           replicas->active_set == NULL);
     replicas->by_id[id] = shard;
 }
 

@@ -73,20 +73,22 @@ static void reset_log(struct shard *shard)
 {
     struct store_meta applied = store_applied(shard->fsm.store);
     ASSERT(raft_base_index(shard->raft) == applied.applied_index);
-    /* L3: the mark never decreases. */
-    ASSERT(applied.applied_index >= shard->compaction.mark.index);
+    /* L3: the logged flushed index never decreases. */
+    ASSERT(applied.applied_index >= shard->compaction.logged_flushed.index);
     entry_log_fini(&shard->replaced);
     shard->replaced = shard->log;
     entry_log_init(&shard->log, applied.applied_index);
     shard->log.base_us = applied.stamp_us;
-    shard->compaction.mark = (struct wal_position){applied.applied_index, applied.applied_term};
-    shard->compaction.base = shard->compaction.mark;
-    shard->compaction.state = SHARD_MARK_NONE;
+    shard->compaction.logged_flushed =
+        (struct wal_position){applied.applied_index, applied.applied_term};
+    shard->compaction.base = shard->compaction.logged_flushed;
+    shard->compaction.state = COMPACTION_NONE;
     shard->compaction.compact_to = applied.applied_index;
     shard_note_truncation(shard, 0);
     if (!NODE_MUTANT(install_keeps_log))
-        DURABLE_STEP_VOID(reset_put, wal_put_reset(shard->wal, shard->id, shard->compaction.mark,
-                                                   applied.members));
+        DURABLE_STEP_VOID(reset_put,
+                          wal_put_reset(shard->wal, shard->id, shard->compaction.logged_flushed,
+                                        applied.members));
     shard->reset_batch = wal_collecting_batch(shard->wal);
     record_wal_batch(shard, applied.applied_index, (struct raft_mark){0}, true);
 }
@@ -143,7 +145,7 @@ bool shard_next_raft_output(struct shard *shard, uint64_t boot_us, struct raft_r
     if (out->role_changed || out->hard_state_changed || out->install_count > 0)
         shard_request_turn(shard);
     if (out->must_store)
-        agenda_activate(shard->agenda, shard->id);
+        active_set_activate(shard->active_set, shard->id);
     if (out->noop != 0)
         add_noop(shard, out);
     return true;
@@ -307,8 +309,9 @@ void shard_apply(struct shard *shard, struct entry *entry, uint64_t now_ms)
 void shard_flush(struct shard *shard, const struct fsm_flush_policy *policy, uint64_t now_ms,
                  struct worker *worker)
 {
-    /* A change of members requests a flush, and the mark follows the flush (L3). So the members can
-     * be read from LevelDB, even if the log does not have the MEMBERS entry any more. */
+    /* A change of members requests a flush, and the logged flushed index follows the flush (L3). So
+     * the members can be read from LevelDB, even if the log does not have the MEMBERS entry any
+     * more. */
     struct fsm_flush_policy wanted = *policy;
     wanted.is_wanted |= store_flushed(shard->fsm.store).applied_index < shard->members_applied;
     bool waits = fsm_submit_due_jobs(&shard->fsm, &wanted, now_ms, shard->synced_index, worker);
@@ -340,7 +343,7 @@ uint64_t shard_propose(struct shard *shard, struct buf *payload)
     entry->term = raft_term_now(shard->raft);
     ASSERT(entry->term == shard->lead_term);
     entry_log_append(&shard->log, entry);
-    agenda_activate(shard->agenda, shard->id);
+    active_set_activate(shard->active_set, shard->id);
     return entry->index;
 }
 
@@ -399,7 +402,7 @@ const struct entry *shard_find_entry(const struct shard *shard, uint64_t index)
 
 uint64_t shard_backlog_bytes(const struct shard *shard)
 {
-    return shard_log_bytes_above(shard, shard->compaction.mark.index);
+    return shard_log_bytes_above(shard, shard->compaction.logged_flushed.index);
 }
 
 bool shard_backlog_is_full(const struct shard *shard)
@@ -433,7 +436,7 @@ struct shard_status shard_status(const struct shard *shard)
         .commit = raft_commit_index(shard->raft),
         .applied = shard_applied_index(shard),
         .flushed = store_flushed(shard->fsm.store).applied_index,
-        .mark = shard->compaction.mark.index,
+        .logged_flushed = shard->compaction.logged_flushed.index,
         .base = raft_base_index(shard->raft),
         .last = raft_last_index(shard->raft),
         .log_bytes = shard->log.bytes,

@@ -5,7 +5,7 @@
  *
  *   propose -> log -> WAL batch -> synced -> reported to the Raft core -> committed -> row buffer
  *                                                                                          |
- *        compacted <- log start synced <- mark synced <- flushed to LevelDB <--------------+  (L3)
+ *        compacted <- log start synced <- flushed index synced <- flushed to LevelDB <-----+  (L3)
  *
  * Other folders use neither the Raft core nor the store of a shard directly. They call the
  * functions below. All functions run on the event loop thread and do not block, except shard_open
@@ -26,12 +26,13 @@ enum {
     SHARD_ELECTION_MIN_US = 300000,
 };
 
-/* After a flush, the shard writes first a new mark and then a new log start to the WAL (L3). This
- * enum names the step that is not durable yet. */
-enum shard_mark_state {
-    SHARD_MARK_NONE,
-    SHARD_MARK_WRITTEN, /* the mark is in a WAL batch that is not synced */
-    SHARD_MARK_BASED,   /* the mark is durable; the log start is in a batch that is not synced */
+/* After a flush, the shard writes first a new flushed index and then a new log start to the WAL
+ * (L3). This enum names the step that is not durable yet. */
+enum shard_compaction_state {
+    COMPACTION_NONE,
+    COMPACTION_WRITTEN, /* the flushed index is in a WAL batch that is not synced */
+    /* The flushed index is durable; the log start is in a batch that is not synced. */
+    COMPACTION_BASED,
 };
 
 struct shard_options {
@@ -145,15 +146,16 @@ void shard_note_slow_append(struct shard *shard, uint64_t node);
 /* Call this when the link to the node was closed, because messages may be lost. */
 void shard_handle_link_down(struct shard *shard, uint64_t node);
 
-/* These functions handle a pulse from the leader, and the answer of a member to a pulse of this
- * node. A pulse is a small message that a separate thread sends. It shows that a process is
- * alive while its loop thread executes one long command. See raft_note_pulse and
- * raft_note_pulse_answer. */
-void shard_handle_pulse(struct shard *shard, uint64_t boot_us, uint64_t leader, uint64_t term);
-void shard_handle_pulse_answer(struct shard *shard, uint64_t boot_us, uint64_t node, uint64_t term);
+/* These functions handle a keepalive from the leader, and the answer of a member to a keepalive of
+ * this node. A keepalive is a small message that a separate thread sends. It shows that a process
+ * is alive while its loop thread executes one long command. See raft_note_keepalive and
+ * raft_note_keepalive_answer. */
+void shard_handle_keepalive(struct shard *shard, uint64_t boot_us, uint64_t leader, uint64_t term);
+void shard_handle_keepalive_answer(struct shard *shard, uint64_t boot_us, uint64_t node,
+                                   uint64_t term);
 
 /* Acknowledges WAL batches to the Raft core when they are durable, and continues the steps that
- * follow a flush (enum shard_mark_state). */
+ * follow a flush (enum shard_compaction_state). */
 void shard_acknowledge_durable(struct shard *shard, uint64_t boot_us);
 
 /* Returns the next committed entry if it can be applied now, or NULL. A large entry must first be
@@ -193,17 +195,18 @@ void shard_set_electable(struct shard *shard, bool is_electable);
 /* See raft_set_election_timeout. REQUIRES: timeout_us >= SHARD_ELECTION_MIN_US. */
 void shard_set_election_timeout(struct shard *shard, uint64_t timeout_us);
 
-/* Sets how badly this node would lead the shard; see raft_set_sickness and raft/health/health.h. */
-void shard_set_sickness(struct shard *shard, uint8_t sickness);
+/* Sets how badly this node would lead the shard; see raft_set_health_level and
+ * raft/health/health.h. */
+void shard_set_health_level(struct shard *shard, uint8_t health_level);
 
 /* Leader only: transfers leadership to a voter that can take over immediately. `to`: only to this
  * voter; 0: to the healthiest one. Returns the successor. Returns 0 if no voter can take over, or
- * if a transfer is already in progress. */
+ * if a leadership transfer is already in progress. */
 MUST_USE uint64_t shard_transfer_leadership_now(struct shard *shard, uint64_t boot_us, uint64_t to);
 
-/* The same, but only to a voter whose sickness is lower than this one. */
+/* The same, but only to a voter whose health level is better (lower) than this one. */
 MUST_USE uint64_t shard_transfer_leadership_to_healthier(struct shard *shard, uint64_t boot_us,
-                                                         uint8_t sickness);
+                                                         uint8_t health_level);
 
 /* Leader only: transfers leadership to this voter as soon as its log is complete. See
  * raft_transfer_leadership. */
@@ -234,8 +237,8 @@ uint64_t shard_leadership_confirmed_us(const struct shard *shard, uint64_t boot_
 uint64_t shard_propose(struct shard *shard, struct buf *payload);
 uint64_t shard_next_index(const struct shard *shard); /* index of the next proposal */
 
-/* True if this node proposed the entry in its current leadership. Hot memory then already has the
- * effects of the entry. */
+/* True if this node proposed the entry in its current leadership. The object cache then already has
+ * the effects of the entry. */
 bool shard_has_executed(const struct shard *shard, const struct entry *entry);
 
 /* Returns the time for the next entry (L10): the wall clock, but never less than the newest time in
@@ -274,14 +277,15 @@ uint64_t shard_log_start_time_us(const struct shard *shard);
 struct entry *shard_applied_entry(const struct shard *shard, uint64_t index);
 /* Like shard_applied_entry, but the entry need not be committed. NULL: the log has none. */
 const struct entry *shard_find_entry(const struct shard *shard, uint64_t index);
-/* Until the next call, neither the mark nor the log start rises above `index`, unless a snapshot
- * replaces the log. UINT64_MAX: no limit. */
+/* Until the next call, neither the logged flushed index nor the log start rises above `index`,
+ * unless a snapshot replaces the log. UINT64_MAX: no limit. */
 void shard_keep_log_for_archive(struct shard *shard, uint64_t index);
 uint64_t shard_synced_index(const struct shard *shard);  /* the WAL has synced the log up to here */
 uint64_t shard_flushed_index(const struct shard *shard); /* LevelDB has the rows up to this index */
 
-/* Returns the payload bytes of the entries above the mark. The row buffer, the log in memory and
- * the WAL need space for these entries, so new writes wait when there are too many (L6). */
+/* Returns the payload bytes of the entries above the logged flushed index. The row buffer, the log
+ * in memory and the WAL need space for these entries, so new writes wait when there are too many
+ * (L6). */
 uint64_t shard_backlog_bytes(const struct shard *shard);
 bool shard_backlog_is_full(const struct shard *shard); /* it has reached apply_backlog_max */
 /* True if the backlog has reached twice this limit. A follower then refuses further entries, so its
@@ -337,9 +341,9 @@ bool shard_is_flushed(const struct shard *shard); /* LevelDB has the rows of eve
 bool shard_store_is_busy(const struct shard *shard);    /* a job of the store is in progress */
 bool shard_sweep_is_pending(const struct shard *shard); /* see store_sweep_is_pending */
 
-/* True if the mark is durable and is not behind LevelDB. A restart then replays no entry that
- * LevelDB has. */
-bool shard_mark_is_durable(const struct shard *shard);
+/* True if the logged flushed index is durable and is not behind LevelDB. A restart then replays no
+ * entry that LevelDB has. */
+bool shard_flushed_index_is_logged(const struct shard *shard);
 
 /* Applied entries that are not in LevelDB yet. */
 struct shard_buffer {
@@ -427,8 +431,8 @@ void shard_report_snapshot_aborted(struct shard *shard, uint64_t boot_us, uint64
 /* ---- receiving a snapshot ---- */
 
 /* True if this member needs a snapshot whose last entry is `index`, because its index is above the
- * commit index. If the rows are lost, it is enough that the snapshot is not behind the mark and the
- * applied index, which never decrease (L3). */
+ * commit index. If the rows are lost, it is enough that the snapshot is not behind the logged
+ * flushed index and the applied index, which never decrease (L3). */
 bool shard_needs_snapshot(const struct shard *shard, uint64_t index);
 
 /* True if `from` is the leader of this shard and the snapshot that it offers is needed. */
@@ -476,7 +480,7 @@ struct shard_status {
     const char *start_reason; /* why rows were lost, or ""; valid while the shard exists */
     /* Time from the start until a snapshot had replaced the lost rows; 0: not yet. */
     uint64_t reinstall_us;
-    uint64_t term, commit, applied, flushed, mark, base, last;
+    uint64_t term, commit, applied, flushed, logged_flushed, base, last;
     uint64_t log_bytes;
     uint64_t refused_entries;
     bool is_leader;

@@ -64,7 +64,7 @@ void shard_set_frozen(struct shard *shard, bool is_frozen)
 
 bool shard_needs_snapshot(const struct shard *shard, uint64_t index)
 {
-    return index >= shard->compaction.mark.index &&
+    return index >= shard->compaction.logged_flushed.index &&
            (index > raft_commit_index(shard->raft) ||
             (shard->has_lost_rows && index >= shard_applied_index(shard)));
 }

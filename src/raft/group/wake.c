@@ -1,27 +1,27 @@
-/* The wake-ups of agenda.h. All files of this folder call them, so they call none of these. */
+/* The wake-ups of active_set.h. All files of this folder call them, so they call none of these. */
 #include "raft/group/internal.h"
 
 void shard_request_turn(struct shard *shard)
 {
-    if (shard->agenda == NULL)
+    if (shard->active_set == NULL)
         return;
-    agenda_activate(shard->agenda, shard->id);
-    shard_set_add(&shard->agenda->requested, shard->id);
+    active_set_activate(shard->active_set, shard->id);
+    shard_set_add(&shard->active_set->requested, shard->id);
 }
 
-void agenda_request_turn_of_all(struct agenda *agenda)
+void active_set_request_turn_of_all(struct active_set *active_set)
 {
-    if (agenda == NULL)
+    if (active_set == NULL)
         return;
-    REPLICAS_FOR_EACH(agenda->replicas, id)
-        shard_request_turn(replicas_get(agenda->replicas, id));
+    REPLICAS_FOR_EACH(active_set->replicas, id)
+        shard_request_turn(replicas_get(active_set->replicas, id));
 }
 
 void shard_note_core_input(struct shard *shard)
 {
-    if (shard->agenda == NULL)
+    if (shard->active_set == NULL)
         return;
-    shard_set_add(&shard->agenda->ticking, shard->id);
+    shard_set_add(&shard->active_set->ticking, shard->id);
     if (raft_applied_index(shard->raft) < raft_commit_index(shard->raft))
-        agenda_activate(shard->agenda, shard->id);
+        active_set_activate(shard->active_set, shard->id);
 }

@@ -21,22 +21,22 @@ enum {
     WRITE_US_PER_KB = 100, /* followers write at least 10 MB/s */
 };
 
-/* Writes ". Node 2 is sick: …" for each voter whose sickness is between these two, as far as the
- * text has room. Returns whether the other voters are a majority. */
+/* Writes ". Node 2 is sick: …" for each voter whose health level is between these two, as far as
+ * the text has room. Returns whether the other voters are a majority. */
 static bool append_sick_voters(const struct shard *shard, unsigned min, unsigned max,
                                char text[static HEALTH_TEXT_SIZE])
 {
     struct raft_peer_status peers[RAFT_MEMBERS_MAX];
     size_t count = shard_peers(shard, peers), voters = 1, others = 1;
     for (size_t i = 0; i < count; i++) {
-        bool is_meant = peers[i].sickness >= min && peers[i].sickness <= max;
+        bool is_meant = peers[i].health_level >= min && peers[i].health_level <= max;
         voters += peers[i].is_voter;
         others += peers[i].is_voter && !is_meant;
         if (!peers[i].is_voter || !is_meant)
             continue;
         size_t size = strlen(text);
         (void)snprintf(text + size, HEALTH_TEXT_SIZE - size, ". Node %llu is sick: %s",
-                       (unsigned long long)peers[i].id, sickness_text(peers[i].sickness));
+                       (unsigned long long)peers[i].id, health_level_text(peers[i].health_level));
     }
     return others > voters / 2;
 }
@@ -83,7 +83,7 @@ static void count_delivered_bytes(const struct health *health, struct commit_wat
 }
 
 /* Rounds alone do not prove that the node is cut off: wait_max_us may be shorter than their
- * interval, and busy followers answer only with pulses. Lost contact alone does not prove it
+ * interval, and busy followers answer only with keepalives. Lost contact alone does not prove it
  * either, because a node may be elected before contact.c notices that the majority is back. */
 static void watch_rounds(struct health *health, const struct shard *shard)
 {
@@ -106,7 +106,7 @@ static void set_overdue(struct health *health, const struct shard *shard, bool i
                        "No majority has %s node %llu within forward-timeout",
                        watch->is_cut_off ? "answered" : "stored the log of",
                        health_node_id(health));
-        (void)append_sick_voters(shard, SICKNESS_CONNECTION, RAFT_SICKNESS_MAX, watch->reason);
+        (void)append_sick_voters(shard, HEALTH_CONNECTION, RAFT_HEALTH_LEVEL_MAX, watch->reason);
     }
     if (is_logged && is_overdue)
         log_write_limited(health->options.log, health->boot_us, LOG_LEVEL_WARNING,
@@ -169,7 +169,7 @@ static void check_space_of_voters(struct health *health)
             continue;
         memcpy(health->quorum_error, START, sizeof(START));
         health->lacks_quorum_space =
-            !append_sick_voters(shard, SICKNESS_FULL, SICKNESS_FULL, health->quorum_error);
+            !append_sick_voters(shard, HEALTH_FULL, HEALTH_FULL, health->quorum_error);
         return; /* All shards of a node share its disk. */
     }
 }
@@ -184,7 +184,7 @@ void commits_step(struct health *health)
     if (health->flush_error[0] == 0)
         (void)snprintf(health->flush_error, sizeof(health->flush_error),
                        "Too many writes wait for LevelDB. Node %llu is sick: %s",
-                       health_node_id(health), sickness_text(SICKNESS_FLUSH));
+                       health_node_id(health), health_level_text(HEALTH_FLUSH));
 }
 
 struct health_stall health_find_stall(const struct health *health, uint32_t shard)

@@ -45,7 +45,7 @@ static void count_member(const struct health *health, const struct member *membe
     census->cut_off += has_contact && peers_dead_since_us(peers, member->node, PEERS_APPEND) != 0;
 }
 
-static void update_sickness(struct health *health, const struct census *census)
+static void update_health_level(struct health *health, const struct census *census)
 {
     struct contact *contact = &health->contact;
     bool is_new =
@@ -59,9 +59,9 @@ static void update_sickness(struct health *health, const struct census *census)
     contact->dead_node = census->dead_node;
     contact->dead_channel = census->dead_channel;
     if (census->cut_off > 0 && census->in_contact - census->cut_off <= census->voters / 2)
-        contact->sickness = SICKNESS_CUT_OFF;
+        contact->level = HEALTH_CUT_OFF;
     else
-        contact->sickness = census->dead_node != 0 ? SICKNESS_CONNECTION : SICKNESS_NONE;
+        contact->level = census->dead_node != 0 ? HEALTH_CONNECTION : HEALTH_OK;
 }
 
 static void update_majority(struct health *health, const struct census *census)
@@ -93,7 +93,7 @@ void contact_step(struct health *health)
     struct census census = {0};
     for (uint32_t i = 0; i < members->count; i++)
         count_member(health, &members->at[i], &census);
-    update_sickness(health, &census);
+    update_health_level(health, &census);
     update_majority(health, &census);
 }
 

@@ -2,7 +2,7 @@
  * lost rows that it had confirmed. The other members have intact copies, so a snapshot replaces the
  * rows:
  *
- *   damage is found -> sickness.c transfers the leadership -> the rows are discarded
+ *   damage is found -> level.c transfers the leadership -> the rows are discarded
  *                   -> raft/snapshot/ receives a snapshot
  *
  * Until another member leads, this node continues with the rows that it can still read. If there

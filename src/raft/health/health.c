@@ -52,7 +52,7 @@ bool health_step(struct health *health, uint64_t boot_us)
     stall_step(health);
     damage_step(health);
     contact_step(health);
-    sickness_step(health);
+    level_step(health);
     commits_step(health);
     return true;
 }

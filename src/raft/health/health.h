@@ -6,7 +6,7 @@
  *   contact.c           dead connections, and the loss of the majority
  *   commits.c           a log that no majority stores: clients stop waiting for it
  *
- * The first four only find problems. sickness.c combines their results into one sickness for each
+ * The first four only find problems. level.c combines their results into one health level for each
  * shard, reports it to the other members, and transfers the leadership to a healthier voter.
  *
  * This component does not refuse commands itself. The caller passes its errors to exec/, which
@@ -28,7 +28,7 @@ struct health_limits {
     uint64_t disk_reserve;
     uint64_t segment_size; /* bytes of a new segment of the write-ahead log */
     uint64_t wait_max_us;  /* the directive forward-timeout; 0: writes wait without a limit */
-    uint64_t election_timeout_us; /* a shorter stall of the log is no sickness */
+    uint64_t election_timeout_us; /* a shorter stall of the log is no health problem */
 };
 
 struct health_options {
@@ -69,32 +69,33 @@ bool health_step(struct health *health, uint64_t boot_us);
 void health_record_log_progress(struct health *health);
 void health_record_store_progress(struct health *health);
 
-/* ---- sickness ---- */
+/* ---- health level ---- */
 
-/* Why a node should not lead a shard. A higher number is worse, and a node with several problems
- * has the highest number. The numbers are part of the protocol between nodes (base/net/PEER.md). */
-enum sickness {
-    SICKNESS_NONE,
-    SICKNESS_CONNECTION, /* a connection to another member is dead */
-    SICKNESS_OLD_USERS,  /* the node lags in the first shard, which has the ACL users */
-    SICKNESS_DAMAGE,     /* rows are damaged, or lost */
-    SICKNESS_RESERVE,    /* less than disk-reserve is free */
-    SICKNESS_FLUSH,      /* flushes fail or do not end */
-    SICKNESS_FULL,       /* the log or LevelDB has no space */
-    SICKNESS_CUT_OFF,    /* because of dead connections, log entries cannot reach a majority */
-    SICKNESS_STALL,      /* the disk of the log does not respond */
+/* The *health level*: why a node should not lead a shard. A higher number is worse, and a node with
+ * several problems has the highest number. The numbers are part of the protocol between nodes
+ * (base/net/PEER.md). */
+enum health_level {
+    HEALTH_OK,
+    HEALTH_CONNECTION, /* a connection to another member is dead */
+    HEALTH_OLD_USERS,  /* the node lags in the first shard, which has the ACL users */
+    HEALTH_DAMAGE,     /* rows are damaged, or lost */
+    HEALTH_RESERVE,    /* less than disk-reserve is free */
+    HEALTH_FLUSH,      /* flushes fail or do not end */
+    HEALTH_FULL,       /* the log or LevelDB has no space */
+    HEALTH_CUT_OFF,    /* because of dead connections, log entries cannot reach a majority */
+    HEALTH_STALL,      /* the disk of the log does not respond */
 };
 
 /* Return one word for INFO ("disk-full"), and a clause for logs and errors ("its disk is full").
  * They accept any number, because it may come from another node. */
-const char *sickness_name(unsigned sickness);
-const char *sickness_text(unsigned sickness);
+const char *health_level_name(unsigned level);
+const char *health_level_text(unsigned level);
 
 /* Reports whether this node may have missed changes of ACL users. Call this once per turn. */
 void health_set_users_old(struct health *health, bool are_old);
 
-enum sickness health_shard_sickness(const struct health *health, uint32_t shard);
-enum sickness health_sickness(const struct health *health); /* the worst of all shards */
+enum health_level health_level_of_shard(const struct health *health, uint32_t shard);
+enum health_level health_level_of_node(const struct health *health); /* the worst of all shards */
 
 /* False if this node has had no contact to a majority of the voters for some seconds. */
 bool health_has_majority(const struct health *health);

@@ -21,13 +21,13 @@ struct stall {
     bool is_stalled;
 };
 
-/* The sickness of one shard; see sickness.c. */
-struct shard_sickness {
-    enum sickness cause;    /* the worst problem that exists now */
-    enum sickness reported; /* `cause`, or an earlier cause that may return soon */
-    uint64_t began_us;      /* when `cause` last changed */
-    uint64_t users_fit_us;  /* when the users were last not old, or the shard had no leader */
-    uint64_t retry_us;      /* no transfer of leadership begins before this time */
+/* The health level of one shard; see level.c. */
+struct shard_level {
+    enum health_level cause;    /* the worst problem that exists now */
+    enum health_level reported; /* `cause`, or an earlier cause that may return soon */
+    uint64_t began_us;          /* when `cause` last changed */
+    uint64_t users_fit_us;      /* when the users were last not old, or the shard had no leader */
+    uint64_t retry_us;          /* no transfer of leadership begins before this time */
 };
 
 /* The progress of the commit index of one shard; see commits.c. */
@@ -45,7 +45,7 @@ struct commit_watch {
 };
 
 struct shard_health {
-    struct shard_sickness sickness;
+    struct shard_level level;
     struct commit_watch commits;
     bool is_damage_logged;
     uint64_t failing_us; /* since when LevelDB is closed or its flushes fail; 0: it works */
@@ -54,7 +54,7 @@ struct shard_health {
 /* The connections to the other members; see contact.c. */
 struct contact {
     uint64_t checked_us;
-    enum sickness sickness;
+    enum health_level level;
     uint64_t dead_node; /* one of the nodes with a dead channel, and this channel */
     enum peers_channel dead_channel;
     uint64_t majority_us; /* when this node last had contact to a majority */
@@ -76,7 +76,7 @@ struct health {
     uint64_t now_us;
     bool is_step_due;                    /* the next turn must take a step */
     bool are_users_old;                  /* see health_set_users_old */
-    enum sickness sickness;              /* the worst that is reported for a shard */
+    enum health_level level;             /* the worst that is reported for a shard */
     uint64_t delivered;                  /* the last result of peers_count_delivered_entry_bytes */
     char flush_error[HEALTH_TEXT_SIZE];  /* health_stall.reason if this node does not flush */
     bool lacks_quorum_space;             /* the voters that have disk space are no majority */
@@ -88,7 +88,7 @@ struct health {
     bool started_full;
     bool took_deletes; /* a delete was executed while writes were refused */
     bool lacks_room;
-    enum sickness space_sickness;
+    enum health_level space_level;
     char refusal[256]; /* "": writes are accepted */
 };
 
@@ -97,11 +97,11 @@ static inline unsigned long long health_node_id(const struct health *health)
     return shard_own_node_id(replicas_get(health->subjects.replicas, 0));
 }
 
-/* ---- sickness.c ---- */
+/* ---- level.c ---- */
 
-/* Finds the sickness of each shard, and transfers the leaderships that this node should not
+/* Finds the health level of each shard, and transfers the leaderships that this node should not
  * have. */
-void sickness_step(struct health *health);
+void level_step(struct health *health);
 
 /* ---- space.c ---- */
 

@@ -6,7 +6,7 @@
  * The ballast file gives LevelDB the space that it needs to recover (ballast.c). */
 #include <stdio.h>
 
-#include "raft/group/agenda.h"
+#include "raft/group/active_set.h"
 #include "raft/health/internal.h"
 
 enum {
@@ -107,7 +107,7 @@ static struct stores summarize_stores(const struct health *health)
 static bool is_active_store_full(const struct health *health)
 {
     const char *text;
-    AGENDA_FOR_EACH(health->subjects.replicas, id) {
+    ACTIVE_SET_FOR_EACH(health->subjects.replicas, id) {
         if (shard_store_error(replicas_get(health->subjects.replicas, id), &text) == STORE_FULL)
             return true;
     }
@@ -129,12 +129,10 @@ static void update_refusal(struct health *health, bool log_is_full, const struct
     else
         accept_writes(health);
     bool is_full = state.log_is_full || state.stores_are_full;
-    enum sickness sickness = is_full           ? SICKNESS_FULL
-                             : problem != NULL ? SICKNESS_RESERVE
-                                               : SICKNESS_NONE;
+    enum health_level level = is_full ? HEALTH_FULL : problem != NULL ? HEALTH_RESERVE : HEALTH_OK;
     /* The transfer of leadership must begin before the next write would be refused. */
-    health->is_step_due |= sickness != health->space_sickness;
-    health->space_sickness = sickness;
+    health->is_step_due |= level != health->space_level;
+    health->space_level = level;
     ASSERT((problem != NULL) == (health_refusal_text(health) != NULL));
     ballast_reserve_again(health);
 }
@@ -187,7 +185,7 @@ uint64_t health_disk_shortage(const struct health *health, uint64_t wanted)
 {
     if (health->has_measured_space && health->free_bytes < wanted)
         return wanted - health->free_bytes;
-    return health->space_sickness == SICKNESS_FULL ? 1 : 0;
+    return health->space_level == HEALTH_FULL ? 1 : 0;
 }
 
 uint64_t health_disk_free(const struct health *health)

@@ -7,7 +7,7 @@
 
 enum {
     LOG_STALL_US = 1000000,
-    /* One error of LevelDB is no sickness, because opening it again ends most errors. */
+    /* One error of LevelDB is no health problem, because opening it again ends most errors. */
     FAILING_US = 1000000,
     /* A job of the store may take wait_max_us, and this much for each unflushed kilobyte. */
     FLUSH_US_PER_KB = 250,

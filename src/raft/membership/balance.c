@@ -16,14 +16,14 @@ uint32_t membership_count_led_shards(const struct membership *membership, uint64
     return leads;
 }
 
-/* True if the node has reported a sickness to one of the shards that this node leads. */
+/* True if the node has reported a health problem to one of the shards that this node leads. */
 static bool is_sick(const struct membership *membership, uint64_t node)
 {
     REPLICAS_FOR_EACH(membership->options.replicas, id) {
         struct raft_peer_status peers[RAFT_MEMBERS_MAX];
         size_t count = shard_peers(replicas_get(membership->options.replicas, id), peers);
         for (size_t i = 0; i < count; i++) {
-            if (peers[i].id == node && peers[i].sickness != 0)
+            if (peers[i].id == node && peers[i].health_level != 0)
                 return true;
         }
     }

@@ -18,7 +18,7 @@ enum {
     /* A member is replaced only if it is silent for this long while another node applies. So a node
      * that was started with a wrong number does not displace a member that runs. */
     SILENT_US = 1000000,
-    APPLICATION_US = 3000000, /* an applicant repeats its handshake about once per second */
+    CLAIM_US = 3000000, /* a rejoining node repeats its handshake about once per second */
 };
 
 /* ---- replacing a member ---- */
@@ -35,9 +35,9 @@ static bool is_silent_during(const struct membership *membership, const struct p
 const struct member *rejoin_find_successor(const struct membership *membership,
                                            const struct member *member)
 {
-    const struct peers_claim *claim = peers_applicant(membership->options.peers, member->node);
+    const struct peers_claim *claim = peers_rejoining_node(membership->options.peers, member->node);
     if (claim == NULL || claim->member.store_id == member->store_id ||
-        claim->last_us + APPLICATION_US < membership->now_us ||
+        claim->last_us + CLAIM_US < membership->now_us ||
         membership_is_leaving(membership, member->node))
         return NULL;
     bool is_vacant =

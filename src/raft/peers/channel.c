@@ -59,7 +59,7 @@ static void log_closed_link(struct peers *peers, struct peer *peer, const struct
 
 static void start_control_link(struct peers *peers, struct peer *peer, struct link *link)
 {
-    pulse_add_link(&peers->pulse, link);
+    keepalive_add_link(&peers->keepalive, link);
     peer->contact_us = peers->now.boot_us;
     peer->heartbeat_due = true;
     peer->error[0] = 0;
@@ -138,7 +138,7 @@ void peers_close_link(struct peers *peers, struct peer *peer, enum peers_channel
     struct link *link = channel->link;
     ASSERT(link != NULL && link->reason != LINK_OK);
     if (link->mutex != NULL)
-        pulse_remove_link(&peers->pulse, link);
+        keepalive_remove_link(&peers->keepalive, link);
     channel->link = NULL;
     channel->down_due |= channel->is_announced;
     channel->is_announced = channel->up_due = false;

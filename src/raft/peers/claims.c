@@ -1,7 +1,7 @@
 /* What other nodes state about themselves in a handshake: their store id and their address.
  *
- * A node with the number of a peer and another store id is refused, but it is recorded as an
- * applicant. raft/membership/ decides whether it replaces the member.
+ * A node with the number of a peer and another store id is refused, but it is recorded as a
+ * rejoining node. raft/membership/ decides whether it replaces the member.
  *
  * Only a leader can write an address into the log, and an election needs links. So a peer is not
  * only dialled at its address in the log. Failed dials rotate over up to three addresses: the one
@@ -23,11 +23,11 @@ const struct peers_claim *peers_own_claim(const struct peers *peers, uint64_t no
                                                                               : NULL;
 }
 
-const struct peers_claim *peers_applicant(const struct peers *peers, uint64_t node)
+const struct peers_claim *peers_rejoining_node(const struct peers *peers, uint64_t node)
 {
     const struct peer *peer = peers_find(peers, node);
-    uint64_t store_id = peer == NULL ? 0 : peer->claims.applicant.member.store_id;
-    return store_id != 0 && !is_of_peer(peer, store_id) ? &peer->claims.applicant : NULL;
+    uint64_t store_id = peer == NULL ? 0 : peer->claims.rejoining.member.store_id;
+    return store_id != 0 && !is_of_peer(peer, store_id) ? &peer->claims.rejoining : NULL;
 }
 
 static void update_claim(struct peers_claim *claim, const struct hello *greeting,
@@ -49,14 +49,14 @@ void claims_record(struct peers *peers, const struct hello *greeting, const stru
         return;
     struct peer_claims *claims = &peer->claims;
     if (!is_of_peer(peer, greeting->from_store)) {
-        update_claim(&claims->applicant, greeting, address, peers->now.boot_us);
+        update_claim(&claims->rejoining, greeting, address, peers->now.boot_us);
         return;
     }
     /* A process with a copy of the data directory must not take the address of a running peer. */
     const struct link *control = peer_active_link(peer, PEERS_CONTROL);
     if (control != NULL && control->incarnation != greeting->incarnation)
         return;
-    claims->applicant = (struct peers_claim){0};
+    claims->rejoining = (struct peers_claim){0};
     update_claim(&claims->own, greeting, address, peers->now.boot_us);
     bool is_dialled_there =
         strcmp(peer->member.host, address->host) == 0 && peer->member.port == address->peer_port;

@@ -13,7 +13,7 @@
  * call.c       requests and streams
  * send.c       Raft messages, heartbeats, flush
  * watch.c      finds connections that are dead
- * pulse.c      the helper thread that sends pulses
+ * keepalive.c  the helper thread that sends keepalives
  * link.c       one connection */
 #pragma once
 
@@ -24,9 +24,9 @@
 #include "base/util/list.h"
 #include "base/util/prng.h"
 #include "raft/peers/hello.h"
+#include "raft/peers/keepalive.h"
 #include "raft/peers/link.h"
 #include "raft/peers/message.h"
-#include "raft/peers/pulse.h"
 
 enum {
     /* Maximum number of accepted connections whose handshake is not finished. At the limit, the
@@ -74,9 +74,9 @@ struct channel_watch {
 
 struct peer_watch {
     uint64_t input_us; /* when bytes were last received on any link */
-    /* When bytes were last received that the peer's loop has sent. Pulses do not count. */
+    /* When bytes were last received that the peer's loop has sent. Keepalives do not count. */
     uint64_t turn_us;
-    uint64_t keepalive_period; /* the time of the last keepalives, divided by their interval */
+    uint64_t noop_period; /* the time of the last no-op frames, divided by their interval */
     struct channel_watch channels[PEERS_CHANNELS];
 };
 
@@ -142,7 +142,7 @@ struct peer_streams {
 
 /* The state of claims.c. A claim with store id 0 does not exist. */
 struct peer_claims {
-    struct peers_claim own, applicant;
+    struct peers_claim own, rejoining;
     uint32_t dial_choice; /* which of the known addresses is dialled, modulo their number */
 };
 
@@ -244,7 +244,7 @@ struct peers {
     /* For each group, the term in which this node leads it; 0: it does not lead the group. */
     raft_term leader_terms[PEERS_GROUPS_MAX];
     bool leadership_changed;
-    struct pulse pulse;
+    struct keepalive keepalive;
     struct rpc *rpc;
     bool has_new_requests; /* a request was queued after the last peers_flush */
 
@@ -316,7 +316,7 @@ void watch_note_input(const struct peers *peers, struct peer *peer, struct link 
 /* Records that a link of the channel, which was up, has been closed. */
 void watch_note_closed_link(const struct peers *peers, struct peer *peer, enum peers_channel at,
                             bool has_failed);
-/* Ends the links that are silent, and sends keepalives. To be called once per tick. */
+/* Ends the links that are silent, and sends no-op frames. To be called once per tick. */
 void watch_peer(struct peers *peers, struct peer *peer);
 
 /* ---- functions of handshake.c ---- */

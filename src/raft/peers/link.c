@@ -16,7 +16,7 @@ enum {
     IDLE_CAPACITY = 1 << 20, /* maximum capacity of the buffers of an idle link */
     BUSY_CAPACITY = 8 << 20, /* maximum capacity of the buffers of a link that is in use */
     KEEPALIVE_S = 30,        /* TCP keepalive */
-    GROUPS_SIZE = 12 * PEERS_GROUPS_MAX, /* maximum payload of a pulse */
+    GROUPS_SIZE = 12 * PEERS_GROUPS_MAX, /* maximum payload of a keepalive */
     HEARTBEATS_SIZE = 64 + MESSAGE_SIZE_MAX * PEERS_GROUPS_MAX,
 };
 
@@ -35,8 +35,8 @@ static const struct frame_limits limits[PEERS_CHANNELS] = {
         [FRAME_HEARTBEATS] = HEARTBEATS_SIZE,
         [FRAME_HEARTBEAT_ANSWERS] = HEARTBEATS_SIZE,
         [FRAME_MESSAGE] = MESSAGE_SIZE_MAX,
-        [FRAME_PULSE] = GROUPS_SIZE,
-        [FRAME_PULSE_ANSWER] = GROUPS_SIZE,
+        [FRAME_KEEPALIVE] = GROUPS_SIZE,
+        [FRAME_KEEPALIVE_ANSWER] = GROUPS_SIZE,
         [FRAME_NOTICE] = 8 + 8 + 1,
     }},
     [PEERS_APPEND] = {{
@@ -44,12 +44,12 @@ static const struct frame_limits limits[PEERS_CHANNELS] = {
         [FRAME_APPEND] = PEERS_WHOLE_ENTRY_MAX + (MESSAGE_ENTRIES_MAX + 8) * MESSAGE_ENTRY_SIZE,
         [FRAME_APPEND_LARGE] = MESSAGE_SIZE_MAX + MESSAGE_ENTRY_SIZE,
         [FRAME_ENTRY_PART] = PEERS_ENTRY_PART_MAX,
-        [FRAME_KEEPALIVE] = 1,
+        [FRAME_NOOP] = 1,
     }},
     [PEERS_FORWARD] = {{
         [FRAME_REQUEST] = PEERS_REQUEST_MAX + 13,
         [FRAME_ANSWER] = PEERS_REQUEST_MAX + 13,
-        [FRAME_KEEPALIVE] = 1,
+        [FRAME_NOOP] = 1,
     }},
     [PEERS_BULK] = {{
         [FRAME_STREAM_OPEN] = PEERS_OPEN_MAX + 12,
@@ -57,7 +57,7 @@ static const struct frame_limits limits[PEERS_CHANNELS] = {
         [FRAME_STREAM_END] = 8,
         [FRAME_STREAM_STOP] = 9,
         [FRAME_STREAM_CREDIT] = 12,
-        [FRAME_KEEPALIVE] = 1,
+        [FRAME_NOOP] = 1,
     }},
 };
 

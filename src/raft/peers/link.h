@@ -10,9 +10,9 @@
  * link_fail ends the link in any state: afterwards no bytes are read or written. peers_tick frees
  * the link later, because other events of the same poll may still refer to it.
  *
- * The loop shares control links with the pulse thread (raft/peers/pulse.h). The mutex guards
- * `conn`, `out` and the fields that describe `out`. Only the loop writes `state` and `reason`, and
- * it holds the mutex while it does. Only the loop uses the other fields. */
+ * The loop shares control links with the keepalive thread (raft/peers/keepalive.h). The mutex
+ * guards `conn`, `out` and the fields that describe `out`. Only the loop writes `state` and
+ * `reason`, and it holds the mutex while it does. Only the loop uses the other fields. */
 #pragma once
 
 #include <pthread.h>
@@ -33,8 +33,8 @@ enum frame_kind {
     FRAME_HEARTBEATS = 6,
     FRAME_HEARTBEAT_ANSWERS = 7,
     FRAME_MESSAGE = 8,
-    FRAME_PULSE = 9,
-    FRAME_PULSE_ANSWER = 10,
+    FRAME_KEEPALIVE = 9,
+    FRAME_KEEPALIVE_ANSWER = 10,
     FRAME_APPEND = 11,
     FRAME_REQUEST = 12,
     FRAME_ANSWER = 13,
@@ -46,7 +46,7 @@ enum frame_kind {
     FRAME_APPEND_LARGE = 19,
     FRAME_ENTRY_PART = 20,
     FRAME_NOTICE = 21,
-    FRAME_KEEPALIVE = 24,
+    FRAME_NOOP = 24,
 };
 
 enum link_state {
@@ -87,8 +87,9 @@ struct queued_entries {
 
 struct link {
     struct conn conn;
-    struct loop *loop;      /* NULL: the link has no socket */
-    pthread_mutex_t *mutex; /* the mutex of the pulse thread for control links; NULL for others */
+    struct loop *loop; /* NULL: the link has no socket */
+    /* The mutex of the keepalive thread for control links; NULL for others. */
+    pthread_mutex_t *mutex;
     enum link_state state;
     enum link_reason reason;
     char detail[LINK_DETAIL_SIZE];
@@ -148,7 +149,7 @@ void link_fail(struct link *link, enum link_reason reason, const char *detail);
 void link_append_reason(const struct link *link, struct buf *out);
 
 /* Lock and unlock `out` and `conn`. The lock is recursive. The functions have no effect on links
- * that the pulse thread does not use. */
+ * that the keepalive thread does not use. */
 void link_lock(struct link *link);
 void link_unlock(struct link *link);
 
@@ -157,7 +158,7 @@ void link_read(struct link *link, size_t bound);
 /* Writes queued bytes until the socket is full. The loop writes the others when the socket becomes
  * writable. */
 void link_write(struct link *link);
-/* Writes queued bytes without changing the link's state or events: for the pulse thread, which
+/* Writes queued bytes without changing the link's state or events: for the keepalive thread, which
  * holds the lock. */
 enum conn_err link_write_some(struct link *link);
 /* Appends received bytes without a socket (simulators). */

@@ -6,7 +6,8 @@ enum {
     /* a granted vote, accepted entries, a transfer of leadership, or lost entries */
     FLAG_YES = 1 << 0,
     FLAG_ROWS_LOST = 1 << 1,
-    SICKNESS_SHIFT = 4, /* The upper bits of the flags of an answer are the sender's sickness. */
+    /* The upper bits of the flags of an answer are the sender's health level. */
+    HEALTH_LEVEL_SHIFT = 4,
 };
 
 /* Larger indexes are refused, so that adding a count of entries to an index never overflows. */
@@ -27,10 +28,10 @@ static uint8_t message_flags(const struct raft_message *message)
     case RAFT_APPEND_ANSWER:
         return (uint8_t)((append->is_accepted ? FLAG_YES : 0) |
                          (append->rows_lost ? FLAG_ROWS_LOST : 0) |
-                         append->sickness << SICKNESS_SHIFT);
+                         append->health_level << HEALTH_LEVEL_SHIFT);
     case RAFT_HEARTBEAT_ANSWER:
         return (uint8_t)((message->heartbeat_answer.rows_lost ? FLAG_ROWS_LOST : 0) |
-                         message->heartbeat_answer.sickness << SICKNESS_SHIFT);
+                         message->heartbeat_answer.health_level << HEALTH_LEVEL_SHIFT);
     case RAFT_HEARTBEAT:
         return message->heartbeat.entries_lost ? FLAG_YES : 0;
     case RAFT_APPEND:
@@ -187,7 +188,7 @@ static void decode_append_answer(struct fields *in, uint8_t flags,
     answer->hint_index = read_u64(in);
     answer->hint_term = read_u64(in);
     answer->round = read_u64(in);
-    answer->sickness = flags >> SICKNESS_SHIFT;
+    answer->health_level = flags >> HEALTH_LEVEL_SHIFT;
 }
 
 /* Decodes the fields after the head. The caller has checked the kind. */
@@ -218,7 +219,7 @@ static bool decode_body(struct fields *in, uint8_t flags, struct message_scratch
         return true;
     case RAFT_HEARTBEAT_ANSWER:
         message->heartbeat_answer.rows_lost = (flags & FLAG_ROWS_LOST) != 0;
-        message->heartbeat_answer.sickness = flags >> SICKNESS_SHIFT;
+        message->heartbeat_answer.health_level = flags >> HEALTH_LEVEL_SHIFT;
         message->heartbeat_answer.round = read_u64(in);
         message->heartbeat_answer.received = read_u64(in);
         return true;

@@ -61,7 +61,7 @@ static bool open_network(struct peers *peers, struct buf *error)
     if (!peers_load_certificates(peers, &options->tls_files, error) ||
         !open_cluster_port(peers, error))
         return false;
-    if (options->has_thread && !pulse_start(&peers->pulse)) {
+    if (options->has_thread && !keepalive_start(&peers->keepalive)) {
         buf_printf(error, "cannot start the pulse thread: %s", strerror(errno));
         return false;
     }
@@ -90,7 +90,7 @@ bool peers_open(struct peers **out, const struct peers_options *options, uint64_
     peers->now.boot_us = boot_us;
     list_init(&peers->resolutions);
     peers->rpc = rpc_new(peers_rpc_wire(peers), options->log);
-    pulse_init(&peers->pulse, options->tick_us, options->busy_max_us, boot_us);
+    keepalive_init(&peers->keepalive, options->tick_us, options->busy_max_us, boot_us);
     *out = peers;
     if (options->loop == NULL || open_network(peers, error))
         return true;
@@ -125,7 +125,7 @@ void peers_close(struct peers *peers)
     for (size_t i = 0; i < peers->view_count; i++)
         mem_free(peers->views[i]);
     free_resolutions(peers);
-    pulse_fini(&peers->pulse);
+    keepalive_fini(&peers->keepalive);
     tls_free(peers->tls);
     message_scratch_free(&peers->scratch);
     peers_release_large_entry(peers);
@@ -184,6 +184,6 @@ struct peers_counters peers_counters(const struct peers *peers)
 {
     struct peers_counters counters = peers->counters;
     counters.messages_malformed = rpc_count_malformed(peers->rpc);
-    counters.pulses_sent = atomic_load(&peers->pulse.sent);
+    counters.keepalives_sent = atomic_load(&peers->keepalive.sent);
     return counters;
 }

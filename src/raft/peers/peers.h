@@ -2,7 +2,7 @@
  * TCP connection each, so that a large transfer does not delay heartbeats. Format:
  * src/base/net/PEER.md.
  *
- *   control   votes, heartbeats, answers, pulses
+ *   control   votes, heartbeats, answers, keepalives
  *   append    log entries, announcements of snapshots
  *   forward   requests and their answers (raft/rpc/rpc.h)
  *   bulk      streams of chunks (snapshots); the receiver controls the flow
@@ -18,8 +18,8 @@
  * nonces and all identities). The sender and receiver of a Raft message are the two ends of its
  * link, so that no node can send messages in the name of another one.
  *
- * Only the loop thread calls these functions. A helper thread sends pulses during long turns (see
- * peers_open). The calls in a turn are:
+ * Only the loop thread calls these functions. A helper thread sends keepalives during long turns
+ * (see peers_open). The calls in a turn are:
  *
  *   peers_process_events   accepts, connects and reads; the clock is read after it (L9)
  *   peers_tick             continues handshakes, dials, checks timeouts; in every turn
@@ -138,21 +138,22 @@ struct peers_options {
     /* After this silence of a peer, its links are closed and dialled anew; > tick_us. A link that
      * is silent while others work is closed after two thirds of this time. */
     uint64_t silent_us;
-    /* During a long turn, pulses are sent until the turn has lasted this long. 0: no pulses. */
+    /* During a long turn, keepalives are sent until the turn has lasted this long. 0: no
+     * keepalives. */
     uint64_t busy_max_us;
     uint64_t seed; /* seed for the random delay of dials; nonces come from the system */
     /* Size of the parts in which large entries are sent; entries with more than eight parts are
      * large. 0: PEERS_ENTRY_PART_MAX. Simulators set a low number. */
     size_t entry_part_size;
-    bool has_thread; /* false: tests call peers_send_due_pulses instead of the thread */
+    bool has_thread; /* false: tests call peers_send_due_keepalives instead of the thread */
 };
 
 struct peers;
 
-/* Opens the port and starts the pulse thread. While a turn takes longer than a tick, the thread
- * sends one pulse per tick to each peer, with the groups that this node led at its last
- * peers_flush. The pulses stop when the turn is busy_max_us old. On failure returns false; error
- * has one line with the reason, and nothing remains open. */
+/* Opens the port and starts the keepalive thread. While a turn takes longer than a tick, the thread
+ * sends one keepalive per tick to each peer, with the groups that this node led at its last
+ * peers_flush. The keepalives stop when the turn is busy_max_us old. On failure returns false;
+ * error has one line with the reason, and nothing remains open. */
 MUST_USE bool peers_open(struct peers **out, const struct peers_options *options, uint64_t boot_us,
                          struct buf *error);
 void peers_close(struct peers *peers); /* joins the thread, closes all; NULL is legal */
@@ -216,10 +217,10 @@ struct peers_claim {
 
 /* Returns the last claim of the peer itself, or NULL if there is none. */
 const struct peers_claim *peers_own_claim(const struct peers *peers, uint64_t node);
-/* Returns the claim of an *applicant*, or NULL: a node with the number of the peer, but with
- * another store id, and with no other cluster. An applicant gets no link. It is forgotten with each
- * handshake of the peer itself. */
-const struct peers_claim *peers_applicant(const struct peers *peers, uint64_t node);
+/* Returns the claim of a *rejoining node*, or NULL: a node with the number of the peer, but with
+ * another store id, and with no other cluster. A rejoining node gets no link. It is forgotten with
+ * each handshake of the peer itself. */
+const struct peers_claim *peers_rejoining_node(const struct peers *peers, uint64_t node);
 /* Returns the store id that links to the node must have; 0: any, or there is no such peer. */
 uint64_t peers_store_id(const struct peers *peers, uint64_t node);
 
@@ -229,11 +230,13 @@ uint64_t peers_node_at(const struct peers *peers, size_t at); /* node id; ordere
 /* ---- receiving ---- */
 
 enum peers_input_kind {
-    PEERS_IN_MESSAGE,      /* a decoded Raft message, for raft_step */
-    PEERS_IN_PULSE,        /* the peer is busy and leads this group in this term: raft_note_pulse */
-    PEERS_IN_PULSE_ANSWER, /* the peer received this node's pulse: raft_note_pulse_answer */
-    PEERS_IN_NOTICE,       /* see peers_send_notice */
-    PEERS_IN_LINK_UP,      /* the channel has a new link */
+    PEERS_IN_MESSAGE, /* a decoded Raft message, for raft_step */
+    /* The peer is busy and leads this group in this term: raft_note_keepalive. */
+    PEERS_IN_KEEPALIVE,
+    /* The peer received this node's keepalive: raft_note_keepalive_answer. */
+    PEERS_IN_KEEPALIVE_ANSWER,
+    PEERS_IN_NOTICE,  /* see peers_send_notice */
+    PEERS_IN_LINK_UP, /* the channel has a new link */
     /* The channel has lost its link. On the append channel, the caller calls raft_note_unreachable
      * in every group. On the forward channel, pending requests get no answer. On the bulk channel,
      * all streams have ended. */
@@ -274,7 +277,7 @@ struct peers_input {
         struct {
             uint32_t group;
             raft_term term;
-        } pulse;
+        } keepalive;
         struct peers_notice notice;
         struct {
             enum peers_channel channel;
@@ -337,12 +340,13 @@ bool peers_is_sending_entries(const struct peers *peers, uint64_t node, uint32_t
  * The function of peers_set_tick_function may call this function, too. */
 void peers_send_notice(struct peers *peers, uint64_t node, struct peers_notice notice);
 
-/* Sets a function that the pulse thread calls once per tick, with the start of the loop's current
- * turn; NULL: none. The earlier function is not running any more when this one returns. */
+/* Sets a function that the keepalive thread calls once per tick, with the start of the loop's
+ * current turn; NULL: none. The earlier function is not running any more when this one returns. */
 typedef void peers_tick_fn(void *ctx, uint64_t turn_us);
 void peers_set_tick_function(struct peers *peers, peers_tick_fn *function, void *ctx);
 
-/* Sets the term in which this node leads the group, for pulses. 0: it does not lead the group. */
+/* Sets the term in which this node leads the group, for keepalives. 0: it does not lead the
+ * group. */
 void peers_set_leadership(struct peers *peers, uint32_t group, raft_term term);
 
 /* Returns the table through which components send and receive requests. It exists until
@@ -385,8 +389,8 @@ void peers_flush(struct peers *peers);
 /* Calls peers_flush if a request was queued after its last call. */
 void peers_flush_new_requests(struct peers *peers);
 
-/* Does the work of the pulse thread for one tick. For tests without this thread. */
-void peers_send_due_pulses(struct peers *peers, uint64_t boot_us);
+/* Does the work of the keepalive thread for one tick. For tests without this thread. */
+void peers_send_due_keepalives(struct peers *peers, uint64_t boot_us);
 
 /* ---- status ---- */
 
@@ -437,7 +441,7 @@ struct peers_counters {
     uint64_t frames_refused; /* links closed because of a wrong checksum, size, kind or content */
     uint64_t messages_malformed; /* rpc_count_malformed */
     uint64_t frames_in, frames_out;
-    uint64_t pulses_sent;
+    uint64_t keepalives_sent;
 };
 struct peers_counters peers_counters(const struct peers *peers);
 

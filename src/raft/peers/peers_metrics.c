@@ -13,7 +13,7 @@ static const struct metric rows[] = {
     {"links_frames_in", METRIC_COUNTER, UNIT_COUNT, AT(frames_in),
      "Frames received from other nodes."},
     {"links_frames_out", METRIC_COUNTER, UNIT_COUNT, AT(frames_out), "Frames sent to other nodes."},
-    {"links_pulses_sent", METRIC_COUNTER, UNIT_COUNT, AT(pulses_sent),
+    {"links_pulses_sent", METRIC_COUNTER, UNIT_COUNT, AT(keepalives_sent),
      "Pulses sent while the event loop was busy."},
     {0},
 };

@@ -6,15 +6,16 @@
 /* Each new measurement changes the average round-trip time by one eighth of the difference. */
 enum { RTT_SHARE = 8 };
 
-/* Decodes the part of a pulse frame that belongs to the next Raft group. Returns the number of this
- * Raft group. */
-static uint64_t decode_next_pulse(struct peer *peer, struct peers_input *out)
+/* Decodes the part of a keepalive frame that belongs to the next Raft group. Returns the number of
+ * this Raft group. */
+static uint64_t decode_next_keepalive(struct peer *peer, struct peers_input *out)
 {
     peer->batch_left--;
-    out->kind = peer->batch_kind == FRAME_PULSE ? PEERS_IN_PULSE : PEERS_IN_PULSE_ANSWER;
-    out->pulse.group = read_u32(&peer->batch);
-    out->pulse.term = read_u64(&peer->batch);
-    return out->pulse.group;
+    out->kind =
+        peer->batch_kind == FRAME_KEEPALIVE ? PEERS_IN_KEEPALIVE : PEERS_IN_KEEPALIVE_ANSWER;
+    out->keepalive.group = read_u32(&peer->batch);
+    out->keepalive.term = read_u64(&peer->batch);
+    return out->keepalive.group;
 }
 
 static enum input_result decode_message(struct peers *peers, struct peer *peer,
@@ -39,8 +40,8 @@ static enum input_result decode_next_in_batch(struct peers *peers, struct peer *
                                               struct peers_input *out)
 {
     enum input_result result = INPUT_READY;
-    if (peer->batch_kind == FRAME_PULSE || peer->batch_kind == FRAME_PULSE_ANSWER) {
-        if (decode_next_pulse(peer, out) >= PEERS_GROUPS_MAX)
+    if (peer->batch_kind == FRAME_KEEPALIVE || peer->batch_kind == FRAME_KEEPALIVE_ANSWER) {
+        if (decode_next_keepalive(peer, out) >= PEERS_GROUPS_MAX)
             result = INPUT_INVALID;
     } else {
         peer->batch_left--;
@@ -111,17 +112,18 @@ static enum input_result receive_heartbeat_answers(struct peers *peers, struct p
     return decode_first_in_batch(peers, peer, FRAME_HEARTBEAT_ANSWERS, fields, out);
 }
 
-/* A pulse is answered with its own content. The answers prove to the busy leader that it has kept
- * contact with a quorum. */
-static enum input_result receive_pulse(struct peers *peers, struct peer *peer, struct link *link,
-                                       const struct frame *frame, struct peers_input *out)
+/* A keepalive is answered with its own content. The answers prove to the busy leader that it has
+ * kept contact with a quorum. */
+static enum input_result receive_keepalive(struct peers *peers, struct peer *peer,
+                                           struct link *link, const struct frame *frame,
+                                           struct peers_input *out)
 {
     struct fields fields = fields_of(frame->payload);
     size_t size = FRAME_HEADER_SIZE + frame->payload.size;
-    bool answers = frame->kind == FRAME_PULSE && frame->payload.size > sizeof(uint32_t);
+    bool answers = frame->kind == FRAME_KEEPALIVE && frame->payload.size > sizeof(uint32_t);
     if (answers && link_has_room(link, size, PEERS_CONTROL_QUEUE_MAX)) {
         buf_append(link_begin_frame(link), frame->payload);
-        link_end_frame(link, FRAME_PULSE_ANSWER);
+        link_end_frame(link, FRAME_KEEPALIVE_ANSWER);
         peers->counters.frames_out++;
     }
     return decode_first_in_batch(peers, peer, (enum frame_kind)frame->kind, &fields, out);
@@ -191,9 +193,9 @@ static enum input_result receive_frame(struct peers *peers, struct peer *peer, s
         return receive_heartbeats(peers, peer, &fields, out);
     case FRAME_HEARTBEAT_ANSWERS:
         return receive_heartbeat_answers(peers, peer, &fields, out);
-    case FRAME_PULSE:
-    case FRAME_PULSE_ANSWER:
-        return receive_pulse(peers, peer, link, frame, out);
+    case FRAME_KEEPALIVE:
+    case FRAME_KEEPALIVE_ANSWER:
+        return receive_keepalive(peers, peer, link, frame, out);
     case FRAME_NOTICE:
         return receive_notice(&fields, out);
     case FRAME_MESSAGE:
@@ -212,7 +214,7 @@ static enum input_result receive_frame(struct peers *peers, struct peer *peer, s
     case FRAME_STREAM_STOP:
     case FRAME_STREAM_CREDIT:
         return peer_receive_stream(peer, link, frame, out);
-    case FRAME_KEEPALIVE:
+    case FRAME_NOOP:
         return frame->payload.size == 1 && frame->payload.data[0] == 0 ? INPUT_NONE : INPUT_INVALID;
     case FRAME_HELLO:
     case FRAME_CHALLENGE:

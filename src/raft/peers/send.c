@@ -47,8 +47,8 @@ static void write_channel(struct peer *peer, enum peers_channel channel)
         link_write(link);
 }
 
-/* The next leader is elected within a millisecond. A home that enters there cannot wait for the
- * results of this leader any longer, such as that of the RAFT TRANSFER itself. */
+/* The next leader is elected within a millisecond. An origin node that enters there cannot wait for
+ * the results of this leader any longer, such as that of the RAFT TRANSFER itself. */
 static void write_results_before_transfer(struct peers *peers)
 {
     for (size_t i = 0; i < peers->peer_count; i++)
@@ -253,7 +253,7 @@ static void send_entry_parts(struct peers *peers, struct peer *peer)
     }
 }
 
-/* ---- groups for the pulse thread ---- */
+/* ---- groups for the keepalive thread ---- */
 
 void peers_set_leadership(struct peers *peers, uint32_t group, raft_term term)
 {
@@ -262,7 +262,7 @@ void peers_set_leadership(struct peers *peers, uint32_t group, raft_term term)
     peers->leader_terms[group] = term;
 }
 
-static void update_pulse_payload(struct peers *peers)
+static void update_keepalive_payload(struct peers *peers)
 {
     struct buf payload = {0};
     uint32_t count = 0;
@@ -275,7 +275,7 @@ static void update_pulse_payload(struct peers *peers)
         count++;
     }
     put_le32(payload.data, count);
-    pulse_set_payload(&peers->pulse, buf_bytes(&payload));
+    keepalive_set_payload(&peers->keepalive, buf_bytes(&payload));
     buf_free(&payload);
     peers->leadership_changed = false;
 }
@@ -286,17 +286,17 @@ void peers_send_notice(struct peers *peers, uint64_t node, struct peers_notice n
     put_le64(payload, notice.incarnation);
     put_le64(payload + 8, notice.number);
     payload[16] = notice.kind;
-    pulse_send_frame(&peers->pulse, node, FRAME_NOTICE, bytes_of(payload, sizeof(payload)));
+    keepalive_send_frame(&peers->keepalive, node, FRAME_NOTICE, bytes_of(payload, sizeof(payload)));
 }
 
 void peers_set_tick_function(struct peers *peers, peers_tick_fn *function, void *ctx)
 {
-    pulse_set_tick_function(&peers->pulse, function, ctx);
+    keepalive_set_tick_function(&peers->keepalive, function, ctx);
 }
 
-void peers_send_due_pulses(struct peers *peers, uint64_t boot_us)
+void peers_send_due_keepalives(struct peers *peers, uint64_t boot_us)
 {
-    pulse_tick(&peers->pulse, boot_us);
+    keepalive_tick(&peers->keepalive, boot_us);
 }
 
 /* ---- heartbeat frames ---- */
@@ -348,7 +348,7 @@ void peers_flush(struct peers *peers)
 {
     peers->has_new_requests = false;
     if (peers->leadership_changed)
-        update_pulse_payload(peers);
+        update_keepalive_payload(peers);
     for (size_t i = 0; i < peers->peer_count; i++) {
         struct peer *peer = peers->peers[i];
         struct link *control = peer_active_link(peer, PEERS_CONTROL);

@@ -340,7 +340,7 @@ void peers_tick(struct peers *peers, struct turn_time now)
     ASSERT(now.boot_us >= peers->now.boot_us);
     peers->now = now;
     peers->next_at = 0;
-    atomic_store(&peers->pulse.turn_us, now.boot_us);
+    atomic_store(&peers->keepalive.turn_us, now.boot_us);
     if (peers->resolver != NULL)
         (void)worker_complete_jobs(peers->resolver);
     continue_accepted_handshakes(peers);

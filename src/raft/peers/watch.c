@@ -1,10 +1,10 @@
 /* Finds connections that are dead. A firewall, a NAT or a broken path can drop the packets of one
  * TCP connection, in one direction or in both, and the kernel would report that only after a
  * minute. So every link has regular traffic in both directions: heartbeats on the control channel,
- * and keepalives on the others. The receiver distinguishes three cases:
+ * and no-op frames on the others. The receiver distinguishes three cases:
  *
  *   all links are silent        the peer is down or cut off: all links are closed
- *   only pulses arrive          the peer's loop executes a long command: nothing is closed
+ *   only keepalives arrive      the peer's loop executes a long command: nothing is closed
  *   only some links are silent  these links are closed and dialled again
  *
  * A channel counts as dead if its link cannot be replaced, or fails again and again, while other
@@ -14,9 +14,9 @@
 #include "raft/peers/internal.h"
 
 enum {
-    KEEPALIVE_TICKS = 4,
-    LATE_TICKS = KEEPALIVE_TICKS + 3, /* after this silence, a keepalive is late */
-    /* A peer may send on another link just before its keepalives are due, and then execute a long
+    NOOP_TICKS = 4,
+    LATE_TICKS = NOOP_TICKS + 3, /* after this silence, a no-op frame is late */
+    /* A peer may send on another link just before its no-op frames are due, and then execute a long
      * command. It counts as running for LATE_TICKS more, so only a longer silence is suspicious. */
     SUSPECT_TICKS = 2 * LATE_TICKS,
     SILENT_TICKS_MIN = 20,
@@ -57,14 +57,14 @@ void watch_note_closed_link(const struct peers *peers, struct peer *peer, enum p
     peer->watch = (struct peer_watch){0};
 }
 
-/* A link with unsent bytes needs no keepalive. The frame is written at once, because the rest of
+/* A link with unsent bytes needs no no-op frame. The frame is written at once, because the rest of
  * the turn may take long. */
-static void send_keepalive(struct peers *peers, struct link *link)
+static void send_noop(struct peers *peers, struct link *link)
 {
     if (link->channel == PEERS_CONTROL || link_unsent_bytes(link) > 0)
         return;
     put_u8(link_begin_frame(link), 0);
-    link_end_frame(link, FRAME_KEEPALIVE);
+    link_end_frame(link, FRAME_NOOP);
     peers->counters.frames_out++;
     link_write(link);
 }
@@ -72,7 +72,7 @@ static void send_keepalive(struct peers *peers, struct link *link)
 /* is_peer_active: the loop of the peer has sent something recently, so the link should not be
  * silent. */
 static void watch_link(struct peers *peers, const struct peer *peer, struct link *link,
-                       bool is_peer_active, bool is_keepalive_due)
+                       bool is_peer_active, bool is_noop_due)
 {
     const struct peers_options *options = &peers->options;
     uint64_t silent_max = options->silent_us / options->tick_us * 2 / 3;
@@ -81,8 +81,8 @@ static void watch_link(struct peers *peers, const struct peer *peer, struct link
         link_fail(link, LINK_SILENT, NULL);
     else if (link->silent_ticks >= silent_max && link->silent_ticks >= SILENT_TICKS_MIN)
         link_fail(link, LINK_DEAD, NULL);
-    else if (is_keepalive_due)
-        send_keepalive(peers, link);
+    else if (is_noop_due)
+        send_noop(peers, link);
 }
 
 static void judge_channel(const struct peers *peers, struct channel_watch *watch, bool is_linked,
@@ -100,12 +100,12 @@ static void judge_channel(const struct peers *peers, struct channel_watch *watch
         watch->dead_us = now_us;
 }
 
-/* Keepalives follow the clock, not the number of ticks: a node with long turns has few ticks. */
-static bool take_due_keepalive(const struct peers *peers, struct peer *peer)
+/* No-op frames follow the clock, not the number of ticks: a node with long turns has few ticks. */
+static bool take_due_noop(const struct peers *peers, struct peer *peer)
 {
-    uint64_t period = peers->now.boot_us / (KEEPALIVE_TICKS * peers->options.tick_us);
-    bool is_due = period != peer->watch.keepalive_period;
-    peer->watch.keepalive_period = period;
+    uint64_t period = peers->now.boot_us / (NOOP_TICKS * peers->options.tick_us);
+    bool is_due = period != peer->watch.noop_period;
+    peer->watch.noop_period = period;
     return is_due;
 }
 
@@ -117,11 +117,11 @@ void watch_peer(struct peers *peers, struct peer *peer)
     uint64_t turn_us = peer->watch.turn_us;
     bool is_peer_active =
         turn_us != 0 && peers->now.boot_us - turn_us < LATE_TICKS * peers->options.tick_us;
-    bool is_keepalive_due = take_due_keepalive(peers, peer);
+    bool is_noop_due = take_due_noop(peers, peer);
     for (int channel = 0; channel < PEERS_CHANNELS; channel++) {
         struct link *link = peer_active_link(peer, (enum peers_channel)channel);
         if (link != NULL)
-            watch_link(peers, peer, link, is_peer_active, is_keepalive_due);
+            watch_link(peers, peer, link, is_peer_active, is_noop_due);
         judge_channel(peers, &peer->watch.channels[channel], link != NULL, is_peer_active);
     }
 }

@@ -20,7 +20,7 @@ enum rpc_kind {
     RPC_SYNC_MODE = 2,  /* raft/membership/reports.c */
     RPC_PUBSUB = 3,     /* server/pubsub/exchange.h */
     RPC_TLS_PORT = 4,   /* raft/membership/reports.c */
-    RPC_RECORDS = 5,    /* exec/catalog/confirmation.h */
+    RPC_CATALOG = 5,    /* exec/catalog/confirmation.h */
     RPC_FORWARD = 6,    /* router/forward/links.h */
     RPC_READ_INDEX = 7, /* node/read_index.c */
     RPC_VERSION = 8,    /* raft/membership/upgrade.h */

@@ -4,7 +4,7 @@
 #include "base/util/buf.h"
 #include "fsm/store/export.h"
 #include "fsm/store/import.h"
-#include "raft/snapshot/transfer.h"
+#include "raft/snapshot/snapshots.h"
 
 enum {
     SNAPSHOT_VERSION = 1,
@@ -74,7 +74,7 @@ struct receiving {
     struct buf members; /* meta.members points to these bytes */
     struct buf arrived; /* received bytes that no job is writing yet */
     struct buf writing; /* complete rows that the current job is writing */
-    /* M and N rows, which hot memory needs when the shard switches to the new rows. */
+    /* M and N rows, which the object cache needs when the shard switches to the new rows. */
     struct buf meta_rows;
     bool is_complete; /* the last chunk has arrived */
     bool is_stopped;  /* the stream was closed before its end */
@@ -85,9 +85,9 @@ struct receiving {
     uint64_t logged_size; /* import.bytes_taken at the last log line about the progress */
 };
 
-struct transfer {
-    struct transfer_options options;
-    struct transfer_limits limits;
+struct snapshots {
+    struct snapshots_options options;
+    struct snapshots_limits limits;
     uint64_t now_us;
     struct sending sending[SNAPSHOT_SENDS_MAX];
     struct retention *retention; /* one for each shard */
@@ -95,35 +95,36 @@ struct transfer {
     uint64_t sent, received, aborted;
 };
 
-static inline struct shard *shard_at(const struct transfer *transfer, uint32_t shard)
+static inline struct shard *shard_at(const struct snapshots *snapshots, uint32_t shard)
 {
-    ASSERT(shard < transfer->options.replicas->shard_count);
-    return replicas_get(transfer->options.replicas, shard);
+    ASSERT(shard < snapshots->options.replicas->shard_count);
+    return replicas_get(snapshots->options.replicas, shard);
 }
 
-/* ---- transfer.c ---- */
+/* ---- snapshots.c ---- */
 
 /* Stops a stream. stream 0: does nothing, because the link was closed and the stream ended with it.
  * is_ours: this node opened the stream. */
-void transfer_stop_stream(struct transfer *transfer, uint64_t node, uint64_t stream, bool is_ours);
+void snapshots_stop_stream(struct snapshots *snapshots, uint64_t node, uint64_t stream,
+                           bool is_ours);
 
 /* ---- snapshot_send.c ---- */
-void sending_step(struct transfer *transfer, struct sending *sending);
-void sending_handle_stop(struct transfer *transfer, uint64_t node, uint64_t stream);
-void sending_handle_link_down(struct transfer *transfer, struct sending *sending);
+void sending_step(struct snapshots *snapshots, struct sending *sending);
+void sending_handle_stop(struct snapshots *snapshots, uint64_t node, uint64_t stream);
+void sending_handle_link_down(struct snapshots *snapshots, struct sending *sending);
 
 /* ---- snapshot_receive.c ---- */
-void receiving_handle_open(struct transfer *transfer, const struct peers_input *input);
-void receiving_handle_input(struct transfer *transfer, const struct peers_input *input);
-void receiving_step(struct transfer *transfer, uint32_t shard);
+void receiving_handle_open(struct snapshots *snapshots, const struct peers_input *input);
+void receiving_handle_input(struct snapshots *snapshots, const struct peers_input *input);
+void receiving_step(struct snapshots *snapshots, uint32_t shard);
 void receiving_free(struct receiving *receiving);
 
 /* ---- log_retention.c ---- */
 
 /* Decides which log entries are kept for members that lag, at most `room` bytes. Returns how many
  * bytes are kept. */
-uint64_t retention_choose_entries(struct transfer *transfer, uint32_t shard, uint64_t room);
+uint64_t retention_choose_entries(struct snapshots *snapshots, uint32_t shard, uint64_t room);
 
 /* Makes the shard keep the log entries that lagging members need, and those after snapshots that
  * are being sent. */
-void retention_update_log(struct transfer *transfer, uint32_t shard);
+void retention_update_log(struct snapshots *snapshots, uint32_t shard);

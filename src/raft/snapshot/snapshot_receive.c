@@ -1,8 +1,8 @@
 /* Receiving a snapshot. The received rows are written into a new generation, while clients still
  * read the old rows. When all rows have arrived, the shard is frozen and the new generation is
- * published. Then the Raft core accepts the snapshot, and the store, the log and hot memory switch
- * to the new rows in one turn. The old generation is deleted when the WAL has synced the reset of
- * the log. */
+ * published. Then the Raft core accepts the snapshot, and the store, the log and the object cache
+ * switch to the new rows in one turn. The old generation is deleted when the WAL has synced the
+ * reset of the log. */
 #include "base/codec/fields.h"
 #include "base/codec/row_key.h"
 #include "base/codec/rows.h"
@@ -10,7 +10,7 @@
 #include "raft/snapshot/internal.h"
 
 /* Maximum bytes of M and N rows, which stay in memory until the snapshot is complete. They include
- * the records of the cluster, such as function libraries and scripts. The leader has them in
+ * the catalog entries, such as function libraries and scripts. The leader has them in
  * memory, too. */
 enum { META_ROWS_MAX = 512 << 20 };
 
@@ -50,42 +50,42 @@ static bool decode_first_message(struct bytes payload, struct receiving *receivi
 
 /* Accepts or refuses a stream. A shard receives one snapshot at a time. A refused stream is
  * stopped, and the leader tries again later. */
-void receiving_handle_open(struct transfer *transfer, const struct peers_input *input)
+void receiving_handle_open(struct snapshots *snapshots, const struct peers_input *input)
 {
     uint32_t id = input->stream.group;
-    struct shard *shard = shard_at(transfer, id);
-    struct receiving *receiving = &transfer->receiving[id];
+    struct shard *shard = shard_at(snapshots, id);
+    struct receiving *receiving = &snapshots->receiving[id];
     struct receiving next = {.state = RECEIVING_OPENING,
                              .node = input->node,
                              .stream = input->stream.stream,
-                             .begun_us = transfer->now_us,
-                             .moved_us = transfer->now_us};
+                             .begun_us = snapshots->now_us,
+                             .moved_us = snapshots->now_us};
     if (!decode_first_message(input->stream.payload, &next) || receiving->state != RECEIVING_NONE ||
         !shard_accepts_snapshot(shard, input->node, &next.meta)) {
-        transfer_stop_stream(transfer, input->node, input->stream.stream, false);
+        snapshots_stop_stream(snapshots, input->node, input->stream.stream, false);
         receiving_free(&next);
         return;
     }
     *receiving = next;
-    log_write(transfer->options.log, LOG_LEVEL_NOTICE,
+    log_write(snapshots->options.log, LOG_LEVEL_NOTICE,
               "Shard %u: receiving a snapshot as of index %llu from node %llu", id,
               (unsigned long long)receiving->meta.applied_index,
               (unsigned long long)receiving->node);
-    shard_import_begin(shard, &receiving->import, transfer->options.store_worker);
+    shard_import_begin(shard, &receiving->import, snapshots->options.store_worker);
 }
 
 /* Handles a chunk, or the end of a stream. A chunk is buffered, because the store worker may still
  * be writing the previous one. */
-void receiving_handle_input(struct transfer *transfer, const struct peers_input *input)
+void receiving_handle_input(struct snapshots *snapshots, const struct peers_input *input)
 {
-    struct receiving *receiving = &transfer->receiving[input->stream.group];
+    struct receiving *receiving = &snapshots->receiving[input->stream.group];
     if (receiving->state == RECEIVING_NONE || receiving->node != input->node ||
         receiving->stream != input->stream.stream)
         return;
     if (input->kind == PEERS_IN_STREAM_CHUNK) {
         buf_append(&receiving->arrived, input->stream.payload);
         receiving->credit_due += input->stream.payload.size;
-        receiving->moved_us = transfer->now_us;
+        receiving->moved_us = snapshots->now_us;
     } else if (input->kind == PEERS_IN_STREAM_END) {
         receiving->is_complete = true;
     } else {
@@ -95,13 +95,13 @@ void receiving_handle_input(struct transfer *transfer, const struct peers_input 
 
 /* Allows the sender to send `size` more bytes. The sender may have at most PEERS_WINDOW
  * unacknowledged bytes. They are acknowledged when they are written, so the disk sets the pace. */
-static void grant_credit(struct transfer *transfer, struct receiving *receiving, size_t size)
+static void grant_credit(struct snapshots *snapshots, struct receiving *receiving, size_t size)
 {
     ASSERT(receiving->state != RECEIVING_NONE);
     size = size < receiving->credit_due ? size : receiving->credit_due;
     receiving->credit_due -= size;
     if (size > 0 && receiving->stream != 0)
-        peers_stream_confirm_bytes(transfer->options.peers, receiving->node, receiving->stream,
+        peers_stream_confirm_bytes(snapshots->options.peers, receiving->node, receiving->stream,
                                    size);
 }
 
@@ -119,8 +119,8 @@ static size_t complete_rows_size(const struct buf *arrived)
     return whole;
 }
 
-/* Keeps a copy of the rows with the databases, their key counts and the open transactions. Hot
- * memory needs them at the switch, when LevelDB cannot be read. */
+/* Keeps a copy of the rows with the databases, their key counts and the open transactions. The
+ * object cache needs them at the switch, when LevelDB cannot be read. */
 static void keep_meta_rows(struct receiving *receiving)
 {
     struct bytes rest = buf_bytes(&receiving->writing);
@@ -134,7 +134,8 @@ static void keep_meta_rows(struct receiving *receiving)
 }
 
 /* Starts a job that writes the complete rows. An incomplete row waits for the next chunk. */
-static void write_received_rows(struct transfer *transfer, uint32_t id, struct receiving *receiving)
+static void write_received_rows(struct snapshots *snapshots, uint32_t id,
+                                struct receiving *receiving)
 {
     size_t size = complete_rows_size(&receiving->arrived);
     if (receiving->is_complete)
@@ -143,33 +144,33 @@ static void write_received_rows(struct transfer *transfer, uint32_t id, struct r
     buf_append(&receiving->writing, bytes_of(receiving->arrived.data, size));
     buf_consume(&receiving->arrived, size);
     keep_meta_rows(receiving);
-    shard_import_write(shard_at(transfer, id), &receiving->import, buf_bytes(&receiving->writing),
-                       transfer->options.store_worker);
+    shard_import_write(shard_at(snapshots, id), &receiving->import, buf_bytes(&receiving->writing),
+                       snapshots->options.store_worker);
 }
 
 /* Aborts the transfer and deletes the new generation. The old rows were not changed (L5). */
-static void abort_receiving(struct transfer *transfer, uint32_t id, struct receiving *receiving,
+static void abort_receiving(struct snapshots *snapshots, uint32_t id, struct receiving *receiving,
                             const char *why)
 {
     ASSERT(receiving->state != RECEIVING_NONE && receiving->state != RECEIVING_SETTLING);
-    log_write_limited(transfer->options.log, transfer->now_us, LOG_LEVEL_WARNING,
+    log_write_limited(snapshots->options.log, snapshots->now_us, LOG_LEVEL_WARNING,
                       "Shard %u: could not receive the snapshot from node %llu: %s", id,
                       (unsigned long long)receiving->node, why);
-    transfer->aborted++;
-    transfer_stop_stream(transfer, receiving->node, receiving->stream, false);
+    snapshots->aborted++;
+    snapshots_stop_stream(snapshots, receiving->node, receiving->stream, false);
     receiving->state = RECEIVING_ABORTING;
     receiving->is_ending = false;
 }
 
 /* Publishes the new generation after all rows have arrived. The shard is frozen, so that the checks
  * of the store and of the Raft core remain valid until the snapshot is adopted or aborted. */
-static void publish_snapshot(struct transfer *transfer, uint32_t id, struct receiving *receiving)
+static void publish_snapshot(struct snapshots *snapshots, uint32_t id, struct receiving *receiving)
 {
-    struct shard *shard = shard_at(transfer, id);
+    struct shard *shard = shard_at(snapshots, id);
     ASSERT(receiving->is_complete && receiving->arrived.size == 0 && receiving->writing.size == 0);
     if (!shard_import_finish(shard, &receiving->import, &receiving->meta,
-                             transfer->options.store_worker)) {
-        abort_receiving(transfer, id, receiving, "the log already has newer entries");
+                             snapshots->options.store_worker)) {
+        abort_receiving(snapshots, id, receiving, "the log already has newer entries");
         return;
     }
     shard_set_frozen(shard, true);
@@ -177,82 +178,84 @@ static void publish_snapshot(struct transfer *transfer, uint32_t id, struct rece
 }
 
 /* Logs the written size each time it has doubled, and at least once for each GiB. */
-static void log_progress(const struct transfer *transfer, uint32_t id, struct receiving *receiving)
+static void log_progress(const struct snapshots *snapshots, uint32_t id,
+                         struct receiving *receiving)
 {
     enum { STEP_MIN = 4 << 20, STEP_MAX = 1 << 30 };
     uint64_t size = receiving->import.bytes_taken, added = size - receiving->logged_size;
     if (added < STEP_MIN || (added < receiving->logged_size && added < STEP_MAX))
         return;
     receiving->logged_size = size;
-    log_write(transfer->options.log, LOG_LEVEL_NOTICE,
+    log_write(snapshots->options.log, LOG_LEVEL_NOTICE,
               "Shard %u: has received %llu MiB of the snapshot in %.1f s", id,
               (unsigned long long)(size >> 20),
-              (double)(transfer->now_us - receiving->begun_us) / 1e6);
+              (double)(snapshots->now_us - receiving->begun_us) / 1e6);
 }
 
 /* Takes the next step after a write job has ended: writes the rows that have arrived in the
  * meantime, publishes the snapshot, or aborts the transfer. */
-static void process_received_rows(struct transfer *transfer, uint32_t id,
+static void process_received_rows(struct snapshots *snapshots, uint32_t id,
                                   struct receiving *receiving)
 {
     ASSERT(!receiving->import.is_busy); /* A running job reads receiving->writing. */
-    uint64_t still_us = transfer->now_us - receiving->moved_us;
-    uint64_t row_max = transfer->limits.row_max + ROWS_KEY_MAX + ROWS_HEADER_SIZE;
-    grant_credit(transfer, receiving, receiving->writing.size);
+    uint64_t still_us = snapshots->now_us - receiving->moved_us;
+    uint64_t row_max = snapshots->limits.row_max + ROWS_KEY_MAX + ROWS_HEADER_SIZE;
+    grant_credit(snapshots, receiving, receiving->writing.size);
     buf_clear(&receiving->writing);
-    log_progress(transfer, id, receiving);
+    log_progress(snapshots, id, receiving);
     if (receiving->is_stopped)
-        abort_receiving(transfer, id, receiving, "the link was closed, or the sender stopped");
+        abort_receiving(snapshots, id, receiving, "the link was closed, or the sender stopped");
     else if (still_us > SNAPSHOT_STILL_US && !receiving->is_complete)
-        abort_receiving(transfer, id, receiving, "no data arrived for 30 s");
+        abort_receiving(snapshots, id, receiving, "no data arrived for 30 s");
     else if (receiving->meta_rows.size > META_ROWS_MAX)
-        abort_receiving(transfer, id, receiving, "it has too many M and N rows");
+        abort_receiving(snapshots, id, receiving, "it has too many M and N rows");
     else if (complete_rows_size(&receiving->arrived) > 0 ||
              (receiving->is_complete && receiving->arrived.size > 0))
-        write_received_rows(transfer, id, receiving);
+        write_received_rows(snapshots, id, receiving);
     else if (receiving->is_complete)
-        publish_snapshot(transfer, id, receiving);
+        publish_snapshot(snapshots, id, receiving);
     else if (receiving->arrived.size > row_max)
-        abort_receiving(transfer, id, receiving, "a row is larger than entry-max");
+        abort_receiving(snapshots, id, receiving, "a row is larger than entry-max");
     else
         /* The next row is larger than PEERS_WINDOW, so the sender needs credit before the row is
          * complete. */
-        grant_credit(transfer, receiving, receiving->arrived.size);
+        grant_credit(snapshots, receiving, receiving->arrived.size);
 }
 
 /* ---- the switch ---- */
 
 /* Switches the shard to the new rows. The store and the Raft core must both accept the snapshot. So
  * this function checks the store first, and then changes the Raft core in the same turn. */
-static void switch_to_new_rows(struct transfer *transfer, uint32_t id, struct receiving *receiving)
+static void switch_to_new_rows(struct snapshots *snapshots, uint32_t id,
+                               struct receiving *receiving)
 {
-    struct shard *shard = shard_at(transfer, id);
+    struct shard *shard = shard_at(snapshots, id);
     ASSERT(receiving->state == RECEIVING_PUBLISHED && shard_is_frozen(shard));
     if (!shard_import_is_adoptable(shard, &receiving->import))
         return;
     if (!shard_report_snapshot_installed(shard, &receiving->meta)) {
         shard_set_frozen(shard, false);
-        abort_receiving(transfer, id, receiving,
+        abort_receiving(snapshots, id, receiving,
                         "Raft refused it, because this node leads or has newer entries");
         return;
     }
-    shard_import_adopt(shard, &receiving->import, transfer->now_us);
-    transfer->options.installed(transfer->options.context, id, receiving->meta.applied_index,
-                                buf_bytes(&receiving->meta_rows));
+    shard_import_adopt(shard, &receiving->import, snapshots->now_us);
+    snapshots->options.installed(snapshots->options.context, id, receiving->meta.applied_index,
+                                 buf_bytes(&receiving->meta_rows));
     shard_set_frozen(shard, false);
     receiving->state = RECEIVING_SETTLING;
-    transfer->received++;
-    log_write(transfer->options.log, LOG_LEVEL_NOTICE,
+    snapshots->received++;
+    log_write(snapshots->options.log, LOG_LEVEL_NOTICE,
               "Shard %u: installed a snapshot of %llu rows as of index %llu after %.3f s", id,
               (unsigned long long)receiving->import.rows_taken,
               (unsigned long long)receiving->meta.applied_index,
-              (double)(transfer->now_us - receiving->begun_us) / 1e6);
+              (double)(snapshots->now_us - receiving->begun_us) / 1e6);
 }
 
 /* Deletes the old generation as soon as the reset of the log is durable (fsm/store/import.h). */
-static void delete_old_rows(struct transfer *transfer, uint32_t id, struct receiving *receiving)
+static void delete_old_rows(struct snapshots *snapshots, uint32_t id, struct receiving *receiving)
 {
-    struct shard *shard = shard_at(transfer, id);
+    struct shard *shard = shard_at(snapshots, id);
     ASSERT(receiving->state == RECEIVING_SETTLING && !shard_is_frozen(shard));
     if (receiving->is_ending) {
         receiving_free(receiving);
@@ -262,53 +265,53 @@ static void delete_old_rows(struct transfer *transfer, uint32_t id, struct recei
         return;
     receiving->is_ending = true;
     DURABLE_STEP_VOID(reset_noted, shard_import_delete_old(shard, &receiving->import,
-                                                           transfer->options.store_worker));
+                                                           snapshots->options.store_worker));
 }
 
 /* Lets the store worker delete the new generation, and ends the transfer when that job has
  * ended. */
-static void continue_aborting(struct transfer *transfer, uint32_t id, struct receiving *receiving)
+static void continue_aborting(struct snapshots *snapshots, uint32_t id, struct receiving *receiving)
 {
     bool has_ended = receiving->is_ending && receiving->import.state == STORE_IMPORT_IDLE;
     receiving->is_ending =
-        !has_ended && shard_import_abandon(shard_at(transfer, id), &receiving->import,
-                                           transfer->options.store_worker);
+        !has_ended && shard_import_abandon(shard_at(snapshots, id), &receiving->import,
+                                           snapshots->options.store_worker);
     if (!receiving->is_ending)
         receiving_free(receiving);
 }
 
-void receiving_step(struct transfer *transfer, uint32_t id)
+void receiving_step(struct snapshots *snapshots, uint32_t id)
 {
-    ASSERT(id < transfer->options.replicas->shard_count);
-    struct receiving *receiving = &transfer->receiving[id];
+    ASSERT(id < snapshots->options.replicas->shard_count);
+    struct receiving *receiving = &snapshots->receiving[id];
     if (receiving->state == RECEIVING_NONE || receiving->import.is_busy)
         return;
     if (receiving->import.state == STORE_IMPORT_FAILED && receiving->state != RECEIVING_ABORTING) {
-        shard_set_frozen(shard_at(transfer, id), false);
-        abort_receiving(transfer, id, receiving, store_err_text(receiving->import.err));
+        shard_set_frozen(shard_at(snapshots, id), false);
+        abort_receiving(snapshots, id, receiving, store_err_text(receiving->import.err));
     }
     switch (receiving->state) {
     case RECEIVING_NONE:
         break;
     case RECEIVING_OPENING:
         receiving->state = RECEIVING_ROWS;
-        process_received_rows(transfer, id, receiving);
+        process_received_rows(snapshots, id, receiving);
         break;
     case RECEIVING_ROWS:
-        process_received_rows(transfer, id, receiving);
+        process_received_rows(snapshots, id, receiving);
         break;
     case RECEIVING_FINISHING:
         receiving->state = RECEIVING_PUBLISHED;
-        switch_to_new_rows(transfer, id, receiving);
+        switch_to_new_rows(snapshots, id, receiving);
         break;
     case RECEIVING_PUBLISHED:
-        switch_to_new_rows(transfer, id, receiving);
+        switch_to_new_rows(snapshots, id, receiving);
         break;
     case RECEIVING_SETTLING:
-        delete_old_rows(transfer, id, receiving);
+        delete_old_rows(snapshots, id, receiving);
         break;
     case RECEIVING_ABORTING:
-        continue_aborting(transfer, id, receiving);
+        continue_aborting(snapshots, id, receiving);
         break;
     }
 }

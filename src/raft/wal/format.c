@@ -156,7 +156,7 @@ static bool record_is_valid(const struct wal_record *record)
     case WAL_RECORD_COPY:
         return record->index > 0 && record->index < WAL_NUMBER_MAX && size <= WAL_ENTRY_SIZE_MAX &&
                entry_is_valid(record->entry_kind, record->payload);
-    case WAL_RECORD_MARK:
+    case WAL_RECORD_FLUSHED:
     case WAL_RECORD_RESET:
         return record->entry_kind == 0 && record->index < WAL_NUMBER_MAX &&
                size <= WAL_MEMBERS_SIZE_MAX;

@@ -27,10 +27,10 @@ enum wal_record_kind {
     /* the term and the vote of a group; the field `index` contains the vote */
     WAL_RECORD_HARD = 3,
     /* the rows of the entries up to `index` are in LevelDB; the payload contains the members */
-    WAL_RECORD_MARK = 4,
+    WAL_RECORD_FLUSHED = 4,
     WAL_RECORD_BASE = 5, /* the log start: the entries up to `index` are compacted */
-    /* A snapshot has replaced the log: deletes all entries, and sets the log start and the mark to
-     * `index`. The payload contains the members. */
+    /* A snapshot has replaced the log: deletes all entries, and sets the log start and the flushed
+     * index to `index`. The payload contains the members. */
     WAL_RECORD_RESET = 6,
     /* Identifies the log. Every segment begins with such a record, and no other place has one.
      * `group` contains the number of groups, and `index` the store id. */

@@ -13,7 +13,7 @@
 struct wal_opening_state {
     struct wal_hard_state hard;
     struct wal_position base;
-    struct wal_position mark;
+    struct wal_position flushed;
     struct buf members;
 };
 

@@ -290,7 +290,7 @@ static void restore_group(struct wal_group *group, struct wal_replay_group *repl
     const struct wal_group_state *state = &replayed->state;
     /* wal_replay_finish has verified that no entry is missing. */
     ASSERT(state->entry_count == 0 || state->entries[0]->index == state->base.index + 1);
-    struct wal_opening_state facts = {state->hard, state->base, state->mark, {0}};
+    struct wal_opening_state facts = {state->hard, state->base, state->flushed, {0}};
     group->collected = group->submitted = facts;
     buf_append(&group->collected.members, buf_bytes(&state->members));
     buf_append(&group->submitted.members, buf_bytes(&state->members));

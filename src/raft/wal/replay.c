@@ -127,7 +127,7 @@ static void set_members(struct wal_group_state *state, struct bytes members)
 static void replay_base(struct wal_replay_group *group, struct wal_position base)
 {
     /* replay_record has refused all other positions. */
-    ASSERT(base.index >= group->state.base.index && base.index <= group->state.mark.index);
+    ASSERT(base.index >= group->state.base.index && base.index <= group->state.flushed.index);
     bool moves = base.index > group->state.base.index;
     group->state.base = base;
     if (!moves)
@@ -140,13 +140,13 @@ static void replay_base(struct wal_replay_group *group, struct wal_position base
  * replaced. */
 static void replay_reset(struct wal_replay_group *group, const struct wal_record *record)
 {
-    ASSERT(record->index >= group->state.mark.index);
+    ASSERT(record->index >= group->state.flushed.index);
     struct wal_position position = {record->index, record->term};
     keep_entries_between(group, 1, 0);
     group->in_order = true;
     wal_spans_clear(&group->spans);
     group->state.base = position;
-    group->state.mark = position;
+    group->state.flushed = position;
     set_members(&group->state, record->payload);
 }
 
@@ -176,20 +176,20 @@ static enum wal_err replay_record(struct wal_replay *replay, uint64_t segment,
             return refuse_record(error, record, "the term decreases");
         group->state.hard = (struct wal_hard_state){record->term, record->index};
         return WAL_OK;
-    case WAL_RECORD_MARK:
-        if (record->index < group->state.mark.index)
+    case WAL_RECORD_FLUSHED:
+        if (record->index < group->state.flushed.index)
             return refuse_record(error, record, "the snapshot mark decreases");
-        group->state.mark = (struct wal_position){record->index, record->term};
+        group->state.flushed = (struct wal_position){record->index, record->term};
         set_members(&group->state, record->payload);
         return WAL_OK;
     case WAL_RECORD_BASE:
-        if (record->index < group->state.base.index || record->index > group->state.mark.index)
+        if (record->index < group->state.base.index || record->index > group->state.flushed.index)
             return refuse_record(error, record,
                                  "the log start decreases or is above the snapshot mark");
         replay_base(group, (struct wal_position){record->index, record->term});
         return WAL_OK;
     case WAL_RECORD_RESET:
-        if (record->index < group->state.mark.index)
+        if (record->index < group->state.flushed.index)
             return refuse_record(error, record, "the reset is below the snapshot mark");
         replay_reset(group, record);
         return WAL_OK;

@@ -71,8 +71,8 @@ void wal_append(struct wal *wal, uint32_t group, struct entry *entry)
     wal_batch_add_entry(wal->collecting, group, entry, copy);
     if (copy)
         return;
-    /* Rows up to the mark are flushed, so these entries were committed. */
-    ASSERT(entry->index > at->collected.mark.index);
+    /* LevelDB has the rows up to the flushed index, so these entries were committed. */
+    ASSERT(entry->index > at->collected.flushed.index);
     wal_terms_set(&at->terms, entry->index, entry->term);
     at->last = entry->index;
 }
@@ -107,17 +107,17 @@ static void add_position_record(struct wal *wal, enum wal_record_kind kind, uint
     wal_batch_add_record(wal->collecting, &record);
 }
 
-/* Adds a record with the snapshot mark. If the rows in the store are older than the mark after a
- * restart, rows were lost (L4). */
-void wal_put_mark(struct wal *wal, uint32_t group, struct wal_position position,
-                  struct bytes members)
+/* Adds a record with the flushed index. If the rows in the store are older than the flushed index
+ * after a restart, rows were lost (L4). */
+void wal_put_flushed_index(struct wal *wal, uint32_t group, struct wal_position position,
+                           struct bytes members)
 {
     struct wal_opening_state *facts = get_state_to_change(wal, group);
-    ASSERT(position.index >= facts->mark.index);
+    ASSERT(position.index >= facts->flushed.index);
     ASSERT(position.index <= group_of(wal, group)->last);
-    facts->mark = position;
+    facts->flushed = position;
     set_members(facts, members);
-    add_position_record(wal, WAL_RECORD_MARK, group, position, members);
+    add_position_record(wal, WAL_RECORD_FLUSHED, group, position, members);
 }
 
 /* Adds a record with the new log start. The entries up to the log start are deleted later, together
@@ -127,7 +127,7 @@ void wal_put_base(struct wal *wal, uint32_t group, struct wal_position position)
     struct wal_opening_state *facts = get_state_to_change(wal, group);
     ASSERT(position.index >= facts->base.index);
     /* L3: the log is compacted only up to durable rows. */
-    ASSERT(position.index <= facts->mark.index);
+    ASSERT(position.index <= facts->flushed.index);
     facts->base = position;
     ASSERT(position.index <= group_of(wal, group)->last);
     wal_terms_compact(&group_of(wal, group)->terms, position.index);
@@ -141,9 +141,9 @@ void wal_put_reset(struct wal *wal, uint32_t group, struct wal_position position
 {
     struct wal_opening_state *facts = get_state_to_change(wal, group);
     struct wal_group *at = group_of(wal, group);
-    ASSERT(position.index >= facts->mark.index);
+    ASSERT(position.index >= facts->flushed.index);
     facts->base = position;
-    facts->mark = position;
+    facts->flushed = position;
     set_members(facts, members);
     wal_terms_clear(&at->terms);
     at->last = position.index;
@@ -170,22 +170,22 @@ uint64_t wal_last_index(const struct wal *wal, uint32_t group)
 static void append_opening_state(struct wal_batch *opening, uint32_t group,
                                  const struct wal_opening_state *facts)
 {
-    ASSERT(facts->base.index <= facts->mark.index); /* L3: only flushed entries are compacted */
+    ASSERT(facts->base.index <= facts->flushed.index); /* L3: only flushed entries are compacted */
     struct wal_record hard = {.kind = WAL_RECORD_HARD,
                               .group = group,
                               .index = facts->hard.vote,
                               .term = facts->hard.term};
-    struct wal_record mark = {.kind = WAL_RECORD_MARK,
-                              .group = group,
-                              .index = facts->mark.index,
-                              .term = facts->mark.term,
-                              .payload = buf_bytes(&facts->members)};
+    struct wal_record flushed = {.kind = WAL_RECORD_FLUSHED,
+                                 .group = group,
+                                 .index = facts->flushed.index,
+                                 .term = facts->flushed.term,
+                                 .payload = buf_bytes(&facts->members)};
     struct wal_record base = {.kind = WAL_RECORD_BASE,
                               .group = group,
                               .index = facts->base.index,
                               .term = facts->base.term};
     wal_batch_add_record(opening, &hard);
-    wal_batch_add_record(opening, &mark);
+    wal_batch_add_record(opening, &flushed);
     wal_batch_add_record(opening, &base);
 }
 
@@ -269,8 +269,8 @@ bool wal_submit_task(struct wal *wal, struct worker *worker)
 
 static void copy_opening_state(struct wal_opening_state *to, const struct wal_opening_state *from)
 {
-    ASSERT(from->base.index <= from->mark.index);
-    ASSERT(from->mark.index >= to->mark.index); /* L3: the mark never decreases */
+    ASSERT(from->base.index <= from->flushed.index);
+    ASSERT(from->flushed.index >= to->flushed.index); /* L3: the flushed index never decreases */
     ASSERT(from->hard.term >= to->hard.term);
     struct buf members = to->members;
     *to = *from;

@@ -77,9 +77,9 @@ struct wal_position {
 struct wal_group_state {
     struct wal_hard_state hard;
     struct wal_position base; /* the log start: entries up to here are compacted */
-    /* The snapshot index: rows up to here are durable; base.index <= mark.index. */
-    struct wal_position mark;
-    struct buf members; /* the members stored with the last mark, opaque */
+    /* The snapshot index: rows up to here are durable; base.index <= flushed.index. */
+    struct wal_position flushed;
+    struct buf members; /* the members stored with the last flushed index, opaque */
     /* The entries from base.index + 1 on, consecutive, after all truncations. */
     struct entry **entries;
     size_t entry_count;
@@ -128,19 +128,20 @@ void wal_append(struct wal *wal, uint32_t group, struct entry *entry);
  * an entry of kind ENTRY_MEMBERS, is synced in every sync mode. */
 void wal_put_hard_state(struct wal *wal, uint32_t group, struct wal_hard_state hard);
 
-/* Adds a snapshot mark: the rows up to position are durable in the store (L3). The position never
+/* Adds a flushed index: the rows up to position are durable in the store (L3). The position never
  * decreases and is at most the last index. Copies `members`, which has at most WAL_MEMBERS_SIZE_MAX
  * bytes. */
-void wal_put_mark(struct wal *wal, uint32_t group, struct wal_position position,
-                  struct bytes members);
+void wal_put_flushed_index(struct wal *wal, uint32_t group, struct wal_position position,
+                           struct bytes members);
 
-/* Moves the log start of the group to position, which never decreases and is at most the mark (L3).
- * Once this record is synced, segments without live entries of any group are deleted or reused. */
+/* Moves the log start of the group to position, which never decreases and is at most the flushed
+ * index (L3). Once this record is synced, segments without live entries of any group are deleted or
+ * reused. */
 void wal_put_base(struct wal *wal, uint32_t group, struct wal_position position);
 
 /* Replaces the log of a group after a received snapshot. Deletes all entries, and sets the log
- * start and the mark to the position of the snapshot, which is not below the old mark. Also sets
- * the members to those of the snapshot. */
+ * start and the flushed index to the position of the snapshot, which is not below the old flushed
+ * index. Also sets the members to those of the snapshot. */
 void wal_put_reset(struct wal *wal, uint32_t group, struct wal_position position,
                    struct bytes members);
 

@@ -23,10 +23,10 @@ static uint8_t *put_bytes(uint8_t *at, struct bytes bytes)
 
 void effect_append_row(struct buf *rows, const struct effect *effect)
 {
-    ASSERT(effect->home != 0 && effect->incarnation != 0 && effect->number != 0);
+    ASSERT(effect->origin != 0 && effect->incarnation != 0 && effect->number != 0);
     ASSERT(effect->report.positions.size == 0);
     struct buf key = {0};
-    row_key_append_request(&key, effect->home, effect->incarnation, effect->number);
+    row_key_append_request(&key, effect->origin, effect->incarnation, effect->number);
     uint8_t head[VALUE_HEAD + REPORT_HEAD_MAX];
     head[0] = effect->flags;
     put_le32(head + 1, effect->database);
@@ -61,7 +61,8 @@ bool effect_next_row(struct bytes *rows, struct effect *out)
             rows_next(&rest, &row) != ROWS_OK || !row_key_decode(row.key, &key))
             return false;
     } while (key.number == 0); /* a deletion of receipts */
-    *out = (struct effect){.home = key.home, .incarnation = key.incarnation, .number = key.number};
+    *out =
+        (struct effect){.origin = key.origin, .incarnation = key.incarnation, .number = key.number};
     if (!decode_value(row.value, out))
         return false;
     *rows = rest;

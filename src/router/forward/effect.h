@@ -2,7 +2,7 @@
  * the request and its result (L8). S rows are the first rows of an entry. The shard keeps them as
  * receipts (base/codec/receipts.h).
  *
- *   key   := "S" home:be64 incarnation:be64 number:be64
+ *   key   := "S" origin:be64 incarnation:be64 number:be64
  *   value := flags:u8 database:le32 report reply */
 #pragma once
 
@@ -16,17 +16,18 @@ enum {
     /* The reply was too large for the entry, or shows changes of other shards. */
     EFFECT_LACKS_REPLY = RECEIPT_LACKS_REPLY,
     EFFECT_IS_NONE = 4, /* an earlier request of the same client, which has changed nothing */
-    /* The request may have caused messages, keyspace events or records. The leader answers when
-     * they have reached the other nodes. A home that has only the receipt waits for the entry. */
+    /* The request may have caused messages, keyspace events or catalog entries. The leader answers
+     * when they have reached the other nodes. An origin that has only the receipt waits for the
+     * entry. */
     EFFECT_AWAITS_ENTRY = 8,
-    /* In spite of REPORT_WISH_OWN_ENTRY, the entry may have changes that the request has not made,
+    /* In spite of REPORT_FLAG_OWN_ENTRY, the entry may have changes that the request has not made,
      * such as the deletion of a key that it has found expired. */
     EFFECT_SHARES_ENTRY = 16,
     EFFECT_COMMANDS_MAX = 4 << 10, /* maximum bytes of report.commands in a row */
 };
 
 struct effect {
-    uint64_t home;        /* id of the node that the client is connected to */
+    uint64_t origin;      /* id of the node that the client is connected to */
     uint64_t incarnation; /* random number of its process */
     uint64_t number;
     uint8_t flags;
@@ -45,5 +46,5 @@ void effect_append_row(struct buf *rows, const struct effect *effect);
  * invalid. The reply and the report point into the rows. */
 MUST_USE bool effect_next_row(struct bytes *rows, struct effect *out);
 
-/* Decodes a receipt, except for out->home. Returns false if it is invalid. */
+/* Decodes a receipt, except for out->origin. Returns false if it is invalid. */
 MUST_USE bool effect_read_receipt(const struct receipt *receipt, struct effect *out);

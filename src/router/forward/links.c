@@ -14,8 +14,8 @@ static bool receive_batch(const struct forward_links_options *own, uint64_t from
     enum transport_result result;
     while ((result = transport_receive(own->transport, from, &batch, &message)) ==
            TRANSPORT_MESSAGE) {
-        if (!home_receive(own->home, from, &message) &&
-            !serving_receive(own->serving, from, &message))
+        if (!origin_receive(own->origin, from, &message) &&
+            !forward_server_receive(own->forward_server, from, &message))
             return false;
     }
     return result == TRANSPORT_END;
@@ -24,7 +24,7 @@ static bool receive_batch(const struct forward_links_options *own, uint64_t from
 static void confirm_batch(const struct forward_links_options *own, uint64_t node, size_t size)
 {
     transport_confirm_batch(own->transport, node, size);
-    serving_retry_stalled_clients(own->serving);
+    forward_server_retry_stalled_clients(own->forward_server);
 }
 
 static enum rpc_outcome handle_request(void *ctx, const struct rpc_message *request,
@@ -39,7 +39,7 @@ static void handle_answer(void *ctx, const struct rpc_message *answer)
     confirm_batch(ctx, answer->node, answer->id.size);
 }
 
-/* The batches of a lost link are lost as well. The homes on both sides then begin a new epoch. */
+/* The batches of a lost link are lost as well. The origins on both sides then begin a new epoch. */
 static void handle_link(void *ctx, uint64_t node, bool is_up)
 {
     const struct forward_links_options *own = ctx;
@@ -48,9 +48,9 @@ static void handle_link(void *ctx, uint64_t node, bool is_up)
         ASSERT(is_open); /* TRANSPORT_NODES is larger than RPC_NODES_MAX */
     } else {
         transport_close_link(own->transport, node);
-        serving_handle_link_down(own->serving, node);
+        forward_server_handle_link_down(own->forward_server, node);
     }
-    home_handle_link(own->home, node, is_up);
+    origin_handle_link(own->origin, node, is_up);
 }
 
 struct forward_links *forward_links_new(const struct forward_links_options *options)

@@ -1,20 +1,20 @@
-/* Connects the home of forwarded requests (router/forward/home.h) and the leader's side of them
- * (router/forward/serving.h) with the other nodes: handles RPC_FORWARD, and reports new and lost
- * links.
+/* Connects the origin of forwarded requests (router/forward/origin.h) and the leader's side of them
+ * (router/forward/forward_server.h) with the other nodes: handles RPC_FORWARD, and reports new and
+ * lost links.
  *
- * A node may lead a shard and also be the home of requests for it. So there is also a link from
+ * A node may lead a shard and also be the origin of requests for it. So there is also a link from
  * this node to itself, whose batches are delivered at once. */
 #pragma once
 
 #include "raft/rpc/rpc.h"
-#include "router/forward/home.h"
-#include "router/forward/serving.h"
+#include "router/forward/forward_server.h"
+#include "router/forward/origin.h"
 
 struct forward_links_options { /* all pointers are borrowed until forward_links_free */
     struct rpc *rpc;
     struct transport *transport; /* has no links yet */
-    struct home *home;
-    struct serving *serving;
+    struct origin *origin;
+    struct forward_server *forward_server;
     uint64_t node; /* id of this node */
 };
 

@@ -1,4 +1,4 @@
-/* The messages between the home of forwarded requests and the leader that executes them. home.h
+/* The messages between the origin of forwarded requests and the leader that executes them. origin.h
  * explains the protocol, and base/net/PEER.md the encoding. */
 #pragma once
 
@@ -8,7 +8,7 @@
 
 /* Each kind has only some of the fields of struct forward_message. */
 enum forward_kind {
-    /* From the home. */
+    /* From the origin. */
     FORWARD_ENTER = 1,   /* shard, epoch, term, incarnation */
     FORWARD_REQUEST = 2, /* shard, epoch, client, number, confirmed, payload */
     FORWARD_FORGET = 3,  /* client */
@@ -36,10 +36,10 @@ struct forward_message {
     uint32_t shard;
     uint64_t epoch;
     uint64_t term;
-    uint64_t incarnation; /* random number of the home's process */
-    uint64_t client;      /* id of the client at its home */
+    uint64_t incarnation; /* random number of the origin's process */
+    uint64_t client;      /* id of the client at its origin */
     uint64_t number;      /* number of the request */
-    /* The home has the results of all requests of the client with smaller numbers than this. */
+    /* The origin has the results of all requests of the client with smaller numbers than this. */
     uint64_t confirmed;
     uint64_t index;
     uint32_t database;

@@ -1,7 +1,7 @@
-/* Only the leader of a shard evicts keys, but after READONLY its replicas answer reads. So a home
- * sends the leader a sample of the keys that it has read from its replica, and the leader counts
- * them as used. The sample has the first reads of each interval, so a key that is read often is
- * likely to be in it. A lost sample is not sent again.
+/* Only the leader of a shard evicts keys, but after READONLY its replicas answer reads. So an
+ * origin sends the leader a sample of the keys that it has read from its replica, and the leader
+ * counts them as used. The sample has the first reads of each interval, so a key that is read often
+ * is likely to be in it. A lost sample is not sent again.
  *
  *   sample := (database:le32 size:le16 key{size})*
  *

@@ -155,15 +155,15 @@ static struct sum *find_or_add_sum(struct report_writer *writer,
     return sum;
 }
 
-static bool is_wished(struct report_wishes wishes, const struct report_command *command,
-                      bool is_read)
+static bool is_requested(struct report_options options, const struct report_command *command,
+                         bool is_read)
 {
     if ((command->flags & REPORT_WAS_REFUSED) != 0)
         return false;
     return (command->flags & (REPORT_IS_OWN | REPORT_WAS_DENIED)) != 0 ||
-           (wishes.flags & REPORT_WISH_ALL) != 0 ||
-           ((wishes.flags & REPORT_WISH_READS) != 0 && is_read) ||
-           command->busy_us >= wishes.slow_us;
+           (options.flags & REPORT_FLAG_ALL) != 0 ||
+           ((options.flags & REPORT_FLAG_READS) != 0 && is_read) ||
+           command->busy_us >= options.slow_us;
 }
 
 /* Returns false if the report has no room for the command, not even with shortened arguments. */
@@ -174,7 +174,7 @@ static bool append_single(struct report_writer *writer, const struct report_comm
     if (!writer->is_full && append_command(out, command, argc, SIZE_MAX, REPORT_SINGLES_MAX))
         return true;
     writer->report.flags |= REPORT_IS_INCOMPLETE;
-    /* The home finds the arguments of an own command by its position, so none may be left out. */
+    /* The origin finds the arguments of an own command by its position, so none may be left out. */
     writer->is_full =
         writer->is_full ||
         !append_command(out, command, argc < REPORT_SHORT_ARGC ? argc : REPORT_SHORT_ARGC,
@@ -186,9 +186,10 @@ void report_add_command(struct report_writer *writer, const struct report_comman
                         const void *kind, bool is_read)
 {
     bool begins = (command->flags & REPORT_BEGINS) != 0;
-    if (begins && (writer->wishes.flags & REPORT_WISH_ALL) == 0)
+    if (begins && (writer->options.flags & REPORT_FLAG_ALL) == 0)
         return;
-    if ((is_wished(writer->wishes, command, is_read) && append_single(writer, command)) || begins)
+    if ((is_requested(writer->options, command, is_read) && append_single(writer, command)) ||
+        begins)
         return;
     struct sum *sum = find_or_add_sum(writer, command, kind);
     sum->count++;
@@ -216,7 +217,7 @@ void report_add_position(struct report_writer *writer, struct txn_position posit
 
 void report_omit_positions(struct report_writer *writer)
 {
-    writer->wishes.flags &= (uint8_t)~REPORT_WISH_POSITIONS;
+    writer->options.flags &= (uint8_t)~REPORT_FLAG_POSITIONS;
     buf_clear(&writer->positions);
 }
 
@@ -229,14 +230,14 @@ struct forward_report report_writer_finish(struct report_writer *writer)
     return writer->report;
 }
 
-void report_writer_reset(struct report_writer *writer, struct report_wishes wishes)
+void report_writer_reset(struct report_writer *writer, struct report_options options)
 {
     if (writer->commands.capacity + writer->positions.capacity + writer->sums.capacity > KEPT_MAX)
         report_writer_free(writer);
     buf_clear(&writer->commands);
     buf_clear(&writer->positions);
     buf_clear(&writer->sums);
-    writer->wishes = wishes;
+    writer->options = options;
     writer->report = (struct forward_report){0};
     writer->is_full = false;
 }
@@ -315,7 +316,7 @@ static bool are_valid_commands(struct bytes commands)
 struct forward_report report_decode(struct fields *fields)
 {
     uint8_t flags = read_u8(fields);
-    struct forward_report report = {.flags = flags & REPORT_FLAGS};
+    struct forward_report report = {.flags = flags & REPORT_RESULT_FLAGS};
     report.busy_us = read_number(fields, UINT64_MAX);
     report.hits = read_number(fields, UINT64_MAX);
     report.misses = read_number(fields, UINT64_MAX);

@@ -1,11 +1,11 @@
 /* A report describes what a forwarded request did at the leader: its duration, its hits and misses,
  * and the commands inside its transaction or script. It is part of the result, in the ANSWER and in
- * the S row (effect.h). The home counts, monitors and tracks the request from the report, and the
+ * the S row (effect.h). The origin counts, monitors and tracks the request from the report, and the
  * leader counts nothing. base/net/PEER.md describes the encoding.
  *
- * The report of a GET or SET has four bytes and needs no allocation. The home has the arguments of
- * the request, so a report never repeats them. The arguments of a script's commands are included
- * only if the home wishes them. All other commands of a script are added up by name. */
+ * The report of a GET or SET has four bytes and needs no allocation. The origin has the arguments
+ * of the request, so a report never repeats them. The arguments of a script's commands are included
+ * only if the origin requests them. All other commands of a script are added up by name. */
 #pragma once
 
 #include "base/codec/txn_rows.h"
@@ -25,53 +25,53 @@ enum {
     REPORT_SHORT_SIZE = 128,
 };
 
-/* What the home needs besides the counters. */
-enum report_wish {
-    REPORT_WISH_ALL = 1 << 0,   /* MONITOR: the arguments of all commands of scripts */
-    REPORT_WISH_READS = 1 << 1, /* CLIENT TRACKING: the arguments of their reads, and `seen` */
-    /* CLIENT TRACKING: the home returns the result only when it has applied the effect, so that the
-     * invalidations follow the reply at once. The leader announces the commit without delay. */
-    REPORT_WISH_COMMIT = 1 << 2,
+/* What the origin needs besides the counters. */
+enum report_flag {
+    REPORT_FLAG_ALL = 1 << 0,   /* MONITOR: the arguments of all commands of scripts */
+    REPORT_FLAG_READS = 1 << 1, /* CLIENT TRACKING: the arguments of their reads, and `seen` */
+    /* CLIENT TRACKING: the origin returns the result only when it has applied the effect, so that
+     * the invalidations follow the reply at once. The leader announces the commit without delay. */
+    REPORT_FLAG_COMMIT = 1 << 2,
     /* NOLOOP: the log entry with the effect has no changes of other requests. */
-    REPORT_WISH_OWN_ENTRY = 1 << 3,
-    /* CLIENT TRACKING with transactions over several shards: the report has `positions`. The home
+    REPORT_FLAG_OWN_ENTRY = 1 << 3,
+    /* CLIENT TRACKING with transactions over several shards: the report has `positions`. The origin
      * returns the result only when it has applied them, and the leaders announce their commits. */
-    REPORT_WISH_POSITIONS = 1 << 4,
-    REPORT_WISHES = (1 << 5) - 1,
+    REPORT_FLAG_POSITIONS = 1 << 4,
+    REPORT_FLAGS = (1 << 5) - 1,
 };
 
-struct report_wishes {
-    uint8_t flags; /* enum report_wish */
+struct report_options {
+    uint8_t flags; /* enum report_flag */
     /* SLOWLOG, LATENCY: the arguments of a script's commands that take at least this many
      * microseconds; UINT32_MAX: of none. */
     uint32_t slow_us;
 };
 
-enum report_flag {
+enum report_result_flag {
     REPORT_IS_REFUSED = 1 << 0,       /* The leader has refused the request without executing it. */
     REPORT_IS_ERROR_COUNTED = 1 << 1, /* The reply is the error of one of the commands. */
-    REPORT_IS_INCOMPLETE = 1 << 2,    /* Commands or wished arguments are missing. */
+    REPORT_IS_INCOMPLETE = 1 << 2,    /* Commands or requested arguments are missing. */
     REPORT_IS_TRUNCATED = 1 << 3,     /* The reply has exceeded reply_size_max of the request. */
-    REPORT_FLAGS = (1 << 4) - 1,
+    REPORT_RESULT_FLAGS = (1 << 4) - 1,
 };
 
 /* The leader fills it in. All zero is valid: the request has done nothing. */
 struct forward_report {
-    uint8_t flags; /* enum report_flag */
+    uint8_t flags; /* enum report_result_flag */
     uint64_t busy_us;
     uint64_t hits, misses;
-    /* With REPORT_WISH_READS: the request has read a state with all log entries up to this
+    /* With REPORT_FLAG_READS: the request has read a state with all log entries up to this
      * index. */
     uint64_t seen;
     struct bytes commands; /* for report_next_command; borrowed */
-    /* With REPORT_WISH_POSITIONS: for each shard that the request has used, a committed entry. The
+    /* With REPORT_FLAG_POSITIONS: for each shard that the request has used, a committed entry. The
      * reply shows no change of a later one. For txn_position_next; borrowed. Empty: unknown, as in
      * each S row. */
     struct bytes positions;
 };
 
 enum report_command_flag {
-    /* The command is the next one of the request itself, whose arguments the home has. */
+    /* The command is the next one of the request itself, whose arguments the origin has. */
     REPORT_IS_OWN = 1 << 0,
     REPORT_IS_SUM = 1 << 1, /* `count` commands of this name; argv begins with the name */
     REPORT_IN_SCRIPT = 1 << 2,
@@ -98,7 +98,7 @@ struct report_command {
 
 /* Collects the report of one request. All zero is valid. */
 struct report_writer {
-    struct report_wishes wishes;
+    struct report_options options;
     struct forward_report report; /* report_writer_finish sets its bytes */
     struct buf commands, positions;
     struct buf sums;
@@ -106,7 +106,7 @@ struct report_writer {
 };
 
 /* Begins the report of the next request. */
-void report_writer_reset(struct report_writer *writer, struct report_wishes wishes);
+void report_writer_reset(struct report_writer *writer, struct report_options options);
 void report_writer_free(struct report_writer *writer);
 
 static inline void report_add_lookups(struct report_writer *writer, uint64_t hits, uint64_t misses)
@@ -117,13 +117,13 @@ static inline void report_add_lookups(struct report_writer *writer, uint64_t hit
 
 static inline void report_set_seen(struct report_writer *writer, uint64_t index)
 {
-    if ((writer->wishes.flags & REPORT_WISH_READS) != 0)
+    if ((writer->options.flags & REPORT_FLAG_READS) != 0)
         writer->report.seen = index;
 }
 
 static inline bool report_needs_positions(const struct report_writer *writer)
 {
-    return (writer->wishes.flags & REPORT_WISH_POSITIONS) != 0;
+    return (writer->options.flags & REPORT_FLAG_POSITIONS) != 0;
 }
 
 /* Raises the position of this shard. No effect unless report_needs_positions. O(positions). */
@@ -131,7 +131,7 @@ void report_add_position(struct report_writer *writer, struct txn_position posit
 /* To be called if nobody knows which entries the reply shows. The report then has no positions. */
 void report_omit_positions(struct report_writer *writer);
 
-/* flags: enum report_flag, which are added. */
+/* flags: enum report_result_flag, which are added. */
 static inline void report_set_outcome(struct report_writer *writer, uint64_t busy_us, uint8_t flags)
 {
     writer->report.busy_us = busy_us;
@@ -161,7 +161,7 @@ size_t report_encode_head(const struct forward_report *report,
  * result points into the bytes. */
 struct forward_report report_decode(struct fields *fields);
 
-/* ---- the home ---- */
+/* ---- the origin ---- */
 
 /* Removes the first command from *rest, which is a part of report.commands. out->argv is stored in
  * *memory, and valid until the next call. Returns false at the end. */

@@ -82,8 +82,8 @@ void forward_request_encode(struct buf *out, const struct forward_request *reque
     put_u64(out, request->watch);
     put_u64(out, 0); /* waited_us */
     put_u32(out, (uint32_t)request->command_count + is_transaction);
-    put_u8(out, request->wishes.flags);
-    put_u32(out, request->wishes.slow_us);
+    put_u8(out, request->report_options.flags);
+    put_u32(out, request->report_options.slow_us);
     put_u32(out, request->reply_size_max);
     append_text(out, request->user, FORWARD_USER_MAX);
     append_text(out, request->address, FORWARD_TEXT_MAX);
@@ -139,8 +139,8 @@ bool forward_request_decode(struct bytes bytes, struct forward_received *out)
     out->watch = read_u64(&fields);
     out->waited_us = read_u64(&fields);
     out->command_count = read_u32(&fields);
-    out->wishes.flags = read_u8(&fields);
-    out->wishes.slow_us = read_u32(&fields);
+    out->report_options.flags = read_u8(&fields);
+    out->report_options.slow_us = read_u32(&fields);
     out->reply_size_max = read_u32(&fields);
     out->user = read_text(&fields);
     out->address = read_text(&fields);
@@ -149,7 +149,7 @@ bool forward_request_decode(struct bytes bytes, struct forward_received *out)
     out->commands = fields.rest;
     bool is_transaction = (out->flags & FORWARD_IS_TRANSACTION) != 0;
     return !fields.is_short && (out->flags & ~ALL_FLAGS) == 0 &&
-           (out->wishes.flags & ~REPORT_WISHES) == 0 &&
+           (out->report_options.flags & ~REPORT_FLAGS) == 0 &&
            (out->protocol == 2 || out->protocol == 3) &&
            (is_transaction ? out->command_count >= 1 : out->command_count == 1) &&
            out->commands.size > 0;

@@ -31,38 +31,38 @@ enum forward_flag {
     FORWARD_IS_SENT_ONCE = 1 << 5,
     /* The client is not logged in, so the user "default" must need no password at the leader. */
     FORWARD_HAS_NO_LOGIN = 1 << 6,
-    /* Set by the home: a node was lost while the request was under way to it (notice.h). */
+    /* Set by the origin: a node was lost while the request was under way to it (notice.h). */
     FORWARD_IS_SUSPECT = 1 << 7,
 };
 
-/* What the caller needs to count a request. The home does not send it, but returns it with the
+/* What the caller needs to count a request. The origin does not send it, but returns it with the
  * answer. */
 struct forward_note {
     void *stats;
     size_t size;
 };
 
-/* A request of a client of this node. The caller of home_send fills it in. */
+/* A request of a client of this node. The caller of origin_send fills it in. */
 struct forward_request {
     uint8_t flags;    /* enum forward_flag */
     uint8_t protocol; /* 2 or 3: the version of RESP in which the reply is written */
     uint32_t database;
-    /* With FORWARD_HAS_WATCHES: home_answer.watch of the client's first WATCH. If the leader or the
-     * link to it has changed since that WATCH, nobody knows whether a key has changed, so EXEC
+    /* With FORWARD_HAS_WATCHES: origin_answer.watch of the client's first WATCH. If the leader or
+     * the link to it has changed since that WATCH, nobody knows whether a key has changed, so EXEC
      * replies nil. */
     uint64_t watch;
-    /* How long the client had waited before home_send, in microseconds: usually 0. The home adds
-     * the time until the request is sent. */
+    /* How long the client had waited before origin_send, in microseconds: usually 0. The origin
+     * adds the time until the request is sent. */
     uint64_t waited_us;
     /* The client's hard output limit in bytes; 0: none. The leader does not build a larger reply,
      * but sets REPORT_IS_TRUNCATED. */
     uint32_t reply_size_max;
     /* This node has executed the request already, but its log entry was lost. With
-     * FORWARD_IS_SENT_ONCE, the answer is then HOME_UNKNOWN. */
+     * FORWARD_IS_SENT_ONCE, the answer is then ORIGIN_UNKNOWN. */
     bool was_executed;
     bool is_parallel;  /* The request need not wait for earlier requests for other shards. */
-    bool runs_script;  /* see home_stop_repeating_scripts */
-    bool is_culprit;   /* That execution has taken too long: the answer is HOME_NOT_REPEATED. */
+    bool runs_script;  /* see origin_stop_repeating_scripts */
+    bool is_poison;    /* That execution has taken too long: the answer is ORIGIN_NOT_REPEATED. */
     bool may_block;    /* The request may wait at its leaders for any time, like BLPOP or WAIT. */
     struct bytes user; /* name of the ACL user */
     struct bytes address; /* "host:port" of the client */
@@ -72,7 +72,7 @@ struct forward_request {
     struct bytes block_state;
     /* ONCE: the token of the command, or of EXEC (exec/request/once.h). Empty: none. */
     struct bytes token;
-    struct report_wishes wishes;
+    struct report_options report_options;
     struct forward_note note;
     const struct forward_command *commands;
     int command_count; /* 1 unless FORWARD_IS_TRANSACTION is set */
@@ -89,7 +89,7 @@ struct forward_received {
     /* The last command is the request itself. A transaction has its queued commands and EXEC. */
     uint32_t command_count;
     uint32_t reply_size_max; /* as in struct forward_request */
-    struct report_wishes wishes;
+    struct report_options report_options;
     struct bytes user, address, name;
     struct bytes block_state; /* as in struct forward_request; any bytes */
     struct bytes commands;    /* for forward_read_command */

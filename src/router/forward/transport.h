@@ -8,7 +8,7 @@
  * The messages of each client arrive in order: what follows a large message is sent after it, in
  * the same *stream* of parts.
  *
- * A node also sends messages to itself, when it leads a shard and is the home of requests for
+ * A node also sends messages to itself, when it leads a shard and is the origin of requests for
  * it. */
 #pragma once
 
@@ -44,7 +44,7 @@ uint64_t transport_exchange_time(struct transport *transport, uint64_t time_us);
 
 /* Queues a message, and copies its payload. It follows all earlier messages for this node with the
  * same `client`, which is 0 for messages about a shard. Without a link the message is dropped: the
- * home begins a new epoch when there is one. */
+ * origin begins a new epoch when there is one. */
 void transport_send(struct transport *transport, uint64_t node, uint64_t client,
                     const struct forward_message *message);
 void transport_send_to_all(struct transport *transport, uint64_t client,

@@ -17,9 +17,9 @@ bool access_key_parse(struct bytes data, struct access_key *key)
     return true;
 }
 
-bool access_keys_find(const struct records *records, struct bytes id, struct access_key *key)
+bool access_keys_find(const struct catalog *catalog, struct bytes id, struct access_key *key)
 {
     struct bytes data;
-    return id.size > 0 && records_find_applied(records, RECORD_ACCESS_KEY, id, &data) &&
+    return id.size > 0 && catalog_find_applied(catalog, CATALOG_ACCESS_KEY, id, &data) &&
            access_key_parse(data, key);
 }

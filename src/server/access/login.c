@@ -122,7 +122,7 @@ static void end_connection(struct session *session)
 {
     bool awaits_change =
         session->request_state == REQUEST_WAITING &&
-        (session->wait.kind->outlives_user || request_changes_records(session->request));
+        (session->wait.kind->outlives_user || request_changes_catalog(session->request));
     if (awaits_change)
         session_close_after_output(session);
     else
@@ -143,18 +143,18 @@ static void apply_user_changes(void *context)
     users_forget_changes(&sessions->users);
 }
 
-static void apply_user_record(void *context, const struct record *record)
+static void apply_user_entry(void *context, const struct catalog_entry *entry)
 {
     struct logins *logins = context;
-    users_apply_record(&logins->sessions->users, record);
+    users_apply_entry(&logins->sessions->users, entry);
 }
 
 void logins_init(struct logins *logins, struct sessions *sessions, struct pubsub *pubsub)
 {
     *logins = (struct logins){.sessions = sessions, .pubsub = pubsub};
-    record_owner_set_handler(
-        exec_record_owner(sessions->exec), RECORD_USER,
-        (struct record_handler){apply_user_record, apply_user_changes, logins});
+    catalog_owner_set_handler(
+        exec_catalog_owner(sessions->exec), CATALOG_USER,
+        (struct catalog_handler){apply_user_entry, apply_user_changes, logins});
 }
 
 /* ---- stale users ---- */

@@ -12,8 +12,8 @@ struct logins {
     struct stale_users stale_users;
 };
 
-/* Registers the handler for the records of users. It closes the connections that have lost a
- * permission which they use: O(clients + subscriptions). */
+/* Registers the handler for the catalog entries of users. It closes the connections that have lost
+ * a permission which they use: O(clients + subscriptions). */
 void logins_init(struct logins *logins, struct sessions *sessions, struct pubsub *pubsub);
 
 /* Gives a new or reset connection the user "default". The connection is logged in if this user

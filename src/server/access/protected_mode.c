@@ -18,7 +18,7 @@ bool protected_mode_refuses(const struct sessions *sessions, bool is_on_this_mac
 {
     const struct user *standard = sessions->users.standard;
     return sessions->config->protected_mode && standard->permissions.has_no_password &&
-           !standard->has_unapplied_record && !is_on_this_machine;
+           !standard->has_unapplied_entry && !is_on_this_machine;
 }
 
 void protected_mode_apply(struct session *session)

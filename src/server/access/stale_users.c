@@ -1,7 +1,7 @@
 #include "server/access/stale_users.h"
 
 #include "base/util/mutants.h"
-#include "data/keyspace/records.h"
+#include "data/keyspace/catalog.h"
 #include "exec/exec.h"
 #include "exec/request/route.h"
 #include "exec/state/leader.h"
@@ -29,15 +29,15 @@ static uint64_t now_us(const struct logins *logins)
 
 /* ---- whether the users are stale ---- */
 
-void stale_users_doubt(struct logins *logins, struct records *unapplied)
+void stale_users_doubt(struct logins *logins, struct catalog *unapplied)
 {
     ASSERT(logins->sessions->count == 0);
     logins->stale_users.are_stale = !NODE_MUTANT(replicas_answer_at_once);
-    exec_apply_records(logins->sessions->exec);
-    const struct record *record;
-    while ((record = records_take_next_change(unapplied)) != NULL) {
-        if (record_kind(record) == RECORD_USER)
-            users_doubt_user(&logins->sessions->users, buf_bytes(&record->name));
+    exec_apply_catalog(logins->sessions->exec);
+    const struct catalog_entry *entry;
+    while ((entry = catalog_take_next_change(unapplied)) != NULL) {
+        if (catalog_kind(entry) == CATALOG_USER)
+            users_doubt_user(&logins->sessions->users, buf_bytes(&entry->name));
     }
 }
 
@@ -156,7 +156,7 @@ static bool expects_replica_read(const struct logins *logins, const struct sessi
 
 static bool is_only_configured(const struct user *user)
 {
-    return user->is_configured && !user->is_overridden && !user->has_unapplied_record;
+    return user->is_configured && !user->is_overridden && !user->has_unapplied_entry;
 }
 
 static bool is_login(const struct command *command, int argc)
@@ -206,7 +206,7 @@ static bool runs_report_that_needs_users(const struct session *session,
            !is_harmless(report, container);
 }
 
-/* The home executes the local commands of a forwarded transaction itself. */
+/* The origin node executes the local commands of a forwarded transaction itself. */
 static bool are_local_commands_harmless(const struct sessions *sessions,
                                         const struct request *request)
 {
@@ -274,13 +274,13 @@ bool stale_users_prevent_request(const struct logins *logins, const struct sessi
     ASSERT(logins->stale_users.are_stale);
     if (executes_nothing(session, command))
         return false;
-    /* The users of the home may be stale, too, and it cannot check the commands of a script.
+    /* The users of the origin node may be stale, too, and it cannot check the commands of a script.
      * Blocked requests need no check, because no write that could wake them is executed. */
     if (session->front_end->has_remote_clients)
         return !is_harmless(command, session->last_container);
     if (is_login(command, session->request->argc) || runs_report_that_needs_users(session, command))
         return may_wait(logins, session);
-    if (!session->login.is_authenticated && session->login.user->has_unapplied_record)
+    if (!session->login.is_authenticated && session->login.user->has_unapplied_entry)
         return !command_has_trait(command, TRAIT_QUITS);
     if (!session->login.is_authenticated && !users_is_login_optional(&session->sessions->users))
         return false; /* The request gets the error NOAUTH. */

@@ -11,7 +11,7 @@
  *     Then they are refused, with two exceptions for users that only the configuration defines:
  *     AUTH is accepted, and so are administrative commands from this machine.
  *     Requests that other nodes have forwarded wait, too. This is rare, because a node transfers
- *     its shards before its users become stale (raft/health/sickness.c).
+ *     its shards before its users become stale (raft/health/level.c).
  *
  * A login in this time is *unconfirmed* (login.h). If it needed no password, the leader of a
  * forwarded request checks whether this is still true. If it needed one, nothing is forwarded. */
@@ -20,7 +20,7 @@
 #include "server/session/session.h"
 
 struct logins;
-struct records;
+struct catalog;
 
 #define STALE_USERS_ERROR                                                                          \
     "CLUSTERDOWN This node cannot confirm with a leader that its users are up to date"
@@ -39,12 +39,12 @@ struct stale_users {
 };
 
 /* See server_doubt_users, server_confirm_users and server_has_old_users in server/server.h. */
-void stale_users_doubt(struct logins *logins, struct records *unapplied);
+void stale_users_doubt(struct logins *logins, struct catalog *unapplied);
 void stale_users_confirm(struct logins *logins, uint64_t time_us, bool has_leader);
 bool stale_users_are_old(const struct logins *logins);
 
-/* Decides whether the users are stale. To be called in each turn, after the records were applied
- * and before requests are executed. */
+/* Decides whether the users are stale. To be called in each turn, after the catalog entries were
+ * applied and before requests are executed. */
 void stale_users_update(struct logins *logins);
 
 /* Returns whether a login that is made now is unconfirmed. This is also the case before the users

@@ -9,28 +9,28 @@
 #include "server/commands/acl_commands.h"
 #include "server/session/session.h"
 
-static const struct records *records_of(const struct call *c)
+static const struct catalog *catalog_of(const struct call *c)
 {
-    return exec_records(c->session->sessions->exec);
+    return exec_catalog(c->session->sessions->exec);
 }
 
-/* Returns the user's key after `record`, also one that is not applied yet. NULL begins and ends. */
-static const struct record *next_key_of_user(const struct call *c, struct bytes user,
-                                             const struct record *record)
+/* Returns the user's key after `entry`, also one that is not applied yet. NULL begins and ends. */
+static const struct catalog_entry *next_key_of_user(const struct call *c, struct bytes user,
+                                                    const struct catalog_entry *entry)
 {
     struct access_key key;
-    while ((record = records_next(records_of(c), RECORD_ACCESS_KEY, record)) != NULL) {
-        if (access_key_parse(record_newest_data(record), &key) && bytes_equal(key.user, user))
+    while ((entry = catalog_next(catalog_of(c), CATALOG_ACCESS_KEY, entry)) != NULL) {
+        if (access_key_parse(catalog_entry_newest_data(entry), &key) && bytes_equal(key.user, user))
             break;
     }
-    return record;
+    return entry;
 }
 
 void acl_delete_access_keys(struct call *c, struct bytes user)
 {
-    const struct record *record = NULL;
-    while ((record = next_key_of_user(c, user, record)) != NULL)
-        call_delete_record(c, RECORD_ACCESS_KEY, buf_bytes(&record->name));
+    const struct catalog_entry *entry = NULL;
+    while ((entry = next_key_of_user(c, user, entry)) != NULL)
+        call_delete_catalog_entry(c, CATALOG_ACCESS_KEY, buf_bytes(&entry->name));
 }
 
 /* ---- CREATE ---- */
@@ -61,7 +61,7 @@ static bool check_new_key(struct call *c, struct bytes id, const struct access_k
     size_t count = 0;
     bool has_user = users_append_newest_rules(&c->session->sessions->users, key->user, &rules);
     buf_free(&rules);
-    for (const struct record *at = NULL; (at = next_key_of_user(c, key->user, at)) != NULL;)
+    for (const struct catalog_entry *at = NULL; (at = next_key_of_user(c, key->user, at)) != NULL;)
         count++;
     if (!has_user)
         call_error(c, "ERR User '%.*s' not found", (int)key->user.size,
@@ -71,7 +71,7 @@ static bool check_new_key(struct call *c, struct bytes id, const struct access_k
                    ACCESS_KEY_ID_MAX);
     else if (key->secret.size == 0 || key->secret.size > ACCESS_KEY_SECRET_MAX)
         call_error(c, "ERR The secret of an access key has 1 to %d bytes", ACCESS_KEY_SECRET_MAX);
-    else if (records_find(records_of(c), RECORD_ACCESS_KEY, id, &data))
+    else if (catalog_find(catalog_of(c), CATALOG_ACCESS_KEY, id, &data))
         call_error(c, "ERR An access key with this id exists");
     else if (count >= ACCESS_KEYS_PER_USER_MAX)
         call_error(c, "ERR The user has %d access keys; delete one first",
@@ -95,7 +95,7 @@ static void access_key_create(struct call *c)
         return;
     struct buf data = {0};
     access_key_append(&key, &data);
-    if (call_put_record(c, RECORD_ACCESS_KEY, id, buf_bytes(&data))) {
+    if (call_put_catalog_entry(c, CATALOG_ACCESS_KEY, id, buf_bytes(&data))) {
         reply_array(&c->reply, 2);
         reply_bulk(&c->reply, id);
         reply_bulk(&c->reply, key.secret);
@@ -108,21 +108,21 @@ static void access_key_create(struct call *c)
 static void access_key_delete(struct call *c)
 {
     struct bytes data;
-    bool exists = records_find(records_of(c), RECORD_ACCESS_KEY, c->argv[2], &data);
+    bool exists = catalog_find(catalog_of(c), CATALOG_ACCESS_KEY, c->argv[2], &data);
     if (exists)
-        call_delete_record(c, RECORD_ACCESS_KEY, c->argv[2]);
+        call_delete_catalog_entry(c, CATALOG_ACCESS_KEY, c->argv[2]);
     reply_int(&c->reply, exists);
 }
 
 static void access_key_list(struct call *c)
 {
     size_t mark = reply_defer(&c->reply), count = 0;
-    const struct record *record = NULL;
+    const struct catalog_entry *entry = NULL;
     struct access_key key;
-    while ((record = records_next_applied(records_of(c), RECORD_ACCESS_KEY, record)) != NULL) {
-        if (!access_key_parse(buf_bytes(&record->data), &key))
+    while ((entry = catalog_next_applied(catalog_of(c), CATALOG_ACCESS_KEY, entry)) != NULL) {
+        if (!access_key_parse(buf_bytes(&entry->data), &key))
             continue;
-        reply_bulk(&c->reply, buf_bytes(&record->name));
+        reply_bulk(&c->reply, buf_bytes(&entry->name));
         reply_bulk(&c->reply, key.user);
         count++;
     }
@@ -156,7 +156,7 @@ static const struct command subcommands[] = {
         .group = GROUP_SERVER,
         .arity = -3,
         .flags = KEY_FLAGS,
-        .runs = RUN_CHANGES_RECORDS,
+        .runs = RUN_CHANGES_CATALOG,
         .secrets = SECRETS_ARGUMENTS,
         .secrets_at = 2,
         .function = access_key_create,
@@ -170,7 +170,7 @@ static const struct command subcommands[] = {
         .group = GROUP_SERVER,
         .arity = 3,
         .flags = KEY_FLAGS,
-        .runs = RUN_CHANGES_RECORDS,
+        .runs = RUN_CHANGES_CATALOG,
         .function = access_key_delete,
         .syntax = "id",
     },

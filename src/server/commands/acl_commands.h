@@ -6,11 +6,11 @@
 
 extern const struct command acl_commands[], access_key_commands[];
 
-/* Deletes the access keys of a user, in a command with RUN_CHANGES_RECORDS. O(records). */
+/* Deletes the access keys of a user, in a command with RUN_CHANGES_CATALOG. O(catalog entries). */
 void acl_delete_access_keys(struct call *c, struct bytes user);
 
-/* These subcommands change ACL users, which are records of the cluster. The first shard stores all
- * records, so the subcommands run on that shard. */
+/* These subcommands change ACL users, which are catalog entries. The first shard stores all
+ * catalog entries, so the subcommands run on that shard. */
 void acl_setuser(struct call *c);
 void acl_deluser(struct call *c);
 void acl_load(struct call *c);

@@ -6,24 +6,24 @@
 #include "base/util/mem.h"
 #include "commands/acl/file.h"
 #include "commands/core/call.h"
-#include "data/keyspace/records.h"
+#include "data/keyspace/catalog.h"
 #include "exec/state/settings.h"
 #include "server/commands/acl_commands.h"
 #include "server/request/once.h"
 #include "server/session/session.h"
 
-/* ---- records ---- */
+/* ---- catalog ---- */
 
 /* A new user inherits no access keys. They remain if an earlier user with this name was only
  * removed from the configuration. */
-static void write_user_record(struct call *c, struct bytes name, const struct acl_user *user)
+static void write_user_entry(struct call *c, struct bytes name, const struct acl_user *user)
 {
     ASSERT(!c->has_failed);
     struct buf rules = {0};
     bool is_new = !users_append_newest_rules(&c->session->sessions->users, name, &rules);
     buf_clear(&rules);
     acl_user_append_rules(user, true, &rules);
-    if (call_put_record(c, RECORD_USER, name, buf_bytes(&rules)) && is_new)
+    if (call_put_catalog_entry(c, CATALOG_USER, name, buf_bytes(&rules)) && is_new)
         acl_delete_access_keys(c, name);
     buf_free(&rules);
 }
@@ -116,7 +116,7 @@ void acl_setuser(struct call *c)
         return;
     }
     if (load_newest_rules(c, &user) && apply_rules(c, &user))
-        write_user_record(c, c->argv[2], &user);
+        write_user_entry(c, c->argv[2], &user);
     if (!c->has_failed)
         reply_ok(&c->reply);
     acl_user_fini(&user);
@@ -125,7 +125,7 @@ void acl_setuser(struct call *c)
 /* ---- DELUSER ---- */
 
 /* Deletes the user and its access keys. Returns false if there is no such user. If the
- * configuration defines the user, writes a record that marks the user as deleted. */
+ * configuration defines the user, writes a catalog entry that marks the user as deleted. */
 static bool delete_user(struct call *c, struct bytes name)
 {
     ASSERT(!c->has_failed);
@@ -137,10 +137,10 @@ static bool delete_user(struct call *c, struct bytes name)
     if (!exists)
         return false;
     if (users_is_configured(&sessions->users, name)) {
-        if (!call_put_record(c, RECORD_USER, name, bytes_of_string(users_deleted)))
+        if (!call_put_catalog_entry(c, CATALOG_USER, name, bytes_of_string(users_deleted)))
             return false;
-    } else if (records_find(exec_records(sessions->exec), RECORD_USER, name, &data)) {
-        call_delete_record(c, RECORD_USER, name);
+    } else if (catalog_find(exec_catalog(sessions->exec), CATALOG_USER, name, &data)) {
+        call_delete_catalog_entry(c, CATALOG_USER, name);
     }
     acl_delete_access_keys(c, name);
     return true;
@@ -386,16 +386,16 @@ static void replace_all_users(struct call *c, const struct file_users *found)
         if (user != users->standard && !is_user_in_file(found, buf_bytes(&user->name)))
             (void)delete_user(c, buf_bytes(&user->name));
     }
-    /* A user whose record is not applied yet has no struct user. */
-    const struct records *records = exec_records(c->session->sessions->exec);
-    const struct record *record = NULL;
-    while (!c->has_failed && (record = records_next(records, RECORD_USER, record)) != NULL) {
-        struct bytes name = buf_bytes(&record->name);
+    /* A user whose catalog entry is not applied yet has no struct user. */
+    const struct catalog *catalog = exec_catalog(c->session->sessions->exec);
+    const struct catalog_entry *entry = NULL;
+    while (!c->has_failed && (entry = catalog_next(catalog, CATALOG_USER, entry)) != NULL) {
+        struct bytes name = buf_bytes(&entry->name);
         if (!bytes_equal(name, buf_bytes(&users->standard->name)) && !is_user_in_file(found, name))
             (void)delete_user(c, name);
     }
     for (size_t i = 0; i < found->count && !c->has_failed; i++)
-        write_user_record(c, found->all[i].name, &found->all[i].user);
+        write_user_entry(c, found->all[i].name, &found->all[i].user);
     if (c->has_failed || is_user_in_file(found, buf_bytes(&users->standard->name)))
         return;
     struct acl_user permissions;
@@ -405,7 +405,7 @@ static void replace_all_users(struct call *c, const struct file_users *found)
     bool is_good = acl_user_apply_rules(&permissions, users->catalogue,
                                         BYTES_LITERAL("on nopass ~* &* +@all"), false, &bad, &err);
     ASSERT(is_good);
-    write_user_record(c, buf_bytes(&users->standard->name), &permissions);
+    write_user_entry(c, buf_bytes(&users->standard->name), &permissions);
     acl_user_fini(&permissions);
 }
 

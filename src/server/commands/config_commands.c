@@ -1,7 +1,8 @@
 /* CONFIG GET, SET, REWRITE and RESETSTAT. base/config/ checks and stores the values. Most
  * directives need nothing else, because the program reads their value at each use. For the others,
  * this file applies the new value: it opens listening sockets, and changes keepalive on existing
- * connections. The directives of the whole cluster become records (server/commands/settings.h). */
+ * connections. The directives of the whole cluster become catalog entries
+ * (server/commands/settings.h). */
 #include "server/commands/config_commands.h"
 
 #include "base/metrics/metrics.h"
@@ -10,7 +11,7 @@
 #include "commands/core/help.h"
 #include "exec/state/leader.h"
 #include "server/commands/settings.h"
-#include "server/request/record_wait.h"
+#include "server/request/catalog_wait.h"
 #include "server/resp/accept.h"
 #include "server/resp/tls_settings.h"
 #include "server/session/session.h"
@@ -212,12 +213,12 @@ static bool change_this_node(const struct change *change, struct buf *error)
 }
 
 /* The directives of this node are changed first, because their certificates and ports can only be
- * checked by using them. The records cannot be refused for their values any more. */
+ * checked by using them. The catalog entries cannot be refused for their values any more. */
 static void change_cluster(struct call *c, const struct change *all, struct buf *error)
 {
     struct config_context *context = all->context;
     if (config_check(context->sessions->config, all->pairs, all->count, error) != CONFIG_OK ||
-        !record_wait_may_change_cluster(c, "CONFIG SET of a directive of the whole cluster"))
+        !catalog_wait_may_change_cluster(c, "CONFIG SET of a directive of the whole cluster"))
         return;
     struct bytes *pairs = mem_alloc(2 * all->count * sizeof(*pairs));
     struct change own = {context, pairs, 0};
@@ -229,9 +230,9 @@ static void change_cluster(struct call *c, const struct change *all, struct buf 
     mem_free(pairs);
     struct write_wait_options options = {
         .note = own.count == 0 ? NULL : ". But the directives of this node were set"};
-    struct record_author author = record_wait_get_author(c, "config");
+    struct catalog_author author = catalog_wait_get_author(c, "config");
     if (is_changed)
-        record_wait_for_write(
+        catalog_wait_for_write(
             c, settings_submit(context->settings, all->pairs, all->count, &author), options);
 }
 
@@ -242,7 +243,7 @@ static void config_set_pairs(struct call *c)
     struct buf error = {0};
     if (c->argc % 2 != 0)
         call_error_syntax(c);
-    else if (settings_need_records(context->settings, all.pairs, all.count,
+    else if (settings_need_catalog(context->settings, all.pairs, all.count,
                                    leader_is_single_node(context->sessions->exec)))
         change_cluster(c, &all, &error);
     else if (change_this_node(&all, &error))

@@ -1,4 +1,4 @@
-/* The command FUNCTION. Each library is a record of the cluster (data/keyspace/records.h), so
+/* The command FUNCTION. Each library is a catalog entry (data/keyspace/catalog.h), so
  * all nodes have it, snapshots contain it, and FLUSHALL keeps it. LOAD, DELETE, FLUSH and RESTORE
  * run on the leader of the first shard. The other subcommands show the libraries that this node has
  * applied.
@@ -12,7 +12,7 @@
 #include "base/util/mem.h"
 #include "commands/core/help.h"
 #include "commands/lua/library.h"
-#include "data/keyspace/records.h"
+#include "data/keyspace/catalog.h"
 #include "data/rdb/rdb.h"
 #include "exec/commands/check_library.h"
 #include "exec/commands/eval.h"
@@ -32,9 +32,9 @@ static struct exec *exec_of(const struct call *c)
     return c->env != NULL ? exec_of_call(c) : c->session->sessions->exec;
 }
 
-static const struct records *records_of(const struct call *c)
+static const struct catalog *catalog_of(const struct call *c)
 {
-    return exec_records(exec_of(c));
+    return exec_catalog(exec_of(c));
 }
 
 static void refuse_argument_count(struct call *c)
@@ -51,7 +51,7 @@ enum policy { POLICY_APPEND, POLICY_REPLACE, POLICY_FLUSH };
 /* A library that the command adds. */
 struct addition {
     struct buf code, name;
-    struct buf data; /* the data of the record that stores the library */
+    struct buf data; /* the data of the catalog entry that stores the library */
 };
 
 struct additions {
@@ -101,7 +101,7 @@ static bool compile_addition(struct call *c, const struct additions *additions, 
     bool is_valid = script_parse_library_name(code, &parsed, &error);
     struct bytes name = buf_bytes(&parsed);
     bool exists = is_valid && additions->policy == POLICY_APPEND &&
-                  records_find(records_of(c), RECORD_LIBRARY, name, &ignored);
+                  catalog_find(catalog_of(c), CATALOG_LIBRARY, name, &ignored);
     if (exists || (is_valid && find_addition(additions, name) != NULL)) {
         buf_printf(&error,
                    call_is_word(c, 1, "load") ? "Library '%.*s' already exists"
@@ -179,12 +179,12 @@ static bool check_additions(struct call *c, const struct additions *additions)
 /* Deletes the libraries that the additions replace. NULL: deletes all. */
 static void delete_libraries(struct call *c, const struct additions *additions)
 {
-    const struct records *records = records_of(c);
-    const struct record *record = NULL, *next = records_next(records, RECORD_LIBRARY, NULL);
-    while ((record = next) != NULL) {
-        next = records_next(records, RECORD_LIBRARY, record);
-        if (additions == NULL || find_addition(additions, buf_bytes(&record->name)) != NULL)
-            call_delete_record(c, RECORD_LIBRARY, buf_bytes(&record->name));
+    const struct catalog *catalog = catalog_of(c);
+    const struct catalog_entry *entry = NULL, *next = catalog_next(catalog, CATALOG_LIBRARY, NULL);
+    while ((entry = next) != NULL) {
+        next = catalog_next(catalog, CATALOG_LIBRARY, entry);
+        if (additions == NULL || find_addition(additions, buf_bytes(&entry->name)) != NULL)
+            call_delete_catalog_entry(c, CATALOG_LIBRARY, buf_bytes(&entry->name));
     }
 }
 
@@ -192,9 +192,9 @@ static void delete_libraries(struct call *c, const struct additions *additions)
 static size_t size_of_changes(const struct call *c, const struct additions *additions)
 {
     size_t size = 0;
-    const struct record *record = NULL;
-    while ((record = records_next(records_of(c), RECORD_LIBRARY, record)) != NULL)
-        size += record->name.size + ROW_OVERHEAD;
+    const struct catalog_entry *entry = NULL;
+    while ((entry = catalog_next(catalog_of(c), CATALOG_LIBRARY, entry)) != NULL)
+        size += entry->name.size + ROW_OVERHEAD;
     for (int i = 0; i < additions->count; i++) {
         size_t added = additions->list[i].name.size + additions->list[i].data.size;
         size += added + added / 32 + ROW_OVERHEAD;
@@ -202,7 +202,7 @@ static size_t size_of_changes(const struct call *c, const struct additions *addi
     return size;
 }
 
-static bool write_library_records(struct call *c, const struct additions *additions)
+static bool write_library_entries(struct call *c, const struct additions *additions)
 {
     if (!call_check_entry_size(c, size_of_changes(c, additions)))
         return false;
@@ -234,7 +234,7 @@ static void function_load(struct call *c)
         additions.policy = POLICY_REPLACE;
     }
     add_library_code(&additions, c->argv[c->argc - 1]);
-    if (check_additions(c, &additions) && write_library_records(c, &additions))
+    if (check_additions(c, &additions) && write_library_entries(c, &additions))
         reply_bulk(&c->reply, buf_bytes(&additions.list[0].name));
     free_additions(&additions);
 }
@@ -244,10 +244,10 @@ static void function_load(struct call *c)
 static void function_dump(struct call *c)
 {
     struct buf payload = {0};
-    const struct record *record = NULL;
-    while ((record = records_next_applied(records_of(c), RECORD_LIBRARY, record)) != NULL) {
+    const struct catalog_entry *entry = NULL;
+    while ((entry = catalog_next_applied(catalog_of(c), CATALOG_LIBRARY, entry)) != NULL) {
         buf_append_u8(&payload, RDB_OPCODE_FUNCTION);
-        rdb_put_string(&payload, script_read_library_code(buf_bytes(&record->data)));
+        rdb_put_string(&payload, script_read_library_code(buf_bytes(&entry->data)));
     }
     rdb_put_footer(&payload, RDB_VERSION_WRITTEN);
     reply_bulk(&c->reply, buf_bytes(&payload));
@@ -304,7 +304,7 @@ static void function_restore(struct call *c)
         return;
     }
     if (read_libraries_from_payload(c, c->argv[2], &additions) && check_additions(c, &additions) &&
-        write_library_records(c, &additions))
+        write_library_entries(c, &additions))
         reply_ok(&c->reply);
     free_additions(&additions);
 }
@@ -314,11 +314,11 @@ static void function_restore(struct call *c)
 static void function_delete(struct call *c)
 {
     struct bytes ignored;
-    if (!records_find(records_of(c), RECORD_LIBRARY, c->argv[2], &ignored)) {
+    if (!catalog_find(catalog_of(c), CATALOG_LIBRARY, c->argv[2], &ignored)) {
         call_error(c, "ERR Library not found");
         return;
     }
-    call_delete_record(c, RECORD_LIBRARY, c->argv[2]);
+    call_delete_catalog_entry(c, CATALOG_LIBRARY, c->argv[2]);
     reply_ok(&c->reply);
 }
 
@@ -361,15 +361,15 @@ static void reply_function(struct reply *reply, const struct script_function *fu
     reply_defer_set(reply, mark, count);
 }
 
-static void reply_library(struct reply *reply, const struct record *record, bool has_code)
+static void reply_library(struct reply *reply, const struct catalog_entry *entry, bool has_code)
 {
     struct script_function function;
-    struct bytes data = buf_bytes(&record->data);
+    struct bytes data = buf_bytes(&entry->data);
     struct script_library_reader reader = script_read_library(data);
     size_t count = 0;
     reply_map(reply, has_code ? 4 : 3);
     reply_bulk_string(reply, "library_name");
-    reply_bulk(reply, buf_bytes(&record->name));
+    reply_bulk(reply, buf_bytes(&entry->name));
     reply_bulk_string(reply, "engine");
     reply_bulk_string(reply, "LUA");
     reply_bulk_string(reply, "functions");
@@ -404,11 +404,11 @@ static void function_list(struct call *c)
         }
     }
     size_t mark = reply_defer(&c->reply), count = 0;
-    const struct record *record = NULL;
-    while ((record = records_next_applied(records_of(c), RECORD_LIBRARY, record)) != NULL) {
-        if (has_pattern && !glob_match(pattern, buf_bytes(&record->name), true))
+    const struct catalog_entry *entry = NULL;
+    while ((entry = catalog_next_applied(catalog_of(c), CATALOG_LIBRARY, entry)) != NULL) {
+        if (has_pattern && !glob_match(pattern, buf_bytes(&entry->name), true))
             continue;
-        reply_library(&c->reply, record, has_code);
+        reply_library(&c->reply, entry, has_code);
         count++;
     }
     reply_defer_array(&c->reply, mark, count);
@@ -435,11 +435,11 @@ static void reply_running_function(struct call *c)
 struct function_counts function_count_all(struct exec *exec)
 {
     struct function_counts counts = {0};
-    const struct records *records = exec_records(exec);
-    const struct record *record = NULL;
-    while (records != NULL &&
-           (record = records_next_applied(records, RECORD_LIBRARY, record)) != NULL) {
-        struct script_library_reader reader = script_read_library(buf_bytes(&record->data));
+    const struct catalog *catalog = exec_catalog(exec);
+    const struct catalog_entry *entry = NULL;
+    while (catalog != NULL &&
+           (entry = catalog_next_applied(catalog, CATALOG_LIBRARY, entry)) != NULL) {
+        struct script_library_reader reader = script_read_library(buf_bytes(&entry->data));
         counts.libraries++;
         counts.functions += reader.functions_left;
     }
@@ -507,13 +507,13 @@ static const char *const stats_tips[] = {"nondeterministic_output", "request_pol
 #define CHANGE (CMD_NOSCRIPT | CMD_WRITE)
 
 static const struct command function_subcommands[] = {
-    {SUBCOMMAND("delete", 3, CHANGE, RUN_CHANGES_RECORDS, function_delete, "O(1)",
+    {SUBCOMMAND("delete", 3, CHANGE, RUN_CHANGES_CATALOG, function_delete, "O(1)",
                 "Deletes a library and its functions."),
      .syntax = "library-name"},
     {SUBCOMMAND("dump", 2, CMD_NOSCRIPT, RUN_LOCAL, function_dump,
                 "O(N) where N is the number of functions",
                 "Returns all libraries in a form for FUNCTION RESTORE.")},
-    {SUBCOMMAND("flush", -2, CHANGE, RUN_CHANGES_RECORDS, function_flush,
+    {SUBCOMMAND("flush", -2, CHANGE, RUN_CHANGES_CATALOG, function_flush,
                 "O(N) where N is the number of functions deleted", "Deletes all libraries."),
      .syntax = "[ASYNC | SYNC]"},
     {SUBCOMMAND("help", 2, CMD_LOADING | CMD_STALE, RUN_LOCAL, function_help, "O(1)",
@@ -525,10 +525,10 @@ static const struct command function_subcommands[] = {
                 "O(N) where N is the number of functions",
                 "Returns the libraries and their functions."),
      .syntax = "[LIBRARYNAME library-name-pattern] [WITHCODE]", .tips = list_tips},
-    {SUBCOMMAND("load", -3, CHANGE | CMD_DENYOOM, RUN_CHANGES_RECORDS | RUN_SUSPENDS, function_load,
+    {SUBCOMMAND("load", -3, CHANGE | CMD_DENYOOM, RUN_CHANGES_CATALOG | RUN_SUSPENDS, function_load,
                 "O(1) (considering compilation time is redundant)", "Adds a library."),
      .syntax = "[REPLACE] function-code"},
-    {SUBCOMMAND("restore", -3, CHANGE | CMD_DENYOOM, RUN_CHANGES_RECORDS | RUN_SUSPENDS,
+    {SUBCOMMAND("restore", -3, CHANGE | CMD_DENYOOM, RUN_CHANGES_CATALOG | RUN_SUSPENDS,
                 function_restore, "O(N) where N is the number of functions on the payload",
                 "Adds the libraries of a payload of FUNCTION DUMP."),
      .syntax = "serialized-value [FLUSH | APPEND | REPLACE]"},

@@ -9,7 +9,7 @@
 #include "commands/core/help.h"
 #include "commands/lua/engine.h"
 #include "exec/catalog/stored_scripts.h"
-#include "server/request/record_wait.h"
+#include "server/request/catalog_wait.h"
 #include "server/request/requests.h"
 #include "server/session/session.h"
 
@@ -36,7 +36,7 @@ static void script_load(struct call *c)
 {
     struct buf error = {0};
     struct stored_scripts *scripts = scripts_of(c->session);
-    struct record_author author = record_wait_get_author(c, "script");
+    struct catalog_author author = catalog_wait_get_author(c, "script");
     const struct script *script =
         script_find_or_compile(eval_script_engine(c->session->sessions->exec), c->argv[2], &error);
     if (script == NULL)
@@ -44,8 +44,8 @@ static void script_load(struct call *c)
     else if (stored_scripts_is_loaded(scripts, bytes_of_string(script_sha(script))))
         reply_bulk_string(&c->reply, script_sha(script));
     else if (may_submit_write(c))
-        record_wait_for_write(c, stored_scripts_submit_loaded(scripts, script, &author),
-                              wait_options);
+        catalog_wait_for_write(c, stored_scripts_submit_loaded(scripts, script, &author),
+                               wait_options);
     buf_free(&error);
 }
 
@@ -71,7 +71,7 @@ static void reply_which_scripts_exist(const struct session *session, const struc
 static void script_exists(struct call *c)
 {
     static const struct round_wait_kind kind = {are_scripts_applied, reply_which_scripts_exist};
-    record_wait_for_round(c, &kind);
+    catalog_wait_for_round(c, &kind);
 }
 
 static void script_flush_all(struct call *c)
@@ -81,10 +81,10 @@ static void script_flush_all(struct call *c)
         call_error(c, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
         return;
     }
-    struct record_author author = record_wait_get_author(c, "script");
+    struct catalog_author author = catalog_wait_get_author(c, "script");
     if (may_submit_write(c))
-        record_wait_for_write(c, stored_scripts_submit_flush(scripts_of(c->session), &author),
-                              wait_options);
+        catalog_wait_for_write(c, stored_scripts_submit_flush(scripts_of(c->session), &author),
+                               wait_options);
 }
 
 static void script_show(struct call *c)

@@ -1,7 +1,7 @@
-/* The name of a record is that of the directive, never an alias. The data are the value as CONFIG
- * GET returns it. The text of CONFIG SET is not stored, because it can have any size, and a row
- * that is larger than entry-max cannot be sent in a snapshot. Records of settings are never
- * deleted. */
+/* The name of a catalog entry is that of the directive, never an alias. The data are the value as
+ * CONFIG GET returns it. The text of CONFIG SET is not stored, because it can have any size, and a
+ * row that is larger than entry-max cannot be sent in a snapshot. Catalog entries of settings are
+ * never deleted. */
 #include "server/commands/settings.h"
 
 #include "base/config/value.h"
@@ -14,7 +14,8 @@ struct settings {
     struct settings_options options;
     struct config configured; /* the directives of the cluster as they were at the start */
     bool has_changes;         /* options.changed must be called */
-    /* For each position in the table of directives: CONFIG SET has changed it without a record. */
+    /* For each position in the table of directives: CONFIG SET has changed it without a catalog
+     * entry. */
     bool *is_local;
     size_t local_count;
     uint64_t retry_us; /* when settings_share may submit the next write */
@@ -35,7 +36,7 @@ static void set_local(struct settings *settings, const struct config_directive *
     *flag = is_local;
 }
 
-/* ---- applied records ---- */
+/* ---- applied catalog entries ---- */
 
 /* Without this line, an operator who edits the configuration would not notice that this has no
  * effect. */
@@ -54,15 +55,15 @@ static void log_change(const struct settings *settings, const struct config_dire
     buf_free(&configured);
 }
 
-static void apply_setting(void *context, const struct record *record)
+static void apply_setting(void *context, const struct catalog_entry *entry)
 {
     struct settings *settings = context;
     struct config *config = settings->options.config;
-    struct bytes name = buf_bytes(&record->name), value = buf_bytes(&record->data);
+    struct bytes name = buf_bytes(&entry->name), value = buf_bytes(&entry->data);
     const struct config_directive *directive = find_cluster_directive(name);
     struct config parsed = {0};
     struct config_fault fault;
-    if (!record->exists)
+    if (!entry->exists)
         return;
     if (directive == NULL || !config_value_parse(directive, &parsed, &value, 1, &fault)) {
         log_write(settings->options.log, LOG_LEVEL_WARNING,
@@ -100,8 +101,8 @@ struct settings *settings_new(const struct settings_options *options)
         if (directives[i].is_of_cluster)
             config_value_copy(&directives[i], &settings->configured, options->config);
     }
-    record_owner_set_handler(options->owner, RECORD_SETTING,
-                             (struct record_handler){apply_setting, finish_settings, settings});
+    catalog_owner_set_handler(options->owner, CATALOG_SETTING,
+                              (struct catalog_handler){apply_setting, finish_settings, settings});
     return settings;
 }
 
@@ -114,14 +115,14 @@ void settings_free(struct settings *settings)
 
 /* ---- CONFIG SET ---- */
 
-bool settings_need_records(const struct settings *settings, const struct bytes *pairs,
+bool settings_need_catalog(const struct settings *settings, const struct bytes *pairs,
                            size_t pair_count, bool is_single_node)
 {
     struct bytes data;
     for (size_t i = 0; i < pair_count; i++) {
         const struct config_directive *directive = find_cluster_directive(pairs[2 * i]);
         if (directive != NULL &&
-            (!is_single_node || records_find(settings->options.records, RECORD_SETTING,
+            (!is_single_node || catalog_find(settings->options.catalog, CATALOG_SETTING,
                                              bytes_of_string(directive->name), &data)))
             return true;
     }
@@ -133,23 +134,23 @@ static void append_setting(struct buf *argument, const struct config_directive *
 {
     struct buf value = {0};
     config_value_append(&value, directive, config);
-    record_change_append_setting(argument, bytes_of_string(directive->name), buf_bytes(&value));
+    catalog_change_append_setting(argument, bytes_of_string(directive->name), buf_bytes(&value));
     buf_free(&value);
 }
 
 /* Frees the argument. */
-static struct record_write *submit_argument(struct settings *settings, struct buf *argument,
-                                            const struct record_author *author)
+static struct catalog_write *submit_argument(struct settings *settings, struct buf *argument,
+                                             const struct catalog_author *author)
 {
-    struct record_write *write =
-        record_writer_submit(record_owner_writer(settings->options.owner), RECORD_CHANGE_SETTINGS,
-                             bytes_of(NULL, 0), buf_bytes(argument), author);
+    struct catalog_write *write = catalog_writer_submit(
+        catalog_owner_writer(settings->options.owner), CATALOG_CHANGE_SETTINGS, bytes_of(NULL, 0),
+        buf_bytes(argument), author);
     buf_free(argument);
     return write;
 }
 
-struct record_write *settings_submit(struct settings *settings, const struct bytes *pairs,
-                                     size_t pair_count, const struct record_author *author)
+struct catalog_write *settings_submit(struct settings *settings, const struct bytes *pairs,
+                                      size_t pair_count, const struct catalog_author *author)
 {
     struct buf argument = {0};
     for (size_t i = 0; i < pair_count; i++) {
@@ -186,8 +187,8 @@ bool settings_are_local(const struct settings *settings)
 void settings_share(struct settings *settings, uint64_t now_us)
 {
     /* A pending write may have a newer value, which the local one must not follow. */
-    const struct record_writer *writer = record_owner_writer(settings->options.owner);
-    if (now_us < settings->retry_us || record_writer_count(writer, RECORD_CHANGE_SETTINGS) > 0)
+    const struct catalog_writer *writer = catalog_owner_writer(settings->options.owner);
+    if (now_us < settings->retry_us || catalog_writer_count(writer, CATALOG_CHANGE_SETTINGS) > 0)
         return;
     size_t count;
     const struct config_directive *directives = config_directives(&count);
@@ -196,6 +197,6 @@ void settings_share(struct settings *settings, uint64_t now_us)
         if (settings->is_local[i])
             append_setting(&argument, &directives[i], settings->options.config);
     }
-    record_write_release(submit_argument(settings, &argument, NULL));
+    catalog_write_release(submit_argument(settings, &argument, NULL));
     settings->retry_us = now_us + SHARE_RETRY_US;
 }

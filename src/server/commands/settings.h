@@ -1,10 +1,11 @@
 /* The directives of the cluster (config_directive.is_of_cluster). They change replies, events or
  * evictions, so they must be the same on each node that may execute a request. CONFIG SET stores
- * such a directive as a record, which replaces the value of the configuration on all nodes, also
- * after a restart.
+ * such a directive as a catalog entry, which replaces the value of the configuration on all nodes,
+ * also after a restart.
  *
- * A single node behaves like Redis: it writes no record, so a restart restores the configuration.
- * When a second member is added, it writes the records for the values that CONFIG SET has changed.
+ * A single node behaves like Redis: it writes no catalog entry, so a restart restores the
+ * configuration. When a second member is added, it writes the catalog entries for the values that
+ * CONFIG SET has changed.
  *
  * In all functions, names and values alternate in `pairs`, as in CONFIG SET. */
 #pragma once
@@ -13,39 +14,41 @@
 #include "base/util/log.h"
 #include "exec/catalog/owner.h"
 
-struct record_author;
+struct catalog_author;
 struct settings;
 
 struct settings_options {
     struct config *config;
     struct log *log;
-    struct record_owner *owner;
-    const struct records *records;
-    void (*changed)(void *context); /* called after records have changed the configuration */
+    struct catalog_owner *owner;
+    const struct catalog *catalog;
+    /* Called after catalog entries have changed the configuration. */
+    void (*changed)(void *context);
     void *context;
 };
 
-/* Borrows the pointers of the options, and sets the handler for RECORD_SETTING. */
+/* Borrows the pointers of the options, and sets the handler for CATALOG_SETTING. */
 struct settings *settings_new(const struct settings_options *options);
 void settings_free(struct settings *settings);
 
-/* Returns whether CONFIG SET must write records for these directives. On a single node it must do
- * so only if one of them has a record from the time when there were other members. */
-bool settings_need_records(const struct settings *settings, const struct bytes *pairs,
+/* Returns whether CONFIG SET must write catalog entries for these directives. On a single node it
+ * must do so only if one of them has a catalog entry from the time when there were other
+ * members. */
+bool settings_need_catalog(const struct settings *settings, const struct bytes *pairs,
                            size_t pair_count, bool is_single_node);
 
 /* Submits one write for the directives of the cluster among the pairs. The result is that of
- * record_writer_submit. REQUIRES: config_check has accepted the pairs. */
-MUST_USE struct record_write *settings_submit(struct settings *settings, const struct bytes *pairs,
-                                              size_t pair_count,
-                                              const struct record_author *author);
+ * catalog_writer_submit. REQUIRES: config_check has accepted the pairs. */
+MUST_USE struct catalog_write *settings_submit(struct settings *settings, const struct bytes *pairs,
+                                               size_t pair_count,
+                                               const struct catalog_author *author);
 
-/* To be called after CONFIG SET has changed these directives without records. */
+/* To be called after CONFIG SET has changed these directives without catalog entries. */
 void settings_note_local_change(struct settings *settings, const struct bytes *pairs,
                                 size_t pair_count);
 
-/* settings_are_local returns whether such changes have no records yet. If so, and the node has
- * other members, settings_share must be called in each turn: it writes the records, and repeats a
- * write that has failed. now_us is in microseconds since boot. */
+/* settings_are_local returns whether such changes have no catalog entries yet. If so, and the node
+ * has other members, settings_share must be called in each turn: it writes the catalog entries, and
+ * repeats a write that has failed. now_us is in microseconds since boot. */
 bool settings_are_local(const struct settings *settings);
 void settings_share(struct settings *settings, uint64_t now_us);

@@ -70,7 +70,7 @@ static void transaction_watch(struct call *c)
         return;
     }
     if (request_only_shard(session->request) != SHARD_ALL) {
-        watches_add_for_home(session, c->argv + 1, c->argc - 1);
+        watches_add_for_origin(session, c->argv + 1, c->argc - 1);
         reply_ok(&c->reply);
         return;
     }

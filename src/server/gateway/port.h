@@ -1,5 +1,5 @@
-/* The row of a port that translates another protocol into commands (caller.h). node/ports.c lists
- * all such rows. The port stops listening when the node begins to stop. */
+/* The row of a port that translates another protocol into commands (gateway_session.h).
+ * node/ports.c lists all such rows. The port stops listening when the node begins to stop. */
 #pragma once
 
 #include "base/http/port.h"

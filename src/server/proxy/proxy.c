@@ -6,8 +6,8 @@
 #include "exec/catalog/writer.h"
 #include "exec/state/effects.h"
 #include "exec/state/gate.h"
-#include "router/forward/home.h"
-#include "router/forward/serving.h"
+#include "router/forward/forward_server.h"
+#include "router/forward/origin.h"
 #include "server/request/lifetime.h"
 #include "server/request/requests.h"
 #include "server/request/run.h"
@@ -24,7 +24,7 @@ struct proxy {
     struct list blocked_link;    /* proxies->blocked */
     struct exec_gate block_gate; /* the state of the blocked request depends on this entry */
     struct session *session;
-    struct serving_client *served;
+    struct forward_server_client *served;
     struct exec_origin origin; /* of the running request */
     uint64_t last_recorded;    /* the number of the last request whose effect is in a log entry */
     struct report_writer report;
@@ -39,7 +39,7 @@ struct proxy {
 struct gated_result {
     struct list link;
     uint64_t number;
-    struct serving_result result;
+    struct forward_server_result result;
     struct buf reply, commands, positions; /* the memory of result.reply and result.report */
     /* The request may have caused messages or events, which must reach the other nodes before the
      * next request of the client causes any (server/request/order.h). They are sent up to
@@ -103,15 +103,15 @@ void proxies_init(struct proxies *proxies, struct requests *requests)
     list_init(&proxies->blocked);
 }
 
-void proxies_set_serving(struct proxies *proxies, struct serving *serving)
+void proxies_set_forward_server(struct proxies *proxies, struct forward_server *forward_server)
 {
-    ASSERT(proxies->serving == NULL);
-    proxies->serving = serving;
+    ASSERT(proxies->forward_server == NULL);
+    proxies->forward_server = forward_server;
 }
 
 /* ---- proxies ---- */
 
-static struct proxy *proxy_new(struct proxies *proxies, struct serving_client *served)
+static struct proxy *proxy_new(struct proxies *proxies, struct forward_server_client *served)
 {
     struct proxy *proxy = mem_zero(sizeof(*proxy));
     struct session *session = session_open(proxies->requests, &proxies->front_end, proxy,
@@ -124,7 +124,7 @@ static struct proxy *proxy_new(struct proxies *proxies, struct serving_client *s
     proxy->proxies = proxies;
     proxy->session = session;
     proxy->served = served;
-    *serving_executor_data(served) = proxy;
+    *forward_server_executor_data(served) = proxy;
     return proxy;
 }
 
@@ -147,12 +147,12 @@ static void note_recorded_request(struct proxy *proxy)
  * that they have had no effect. */
 static void report_dropped_requests(struct proxy *proxy)
 {
-    struct home *home = proxy->proxies->requests->forwarding.home;
-    struct serving_identity identity = serving_identity(proxy->served);
+    struct origin *origin = proxy->proxies->requests->forwarding.origin;
+    struct forward_server_identity identity = forward_server_identity(proxy->served);
     note_recorded_request(proxy);
-    if (home != NULL)
-        home_handle_dropped_requests(home, identity.home, identity.epoch, identity.client,
-                                     proxy->last_recorded);
+    if (origin != NULL)
+        origin_handle_dropped_requests(origin, identity.origin, identity.epoch, identity.client,
+                                       proxy->last_recorded);
 }
 
 /* Disconnects the session, and frees the proxy unless its request still runs. */
@@ -166,8 +166,8 @@ static void end_proxy(struct proxies *proxies, struct proxy *proxy)
     if (!session_disconnect(proxy->session))
         return;
     report_dropped_requests(proxy);
-    *serving_executor_data(proxy->served) = NULL;
-    serving_release_client(proxies->serving, proxy->served);
+    *forward_server_executor_data(proxy->served) = NULL;
+    forward_server_release_client(proxies->forward_server, proxy->served);
     session_close(proxy->session);
     buf_free(&proxy->bytes);
     buf_free(&proxy->args);
@@ -177,11 +177,12 @@ static void end_proxy(struct proxies *proxies, struct proxy *proxy)
 
 void proxies_end_dropped(struct proxies *proxies)
 {
-    struct serving *serving = proxies->serving;
+    struct forward_server *forward_server = proxies->forward_server;
     const struct list *closing = &proxies->front_end.closing;
-    struct serving_client *served;
-    while (serving != NULL && (served = serving_next_dropped_client(serving)) != NULL)
-        end_proxy(proxies, *serving_executor_data(served));
+    struct forward_server_client *served;
+    while (forward_server != NULL &&
+           (served = forward_server_next_dropped_client(forward_server)) != NULL)
+        end_proxy(proxies, *forward_server_executor_data(served));
     while (!list_is_empty(closing))
         end_proxy(proxies, CONTAINER_OF(closing->next, struct session, closing_link)->owner);
 }
@@ -189,9 +190,9 @@ void proxies_end_dropped(struct proxies *proxies)
 /* exec executes nothing any more, so no request is running. */
 void proxies_free(struct proxies *proxies)
 {
-    if (proxies->serving == NULL)
+    if (proxies->forward_server == NULL)
         return;
-    serving_drop_all(proxies->serving);
+    forward_server_drop_all(proxies->forward_server);
     proxies_end_dropped(proxies);
     sessions_abandon_orphans(&proxies->front_end);
     proxies_end_dropped(proxies);
@@ -199,8 +200,8 @@ void proxies_free(struct proxies *proxies)
 
 /* ---- starting a request ---- */
 
-/* Gives the proxy the session that the client has at its home. Returns false if its user does not
- * exist on this node. */
+/* Gives the proxy the session that the client has at its origin node. Returns false if its user
+ * does not exist on this node. */
 static bool set_session(struct proxy *proxy, const struct forward_received *request)
 {
     struct session *session = proxy->session;
@@ -224,21 +225,21 @@ static bool set_session(struct proxy *proxy, const struct forward_received *requ
     return true;
 }
 
-static void refuse_request(struct proxies *proxies, const struct serving_task *task,
+static void refuse_request(struct proxies *proxies, const struct forward_server_work *work,
                            const char *error)
 {
-    struct serving_result result = {
+    struct forward_server_result result = {
         .reply = bytes_of_string(error),
         .report.flags = REPORT_IS_REFUSED,
         .has_failed = true,
-        .database = task->request.database,
+        .database = work->request.database,
     };
-    serving_finish_request(proxies->serving, task->client, &result);
-    serving_answer(proxies->serving, task->client, task->number, &result);
+    forward_server_finish_request(proxies->forward_server, work->client, &result);
+    forward_server_answer(proxies->forward_server, work->client, work->number, &result);
 }
 
-/* The home writes EXEC and ONCE with their declared names (router/forward/request.h), whereas all
- * other commands have the names that the client has used. */
+/* The origin node writes EXEC and ONCE with their declared names (router/forward/request.h),
+ * whereas all other commands have the names that the client has used. */
 static void apply_renames(struct proxy *proxy, int argc, bool ends_transaction)
 {
     const struct command_table *table = proxy->proxies->sessions->table;
@@ -258,8 +259,8 @@ static bool read_command(struct proxy *proxy, struct bytes *rest, bool ends_tran
         return false;
     apply_renames(proxy, command->argc, ends_transaction);
     parsed_request_init(&proxy->parsed, command->argv, command->argc, size - rest->size);
-    if (serving_identity(proxy->served).client >= UPSTREAM_CLIENT_FIRST)
-        lookup_record_write(command->argv[0], &proxy->parsed);
+    if (forward_server_identity(proxy->served).client >= UPSTREAM_CLIENT_FIRST)
+        lookup_catalog_write(command->argv[0], &proxy->parsed);
     else
         lookup_command(proxy->session, command->argv, command->argc, &proxy->parsed);
     return true;
@@ -268,8 +269,8 @@ static bool read_command(struct proxy *proxy, struct bytes *rest, bool ends_tran
 /* Queues the commands of a transaction, and reads the last command, which is the request itself.
  * Returns false if the bytes are invalid.
  *
- * The home does not forward DISCARD and UNWATCH. It marks the next WATCH or EXEC instead: without
- * FORWARD_HAS_WATCHES, these end the earlier watches. */
+ * The origin node does not forward DISCARD and UNWATCH. It marks the next WATCH or EXEC instead:
+ * without FORWARD_HAS_WATCHES, these end the earlier watches. */
 static bool read_commands(struct proxy *proxy, const struct forward_received *request,
                           struct forward_command *last)
 {
@@ -298,41 +299,41 @@ static bool read_commands(struct proxy *proxy, const struct forward_received *re
     return true;
 }
 
-static void start_request(struct proxies *proxies, const struct serving_task *task)
+static void start_request(struct proxies *proxies, const struct forward_server_work *work)
 {
-    struct proxy *proxy = *serving_executor_data(task->client);
+    struct proxy *proxy = *forward_server_executor_data(work->client);
     if (proxy == NULL)
-        proxy = proxy_new(proxies, task->client);
-    if (task->request.database >= (uint32_t)proxies->sessions->config->databases ||
-        !set_session(proxy, &task->request)) {
-        refuse_request(proxies, task,
+        proxy = proxy_new(proxies, work->client);
+    if (work->request.database >= (uint32_t)proxies->sessions->config->databases ||
+        !set_session(proxy, &work->request)) {
+        refuse_request(proxies, work,
                        "-NOPERM The user does not exist on the leader of this shard\r\n");
         return;
     }
-    struct serving_identity identity = serving_identity(task->client);
+    struct forward_server_identity identity = forward_server_identity(work->client);
     list_remove(&proxy->unblock_link); /* It was meant for an earlier request. */
     proxy->origin = (struct exec_origin){
-        .home = identity.home,
+        .node = identity.origin,
         .incarnation = identity.incarnation,
-        .number = task->number,
-        .only_shard = (task->request.flags & FORWARD_ONE_SHARD) != 0 ? identity.shard : SHARD_ALL,
+        .number = work->number,
+        .only_shard = (work->request.flags & FORWARD_ONE_SHARD) != 0 ? identity.shard : SHARD_ALL,
         .shard = identity.shard,
-        .watch_name = task->request.watch,
-        .earlier = task->earlier,
-        .is_suspect = (task->request.flags & FORWARD_IS_SUSPECT) != 0,
+        .watch_name = work->request.watch,
+        .earlier = work->earlier,
+        .is_suspect = (work->request.flags & FORWARD_IS_SUSPECT) != 0,
         .report = &proxy->report,
     };
-    report_writer_reset(&proxy->report, task->request.wishes);
-    uint32_t size_max = task->request.reply_size_max;
+    report_writer_reset(&proxy->report, work->request.report_options);
+    uint32_t size_max = work->request.reply_size_max;
     proxy->limit.hard =
         size_max > 0 && size_max < FORWARD_MESSAGE_MAX ? size_max : FORWARD_MESSAGE_MAX;
     struct forward_command command;
-    if (read_commands(proxy, &task->request, &command)) {
+    if (read_commands(proxy, &work->request, &command)) {
         session_execute(proxy->session, command.argv, command.argc, &proxy->parsed);
         return;
     }
     pipeline_end_transaction(proxy->session);
-    refuse_request(proxies, task, "-ERR Protocol error: the forwarded request is invalid\r\n");
+    refuse_request(proxies, work, "-ERR Protocol error: the forwarded request is invalid\r\n");
 }
 
 /* Executes the requests again that were delayed, for instance by CLIENT PAUSE. */
@@ -365,16 +366,17 @@ static void unblock_requests(struct proxies *proxies)
 
 void proxies_execute_requests(struct proxies *proxies)
 {
-    struct serving_task task;
+    struct forward_server_work work;
     continue_delayed_requests(proxies);
-    while (proxies->serving != NULL && serving_next_task(proxies->serving, &task)) {
-        struct proxy *proxy = *serving_executor_data(task.client);
-        if (!task.is_unblock) {
-            start_request(proxies, &task);
+    while (proxies->forward_server != NULL &&
+           forward_server_next_work(proxies->forward_server, &work)) {
+        struct proxy *proxy = *forward_server_executor_data(work.client);
+        if (!work.is_unblock) {
+            start_request(proxies, &work);
         } else if (proxy != NULL) {
             list_remove(&proxy->unblock_link);
             list_push_back(&proxies->unblocking, &proxy->unblock_link);
-            proxy->unblocks_with_error = task.with_error;
+            proxy->unblocks_with_error = work.with_error;
         }
     }
     unblock_requests(proxies);
@@ -391,8 +393,9 @@ static void handle_block(struct session *session, const struct exec_gate *gate)
     list_push_back(&proxy->proxies->blocked, &proxy->blocked_link);
 }
 
-/* Sends the states of the blocked requests to their homes. A state that depends on changes which
- * are not committed must wait: it would be wrong at a later leader that does not have them. */
+/* Sends the states of the blocked requests to their origin nodes. A state that depends on changes
+ * which are not committed must wait: it would be wrong at a later leader that does not have
+ * them. */
 static void report_blocked_requests(struct proxies *proxies)
 {
     struct list *at, *after;
@@ -404,7 +407,8 @@ static void report_blocked_requests(struct proxies *proxies)
         /* Without a state, the request is complete already. */
         struct bytes state = buf_bytes(&proxy->session->request->block_state);
         if (state.size > 0)
-            serving_report_block(proxies->serving, proxy->served, proxy->origin.number, state);
+            forward_server_report_block(proxies->forward_server, proxy->served,
+                                        proxy->origin.number, state);
         list_remove(at);
     }
 }
@@ -420,7 +424,7 @@ static void undo_connection_commands(struct session *session)
 }
 
 /* Keeps the result until its gates are open, and until all earlier results are sent. */
-static void keep_result(struct proxy *proxy, const struct serving_result *result,
+static void keep_result(struct proxy *proxy, const struct forward_server_result *result,
                         const struct exec_gate *gates, int gate_count)
 {
     struct gated_result *gated =
@@ -445,15 +449,15 @@ static void keep_result(struct proxy *proxy, const struct serving_result *result
 static void end_request(struct session *session, const struct exec_gate *gates, int gate_count)
 {
     struct proxy *proxy = session->owner;
-    struct serving *serving = proxy->proxies->serving;
+    struct forward_server *forward_server = proxy->proxies->forward_server;
     struct bytes reply = output_get_unfinished_reply(&session->output);
     if (output_is_truncated(&session->output))
-        reply = bytes_of_string(SERVING_LARGE_REPLY);
+        reply = bytes_of_string(FORWARD_SERVER_LARGE_REPLY);
     list_remove(&proxy->blocked_link);
     note_recorded_request(proxy);
     if (report_needs_positions(&proxy->report))
         effects_report_positions(session->sessions->exec, &proxy->origin, gates, gate_count);
-    struct serving_result result = {
+    struct forward_server_result result = {
         .reply = reply,
         .report = report_writer_finish(&proxy->report),
         .has_failed = resp_is_error(reply),
@@ -462,7 +466,7 @@ static void end_request(struct session *session, const struct exec_gate *gates, 
     };
     if (output_is_truncated(&session->output) && proxy->limit.hard < FORWARD_MESSAGE_MAX)
         result.report.flags |= REPORT_IS_TRUNCATED;
-    uint32_t shard = serving_identity(proxy->served).shard;
+    uint32_t shard = forward_server_identity(proxy->served).shard;
     for (int i = 0; i < gate_count; i++) {
         result.shows_other_shards |= gates[i].shard != shard;
         if (result.is_recorded && gates[i].shard == shard) {
@@ -470,14 +474,14 @@ static void end_request(struct session *session, const struct exec_gate *gates, 
             result.index = gates[i].index;
         }
     }
-    serving_finish_request(serving, proxy->served, &result);
+    forward_server_finish_request(forward_server, proxy->served, &result);
     if (gate_count > 0 || pipeline_of(session)->order.has_sent_messages ||
         !list_is_empty(&proxy->results))
         keep_result(proxy, &result, gates, gate_count);
     else
-        serving_answer(serving, proxy->served, proxy->origin.number, &result);
+        forward_server_answer(forward_server, proxy->served, proxy->origin.number, &result);
     undo_connection_commands(session);
-    report_writer_reset(&proxy->report, (struct report_wishes){0});
+    report_writer_reset(&proxy->report, (struct report_options){0});
     if (proxy->bytes.capacity + proxy->args.capacity > BYTES_KEPT_MAX) {
         buf_free(&proxy->bytes);
         buf_free(&proxy->args);
@@ -510,7 +514,7 @@ static void note_sent_messages(const struct proxies *proxies, struct proxy *prox
 }
 
 /* Replaces the result by an error if no majority stores the entry of this gate. The result then
- * names no log position, because the home takes such a position for committed. */
+ * names no log position, because the origin node takes such a position for committed. */
 static bool replace_stalled_result(const struct proxies *proxies, struct gated_result *gated,
                                    struct exec_gate gate)
 {
@@ -534,7 +538,7 @@ static bool send_first_result(struct proxies *proxies, struct proxy *proxy)
     const char *error = NULL;
     for (int i = 0; i < first->gate_count; i++) {
         enum exec_gate_state state = gate_get_state(proxies->sessions->exec, first->gates[i]);
-        bool is_own = first->gates[i].shard == serving_identity(proxy->served).shard;
+        bool is_own = first->gates[i].shard == forward_server_identity(proxy->served).shard;
         if (NODE_MUTANT(forwarded_results_ignore_gates))
             continue;
         if (state == EXEC_GATE_UNKNOWN && replace_stalled_result(proxies, first, first->gates[i])) {
@@ -553,7 +557,7 @@ static bool send_first_result(struct proxies *proxies, struct proxy *proxy)
     first->result.has_failed |= error != NULL;
     if (error != NULL)
         report_drop_commands(&first->result.report);
-    serving_answer(proxies->serving, proxy->served, first->number, &first->result);
+    forward_server_answer(proxies->forward_server, proxy->served, first->number, &first->result);
     free_result(first);
     return true;
 }

@@ -1,16 +1,16 @@
 /* The front end for requests that other nodes forward to this node as the leader of a shard
- * (router/forward/serving.h has the protocol). A *proxy* has the session of one client of another
- * node. So its requests follow the same rules as those of all other clients.
+ * (router/forward/forward_server.h has the protocol). A *proxy* has the session of one client of
+ * another node. So its requests follow the same rules as those of all other clients.
  *
- * No list or number of clients includes these sessions. The home has the connection, so only the
- * home closes it: for `timeout`, CLIENT KILL, a limit or a deleted user. A proxy ends when
- * router/forward/serving.h drops its client. */
+ * No list or number of clients includes these sessions. The origin node has the connection, so only
+ * the origin node closes it: for `timeout`, CLIENT KILL, a limit or a deleted user. A proxy ends
+ * when router/forward/forward_server.h drops its client. */
 #pragma once
 
 #include "server/session/session.h"
 
-struct serving;
-struct serving_client;
+struct forward_server;
+struct forward_server_client;
 
 struct requests;
 
@@ -18,15 +18,17 @@ struct proxies {
     struct sessions *sessions;
     struct requests *requests;
     struct front_end front_end;
-    struct serving *serving; /* NULL: there are no other nodes */
-    struct list gated;       /* proxies with results that wait at a gate */
-    struct list unblocking;  /* proxies whose request is to be unblocked */
-    struct list blocked;     /* proxies whose home does not have the state of the blocked request */
+    struct forward_server *forward_server; /* NULL: there are no other nodes */
+    struct list gated;                     /* proxies with results that wait at a gate */
+    struct list unblocking;                /* proxies whose request is to be unblocked */
+    /* Proxies whose origin node does not have the state of the blocked request. */
+    struct list blocked;
 };
 
 void proxies_init(struct proxies *proxies, struct requests *requests);
-void proxies_set_serving(struct proxies *proxies, struct serving *serving); /* borrows it */
-void proxies_free(struct proxies *proxies);                                 /* frees all proxies */
+/* Borrows it. */
+void proxies_set_forward_server(struct proxies *proxies, struct forward_server *forward_server);
+void proxies_free(struct proxies *proxies); /* frees all proxies */
 
 /* Ends the proxies whose requests must not be answered any more. To be called in each turn before
  * any request is executed or completed. */

@@ -8,7 +8,7 @@
 #include "exec/replica/txn_positions.h"
 #include "exec/state/events.h"
 #include "exec/state/leader.h"
-#include "router/forward/home.h"
+#include "router/forward/origin.h"
 #include "server/push/client_ids.h"
 #include "server/push/invalidation.h"
 #include "server/push/recent_changes.h"
@@ -393,15 +393,15 @@ static struct key_writer find_writer(const struct tracking *tracking, uint32_t s
     struct key_writer writer = {0};
     if (tracking->noloop_clients == 0)
         return writer;
-    if (tracking->home != NULL)
-        writer.id = home_find_writer(tracking->home, shard, index, &writer.is_script);
+    if (tracking->origin != NULL)
+        writer.id = origin_find_writer(tracking->origin, shard, index, &writer.is_script);
     return writer.id != 0 ? writer : key_writers_find(&tracking->writers, shard, index, key);
 }
 
 void tracking_handle_changed_key(struct tracking *tracking, uint32_t shard, uint64_t index,
                                  const struct bytes *key)
 {
-    struct tracked_shard *forwarded = tracking->home == NULL ? NULL : &tracking->shards[shard];
+    struct tracked_shard *forwarded = tracking->origin == NULL ? NULL : &tracking->shards[shard];
     if (tracking->clients == 0 ||
         (forwarded != NULL && index <= forwarded->answered_index && !tracking->has_local_requests))
         return;
@@ -622,7 +622,7 @@ static void begin_with_first_client(struct tracking *tracking)
     tracking->has_local_requests = false;
     tracking->complete_us = tracking->sessions->now.boot_us;
     for (uint32_t id = 0; id < tracking->shard_count; id++)
-        tracking->shards[id].answered_index = home_answered_index(tracking->home, id);
+        tracking->shards[id].answered_index = origin_answered_index(tracking->origin, id);
     events_track_changes(tracking->sessions->exec, true);
 }
 
@@ -656,9 +656,9 @@ void tracking_set_caching(struct session *session)
     session->tracking->is_caching_set = true;
 }
 
-void tracking_set_home(struct tracking *tracking, const struct home *home)
+void tracking_set_origin(struct tracking *tracking, const struct origin *origin)
 {
-    tracking->home = home;
+    tracking->origin = origin;
     tracking->shard_count = exec_shard_count(tracking->sessions->exec);
     tracking->shards = mem_zero(tracking->shard_count * sizeof(*tracking->shards));
 }

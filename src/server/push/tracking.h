@@ -27,22 +27,22 @@
 #include "server/push/key_writers.h"
 #include "server/session/session.h"
 
-struct home;
+struct origin;
 struct tracked_shard;
 
 struct tracking {
     struct sessions *sessions;
-    const struct home *home; /* NULL: no requests are forwarded */
-    uint64_t clients;        /* number of clients with CLIENT TRACKING */
-    uint64_t noloop_clients; /* number of clients with the option NOLOOP */
-    struct hash_index keys;  /* struct tracked_key: the keys that clients have read */
-    struct list by_age;      /* the same keys as a list, the oldest first */
-    uint64_t epoch;          /* Keys of earlier epochs are invalid, but not freed yet. */
-    uint64_t items;          /* total number of clients that are recorded for the keys */
-    struct list prefixes;    /* struct tracked_prefix: the prefixes of clients with BCAST */
+    const struct origin *origin; /* NULL: no requests are forwarded */
+    uint64_t clients;            /* number of clients with CLIENT TRACKING */
+    uint64_t noloop_clients;     /* number of clients with the option NOLOOP */
+    struct hash_index keys;      /* struct tracked_key: the keys that clients have read */
+    struct list by_age;          /* the same keys as a list, the oldest first */
+    uint64_t epoch;              /* Keys of earlier epochs are invalid, but not freed yet. */
+    uint64_t items;              /* total number of clients that are recorded for the keys */
+    struct list prefixes;        /* struct tracked_prefix: the prefixes of clients with BCAST */
     uint64_t prefix_count;
     struct key_writers writers;   /* only while a client has the option NOLOOP */
-    struct tracked_shard *shards; /* only with a home */
+    struct tracked_shard *shards; /* only with an origin node */
     uint32_t shard_count;
     bool has_local_requests; /* This node has executed a request of a tracking client. */
     uint64_t complete_us;    /* All changes that were committed before this time are reported. */
@@ -72,7 +72,7 @@ struct client_tracking {
 
 void tracking_init(struct tracking *tracking, struct sessions *sessions, uint64_t seed);
 void tracking_fini(struct tracking *tracking);
-void tracking_set_home(struct tracking *tracking, const struct home *home);
+void tracking_set_origin(struct tracking *tracking, const struct origin *origin);
 
 /* These functions record which keys a command has read or changed. They are called after each
  * command; the second one after those of transactions and scripts. `gate` is the log entry with the

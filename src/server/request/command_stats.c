@@ -187,8 +187,8 @@ static struct report_writer *find_report(const struct session *session)
     return session->request->origin == NULL ? NULL : session->request->origin->report;
 }
 
-/* Adds the command to the report for the home of the request. Returns false if this node is the
- * home. flags: enum report_command_flag. */
+/* Adds the command to the report for the origin node of the request. Returns false if this node is
+ * the origin node. flags: enum report_command_flag. */
 static bool add_to_report(const struct exec_inner *inner, unsigned flags)
 {
     struct report_writer *report = find_report(inner->session);

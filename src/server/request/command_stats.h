@@ -2,8 +2,9 @@
  * in SLOWLOG, COMMANDLOG, LATENCY and the hot keys, and shows it to MONITOR. This includes the
  * commands inside transactions and scripts.
  *
- * Only the home of a request records it. If the session represents a client of another node, these
- * functions write to the report of the request instead, and results.h calls them at the home:
+ * Only the origin node of a request records it. If the session represents a client of another node,
+ * these functions write to the report of the request instead, and results.h calls them at the
+ * origin node:
  *
  *   exec -> command_stats -> report ... ANSWER or log ... results -> command_stats -> INFO */
 #pragma once
@@ -56,7 +57,7 @@ void command_stats_show_script(const struct exec_inner *inner);
 void command_stats_record_sum(const struct exec_inner *inner, uint64_t count);
 
 /* Adds a command that the user may not run to the report of its request. Returns false if this node
- * is the home, and must log the denial itself. */
+ * is the origin node, and must log the denial itself. */
 bool command_stats_report_denial(const struct exec_inner *inner);
 
 /* Returns the duration from which on SLOWLOG or LATENCY record a command; UINT32_MAX: never. */

@@ -12,7 +12,7 @@ void session_finish_request(struct session *session, const struct exec_gate *gat
 void session_finish_delayed_reply(struct session *session);
 void session_fail_waiting_request(struct session *session, const char *error);
 
-/* Completes a request that has waited in record_wait_for_entry. */
+/* Completes a request that has waited in catalog_wait_for_entry. */
 void session_complete_confirmed_request(struct session *session, struct exec_gate gate);
 
 /* Completes a request that was forwarded to another node and for which the client does not wait.

@@ -9,7 +9,7 @@
 #include "exec/request/prefetch.h"
 #include "exec/request/route.h"
 #include "exec/state/leader.h"
-#include "router/forward/home.h"
+#include "router/forward/origin.h"
 #include "server/request/command_stats.h"
 #include "server/request/finish.h"
 #include "server/request/key_stats.h"
@@ -21,7 +21,7 @@ enum {
     /* How many requests of a client may be under way. The number begins low and grows with each
      * small reply, so that a pipeline of requests with large replies cannot fill the memory. */
     WINDOW_START = 64,
-    WINDOW_MAX = HOME_CLIENT_REQUESTS_MAX,
+    WINDOW_MAX = ORIGIN_CLIENT_REQUESTS_MAX,
 };
 
 static const char *const NO_LEADER =
@@ -39,10 +39,10 @@ static bool is_gathering(const struct forwarded *forwarded)
     return forwarded->gather.plan.count != 0;
 }
 
-void forwarding_set_home(struct requests *requests, struct home *home)
+void forwarding_set_origin(struct requests *requests, struct origin *origin)
 {
-    ASSERT(requests->forwarding.home == NULL && requests->sessions->count == 0);
-    requests->forwarding.home = home;
+    ASSERT(requests->forwarding.origin == NULL && requests->sessions->count == 0);
+    requests->forwarding.origin = origin;
     requests->forwarding.has_many_shards = exec_shard_count(requests->sessions->exec) > 1;
     if (!requests->sessions->config->cluster_enabled) /* Clients of Redis Cluster are redirected. */
         leader_enable_forwarding(requests->sessions->exec);
@@ -58,9 +58,9 @@ void forwarding_set_mode(struct session *session, enum forwarding_mode mode)
 {
     struct forwarded *forwarded = forwarded_of(session);
     ASSERT(forwarded->count == 0 && forwarded->awaited_number == 0);
-    forwarded->home = mode == FORWARDING_NEVER ? NULL : requests_of(session)->forwarding.home;
+    forwarded->origin = mode == FORWARDING_NEVER ? NULL : requests_of(session)->forwarding.origin;
     bool is_redirected = session->sessions->config->cluster_enabled && mode != FORWARDING_ALWAYS;
-    session_set_forwarded(session, forwarded->home != NULL && !is_redirected);
+    session_set_forwarded(session, forwarded->origin != NULL && !is_redirected);
 }
 
 void forwarding_stop(struct requests *requests)
@@ -77,14 +77,14 @@ void forwarding_end_watches(struct session *session)
 bool forwarding_unblock_repeated(struct session *session, bool with_error)
 {
     return output_awaits_repeated_replies(&session->output) &&
-           home_unblock(forwarded_of(session)->home, session->id, with_error);
+           origin_unblock(forwarded_of(session)->origin, session->id, with_error);
 }
 
 /* Clients of Redis Cluster cannot know the slots of the keys of a service. So its commands
  * are forwarded even if other requests are redirected, except in a transaction. */
 static bool is_forwarded_for_service(const struct session *session)
 {
-    return forwarded_of(session)->home != NULL && session->transaction == NULL &&
+    return forwarded_of(session)->origin != NULL && session->transaction == NULL &&
            command_is_service(session->request->command);
 }
 
@@ -100,14 +100,14 @@ bool forwarding_applies(const struct session *session, const struct exec_redirec
 
 bool forwarding_accepts_local_command(const struct session *session)
 {
-    return forwarded_of(session)->home != NULL;
+    return forwarded_of(session)->origin != NULL;
 }
 
 /* ---- holding requests ---- */
 
 bool forwarding_is_independent(const struct session *session, const struct command *command)
 {
-    const uint32_t special = RUN_LOCAL | RUN_QUEUE | RUN_CHANGES_RECORDS | RUN_EXTERNAL;
+    const uint32_t special = RUN_LOCAL | RUN_QUEUE | RUN_CHANGES_CATALOG | RUN_EXTERNAL;
     return session->transaction == NULL && (command->runs & special) == 0 &&
            (command->flags & CMD_BLOCKING) == 0 && session->reply_mode == REPLY_ON &&
            !session_has_option(session, SESSION_READONLY) &&
@@ -125,7 +125,7 @@ static bool can_follow(const struct session *session, const struct command *comm
     return command != NULL && forwarding_is_independent(session, command) &&
            !refusal_is_needed(&refusal, session) &&
            route_find_shard(session->sessions->exec, &request, &shard) &&
-           forwarded->count < forwarded->window && home_accepts(forwarded->home, session->id);
+           forwarded->count < forwarded->window && origin_accepts(forwarded->origin, session->id);
 }
 
 /* Returns whether a reply still waits for its log entry. If the entry was lost with the leadership,
@@ -173,16 +173,16 @@ void forwarding_release(struct session *session)
 
 /* ---- sending ---- */
 
-static struct bytes reply_of_answer(const struct home_answer *answer)
+static struct bytes reply_of_answer(const struct origin_answer *answer)
 {
     switch (answer->result) {
-    case HOME_ANSWERED:
+    case ORIGIN_ANSWERED:
         return answer->reply;
-    case HOME_NOT_EXECUTED:
+    case ORIGIN_NOT_EXECUTED:
         return bytes_of_string(NO_LEADER);
-    case HOME_UNKNOWN:
+    case ORIGIN_UNKNOWN:
         return bytes_of_string(UNKNOWN);
-    case HOME_NOT_REPEATED:
+    case ORIGIN_NOT_REPEATED:
         return BYTES_LITERAL("-" FORWARDING_ABORTED "\r\n");
     }
     UNREACHABLE();
@@ -202,7 +202,7 @@ static struct forward_command *describe_queue(const struct request *request, int
     return commands;
 }
 
-/* Adds the properties of the client, and passes the request to the home. */
+/* Adds the properties of the client, and passes the request to the origin node. */
 static uint64_t send_for_client(struct session *session, uint32_t shard,
                                 struct forward_request *request)
 {
@@ -213,11 +213,11 @@ static uint64_t send_for_client(struct session *session, uint32_t shard,
     }
     request->address = bytes_of_string(forwarded->address);
     request->name = bytes_of_string(session_label(session, LABEL_NAME));
-    return home_send(forwarded->home, shard, session->id, request);
+    return origin_send(forwarded->origin, shard, session->id, request);
 }
 
 /* Returns whether the command has an effect that is not in the log, such as MIGRATE or FAILOVER.
- * The home cannot find out whether a lost leader has executed it. */
+ * The origin node cannot find out whether a lost leader has executed it. */
 static bool is_sent_only_once(const struct command *command)
 {
     return command != NULL &&
@@ -331,7 +331,7 @@ uint64_t forwarding_send_reads(struct session *session, uint32_t shard,
         .reply_size_max = OUTPUT_STALL_BYTES,
         .waited_us = session->sessions->now.boot_us - session->arrived_us,
         .user = buf_bytes(&session->login.user->name),
-        .wishes.slow_us = UINT32_MAX,
+        .report_options.slow_us = UINT32_MAX,
         .commands = commands,
         .command_count = (int)count,
     };
@@ -359,7 +359,7 @@ static bool unblock_at_leader(struct session *session, void *state, const char *
     (void)state;
     if (!is_blocked_at_leader(session))
         return false;
-    home_unblock(forwarded_of(session)->home, session->id, error != NULL);
+    origin_unblock(forwarded_of(session)->origin, session->id, error != NULL);
     forwarded_of(session)->gather_unblock = error != NULL ? GATHER_FAILS : GATHER_TIMES_OUT;
     return true;
 }
@@ -371,7 +371,7 @@ void forwarding_end_blocked_request(struct session *session)
 {
     if ((pipeline_awaits_leader(session) && is_blocked_at_leader(session)) ||
         output_awaits_repeated_replies(&session->output))
-        home_unblock(forwarded_of(session)->home, session->id, true);
+        origin_unblock(forwarded_of(session)->origin, session->id, true);
 }
 
 /* Sends the request. The client waits for the answer. */
@@ -384,11 +384,11 @@ static void send_and_wait(struct session *session, uint32_t shard)
     forwarded->awaited_number = send_request(session, shard);
 }
 
-/* Returns whether the home accepts a request of the client. If not, all clients of this node wait
- * until it does. */
+/* Returns whether the origin node accepts a request of the client. If not, all clients of this node
+ * wait until it does. */
 static bool has_room(struct session *session)
 {
-    if (home_accepts(forwarded_of(session)->home, session->id))
+    if (origin_accepts(forwarded_of(session)->origin, session->id))
         return true;
     requests_of(session)->forwarding.is_full = true;
     return false;
@@ -400,8 +400,8 @@ bool forwarding_may_send_first(struct session *session)
 }
 
 /* With `pipeline-order shard`, finds the shard of a request that is followed by one for another
- * shard. Such a request takes the way through the home even if this node leads its shard. Otherwise
- * the next request would wait for its commit. */
+ * shard. Such a request takes the way through the origin node even if this node leads its shard.
+ * Otherwise the next request would wait for its commit. */
 static bool begins_parallel_requests(const struct session *session, uint32_t *shard)
 {
     const struct exec *exec = session->sessions->exec;
@@ -455,7 +455,7 @@ static bool has_written(const struct session *session, uint32_t shard)
 
 /* Adds the reply of a shard, and sends the command to the next one. Returns false if the result is
  * complete. */
-static bool continue_gathering(struct session *session, const struct home_answer *answer)
+static bool continue_gathering(struct session *session, const struct origin_answer *answer)
 {
     struct forwarded *forwarded = forwarded_of(session);
     if (gather_add(&forwarded->gather, forwarded->shard, reply_of_answer(answer)))
@@ -466,7 +466,7 @@ static bool continue_gathering(struct session *session, const struct home_answer
         next++;
     send_and_wait(session, next);
     if (is_wait && forwarded->gather_unblock != GATHER_WAITS)
-        home_unblock(forwarded->home, session->id, forwarded->gather_unblock == GATHER_FAILS);
+        origin_unblock(forwarded->origin, session->id, forwarded->gather_unblock == GATHER_FAILS);
     return true;
 }
 
@@ -604,14 +604,15 @@ static void set_properties_of_repeat(const struct sessions *sessions, struct kep
         request->runs_script |=
             is_script(command_table_find(sessions->table, request->commands[i].argv[0]));
     request->was_executed = true;
-    request->wishes.slow_us = UINT32_MAX; /* The first execution was recorded. */
+    request->report_options.slow_us = UINT32_MAX; /* The first execution was recorded. */
     request->waited_us = sessions->now.boot_us - kept->arrived_us;
 }
 
 void forwarding_repeat_requests(struct session *session)
 {
     struct output *output = &session->output;
-    while (output->unsent_repeats > 0 && home_accepts(forwarded_of(session)->home, session->id)) {
+    while (output->unsent_repeats > 0 &&
+           origin_accepts(forwarded_of(session)->origin, session->id)) {
         struct kept_request kept;
         kept_requests_read_first(&output->kept, &kept);
         set_properties_of_repeat(session->sessions, &kept);
@@ -634,7 +635,7 @@ static void adapt_window(struct session *session, size_t reply_size)
         forwarded->window = (uint32_t)fitting;
 }
 
-static void append_reply(struct session *session, const struct home_answer *answer)
+static void append_reply(struct session *session, const struct origin_answer *answer)
 {
     struct forwarded *forwarded = forwarded_of(session);
     struct bytes reply = reply_of_answer(answer);
@@ -647,10 +648,10 @@ static void append_reply(struct session *session, const struct home_answer *answ
 }
 
 /* Returns false if all leaders have received the WATCH, or if it has failed. */
-static bool continue_watching(struct session *session, const struct home_answer *answer)
+static bool continue_watching(struct session *session, const struct origin_answer *answer)
 {
     struct forwarded *forwarded = forwarded_of(session);
-    bool has_failed = answer->result != HOME_ANSWERED || answer->has_failed;
+    bool has_failed = answer->result != ORIGIN_ANSWERED || answer->has_failed;
     uint32_t shard;
     watches_note_answer(&forwarded->watches, session, forwarded->shard,
                         has_failed ? 0 : answer->watch);
@@ -668,7 +669,7 @@ static bool is_withheld(const struct session *session, struct bytes reply)
 }
 
 /* Completes the request for which the client waits. */
-static void complete_request(struct session *session, const struct home_answer *answer)
+static void complete_request(struct session *session, const struct origin_answer *answer)
 {
     struct forwarded *forwarded = forwarded_of(session);
     struct request *request = session->request;
@@ -697,7 +698,7 @@ static void complete_request(struct session *session, const struct home_answer *
     forwarded->has_withheld_reply = !is_merged && is_withheld(session, answer->reply);
     if (!is_merged && !forwarded->has_withheld_reply)
         buf_append(reply.out, reply_of_answer(answer));
-    if (answer->result == HOME_ANSWERED && (request->command->runs & RUN_LOCAL) == 0)
+    if (answer->result == ORIGIN_ANSWERED && (request->command->runs & RUN_LOCAL) == 0)
         session->database = (int)answer->database;
     if (request->queue != NULL) {
         key_stats_add_queue_sizes(session);
@@ -711,7 +712,7 @@ static void complete_request(struct session *session, const struct home_answer *
     session_finish_delayed_reply(session);
 }
 
-static void handle_answer(struct session *session, const struct home_answer *answer)
+static void handle_answer(struct session *session, const struct origin_answer *answer)
 {
     if (!NODE_MUTANT(replicas_ignore_leader_replies))
         session->request->leader_reply_us = session->sessions->now.boot_us;
@@ -744,7 +745,7 @@ static void handle_answer(struct session *session, const struct home_answer *ans
         forwarding_release(session);
 }
 
-/* To be called when requests have left the home, so that it may have room again. */
+/* To be called when requests have left the origin node, so that it may have room again. */
 static void retry_if_full(struct requests *requests)
 {
     if (!requests->forwarding.is_full)
@@ -756,14 +757,14 @@ static void retry_if_full(struct requests *requests)
 void forwarding_handle_answers(struct requests *requests)
 {
     struct forwarding *forwarding = &requests->forwarding;
-    struct home_answer answer;
+    struct origin_answer answer;
     bool has_answers = false;
-    while (forwarding->home != NULL && home_next_answer(forwarding->home, &answer)) {
+    while (forwarding->origin != NULL && origin_next_answer(forwarding->origin, &answer)) {
         struct session *session = session_find(requests->sessions, answer.client);
         has_answers = true;
-        if (answer.client == RECORD_WRITER_CLIENT)
-            record_writer_handle_answer(
-                record_owner_writer(exec_record_owner(requests->sessions->exec)), &answer);
+        if (answer.client == CATALOG_WRITER_CLIENT)
+            catalog_writer_handle_answer(
+                catalog_owner_writer(exec_catalog_owner(requests->sessions->exec)), &answer);
         else if (answer.client >= UPSTREAM_CLIENT_FIRST)
             forwarding->handle_upstream_answer(forwarding->upstream, &answer);
         else if (session != NULL)
@@ -776,8 +777,8 @@ void forwarding_handle_answers(struct requests *requests)
 void forwarding_forget_client(struct session *session)
 {
     struct forwarded *forwarded = forwarded_of(session);
-    if (forwarded->home != NULL && !NODE_MUTANT(closed_connections_stay_blocked))
-        home_forget_client(forwarded->home, session->id);
+    if (forwarded->origin != NULL && !NODE_MUTANT(closed_connections_stay_blocked))
+        origin_forget_client(forwarded->origin, session->id);
     retry_if_full(requests_of(session));
     read_batch_drop(session);
     forwarded->count = 0;

@@ -1,13 +1,13 @@
 /* Sends requests of this node's clients to the leaders of other shards, and passes the replies to
- * the clients. router/forward/home.h keeps the requests and ensures that each of them takes effect
- * once.
+ * the clients. router/forward/origin.h keeps the requests and ensures that each of them takes
+ * effect once.
  *
  * exec returns a request whose shard another node leads with EXEC_REDIRECT_LEADER. Without
  * forwarding, the client receives a redirect. With forwarding, the request is sent to the leader in
  * one of two ways:
  *
  *   - Simple commands are sent without waiting for earlier replies, so that a pipeline needs one
- *     round trip. forwarded.count counts them. The home returns their answers in order.
+ *     round trip. forwarded.count counts them. The origin node returns their answers in order.
  *   - For all other requests (transactions, blocking commands, WATCH …) the client waits, as for a
  *     command that exec has suspended.
  *
@@ -17,8 +17,8 @@
  * requests may have to be executed again, and must then come first. server/request/order.h has
  * further reasons to hold a request.
  *
- * The home keeps the order of simple commands for different shards, which costs a round trip at
- * each change of the shard. read_batch.c avoids this for reads. `pipeline-order shard` gives the
+ * The origin node keeps the order of simple commands for different shards, which costs a round trip
+ * at each change of the shard. read_batch.c avoids this for reads. `pipeline-order shard` gives the
  * order up.
  */
 #pragma once
@@ -27,7 +27,8 @@
 #include "server/request/watches.h"
 #include "server/session/session.h"
 
-/* The error for a culprit (router/forward/notice.h). Clients repeat no request with this code. */
+/* The error for a poison request (router/forward/notice.h). Clients repeat no request with this
+ * code. */
 #define FORWARDING_ABORTED                                                                         \
     "ABORTED A node crashed or was busy for too long with this request, so it is not repeated; "   \
     "nothing was changed"
@@ -35,16 +36,16 @@
 enum { READ_BATCH_MAX = 128 }; /* requests */
 
 struct forward_command;
-struct home;
-struct home_answer;
+struct origin;
+struct origin_answer;
 struct requests;
 
-typedef void forwarding_answer_fn(void *context, const struct home_answer *answer);
+typedef void forwarding_answer_fn(void *context, const struct origin_answer *answer);
 
 struct forwarding {
-    struct home *home; /* NULL: requests are not forwarded */
-    /* The home accepts no requests. All held clients try again when it has returned an answer, or
-     * has dropped the requests of a client that has disconnected. */
+    struct origin *origin; /* NULL: requests are not forwarded */
+    /* The origin node accepts no requests. All held clients try again when it has returned an
+     * answer, or has dropped the requests of a client that has disconnected. */
     bool is_full;
     bool is_stopping; /* see forwarding_stop */
     bool has_many_shards;
@@ -56,7 +57,7 @@ struct forwarding {
 /* The requests of one session that other nodes execute. Only forwarding.c changes this struct. All
  * zero is valid. */
 struct forwarded {
-    struct home *home;       /* NULL: not even local commands are forwarded */
+    struct origin *origin;   /* NULL: not even local commands are forwarded */
     char *address;           /* the client's address as text; NULL: nothing was forwarded yet */
     uint32_t count;          /* unanswered requests for which the client does not wait */
     uint32_t window;         /* maximum of `count`; 0: not set yet */
@@ -73,9 +74,9 @@ struct forwarded {
     struct watches watches; /* replaces these two fields with exec_has_transactions */
 };
 
-/* Sets the home of this node. To be called once, before clients connect. With `cluster-enabled
- * yes`, it sends only the writes of records, and clients are redirected. */
-void forwarding_set_home(struct requests *requests, struct home *home);
+/* Sets the origin node of this node. To be called once, before clients connect. With
+ * `cluster-enabled yes`, it sends only the catalog writes, and clients are redirected. */
+void forwarding_set_origin(struct requests *requests, struct origin *origin);
 
 /* Sets the function that gets the answers for the client ids from UPSTREAM_CLIENT_FIRST on. */
 void forwarding_set_upstream(struct requests *requests, forwarding_answer_fn *handle,
@@ -116,8 +117,8 @@ void forwarding_end_watches(struct session *session);
 bool forwarding_unblock_repeated(struct session *session, bool with_error);
 
 /* Returns whether a request with this redirect is forwarded. Otherwise the client receives an error
- * with the redirect: if there is no home, or if the client has declared that it follows redirects
- * (CLIENT CAPA) and the leader is known. */
+ * with the redirect: if there is no origin node, or if the client has declared that it follows
+ * redirects (CLIENT CAPA) and the leader is known. */
 bool forwarding_applies(const struct session *session, const struct exec_redirect *redirect);
 
 /* Returns whether the client's next request must be held. `command` is NULL if the command is
@@ -137,7 +138,7 @@ void forwarding_send_next(struct session *session);
 /* Sends a request that exec has returned because another node leads its shard. */
 void forwarding_send_returned(struct session *session);
 
-/* Returns whether forwarding_send_local_command is possible: this node has a home, and
+/* Returns whether forwarding_send_local_command is possible: this node has an origin node, and
  * forwarding is enabled for the session. Also true with `cluster-enabled yes`, where requests for
  * keys are redirected. */
 bool forwarding_accepts_local_command(const struct session *session);
@@ -155,7 +156,7 @@ void forwarding_send_wait(struct session *session);
  * To be called in each turn while output.unsent_repeats is not 0. */
 void forwarding_repeat_requests(struct session *session);
 
-/* Passes the answers of the home to the clients. */
+/* Passes the answers of the origin node to the clients. */
 void forwarding_handle_answers(struct requests *requests);
 
 /* To be called when the client disconnects. */
@@ -170,7 +171,7 @@ bool forwarding_takes_pipelined_request(struct session *session);
 /* Consecutive reads of a client that one transaction executes. Only read_batch.c changes this
  * struct. All zero is valid. */
 struct read_batch {
-    uint64_t number;    /* of the transaction at the home, until it is answered; 0: none */
+    uint64_t number;    /* of the transaction at the origin node, until it is answered; 0: none */
     uint32_t count;     /* requests of the batch that have not taken their replies */
     uint32_t unbatched; /* so many requests are known to be executed one by one */
     struct buf replies; /* the answer, whose next reply begins at `at` */
@@ -180,7 +181,7 @@ struct read_batch {
 
 /* The part of forwarding_takes_pipelined_request for reads. */
 bool read_batch_takes_request(struct session *session);
-void read_batch_handle_answer(struct session *session, const struct home_answer *answer);
+void read_batch_handle_answer(struct session *session, const struct origin_answer *answer);
 /* Drops the replies. To be called if a request does not take its reply. REQUIRES: the batch is
  * answered, or the client has disconnected. */
 void read_batch_drop(struct session *session);

@@ -1,7 +1,7 @@
 #include "server/request/lookup.h"
 
 #include "data/keyspace/object.h"
-#include "exec/commands/record_writes.h"
+#include "exec/commands/catalog_writes.h"
 #include "exec/request/prefetch.h"
 #include "server/request/requests.h"
 
@@ -42,10 +42,10 @@ void lookup_command(struct session *session, const struct bytes *argv, int argc,
     }
 }
 
-void lookup_record_write(struct bytes name, struct parsed_request *parsed)
+void lookup_catalog_write(struct bytes name, struct parsed_request *parsed)
 {
     parsed->is_looked_up = true;
-    parsed->command = record_writes_find_command(name);
+    parsed->command = catalog_writes_find_command(name);
     parsed->container = NULL;
     parsed->stats = NULL;
 }

@@ -51,6 +51,6 @@ void lookup_load_ahead(const struct session *session, const struct bytes *argv, 
 void lookup_command(struct session *session, const struct bytes *argv, int argc,
                     struct parsed_request *parsed);
 
-/* Like lookup_command, for a record write of another node (exec/catalog/writer.h). Its command has
+/* Like lookup_command, for a catalog write of another node (exec/catalog/writer.h). Its command has
  * no statistics. */
-void lookup_record_write(struct bytes name, struct parsed_request *parsed);
+void lookup_catalog_write(struct bytes name, struct parsed_request *parsed);

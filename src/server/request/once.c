@@ -24,7 +24,7 @@ void once_unwrap_request(struct session *session)
 
 bool once_accepts_command(const struct command *command)
 {
-    enum { REFUSED = RUN_LOCAL | RUN_ALL_SHARDS | RUN_INTERLEAVED | RUN_CHANGES_RECORDS };
+    enum { REFUSED = RUN_LOCAL | RUN_ALL_SHARDS | RUN_INTERLEAVED | RUN_CHANGES_CATALOG };
     return (command->runs & RUN_QUEUE) != 0 || (command->runs & REFUSED) == 0;
 }
 

@@ -4,7 +4,7 @@
 #include "base/util/mutants.h"
 #include "exec/request/route.h"
 #include "exec/state/leader.h"
-#include "router/forward/home.h"
+#include "router/forward/origin.h"
 #include "server/request/requests.h"
 
 static struct order *order_of(const struct session *session)
@@ -114,7 +114,7 @@ bool order_awaits_messages(struct session *session)
 static bool are_writes_applied(struct session *session, void *state)
 {
     (void)state;
-    return home_has_passed_barrier(requests_of(session)->forwarding.home);
+    return origin_has_passed_barrier(requests_of(session)->forwarding.origin);
 }
 
 bool order_delay_until_applied(struct session *session)
@@ -125,7 +125,7 @@ bool order_delay_until_applied(struct session *session)
     if (!order->has_forwarded_write)
         return false;
     order->has_forwarded_write = false;
-    home_set_barrier(requests_of(session)->forwarding.home);
+    origin_set_barrier(requests_of(session)->forwarding.origin);
     if (are_writes_applied(session, NULL))
         return false;
     session_delay(session, &kind, session->sessions->now.boot_us + DELAY_MAX_US);

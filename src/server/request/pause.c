@@ -5,7 +5,7 @@
 #include "exec/exec.h"
 #include "exec/request/route.h"
 #include "exec/state/leader.h"
-#include "server/request/record_wait.h"
+#include "server/request/catalog_wait.h"
 #include "server/session/session.h"
 
 enum { SHARE_RETRY_US = 1000 * 1000 };
@@ -65,102 +65,104 @@ static void end_pause(struct pause *pause)
     waits_end_all(pause->waits, &paused);
 }
 
-static void apply_record(void *context, const struct record *record)
+static void apply_catalog_entry(void *context, const struct catalog_entry *entry)
 {
     struct pause *pause = context;
-    pause->record = pause_record_parse(buf_bytes(&record->data));
-    pause->has_new_record = true;
+    pause->entry = pause_entry_parse(buf_bytes(&entry->data));
+    pause->has_new_entry = true;
 }
 
 void pause_init(struct pause *pause, struct exec *exec, struct waits *waits)
 {
     *pause = (struct pause){.exec = exec, .waits = waits};
-    record_owner_set_handler(exec_record_owner(exec), RECORD_PAUSE,
-                             (struct record_handler){.apply = apply_record, .context = pause});
+    catalog_owner_set_handler(
+        exec_catalog_owner(exec), CATALOG_PAUSE,
+        (struct catalog_handler){.apply = apply_catalog_entry, .context = pause});
 }
 
 /* A clock that is slow does not make the pause longer than its duration. The mode ALL also delays
  * CLIENT UNPAUSE. So a node that was started later delays only writes: otherwise not even a restart
  * could end a pause that is far too long. The delayed requests are checked again. */
-static void use_record(struct pause *pause, struct turn_time now)
+static void use_catalog_entry(struct pause *pause, struct turn_time now)
 {
-    const struct pause_record *record = &pause->record;
-    uint64_t age_us = now.wall_us > record->written_us ? now.wall_us - record->written_us : 0;
-    uint64_t duration_us = record->until_us - record->written_us;
-    pause->has_new_record = false;
+    const struct pause_entry *entry = &pause->entry;
+    uint64_t age_us = now.wall_us > entry->written_us ? now.wall_us - entry->written_us : 0;
+    uint64_t duration_us = entry->until_us - entry->written_us;
+    pause->has_new_entry = false;
     end_pause(pause);
     if (age_us >= duration_us)
         return;
     pause->until_us = now.boot_us + duration_us - age_us;
-    pause->is_all = record->is_all && age_us <= now.boot_us - pause->started_us;
+    pause->is_all = entry->is_all && age_us <= now.boot_us - pause->started_us;
     pause->is_of_cluster = true;
 }
 
-static struct record_writer *writer_of(const struct pause *pause)
+static struct catalog_writer *writer_of(const struct pause *pause)
 {
-    return record_owner_writer(exec_record_owner(pause->exec));
+    return catalog_owner_writer(exec_catalog_owner(pause->exec));
 }
 
-static struct record_write *submit_pause(const struct pause *pause, const struct buf *argument,
-                                         const struct record_author *author)
+static struct catalog_write *submit_pause(const struct pause *pause, const struct buf *argument,
+                                          const struct catalog_author *author)
 {
-    return record_writer_submit(writer_of(pause), RECORD_CHANGE_PAUSE, bytes_of(NULL, 0),
-                                buf_bytes(argument), author);
+    return catalog_writer_submit(writer_of(pause), CATALOG_CHANGE_PAUSE, bytes_of(NULL, 0),
+                                 buf_bytes(argument), author);
 }
 
-/* A single node that has become a cluster writes the record for the rest of its pause. Otherwise
- * the next leader would execute writes. A pending write may be that of CLIENT UNPAUSE, which the
- * pause must not follow. A write that has failed is repeated. */
+/* A single node that has become a cluster writes the catalog entry for the rest of its pause.
+ * Otherwise the next leader would execute writes. A pending write may be that of CLIENT UNPAUSE,
+ * which the pause must not follow. A write that has failed is repeated. */
 static void share_pause(struct pause *pause, uint64_t now_us)
 {
-    if (now_us < pause->share_us || record_writer_count(writer_of(pause), RECORD_CHANGE_PAUSE) > 0)
+    if (now_us < pause->share_us ||
+        catalog_writer_count(writer_of(pause), CATALOG_CHANGE_PAUSE) > 0)
         return;
     struct buf argument = {0};
-    record_change_append_pause(&argument, pause->until_us - now_us, pause->is_all, false);
-    record_write_release(submit_pause(pause, &argument, NULL));
+    catalog_change_append_pause(&argument, pause->until_us - now_us, pause->is_all, false);
+    catalog_write_release(submit_pause(pause, &argument, NULL));
     buf_free(&argument);
     pause->share_us = now_us + SHARE_RETRY_US;
 }
 
-void pause_update(struct pause *pause, struct turn_time now, bool are_records_stale)
+void pause_update(struct pause *pause, struct turn_time now, bool is_catalog_stale)
 {
     if (pause->started_us == 0)
         pause->started_us = now.boot_us;
-    if (pause->has_new_record)
-        use_record(pause, now);
+    if (pause->has_new_entry)
+        use_catalog_entry(pause, now);
     if (pause_is_active(pause) && now.boot_us >= pause->until_us)
         end_pause(pause);
     if (pause_is_active(pause) && !pause->is_of_cluster && !leader_is_single_node(pause->exec))
         share_pause(pause, now.boot_us);
-    keep_keys(pause, pause_is_active(pause) || are_records_stale);
+    keep_keys(pause, pause_is_active(pause) || is_catalog_stale);
 }
 
 /* ---- the commands ---- */
 
 /* The other members may have been removed during a pause. */
-static bool needs_record(const struct pause *pause)
+static bool needs_catalog_entry(const struct pause *pause)
 {
     return pause->is_of_cluster || !leader_is_single_node(pause->exec);
 }
 
 /* Frees the argument. */
-static void write_record(const struct pause *pause, struct call *c, const char *command,
-                         struct buf *argument)
+static void write_catalog_entry(const struct pause *pause, struct call *c, const char *command,
+                                struct buf *argument)
 {
-    struct record_author author = record_wait_get_author(c, "client");
-    if (record_wait_may_change_cluster(c, command))
-        record_wait_for_write(c, submit_pause(pause, argument, &author),
-                              (struct write_wait_options){0});
+    struct catalog_author author = catalog_wait_get_author(c, "client");
+    if (catalog_wait_may_change_cluster(c, command))
+        catalog_wait_for_write(c, submit_pause(pause, argument, &author),
+                               (struct write_wait_options){0});
     buf_free(argument);
 }
 
 void pause_execute_begin(struct pause *pause, struct call *c, uint64_t now_us, uint64_t duration_us,
                          bool is_all)
 {
-    if (needs_record(pause)) {
+    if (needs_catalog_entry(pause)) {
         struct buf argument = {0};
-        record_change_append_pause(&argument, duration_us, is_all, false);
-        write_record(pause, c, "CLIENT PAUSE in a cluster", &argument);
+        catalog_change_append_pause(&argument, duration_us, is_all, false);
+        write_catalog_entry(pause, c, "CLIENT PAUSE in a cluster", &argument);
         return;
     }
     if (now_us + duration_us > pause->until_us)
@@ -172,10 +174,10 @@ void pause_execute_begin(struct pause *pause, struct call *c, uint64_t now_us, u
 
 void pause_execute_end(struct pause *pause, struct call *c)
 {
-    if (needs_record(pause)) {
+    if (needs_catalog_entry(pause)) {
         struct buf argument = {0};
-        record_change_append_pause(&argument, 0, false, true);
-        write_record(pause, c, "CLIENT UNPAUSE in a cluster", &argument);
+        catalog_change_append_pause(&argument, 0, false, true);
+        write_catalog_entry(pause, c, "CLIENT UNPAUSE in a cluster", &argument);
         return;
     }
     end_pause(pause);

@@ -15,6 +15,6 @@ extern const struct exec_permissions permissions_for_exec;
 bool permissions_refuse_queued_command(struct session *session, const struct queued *queued,
                                        struct reply *reply);
 
-/* Records at the home of the request that the user may not run a command inside its transaction or
- * script: in ACL LOG, and inner->error, if any, in the statistics. */
+/* Records at the origin node of the request that the user may not run a command inside its
+ * transaction or script: in ACL LOG, and inner->error, if any, in the statistics. */
 void permissions_record_denial(const struct exec_inner *inner);

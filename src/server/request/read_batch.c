@@ -12,7 +12,7 @@
 #include "exec/state/counters.h"
 #include "exec/state/leader.h"
 #include "exec/state/settings.h"
-#include "router/forward/home.h"
+#include "router/forward/origin.h"
 #include "server/request/command_stats.h"
 #include "server/request/finish.h"
 #include "server/request/refusal.h"
@@ -56,7 +56,7 @@ static void find_reads(const struct session *session, struct reads *reads)
     size_t size = 0;
     reads->count = reads->round_trips = 0;
     while (reads->count < READ_BATCH_MAX && session_peek_request(session, reads->count, &next) &&
-           is_plain_read(session, &next) && (size += next.parsed->size) <= HOME_CLIENT_SIZE_MAX) {
+           is_plain_read(session, &next) && (size += next.parsed->size) <= ORIGIN_CLIENT_SIZE_MAX) {
         uint32_t shard = prefetch_shard_of_key(exec, &next.parsed->hashed);
         if (reads->count == 0)
             reads->first_shard = shard;
@@ -101,9 +101,9 @@ static bool begin_batch(struct session *session)
 /* ---- the replies ---- */
 
 /* Returns the position of the first of the replies, or 0 if the answer lacks any of them. */
-static size_t find_first_reply(const struct home_answer *answer, uint32_t expected)
+static size_t find_first_reply(const struct origin_answer *answer, uint32_t expected)
 {
-    if (answer->result != HOME_ANSWERED || (answer->report.flags & REPORT_IS_TRUNCATED) != 0)
+    if (answer->result != ORIGIN_ANSWERED || (answer->report.flags & REPORT_IS_TRUNCATED) != 0)
         return 0;
     struct bytes rest = answer->reply, array = resp_read_reply(&rest);
     size_t count;
@@ -111,7 +111,7 @@ static size_t find_first_reply(const struct home_answer *answer, uint32_t expect
     return has_all ? (size_t)(array.data - answer->reply.data) : 0;
 }
 
-void read_batch_handle_answer(struct session *session, const struct home_answer *answer)
+void read_batch_handle_answer(struct session *session, const struct origin_answer *answer)
 {
     struct read_batch *batch = batch_of(session);
     ASSERT(batch->number == answer->number && batch->replies.size == 0);

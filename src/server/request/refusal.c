@@ -54,9 +54,9 @@ static bool is_queued_command_denied(struct refusal *refusal, const struct sessi
     return refusal->denial != ACL_PERMITTED;
 }
 
-/* A record write of a client needs the permission for the subcommand that has submitted it. The
+/* A catalog write of a client needs the permission for the subcommand that has submitted it. The
  * write names this subcommand after its argument (base/net/PEER.md). */
-static bool is_record_write_denied(struct refusal *refusal, const struct session *session)
+static bool is_catalog_write_denied(struct refusal *refusal, const struct session *session)
 {
     const struct request *request = session->request;
     if (request->argc == 2 || command_is_upstream_batch(refusal->command))
@@ -78,7 +78,7 @@ static bool is_denied_by_acl(struct refusal *refusal, const struct session *sess
     if (session->login.user->is_unrestricted)
         return false;
     if ((refusal->command->runs & RUN_INTERNAL) != 0)
-        return is_record_write_denied(refusal, session);
+        return is_catalog_write_denied(refusal, session);
     const struct request *request = session->request;
     struct acl_request own = {refusal->command, refusal->container, request->argv, request->argc};
     if (request->token == NULL && (own.command->runs & RUN_WRAPS) != 0 &&

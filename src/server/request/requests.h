@@ -152,7 +152,8 @@ static inline void pipeline_end_transaction(struct session *session)
 void requests_init(struct requests *requests, const struct requests_options *options);
 void requests_fini(struct requests *requests);
 
-/* To be called in each turn, after records were applied and before any request is executed. */
+/* To be called in each turn, after catalog entries were applied and before any request is
+ * executed. */
 void requests_begin_turn(struct requests *requests);
 
 /* Completes the requests that exec has finished since the last call. */

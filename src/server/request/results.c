@@ -59,15 +59,16 @@ static bool needs_positions(const struct session *session)
 
 /* The writes of all clients wait for their invalidations, because an application may write with one
  * connection and cache with another. */
-static uint8_t find_tracking_wishes(const struct session *session, bool only_reads)
+static uint8_t find_tracking_flags(const struct session *session, bool only_reads)
 {
     bool needs_reads = tracking_records_reads(session) || may_be_overtaken_by_broadcasts(session);
-    uint8_t wishes = (uint8_t)((needs_reads ? REPORT_WISH_READS : 0) |
-                               (needs_positions(session) ? REPORT_WISH_POSITIONS : 0));
+    uint8_t report_options = (uint8_t)((needs_reads ? REPORT_FLAG_READS : 0) |
+                                       (needs_positions(session) ? REPORT_FLAG_POSITIONS : 0));
     bool is_noloop = session->tracking != NULL && session->tracking->is_noloop;
     if (NODE_MUTANT(forwarded_writes_invalidate_late))
-        return wishes;
-    return wishes | REPORT_WISH_COMMIT | (is_noloop && !only_reads ? REPORT_WISH_OWN_ENTRY : 0);
+        return report_options;
+    return report_options | REPORT_FLAG_COMMIT |
+           (is_noloop && !only_reads ? REPORT_FLAG_OWN_ENTRY : 0);
 }
 
 /* Returns whether the session waits for a transaction over several shards that cannot block. No
@@ -99,11 +100,12 @@ void results_prepare_request(struct session *session, struct forward_request *ou
     const struct requests *requests = requests_of(session);
     out->note = (struct forward_note){pipeline->stats, pipeline->parsed->size};
     if (out->runs_script) {
-        out->wishes.slow_us = command_stats_slow_us(requests);
-        out->wishes.flags = !monitors_exist(requests->monitors) ? 0 : REPORT_WISH_ALL;
+        out->report_options.slow_us = command_stats_slow_us(requests);
+        out->report_options.flags = !monitors_exist(requests->monitors) ? 0 : REPORT_FLAG_ALL;
     }
     if (requests->tracking->clients > 0)
-        out->wishes.flags |= find_tracking_wishes(session, (out->flags & FORWARD_IS_READ) != 0);
+        out->report_options.flags |=
+            find_tracking_flags(session, (out->flags & FORWARD_IS_READ) != 0);
     if (session->request_state != REQUEST_WAITING)
         return;
     if (session->tracking != NULL && records_reads_early(session))
@@ -121,7 +123,7 @@ void results_prepare_request(struct session *session, struct forward_request *ou
 /* Passes the commands of one report to command_stats.h, in the order of their execution. */
 struct replay {
     struct session *session;
-    const struct home_answer *answer;
+    const struct origin_answer *answer;
     struct bytes rest; /* the commands that were not passed yet */
     struct buf memory;
     bool has_early_reads; /* see records_reads_early */
@@ -130,7 +132,7 @@ struct replay {
 };
 
 /* Records the keys that a command has read at the leader. */
-static void track_reads(struct session *session, const struct home_answer *answer,
+static void track_reads(struct session *session, const struct origin_answer *answer,
                         const struct queued *command)
 {
     if (session->tracking != NULL && !NODE_MUTANT(forwarded_reads_are_not_tracked))
@@ -192,7 +194,7 @@ static void record_commands(struct replay *replay, const struct queued *own)
     }
 }
 
-static struct replay begin_replay(struct session *session, const struct home_answer *answer)
+static struct replay begin_replay(struct session *session, const struct origin_answer *answer)
 {
     const struct forward_report *report = &answer->report;
     if ((report->hits | report->misses) != 0)
@@ -212,9 +214,9 @@ static void end_replay(struct replay *replay, const struct queued *own)
 
 /* ---- requests for which the session has not waited ---- */
 
-/* Reads the command from the request that the home has kept, without ONCE and its token. Leaves
- * record->argc 0 if the request was too large to be sent. */
-static void find_arguments(const struct home_answer *answer, struct buf *memory,
+/* Reads the command from the request that the origin node has kept, without ONCE and its token.
+ * Leaves record->argc 0 if the request was too large to be sent. */
+static void find_arguments(const struct origin_answer *answer, struct buf *memory,
                            struct request_record *record)
 {
     struct forward_received request;
@@ -242,7 +244,7 @@ static void record_pipelined_commands(struct replay *replay, struct buf *memory,
     buf_free(&replay->memory);
 }
 
-void results_record_pipelined(struct session *session, const struct home_answer *answer,
+void results_record_pipelined(struct session *session, const struct origin_answer *answer,
                               struct bytes reply)
 {
     const struct forward_report *report = &answer->report;
@@ -273,11 +275,11 @@ void results_record_pipelined(struct session *session, const struct home_answer 
 
 /* Returns whether the reply may show an entry whose invalidations this node has not sent. A result
  * has no positions if it comes from a receipt, or repeats a stored reply. */
-static bool may_be_ahead(const struct exec *exec, const struct home_answer *answer)
+static bool may_be_ahead(const struct exec *exec, const struct origin_answer *answer)
 {
     struct bytes rest = answer->report.positions;
     if (rest.size == 0)
-        return answer->result == HOME_ANSWERED && (answer->report.flags & REPORT_IS_REFUSED) == 0;
+        return answer->result == ORIGIN_ANSWERED && (answer->report.flags & REPORT_IS_REFUSED) == 0;
     for (struct txn_position at; txn_position_next(&rest, &at);) {
         if (at.shard >= exec_shard_count(exec) || at.index > events_reported_index(exec, at.shard))
             return true;
@@ -291,7 +293,7 @@ static bool may_be_ahead(const struct exec *exec, const struct home_answer *answ
 static bool may_miss_invalidations(const struct replay *replay)
 {
     struct session *session = replay->session;
-    const struct home_answer *answer = replay->answer;
+    const struct origin_answer *answer = replay->answer;
     if (session->tracking->is_broadcast && output_take_overflow(&session->output))
         return true;
     if (replay->lacks_reads && tracking_records_reads(session))
@@ -316,7 +318,8 @@ static void record_outcome(const struct replay *replay)
         tracking_invalidate_cache(session);
 }
 
-static struct replay begin_awaited_replay(struct session *session, const struct home_answer *answer)
+static struct replay begin_awaited_replay(struct session *session,
+                                          const struct origin_answer *answer)
 {
     struct replay replay = begin_replay(session, answer);
     replay.has_early_reads = session->tracking != NULL && records_reads_early(session);
@@ -324,7 +327,7 @@ static struct replay begin_awaited_replay(struct session *session, const struct 
     return replay;
 }
 
-void results_record_awaited(struct session *session, const struct home_answer *answer)
+void results_record_awaited(struct session *session, const struct origin_answer *answer)
 {
     const struct request *request = session->request;
     struct queued own = {request->command, request->argv, request->argc};
@@ -390,7 +393,7 @@ static void follow_select(struct session *session, const struct queued *queued, 
 
 /* The commands of this node run only now, when the leader has committed the others. Their replies
  * are inserted between the elements from the leader. */
-bool results_complete_transaction(struct session *session, const struct home_answer *answer,
+bool results_complete_transaction(struct session *session, const struct origin_answer *answer,
                                   struct reply *reply)
 {
     const struct request *request = session->request;

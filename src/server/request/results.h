@@ -1,14 +1,14 @@
-/* What a forwarded request did comes back with its result (router/forward/report.h). At the home,
- * these functions pass the report to the same functions that record a request of this node
- * (command_stats.h, push/tracking.h). So a request is counted once in the cluster, at its home, and
- * it does not matter which node has executed it.
+/* What a forwarded request did comes back with its result (router/forward/report.h). At the origin
+ * node, these functions pass the report to the same functions that record a request of this node
+ * (command_stats.h, push/tracking.h). So a request is counted once in the cluster, at its origin
+ * node, and it does not matter which node has executed it.
  *
  * A request that this node has executed, and that is repeated after a lost leadership, was recorded
  * the first time. A request whose client disconnects before the answer is not recorded. */
 #pragma once
 
 #include "exec/state/request.h"
-#include "router/forward/home.h"
+#include "router/forward/origin.h"
 
 struct command;
 struct queued;
@@ -27,19 +27,19 @@ bool results_command_runs_at_leader(const struct request *request, const struct 
  * because the command may cause pushes for the session. */
 bool results_must_be_awaited(const struct session *session, const struct command *command);
 
-/* Sets out->wishes and out->note for the session's request; all other fields are set already. If
- * the session waits for the answer, its pushes may be delayed until after the reply. */
+/* Sets out->report_options and out->note for the session's request; all other fields are set
+ * already. If the session waits for the answer, its pushes may be delayed until after the reply. */
 void results_prepare_request(struct session *session, struct forward_request *out);
 
 /* Records a request for which the session has not waited. `reply` is what the client receives. */
-void results_record_pipelined(struct session *session, const struct home_answer *answer,
+void results_record_pipelined(struct session *session, const struct origin_answer *answer,
                               struct bytes reply);
 
 /* Records what the request for which the session waits has done. The request must then be finished
  * like any other. To be called for the answer of each shard. */
-void results_record_awaited(struct session *session, const struct home_answer *answer);
+void results_record_awaited(struct session *session, const struct origin_answer *answer);
 
 /* To be called instead of results_record_awaited for EXEC. If the leader has executed the
  * transaction, also runs the commands of this node, writes the whole reply, and returns true. */
-bool results_complete_transaction(struct session *session, const struct home_answer *answer,
+bool results_complete_transaction(struct session *session, const struct origin_answer *answer,
                                   struct reply *reply);

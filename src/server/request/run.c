@@ -17,12 +17,12 @@
 #include "exec/state/block.h"
 #include "exec/state/leader.h"
 #include "exec/state/settings.h"
+#include "server/request/catalog_wait.h"
 #include "server/request/command_stats.h"
 #include "server/request/finish.h"
 #include "server/request/once.h"
 #include "server/request/outbox.h"
 #include "server/request/pause.h"
-#include "server/request/record_wait.h"
 #include "server/request/redirect.h"
 #include "server/request/refusal.h"
 #include "server/request/requests.h"
@@ -47,14 +47,15 @@ static void execute_without_shard(struct session *session, const struct command 
     session->database = call.database;
 }
 
-/* A broadcast may have overtaken the value that it invalidates. And a culprit over several shards
- * has not passed the home, so its reply may show entries that this node has not applied (L15). */
+/* A broadcast may have overtaken the value that it invalidates. And a poison request over several
+ * shards has not passed the origin node, so its reply may show entries that this node has not
+ * applied (L15). */
 static bool local_reply_may_miss_invalidations(struct session *session)
 {
     const struct exec *exec = session->sessions->exec;
     if (session->tracking->is_broadcast && output_take_overflow(&session->output))
         return true;
-    return session->request->result.is_culprit && exec_has_transactions(exec) &&
+    return session->request->result.is_poison && exec_has_transactions(exec) &&
            !leader_is_single_node(exec);
 }
 
@@ -70,17 +71,17 @@ static void finish_exec_request(struct session *session)
     struct request *request = session->request;
     struct tracking *tracking = requests_of(session)->tracking;
     stats_count(session->sessions->stats, STAT_REQUEST_US, request->result.busy_us);
-    if (request->result.redirect.reason != EXEC_REDIRECT_NONE && !request->result.is_culprit &&
+    if (request->result.redirect.reason != EXEC_REDIRECT_NONE && !request->result.is_poison &&
         forwarding_applies(session, &request->result.redirect)) {
         forwarding_send_returned(session);
         return;
     }
     if (NODE_MUTANT(local_replies_count_as_newest))
         request->leader_reply_us = 0;
-    bool changes_records = request_changes_records(request);
+    bool changes_catalog = request_changes_catalog(request);
     bool is_redirected = request->result.redirect.reason != EXEC_REDIRECT_NONE;
     if (is_redirected) {
-        if (request->result.is_culprit)
+        if (request->result.is_poison)
             reply_error(&request->reply, FORWARDING_ABORTED);
         else
             redirect_write_error(&request->result.redirect, session, &request->reply);
@@ -95,7 +96,7 @@ static void finish_exec_request(struct session *session)
     command_stats_record_request(session);
     bool is_kept = session_is_forwarded(session) && !request->result.is_undone &&
                    !(NODE_MUTANT(muted_writes_are_not_kept) && session_mutes_reply(session));
-    if (is_kept && !is_redirected && !changes_records)
+    if (is_kept && !is_redirected && !changes_catalog)
         repeatable_order_after_writes(session);
     if (is_kept && request->result.gate_count > 0)
         repeatable_keep_request(&pipeline->repeatable, session, database, pipeline->parsed->size);
@@ -103,9 +104,9 @@ static void finish_exec_request(struct session *session)
         pipeline_end_transaction(session);
         request->queue = NULL;
     }
-    if (changes_records && request->result.gate_count == 1 &&
+    if (changes_catalog && request->result.gate_count == 1 &&
         (request->command->runs & RUN_INTERNAL) == 0)
-        record_wait_for_entry(session, request->result.gates[0]);
+        catalog_wait_for_entry(session, request->result.gates[0]);
     else
         session_finish_request(session, request->result.gates, request->result.gate_count);
     if (request->result.unpublished.size > 0)

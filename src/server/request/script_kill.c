@@ -2,7 +2,7 @@
 
 #include "base/util/mem.h"
 #include "exec/commands/eval.h"
-#include "router/forward/home.h"
+#include "router/forward/origin.h"
 #include "server/request/finish.h"
 #include "server/session/session.h"
 
@@ -18,12 +18,12 @@ struct script_kill {
     enum exec_kill result; /* the largest result so far */
 };
 
-/* A leader may fail after it has ended a script, and before the home has received the error. So
- * each home also makes sure that it does not send its scripts to the next leader. */
+/* A leader may fail after it has ended a script, and before the origin node has received the error.
+ * So each origin node also makes sure that it does not send its scripts to the next leader. */
 static enum exec_kill kill_on_this_node(struct script_kills *kills, bool is_function)
 {
-    if (kills->home != NULL)
-        home_stop_repeating_scripts(kills->home);
+    if (kills->origin != NULL)
+        origin_stop_repeating_scripts(kills->origin);
     return eval_kill(kills->exec, is_function);
 }
 
@@ -132,7 +132,7 @@ void script_kills_init(struct script_kills *kills, struct exec *exec, struct rpc
     queries_init(&kills->queries, rpc, kind, kills);
 }
 
-void script_kills_set_home(struct script_kills *kills, struct home *home)
+void script_kills_set_origin(struct script_kills *kills, struct origin *origin)
 {
-    kills->home = home;
+    kills->origin = origin;
 }

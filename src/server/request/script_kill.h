@@ -7,17 +7,17 @@
 #include "raft/rpc/queries.h"
 
 struct exec;
-struct home;
+struct origin;
 
 struct script_kills {
     struct exec *exec;
-    struct home *home; /* NULL: requests are not forwarded */
+    struct origin *origin; /* NULL: requests are not forwarded */
     struct queries queries;
 };
 
 /* Both functions borrow their arguments. script_kills_init registers RPC_KILL; rpc may be NULL. */
 void script_kills_init(struct script_kills *kills, struct exec *exec, struct rpc *rpc);
-void script_kills_set_home(struct script_kills *kills, struct home *home);
+void script_kills_set_origin(struct script_kills *kills, struct origin *origin);
 
 /* Implements both commands. In a transaction, the reply has only the result of this node. */
 void script_kill_execute(struct script_kills *kills, struct call *c, bool is_function);

@@ -74,7 +74,7 @@ bool watches_add(struct watches *watches, struct session *session, struct watch_
     return is_complete;
 }
 
-void watches_add_for_home(struct session *proxy, const struct bytes *keys, int count)
+void watches_add_for_origin(struct session *proxy, const struct bytes *keys, int count)
 {
     struct exec *exec = proxy->sessions->exec;
     const struct exec_origin *origin = proxy->request->origin;

@@ -2,8 +2,9 @@
  * node in session->watches, and on other nodes in the proxy of the client. All these sets have the
  * same name, under which a transaction finds them (exec/request/watched_keys.h).
  *
- * This file keeps what the home needs for that: the keys on other nodes, and the epoch in which
- * each shard has received them. Only the leader of that epoch has seen all changes of its keys. */
+ * This file keeps what the origin node needs for that: the keys on other nodes, and the epoch in
+ * which each shard has received them. Only the leader of that epoch has seen all changes of its
+ * keys. */
 #pragma once
 
 #include "server/session/session.h"
@@ -24,7 +25,7 @@ MUST_USE bool watches_add(struct watches *watches, struct session *session,
                           struct watch_table *table, const struct bytes *keys, int count);
 
 /* Executes WATCH for a proxy: watches the keys of its shard. */
-void watches_add_for_home(struct session *proxy, const struct bytes *keys, int count);
+void watches_add_for_origin(struct session *proxy, const struct bytes *keys, int count);
 
 /* Finds a shard to which the present WATCH must still be sent. */
 bool watches_next_shard(const struct watches *watches, uint32_t *shard);

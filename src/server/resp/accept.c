@@ -192,8 +192,8 @@ static bool uses_tls(const struct acceptor *acceptor, const struct listener *lis
  * that. */
 void acceptor_receive(struct acceptor *acceptor, struct net_events events)
 {
-    struct listener *callers[3 * LISTENERS_MAX];
-    size_t caller_count = 0;
+    struct listener *gateway_sessions[3 * LISTENERS_MAX];
+    size_t gateway_session_count = 0;
     bool has_reports = false;
     for (size_t i = 0; i < events.count; i++) {
         struct net_source *source = events.events[i].source;
@@ -205,17 +205,18 @@ void acceptor_receive(struct acceptor *acceptor, struct net_events events)
         else if (source->kind == SOURCE_IO_THREADS)
             has_reports = true;
         else if (is_listener(source))
-            callers[caller_count++] = CONTAINER_OF(source, struct listener, source);
+            gateway_sessions[gateway_session_count++] =
+                CONTAINER_OF(source, struct listener, source);
     }
     if (has_reports)
         connections_handle_reports(acceptor->connections);
     handshakes_continue(acceptor);
     connections_close_marked(acceptor->connections);
-    for (size_t i = 0; i < caller_count; i++) {
-        if (uses_tls(acceptor, callers[i]))
-            accept_tls_connections(acceptor, callers[i]);
+    for (size_t i = 0; i < gateway_session_count; i++) {
+        if (uses_tls(acceptor, gateway_sessions[i]))
+            accept_tls_connections(acceptor, gateway_sessions[i]);
         else
-            accept_connections(acceptor, callers[i]);
+            accept_connections(acceptor, gateway_sessions[i]);
     }
     connections_close_marked(acceptor->connections);
 }

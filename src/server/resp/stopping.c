@@ -2,7 +2,7 @@
  * this time to connect to another node. So each connection is closed as soon as the requests that
  * have begun are answered. Only the client that has sent SHUTDOWN stays connected: as with Redis,
  * the end of its connection shows that the process has ended. */
-#include "router/forward/home.h"
+#include "router/forward/origin.h"
 #include "server/request/requests.h"
 #include "server/resp/accept.h"
 
@@ -20,7 +20,7 @@ static bool waits_without_end(const struct acceptor *acceptor, const struct sess
     if (pipeline_awaits_leader(session) &&
         acceptor->sessions->now.boot_us - acceptor->stopping_us < UNBLOCK_WAIT_US)
         return false;
-    return session_is_blocked(session) || session->request->result.is_culprit ||
+    return session_is_blocked(session) || session->request->result.is_poison ||
            wait_at_stop(session) == WAIT_STOP_CLOSES;
 }
 
@@ -31,10 +31,10 @@ static bool awaits_reply(const struct acceptor *acceptor, const struct session *
            pipeline_has_pending_replies(session);
 }
 
-static bool awaits_forwarded_culprit(const struct session *session)
+static bool awaits_forwarded_poison_request(const struct session *session)
 {
-    struct home *home = pipeline_of(session)->forwarded.home;
-    return home != NULL && home_awaits_culprit(home, session->id);
+    struct origin *origin = pipeline_of(session)->forwarded.origin;
+    return origin != NULL && origin_awaits_poison_request(origin, session->id);
 }
 
 /* Closes the client after the replies that may be sent now. A request that still waits is cancelled
@@ -69,7 +69,8 @@ bool acceptor_stop_clients(struct acceptor *acceptor, bool may_wait)
         if (!session->is_closing)
             session_close_after_output(session);
         forwarding_end_blocked_request(session);
-        if (may_wait && awaits_reply(acceptor, session) && !awaits_forwarded_culprit(session))
+        if (may_wait && awaits_reply(acceptor, session) &&
+            !awaits_forwarded_poison_request(session))
             is_done = false;
         else if (!session->is_closing_soon)
             finish_closing(acceptor, session);

@@ -38,8 +38,8 @@ struct front_end_functions {
     void (*end_request)(struct session *session, const struct exec_gate *gates, int gate_count);
     /* Called after the output has changed, and when the session begins to close. */
     void (*handle_output)(struct session *session);
-    /* Called when a request with an origin is blocked, and its home must get request.block_state.
-     * The state depends on the log entry `gate`; index 0: on none. */
+    /* Called when a request with an origin is blocked, and its origin node must get
+     * request.block_state. The state depends on the log entry `gate`; index 0: on none. */
     void (*handle_block)(struct session *session, const struct exec_gate *gate);
     /* Returns the bytes that have left the output of the session, but are not written yet. */
     size_t (*unwritten_size)(const struct session *session);

@@ -21,7 +21,7 @@ struct header {
     size_t state_size;      /* request.block_state follows the token. */
     uint8_t protocol;
     uint8_t flags;
-    bool is_culprit;
+    bool is_poison;
     struct buf taken; /* the memory of all arguments; empty: they were copied */
 };
 
@@ -74,7 +74,7 @@ void kept_requests_add(struct kept_requests *kept, const struct request *request
                             .token_size = (uint32_t)token.size,
                             .state_size = state.size,
                             .protocol = request->reply.protocol,
-                            .is_culprit = request->result.is_culprit,
+                            .is_poison = request->result.is_poison,
                             .flags = options->flags};
     struct queued only = {.argv = request->argv, .argc = request->argc};
     const struct queued *commands = request->queue == NULL ? &only : request->queue;
@@ -168,7 +168,7 @@ void kept_requests_read_first(const struct kept_requests *kept, struct kept_requ
     }
     ASSERT(at == kept->bytes.data + kept->head + header.size);
     out->request = (struct forward_request){.flags = header.flags,
-                                            .is_culprit = header.is_culprit,
+                                            .is_poison = header.is_poison,
                                             .protocol = header.protocol,
                                             .database = (uint32_t)header.database,
                                             .user = buf_bytes(header.user),

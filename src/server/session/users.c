@@ -7,7 +7,7 @@
 #include "base/util/mem.h"
 #include "commands/acl/file.h"
 #include "commands/acl/log.h"
-#include "data/keyspace/records.h"
+#include "data/keyspace/catalog.h"
 #include "exec/state/settings.h"
 #include "server/session/session.h"
 
@@ -138,7 +138,8 @@ static bool has_requirepass(const struct users *users)
     return users->config->requirepass[0] != '\0';
 }
 
-/* The default user can always log in with requirepass, even if its record has other passwords. */
+/* The default user can always log in with requirepass, even if its catalog entry has other
+ * passwords. */
 static void add_configured_password(struct users *users)
 {
     struct user *user = users->standard;
@@ -172,11 +173,11 @@ void users_apply_requirepass(struct users *users)
 bool users_is_standard_user_stored(const struct users *users)
 {
     struct bytes data;
-    return records_find(exec_records(users->exec), RECORD_USER, DEFAULT_NAME, &data);
+    return catalog_find(exec_catalog(users->exec), CATALOG_USER, DEFAULT_NAME, &data);
 }
 
-/* Logs that the record of a user replaces its configuration. Otherwise an operator who edits the
- * configuration would not notice that this has no effect. */
+/* Logs that the catalog entry of a user replaces its configuration. Otherwise an operator who edits
+ * the configuration would not notice that this has no effect. */
 static void log_override(struct users *users, struct user *user)
 {
     if (!user->is_configured || user->is_override_logged)
@@ -188,24 +189,24 @@ static void log_override(struct users *users, struct user *user)
               (int)user->name.size, (const char *)user->name.data);
 }
 
-void users_apply_record(struct users *users, const struct record *record)
+void users_apply_entry(struct users *users, const struct catalog_entry *entry)
 {
-    struct user *user = find_or_add_user(users, buf_bytes(&record->name));
-    struct bytes data = buf_bytes(&record->data);
-    user->is_overridden = record->exists && !bytes_equal(data, buf_bytes(&user->configured));
+    struct user *user = find_or_add_user(users, buf_bytes(&entry->name));
+    struct bytes data = buf_bytes(&entry->data);
+    user->is_overridden = entry->exists && !bytes_equal(data, buf_bytes(&user->configured));
     if (user->is_overridden)
         log_override(users, user);
-    if (record->exists && !bytes_equal(data, bytes_of_string(users_deleted)))
+    if (entry->exists && !bytes_equal(data, bytes_of_string(users_deleted)))
         set_user_rules(users, user, data);
-    else if (!record->exists && user->is_configured)
+    else if (!entry->exists && user->is_configured)
         set_user_rules(users, user, buf_bytes(&user->configured));
     else
         replace_user(user, NULL);
-    if (!record->exists && user == users->standard)
+    if (!entry->exists && user == users->standard)
         add_configured_password(users);
     /* This node has not seen all states of the user, for instance because it has received a
      * snapshot. So the user may have been deleted and created again with another password. */
-    if (record->change_count > 1 && user->change.has_lost_password && user != users->standard)
+    if (entry->change_count > 1 && user->change.has_lost_password && user != users->standard)
         user->change.is_deleted = true;
 }
 
@@ -397,10 +398,10 @@ bool users_append_newest_rules(const struct users *users, struct bytes name, str
     bool is_there;
     size_t at = find_user_position(users, name, &is_there);
     const struct user *user = is_there ? users->all[at] : NULL;
-    bool has_record = records_find(exec_records(users->exec), RECORD_USER, name, &data);
-    if (has_record && bytes_equal(data, bytes_of_string(users_deleted)))
+    bool has_entry = catalog_find(exec_catalog(users->exec), CATALOG_USER, name, &data);
+    if (has_entry && bytes_equal(data, bytes_of_string(users_deleted)))
         return false;
-    if (has_record)
+    if (has_entry)
         buf_append(out, data);
     else if (user != NULL && user->is_configured && user->exists)
         acl_user_append_rules(&user->permissions, true,
@@ -429,13 +430,13 @@ void users_doubt_user(struct users *users, struct bytes name)
 {
     struct user *user = users_find(users, name);
     if (user != NULL)
-        user->has_unapplied_record = true;
+        user->has_unapplied_entry = true;
 }
 
 void users_end_doubts(struct users *users)
 {
     for (size_t i = 0; i < users->count; i++)
-        users->all[i]->has_unapplied_record = false;
+        users->all[i]->has_unapplied_entry = false;
 }
 
 void users_log_event(struct users *users, const struct acl_event *event)

@@ -1,9 +1,9 @@
 /* ACL users. They determine who may log in, and what each connection may do.
  *
- * A user is defined by the configuration (`user` lines, aclfile, requirepass) or by a record of the
- * cluster (ACL SETUSER; data/keyspace/records.h). A record has precedence over the
- * configuration. All nodes apply the same records, so a change by ACL SETUSER is valid on every
- * node. */
+ * A user is defined by the configuration (`user` lines, aclfile, requirepass) or by a catalog
+ * entry (ACL SETUSER; data/keyspace/catalog.h). A catalog entry has precedence over the
+ * configuration. All nodes apply the same catalog entries, so a change by ACL SETUSER is valid on
+ * every node. */
 #pragma once
 
 #include "base/config/config.h"
@@ -13,7 +13,7 @@
 
 struct acl_event;
 struct acl_log;
-struct record;
+struct catalog_entry;
 struct sessions;
 struct session;
 struct call;
@@ -35,11 +35,11 @@ struct user {
     uint64_t digest;         /* a hash of the permissions; 0: is_unrestricted is true */
     struct buf configured;   /* rules from the configuration, if is_configured is true */
     bool is_configured;      /* The configuration defines the user. */
-    bool is_override_logged; /* The log says that a record replaces the configured user. */
-    bool is_overridden;      /* A record has other rules than the configuration. */
+    bool is_override_logged; /* The log says that a catalog entry replaces the configured user. */
+    bool is_overridden;      /* A catalog entry has other rules than the configuration. */
     /* At the start, the log had a change of this user that was not applied. Set only while the
      * users are stale (stale_users.h). */
-    bool has_unapplied_record;
+    bool has_unapplied_entry;
     struct user_change change;
     size_t clients; /* number of clients that are logged in as this user */
 };
@@ -60,9 +60,9 @@ struct users {
     uint64_t denied_commands, denied_keys, denied_channels;
 };
 
-/* Creates the default user, and sets the handler for the records of users. A changed record closes
- * the connections that have lost a permission which they use (login.h). The command table must
- * already be complete. */
+/* Creates the default user, and sets the handler for the catalog entries of users. A changed
+ * catalog entry closes the connections that have lost a permission which they use (login.h). The
+ * command table must already be complete. */
 void users_init(struct users *users, const struct sessions *sessions);
 void users_fini(struct users *users);
 
@@ -70,8 +70,8 @@ void users_fini(struct users *users);
  * has the line and the reason. Called at the start. */
 MUST_USE bool users_create_configured(struct users *users, struct buf *error);
 
-/* Returns whether ACL SETUSER has stored the user "default" in a record, which replaces the user of
- * the configuration. */
+/* Returns whether ACL SETUSER has stored the user "default" in a catalog entry, which replaces the
+ * user of the configuration. */
 bool users_is_standard_user_stored(const struct users *users);
 
 /* Must be called after each change of the configuration. If requirepass has changed, it becomes the
@@ -110,19 +110,19 @@ void users_append_denial_text(struct bytes user, const struct acl_request *reque
  * the user does not exist. */
 bool users_append_newest_rules(const struct users *users, struct bytes name, struct buf *out);
 
-/* Returns whether the configuration defines the user. Then the user can only be deleted by a record
- * with the text users_deleted. */
+/* Returns whether the configuration defines the user. Then the user can only be deleted by a
+ * catalog entry with the text users_deleted. */
 bool users_is_configured(const struct users *users, struct bytes name);
 
-/* The text of a record that deletes a user of the configuration. */
+/* The text of a catalog entry that deletes a user of the configuration. */
 extern const char users_deleted[];
 
-/* users_apply_record applies a changed record of a user, and notes the change in its struct until
- * users_forget_changes. */
-void users_apply_record(struct users *users, const struct record *record);
+/* users_apply_entry applies a changed catalog entry of a user, and notes the change in its struct
+ * until users_forget_changes. */
+void users_apply_entry(struct users *users, const struct catalog_entry *entry);
 void users_forget_changes(struct users *users);
 
-/* Set has_unapplied_record of a user, if it exists, and reset it for all users. */
+/* Set has_unapplied_entry of a user, if it exists, and reset it for all users. */
 void users_doubt_user(struct users *users, struct bytes name);
 void users_end_doubts(struct users *users);
 

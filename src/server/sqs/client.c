@@ -5,7 +5,7 @@
 #include "base/util/endian.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
-#include "server/gateway/caller.h"
+#include "server/gateway/gateway_session.h"
 #include "server/server.h"
 #include "server/session/session.h"
 #include "server/sqs/encode.h"
@@ -15,7 +15,7 @@ enum { SENDER_MAX = 128 };
 
 static void free_if_ended(struct sqs_client *client)
 {
-    if (client->connection != NULL || client->caller != NULL)
+    if (client->connection != NULL || client->gateway_session != NULL)
         return;
     sqs_signing_key_free(&client->signing_key);
     sqs_signature_free(&client->signature);
@@ -99,7 +99,7 @@ static void compute_token(struct sqs_client *client, struct bytes invocation)
 static void cancel_receive(void *state)
 {
     const struct sqs_client *client = state;
-    caller_close(client->caller);
+    gateway_session_close(client->gateway_session);
 }
 
 void sqs_handle_request(void *context, struct http_connection *connection,
@@ -120,13 +120,14 @@ void sqs_handle_request(void *context, struct http_connection *connection,
         .token = bytes_of(client->token, invocation.size > 0 ? SQS_TOKEN_SIZE : 0)};
     size_t size = request->query.size + request->body.size + request->path.size;
     if (!sqs_decode(&client->call, request, &additions, &sqs->document, &client->call_error)) {
-        caller_submit(client->caller, &sqs->sqs_name, 1, size);
+        gateway_session_submit(client->gateway_session, &sqs->sqs_name, 1, size);
         return;
     }
     uint32_t traits = client->call.action->traits;
     if (invocation.size > 0 && (traits & (SQS_ONCE | SQS_RECEIVES)) != 0)
         compute_token(client, invocation);
-    caller_submit(client->caller, sqs_call_argv(&client->call), sqs_call_argc(&client->call), size);
+    gateway_session_submit(client->gateway_session, sqs_call_argv(&client->call),
+                           sqs_call_argc(&client->call), size);
     if ((traits & SQS_RECEIVES) != 0)
         http_watch_hangup(connection, cancel_receive, client);
 }
@@ -145,7 +146,7 @@ static void end_session(void *owner)
 {
     struct sqs_client *client = owner;
     bool has_request = client->request != NULL;
-    client->caller = NULL;
+    client->gateway_session = NULL;
     if (client->connection == NULL) {
         free_if_ended(client);
         return;
@@ -167,13 +168,14 @@ static bool has_room(void *context)
 
 static void *open_client(void *context, struct http_connection *connection, bool has_tls)
 {
-    static const struct caller_functions functions = {
+    static const struct gateway_session_functions functions = {
         .log_in = log_in, .reply = respond, .closed = end_session};
     struct sqs_client *client = mem_zero(sizeof(*client));
     client->sqs = context;
     client->connection = connection;
-    client->caller = caller_open(server_callers(client->sqs->server), &functions, client,
-                                 http_connection_socket(connection), has_tls);
+    client->gateway_session =
+        gateway_session_open(server_gateway_sessions(client->sqs->server), &functions, client,
+                             http_connection_socket(connection), has_tls);
     return client;
 }
 
@@ -182,8 +184,8 @@ static void end_connection(void *state)
     struct sqs_client *client = state;
     ASSERT(client->request == NULL);
     client->connection = NULL;
-    if (client->caller != NULL)
-        caller_close(client->caller);
+    if (client->gateway_session != NULL)
+        gateway_session_close(client->gateway_session);
     free_if_ended(client);
 }
 

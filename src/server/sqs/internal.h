@@ -29,8 +29,8 @@ struct sqs {
 /* A connection and its session. The struct is freed when both have ended. */
 struct sqs_client {
     struct sqs *sqs;
-    struct http_connection *connection; /* NULL: it has ended */
-    struct caller *caller;              /* NULL: the session has ended */
+    struct http_connection *connection;      /* NULL: it has ended */
+    struct gateway_session *gateway_session; /* NULL: the session has ended */
     struct sqs_signing_key signing_key;
 
     /* The current request. */
@@ -47,5 +47,5 @@ struct sqs_client {
 extern const struct http_owner sqs_connection_functions;
 http_handler_fn sqs_handle_request;
 
-/* login.c: see caller_functions.log_in. */
+/* login.c: see gateway_session_functions.log_in. */
 const char *sqs_log_in(struct sqs_client *client, struct session *session);

@@ -5,7 +5,7 @@
 struct exec;
 struct metrics;
 
-/* Continues the move tasks (commands/sqs/tasks.h). */
+/* Continues the move tasks (commands/sqs/move_tasks.h). */
 void sqs_add_move_driver(struct exec *exec);
 
 /* Provides the metrics of each queue. They must not be read after exec_free. */

@@ -83,7 +83,7 @@ const char *sqs_log_in(struct sqs_client *client, struct session *session)
     if (logins->stale_users.are_stale)
         return STALE_USERS_ERROR;
     struct access_key key;
-    bool is_known = access_keys_find(exec_records(sessions->exec), client->signature.key_id, &key);
+    bool is_known = access_keys_find(exec_catalog(sessions->exec), client->signature.key_id, &key);
     if (!is_known && users_is_login_optional(&sessions->users)) {
         login_begin(logins, session);
         return refuse_browsers(sessions->config, client->request);

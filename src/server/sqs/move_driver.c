@@ -2,7 +2,7 @@
  * running tasks, and executes one step of each. The driver knows nothing else about the tasks: if a
  * step is refused or lost, the next one does its work. */
 #include "base/util/mem.h"
-#include "commands/sqs/tasks.h"
+#include "commands/sqs/move_tasks.h"
 #include "exec/background/service_job.h"
 #include "exec/state/leader.h"
 #include "exec/state/state.h"
@@ -12,20 +12,20 @@ enum { ROUND_PERIOD_US = 100 * 1000 };
 
 struct move_driver {
     struct service_job job;
-    uint64_t due_us;             /* of the next round, in microseconds since boot */
-    struct catalog_page sources; /* of the round; none while they are being listed */
+    uint64_t due_us;                     /* of the next round, in microseconds since boot */
+    struct queue_directory_page sources; /* of the round; none while they are being listed */
     int next;
 };
 
-static bool may_have_running_tasks(struct hot *hot)
+static bool may_have_running_tasks(struct object_cache *cache)
 {
     struct object *object;
-    struct keyspace *queues = hot->databases[KEYSPACE_QUEUES];
+    struct keyspace *queues = cache->databases[KEYSPACE_QUEUES];
     if (queues->keys == 0)
         return false;
-    uint16_t slot = keyspace_slot_of_key(hot, queues, CATALOG_MOVING_KEY);
-    return hot_find(hot, queues, hot_key_order(hot, slot, CATALOG_MOVING_KEY), CATALOG_MOVING_KEY,
-                    HOT_HEAD, &object) != HOT_MISSING;
+    uint16_t slot = keyspace_slot_of_key(cache, queues, QUEUE_DIRECTORY_MOVING_KEY);
+    return cache_find(cache, queues, cache_key_order(cache, slot, QUEUE_DIRECTORY_MOVING_KEY),
+                      QUEUE_DIRECTORY_MOVING_KEY, CACHE_HEAD, &object) != CACHE_MISSING;
 }
 
 static struct request *begin_step(struct service_job *job, struct exec *exec)
@@ -36,7 +36,7 @@ static struct request *begin_step(struct service_job *job, struct exec *exec)
     struct bytes answer;
     enum service_job_result result = service_job_poll(job, exec, false, &answer);
     if (result == SERVICE_JOB_ANSWERED && driver->sources.count == 0)
-        catalog_decode_page(answer, &driver->sources);
+        queue_directory_decode_page(answer, &driver->sources);
     bool has_next = driver->next < driver->sources.count;
     if (result == SERVICE_JOB_PENDING || (!has_next && exec->now.boot_us < driver->due_us) ||
         is_paused || !leader_may_change_shard(es))
@@ -49,9 +49,10 @@ static struct request *begin_step(struct service_job *job, struct exec *exec)
     }
     driver->due_us = exec->now.boot_us + ROUND_PERIOD_US;
     driver->next = driver->sources.count = 0;
-    if (!may_have_running_tasks(es->hot))
+    if (!may_have_running_tasks(es->cache))
         return NULL;
-    return service_job_query(job, exec, &catalog_page_query, CATALOG_MOVING_KEY, (struct bytes){0});
+    return service_job_query(job, exec, &queue_directory_page_query, QUEUE_DIRECTORY_MOVING_KEY,
+                             (struct bytes){0});
 }
 
 static void free_driver(struct service_job *job)

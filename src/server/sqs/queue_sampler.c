@@ -31,8 +31,8 @@ struct queue_sampler {
     const struct exec *exec;
     uint64_t due_us; /* of the next step, in microseconds since boot */
     struct round shown, growing;
-    struct catalog_page page; /* no names: the job lists those above `last` */
-    int next;                 /* the queue in the page that the job reads */
+    struct queue_directory_page page; /* no names: the job lists those above `last` */
+    int next;                         /* the queue in the page that the job reads */
     struct sqs_name last;
 };
 
@@ -67,14 +67,14 @@ static void use_names(struct queue_sampler *sampler, const struct bytes *answer,
 {
     struct round *round = &sampler->growing;
     if (answer != NULL)
-        catalog_decode_page(*answer, &sampler->page);
+        queue_directory_decode_page(*answer, &sampler->page);
     else
         clear_round(round);
     if (sampler->page.count == 0)
         end_round(sampler, now_us + ROUND_PAUSE_US);
     else
-        round->queues = mem_realloc(round->queues,
-                                    (round->count + CATALOG_PAGE_NAMES) * sizeof(round->queues[0]));
+        round->queues = mem_realloc(round->queues, (round->count + QUEUE_DIRECTORY_PAGE_NAMES) *
+                                                       sizeof(round->queues[0]));
 }
 
 /* A queue whose shard does not answer is left out. */
@@ -110,13 +110,13 @@ static struct request *begin_step(struct service_job *job, struct exec *exec)
     if (now_us < sampler->due_us || (exec_leads(es) && !leader_may_change_shard(es)))
         return NULL;
     if (!exec_leads(es) ||
-        (es->hot->databases[KEYSPACE_QUEUES]->keys == 0 && sampler->shown.count == 0)) {
+        (es->cache->databases[KEYSPACE_QUEUES]->keys == 0 && sampler->shown.count == 0)) {
         clear_round(&sampler->growing);
         end_round(sampler, now_us + BURST_PAUSE_US);
         return NULL;
     }
     if (sampler->page.count == 0)
-        return service_job_query(job, exec, &catalog_page_query, CATALOG_QUEUES_KEY,
+        return service_job_query(job, exec, &queue_directory_page_query, QUEUE_DIRECTORY_QUEUES_KEY,
                                  sqs_name_bytes(&sampler->last));
     return service_job_query(job, exec, &sqs_depths_query,
                              sqs_name_bytes(&sampler->page.names[sampler->next]), none);

@@ -7,7 +7,7 @@
 /* A zeroed struct is valid. */
 struct archive_user {
     uint64_t ready_index; /* the applied index when the archive became ready; 0: it is not */
-    bool is_durable;      /* no power cut can take the record of this reader any more */
+    bool is_durable;      /* no power cut can take the catalog entry of this reader any more */
     struct buf digests;   /* a le64 for each log index */
 };
 

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "ops/bulkload/builder.h"
+#include "ops/bulkload/bulk_loader.h"
 #include "kv_memory.h"
 #include "raft/group/internal.h"
 
@@ -18,7 +18,7 @@ static bool build(struct machine *machine, bool is_interrupted)
 {
     static const uint8_t text[200] = {1};
     machine_enter(machine);
-    struct builder *builder = builder_new(&(struct builder_options){
+    struct bulk_loader *loader = bulk_loader_new(&(struct bulk_loader_options){
         .disk = machine->disk,
         .dir = machine->dir,
         .shards = 1,
@@ -28,12 +28,13 @@ static bool build(struct machine *machine, bool is_interrupted)
         .report_progress = is_interrupted ? interrupt : NULL,
     });
     for (int i = 0; i < KEYS; i++)
-        (void)builder_add_piece(builder, &(struct builder_piece){.key = bytes_of(&i, sizeof(i)),
-                                                                 .text = {text, sizeof(text)},
-                                                                 .is_first = true,
-                                                                 .is_last = true});
-    bool is_complete = builder_finish(builder);
-    builder_free(builder);
+        (void)bulk_loader_add_piece(loader,
+                                    &(struct bulk_loader_piece){.key = bytes_of(&i, sizeof(i)),
+                                                                .text = {text, sizeof(text)},
+                                                                .is_first = true,
+                                                                .is_last = true});
+    bool is_complete = bulk_loader_finish(loader);
+    bulk_loader_free(loader);
     machine_enter(NULL);
     return is_complete;
 }

@@ -1,5 +1,5 @@
-/* Builds a data directory (ops/bulkload/builder.h) and starts a node with it, on a machine that may
- * stop at any step. */
+/* Builds a data directory (ops/bulkload/bulk_loader.h) and starts a node with it, on a machine that
+ * may stop at any step. */
 #pragma once
 
 #include "box.h"

@@ -40,8 +40,9 @@ static bool is_as_foretold(const struct foretold *foretold, const struct shard_s
         return is->start == SHARD_START_FRESH;
     return is->start == was->start && is->start_applied == was->start_applied &&
            is->start_replayed == was->start_replayed && is->term == was->term &&
-           is->applied == was->applied && is->flushed == was->flushed && is->mark == was->mark &&
-           is->base == was->base && is->last == was->last;
+           is->applied == was->applied && is->flushed == was->flushed &&
+           is->logged_flushed == was->logged_flushed && is->base == was->base &&
+           is->last == was->last;
 }
 
 void foretold_compare(const struct foretold *foretold, const struct machine *machine, char *out,
@@ -57,8 +58,8 @@ void foretold_compare(const struct foretold *foretold, const struct machine *mac
     struct shard_status is = shard_status(node_shard(machine->node, 0));
     bool has_rows = is.start != SHARD_START_ROWS_LOST;
     if (!foretold->starts || foretold->is_consistent != has_rows || !is_as_foretold(foretold, &is))
-        (void)snprintf(out, size,
-                       "%s, applied %llu, mark %llu, last %llu; quoin-admin inspect reported: %s",
-                       shard_start_text(is.start), (unsigned long long)is.applied,
-                       (unsigned long long)is.mark, (unsigned long long)is.last, foretold->verdict);
+        (void)snprintf(
+            out, size, "%s, applied %llu, mark %llu, last %llu; quoin-admin inspect reported: %s",
+            shard_start_text(is.start), (unsigned long long)is.applied,
+            (unsigned long long)is.logged_flushed, (unsigned long long)is.last, foretold->verdict);
 }

@@ -45,20 +45,20 @@ static const char *judge_flush(const struct shard *shard)
     return NULL;
 }
 
-/* L3: flushed >= mark >= base, each durable before the next. */
-static const char *judge_mark(const struct shard *shard)
+/* L3: flushed >= logged_flushed >= base, each durable before the next. */
+static const char *judge_flushed_index(const struct shard *shard)
 {
-    if (shard->compaction.marking.index > shard->fsm.store->flushed.index)
-        return "L3: the snapshot mark is above the flushed index";
-    return shard->compaction.marking.index <= shard->compaction.mark.index
-               ? "L3: the snapshot mark does not increase"
+    if (shard->compaction.next_flushed.index > shard->fsm.store->flushed.index)
+        return "L3: the logged flushed index is above the flushed index";
+    return shard->compaction.next_flushed.index <= shard->compaction.logged_flushed.index
+               ? "L3: the logged flushed index does not increase"
                : NULL;
 }
 
 static const char *judge_base(const struct shard *shard)
 {
     return wal_synced_batch(shard->wal) < shard->compaction.batch
-               ? "L3: the log is compacted before the mark is durable"
+               ? "L3: the log is compacted before the logged flushed index is durable"
                : NULL;
 }
 
@@ -81,8 +81,8 @@ static const char *judge(const struct shard *shard, enum durable_step step)
 {
     if (step == DURABLE_STEP_flush_written)
         return judge_flush(shard);
-    if (step == DURABLE_STEP_mark_put)
-        return judge_mark(shard);
+    if (step == DURABLE_STEP_flushed_index_put)
+        return judge_flushed_index(shard);
     if (step == DURABLE_STEP_base_put)
         return judge_base(shard);
     if (step == DURABLE_STEP_base_noted)
@@ -355,11 +355,12 @@ const char *machine_check(const struct machine *machine)
     if (machine->broken != NULL)
         return machine->broken;
     struct shard_status s = shard_status(node_shard(machine->node, 0));
-    /* If the rows are lost, the flushed index is below the mark until a snapshot is installed
-     * (L4). */
+    /* If the rows are lost, the flushed index is below the logged flushed index until a snapshot is
+     * installed (L4). */
     bool has_rows = !shard_has_lost_rows(node_shard(machine->node, 0));
-    if (s.base > s.mark || (has_rows && s.mark > s.flushed) || s.flushed > s.applied)
-        return "L3: base, mark, flushed, applied are out of order";
+    if (s.base > s.logged_flushed || (has_rows && s.logged_flushed > s.flushed) ||
+        s.flushed > s.applied)
+        return "L3: base, logged_flushed, flushed, applied are out of order";
     if (s.applied > s.commit || s.commit > s.last)
         return "L6: applied, commit, last are out of order";
     return NULL;

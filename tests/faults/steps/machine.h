@@ -28,14 +28,14 @@ struct plan {
     enum sim_crash crash; /* what happens to unsynced data in the crash */
 };
 
-/* The sizes of value files; small, so that short runs fill and delete some. */
+/* The sizes of blob files; small, so that short runs fill and delete some. */
 extern const struct kv_values_options machine_value_options;
 
 struct machine {
     uint64_t node_id;
     char dir[64]; /* the data directory; on the real disk it contains only LOCK */
     struct disk *disk;
-    struct kv_env *values; /* puts value files over `kv`, and opens the databases of the node */
+    struct kv_env *values; /* puts blob files over `kv`, and opens the databases of the node */
     struct kv_env *kv;
     struct config config;
     struct log log;
@@ -92,6 +92,6 @@ void machine_run_jobs(struct machine *machine);
 /* Runs one turn. Returns false if the node has failed or the machine has stopped. */
 MUST_USE bool machine_turn(struct machine *machine);
 
-/* Checks the order of the indexes base, mark, flushed, applied, commit and last. Call it between
- * turns. Returns the violation, or NULL. */
+/* Checks the order of the indexes base, logged_flushed, flushed, applied, commit and last. Call it
+ * between turns. Returns the violation, or NULL. */
 const char *machine_check(const struct machine *machine);

@@ -12,7 +12,8 @@ _Static_assert((int)AIMER_SHARDS_MAX >= (int)CLUSTER_SHARDS_MAX, "a place for ea
 enum {
     FAULT_US_MAX = 2500000,
     PAUSE_US_MAX = 1500000,
-    GENTLE_US_MAX = 800000, /* of a fault or a pause; a silent part sends a query in 300 ms */
+    /* Of a fault or a pause; a silent participant sends a query in 300 ms. */
+    GENTLE_US_MAX = 800000,
     PATIENCE_US = 1000000,
     IDLE_US = 20000,
 };
@@ -31,8 +32,9 @@ enum aimed_fault {
 
 static void draw_aim(struct aimer *aimer, struct prng *prng, uint64_t next_at_us)
 {
-    static const enum aimer_aim aims[] = {AIMER_LOCK, AIMER_IDLE_PART, AIMER_IDLE_PART,
-                                          AIMER_ROW,  AIMER_ROW,       AIMER_ROW};
+    static const enum aimer_aim aims[] = {
+        AIMER_LOCK, AIMER_IDLE_PARTICIPANT, AIMER_IDLE_PARTICIPANT, AIMER_ROW, AIMER_ROW,
+        AIMER_ROW};
     aimer->next_at_us = next_at_us;
     aimer->aim = aims[prng_below(prng, COUNT_OF(aims))];
     aimer->row_kind = prng_below(prng, 3) == 0 ? ROW_KIND_DECISION : ROW_KIND_PREPARED;
@@ -63,8 +65,8 @@ static bool has_row(const struct aimer *aimer, const struct entry *entry)
 /* Returns whether the leader has taken the step since the last call. */
 static bool takes_step(struct aimer *aimer, const struct node *node, uint32_t id)
 {
-    if (aimer->aim == AIMER_IDLE_PART)
-        return auditor_finds_idle_part(node, id, IDLE_US);
+    if (aimer->aim == AIMER_IDLE_PARTICIPANT)
+        return auditor_finds_idle_participant(node, id, IDLE_US);
     struct shard *shard = node_shard(node, id);
     uint64_t before = aimer->seen[id];
     aimer->seen[id] = aimer->aim == AIMER_LOCK ? auditor_count_locks(node, id)
@@ -103,7 +105,7 @@ static void strike(struct cluster *cluster, enum aimed_fault fault, uint32_t sha
         break;
     case AIMED_DELAY_COMMITS:
         wires_stall(&cluster->wires, node, PEERS_APPEND, us);
-        if (prng_below(prng, 2) == 0) /* The prepared parts send queries meanwhile. */
+        if (prng_below(prng, 2) == 0) /* The prepared participants send queries meanwhile. */
             wires_reset(&cluster->wires, node, PEERS_FORWARD);
         break;
     case AIMED_DELAY_MESSAGES:
@@ -135,8 +137,8 @@ static uint64_t strike_hard(struct cluster *cluster, uint32_t id)
 static uint64_t strike_gently(struct cluster *cluster, enum aimer_aim aim, uint32_t id)
 {
     struct prng *prng = &cluster->modes.prng;
-    uint64_t us = aim == AIMER_IDLE_PART ? 0 : prng_below(prng, GENTLE_US_MAX);
-    if (aim == AIMER_IDLE_PART)
+    uint64_t us = aim == AIMER_IDLE_PARTICIPANT ? 0 : prng_below(prng, GENTLE_US_MAX);
+    if (aim == AIMER_IDLE_PARTICIPANT)
         strike(cluster, AIMED_TRANSFER, id, us);
     else if (aim == AIMER_ROW && prng_below(prng, 3) == 0)
         strike(cluster, AIMED_DELAY_COMMITS, id, us);

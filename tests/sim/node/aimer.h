@@ -12,9 +12,9 @@ struct cluster;
 enum { AIMER_SHARDS_MAX = 3 };
 
 enum aimer_aim {
-    AIMER_LOCK,      /* A leader grants a lock. */
-    AIMER_IDLE_PART, /* A part waits for its next step or for PREPARE. */
-    AIMER_ROW,       /* A leader proposes or applies an entry that puts or deletes a row. */
+    AIMER_LOCK,             /* A leader grants a lock. */
+    AIMER_IDLE_PARTICIPANT, /* A participant waits for its next step or for PREPARE. */
+    AIMER_ROW,              /* A leader proposes or applies an entry that puts or deletes a row. */
 };
 
 struct aimer {

@@ -4,7 +4,7 @@
 #include "base/codec/row_key.h"
 #include "base/codec/rows.h"
 #include "base/codec/txn_rows.h"
-#include "exec/participant/part.h"
+#include "exec/participant/participant.h"
 #include "exec/participant/step.h"
 #include "exec/state/state.h"
 #include "node/internal.h"
@@ -13,7 +13,7 @@ struct audited_row {
     struct txn_id id;
     uint32_t shard; /* The row is a D row if this is id.shard, and otherwise a P row. */
     uint64_t index, put_us, deleted_us;
-    uint64_t part_indexes[CLUSTER_SHARDS_MAX]; /* of a D row; 0: the shard has no P row */
+    uint64_t participant_indexes[CLUSTER_SHARDS_MAX]; /* of a D row; 0: the shard has no P row */
 };
 
 void auditor_fini(struct auditor *auditor)
@@ -68,7 +68,7 @@ void auditor_note_entry(struct auditor *auditor, struct cluster *cluster, uint32
         if (earlier != NULL && earlier->deleted_us == 0)
             earlier->deleted_us = noted.put_us;
         while (is_decision && txn_position_next(&row.value, &position))
-            noted.part_indexes[position.shard % CLUSTER_SHARDS_MAX] = position.index;
+            noted.participant_indexes[position.shard % CLUSTER_SHARDS_MAX] = position.index;
         if (row.op != ROW_DELETE)
             buf_append(&auditor->rows, bytes_of(&noted, sizeof(noted)));
     }
@@ -77,11 +77,12 @@ void auditor_note_entry(struct auditor *auditor, struct cluster *cluster, uint32
 static void check_part(const struct auditor *auditor, struct cluster *cluster,
                        const struct audited_row *decision, uint32_t shard)
 {
-    const struct audited_row *part = find_row(auditor, decision->id, shard);
-    if ((part == NULL ? 0 : part->index) != decision->part_indexes[shard])
+    const struct audited_row *participant = find_row(auditor, decision->id, shard);
+    if ((participant == NULL ? 0 : participant->index) != decision->participant_indexes[shard])
         report(cluster, decision->id, shard, "the D row does not name the entry with the P row");
-    if (part != NULL && (part->put_us >= decision->put_us || decision->put_us >= part->deleted_us ||
-                         part->deleted_us >= decision->deleted_us))
+    if (participant != NULL &&
+        (participant->put_us >= decision->put_us || decision->put_us >= participant->deleted_us ||
+         participant->deleted_us >= decision->deleted_us))
         report(cluster, decision->id, shard, "the times of the entries do not increase (L15)");
 }
 
@@ -96,33 +97,33 @@ void auditor_check(const struct auditor *auditor, struct cluster *cluster)
     }
 }
 
-/* ---- the parts in memory ---- */
+/* ---- the participants in memory ---- */
 
 struct lock_wait {
     struct txn_id waiter, holder;
     uint32_t shard;
 };
 
-/* The parts of an attempt that has ended keep their locks until the abort arrives. */
+/* The participants of an attempt that has ended keep their locks until the abort arrives. */
 static bool is_running(const struct cluster *cluster, struct txn_id id)
 {
     for (int i = 0; i < cluster->node_count; i++) {
         if (!cluster->nodes[i].is_running)
             continue;
-        const struct parts *parts = cluster->nodes[i].world.node->exec->txn_parts;
-        if (parts->coordinators.is_running(parts->coordinators.ctx, id))
+        const struct participants *participants = cluster->nodes[i].world.node->exec->participants;
+        if (participants->coordinators.is_running(participants->coordinators.ctx, id))
             return true;
     }
     return false;
 }
 
-static void append_waits_of(const struct part *waiter, struct buf *waits)
+static void append_waits_of(const struct participant *waiter, struct buf *waits)
 {
-    const struct list *all = &waiter->parts->all;
+    const struct list *all = &waiter->participants->all;
     for (const struct list *at = all->next; at != all; at = at->next) {
-        const struct part *holder = CONTAINER_OF(at, struct part, link);
-        const struct lock_wait wait = {waiter->id, holder->id, shard_of_part(waiter)->id};
-        if (shard_of_part(holder) == shard_of_part(waiter) &&
+        const struct participant *holder = CONTAINER_OF(at, struct participant, link);
+        const struct lock_wait wait = {waiter->id, holder->id, shard_of_participant(waiter)->id};
+        if (shard_of_participant(holder) == shard_of_participant(waiter) &&
             locks_is_delayed_by(&waiter->locks.owner, &holder->locks.owner))
             buf_append(waits, bytes_of(&wait, sizeof(wait)));
     }
@@ -130,11 +131,11 @@ static void append_waits_of(const struct part *waiter, struct buf *waits)
 
 static void append_waits(const struct cluster *cluster, const struct node *node, struct buf *waits)
 {
-    const struct list *all = &node->exec->txn_parts->all;
+    const struct list *all = &node->exec->participants->all;
     for (const struct list *at = all->next; at != all; at = at->next) {
-        const struct part *part = CONTAINER_OF(at, struct part, link);
-        if (part->locks.waiting != NULL && is_running(cluster, part->id))
-            append_waits_of(part, waits);
+        const struct participant *participant = CONTAINER_OF(at, struct participant, link);
+        if (participant->locks.waiting != NULL && is_running(cluster, participant->id))
+            append_waits_of(participant, waits);
     }
 }
 
@@ -170,29 +171,29 @@ void auditor_check_waits(struct cluster *cluster)
     buf_free(&all);
 }
 
-bool auditor_finds_idle_part(const struct node *node, uint32_t shard, uint64_t us)
+bool auditor_finds_idle_participant(const struct node *node, uint32_t shard, uint64_t us)
 {
-    const struct list *all = &node->exec->txn_parts->all;
+    const struct list *all = &node->exec->participants->all;
     for (const struct list *at = all->next; at != all; at = at->next) {
-        const struct part *part = CONTAINER_OF(at, struct part, link);
-        if (shard_of_part(part)->id == shard && part->id.shard != shard &&
-            part->state == PART_ACTIVE && !step_is_open(part->step) &&
-            part->active_us + us <= node->exec->now.boot_us)
+        const struct participant *participant = CONTAINER_OF(at, struct participant, link);
+        if (shard_of_participant(participant)->id == shard && participant->id.shard != shard &&
+            participant->state == PARTICIPANT_ACTIVE && !step_is_open(participant->step) &&
+            participant->active_us + us <= node->exec->now.boot_us)
             return true;
     }
     return false;
 }
 
-bool auditor_finds_whole_part(const struct cluster *cluster, uint32_t shard)
+bool auditor_finds_whole_participant(const struct cluster *cluster, uint32_t shard)
 {
     int leader = cluster_leader(cluster, shard);
     if (leader < 0)
         return false;
-    const struct list *all = &cluster->nodes[leader].world.node->exec->txn_parts->all;
+    const struct list *all = &cluster->nodes[leader].world.node->exec->participants->all;
     for (const struct list *at = all->next; at != all; at = at->next) {
-        const struct part *part = CONTAINER_OF(at, struct part, link);
-        if (shard_of_part(part)->id == shard && part->held.is_whole &&
-            is_running(cluster, part->id))
+        const struct participant *participant = CONTAINER_OF(at, struct participant, link);
+        if (shard_of_participant(participant)->id == shard && participant->held.is_whole &&
+            is_running(cluster, participant->id))
             return true;
     }
     return false;
@@ -213,8 +214,8 @@ bool auditor_finds_no_transaction(const struct cluster *cluster)
             is_member &= cluster_is_member(cluster, id, i);
         for (uint32_t id = 0; is_member && id < cluster->shards; id++) {
             const struct exec *exec = node->world.node->exec;
-            struct parts_counts counts = parts_count(exec->txn_parts);
-            if (counts.parts + counts.decisions + counts.locks > 0 ||
+            struct participants_counts counts = participants_count(exec->participants);
+            if (counts.participants + counts.decisions + counts.locks > 0 ||
                 !locks_are_idle(exec->shards[id].locks.table))
                 return false;
         }

@@ -5,7 +5,7 @@
  *   - The times of a P row, the decision, the finish and the deletion of the D row increase (L15).
  *   - No row is written twice.
  *
- * It also examines the parts in the memory of the nodes. */
+ * It also examines the participants in the memory of the nodes. */
 #pragma once
 
 #include "base/util/buf.h"
@@ -29,12 +29,13 @@ void auditor_check(const struct auditor *auditor, struct cluster *cluster);
  * such a deadlock with an error that clients must accept in most runs. Call in each step. */
 void auditor_check_waits(struct cluster *cluster);
 
-/* Returns whether the node has a part in the shard that has waited this long for its next message,
- * is not prepared, and is not the part in the first shard. */
-bool auditor_finds_idle_part(const struct node *node, uint32_t shard, uint64_t us);
+/* Returns whether the node has a participant in the shard that has waited this long for its next
+ * message, is not prepared, and is not the participant in the first shard. */
+bool auditor_finds_idle_participant(const struct node *node, uint32_t shard, uint64_t us);
 /* Returns whether a running transaction holds or awaits the lock of the whole shard. */
-bool auditor_finds_whole_part(const struct cluster *cluster, uint32_t shard);
+bool auditor_finds_whole_participant(const struct cluster *cluster, uint32_t shard);
 /* Returns the number of key locks that the node has in the shard. */
 uint64_t auditor_count_locks(const struct node *node, uint32_t shard);
-/* Returns whether no member has a part, a decision, a lock or a request that waits for one. */
+/* Returns whether no member has a participant, a decision, a lock or a request that waits for
+ * one. */
 bool auditor_finds_no_transaction(const struct cluster *cluster);

@@ -17,7 +17,7 @@ bool bystander_init(struct bystander *bystander, struct cluster *cluster)
 
 void bystander_hang_up(struct bystander *bystander, int node)
 {
-    if (bystander->talk.home != node)
+    if (bystander->talk.origin != node)
         return;
     talk_hang_up(&bystander->talk);
     bystander->sent_us = 0;
@@ -54,7 +54,7 @@ void bystander_step(struct bystander *bystander, struct cluster *cluster)
     if (!bystander->is_drawn || cluster->is_quiet)
         return;
     if (!leaders_are_apart(bystander, cluster)) {
-        bystander_hang_up(bystander, bystander->talk.home);
+        bystander_hang_up(bystander, bystander->talk.origin);
         if (cluster->now_us > bystander->until_us && prng_chance(prng, TRANSFER_CHANCE))
             cluster_transfer(cluster, bystander->shard);
         return;

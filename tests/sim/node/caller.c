@@ -51,15 +51,15 @@ void caller_hang_up(struct caller *caller)
 static void connect_somewhere(struct caller *caller)
 {
     struct cluster *cluster = caller->cluster;
-    int home = caller->moved_to;
-    if (home < 0 || prng_chance(&caller->prng, caller->options.go_wrong))
-        home = (int)prng_below(&caller->prng, (uint64_t)cluster->node_count);
+    int origin = caller->moved_to;
+    if (origin < 0 || prng_chance(&caller->prng, caller->options.go_wrong))
+        origin = (int)prng_below(&caller->prng, (uint64_t)cluster->node_count);
     caller->moved_to = -1;
-    if (!cluster->nodes[home].is_running)
+    if (!cluster->nodes[origin].is_running)
         return;
-    caller->home = home;
+    caller->origin = origin;
     caller->replied_us = cluster->now_us;
-    caller->client = server_client_new(node_server(cluster->nodes[home].world.node));
+    caller->client = server_client_new(node_server(cluster->nodes[origin].world.node));
 }
 
 /* ---- requests ---- */
@@ -237,7 +237,7 @@ static void judge_last(struct caller *caller, struct caller_due *due, struct byt
     enum fate fate = fate_of(caller, due, reply);
     if (due->kind == DUE_WATCH && due->had_error && caller->moved_to < 0)
         /* It is unknown which keys are watched, so a new connection is needed. */
-        caller->moved_to = caller->home;
+        caller->moved_to = caller->origin;
     history->indeterminate += fate == FATE_UNKNOWN;
     /* A refused repetition says nothing about the earlier request. A transaction or script whose
      * reply contains errors was executed, and another repetition would get the same reply. */
@@ -270,10 +270,10 @@ static void judge_last(struct caller *caller, struct caller_due *due, struct byt
 static void go_elsewhere(struct caller *caller)
 {
     struct cluster *cluster = caller->cluster;
-    if (cluster_is_member(cluster, 0, caller->home) || cluster->node_count == 1)
+    if (cluster_is_member(cluster, 0, caller->origin) || cluster->node_count == 1)
         return;
     int distance = 1 + (int)prng_below(&caller->prng, (uint64_t)cluster->node_count - 1);
-    caller->moved_to = (caller->home + distance) % cluster->node_count;
+    caller->moved_to = (caller->origin + distance) % cluster->node_count;
 }
 
 static void judge(struct caller *caller, struct bytes reply)
@@ -328,7 +328,7 @@ static void check_progress(struct caller *caller, uint64_t step_us)
     uint64_t begin_us = due->since_us > caller->replied_us ? due->since_us : caller->replied_us;
     uint32_t shard = thing_shard(thing_of(caller, due->thing), cluster->shards);
     if (cluster->now_us - begin_us > (uint64_t)due->act.timeout_ms * 1000 &&
-        !auditor_finds_whole_part(cluster, shard))
+        !auditor_finds_whole_participant(cluster, shard))
         due->late_us += step_us;
     if (due->late_us > LATE_US_MAX)
         wrong(caller, due, BYTES_LITERAL("nothing, although all nodes work"));

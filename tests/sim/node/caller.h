@@ -42,7 +42,7 @@ struct caller {
     struct caller_options options;
     struct prng prng;
     struct session *client; /* NULL: not connected */
-    int home;               /* position of the node */
+    int origin;             /* position of the node */
     int moved_to;           /* the node to which the client connects next; -1: any node */
     struct buf unsent, received;
     struct caller_due due[CALLER_DEPTH_MAX];

@@ -308,7 +308,7 @@ static void draw_size(struct cluster *cluster, enum mode mode)
         cluster->shards = CLUSTER_SHARDS_MAX;
     if (cluster->is_gentle)
         cluster->founders = 3;
-    if (NODE_MUTANT(runs_delay_earlier_writes))
+    if (NODE_MUTANT(tasks_delay_earlier_writes))
         cluster->founders = 1;
     cluster->node_count = cluster->founders;
 }
@@ -417,7 +417,7 @@ void cluster_crash(struct cluster *cluster, int at, bool loses)
 {
     struct cluster_node *node = &cluster->nodes[at];
     for (int i = 0; i < cluster->caller_count; i++) {
-        if (cluster->callers[i].client != NULL && cluster->callers[i].home == at)
+        if (cluster->callers[i].client != NULL && cluster->callers[i].origin == at)
             caller_hang_up(&cluster->callers[i]);
     }
     pipeliner_hang_up(cluster, at);
@@ -641,7 +641,7 @@ static void trace_shards(const struct cluster *cluster)
                           "node %d shard %u: term %llu base %llu mark %llu flushed %llu applied "
                           "%llu commit %llu last %llu%s%s",
                           i + 1, id, (unsigned long long)s.term, (unsigned long long)s.base,
-                          (unsigned long long)s.mark, (unsigned long long)s.flushed,
+                          (unsigned long long)s.logged_flushed, (unsigned long long)s.flushed,
                           (unsigned long long)s.applied, (unsigned long long)s.commit,
                           (unsigned long long)s.last, shard_may_execute(shard) ? " serves" : "",
                           shard_has_lost_rows(shard) ? " lost rows" : "");
@@ -654,7 +654,7 @@ static void trace_callers(const struct cluster *cluster)
     for (int i = 0; i < cluster->caller_count; i++) {
         const struct caller *caller = &cluster->callers[i];
         cluster_trace(cluster, "caller %d: %s node %d, %u answers due, is sent to node %d", i,
-                      caller->client == NULL ? "was last at" : "at", caller->home + 1,
+                      caller->client == NULL ? "was last at" : "at", caller->origin + 1,
                       caller->due_count, caller->moved_to + 1);
     }
 }

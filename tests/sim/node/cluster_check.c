@@ -188,12 +188,13 @@ static void check_durable(struct cluster *cluster, int node, uint32_t id)
         cluster_violation(cluster, "shard %u: node %d: applied %llu, commit %llu, last %llu", id,
                           node + 1, (unsigned long long)s.applied, (unsigned long long)s.commit,
                           (unsigned long long)s.last);
-    if (s.base > s.mark || s.mark > s.flushed || s.flushed > s.applied)
+    if (s.base > s.logged_flushed || s.logged_flushed > s.flushed || s.flushed > s.applied)
         cluster_violation(cluster,
                           "L3: shard %u: node %d: base %llu, mark %llu, flushed %llu, "
                           "applied %llu",
-                          id, node + 1, (unsigned long long)s.base, (unsigned long long)s.mark,
-                          (unsigned long long)s.flushed, (unsigned long long)s.applied);
+                          id, node + 1, (unsigned long long)s.base,
+                          (unsigned long long)s.logged_flushed, (unsigned long long)s.flushed,
+                          (unsigned long long)s.applied);
     if (!is_installed && flushed.applied_index > raft_stored_index(shard->raft) &&
         cluster->nodes[node].world.options.appendfsync == CONFIG_FSYNC_ALWAYS)
         cluster_violation(
@@ -290,7 +291,7 @@ uint64_t cluster_blocked_requests(const struct cluster *cluster)
     return count;
 }
 
-static bool is_record(struct bytes key)
+static bool is_catalog_row(struct bytes key)
 {
     return key.size > 1 && key.data[1] == 'r';
 }
@@ -310,7 +311,7 @@ static bool digest_rows(const struct shard *shard, uint64_t *digest)
          kv->ops->next(rows)) {
         has_garbage |= key.data[0] == ROW_KIND_SWEEP || key.data[0] == ROW_KIND_PREPARED ||
                        key.data[0] == ROW_KIND_DECISION;
-        bool is_shared = bytes_equal(key, BYTES_LITERAL("Mdatabases")) || is_record(key);
+        bool is_shared = bytes_equal(key, BYTES_LITERAL("Mdatabases")) || is_catalog_row(key);
         if (key.data[0] == ROW_KIND_META && !is_shared)
             continue;
         *digest = hash_bytes(key, *digest);

@@ -29,7 +29,7 @@ struct cutter_result {
 /* A hash of everything in a dataset, computed one row at a time. */
 struct digest {
     struct dataset *walk;
-    int database; /* -1: the records; above KEYSPACE_TOKENS: the digest is complete */
+    int database; /* -1: the catalog; above KEYSPACE_TOKENS: the digest is complete */
     bool is_in_key;
     uint64_t value;
 };
@@ -62,15 +62,16 @@ static void begin_next_database(struct digest *digest)
 
 static void add_next_row(struct digest *digest)
 {
-    struct dataset_record record;
+    struct dataset_catalog_entry catalog_entry;
     struct dataset_key key;
     struct bytes element, value;
     if (digest->is_in_key) {
         digest->is_in_key = dataset_next_element(digest->walk, &element, &value) == ROW_STEP_ROW;
         if (digest->is_in_key)
             mix(digest, element, value);
-    } else if (digest->database < 0 && dataset_next_record(digest->walk, &record) == ROW_STEP_ROW) {
-        mix(digest, record.name, record.data);
+    } else if (digest->database < 0 &&
+               dataset_next_catalog_entry(digest->walk, &catalog_entry) == ROW_STEP_ROW) {
+        mix(digest, catalog_entry.name, catalog_entry.data);
     } else if (digest->database >= 0 && dataset_next_key(digest->walk, &key) == ROW_STEP_ROW) {
         mix(digest, key.name, key.row_value);
         digest->is_in_key = true;

@@ -1,7 +1,7 @@
 /* Takes cuts (ops/cut/cut.h) on all nodes while the faults happen, and reads each one in many
  * small jobs. At the end of the run, each complete cut is compared with the committed log:
  *
- *   - Its records, counts, keys and elements are the fold of the entries up to its time.
+ *   - Its catalog entries, counts, keys and elements are the fold of the entries up to its time.
  *   - These entries are exactly those up to its log index in each shard.
  *   - It has every entry that any node had applied when it began. */
 #pragma once

@@ -9,7 +9,7 @@
 #include "base/codec/txn_history.h"
 #include "ops/dataset/settle.h"
 #include "exec/state/change_stream.h"
-#include "data/keyspace/hot.h"
+#include "data/keyspace/cache.h"
 #include "node/internal.h"
 #include "rows_in_memory.h"
 
@@ -128,18 +128,18 @@ static void check_part(const struct moment *moment, uint32_t shard, struct txn_i
     settled_free(settled);
 }
 
-static void check_parts(const struct moment *moment, uint32_t shard)
+static void check_participants(const struct moment *moment, uint32_t shard)
 {
     struct row_cursor *cursor = row_cursor_new(moment->sources[shard]);
     struct bytes key, value;
     row_cursor_seek(cursor, BYTES_LITERAL("P"), BYTES_LITERAL("Q"));
     while (row_cursor_next(cursor, &key, &value) == ROW_STEP_ROW) {
         struct txn_id id;
-        struct txn_prepared part;
-        bool is_valid =
-            txn_row_key_decode(key, ROW_KIND_PREPARED, &id) && txn_prepared_decode(value, &part);
+        struct txn_prepared prepared;
+        bool is_valid = txn_row_key_decode(key, ROW_KIND_PREPARED, &id) &&
+                        txn_prepared_decode(value, &prepared);
         ASSERT(is_valid);
-        check_part(moment, shard, id, part.rows);
+        check_part(moment, shard, id, prepared.rows);
     }
     row_cursor_free(cursor);
 }
@@ -169,7 +169,7 @@ void historian_check(struct historian *historian, struct cluster *cluster)
             continue;
         moment.end = &entries[i + 1];
         for (uint32_t id = 0; id < cluster->shards && has_change; id++)
-            check_parts(&moment, id);
+            check_participants(&moment, id);
         has_change = false;
     }
     for (uint32_t id = 0; id < CLUSTER_SHARDS_MAX; id++)

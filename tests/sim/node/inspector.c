@@ -37,7 +37,7 @@ static void hang_up(struct inspector *inspector)
 void inspectors_hang_up(struct inspectors *inspectors, int node)
 {
     for (int i = 0; i < INSPECTORS; i++) {
-        if (inspectors->all[i].talk.home == node)
+        if (inspectors->all[i].talk.origin == node)
             hang_up(&inspectors->all[i]);
     }
 }
@@ -161,7 +161,7 @@ static bool receive(struct inspectors *inspectors, int at, struct cluster *clust
     struct bytes reply;
     while (talk_next_reply(&inspector->talk, &reply)) {
         inspector->is_waiting = false;
-        cluster_trace(cluster, "node %d: inspector %d gets %.*s", inspector->talk.home + 1, at,
+        cluster_trace(cluster, "node %d: inspector %d gets %.*s", inspector->talk.origin + 1, at,
                       (int)reply.size - 2, reply.data);
         check_reply(inspectors, at, cluster, reply);
         if (reply_starts(reply, "-CLUSTERDOWN "))

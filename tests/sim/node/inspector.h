@@ -1,6 +1,6 @@
 /* Clients that check each reply at once, with keys of their own in each shard. Their scripts read
- * or write, and then make many round trips to one shard. Meanwhile the other parts are idle, and
- * their leaders may change. Three inspectors use keys to which every write gives the same new
+ * or write, and then make many round trips to one shard. Meanwhile the other participants are idle,
+ * and their leaders may change. Three inspectors use keys to which every write gives the same new
  * value. The others increment and read counters.
  *
  *   - Each read finds the same value in all equal keys (L13). A lost part of a write breaks this

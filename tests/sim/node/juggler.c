@@ -58,7 +58,7 @@ static void hang_up(struct juggler *juggler)
 void jugglers_hang_up(struct jugglers *jugglers, int node)
 {
     for (int i = 0; i < JUGGLERS; i++) {
-        if (jugglers->all[i].talk.home == node)
+        if (jugglers->all[i].talk.origin == node)
             hang_up(&jugglers->all[i]);
     }
 }

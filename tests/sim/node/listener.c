@@ -7,7 +7,7 @@
 #include "base/util/number.h"
 #include "cluster.h"
 #include "server_view.h"
-#include "router/forward/home_internal.h"
+#include "router/forward/origin_internal.h"
 #include "node/internal.h"
 #include "op.h"
 #include "server/session/session.h"
@@ -83,8 +83,8 @@ static bool is_blocked(const struct node *node, const struct session *client)
 {
     struct forward_received request;
     if (server_view_awaited_number(client) != 0) {
-        const struct home_request *open =
-            home_find_request(node->home, server_view_awaited_number(client));
+        const struct origin_request *open =
+            origin_find_request(node->origin, server_view_awaited_number(client));
         return open != NULL && !open->has_result &&
                forward_request_decode(buf_bytes(&open->bytes), &request) &&
                request.block_state.size > 0;

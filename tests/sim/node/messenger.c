@@ -320,7 +320,7 @@ void messengers_step(struct messengers *messengers, struct cluster *cluster)
 void messengers_hang_up(struct messengers *messengers, int node)
 {
     for (int i = 0; i < MESSENGERS; i++) {
-        if (messengers->at[i].talk.home == node)
+        if (messengers->at[i].talk.origin == node)
             hang_up(&messengers->at[i]);
     }
 }

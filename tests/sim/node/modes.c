@@ -111,13 +111,14 @@ static void prepare_faults_of_transactions(struct cluster *cluster, uint64_t dra
         remove_random_faults(cluster);
     if (cluster->is_gentle || drawn != 0 || !bystander_init(&modes->bystander, cluster))
         aimer_init(&modes->aimer, &modes->prng, cluster->is_gentle);
-    if (!cluster->is_gentle && drawn == 2) /* Leaders change between two steps of one part. */
+    if (!cluster->is_gentle &&
+        drawn == 2) /* Leaders change between two steps of one participant. */
         cluster->options.transfer = 50000;
 }
 
 static bool has_mutant_of_caches(void)
 {
-    return NODE_MUTANT(txn_reports_lack_positions_of_parts) ||
+    return NODE_MUTANT(txn_reports_lack_positions_of_participants) ||
            NODE_MUTANT(txn_reports_lack_positions_of_gates) ||
            NODE_MUTANT(txn_coordinators_reply_to_caches_at_once);
 }
@@ -207,7 +208,7 @@ void modes_step(struct cluster *cluster)
     for (int i = 0; modes->mode == MODE_REPLICAS && i < MODES_READERS; i++)
         reader_step(&modes->readers[i], cluster);
     for (int i = 0; modes->mode == MODE_REPLICAS && i < MODES_CACHES; i++)
-        cache_step(&modes->caches[i], cluster);
+        client_cache_step(&modes->caches[i], cluster);
     if (modes->mode == MODE_EVICTION)
         repeater_step(&modes->repeater, cluster);
     if (modes->mode == MODE_QUEUES)
@@ -228,14 +229,14 @@ void modes_hang_up(struct cluster *cluster, int node)
 {
     struct modes *modes = &cluster->modes;
     for (int i = 0; i < MODES_READERS; i++) {
-        if (modes->readers[i].talk.home == node)
+        if (modes->readers[i].talk.origin == node)
             reader_hang_up(&modes->readers[i]);
     }
     for (int i = 0; i < MODES_CACHES; i++) {
-        if (modes->caches[i].talk.home == node)
-            cache_hang_up(&modes->caches[i]);
+        if (modes->caches[i].talk.origin == node)
+            client_cache_hang_up(&modes->caches[i]);
     }
-    if (modes->repeater.talk.home == node)
+    if (modes->repeater.talk.origin == node)
         repeater_hang_up(&modes->repeater);
     messengers_hang_up(&modes->messengers, node);
     tellers_hang_up(&modes->tellers, node);

@@ -4,7 +4,7 @@
 
 #include "aimer.h"
 #include "bystander.h"
-#include "cache.h"
+#include "client_cache.h"
 #include "counter.h"
 #include "porter.h"
 #include "historian.h"
@@ -32,7 +32,7 @@ struct modes {
     struct prng prng; /* separate, so that these clients do not change the other random choices */
     struct counter counters[READER_COUNTERS_MAX]; /* one in each shard */
     struct reader readers[MODES_READERS];
-    struct cache caches[MODES_CACHES];
+    struct client_cache caches[MODES_CACHES];
     struct repeater repeater;
     struct messengers messengers;
     struct tellers tellers;

@@ -6,7 +6,7 @@
 #include "cluster.h"
 #include "base/codec/rows.h"
 #include "exec/state/state.h"
-#include "router/forward/home_internal.h"
+#include "router/forward/origin_internal.h"
 #include "node/internal.h"
 #include "op.h"
 #include "server_view.h"
@@ -85,7 +85,7 @@ static bool are_drawn(const struct cluster *cluster, struct prng *prng)
 #ifdef NODE_MUTANTS
     int bug = node_mutant_planted;
     if (bug != NODE_MUTANT_none)
-        return (bug >= NODE_MUTANT_runs_delay_earlier_writes &&
+        return (bug >= NODE_MUTANT_tasks_delay_earlier_writes &&
                 bug <= NODE_MUTANT_shards_reorder_messages) ||
                (bug >= NODE_MUTANT_messages_overtake_writes &&
                 bug <= NODE_MUTANT_waits_ignore_written_shards);
@@ -150,14 +150,14 @@ static void note_disturbances(struct cluster *cluster, int at)
     struct node *node = cluster->nodes[at].world.node;
     if (cluster->node_count == 1)
         return;
-    bool is_disturbed = node->home->last_epoch != pipeliners->all[at].last_epoch ||
+    bool is_disturbed = node->origin->last_epoch != pipeliners->all[at].last_epoch ||
                         cluster->wires.breaks != pipeliners->breaks ||
                         server_view_has_silent_link(node_server(node));
     /* A write that gets INDETERMINATE at a stalled leader may be committed after later ones. */
     for (uint32_t id = 0; id < cluster->shards; id++)
         is_disturbed |=
-            !node->home->shards[id].is_entered || node->exec->shards[id].stall.is_commit;
-    pipeliners->all[at].last_epoch = node->home->last_epoch;
+            !node->origin->shards[id].is_entered || node->exec->shards[id].stall.is_commit;
+    pipeliners->all[at].last_epoch = node->origin->last_epoch;
     pipeliners->breaks = cluster->wires.breaks;
     if (is_disturbed)
         pipeliners->disturbed_step = cluster->steps;

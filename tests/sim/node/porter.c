@@ -21,9 +21,9 @@ static void start_again(struct porters *porters)
 
 void porters_hang_up(struct porters *porters, int node)
 {
-    bool is_hit = porters->sender.talk.home == node;
+    bool is_hit = porters->sender.talk.origin == node;
     for (int i = 0; i < PORTER_RECEIVERS; i++)
-        is_hit |= porters->receivers[i].talk.home == node;
+        is_hit |= porters->receivers[i].talk.origin == node;
     if (is_hit)
         start_again(porters);
 }

@@ -115,7 +115,7 @@ static uint64_t visible_before_us(const struct reader *reader, const struct clus
                                   uint64_t sent_us)
 {
     enum { DRIFT_SHARE = 500 }; /* The limit applies to the clock of the node. */
-    const struct config *config = &cluster->nodes[reader->talk.home].world.config;
+    const struct config *config = &cluster->nodes[reader->talk.origin].world.config;
     if (config->replica_read == CONFIG_REPLICA_READ_LINEARIZABLE)
         return sent_us + 1;
     uint64_t age_us = (uint64_t)config->replica_staleness_max_ms * 1000;
@@ -134,7 +134,7 @@ static void check_value(struct reader *reader, struct cluster *cluster,
         cluster_violation(cluster,
                           "a READONLY client of node %d gets %llu for %s, but has seen %llu, and "
                           "%llu must be visible",
-                          reader->talk.home + 1, (unsigned long long)value, counter->key,
+                          reader->talk.origin + 1, (unsigned long long)value, counter->key,
                           (unsigned long long)*seen, (unsigned long long)visible);
     *seen = value;
     enum role role = forms[due->form].role;

@@ -101,8 +101,8 @@ static uint64_t measure_key_memory(const struct exec *exec)
 {
     uint64_t memory = 0;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
-        const struct hot *hot = exec->shards[id].hot;
-        memory += hot == NULL ? 0 : hot_memory(hot) - hot_token_memory(hot);
+        const struct object_cache *cache = exec->shards[id].cache;
+        memory += cache == NULL ? 0 : cache_memory(cache) - cache_token_memory(cache);
     }
     return memory;
 }

@@ -16,7 +16,7 @@ struct repeater_view {
     uint64_t opens; /* the life of the node */
     uint64_t evicted;
     uint64_t key_memory_max; /* the most memory that keys have used in this life */
-    /* The term in which it leads the only shard, which no run holds; 0: it does not. */
+    /* The term in which it leads the only shard, which no task holds; 0: it does not. */
     uint64_t term;
     uint64_t data;
 };

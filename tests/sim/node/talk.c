@@ -8,13 +8,13 @@
 bool talk_connect(struct talk *talk, struct cluster *cluster, struct prng *prng, uint32_t shard)
 {
     ASSERT(talk->client == NULL);
-    int home = prng_below(prng, 2) == 0 ? cluster_leader(cluster, shard) : -1;
-    if (home < 0)
-        home = (int)prng_below(prng, (uint64_t)cluster->node_count);
-    if (!cluster->nodes[home].is_running)
+    int origin = prng_below(prng, 2) == 0 ? cluster_leader(cluster, shard) : -1;
+    if (origin < 0)
+        origin = (int)prng_below(prng, (uint64_t)cluster->node_count);
+    if (!cluster->nodes[origin].is_running)
         return false;
-    talk->home = home;
-    talk->client = server_client_new(node_server(cluster->nodes[home].world.node));
+    talk->origin = origin;
+    talk->client = server_client_new(node_server(cluster->nodes[origin].world.node));
     return true;
 }
 

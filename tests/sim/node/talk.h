@@ -8,7 +8,7 @@ struct cluster;
 
 struct talk {
     struct session *client; /* NULL: not connected */
-    int home;               /* position of the node */
+    int origin;             /* position of the node */
     struct buf unsent, received;
     size_t taken; /* size of the reply that talk_next_reply has returned last */
 };

@@ -82,7 +82,7 @@ static void hang_up(struct tellers *tellers, struct teller *teller)
 void tellers_hang_up(struct tellers *tellers, int node)
 {
     for (int i = 0; i < tellers->count; i++) {
-        if (tellers->all[i].talk.home == node)
+        if (tellers->all[i].talk.origin == node)
             hang_up(tellers, &tellers->all[i]);
     }
 }
@@ -289,7 +289,8 @@ static bool receive(struct tellers *tellers, struct teller *teller, struct clust
     note_progress(tellers, cluster);
     /* It is unknown which keys are watched, or the node may have been removed. */
     return !(request->watches && teller->watch == NULL) &&
-           !(contains(reply, "CLUSTERDOWN ") && !cluster_is_member(cluster, 0, teller->talk.home));
+           !(contains(reply, "CLUSTERDOWN ") &&
+             !cluster_is_member(cluster, 0, teller->talk.origin));
 }
 
 static void step_teller(struct tellers *tellers, struct teller *teller, struct cluster *cluster)

@@ -27,7 +27,7 @@ static void hang_up(struct twin_client *client)
 void twins_hang_up(struct twins *twins, int node)
 {
     for (size_t i = 0; i < COUNT_OF(twins->clients); i++) {
-        if (twins->clients[i].talk.home == node)
+        if (twins->clients[i].talk.origin == node)
             hang_up(&twins->clients[i]);
     }
 }
@@ -60,7 +60,7 @@ static void check_cache(const struct twin_client *client, struct cluster *cluste
     for (size_t i = 0; i < 2; i++) {
         if (client->has_value[i] && client->values[i] < client->highest)
             cluster_violation(cluster, "L15: a client of node %d caches %llu after it read %llu",
-                              client->talk.home + 1, (unsigned long long)client->values[i],
+                              client->talk.origin + 1, (unsigned long long)client->values[i],
                               (unsigned long long)client->highest);
     }
 }
@@ -71,7 +71,7 @@ static void receive(const struct twins *twins, struct twin_client *client, struc
     struct bytes reply;
     uint64_t value;
     while (talk_next_reply(&client->talk, &reply)) {
-        cluster_trace(cluster, "node %d: twins, read %llu: %.*s", client->talk.home + 1,
+        cluster_trace(cluster, "node %d: twins, read %llu: %.*s", client->talk.origin + 1,
                       (unsigned long long)client->reads, (int)reply.size - 2, reply.data);
         if (reply.data[0] == '>') {
             invalidate(twins, client, reply);
@@ -86,7 +86,7 @@ static void receive(const struct twins *twins, struct twin_client *client, struc
             continue;
         if (value < client->highest)
             cluster_violation(cluster, "L15: node %d returns %llu after %llu for the other twin",
-                              client->talk.home + 1, (unsigned long long)value,
+                              client->talk.origin + 1, (unsigned long long)value,
                               (unsigned long long)client->highest);
         client->highest = value;
         client->values[client->twin] = value;

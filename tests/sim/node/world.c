@@ -207,8 +207,8 @@ static void trace_options(const struct world *world)
         o->kv_open, o->disk_full, o->wal_fault, o->slow, o->clock_jump, o->long_pause);
 }
 
-/* The sizes are small, so that short runs fill and delete value files. A quarter of the runs have
- * no value files, because each new one syncs the directory, and with it the files of LevelDB. */
+/* The sizes are small, so that short runs fill and delete blob files. A quarter of the runs have
+ * no blob files, because each new one syncs the directory, and with it the files of LevelDB. */
 static void make_databases(struct world *world)
 {
     const struct kv_values_options options = {.value_size_min = world->seed % 4 == 2 ? 1 << 20 : 24,
@@ -613,10 +613,11 @@ static void check_shard(struct world *world, struct shard *shard)
         world_violation(world, "shard %u: applied %llu, commit %llu, last %llu are out of order",
                         id, (unsigned long long)s.applied, (unsigned long long)s.commit,
                         (unsigned long long)s.last);
-    bool is_in_order = s.base <= s.mark && s.mark <= s.flushed && s.flushed <= s.applied;
+    bool is_in_order =
+        s.base <= s.logged_flushed && s.logged_flushed <= s.flushed && s.flushed <= s.applied;
     if (!is_in_order && !shard_has_lost_rows(shard))
         world_violation(world, "L3: shard %u: base %llu, mark %llu, flushed %llu, applied %llu", id,
-                        (unsigned long long)s.base, (unsigned long long)s.mark,
+                        (unsigned long long)s.base, (unsigned long long)s.logged_flushed,
                         (unsigned long long)s.flushed, (unsigned long long)s.applied);
     uint64_t stamp = store_applied(shard->fsm.store).stamp_us;
     if (stamp < world->stamps[id])
@@ -630,9 +631,9 @@ void world_check(struct world *world)
     world->checks++;
     for (uint32_t id = 0; id < world->node->shard_count; id++) {
         check_shard(world, node_shard(world->node, id));
-        const struct hot *hot = world->node->exec->shards[id].hot;
-        if (hot != NULL) /* It is not lent to a helper thread. */
-            hot_check_invariants(hot);
+        const struct object_cache *cache = world->node->exec->shards[id].cache;
+        if (cache != NULL) /* It is not lent to a helper thread. */
+            cache_check_invariants(cache);
     }
 }
 

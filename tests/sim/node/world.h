@@ -49,7 +49,7 @@ struct world {
     struct world_options options;
     bool is_traced;
     struct disk *disk;
-    struct kv_env *values; /* puts value files over `kv`, and opens the databases of the node */
+    struct kv_env *values; /* puts blob files over `kv`, and opens the databases of the node */
     struct kv_env *kv;
     struct config config;
     struct log log;

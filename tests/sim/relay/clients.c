@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/util/number.h"
-#include "router/forward/home_internal.h"
+#include "router/forward/origin_internal.h"
 #include "router/forward/notice.h"
 #include "relay.h"
 
@@ -17,7 +17,7 @@ static uint32_t new_key(struct world *world)
 /* A client begins again with another key, because the result of a write is unknown. */
 void relay_restart_client(struct world *world, struct node *node, struct client *client)
 {
-    home_forget_client(node->home, client->id);
+    origin_forget_client(node->origin, client->id);
     *client = (struct client){.key = new_key(world)};
     client->id = client->key + 1;
     for (uint32_t id = 0; id < SHARDS; id++)
@@ -55,14 +55,14 @@ static bool choose_request(struct world *world, struct client *client, struct re
 void relay_send_request(struct world *world, uint32_t n, struct client *client)
 {
     struct node *node = &world->nodes[n];
-    struct request request = {.home = n,
+    struct request request = {.origin = n,
                               .client = client->key,
                               .incarnation = node->incarnation,
                               .is_parallel = client->key % 3 == 0,
                               .awaited_after = ABSENT};
     if (client->open == WINDOW || world->request_count == REQUESTS_MAX ||
         world->last_client + NODES * CLIENTS >= REQUESTS_MAX / 4 ||
-        !home_accepts(node->home, client->id) || !choose_request(world, client, &request))
+        !origin_accepts(node->origin, client->id) || !choose_request(world, client, &request))
         return;
     static const uint8_t argument[BIG_REPLY];
     struct bytes word = bytes_of(argument, relay_below(world, 20) == 0 ? sizeof(argument) : 1);
@@ -84,10 +84,10 @@ void relay_send_request(struct world *world, uint32_t n, struct client *client)
         forwarded.flags = FORWARD_IS_SENT_ONCE;
     client->queue[client->open++] = world->request_count;
     uint32_t at = world->request_count++;
-    request.number = home_send(node->home, request.shard, client->id, &forwarded);
+    request.number = origin_send(node->origin, request.shard, client->id, &forwarded);
     /* The earliest possible notice, after which the request may reach at most one leader. */
-    request.is_culprit = at % 41 == 0 && home_handle_notice(node->home, n + 1, node->incarnation,
-                                                            request.number, FORWARD_NOTICE_CULPRIT);
+    request.is_poison = at % 41 == 0 && origin_handle_notice(node->origin, n + 1, node->incarnation,
+                                                             request.number, FORWARD_NOTICE_POISON);
     world->requests[at] = request;
     if (world->is_traced)
         printf("%llu send %u op %d node %u client %u number %llu shard %u\n",
@@ -124,7 +124,7 @@ static int64_t expected_reply(struct client *client, const struct request *reque
 }
 
 static void check_reply(struct world *world, struct client *client, uint32_t at,
-                        const struct home_answer *answer)
+                        const struct origin_answer *answer)
 {
     struct request *request = &world->requests[at];
     struct bytes reply = answer->reply;
@@ -154,7 +154,7 @@ static void check_reply(struct world *world, struct client *client, uint32_t at,
 void relay_note_block(struct world *world, uint32_t n, const struct forward_message *message)
 {
     const struct node *node = &world->nodes[n];
-    const struct home_request *open = home_find_request(node->home, message->number);
+    const struct origin_request *open = origin_find_request(node->origin, message->number);
     if (open == NULL || open->epoch != message->epoch)
         return; /* The request was sent again since then. */
     for (uint32_t at = world->request_count; at-- > 0;) {
@@ -168,7 +168,7 @@ void relay_note_block(struct world *world, uint32_t n, const struct forward_mess
     }
 }
 
-/* Returns whether the home has a reason not to know the result. A snapshot is none. */
+/* Returns whether the origin has a reason not to know the result. A snapshot is none. */
 static bool may_be_unknown(const struct world *world, const struct request *request)
 {
     return request->op == OP_INCR_BIG || request->op == OP_SEND ||
@@ -178,8 +178,8 @@ static bool may_be_unknown(const struct world *world, const struct request *requ
 void relay_take_answers(struct world *world, uint32_t n)
 {
     struct node *node = &world->nodes[n];
-    struct home_answer answer;
-    while (home_next_answer(node->home, &answer)) {
+    struct origin_answer answer;
+    while (origin_next_answer(node->origin, &answer)) {
         struct client *client = node->clients;
         while (client->id != answer.client)
             client++;
@@ -194,18 +194,18 @@ void relay_take_answers(struct world *world, uint32_t n)
         if (world->is_traced)
             printf("%llu answer %u op %d result %d index %llu\n", (unsigned long long)world->now_us,
                    at, request->op, answer.result, (unsigned long long)answer.index);
-        if (answer.result == HOME_ANSWERED)
+        if (answer.result == ORIGIN_ANSWERED)
             check_reply(world, client, at, &answer);
         else
-            request->must_have_none = answer.result != HOME_UNKNOWN;
-        if (answer.result == HOME_NOT_REPEATED && !request->is_culprit)
-            relay_fail(world, "not repeated, although it is no culprit", at);
-        if (answer.result == HOME_UNKNOWN && !may_be_unknown(world, request))
+            request->must_have_none = answer.result != ORIGIN_UNKNOWN;
+        if (answer.result == ORIGIN_NOT_REPEATED && !request->is_poison)
+            relay_fail(world, "not repeated, although it is no poison request", at);
+        if (answer.result == ORIGIN_UNKNOWN && !may_be_unknown(world, request))
             relay_fail(world, "the result is unknown in spite of receipts", at);
         if (request->must_have_none && request->effects > 0)
             relay_fail(world, "executed, but answered as not executed", at);
-        if (answer.result == HOME_UNKNOWN ||
-            (request->op == OP_WATCH && answer.result != HOME_ANSWERED))
+        if (answer.result == ORIGIN_UNKNOWN ||
+            (request->op == OP_WATCH && answer.result != ORIGIN_ANSWERED))
             relay_restart_client(world, node, client);
     }
 }

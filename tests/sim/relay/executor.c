@@ -8,7 +8,7 @@
 #include "router/forward/mutants.h"
 #include "relay.h"
 
-static uint32_t find_request(const struct world *world, struct serving_identity from,
+static uint32_t find_request(const struct world *world, struct forward_server_identity from,
                              uint64_t number)
 {
     for (uint32_t i = world->request_count; i-- > 0;) {
@@ -86,8 +86,8 @@ static bool execute(const struct request *request, struct proxy *proxy, const st
     return true;
 }
 
-/* Returns whether the request has to wait for a higher value of the counter. The home receives the
- * present value when it is committed. */
+/* Returns whether the request has to wait for a higher value of the counter. The origin receives
+ * the present value when it is committed. */
 static bool is_blocked(struct world *world, uint32_t n, struct proxy *proxy)
 {
     enum { TIMEOUT_RATE = 20000 };
@@ -102,16 +102,16 @@ static bool is_blocked(struct world *world, uint32_t n, struct proxy *proxy)
     }
     if (proxy->must_report && proxy->await_gate <= lead->base) {
         proxy->must_report = false;
-        serving_report_block(
-            world->nodes[n].serving, proxy->served, proxy->number,
+        forward_server_report_block(
+            world->nodes[n].forward_server, proxy->served, proxy->number,
             bytes_of((const uint8_t *)&proxy->awaited_after, sizeof(proxy->awaited_after)));
     }
     bool has_timed_out = world->is_quiet || relay_chance(world, TIMEOUT_RATE);
     return lead->values->shared <= proxy->awaited_after && !has_timed_out;
 }
 
-static void keep_result(struct proxy *proxy, const struct serving_result *result, uint32_t term,
-                        uint32_t gate)
+static void keep_result(struct proxy *proxy, const struct forward_server_result *result,
+                        uint32_t term, uint32_t gate)
 {
     struct result *kept = mem_zero(sizeof(*kept));
     kept->number = proxy->number;
@@ -162,7 +162,7 @@ static void run_proxy(struct world *world, uint32_t n, struct proxy *proxy)
                (const char *)reply.data);
     if (has_effect) {
         struct entry *entry = mem_zero(sizeof(*entry));
-        struct effect effect = {.home = request->home + 1,
+        struct effect effect = {.origin = request->origin + 1,
                                 .incarnation = request->incarnation,
                                 .number = request->number,
                                 .reply = buf_bytes(&reply)};
@@ -178,11 +178,11 @@ static void run_proxy(struct world *world, uint32_t n, struct proxy *proxy)
         relay_set_value(lead->values, entry);
         index++;
     }
-    struct serving_result result = {
+    struct forward_server_result result = {
         .reply = buf_bytes(&reply), .is_recorded = has_effect, .term = term};
     result.index = has_effect ? index : 0;
     proxy->running = 0;
-    serving_finish_request(world->nodes[n].serving, proxy->served, &result);
+    forward_server_finish_request(world->nodes[n].forward_server, proxy->served, &result);
     keep_result(proxy, &result, term, index);
     buf_free(&reply);
 }
@@ -207,7 +207,8 @@ static void send_results(struct world *world, uint32_t n, struct proxy *proxy)
         if (relay_lead_term(world, n, proxy->shard) != result->term || lead->base < result->gate)
             return;
         result->result.reply = buf_bytes(&result->reply);
-        serving_answer(world->nodes[n].serving, proxy->served, result->number, &result->result);
+        forward_server_answer(world->nodes[n].forward_server, proxy->served, result->number,
+                              &result->result);
         list_remove(&result->link);
         buf_free(&result->reply);
         mem_free(result);
@@ -219,37 +220,37 @@ void relay_free_proxy(struct world *world, uint32_t n, struct proxy *proxy)
     list_remove(&proxy->link);
     free_results(proxy);
     buf_free(&proxy->earlier);
-    *serving_executor_data(proxy->served) = NULL;
-    serving_release_client(world->nodes[n].serving, proxy->served);
+    *forward_server_executor_data(proxy->served) = NULL;
+    forward_server_release_client(world->nodes[n].forward_server, proxy->served);
     mem_free(proxy);
 }
 
-static void start_task(struct world *world, uint32_t n, const struct serving_task *task)
+static void start_work(struct world *world, uint32_t n, const struct forward_server_work *work)
 {
-    struct proxy *proxy = *serving_executor_data(task->client);
-    if (task->is_unblock)
+    struct proxy *proxy = *forward_server_executor_data(work->client);
+    if (work->is_unblock)
         return;
     if (proxy == NULL) {
         proxy = mem_zero(sizeof(*proxy));
-        proxy->served = task->client;
-        proxy->shard = serving_identity(task->client).shard;
+        proxy->served = work->client;
+        proxy->shard = forward_server_identity(work->client).shard;
         list_init(&proxy->link);
         list_init(&proxy->results);
         list_push_back(&world->nodes[n].proxies, &proxy->link);
-        *serving_executor_data(task->client) = proxy;
+        *forward_server_executor_data(work->client) = proxy;
     }
-    proxy->number = task->number;
+    proxy->number = work->number;
     proxy->term = relay_lead_term(world, n, proxy->shard);
-    proxy->running = find_request(world, serving_identity(task->client), task->number) + 1;
+    proxy->running = find_request(world, forward_server_identity(work->client), work->number) + 1;
     struct request *request = &world->requests[proxy->running - 1];
-    if (++request->starts > 1 && request->is_culprit)
-        relay_fail(world, "a culprit was repeated", proxy->running - 1);
+    if (++request->starts > 1 && request->is_poison)
+        relay_fail(world, "a poison request was repeated", proxy->running - 1);
     proxy->awaited_after = ABSENT;
     proxy->must_report = false;
-    if (task->request.block_state.size == sizeof(proxy->awaited_after))
-        memcpy(&proxy->awaited_after, task->request.block_state.data, sizeof(proxy->awaited_after));
+    if (work->request.block_state.size == sizeof(proxy->awaited_after))
+        memcpy(&proxy->awaited_after, work->request.block_state.data, sizeof(proxy->awaited_after));
     buf_clear(&proxy->earlier);
-    buf_append(&proxy->earlier, task->earlier);
+    buf_append(&proxy->earlier, work->earlier);
 }
 
 /* Each request has an entry of its own here, so each deletion has one, too. The clock of the
@@ -264,14 +265,15 @@ static void delete_receipts(struct world *world, uint32_t n, uint32_t id, uint32
         if (other != world->removed)
             members.at[members.count++].node = other;
     }
-    struct serving_log log = {.receipts = node->receipts[id],
-                              .applied_index = node->applied[id],
-                              .nodes = &members,
-                              .has_open_entry = relay_chance(world, 500000),
-                              .next_index = lead->base + lead->tail_count + 1};
+    struct forward_server_log log = {.receipts = node->receipts[id],
+                                     .applied_index = node->applied[id],
+                                     .nodes = &members,
+                                     .has_open_entry = relay_chance(world, 500000),
+                                     .next_index = lead->base + lead->tail_count + 1};
     struct buf rows = {0};
     if (lead->tail_count < COUNT_OF(lead->tail))
-        serving_delete_receipts(node->serving, id, &log, world->now_us * CLOCK_FACTOR, &rows);
+        forward_server_delete_receipts(node->forward_server, id, &log, world->now_us * CLOCK_FACTOR,
+                                       &rows);
     if (rows.size == 0)
         return;
     struct entry *entry = mem_zero(sizeof(*entry));
@@ -279,7 +281,7 @@ static void delete_receipts(struct world *world, uint32_t n, uint32_t id, uint32
     lead->tail[lead->tail_count++] = entry;
 }
 
-static void serve_homes(struct world *world, uint32_t n, uint32_t id)
+static void serve_origins(struct world *world, uint32_t n, uint32_t id)
 {
     struct node *node = &world->nodes[n];
     uint32_t term = relay_lead_term(world, n, id);
@@ -288,20 +290,20 @@ static void serve_homes(struct world *world, uint32_t n, uint32_t id)
     delete_receipts(world, n, id, term);
     const struct lead *lead = &world->shards[id].leads[term];
     uint32_t tail = FORWARD_MUTANT(welcome_names_the_commit_index) ? 0 : lead->tail_count;
-    (void)serving_welcome_homes(node->serving, id, lead->base + tail);
-    serving_send_receipts(node->serving, id, node->receipts[id], node->applied[id]);
+    (void)forward_server_welcome_origins(node->forward_server, id, lead->base + tail);
+    forward_server_send_receipts(node->forward_server, id, node->receipts[id], node->applied[id]);
 }
 
 void relay_run_executor(struct world *world, uint32_t n)
 {
     struct node *node = &world->nodes[n];
-    struct serving_client *served;
-    struct serving_task task;
+    struct forward_server_client *served;
+    struct forward_server_work work;
     struct list *at, *after;
     for (uint32_t id = 0; id < SHARDS; id++)
-        serving_set_leadership(node->serving, id, relay_lead_term(world, n, id));
-    while ((served = serving_next_dropped_client(node->serving)) != NULL) {
-        struct proxy *proxy = *serving_executor_data(served);
+        forward_server_set_leadership(node->forward_server, id, relay_lead_term(world, n, id));
+    while ((served = forward_server_next_dropped_client(node->forward_server)) != NULL) {
+        struct proxy *proxy = *forward_server_executor_data(served);
         proxy->is_dropped = true;
         free_results(proxy);
         if (relay_chance(world, 500000))
@@ -313,10 +315,10 @@ void relay_run_executor(struct world *world, uint32_t n)
         if (proxy->is_dropped && proxy->running == 0)
             relay_free_proxy(world, n, proxy);
     }
-    while (serving_next_task(node->serving, &task)) {
-        start_task(world, n, &task);
-        if (!task.is_unblock)
-            run_proxy(world, n, *serving_executor_data(task.client));
+    while (forward_server_next_work(node->forward_server, &work)) {
+        start_work(world, n, &work);
+        if (!work.is_unblock)
+            run_proxy(world, n, *forward_server_executor_data(work.client));
     }
     LIST_FOR_EACH(at, after, &node->proxies) {
         struct proxy *proxy = CONTAINER_OF(at, struct proxy, link);
@@ -324,5 +326,5 @@ void relay_run_executor(struct world *world, uint32_t n)
             send_results(world, n, proxy);
     }
     for (uint32_t id = 0; id < SHARDS; id++)
-        serve_homes(world, n, id);
+        serve_origins(world, n, id);
 }

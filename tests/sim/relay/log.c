@@ -11,7 +11,7 @@ void relay_fail(const struct world *world, const char *what, uint32_t request)
 {
     const struct request *r = &world->requests[request];
     fprintf(stderr, "%s: request %u (op %d, node %u, number %llu, shard %u, %u effects)\n", what,
-            request, r->op, r->home + 1, (unsigned long long)r->number, r->shard, r->effects);
+            request, r->op, r->origin + 1, (unsigned long long)r->number, r->shard, r->effects);
     abort();
 }
 

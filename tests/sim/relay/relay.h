@@ -4,8 +4,8 @@
 
 #include "base/util/list.h"
 #include "base/util/prng.h"
-#include "router/forward/home.h"
-#include "router/forward/serving.h"
+#include "router/forward/forward_server.h"
+#include "router/forward/origin.h"
 
 enum {
     NODES = 3,
@@ -17,7 +17,7 @@ enum {
     REQUESTS_MAX = 8192,
     STEPS = 4000,
     QUIET_STEPS = 20000,
-    BIG_REPLY = 70000,                  /* larger than TRANSPORT_PART and SERVING_UNCONFIRMED_MAX */
+    BIG_REPLY = 70000, /* larger than TRANSPORT_PART and FORWARD_SERVER_UNCONFIRMED_MAX */
     NO_TIMEOUT_US = 1000 * 1000 * 1000, /* longer than a run */
     ABSENT = -1,
 };
@@ -42,17 +42,17 @@ enum op {
 /* A request of a client. Its place in world.requests is its global number. */
 struct request {
     enum op op;
-    uint32_t home, client, shard;
-    uint64_t number, incarnation; /* at the home */
+    uint32_t origin, client, shard;
+    uint64_t number, incarnation; /* at the origin */
     int64_t argument;             /* for EXEC: the value that WATCH has returned */
-    bool is_culprit;              /* a notice has told the home not to repeat the request */
+    bool is_poison;               /* a notice has told the origin not to repeat the request */
     bool is_parallel;             /* as in struct forward_request */
     uint32_t starts;              /* how often a leader has begun to execute the request */
     uint32_t effects;             /* committed entries with the effect */
     uint32_t sent;                /* OP_SEND: how often it has changed the other server */
     bool is_answered, must_have_effect, must_have_none;
-    /* OP_AWAIT: the value after which the request waits, as the home has first received it; ABSENT:
-     * the home does not have it. */
+    /* OP_AWAIT: the value after which the request waits, as the origin has first received it;
+     * ABSENT: the origin does not have it. */
     int64_t awaited_after;
 };
 
@@ -98,12 +98,12 @@ struct proxy {
     uint64_t number;
     /* OP_AWAIT: the request waits for a higher value than this; ABSENT: it does not wait yet. */
     int64_t awaited_after;
-    uint32_t await_gate; /* This many entries must be committed before the home gets the value. */
-    bool must_report;    /* The home does not have the value. */
+    uint32_t await_gate; /* This many entries must be committed before the origin gets the value. */
+    bool must_report;    /* The origin does not have the value. */
     struct buf earlier;  /* copied, as the executor of the server uses it in place */
     bool is_dropped;
     uint32_t shard;
-    struct serving_client *served;
+    struct forward_server_client *served;
     struct list link, results;
 };
 
@@ -111,7 +111,7 @@ struct result {
     struct list link;
     uint64_t number;
     uint32_t term, gate; /* the result may be sent when this many entries are committed */
-    struct serving_result result;
+    struct forward_server_result result;
     struct buf reply;
 };
 
@@ -129,13 +129,13 @@ struct client {
 
 struct node {
     struct transport *transport;
-    struct home *home;
-    struct serving *serving;
+    struct origin *origin;
+    struct forward_server *forward_server;
     uint64_t incarnation;
     uint32_t applied[SHARDS];
     struct receipts *receipts[SHARDS]; /* of the applied entries */
     uint32_t known_term[SHARDS];       /* the newest term that the node knows */
-    uint32_t home_term[SHARDS];        /* the newest term that the home of this process knows */
+    uint32_t origin_term[SHARDS];      /* the newest term that the origin of this process knows */
     struct list proxies;
     struct client clients[CLIENTS];
     uint64_t seen[NODES]; /* serial number of the link, as this node sees it; 0: none */
@@ -193,6 +193,6 @@ void relay_free_proxy(struct world *world, uint32_t n, struct proxy *proxy);
 void relay_restart_client(struct world *world, struct node *node, struct client *client);
 void relay_send_request(struct world *world, uint32_t n, struct client *client);
 void relay_take_answers(struct world *world, uint32_t n); /* and checks them */
-/* Records after which value a blocked request waits. To be called before the home of the request
+/* Records after which value a blocked request waits. To be called before the origin of the request
  * receives this message. */
 void relay_note_block(struct world *world, uint32_t n, const struct forward_message *message);

@@ -85,7 +85,7 @@ static void step(struct fixture *f, struct prng *prng)
     else if (draw < 90)
         step_rival(f, prng);
     else if (draw < 94)
-        (void)hot_page_out_objects(f->box.exec->shards[0].hot, 1 << 20, 64, prng_next(prng));
+        (void)cache_page_out_objects(f->box.exec->shards[0].cache, 1 << 20, 64, prng_next(prng));
     else
         box_turns(&f->box, (int)prng_between(prng, 1, 400));
 }

@@ -506,23 +506,23 @@ static void a_flush_of_all_shards_waits_at_a_gate_in_each(void **state)
     fixture_free(f);
 }
 
-static void the_leader_announces_a_change_of_records_before_the_next_heartbeat(void **state)
+static void the_leader_announces_a_change_of_the_catalog_before_the_next_heartbeat(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(1);
     const struct puppet *puppet = &f->box.puppets[0];
     while (puppet->commit < shard_last_index(shard_of(f, 0)))
         box_turn(&f->box); /* until a regular heartbeat was sent */
-    record_write_release(stored_scripts_submit_flush(exec_stored_scripts(f->box.exec), NULL));
+    catalog_write_release(stored_scripts_submit_flush(exec_stored_scripts(f->box.exec), NULL));
     assert_string_equal(call(f, &f->a, "SET k v"), "+OK\r\n");
     assert_true(puppet->commit < shard_last_index(shard_of(f, 0)));
-    exec_apply_records(f->box.exec);
+    exec_apply_catalog(f->box.exec);
     box_turn(&f->box);
     assert_int_equal(puppet->commit, shard_last_index(shard_of(f, 0)));
-    record_write_release(stored_scripts_submit_flush(exec_stored_scripts(f->box.exec), NULL));
+    catalog_write_release(stored_scripts_submit_flush(exec_stored_scripts(f->box.exec), NULL));
     assert_string_equal(call(f, &f->a, "SET k v"), "+OK\r\n");
     lose(f, 0);
-    exec_apply_records(f->box.exec); /* A follower announces nothing. */
+    exec_apply_catalog(f->box.exec); /* A follower announces nothing. */
     fixture_free(f);
 }
 
@@ -557,7 +557,7 @@ int main(void)
         cmocka_unit_test(commands_over_all_shards_take_those_that_are_led_here),
         cmocka_unit_test(commands_over_all_shards_are_sent_away_when_none_is_led_here),
         cmocka_unit_test(a_flush_of_all_shards_waits_at_a_gate_in_each),
-        cmocka_unit_test(the_leader_announces_a_change_of_records_before_the_next_heartbeat),
+        cmocka_unit_test(the_leader_announces_a_change_of_the_catalog_before_the_next_heartbeat),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -39,7 +39,7 @@ struct restoration {
     struct lock *lock;
     bool has_old_data;
     struct backup_fold *fold;
-    struct builder *builder;
+    struct bulk_loader *loader;
     struct buf error;
 };
 
@@ -162,7 +162,7 @@ static enum tool_exit open_directory(struct restoration *work)
         buf_append_string(&work->error, "; a server or another quoin-admin uses the directory: "
                                         "stop that process first, or choose another --dir");
     if (err != LOCK_OK ||
-        !builder_discard_incomplete(disk_real(), work->dir, &was_incomplete, &work->error))
+        !bulk_loader_discard_incomplete(disk_real(), work->dir, &was_incomplete, &work->error))
         return TOOL_UNABLE;
     if (find_old_data(work) != DISK_OK)
         return report_disk_error(work, work->dir);
@@ -294,42 +294,42 @@ static bool report_writing(void *context, uint64_t done_size, uint64_t total_siz
 
 static enum tool_exit build(struct restoration *work)
 {
-    struct builder_options options = {.disk = disk_real(),
-                                      .dir = work->dir,
-                                      .shards = (uint32_t)work->shard_count,
-                                      .slot_rules = work->slot_rules,
-                                      .version = work->manifest.cluster_version,
-                                      .self = {.node = RESTORED_NODE},
-                                      .stamp_us = work->time_us,
-                                      .report_progress = report_writing,
-                                      .context = work->tool};
+    struct bulk_loader_options options = {.disk = disk_real(),
+                                          .dir = work->dir,
+                                          .shards = (uint32_t)work->shard_count,
+                                          .slot_rules = work->slot_rules,
+                                          .version = work->manifest.cluster_version,
+                                          .self = {.node = RESTORED_NODE},
+                                          .stamp_us = work->time_us,
+                                          .report_progress = report_writing,
+                                          .context = work->tool};
     random_fill(&options.seed, sizeof(options.seed));
-    work->builder = builder_new(&options);
+    work->loader = bulk_loader_new(&options);
     struct backup_restore copy = {
         .sources = backup_fold_sources(work->fold),
         .shard_count = (uint32_t)work->manifest.shard_count,
         .time_us = work->time_us,
-        .builder = work->builder,
+        .loader = work->loader,
         .changes_slots =
             memcmp(&work->slot_rules, &work->manifest.slot_rules, sizeof(work->slot_rules)) != 0,
         .report_progress = report_copying,
         .context = work->tool};
     if (!backup_restore_copy(&copy, &work->error))
-        return builder_error(work->builder) == NULL && backup_fold_error(work->fold) == NULL
+        return bulk_loader_error(work->loader) == NULL && backup_fold_error(work->fold) == NULL
                    ? TOOL_PROBLEM
                    : TOOL_UNABLE;
     backup_fold_free(work->fold); /* frees its disk space for the shards */
     work->fold = NULL;
-    if (builder_finish(work->builder))
+    if (bulk_loader_finish(work->loader))
         return TOOL_OK;
-    buf_append_string(&work->error, builder_error(work->builder));
+    buf_append_string(&work->error, bulk_loader_error(work->loader));
     return TOOL_UNABLE;
 }
 
 static void print_result(const struct restoration *work)
 {
     char time[TOOL_TIME_SIZE];
-    uint64_t key_count = builder_key_count(work->builder);
+    uint64_t key_count = bulk_loader_key_count(work->loader);
     (void)tool_format_time(work->time_us, time);
     if (!work->tool->is_json) {
         printf("restored the state at %s: %" PRIu64 " keys\n"
@@ -342,7 +342,7 @@ static void print_result(const struct restoration *work)
     json_begin(&json, NULL, '{');
     json_string(&json, "time", time);
     json_number(&json, "keys", key_count);
-    json_hex(&json, "cluster", builder_identity(work->builder)->cluster_id);
+    json_hex(&json, "cluster", bulk_loader_identity(work->loader)->cluster_id);
     json_number(&json, "node", RESTORED_NODE);
     json_number(&json, "shards", work->shard_count);
     json_end(&json, '}');
@@ -378,7 +378,7 @@ static enum tool_exit run(struct tool *tool)
         print_result(&work);
     else
         (void)tool_fail_with(tool, code, &work.error);
-    builder_free(work.builder);
+    bulk_loader_free(work.loader);
     backup_fold_free(work.fold);
     lock_release(work.lock);
     backup_manifest_fini(&work.manifest);

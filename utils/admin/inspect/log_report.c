@@ -72,7 +72,7 @@ static void copy_group_states(struct log_report *log, const struct wal_replay *r
         struct group_report *group = &log->groups[i];
         group->hard = state->hard;
         group->base = state->base;
-        group->mark = state->mark;
+        group->flushed = state->flushed;
         group->members_size = state->members.size;
         group->entry_count = state->entry_count;
         for (size_t at = 0; at < state->entry_count; at++)

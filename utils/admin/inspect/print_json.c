@@ -55,7 +55,7 @@ static void put_group(struct json *json, const struct group_report *group)
     json_number(json, "term", group->hard.term);
     json_number(json, "vote", group->hard.vote);
     put_position(json, "base", group->base);
-    put_position(json, "mark", group->mark);
+    put_position(json, "mark", group->flushed);
     json_number(json, "entries", group->entry_count);
     json_number(json, "entry_bytes", group->entry_bytes);
     json_number(json, "bad_entries", group->bad_entries);

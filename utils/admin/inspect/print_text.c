@@ -55,7 +55,8 @@ static void print_group(const struct group_report *group, FILE *to)
 {
     (void)fprintf(to, "  log: term %" PRIu64 " vote %" PRIu64, group->hard.term, group->hard.vote);
     (void)fprintf(to, ", base %" PRIu64 " (term %" PRIu64 ")", group->base.index, group->base.term);
-    (void)fprintf(to, ", mark %" PRIu64 " (term %" PRIu64 ")", group->mark.index, group->mark.term);
+    (void)fprintf(to, ", mark %" PRIu64 " (term %" PRIu64 ")", group->flushed.index,
+                  group->flushed.term);
     (void)fprintf(to, ", %zu entries above the base, %" PRIu64 " bytes\n", group->entry_count,
                   group->entry_bytes);
     (void)fprintf(to, "  records:");

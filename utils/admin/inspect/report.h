@@ -25,7 +25,7 @@ struct group_report {
     uint64_t records[RECORD_KINDS]; /* number of records by kind (enum wal_record_kind) */
     uint64_t bad_entries;           /* entries whose payload is invalid (base/codec/entry.h) */
     struct wal_hard_state hard;
-    struct wal_position base, mark;
+    struct wal_position base, flushed;
     size_t members_size;
     size_t entry_count; /* number of entries above the log start */
     uint64_t entry_bytes;

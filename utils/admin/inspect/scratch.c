@@ -1,6 +1,6 @@
 /* Below its root, the scratch directory has the same layout as the real file system. scratch_open
  * copies a database each time, because opening the database has changed the earlier copy. Tables
- * and value files are never changed, so the copy has links to them. */
+ * and blob files are never changed, so the copy has links to them. */
 #include "scratch.h"
 
 #include <errno.h>
@@ -24,7 +24,7 @@ enum { CACHE_SIZE = 8 << 20, ROOT_SIZE = 512, COPY_SIZE = 1 << 20 };
 struct scratch_env {
     struct kv_env env;
     struct kv_env *leveldb;
-    struct kv_env *library; /* adds the value files to `leveldb` */
+    struct kv_env *library; /* adds the blob files to `leveldb` */
     char root[ROOT_SIZE];
 };
 
@@ -81,8 +81,8 @@ static bool ends_with(const char *name, const char *ending)
 
 static bool link_or_copy(const char *from, const char *to, const char *name)
 {
-    bool is_value_file = strncmp(name, "values-", strlen("values-")) == 0;
-    if (is_value_file || ends_with(name, ".ldb") || ends_with(name, ".sst"))
+    bool is_blob_file = strncmp(name, "values-", strlen("values-")) == 0;
+    if (is_blob_file || ends_with(name, ".ldb") || ends_with(name, ".sst"))
         return symlink(from, to) == 0 || errno == EEXIST;
     return copy_file(from, to);
 }

@@ -51,7 +51,7 @@ static void append_positions(const struct report *report, struct buf *out)
         buf_printf(out, " %" PRIu64, shards[shard].flushed);
     buf_append_string(out, " mark");
     for (uint32_t shard = 0; shard < count; shard++)
-        buf_printf(out, " %" PRIu64, report->log.groups[shard].mark.index);
+        buf_printf(out, " %" PRIu64, report->log.groups[shard].flushed.index);
 }
 
 /* Appends what a start would do, for all shards together. */

@@ -46,7 +46,7 @@ static struct row_key draw_key(struct prng *prng, uint8_t *space)
     if (kind == ROW_KIND_ELEMENT || key.sweep == ROW_SWEEP_OBJECT)
         key.object = draw(prng, UINT64_MAX);
     if (kind == ROW_KIND_REQUEST) {
-        key.home = draw(prng, UINT64_MAX);
+        key.origin = draw(prng, UINT64_MAX);
         key.incarnation = draw(prng, UINT64_MAX);
         key.number = draw(prng, UINT64_MAX);
     }
@@ -69,7 +69,7 @@ static void encode(struct buf *out, const struct row_key *key)
         row_key_append_expiry(out, key->expire_ms, key->ksid, key->slot, key->name);
         return;
     case ROW_KIND_REQUEST:
-        row_key_append_request(out, key->home, key->incarnation, key->number);
+        row_key_append_request(out, key->origin, key->incarnation, key->number);
         return;
     case ROW_KIND_SWEEP:
         if (key->sweep == ROW_SWEEP_OBJECT)
@@ -102,11 +102,11 @@ static int order_of(uint64_t a, uint64_t b)
 static int expected_order(const struct row_key *a, const struct row_key *b)
 {
     const uint64_t fields_a[] = {
-        (uint64_t)a->kind, (uint64_t)a->sweep, a->expire_ms, a->object, a->ksid, a->slot, a->hash,
-        a->home,           a->incarnation,     a->number};
+        (uint64_t)a->kind, (uint64_t)a->sweep, a->expire_ms,   a->object, a->ksid, a->slot,
+        a->hash,           a->origin,          a->incarnation, a->number};
     const uint64_t fields_b[] = {
-        (uint64_t)b->kind, (uint64_t)b->sweep, b->expire_ms, b->object, b->ksid, b->slot, b->hash,
-        b->home,           b->incarnation,     b->number};
+        (uint64_t)b->kind, (uint64_t)b->sweep, b->expire_ms,   b->object, b->ksid, b->slot,
+        b->hash,           b->origin,          b->incarnation, b->number};
     for (size_t i = 0; i < COUNT_OF(fields_a); i++) {
         if (fields_a[i] != fields_b[i])
             return order_of(fields_a[i], fields_b[i]);

@@ -2,7 +2,7 @@
  * deletion and a purge, the lifetime of tokens, and move tasks. */
 #include "exec_rival.h"
 
-#include "commands/sqs/tasks.h"
+#include "commands/sqs/move_tasks.h"
 
 #define REDRIVE "{\"maxReceiveCount\":1,\"deadLetterTargetArn\":\"" SQS_ARN_PREFIX "dead%d\"}"
 #define START                                                                                      \
@@ -86,7 +86,7 @@ static void deleted_queues_leave_no_key(void **state)
     expect_success(ask(f, "SQS DeleteQueue dead0"));
     expect_success(ask(f, "SQS DeleteQueue jobs0"));
     let_time_pass(f, 62000);
-    assert_int_equal(f->box.exec->shards[0].hot->databases[KEYSPACE_QUEUES]->keys, 0);
+    assert_int_equal(f->box.exec->shards[0].cache->databases[KEYSPACE_QUEUES]->keys, 0);
     fixture_free(f);
 }
 
@@ -183,7 +183,7 @@ static void a_receive_that_is_cancelled_while_it_is_suspended_does_not_wait(void
     box_restart(&f->box);
     box_turns(&f->box, 20);
     send(f, &f->b, "SQS ReceiveMessage jobs0 WaitTimeSeconds 20");
-    for (int i = 0; i < 100 && f->b.request.wait.run == NULL; i++)
+    for (int i = 0; i < 100 && f->b.request.wait.task == NULL; i++)
         box_turn(&f->box);
     assert_false(dispatch_cancel(f->box.exec, &f->b.request));
     box_turns(&f->box, 100);

@@ -10,7 +10,7 @@
 #include "base/codec/row_key.h"
 #include "base/codec/slot.h"
 #include "data/keyspace/head_row.h"
-#include "data/keyspace/hot.h"
+#include "data/keyspace/cache.h"
 
 static const uint8_t FLAG_EXPIRE = ROW_VALUE_HAS_EXPIRE, FLAG_OBJECT = ROW_VALUE_HAS_OBJECT;
 
@@ -139,15 +139,15 @@ static void what_is_written_is_what_is_read(void **state)
     for (size_t i = 0; i < 2 * sizeof(SIZES) / sizeof(SIZES[0]); i++) {
         size_t size = SIZES[i / 2];
         int64_t expire_ms = i % 2 == 0 ? 0 : INT64_MAX;
-        struct hot *hot = hot_new(1);
-        hot_set_term(hot, 3);
+        struct object_cache *cache = cache_new(1);
+        cache_set_term(cache, 3);
         struct bytes key = BYTES_LITERAL("the key");
-        uint64_t order = hot_order_of_key(hot, key);
-        hot_open_entry(hot, 1);
-        (void)hot_set_string(hot, hot->databases[0], order, key, NULL, bytes_of(bytes, size),
-                             expire_ms);
+        uint64_t order = cache_order_of_key(cache, key);
+        cache_open_entry(cache, 1);
+        (void)cache_set_string(cache, cache->databases[0], order, key, NULL, bytes_of(bytes, size),
+                               expire_ms);
         struct buf rows = {0};
-        hot_close_entry(hot, &rows);
+        cache_close_entry(cache, &rows);
         struct bytes rest = buf_bytes(&rows);
         struct row row;
         struct row_key row_key;
@@ -162,7 +162,7 @@ static void what_is_written_is_what_is_read(void **state)
         assert_int_equal(head.expire_ms, expire_ms);
         assert_int_equal(head.object_id >> 40, size > STRING_INLINE_MAX ? 3 : 0);
         buf_free(&rows);
-        hot_free(hot);
+        cache_free(cache);
     }
     mem_free(bytes);
 }
@@ -173,14 +173,14 @@ static void write_chunked_head(struct buf *head)
 {
     size_t size = (size_t)STRING_SWEEP_CHUNKS * STRING_CHUNK_SIZE;
     uint8_t *bytes = mem_zero(size);
-    struct hot *hot = hot_new(1);
-    hot_set_term(hot, 3);
+    struct object_cache *cache = cache_new(1);
+    cache_set_term(cache, 3);
     struct bytes key = BYTES_LITERAL("the key");
-    hot_open_entry(hot, 1);
-    (void)hot_set_string(hot, hot->databases[0], hot_order_of_key(hot, key), key, NULL,
-                         bytes_of(bytes, size), 0);
+    cache_open_entry(cache, 1);
+    (void)cache_set_string(cache, cache->databases[0], cache_order_of_key(cache, key), key, NULL,
+                           bytes_of(bytes, size), 0);
     struct buf rows = {0};
-    hot_close_entry(hot, &rows);
+    cache_close_entry(cache, &rows);
     struct bytes rest = buf_bytes(&rows);
     struct row row;
     while (rows_next(&rest, &row) == ROWS_OK) {
@@ -188,7 +188,7 @@ static void write_chunked_head(struct buf *head)
         buf_append(head, row.value);
     }
     buf_free(&rows);
-    hot_free(hot);
+    cache_free(cache);
     mem_free(bytes);
 }
 
@@ -198,29 +198,30 @@ static void an_entry_that_deletes_very_many_strings_leaves_them_to_sweeps(void *
 {
     (void)state;
     enum { KEYS = 6000, DELETES_MAX = 1 << 20, KEY_SIZE_MAX = 100 };
-    struct hot *hot = hot_new(1);
-    struct keyspace *keyspace = hot->databases[0];
+    struct object_cache *cache = cache_new(1);
+    struct keyspace *keyspace = cache->databases[0];
     struct buf head = {0}, rows = {0};
     uint8_t counts[16] = {KEYS & 0xff, KEYS >> 8};
     write_chunked_head(&head);
-    hot_set_term(hot, 4);
-    hot_restore_key_counts(hot, keyspace->id, bytes_of(counts, sizeof(counts)));
-    hot_open_entry(hot, 1);
+    cache_set_term(cache, 4);
+    cache_restore_key_counts(cache, keyspace->id, bytes_of(counts, sizeof(counts)));
+    cache_open_entry(cache, 1);
     for (uint32_t i = 0; i < KEYS; i++) {
         struct bytes key = bytes_of(&i, sizeof(i));
-        uint64_t order = hot_order_of_key(hot, key);
-        struct object *object = hot_begin_load(hot, keyspace, order, key, NULL);
-        object = hot_end_load(hot, keyspace, object, true, buf_bytes(&head), (struct hot_body){0});
+        uint64_t order = cache_order_of_key(cache, key);
+        struct object *object = cache_begin_load(cache, keyspace, order, key, NULL);
+        object =
+            cache_end_load(cache, keyspace, object, true, buf_bytes(&head), (struct cache_body){0});
         assert_non_null(object);
-        hot_delete_key(hot, keyspace, object);
+        cache_delete_key(cache, keyspace, object);
     }
-    hot_close_entry(hot, &rows);
+    cache_close_entry(cache, &rows);
     /* The chunks of the first strings were deleted in the entry. */
     assert_true(rows.size > DELETES_MAX);
     assert_true(rows.size < DELETES_MAX + KEYS * KEY_SIZE_MAX);
     buf_free(&head);
     buf_free(&rows);
-    hot_free(hot);
+    cache_free(cache);
 }
 
 int main(void)

@@ -13,14 +13,14 @@
 
 enum { MINUTE = 916, /* in units of the clock, rounded up */ KEYS = 10000 };
 
-static const struct hot_policy lru = {.is_evicting = true, .samples = 5};
-static const struct hot_policy lfu = {.order = HOT_ORDER_FREQUENCY,
-                                      .is_evicting = true,
-                                      .samples = 5,
-                                      .log_factor = 10,
-                                      .decay_minutes = 1};
-static const struct hot_policy lhd = {
-    .order = HOT_ORDER_DENSITY, .is_evicting = true, .samples = 5, .log_factor = 10};
+static const struct cache_policy lru = {.is_evicting = true, .samples = 5};
+static const struct cache_policy lfu = {.order = CACHE_ORDER_FREQUENCY,
+                                        .is_evicting = true,
+                                        .samples = 5,
+                                        .log_factor = 10,
+                                        .decay_minutes = 1};
+static const struct cache_policy lhd = {
+    .order = CACHE_ORDER_DENSITY, .is_evicting = true, .samples = 5, .log_factor = 10};
 
 static uint64_t order_of(int key)
 {
@@ -49,7 +49,7 @@ static void the_counter_grows_with_the_logarithm_of_the_uses(void **state)
 static void the_counter_stops_at_its_maximum(void **state)
 {
     (void)state;
-    struct hot_policy fast = lfu;
+    struct cache_policy fast = lfu;
     fast.log_factor = 0;
     uint32_t access = use_with_counter(&fast, 5, 254);
     access = use_count(&fast, 5, access, 0);
@@ -94,7 +94,7 @@ static void each_order_has_its_own_first_victim(void **state)
                 use_score(&lhd, now, use_with_counter(&lhd, old, 50), 100));
 }
 
-static struct cold_uses *record_keys(const struct hot_policy *policy, int from, int to)
+static struct cold_uses *record_keys(const struct cache_policy *policy, int from, int to)
 {
     struct cold_uses *uses = mem_zero(sizeof(*uses));
     for (int i = from; i < to; i++)

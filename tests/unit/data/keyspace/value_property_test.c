@@ -1,6 +1,6 @@
 /* Law L7 as a property of all types: an object is the fold of its rows. Real commands run on the
- * hot memory of a leader. Entries are closed, applied or lost, objects are dropped and loaded, the
- * limits of the encodings change, and leadership changes. The value after the last command that
+ * object cache of a leader. Entries are closed, applied or lost, objects are dropped and loaded,
+ * the limits of the encodings change, and leadership changes. The value after the last command that
  * changed it is compared with the value at any later time: on the leader, on a follower that
  * applied the same rows with or without its objects in memory, and on a replica built from rows
  * alone. */
@@ -21,7 +21,7 @@
 #include "commands/generic/generic_commands.h"
 #include "commands/string/string_commands.h"
 #include "exec/state/request.h"
-#include "hot_box.h"
+#include "cache_box.h"
 #include "random_commands.h"
 #include "data/registry/types.h"
 #include "data/hash/hash.h"
@@ -51,7 +51,7 @@ struct closed {
 
 struct world {
     struct prng prng;
-    struct hot *leader, *follower;
+    struct object_cache *leader, *follower;
     struct command_table *table;
     struct call_env env;
     struct random_command command;
@@ -68,7 +68,7 @@ struct world {
     struct buf since, since_sizes;
     uint64_t runs, changes; /* number of commands, and of those that changed something */
     const char *command_name;
-    struct hot_mirror mirror;
+    struct cache_mirror mirror;
 };
 
 /* ---- comparing values ---- */
@@ -113,9 +113,10 @@ static uint64_t order_of(const struct object *object)
     return order;
 }
 
-static struct expected look_at(struct hot *hot, int key, const struct row_map *rows)
+static struct expected look_at(struct object_cache *cache, int key, const struct row_map *rows)
 {
-    struct object *object = hot_box_find(hot, hot->databases[0], random_key(key), HOT_VALUE, rows);
+    struct object *object =
+        cache_box_find(cache, cache->databases[0], random_key(key), CACHE_VALUE, rows);
     if (object == NULL)
         return (struct expected){.is_present = false};
     return (struct expected){.is_present = true,
@@ -140,12 +141,12 @@ static void expect(const struct world *world, struct expected found, int key,
              world->command_name);
 }
 
-static void check_hot(const struct world *world, struct hot *hot, const struct model *model,
-                      const char *who)
+static void check_cache(const struct world *world, struct object_cache *cache,
+                        const struct model *model, const char *who)
 {
     for (int key = 0; key < RANDOM_KEYS; key++)
-        expect(world, look_at(hot, key, &world->rows), key, model, who);
-    hot_check_invariants(hot);
+        expect(world, look_at(cache, key, &world->rows), key, model, who);
+    cache_check_invariants(cache);
 }
 
 /* Builds a replica from the applied rows alone, with other limits of the encodings. */
@@ -174,14 +175,14 @@ static void ignore_event(struct call *c, char event_class, const char *event, st
 static void open_entry(struct world *world)
 {
     if (!world->leader->is_open)
-        hot_open_entry(world->leader, world->next_index);
+        cache_open_entry(world->leader, world->next_index);
 }
 
 static bool dies_by_itself(const struct world *world, int key)
 {
-    struct object *object = hot_box_find(world->leader, world->leader->databases[0],
-                                         random_key(key), HOT_HEAD, &world->rows);
-    int64_t due_ms = object == NULL ? 0 : hot_earliest_expiry_ms(object);
+    struct object *object = cache_box_find(world->leader, world->leader->databases[0],
+                                           random_key(key), CACHE_HEAD, &world->rows);
+    int64_t due_ms = object == NULL ? 0 : cache_earliest_expiry_ms(object);
     return due_ms != 0 && due_ms <= world->now_ms;
 }
 
@@ -190,8 +191,8 @@ static void load_keys(struct world *world, const struct command *command)
     const struct random_command *drawn = &world->command;
     bool needs_values = call_needs_values(command, drawn->argv, drawn->argc);
     for (int i = 0; i < drawn->key_count; i++)
-        (void)hot_box_find(world->leader, world->leader->databases[0], random_key(drawn->keys[i]),
-                           needs_values ? HOT_VALUE : HOT_HEAD, &world->rows);
+        (void)cache_box_find(world->leader, world->leader->databases[0], random_key(drawn->keys[i]),
+                             needs_values ? CACHE_VALUE : CACHE_HEAD, &world->rows);
 }
 
 /* An error changes nothing, except that expired elements may be removed. */
@@ -251,12 +252,12 @@ static void expire(struct world *world)
     if (!dies_by_itself(world, key))
         return;
     struct object *object =
-        hot_box_find(world->leader, keyspace, random_key(key), HOT_VALUE, &world->rows);
+        cache_box_find(world->leader, keyspace, random_key(key), CACHE_VALUE, &world->rows);
     open_entry(world);
-    if (object_expire_ms(object) == hot_earliest_expiry_ms(object))
-        hot_delete_expired_key(world->leader, keyspace, object);
+    if (object_expire_ms(object) == cache_earliest_expiry_ms(object))
+        cache_delete_expired_key(world->leader, keyspace, object);
     else
-        hot_expire_elements(world->leader, keyspace, object, world->now_ms);
+        cache_expire_elements(world->leader, keyspace, object, world->now_ms);
     world->command_name = "expiry";
     world->executed.keys[key] = look_at(world->leader, key, &world->rows);
 }
@@ -269,33 +270,34 @@ static void close_entry(struct world *world)
         return;
     struct closed *closed = &world->queue[world->queued];
     *closed = (struct closed){.index = world->next_index, .after = world->executed};
-    hot_close_entry(world->leader, &closed->rows);
+    cache_close_entry(world->leader, &closed->rows);
     if (closed->rows.size == 0)
         return;
     row_map_fold(&world->log, buf_bytes(&closed->rows));
     if (prng_chance(&world->prng, 100000))
-        hot_box_check_rows(&world->log);
+        cache_box_check_rows(&world->log);
     world->queued++;
     world->next_index++;
 }
 
 /* Applies an entry of another leader. A replica read may have hidden the fields of a hash
  * before. */
-static void follow_entry(struct world *world, struct hot *hot, uint64_t index, struct bytes rows)
+static void follow_entry(struct world *world, struct object_cache *cache, uint64_t index,
+                         struct bytes rows)
 {
-    struct keyspace *keyspace = hot->databases[0];
+    struct keyspace *keyspace = cache->databases[0];
     struct bytes key = random_key((int)prng_below(&world->prng, RANDOM_KEYS));
-    uint64_t order = hot_order_of_key(hot, key);
+    uint64_t order = cache_order_of_key(cache, key);
     struct object *object = table_find(&keyspace->table, order, key);
     if (object != NULL && object->state == OBJECT_LOADED && object->type == TYPE_HASH &&
         prng_chance(&world->prng, 300000))
-        hot_hide_expired_elements(hot, keyspace, object, INT64_MAX);
+        cache_hide_expired_elements(cache, keyspace, object, INT64_MAX);
     world->mirror.room = prng_chance(&world->prng, 900000) ? 1 << 30 : 0;
-    hot_mirror_entry(hot, index, rows, prng_chance(&world->prng, 950000) ? &world->mirror : NULL,
-                     true);
-    object = table_find(&hot->databases[0]->table, order, key);
+    cache_mirror_entry(cache, index, rows,
+                       prng_chance(&world->prng, 950000) ? &world->mirror : NULL, true);
+    object = table_find(&cache->databases[0]->table, order, key);
     if (object != NULL && object->is_pruned)
-        assert_true(hot_drop_key(hot, hot->databases[0], order, key));
+        assert_true(cache_drop_key(cache, cache->databases[0], order, key));
 }
 
 static void apply_entry(struct world *world, bool was_executed)
@@ -307,7 +309,7 @@ static void apply_entry(struct world *world, bool was_executed)
     memmove(world->queue, world->queue + 1, world->queued * sizeof(world->queue[0]));
     row_map_fold(&world->rows, buf_bytes(&closed.rows));
     if (was_executed)
-        hot_handle_own_applied_entry(world->leader, closed.index, buf_bytes(&closed.rows));
+        cache_handle_own_applied_entry(world->leader, closed.index, buf_bytes(&closed.rows));
     else
         follow_entry(world, world->leader, closed.index, buf_bytes(&closed.rows));
     follow_entry(world, world->follower, closed.index, buf_bytes(&closed.rows));
@@ -319,26 +321,26 @@ static void apply_entry(struct world *world, bool was_executed)
 
 static void check_rows(struct world *world)
 {
-    struct hot *hot = hot_box_restore(&world->rows, SEED, 0);
+    struct object_cache *cache = cache_box_restore(&world->rows, SEED, 0);
     struct type_env env = type_env_default(0);
     if (prng_chance(&world->prng, 500000))
         env.hash_max_listpack_entries = env.set_max_listpack_entries =
             env.zset_max_listpack_entries = env.set_max_intset_entries = 0;
-    hot_set_encoding_limits(hot, &env);
-    check_hot(world, hot, &world->applied, "a replica of rows alone");
-    hot_free(hot);
+    cache_set_encoding_limits(cache, &env);
+    check_cache(world, cache, &world->applied, "a replica of rows alone");
+    cache_free(cache);
 }
 
 static void check_all(struct world *world)
 {
-    check_hot(world, world->leader, &world->executed, "the leader");
-    check_hot(world, world->follower, &world->applied, "the follower");
+    check_cache(world, world->leader, &world->executed, "the leader");
+    check_cache(world, world->follower, &world->applied, "the follower");
     check_rows(world);
 }
 
 /* ---- dropping, loading and losing objects ---- */
 
-static void move_thresholds(struct world *world, struct hot *hot)
+static void move_thresholds(struct world *world, struct object_cache *cache)
 {
     static const int64_t ENTRIES[] = {0, 3, 30, 128, 512};
     static const int64_t LIST_SIZES[] = {-2, -1, 1, 4, 64};
@@ -352,13 +354,13 @@ static void move_thresholds(struct world *world, struct hot *hot)
     env.list_max_listpack_size = LIST_SIZES[prng_below(prng, 5)];
     env.stream_node_max_entries = ENTRIES[1 + prng_below(prng, 4)];
     env.stream_node_max_bytes = NODE_BYTES[prng_below(prng, 3)];
-    hot_set_encoding_limits(hot, &env);
+    cache_set_encoding_limits(cache, &env);
 }
 
 /* The leader loses its unapplied entries; another leader either has them or not. */
 static void step_down(struct world *world)
 {
-    hot_drop_unapplied_changes(world->leader);
+    cache_drop_unapplied_changes(world->leader);
     world->executed = world->applied;
     while (world->queued > 0 && prng_chance(&world->prng, 500000)) {
         struct closed *last = &world->queue[--world->queued];
@@ -377,33 +379,33 @@ static void step_down(struct world *world)
     row_map_copy(&world->log, &world->rows);
     check_all(world);
     if (prng_chance(&world->prng, 500000)) {
-        struct hot *other = world->leader;
+        struct object_cache *other = world->leader;
         world->leader = world->follower;
         world->follower = other;
     }
-    hot_set_term(world->leader, ++world->term);
+    cache_set_term(world->leader, ++world->term);
 }
 
 /* Starts an empty replica that replays the log from an earlier state and reads some keys meanwhile.
  * It then becomes the follower. */
 static void replay(struct world *world)
 {
-    struct hot *hot = hot_box_restore(&world->past, SEED, world->past_index);
+    struct object_cache *cache = cache_box_restore(&world->past, SEED, world->past_index);
     struct bytes rest = buf_bytes(&world->since);
     for (size_t at = 0; at < world->since_sizes.size; at += sizeof(size_t)) {
         size_t size;
         memcpy(&size, world->since_sizes.data + at, sizeof(size_t));
-        (void)look_at(hot, (int)prng_below(&world->prng, RANDOM_KEYS), &world->past);
-        follow_entry(world, hot, ++world->past_index, bytes_of(rest.data, size));
+        (void)look_at(cache, (int)prng_below(&world->prng, RANDOM_KEYS), &world->past);
+        follow_entry(world, cache, ++world->past_index, bytes_of(rest.data, size));
         row_map_fold(&world->past, bytes_of(rest.data, size));
         rest = bytes_of(rest.data + size, rest.size - size);
     }
     assert_true(row_map_equal(&world->past, &world->rows));
-    hot_free(world->follower);
-    world->follower = hot;
+    cache_free(world->follower);
+    world->follower = cache;
     buf_clear(&world->since);
     buf_clear(&world->since_sizes);
-    check_hot(world, hot, &world->applied, "a replica that replayed the log");
+    check_cache(world, cache, &world->applied, "a replica that replayed the log");
 }
 
 static void look_at_one(struct world *world)
@@ -417,7 +419,7 @@ static void look_at_one(struct world *world)
 
 static void step(struct world *world)
 {
-    struct hot *any = prng_chance(&world->prng, 700000) ? world->leader : world->follower;
+    struct object_cache *any = prng_chance(&world->prng, 700000) ? world->leader : world->follower;
     uint64_t what = prng_below(&world->prng, 1000);
     any->clock++;
     if (what < 640)
@@ -427,10 +429,10 @@ static void step(struct world *world)
     else if (what < 800)
         apply_entry(world, true);
     else if (what < 860)
-        (void)hot_page_out_objects(any, prng_below(&world->prng, 60000), 8,
-                                   prng_next(&world->prng));
+        (void)cache_page_out_objects(any, prng_below(&world->prng, 60000), 8,
+                                     prng_next(&world->prng));
     else if (what < 880)
-        hot_page_out_all(any);
+        cache_page_out_all(any);
     else if (what < 950)
         look_at_one(world);
     else if (what < 975)
@@ -451,8 +453,8 @@ static struct world *world_new(uint64_t seed)
 {
     struct world *world = mem_zero(sizeof(*world));
     world->prng = prng_init(seed);
-    world->leader = hot_new(SEED);
-    world->follower = hot_new(SEED);
+    world->leader = cache_new(SEED);
+    world->follower = cache_new(SEED);
     world->term = world->next_index = 1;
     world->now_ms = 1000;
     world->mirror.prng = prng_init(seed);
@@ -463,14 +465,14 @@ static struct world *world_new(uint64_t seed)
     world->command_name = "none";
     world->table = command_table_new();
     command_table_add_all(world->table);
-    hot_set_term(world->leader, 1);
+    cache_set_term(world->leader, 1);
     return world;
 }
 
 static void world_free(struct world *world)
 {
-    hot_free(world->leader);
-    hot_free(world->follower);
+    cache_free(world->leader);
+    cache_free(world->follower);
     command_table_free(world->table);
     random_command_free(&world->command);
     for (size_t i = 0; i < world->queued; i++)

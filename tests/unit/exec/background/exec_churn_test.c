@@ -6,7 +6,7 @@
 #include "exec_rival.h"
 
 #include "base/util/prng.h"
-#include "data/keyspace/hot_internal.h"
+#include "data/keyspace/cache_internal.h"
 #include "random_commands.h"
 #include "fsm/store/store_state.h"
 #include "soak.h"
@@ -27,9 +27,9 @@ struct churn {
     uint64_t filter_memory; /* memory of the filters without any key */
 };
 
-static const struct hot *hot_of(const struct churn *churn)
+static const struct object_cache *cache_of(const struct churn *churn)
 {
-    return churn->f->box.exec->shards[0].hot;
+    return churn->f->box.exec->shards[0].cache;
 }
 
 static size_t rows_of(const struct churn *churn)
@@ -129,7 +129,7 @@ static void delete_keys(struct churn *churn)
         run_words(churn, argv, COUNT_OF(argv), database);
     flush_and_sweep(churn->f);
     for (int database = 0; database < DATABASE_COUNT; database++)
-        assert_int_equal(hot_of(churn)->databases[database]->memory, 0);
+        assert_int_equal(cache_of(churn)->databases[database]->memory, 0);
     assert_int_equal(rows_of(churn), ROWS_OF_AN_EMPTY_SHARD);
 }
 
@@ -138,12 +138,12 @@ static void check_empty(struct churn *churn)
     struct fixture *f = churn->f;
     (void)call(f, &f->a, "FLUSHALL");
     flush_and_sweep(f);
-    const struct hot *hot = hot_of(churn);
-    hot_check_invariants(hot);
-    assert_int_equal(hot_memory(hot), 0);
-    assert_int_equal(hot_filter_statistics(hot).memory, churn->filter_memory);
-    assert_int_equal(hot->flushes.count, 0);
-    assert_true(hot->ring_mask < HOT_RING_KEPT);
+    const struct object_cache *cache = cache_of(churn);
+    cache_check_invariants(cache);
+    assert_int_equal(cache_memory(cache), 0);
+    assert_int_equal(cache_filter_statistics(cache).memory, churn->filter_memory);
+    assert_int_equal(cache->flushes.count, 0);
+    assert_true(cache->ring_mask < CACHE_RING_KEPT);
     assert_int_equal(rows_of(churn), ROWS_OF_AN_EMPTY_SHARD);
 }
 
@@ -166,7 +166,7 @@ static void an_empty_server_has_no_past(void **state)
     (void)state;
     int rounds = is_soak() ? 100 * ROUNDS : ROUNDS;
     struct churn churn = {.f = fixture_new(1), .prng = prng_init(soak_first_seed())};
-    churn.filter_memory = hot_filter_statistics(hot_of(&churn)).memory;
+    churn.filter_memory = cache_filter_statistics(cache_of(&churn)).memory;
     for (int round = 0; round < rounds; round++) {
         run_round(&churn);
         if (round % 2 == 1)

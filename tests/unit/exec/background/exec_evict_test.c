@@ -7,10 +7,10 @@ enum { LIMIT = 100000, VALUE = 500 };
 
 #define OOM "-OOM command not allowed when used memory > 'maxmemory'.\r\n"
 
-static void limit_data(struct fixture *f, enum hot_order order, bool only_expiring)
+static void limit_data(struct fixture *f, enum cache_order order, bool only_expiring)
 {
     f->box.limits.data_max = LIMIT;
-    f->box.limits.policy = (struct hot_policy){
+    f->box.limits.policy = (struct cache_policy){
         .order = order, .is_evicting = true, .only_expiring = only_expiring, .samples = 5};
     exec_set_limits(f->box.exec, f->box.limits);
 }
@@ -27,7 +27,7 @@ static uint64_t memory_limit(void)
 }
 
 /* Like maxmemory without maxdata: objects in memory are evicted and not paged out. */
-static void limit_memory(struct fixture *f, enum hot_order order, bool only_expiring)
+static void limit_memory(struct fixture *f, enum cache_order order, bool only_expiring)
 {
     f->box.limits.memory_max = memory_limit();
     f->box.limits.evicts_from_memory = true;
@@ -77,7 +77,7 @@ static void keys_that_are_used_survive_in_memory(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(1);
-    limit_memory(f, HOT_ORDER_RECENCY, false);
+    limit_memory(f, CACHE_ORDER_RECENCY, false);
     set_all(f, "used", 0, 10, "");
     for (int i = 0; i < 1000; i++) {
         if (i % 20 == 0)
@@ -101,7 +101,7 @@ static void keys_that_left_memory_are_evicted_too(void **state)
     (void)state;
     struct fixture *f = fixture_new(1);
     f->box.limits.memory_max = LIMIT / 8;
-    limit_data(f, HOT_ORDER_RECENCY, false);
+    limit_data(f, CACHE_ORDER_RECENCY, false);
     for (int i = 0; i < 1000; i++) {
         assert_string_equal(set(f, "k", i, ""), "+OK\r\n");
         assert_true(counters_data_size(f->box.exec) <= LIMIT + 2000);
@@ -113,7 +113,7 @@ static void keys_that_left_memory_are_evicted_too(void **state)
     fixture_free(f);
 }
 
-/* In each turn a long read begins, so that a run holds the shard whenever rows have been read. */
+/* In each turn a long read begins, so that a task holds the shard whenever rows have been read. */
 static void write_between_long_reads(bool only_expiring)
 {
     struct fixture *f = fixture_new(1);
@@ -122,7 +122,7 @@ static void write_between_long_reads(bool only_expiring)
     call(f, &f->b, "SADD set a b c");
     f->box.limits.long_work_min = 1;
     box_begin(&f->box);
-    limit_data(f, HOT_ORDER_RECENCY, only_expiring);
+    limit_data(f, CACHE_ORDER_RECENCY, only_expiring);
     box_send(&f->box, &f->a, "SET new 1");
     for (int i = 0; i < 200 && !f->a.is_done; i++) {
         if (f->b.is_done)
@@ -159,7 +159,7 @@ static void the_data_of_a_former_life_are_evicted(void **state)
     uint64_t size = counters_data_size(f->box.exec);
     box_restart(&f->box);
     assert_int_equal(counters_data_size(f->box.exec), size);
-    limit_memory(f, HOT_ORDER_RECENCY, false);
+    limit_memory(f, CACHE_ORDER_RECENCY, false);
     set_all(f, "new", 0, 50, "");
     box_turns(&f->box, 50);
     assert_true(counters_data_size(f->box.exec) <= LIMIT);
@@ -194,7 +194,7 @@ static void only_keys_with_an_expiry_are_evicted(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(1);
-    limit_memory(f, HOT_ORDER_RECENCY, true);
+    limit_memory(f, CACHE_ORDER_RECENCY, true);
     set_all(f, "kept", 0, 30, "");
     set_all(f, "k", 0, 300, " EX 1000");
     assert_int_equal(count(f, "kept", 30), 30);
@@ -211,7 +211,7 @@ static void the_key_that_expires_first_is_evicted_first(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(1);
-    limit_memory(f, HOT_ORDER_EXPIRY, true);
+    limit_memory(f, CACHE_ORDER_EXPIRY, true);
     set_all(f, "late", 0, 50, " EX 9000");
     set_all(f, "early", 0, 70, " EX 100");
     assert_int_equal(evicted(f), 0);
@@ -227,7 +227,7 @@ static void a_huge_value_is_evicted_like_any_other(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(1);
-    limit_memory(f, HOT_ORDER_RECENCY, false);
+    limit_memory(f, CACHE_ORDER_RECENCY, false);
     set_all(f, "k", 0, 100, "");
     box_set_big(&f->box, &f->a, "huge", 3 * LIMIT);
     assert_string_equal(set(f, "next", 1, ""), "+OK\r\n");
@@ -278,7 +278,7 @@ static void a_follower_evicts_nothing(void **state)
     struct fixture *f = fixture_new(1);
     set_all(f, "k", 0, 300, "");
     rival_leads(f, 0);
-    limit_memory(f, HOT_ORDER_RECENCY, false);
+    limit_memory(f, CACHE_ORDER_RECENCY, false);
     box_turns(&f->box, 50);
     assert_int_equal(evicted(f), 0);
     assert_true(counters_data_size(f->box.exec) > LIMIT);
@@ -294,7 +294,7 @@ static void keys_that_lose_their_expiry_are_kept(void **state)
     struct fixture *f = fixture_new(1);
     bool is_kept[400] = {false};
     f->box.limits.memory_max = LIMIT / 8;
-    limit_data(f, HOT_ORDER_RECENCY, true);
+    limit_data(f, CACHE_ORDER_RECENCY, true);
     for (int i = 0; i < 400; i++) {
         char line[100];
         assert_string_equal(set(f, "k", i, " EX 1000"), "+OK\r\n");
@@ -323,7 +323,7 @@ static void nothing_is_evicted_while_writes_are_refused(void **state)
     (void)state;
     for (int is_cold = 0; is_cold < 2; is_cold++) {
         struct fixture *f = fixture_new(1);
-        limit_memory(f, HOT_ORDER_RECENCY, false);
+        limit_memory(f, CACHE_ORDER_RECENCY, false);
         f->box.limits.evicts_from_memory = is_cold == 0;
         exec_set_limits(f->box.exec, f->box.limits);
         set_all(f, "k", 0, 150, "");
@@ -347,7 +347,7 @@ static void nothing_is_evicted_while_the_backlog_is_full(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(1);
-    limit_memory(f, HOT_ORDER_RECENCY, false);
+    limit_memory(f, CACHE_ORDER_RECENCY, false);
     set_all(f, "k", 0, 150, "");
     uint64_t before = evicted(f);
     f->box.limits.backlog_max = 0;
@@ -369,7 +369,7 @@ static void nothing_is_evicted_while_clients_are_paused(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(1);
-    limit_memory(f, HOT_ORDER_RECENCY, false);
+    limit_memory(f, CACHE_ORDER_RECENCY, false);
     set_all(f, "k", 0, 150, "");
     uint64_t before = evicted(f);
     exec_keep_expired_keys(f->box.exec, true);
@@ -388,7 +388,7 @@ static void damaged_rows_do_not_delay_writes(void **state)
     (void)state;
     struct fixture *f = fixture_new(1);
     f->box.limits.memory_max = LIMIT / 2;
-    limit_data(f, HOT_ORDER_RECENCY, false);
+    limit_data(f, CACHE_ORDER_RECENCY, false);
     set_all(f, "k", 0, 160, "");
     f->box.wants_flush = true;
     box_turns(&f->box, 10);
@@ -408,18 +408,19 @@ static void a_repeated_request_uses_its_token(void **state)
     struct fixture *f = fixture_new(1);
     f->box.limits.tokens_max = 10;
     f->box.limits.token_ttl_ms = 1000000;
-    limit_data(f, HOT_ORDER_FREQUENCY, false);
+    limit_data(f, CACHE_ORDER_FREQUENCY, false);
     f->a.token = &token;
     for (int i = 0; i < 2; i++) {
         for (int second = 0; second < 100; second++)
             wait_a_second(f);
         assert_string_equal(call(f, &f->a, "INCR n"), ":1\r\n");
     }
-    const struct hot *hot = f->box.exec->shards[0].hot;
-    const struct object *object = table_find(&hot->databases[KEYSPACE_TOKENS]->table,
-                                             hot_key_order(hot, hot->first_slot, token), token);
+    const struct object_cache *cache = f->box.exec->shards[0].cache;
+    const struct object *object =
+        table_find(&cache->databases[KEYSPACE_TOKENS]->table,
+                   cache_key_order(cache, cache->first_slot, token), token);
     assert_non_null(object);
-    assert_int_equal(use_idle(&hot->policy, hot->clock, hot_access(hot, object)), 0);
+    assert_int_equal(use_idle(&cache->policy, cache->clock, cache_access(cache, object)), 0);
     fixture_free(f);
 }
 
@@ -431,7 +432,7 @@ static void lost_evictions_are_forgotten(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(1);
-    limit_memory(f, HOT_ORDER_RECENCY, false);
+    limit_memory(f, CACHE_ORDER_RECENCY, false);
     set_all(f, "k", 0, 150, "");
     f->box.puppets[0].stores_none = true;
     f->box.limits.memory_max -= 10000;
@@ -448,11 +449,11 @@ static void a_shard_without_victims_gets_room_from_the_others(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(2);
-    limit_memory(f, HOT_ORDER_RECENCY, true);
+    limit_memory(f, CACHE_ORDER_RECENCY, true);
     set_all(f, "{a}", 0, 20, "");
     set_all(f, "{b}", 0, 80, " EX 1000");
-    assert_int_not_equal(f->box.exec->shards[0].hot->databases[0]->keys, 0);
-    assert_int_not_equal(f->box.exec->shards[1].hot->databases[0]->keys, 0);
+    assert_int_not_equal(f->box.exec->shards[0].cache->databases[0]->keys, 0);
+    assert_int_not_equal(f->box.exec->shards[1].cache->databases[0]->keys, 0);
     box_set_big(&f->box, &f->a, "{a}big", 30000);
     set_all(f, "{a}", 20, 30, "");
     assert_int_equal(count(f, "{a}", 30), 30);
@@ -464,7 +465,7 @@ static void a_shard_without_victims_gets_room_from_the_others(void **state)
 static void check_room_for_new_keys(bool uses_old_keys, int new_min, int new_max)
 {
     struct fixture *f = fixture_new(2);
-    limit_memory(f, HOT_ORDER_RECENCY, false);
+    limit_memory(f, CACHE_ORDER_RECENCY, false);
     set_all(f, "{a}", 0, 100, "");
     for (int i = 0; i < 400; i++) {
         char line[100];
@@ -504,7 +505,7 @@ static void few_keys_with_an_expiry_are_found_quickly(void **state)
     set_all(f, "k", 0, 20, " EX 1000");
     box_restart(&f->box);
     f->box.limits.memory_max = LIMIT;
-    limit_data(f, HOT_ORDER_RECENCY, true);
+    limit_data(f, CACHE_ORDER_RECENCY, true);
     f->box.limits.data_max = counters_data_size(f->box.exec) - 10;
     exec_set_limits(f->box.exec, f->box.limits);
     int turns = 0;

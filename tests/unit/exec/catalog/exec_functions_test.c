@@ -1,12 +1,12 @@
 /* FCALL and the libraries that it uses. FUNCTION LOAD itself is in server/; two commands of this
- * test change the records instead. */
+ * test change the catalog entries instead. */
 #include "exec/commands/check_library.h"
 #include "exec/commands/eval.h"
 #include "exec_rival.h"
 
 #include "base/codec/fields.h"
-#include "exec/task/run.h"
-#include "data/keyspace/records.h"
+#include "data/keyspace/catalog.h"
+#include "exec/task/task.h"
 
 /* LIBRARY name code: adds or replaces a library. The code contains no blanks. */
 static void put_library(struct call *c)
@@ -14,7 +14,7 @@ static void put_library(struct call *c)
     struct buf code = {0}, data = {0}, error = {0};
     buf_printf(&code, "#!lua name=%.*s\n", (int)c->argv[1].size, (const char *)c->argv[1].data);
     buf_append(&code, c->argv[2]);
-    if (!library_check_code(run_of(c)->exec, buf_bytes(&code), &data, &error))
+    if (!library_check_code(task_of(c)->exec, buf_bytes(&code), &data, &error))
         call_error(c, "ERR %.*s", (int)error.size, (const char *)error.data);
     else if (call_put_library(c, c->argv[1], buf_bytes(&data), buf_bytes(&code)))
         reply_ok(&c->reply);
@@ -42,11 +42,11 @@ static void put_damaged_library(struct call *c)
 
 static void delete_library(struct call *c)
 {
-    call_delete_record(c, RECORD_LIBRARY, c->argv[1]);
+    call_delete_catalog_entry(c, CATALOG_LIBRARY, c->argv[1]);
     reply_ok(&c->reply);
 }
 
-#define CHANGE .flags = CMD_WRITE, .runs = RUN_CHANGES_RECORDS | RUN_SUSPENDS
+#define CHANGE .flags = CMD_WRITE, .runs = RUN_CHANGES_CATALOG | RUN_SUSPENDS
 static const struct command record_commands[] = {
     {.name = "library", .arity = 3, CHANGE, .function = put_library},
     {.name = "damaged", .arity = 2, CHANGE, .function = put_damaged_library},
@@ -64,7 +64,7 @@ static struct fixture *new_fixture(uint32_t shards)
     return f;
 }
 
-static void functions_follow_the_records(void **state)
+static void functions_follow_the_catalog(void **state)
 {
     (void)state;
     struct fixture *f = new_fixture(1);
@@ -176,7 +176,7 @@ static void libraries_are_there_after_a_restart(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(functions_follow_the_records),
+        cmocka_unit_test(functions_follow_the_catalog),
         cmocka_unit_test(arguments_and_flags_are_checked),
         cmocka_unit_test(a_library_that_cannot_be_compiled_is_an_error_of_its_functions),
         cmocka_unit_test(a_call_on_another_shard_waits_for_the_library),

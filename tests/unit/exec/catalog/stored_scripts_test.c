@@ -1,5 +1,6 @@
-/* Scripts that are stored for all nodes: who writes them, and the limits. The node has no home, so
- * it executes its own record writes. record_writer_test.c tests those that are forwarded. */
+/* Scripts that are stored for all nodes: who writes them, and the limits. The node has no origin
+ * node, so it executes its own catalog writes. catalog_writer_test.c tests those that are
+ * forwarded. */
 #include "exec/commands/eval.h"
 #include "exec_rival.h"
 
@@ -16,16 +17,16 @@ static struct stored_scripts *scripts_of(struct fixture *f)
     return exec_stored_scripts(f->box.exec);
 }
 
-static void apply_records(struct fixture *f)
+static void apply_catalog(struct fixture *f)
 {
-    exec_apply_records(f->box.exec);
+    exec_apply_catalog(f->box.exec);
 }
 
-static struct record_write *submit(struct fixture *f, enum record_change change,
-                                   struct bytes argument)
+static struct catalog_write *submit(struct fixture *f, enum catalog_change change,
+                                    struct bytes argument)
 {
-    return record_writer_submit(record_owner_writer(exec_record_owner(f->box.exec)), change,
-                                bytes_of(NULL, 0), argument, NULL);
+    return catalog_writer_submit(catalog_owner_writer(exec_catalog_owner(f->box.exec)), change,
+                                 bytes_of(NULL, 0), argument, NULL);
 }
 
 static const struct script *compile(struct fixture *f, struct bytes text)
@@ -41,7 +42,7 @@ static void run_turns(struct fixture *f)
 {
     for (int i = 0; i < TURNS; i++) {
         box_turn(&f->box);
-        apply_records(f);
+        apply_catalog(f);
     }
 }
 
@@ -52,26 +53,26 @@ static void evaluate(struct fixture *f, struct bytes text)
 
 static void load(struct fixture *f, struct bytes text)
 {
-    record_write_release(stored_scripts_submit_loaded(scripts_of(f), compile(f, text), NULL));
+    catalog_write_release(stored_scripts_submit_loaded(scripts_of(f), compile(f, text), NULL));
     run_turns(f);
 }
 
 static void flush(struct fixture *f)
 {
-    record_write_release(stored_scripts_submit_flush(scripts_of(f), NULL));
+    catalog_write_release(stored_scripts_submit_flush(scripts_of(f), NULL));
     run_turns(f);
 }
 
 /* Submits a write. error NULL: it must succeed. */
-static void expect_result(struct fixture *f, enum record_change change, struct bytes argument,
+static void expect_result(struct fixture *f, enum catalog_change change, struct bytes argument,
                           const char *error)
 {
-    struct record_write *write = submit(f, change, argument);
+    struct catalog_write *write = submit(f, change, argument);
     run_turns(f);
-    assert_int_equal(write->state, error == NULL ? RECORD_WRITE_APPLIED : RECORD_WRITE_FAILED);
+    assert_int_equal(write->state, error == NULL ? CATALOG_WRITE_APPLIED : CATALOG_WRITE_FAILED);
     if (error != NULL)
         assert_non_null(strstr((const char *)write->error.data, error));
-    record_write_release(write);
+    catalog_write_release(write);
 }
 
 static bool is_stored(struct fixture *f)
@@ -88,7 +89,7 @@ static void only_the_first_eval_of_a_script_writes(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(1);
-    apply_records(f);
+    apply_catalog(f);
     assert_string_equal(call(f, &f->a, "EVAL return{7} 0"), "*1\r\n:7\r\n");
     run_turns(f);
     assert_true(is_stored(f));
@@ -145,7 +146,7 @@ static void the_oldest_scripts_of_eval_are_deleted(void **state)
         buf_printf(&text, "return %d", i);
         evaluate(f, buf_bytes(&text));
         box_turns(&f->box, 2);
-        apply_records(f);
+        apply_catalog(f);
     }
     run_turns(f);
     assert_false(is_stored(f));
@@ -162,7 +163,7 @@ static void a_script_of_eval_that_a_flush_has_overtaken_is_not_stored(void **sta
     put_u64(&argument, 0);
     buf_append(&argument, TEXT);
     flush(f);
-    expect_result(f, RECORD_CHANGE_EVAL_SCRIPT, buf_bytes(&argument), NULL);
+    expect_result(f, CATALOG_CHANGE_EVAL_SCRIPT, buf_bytes(&argument), NULL);
     assert_false(is_stored(f));
     buf_free(&argument);
     fixture_free(f);
@@ -173,7 +174,7 @@ static void a_pending_flush_hides_only_the_earlier_scripts(void **state)
     (void)state;
     struct fixture *f = fixture_new(1);
     load(f, TEXT);
-    record_write_release(stored_scripts_submit_flush(scripts_of(f), NULL));
+    catalog_write_release(stored_scripts_submit_flush(scripts_of(f), NULL));
     assert_false(stored_scripts_exists(scripts_of(f), SHA));
     assert_null(stored_scripts_find(scripts_of(f), SHA));
     evaluate(f, TEXT);
@@ -193,18 +194,18 @@ static void malformed_writes_change_nothing(void **state)
     struct fixture *f = fixture_new(1);
     struct buf settings = {0};
     uint64_t index = last_index(f);
-    record_change_append_setting(&settings, BYTES_LITERAL("a"), BYTES_LITERAL("1"));
-    record_change_append_setting(&settings, BYTES_LITERAL("b"), BYTES_LITERAL("2"));
+    catalog_change_append_setting(&settings, BYTES_LITERAL("a"), BYTES_LITERAL("1"));
+    catalog_change_append_setting(&settings, BYTES_LITERAL("b"), BYTES_LITERAL("2"));
     for (size_t size = 0; size < 8; size++) {
         struct bytes part = bytes_of("\1\0\0\0\0\0\0\0", size);
-        expect_result(f, RECORD_CHANGE_EVAL_SCRIPT, part, "malformed");
-        expect_result(f, RECORD_CHANGE_PAUSE, part, "malformed");
-        expect_result(f, RECORD_CHANGE_READER, part, "malformed");
-        expect_result(f, RECORD_CHANGE_SETTINGS, bytes_of(settings.data, settings.size - 1 - size),
+        expect_result(f, CATALOG_CHANGE_EVAL_SCRIPT, part, "malformed");
+        expect_result(f, CATALOG_CHANGE_PAUSE, part, "malformed");
+        expect_result(f, CATALOG_CHANGE_READER, part, "malformed");
+        expect_result(f, CATALOG_CHANGE_SETTINGS, bytes_of(settings.data, settings.size - 1 - size),
                       "malformed");
     }
-    expect_result(f, RECORD_CHANGE_PAUSE, bytes_of("\3\0\0\0\0\0\0\0\0", 9), "malformed");
-    expect_result(f, RECORD_CHANGE_PAUSE, bytes_of("\1\0\0\0\0\0\0\0\377", 9), "malformed");
+    expect_result(f, CATALOG_CHANGE_PAUSE, bytes_of("\3\0\0\0\0\0\0\0\0", 9), "malformed");
+    expect_result(f, CATALOG_CHANGE_PAUSE, bytes_of("\1\0\0\0\0\0\0\0\377", 9), "malformed");
     assert_int_equal(last_index(f), index);
     buf_free(&settings);
     fixture_free(f);
@@ -231,7 +232,7 @@ static void a_script_whose_entry_is_lost_with_the_leadership_is_not_stored(void 
 
 static void expect_failure(struct fixture *f, struct bytes text, const char *expected)
 {
-    expect_result(f, RECORD_CHANGE_LOAD_SCRIPT, text, expected);
+    expect_result(f, CATALOG_CHANGE_LOAD_SCRIPT, text, expected);
 }
 
 static void on_a_full_disk_only_script_load_fails(void **state)
@@ -239,7 +240,7 @@ static void on_a_full_disk_only_script_load_fails(void **state)
     (void)state;
     struct fixture *f = fixture_new(1);
     struct bytes loaded = BYTES_LITERAL("return 'loaded'");
-    apply_records(f);
+    apply_catalog(f);
     load(f, loaded);
     exec_refuse_writes(f->box.exec, "MISCONF the disk is full", 0);
     assert_string_equal(call(f, &f->a, "EVAL return{7} 0"), "*1\r\n:7\r\n");

@@ -79,13 +79,13 @@ static void an_expiry_row_with_the_time_0_deletes_no_key(void **state)
     (void)state;
     struct fixture *f = fixture_new(1);
     struct bytes name = BYTES_LITERAL("k");
-    struct hot *hot = f->box.exec->shards[0].hot;
+    struct object_cache *cache = f->box.exec->shards[0].cache;
     struct buf row_key = {0};
     call(f, &f->a, "SET k v");
-    row_key_append_expiry(&row_key, 0, hot->databases[0]->id, slot_of_key(NULL, name), name);
+    row_key_append_expiry(&row_key, 0, cache->databases[0]->id, slot_of_key(NULL, name), name);
     box_begin(&f->box);
     box_send(&f->box, &f->a, "SET other v");
-    rows_append(&hot->open_rows, ROW_PUT, buf_bytes(&row_key), bytes_of(NULL, 0));
+    rows_append(&cache->open_rows, ROW_PUT, buf_bytes(&row_key), bytes_of(NULL, 0));
     box_end(&f->box);
     box_turns(&f->box, 500);
     assert_string_equal(call(f, &f->a, "GET k"), "$1\r\nv\r\n");

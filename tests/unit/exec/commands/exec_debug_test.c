@@ -79,7 +79,7 @@ static void forwarded_object_continues_while_the_shard_of_its_key_is_lent(void *
     (void)state;
     struct fixture *f = fixture_new(2);
     struct report_writer report = {0};
-    struct exec_origin origin = {.home = 2, .number = 1, .only_shard = 0, .report = &report};
+    struct exec_origin origin = {.node = 2, .number = 1, .only_shard = 0, .report = &report};
     call(f, &f->a, "SET {a}k v");
     call(f, &f->a, "SADD {a}set a b c");
     box_restart(&f->box);
@@ -196,7 +196,7 @@ static void reload_ends_when_leadership_is_lost(void **state)
     fixture_free(f);
 }
 
-/* The run is aborted while it loads the keys of database 0, and must not continue with database
+/* The task is aborted while it loads the keys of database 0, and must not continue with database
  * 1. */
 static void reload_of_two_databases_ends_when_leadership_is_lost(void **state)
 {
@@ -218,7 +218,7 @@ static void reload_of_two_databases_ends_when_leadership_is_lost(void **state)
     fixture_free(f);
 }
 
-/* The run is aborted while it loads the first key, and must not look up the second one. */
+/* The task is aborted while it loads the first key, and must not look up the second one. */
 static void digest_of_two_cold_keys_ends_when_leadership_is_lost(void **state)
 {
     (void)state;

@@ -406,11 +406,11 @@ static void a_key_is_sent_when_its_change_is_committed(void **state)
 
 /* ---- the end of the leadership, and of the process ---- */
 
-/* The core reports another term: the run is aborted before its worker has connected. */
+/* The core reports another term: the task is aborted before its worker has connected. */
 static void lose_leadership(struct fixture *f)
 {
     f->box.exec->shards[0].leadership.term = UINT64_MAX;
-    f->box.exec->shards[0].hot->last_object_id = 0; /* the same term begins again */
+    f->box.exec->shards[0].cache->last_object_id = 0; /* the same term begins again */
     leadership_update(f->box.exec, f->box.now);
 }
 

@@ -36,7 +36,7 @@ static void drop_answer(void *ctx, const struct rpc_message *request, struct byt
     (void)ctx, (void)request, (void)payload;
 }
 
-static bool answer_as_part(void *ctx, uint64_t node, const struct txn_message *message)
+static bool answer_as_participant(void *ctx, uint64_t node, const struct txn_message *message)
 {
     struct world *w = ctx;
     struct txn_message answer = {.kind = TXN_VOTE, .id = message->id, .shard = 1, .term = 1};
@@ -74,7 +74,7 @@ static int setup(void **state)
     call(w->f, &w->f->a, "RPUSH {b}list 1 2");
     call(w->f, &w->f->a, "SADD {b}set 1 2");
     w->wire = txn_wire_new(&w->causal_us);
-    txn_wire_set_parts(w->wire, (struct txn_receiver){answer_as_part, NULL, w});
+    txn_wire_set_participants(w->wire, (struct txn_receiver){answer_as_participant, NULL, w});
     connect_wire(w, SHARD_NODE_ID, w->f->box.exec->txn_wire);
     connect_wire(w, PUPPET_RIVAL, w->wire);
     lose(w->f, 1);
@@ -149,7 +149,8 @@ static void a_vote_without_a_prepare_is_ignored_and_counted(void **state)
 
 static void coordinate_in_each_way(struct world *w, const char *line)
 {
-    static const uint8_t flags[] = {0, TXN_RESULT_FAILED, TXN_RESULT_FAILS_RUN, TXN_RESULT_BLOCKED};
+    static const uint8_t flags[] = {0, TXN_RESULT_FAILED, TXN_RESULT_FAILS_TASK,
+                                    TXN_RESULT_BLOCKED};
     for (size_t i = 0; i <= COUNT_OF(flags); i++) {
         const uint64_t unique = w->f->box.now.boot_us;
         const struct bytes token = bytes_of(&unique, sizeof(unique));
@@ -164,7 +165,7 @@ static void coordinate_in_each_way(struct world *w, const char *line)
 }
 
 /* The coordinator cannot know whether a reply is true. It must end the request, and unlock. */
-static void no_reply_of_a_part_stops_a_coordinator(void **state)
+static void no_reply_of_a_participant_stops_a_coordinator(void **state)
 {
     struct world *w = *state;
     static const char *const lines[] = {
@@ -223,7 +224,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(invalid_results_fail_the_transaction_and_are_counted),
         TEST(a_vote_without_a_prepare_is_ignored_and_counted),
-        TEST(no_reply_of_a_part_stops_a_coordinator),
+        TEST(no_reply_of_a_participant_stops_a_coordinator),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -33,10 +33,10 @@ static void put_on_disk(struct fixture *f, const struct buf *key, struct bytes v
 static void damage_key_row(struct fixture *f, const char *name, struct bytes value)
 {
     struct buf row = {0};
-    const struct hot *hot = f->box.exec->shards[0].hot;
+    const struct object_cache *cache = f->box.exec->shards[0].cache;
     struct bytes key = bytes_of_string(name);
-    uint64_t order = hot_order_of_key(hot, key);
-    row_key_append_key(&row, hot->databases[0]->id, slot_of_key(NULL, key),
+    uint64_t order = cache_order_of_key(cache, key);
+    row_key_append_key(&row, cache->databases[0]->id, slot_of_key(NULL, key),
                        order & ROW_KEY_HASH_MAX, key);
     put_on_disk(f, &row, value);
     buf_free(&row);
@@ -46,10 +46,10 @@ static void damage_key_row(struct fixture *f, const char *name, struct bytes val
 static void damage_element(struct fixture *f, const char *name, struct bytes element)
 {
     struct buf row = {0};
-    const struct hot *hot = f->box.exec->shards[0].hot;
+    const struct object_cache *cache = f->box.exec->shards[0].cache;
     struct bytes key = bytes_of_string(name);
     const struct object *object =
-        table_find(&hot->databases[0]->table, hot_order_of_key(hot, key), key);
+        table_find(&cache->databases[0]->table, cache_order_of_key(cache, key), key);
     assert_non_null(object);
     uint64_t id = object->type == TYPE_STRING
                       ? ((const struct string_raw *)object_tail_pointer(object))->object_id

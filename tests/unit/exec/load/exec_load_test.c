@@ -5,7 +5,7 @@
 
 #include "base/util/mem.h"
 #include "base/codec/slot.h"
-#include "exec/load/bulk_load.h"
+#include "exec/load/batch_preload.h"
 #include "exec/load/load.h"
 
 struct fixture {
@@ -252,7 +252,7 @@ static void a_part_is_what_was_written_last_though_not_flushed(void **state)
     struct fixture *f = long_string_fixture();
     box_call(&f->box, &f->a, "SETRANGE k 499712 XYZ");
     box_turns(&f->box, 20);
-    assert_true(hot_page_out_all(f->box.exec->shards[0].hot) > 0);
+    assert_true(cache_page_out_all(f->box.exec->shards[0].cache) > 0);
     assert_true(counters_object_memory(f->box.exec) < 10000);
     assert_string_equal(box_call(&f->box, &f->a, "GETRANGE k 499710 499715"), "$6\r\nxaXYZx\r\n");
     assert_true(counters_object_memory(f->box.exec) < 2 * 4096 + 10000);
@@ -325,14 +325,14 @@ static void a_long_string_is_loaded_with_the_changes_that_are_not_applied(void *
     (void)state;
     struct fixture *f = long_string_fixture();
     box_call(&f->box, &f->a, "GETRANGE k -1 -1");
-    const struct hot *hot = f->box.exec->shards[0].hot;
-    uint64_t applied = hot->released;
+    const struct object_cache *cache = f->box.exec->shards[0].cache;
+    uint64_t applied = cache->released;
     f->box.holds_wal = true;
     send(f, &f->a, "APPEND k end");
     box_turns(&f->box, 5);
     send(f, &f->b, "GET k");
     box_turns(&f->box, 20);
-    assert_int_equal(hot->released, applied);
+    assert_int_equal(cache->released, applied);
     assert_true(counters_object_memory(f->box.exec) > LONG);
     f->box.holds_wal = false;
     box_wait(&f->box, &f->b);
@@ -526,10 +526,10 @@ static void add_cold_set(struct fixture *f, const char *key, int count)
                    count);
     assert_string_equal(box_call(&f->box, &f->a, line), "$-1\r\n");
     box_turns(&f->box, 3);
-    struct hot *hot = f->box.exec->shards[0].hot;
+    struct object_cache *cache = f->box.exec->shards[0].cache;
     struct bytes name = bytes_of_string(key);
-    uint64_t order = hot_key_order(hot, slot_of_key(hot->slot_rules, name), name);
-    assert_true(hot_drop_key(hot, hot->databases[0], order, name));
+    uint64_t order = cache_key_order(cache, slot_of_key(cache->slot_rules, name), name);
+    assert_true(cache_drop_key(cache, cache->databases[0], order, name));
 }
 
 static void loads_of_many_buffered_rows_start_in_several_turns(void **state)
@@ -575,9 +575,9 @@ static void a_helper_thread_frees_the_elements_of_an_abandoned_load(void **state
     fixture_free(f);
 }
 
-/* ---- bulk loads ---- */
+/* ---- batch preloads ---- */
 
-enum { MANY = BULK_LOAD_KEYS_MIN + LOAD_SLICE_KEYS };
+enum { MANY = BATCH_PRELOAD_KEYS_MIN + LOAD_SLICE_KEYS };
 
 /* The arguments of EXISTS with the keys that DEBUG POPULATE creates. */
 struct many_keys {
@@ -617,7 +617,7 @@ static void turn_until_loaded(struct fixture *f, uint64_t count)
     assert_false(f->a.is_done);
 }
 
-static void many_keys_are_loaded_once_in_a_full_memory_while_runs_hold_the_shard(void **state)
+static void many_keys_are_loaded_once_in_a_full_memory_while_tasks_hold_the_shard(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(1);
@@ -635,7 +635,7 @@ static void many_keys_are_loaded_once_in_a_full_memory_while_runs_hold_the_shard
     fixture_free(f);
 }
 
-static void a_bulk_load_shows_the_changes_that_happen_meanwhile(void **state)
+static void a_batch_preload_shows_the_changes_that_happen_meanwhile(void **state)
 {
     (void)state;
     const struct {
@@ -656,13 +656,13 @@ static void a_bulk_load_shows_the_changes_that_happen_meanwhile(void **state)
     }
 }
 
-static void the_loads_of_a_cancelled_bulk_load_are_freed_in_later_turns(void **state)
+static void the_loads_of_a_cancelled_batch_preload_are_freed_in_later_turns(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(1);
     struct many_keys *many = add_many_cold_keys(f);
     send_many_keys(f, many);
-    turn_until_loaded(f, BULK_LOAD_KEYS_MIN + 1);
+    turn_until_loaded(f, BATCH_PRELOAD_KEYS_MIN + 1);
     assert_true(dispatch_cancel(f->box.exec, &f->a.request));
     f->a.is_done = true;
     mem_free(many);
@@ -699,9 +699,9 @@ int main(void)
         cmocka_unit_test(who_waits_behind_a_request_that_leaves_while_it_loads_is_served),
         cmocka_unit_test(loads_of_many_buffered_rows_start_in_several_turns),
         cmocka_unit_test(a_helper_thread_frees_the_elements_of_an_abandoned_load),
-        cmocka_unit_test(many_keys_are_loaded_once_in_a_full_memory_while_runs_hold_the_shard),
-        cmocka_unit_test(a_bulk_load_shows_the_changes_that_happen_meanwhile),
-        cmocka_unit_test(the_loads_of_a_cancelled_bulk_load_are_freed_in_later_turns),
+        cmocka_unit_test(many_keys_are_loaded_once_in_a_full_memory_while_tasks_hold_the_shard),
+        cmocka_unit_test(a_batch_preload_shows_the_changes_that_happen_meanwhile),
+        cmocka_unit_test(the_loads_of_a_cancelled_batch_preload_are_freed_in_later_turns),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,7 +6,7 @@
 #include "base/util/prng.h"
 #include "base/codec/row_key.h"
 #include "exec/state/open_entry.h"
-#include "data/keyspace/hot_pages.h"
+#include "data/keyspace/cache_pages.h"
 #include "soak.h"
 
 #define TOO_LARGE "EVAL redis.pcall('set','large',('x'):rep(1100000)) 0"
@@ -50,7 +50,7 @@ static void fill(struct fixture *f, const char *command)
 
 static uint64_t count_paged_values(struct fixture *f)
 {
-    return hot_paged_totals(es_of(f)->hot).values;
+    return cache_paged_totals(es_of(f)->cache).values;
 }
 
 /* Returns a fixture with the paged hash h, of which no page is in memory. */
@@ -60,7 +60,7 @@ static struct fixture *new_fixture_with_hash(void)
     fill(f, "HSET h");
     box_turns(&f->box, SETTLE_TURNS);
     assert_int_equal(count_paged_values(f), 1);
-    assert_int_equal(hot_paged_totals(es_of(f)->hot).memory, 0);
+    assert_int_equal(cache_paged_totals(es_of(f)->cache).memory, 0);
     return f;
 }
 
@@ -167,7 +167,7 @@ static void execute(struct fixture *f, const char *text, enum request_kind kind)
         f->box.holds_wal &= turns < 6;
         box_begin(&f->box);
     }
-    hot_check_invariants(es_of(f)->hot);
+    cache_check_invariants(es_of(f)->cache);
 }
 
 static void assert_same_data(struct fixture *f, struct fixture *model)
@@ -220,7 +220,7 @@ static uint64_t compare_with_model(uint64_t seed)
     box_restart(&f->box);
     assert_same_data(f, model);
     call(f, &f->a, "DEL h0 h1 l0 l1 e0 e1 z0 z1 x0 x1 s0 s1");
-    assert_int_equal(es_of(f)->hot->databases[0]->size, 0);
+    assert_int_equal(es_of(f)->cache->databases[0]->size, 0);
     call(f, &f->a, "FLUSHALL");
     assert_int_equal(count_element_rows_after_sweeps(f), 0);
     buf_free(&request);
@@ -291,7 +291,7 @@ static void assert_only_the_earlier_write_remains(struct fixture *f)
     assert_string_equal(call(f, &f->b, "HGET h 1"), "$7\r\nearlier\r\n");
     assert_memory_equal(call(f, &f->b, "HGET h 9"), "$32\r\ne09", 8);
     assert_string_equal(call(f, &f->b, "EXISTS k"), ":0\r\n");
-    hot_check_invariants(es_of(f)->hot);
+    cache_check_invariants(es_of(f)->cache);
 }
 
 static void a_lost_leadership_during_a_fault_changes_nothing(void **state)
@@ -311,17 +311,17 @@ static void a_lost_leadership_during_a_fault_changes_nothing(void **state)
 /* Deletes the element row of a field through the log, as damage would. */
 static void damage_field(struct fixture *f, const char *field)
 {
-    struct hot *hot = es_of(f)->hot;
+    struct object_cache *cache = es_of(f)->cache;
     struct bytes key = BYTES_LITERAL("h");
     const struct object *object =
-        table_find(&hot->databases[0]->table, hot_order_of_key(hot, key), key);
+        table_find(&cache->databases[0]->table, cache_order_of_key(cache, key), key);
     struct buf row = {0};
     row_key_append_element(&row, ((const struct value *)object_tail_pointer(object))->object_id,
                            bytes_of("\0\0", 2));
     buf_append_string(&row, field);
     box_begin(&f->box);
     open_entry_begin(es_of(f));
-    hot_delete_row(hot, buf_bytes(&row));
+    cache_delete_row(cache, buf_bytes(&row));
     box_end(&f->box);
     box_turns(&f->box, 5);
     buf_free(&row);
@@ -380,12 +380,12 @@ static void pages_leave_memory_while_their_value_has_unapplied_changes(void **st
     (void)state;
     struct fixture *f = new_fixture_with_hash();
     call(f, &f->a, "HGETALL h");
-    uint64_t all = hot_paged_totals(es_of(f)->hot).memory;
+    uint64_t all = cache_paged_totals(es_of(f)->cache).memory;
     write_ahead(f, &f->a, "HSET h 1 ahead");
     f->box.limits.memory_max = 1;
     exec_set_limits(f->box.exec, f->box.limits);
     box_turns(&f->box, 5);
-    assert_in_range(hot_paged_totals(es_of(f)->hot).memory, 1, all / 2);
+    assert_in_range(cache_paged_totals(es_of(f)->cache).memory, 1, all / 2);
     send(f, &f->b, "HGET h 1");
     assert_string_equal(box_reply(&f->b), "$5\r\nahead\r\n");
     fixture_free(f);
@@ -413,7 +413,7 @@ static void a_replica_reads_pages_and_hides_expired_fields(void **state)
     box_turns(&f->box, 5);
     rival_commits(f, 0);
     box_turns(&f->box, 5);
-    (void)hot_page_out_all(es_of(f)->hot);
+    (void)cache_page_out_all(es_of(f)->cache);
     f->box.now.wall_us += SECOND_US;
     f->b.is_readonly = true;
     f->box.exec->shards[0].leadership.lost_at_us = 0;
@@ -421,7 +421,7 @@ static void a_replica_reads_pages_and_hides_expired_fields(void **state)
     assert_string_equal(call(f, &f->b, "HEXISTS h 30"), ":0\r\n");
     assert_string_equal(call(f, &f->b, "HEXISTS h 31"), ":1\r\n");
     assert_string_equal(call(f, &f->b, "HLEN h"), ":59\r\n");
-    hot_check_invariants(es_of(f)->hot);
+    cache_check_invariants(es_of(f)->cache);
     fixture_free(f);
 }
 
@@ -434,7 +434,7 @@ static struct fixture *new_fixture_with_conversion(void)
     f->box.holds_readers = true;
     fill(f, "ZADD z");
     box_turns(&f->box, 10);
-    assert_int_not_equal(es_of(f)->hot->pages->unfinished_index_id, 0);
+    assert_int_not_equal(es_of(f)->cache->pages->unfinished_index_id, 0);
     return f;
 }
 
@@ -502,7 +502,7 @@ static void a_large_value_gets_its_index_instead_of_being_loaded(void **state)
     struct fixture *f = new_fixture(0);
     fill(f, "HSET h");
     box_turns(&f->box, 5);
-    (void)hot_page_out_all(es_of(f)->hot);
+    (void)cache_page_out_all(es_of(f)->cache);
     set_paged_size(f, PAGED_SIZE);
     box_turn(&f->box);
     assert_string_equal(call(f, &f->a, "HEXISTS h 7"), ":1\r\n");

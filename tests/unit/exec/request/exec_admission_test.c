@@ -1,11 +1,10 @@
 /* What admission lets wait, refuses or redirects: a full backlog, long scripts on a replica, and
- * transactions that change records of the cluster. */
+ * transactions that change the catalog of the cluster. */
 #include "exec/commands/eval.h"
 #include "exec_pair.h"
 #include "exec_rival.h"
 
-#include "exec/task/run.h"
-#include "data/keyspace/records.h"
+#include "data/keyspace/catalog.h"
 
 #define MOVED "-MOVED 0 leader:1\r\n"
 
@@ -126,7 +125,7 @@ static void a_long_script_on_a_replica_makes_other_reads_busy(void **state)
     pair_free(p);
 }
 
-static void a_walk_over_a_replica_waits_for_the_run_that_holds_it(void **state)
+static void a_walk_over_a_replica_waits_for_the_task_that_holds_it(void **state)
 {
     (void)state;
     struct pair *p = new_pair();
@@ -221,22 +220,22 @@ static void a_transaction_over_all_shards_waits_for_those_that_are_led_here(void
     fixture_free(f);
 }
 
-/* ---- records of the cluster ---- */
+/* ---- catalog of the cluster ---- */
 
 /* ACL SETUSER of server/, as far as exec is concerned. */
 static void put_user(struct call *c)
 {
-    if (call_put_record(c, RECORD_USER, c->argv[1], c->argv[2]))
+    if (call_put_catalog_entry(c, CATALOG_USER, c->argv[1], c->argv[2]))
         reply_ok(&c->reply);
 }
 
-static const struct command RECORD_COMMANDS[] = {
-    {.name = "putuser", .arity = 3, .runs = RUN_CHANGES_RECORDS, .function = put_user},
+static const struct command CATALOG_COMMANDS[] = {
+    {.name = "putuser", .arity = 3, .runs = RUN_CHANGES_CATALOG, .function = put_user},
     {0},
 };
 
-/* Records are in shard 0, and a transaction is one entry of one shard. */
-static void a_transaction_changes_records_and_keys_of_the_first_shard_only(void **state)
+/* Catalog entries are in shard 0, and a transaction is one entry of one shard. */
+static void a_transaction_changes_the_catalog_and_keys_of_the_first_shard_only(void **state)
 {
     (void)state;
     struct exec_box box = {0};
@@ -244,7 +243,7 @@ static void a_transaction_changes_records_and_keys_of_the_first_shard_only(void 
     struct bytes data;
     box_init(&box, 2); /* {b} is in shard 0, {a} in shard 1 */
     box_enable_cluster_mode(&box);
-    command_table_add(box.table, RECORD_COMMANDS, NULL);
+    command_table_add(box.table, CATALOG_COMMANDS, NULL);
     box_client_init(&client);
     box_serve(&box);
     assert_string_equal(box_transact(&box, &client, "PUTUSER me one\nSET {b}k v"),
@@ -254,10 +253,10 @@ static void a_transaction_changes_records_and_keys_of_the_first_shard_only(void 
     assert_memory_equal(box_transact(&box, &client, "PUTUSER me two\nSET {a}k v"), "-CROSSSLOT",
                         10);
     assert_memory_equal(box_transact(&box, &client, "SET {b}k v\nFLUSHALL"), "-CROSSSLOT", 10);
-    assert_true(records_find(exec_records(box.exec), RECORD_USER, BYTES_LITERAL("me"), &data));
+    assert_true(catalog_find(exec_catalog(box.exec), CATALOG_USER, BYTES_LITERAL("me"), &data));
     assert_true(bytes_equal(data, BYTES_LITERAL("one")));
     box_restart(&box);
-    assert_true(records_find(exec_records(box.exec), RECORD_USER, BYTES_LITERAL("me"), &data));
+    assert_true(catalog_find(exec_catalog(box.exec), CATALOG_USER, BYTES_LITERAL("me"), &data));
     assert_true(bytes_equal(data, BYTES_LITERAL("one")));
     box_client_fini(&box, &client);
     box_fini(&box);
@@ -270,12 +269,12 @@ int main(void)
         cmocka_unit_test(a_repeated_token_gets_clusterdown_while_its_shard_is_stalled),
         cmocka_unit_test(a_leader_that_is_cut_off_refuses_reads_and_keeps_blocked_clients),
         cmocka_unit_test(a_long_script_on_a_replica_makes_other_reads_busy),
-        cmocka_unit_test(a_walk_over_a_replica_waits_for_the_run_that_holds_it),
+        cmocka_unit_test(a_walk_over_a_replica_waits_for_the_task_that_holds_it),
         cmocka_unit_test(a_script_with_a_first_line_that_allows_writes_is_sent_to_the_leader),
         cmocka_unit_test(a_transaction_on_a_replica_may_only_read),
         cmocka_unit_test(transactions_over_all_shards_run_one_after_the_other),
         cmocka_unit_test(a_transaction_over_all_shards_waits_for_those_that_are_led_here),
-        cmocka_unit_test(a_transaction_changes_records_and_keys_of_the_first_shard_only),
+        cmocka_unit_test(a_transaction_changes_the_catalog_and_keys_of_the_first_shard_only),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -127,11 +127,11 @@ static void a_token_is_stored_although_it_has_left_memory(void **state)
         box_begin(&f->box);
         box_exec(&f->box, &f->a, "INCR n\nSELECT 1\nGET cold\nSELECT 0");
         box_end(&f->box);
-        struct hot *hot = f->box.exec->shards[0].hot;
-        struct keyspace *tokens = hot->databases[KEYSPACE_TOKENS];
+        struct object_cache *cache = f->box.exec->shards[0].cache;
+        struct keyspace *tokens = cache->databases[KEYSPACE_TOKENS];
         if (i == 0) {
             assert_false(f->a.is_done);
-            hot_drop_key(hot, tokens, hot_key_order(hot, hot->first_slot, token), token);
+            cache_drop_key(cache, tokens, cache_key_order(cache, cache->first_slot, token), token);
             tokens->is_complete = false;
             key_filter_reset(&tokens->filter);
         }
@@ -183,7 +183,7 @@ static void an_entry_that_a_transaction_has_filled_closes_behind_it(void **state
     fixture_free(f);
 }
 
-static void a_run_that_has_begun_cannot_be_cancelled(void **state)
+static void a_task_that_has_begun_cannot_be_cancelled(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(1);
@@ -386,7 +386,8 @@ static void a_read_that_fails_once_in_a_transaction_is_tried_again(void **state)
     box_restart(&f->box);
     call(f, &f->a, "DEBUG SET-ACTIVE-EXPIRE 0");
     box_turns(&f->box, 20); /* The key filter is complete. */
-    /* Keys after a SELECT are not loaded before the run, so the run is suspended in the middle. */
+    /* Keys after a SELECT are not loaded before the task, so the task is suspended in the
+     * middle. */
     kv_memory_fail(f->box.kv, KV_MEMORY_FAULT_READ_IO, false);
     box_begin(&f->box);
     box_exec(&f->box, &f->a, "SET before 1\nSELECT 1\nAPPEND cold x\nSET after 2");
@@ -443,7 +444,7 @@ int main(void)
         cmocka_unit_test(a_token_is_stored_although_it_has_left_memory),
         cmocka_unit_test(keys_inside_a_transaction_sees_its_changes_and_nobody_elses),
         cmocka_unit_test(an_entry_that_a_transaction_has_filled_closes_behind_it),
-        cmocka_unit_test(a_run_that_has_begun_cannot_be_cancelled),
+        cmocka_unit_test(a_task_that_has_begun_cannot_be_cancelled),
         cmocka_unit_test(a_watched_key_that_changes_ends_the_transaction),
         cmocka_unit_test(a_watched_key_that_expires_ends_the_transaction),
         cmocka_unit_test(a_nil_exec_waits_for_what_it_saw),

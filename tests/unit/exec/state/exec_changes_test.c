@@ -241,13 +241,14 @@ static void print_key(struct exec_box *box, int database, struct bytes key, stru
 {
     char scratch[STRING_INT_TEXT_MAX];
     uint16_t slot = slot_of_key(NULL, key);
-    struct hot *hot = exec_shard_of_slot(box->exec, slot)->hot;
+    struct object_cache *cache = exec_shard_of_slot(box->exec, slot)->cache;
     struct object *object;
-    enum hot_found found = hot_find(hot, hot->databases[database], hot_key_order(hot, slot, key),
-                                    key, HOT_VALUE, &object);
-    assert_int_not_equal(found, HOT_COLD);
+    enum cache_found found =
+        cache_find(cache, cache->databases[database], cache_key_order(cache, slot, key), key,
+                   CACHE_VALUE, &object);
+    assert_int_not_equal(found, CACHE_COLD);
     buf_printf(out, "(%d) %.*s: ", database, (int)key.size, key.data);
-    if (found == HOT_MISSING)
+    if (found == CACHE_MISSING)
         return;
     buf_printf(out, "%s until %lld, ", type_name(object->type),
                (long long)object_expire_ms(object));
@@ -370,7 +371,7 @@ static void draw_limits(struct world *w, uint64_t seed)
         limits->memory_max = 30000; /* values become cold */
     if (seed % 5 == 0) {
         limits->data_max = 40000;
-        limits->policy = (struct hot_policy){.is_evicting = true, .samples = 5};
+        limits->policy = (struct cache_policy){.is_evicting = true, .samples = 5};
     }
     exec_set_limits(w->source.exec, *limits);
 }
@@ -575,20 +576,20 @@ static void a_change_counts_twice_for_entry_max(void **state)
 static void an_entry_that_is_too_large_for_its_c_row_is_a_gap(void **state)
 {
     (void)state;
-    struct hot *hot = hot_new(1);
+    struct object_cache *cache = cache_new(1);
     struct buf rows = {0};
     struct bytes changes;
-    hot_set_term(hot, 1);
-    hot_set_change_stream(hot, true);
+    cache_set_term(cache, 1);
+    cache_set_change_stream(cache, true);
     for (size_t excess = 0; excess <= 1; excess++) {
         buf_clear(&rows);
-        hot_open_entry(hot, 1 + excess);
-        hot->open_size += CHANGES_SIZE_MAX + excess;
-        hot_close_entry(hot, &rows);
+        cache_open_entry(cache, 1 + excess);
+        cache->open_size += CHANGES_SIZE_MAX + excess;
+        cache_close_entry(cache, &rows);
         assert_int_equal(changes_find(buf_bytes(&rows), &changes), excess == 0);
     }
     buf_free(&rows);
-    hot_free(hot);
+    cache_free(cache);
 }
 
 static void the_example_of_the_format_is_decoded_but_no_part_of_it(void **state)

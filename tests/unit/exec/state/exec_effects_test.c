@@ -1,10 +1,10 @@
 /* Tests for exec/state/effects.c: the log entry with the effect of a forwarded request also has its
- * reply, and the home finds it there. */
+ * reply, and the origin node finds it there. */
 #include "exec_box.h"
 
 #include "base/util/mem.h"
 #include "router/forward/effect.h"
-#include "router/forward/home.h"
+#include "router/forward/origin.h"
 
 enum { NODE = 3, INCARNATION = 4 };
 
@@ -12,8 +12,8 @@ struct fixture {
     struct exec_box box;
     struct box_client client;
     struct transport *transport;
-    struct home *home;
-    struct exec_origin origin;
+    struct origin *origin;
+    struct exec_origin request_origin;
     struct report_writer report;
     uint32_t only_shard;
     struct buf earlier;
@@ -26,13 +26,13 @@ static int begin_with(void **state, uint32_t shards)
     box_init(&f->box, shards);
     box_client_init(&f->client);
     f->transport = transport_new();
-    struct home_options options = {.transport = f->transport,
-                                   .node = NODE,
-                                   .incarnation = INCARNATION,
-                                   .shard_count = shards,
-                                   .timeout_us = 1000000};
-    f->home = home_new(&options);
-    exec_set_home(f->box.exec, f->home);
+    struct origin_options options = {.transport = f->transport,
+                                     .node = NODE,
+                                     .incarnation = INCARNATION,
+                                     .shard_count = shards,
+                                     .timeout_us = 1000000};
+    f->origin = origin_new(&options);
+    exec_set_origin(f->box.exec, f->origin);
     box_serve(&f->box);
     *state = f;
     return 0;
@@ -53,32 +53,32 @@ static int end(void **state)
     struct fixture *f = *state;
     box_client_fini(&f->box, &f->client);
     box_fini(&f->box);
-    home_free(f->home);
+    origin_free(f->origin);
     transport_free(f->transport);
     buf_free(&f->earlier);
     mem_free(f);
     return 0;
 }
 
-/* The home waits for a request, whose effect this node executes. */
+/* The origin node waits for a request, whose effect this node executes. */
 static uint64_t forward_request(struct fixture *f)
 {
     struct bytes word = BYTES_LITERAL("any");
     struct forward_command command = {.argv = &word, .argc = 1};
     struct forward_request request = {.protocol = 2, .commands = &command, .command_count = 1};
-    return home_send(f->home, f->only_shard == SHARD_ALL ? 0 : f->only_shard, 1, &request);
+    return origin_send(f->origin, f->only_shard == SHARD_ALL ? 0 : f->only_shard, 1, &request);
 }
 
 static void set_origin(struct fixture *f, uint64_t number)
 {
-    report_writer_reset(&f->report, (struct report_wishes){0});
-    f->origin = (struct exec_origin){.only_shard = f->only_shard,
-                                     .report = &f->report,
-                                     .home = NODE,
-                                     .incarnation = INCARNATION,
-                                     .number = number,
-                                     .earlier = buf_bytes(&f->earlier)};
-    f->client.origin = &f->origin;
+    report_writer_reset(&f->report, (struct report_options){0});
+    f->request_origin = (struct exec_origin){.only_shard = f->only_shard,
+                                             .report = &f->report,
+                                             .node = NODE,
+                                             .incarnation = INCARNATION,
+                                             .number = number,
+                                             .earlier = buf_bytes(&f->earlier)};
+    f->client.origin = &f->request_origin;
 }
 
 static void execute(struct fixture *f, uint64_t number, const char *line)
@@ -99,21 +99,21 @@ static void execute(struct fixture *f, uint64_t number, const char *line)
 
 static void expect_answer(struct fixture *f, uint64_t number, const char *reply)
 {
-    struct home_answer answer;
-    assert_true(home_next_answer(f->home, &answer));
+    struct origin_answer answer;
+    assert_true(origin_next_answer(f->origin, &answer));
     assert_int_equal(answer.number, number);
-    assert_int_equal(answer.result, HOME_ANSWERED);
+    assert_int_equal(answer.result, ORIGIN_ANSWERED);
     assert_int_equal(answer.reply.size, strlen(reply));
     assert_memory_equal(answer.reply.data, reply, answer.reply.size);
 }
 
 static void expect_no_answer(struct fixture *f)
 {
-    struct home_answer answer;
-    assert_false(home_next_answer(f->home, &answer));
+    struct origin_answer answer;
+    assert_false(origin_next_answer(f->origin, &answer));
 }
 
-static void the_home_finds_the_reply_of_a_write_in_the_log(void **state)
+static void the_origin_finds_the_reply_of_a_write_in_the_log(void **state)
 {
     struct fixture *f = *state;
     uint64_t number = forward_request(f);
@@ -122,7 +122,7 @@ static void the_home_finds_the_reply_of_a_write_in_the_log(void **state)
     expect_answer(f, number, ":5\r\n");
 }
 
-/* The home sends a command for all shards to each of them. */
+/* The origin node sends a command for all shards to each of them. */
 static void a_command_for_all_shards_is_in_the_log_of_its_shard(void **state)
 {
     struct fixture *f = *state;
@@ -153,7 +153,7 @@ static void the_entry_also_has_earlier_results(void **state)
     struct fixture *f = *state;
     uint64_t read = forward_request(f), write = forward_request(f);
     struct effect effect = {
-        .home = NODE, .incarnation = INCARNATION, .number = read, .flags = EFFECT_IS_NONE};
+        .origin = NODE, .incarnation = INCARNATION, .number = read, .flags = EFFECT_IS_NONE};
     effect.reply = BYTES_LITERAL("$-1\r\n");
     effect_append_row(&f->earlier, &effect);
     execute(f, write, "SET a 1");
@@ -171,8 +171,8 @@ static void transactions_have_one_reply_in_the_log(void **state)
     expect_answer(f, number, "*2\r\n+OK\r\n$1\r\n1\r\n");
 }
 
-/* Otherwise the home would send the request again if the answer is lost, and the subscribers would
- * receive the message twice. */
+/* Otherwise the origin node would send the request again if the answer is lost, and the subscribers
+ * would receive the message twice. */
 static void messages_of_scripts_and_transactions_are_an_effect(void **state)
 {
     struct fixture *f = *state;
@@ -220,7 +220,8 @@ static void a_reply_that_shows_another_shard_waits_for_its_changes(void **state)
     box_client_fini(&f->box, &other);
 }
 
-/* The home learns that the request has taken effect, and waits for the answer of the leader. */
+/* The origin node learns that the request has taken effect, and waits for the answer of the
+ * leader. */
 static void a_reply_that_exceeds_the_entry_is_left_out(void **state)
 {
     struct fixture *f = *state;
@@ -232,8 +233,8 @@ static void a_reply_that_exceeds_the_entry_is_left_out(void **state)
     expect_no_answer(f);
 }
 
-/* While a helper thread executes a long command, the event loop must not use the hot memory of the
- * shard. A SCAN that began earlier may end meanwhile. */
+/* While a helper thread executes a long command, the event loop must not use the object cache of
+ * the shard. A SCAN that began earlier may end meanwhile. */
 static void a_scan_can_end_during_a_long_command(void **state)
 {
     struct fixture *f = *state;
@@ -266,7 +267,7 @@ static void a_scan_can_end_during_a_long_command(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(the_home_finds_the_reply_of_a_write_in_the_log),
+        TEST(the_origin_finds_the_reply_of_a_write_in_the_log),
         cmocka_unit_test_setup_teardown(a_command_for_all_shards_is_in_the_log_of_its_shard,
                                         begin_with_two_shards, end),
         TEST(requests_without_an_effect_are_not_in_the_log),

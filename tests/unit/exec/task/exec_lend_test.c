@@ -1,4 +1,4 @@
-/* Tests for long commands, which a helper thread executes with the hot memory of their shard. The
+/* Tests for long commands, which a helper thread executes with the object cache of their shard. The
  * tests decide when the thread works: while the readers are held, it has not begun. */
 #include "exec/background/background.h"
 #include "exec/request/prefetch.h"
@@ -17,7 +17,7 @@ struct fixture {
     struct exec_box box;
     struct box_client a, b;
     struct exec_shard *es;
-    struct hot *hot; /* of this shard, also while it is lent */
+    struct object_cache *cache; /* of this shard, also while it is lent */
 };
 
 static void add_members(struct fixture *f, const char *key, int count)
@@ -42,7 +42,7 @@ static struct fixture *fixture_new(void)
     box_serve(&f->box);
     add_members(f, "{1}big", MEMBERS);
     f->es = exec_shard_of_slot(f->box.exec, slot_of_key(NULL, BYTES_LITERAL("{1}")));
-    f->hot = f->es->hot;
+    f->cache = f->es->cache;
     return f;
 }
 
@@ -76,14 +76,14 @@ static void finish(struct fixture *f)
     f->box.holds_readers = false;
     box_wait(&f->box, &f->a);
     assert_false(exec_is_lent(f->es));
-    hot_check_invariants(f->es->hot);
+    cache_check_invariants(f->es->cache);
 }
 
 /* Simulates the end of a leadership. */
 static void lose_the_lead(struct fixture *f)
 {
     f->es->leadership.term = UINT64_MAX;
-    f->hot->last_object_id = 0; /* the same term begins again */
+    f->cache->last_object_id = 0; /* the same term begins again */
     box_turn(&f->box);
 }
 
@@ -143,7 +143,7 @@ static void waiting_results_do_not_delay_the_reads_of_other_shards(void **state)
     (void)box_call(&f->box, &f->b, "SET {1}cold v");
     box_restart(&f->box);
     f->es = &f->box.exec->shards[id];
-    f->hot = f->es->hot;
+    f->cache = f->es->cache;
     (void)box_call(&f->box, &f->a, "ZRANGE {1}big 0 0");
     box_turns(&f->box, 10);
     f->box.holds_readers = true;
@@ -197,7 +197,7 @@ static void a_lost_leadership_discards_a_long_command_when_it_ends(void **state)
     f->box.holds_readers = false;
     box_serve(&f->box);
     assert_string_equal(box_call(&f->box, &f->b, "EXISTS {1}copy {1}big"), ":1\r\n");
-    hot_check_invariants(f->es->hot);
+    cache_check_invariants(f->es->cache);
     fixture_free(f);
 }
 
@@ -272,10 +272,10 @@ static void lend_after_load(struct fixture *f)
 
 static void expect_no_pinned_object(struct fixture *f)
 {
-    const struct hot *hot = f->es->hot;
+    const struct object_cache *cache = f->es->cache;
     struct bytes key = BYTES_LITERAL("{1}cold");
     const struct object *object =
-        table_find(&hot->databases[0]->table, hot_order_of_key(hot, key), key);
+        table_find(&cache->databases[0]->table, cache_order_of_key(cache, key), key);
     assert_int_equal(object->pins, 0);
     assert_false(loader_has_loads(f->es));
 }
@@ -405,12 +405,12 @@ static void the_loop_does_not_need_the_memory_of_a_lent_shard(void **state)
     struct exec_hashed_key hashed;
     uint32_t keys = (uint32_t)counters_key_filters(exec).keys;
     start(f, "COPY {1}big {1}copy");
-    assert_null(f->es->hot);
+    assert_null(f->es->cache);
     prefetch_table(exec, 0, BYTES_LITERAL("{1}big"), &hashed);
     assert_null(prefetch_object(exec, 0, &hashed));
     assert_int_equal(counters_get(exec).paged_out, 0);
     assert_int_equal(counters_key_filters(exec).keys, keys);
-    assert_non_null(exec_records(exec));
+    assert_non_null(exec_catalog(exec));
     assert_string_equal(box_transact(&f->box, &f->b, "SET {bar}x 1\nGET {bar}x"),
                         "*2\r\n+OK\r\n$1\r\n1\r\n");
     assert_true(exec_is_lent(f->es));
@@ -437,7 +437,7 @@ static void an_aborted_transaction_does_not_read_a_lent_shard(void **state)
     box_turns(&f->box, 3);
     assert_false(f->b.is_done);
     first->leadership.term = UINT64_MAX;
-    first->hot->last_object_id = 0;
+    first->cache->last_object_id = 0;
     box_turns(&f->box, 3);
     assert_true(f->b.is_done);
     assert_true(exec_is_lent(f->es));
@@ -445,7 +445,7 @@ static void an_aborted_transaction_does_not_read_a_lent_shard(void **state)
     fixture_free(f);
 }
 
-/* After the thread has encoded the entry, the run still has to propose it. Another client may
+/* After the thread has encoded the entry, the task still has to propose it. Another client may
  * call WAIT in between. */
 static void an_encoded_entry_counts_as_executed(void **state)
 {

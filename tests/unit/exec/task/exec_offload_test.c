@@ -1,4 +1,4 @@
-/* Tests for offloads: work of a helper thread while the run and its shard are suspended. Also
+/* Tests for offloads: work of a helper thread while the task and its shard are suspended. Also
  * DUMP, which lends its shard instead. */
 #include "offload_command.h"
 
@@ -49,12 +49,12 @@ static void start_offload(struct fixture *f)
     assert_int_equal(offload_count(&f->box.exec->shards[0]), 1);
 }
 
-/* Simulates the end of a leadership: changes that are not applied are dropped, and runs are
+/* Simulates the end of a leadership: changes that are not applied are dropped, and tasks are
  * aborted. */
 static void lose_leadership(struct fixture *f)
 {
     f->box.exec->shards[0].leadership.term = UINT64_MAX;
-    f->box.exec->shards[0].hot->last_object_id = 0; /* the same term begins again */
+    f->box.exec->shards[0].cache->last_object_id = 0; /* the same term begins again */
     box_turn(&f->box);
     assert_int_not_equal(f->box.exec->shards[0].leadership.term, UINT64_MAX);
 }
@@ -80,7 +80,7 @@ static void a_big_dump_lends_its_shard(void **state)
     box_turns(&f->box, 5);
     assert_false(f->a.is_done);
     assert_false(f->b.is_done);
-    assert_null(f->box.exec->shards[0].hot);
+    assert_null(f->box.exec->shards[0].cache);
     f->box.holds_readers = false;
     box_turns(&f->box, 5);
     assert_true(f->a.is_done);
@@ -129,35 +129,35 @@ static void an_offloaded_value_is_not_freed_when_leadership_is_lost(void **state
     const struct exec_shard *es = &f->box.exec->shards[0];
     start_offload(f);
     lose_leadership(f);
-    /* The run ends at once, although the helper thread is still working. */
+    /* The task ends at once, although the helper thread is still working. */
     assert_true(f->a.is_done);
     assert_int_equal(f->a.out.data[0], '-');
     assert_null(es->holder);
     assert_string_equal(box_call(&f->box, &f->b, "SET big other"), "+OK\r\n");
     box_turns(&f->box, 5);
     assert_int_equal(offload_count(es), 1);
-    assert_true(es->hot->garbage.raws.size > 0);
+    assert_true(es->cache->garbage.raws.size > 0);
     f->box.holds_readers = false; /* The helper thread now reads the value. */
     box_turns(&f->box, 5);
     assert_int_equal(offload_count(es), 0);
-    assert_int_equal(es->hot->garbage.raws.size, 0);
+    assert_int_equal(es->cache->garbage.raws.size, 0);
     fixture_free(f);
 }
 
 /* Later commands must not change the value while the helper thread reads it. */
-static void an_offloaded_key_leaves_memory_when_its_run_is_aborted(void **state)
+static void an_offloaded_key_leaves_memory_when_its_task_is_aborted(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new();
-    const struct hot *hot = f->box.exec->shards[0].hot;
+    const struct object_cache *cache = f->box.exec->shards[0].cache;
     f->box.wants_flush = true;
     box_turns(&f->box, 10);
     start_offload(f);
-    assert_int_equal(hot->databases[0]->table.count, 1);
+    assert_int_equal(cache->databases[0]->table.count, 1);
     lose_leadership(f);
     assert_int_equal(offload_count(&f->box.exec->shards[0]), 1);
-    assert_int_equal(hot->databases[0]->table.count, 0);
-    hot_check_invariants(hot);
+    assert_int_equal(cache->databases[0]->table.count, 0);
+    cache_check_invariants(cache);
     f->box.holds_readers = false;
     char length[32];
     (void)snprintf(length, sizeof(length), ":%d\r\n", BIG + 1);
@@ -195,8 +195,8 @@ static void finished_offloads_are_freed_when_the_process_ends(void **state)
     start_offload(f);
     worker_free(f->box.readers);
     tasks_abandon(f->box.exec);
-    assert_true(list_is_empty(&f->box.exec->runs->all));
-    assert_false(list_is_empty(&f->box.exec->runs->offloads)); /* exec_free frees it */
+    assert_true(list_is_empty(&f->box.exec->tasks->all));
+    assert_false(list_is_empty(&f->box.exec->tasks->offloads)); /* exec_free frees it */
     f->box.exec->readers = f->box.readers = worker_new_manual(64);
     fixture_free(f);
 }
@@ -209,7 +209,7 @@ int main(void)
         cmocka_unit_test(an_offload_suspends_its_shard_until_the_helper_has_finished),
         cmocka_unit_test(a_big_dump_in_a_transaction_replies_in_order),
         cmocka_unit_test(an_offloaded_value_is_not_freed_when_leadership_is_lost),
-        cmocka_unit_test(an_offloaded_key_leaves_memory_when_its_run_is_aborted),
+        cmocka_unit_test(an_offloaded_key_leaves_memory_when_its_task_is_aborted),
         cmocka_unit_test(an_offloaded_value_is_not_paged_out),
         cmocka_unit_test(finished_offloads_are_freed_when_the_process_ends),
     };

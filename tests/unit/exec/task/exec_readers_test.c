@@ -47,7 +47,7 @@ static void a_walk_over_all_keys_waits_for_a_place(void **state)
     send(f, &f->b, "KEYS k*");
     box_turns(&f->box, 5);
     assert_false(f->b.is_done);
-    assert_true(exec_resumes_run_next_turn(f->box.exec));
+    assert_true(exec_resumes_task_next_turn(f->box.exec));
     let_go(f);
     box_wait(&f->box, &f->b);
     assert_memory_equal(box_reply(&f->b), "*200\r\n", 6);
@@ -77,7 +77,7 @@ static void an_offload_that_waits_for_a_place_ends_with_the_leadership(void **st
     lose(f, 0);
     assert_non_null(strstr(box_reply(&f->a), "MOVED"));
     assert_non_null(strstr(box_reply(&f->b), "MOVED"));
-    assert_true(list_is_empty(&f->box.exec->runs->offloads));
+    assert_true(list_is_empty(&f->box.exec->tasks->offloads));
     leader_set_address(f->box.exec, 0, "");
     win(f);
     f->box.holds_readers = false;

@@ -9,7 +9,7 @@ struct fixture {
 };
 
 /* Creates a script that waits for a cold key in the middle. The key is in database 1, whose keys
- * are not loaded before the run. */
+ * are not loaded before the task. */
 static struct fixture *fixture_new(void)
 {
     struct fixture *f = mem_zero(sizeof(*f));

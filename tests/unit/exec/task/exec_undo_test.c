@@ -127,7 +127,7 @@ static void execute(struct fixture *f, const char *text, enum ending ending)
         f->box.holds_wal &= turns < 3;
         box_begin(&f->box);
     }
-    hot_check_invariants(f->box.exec->shards[0].hot);
+    cache_check_invariants(f->box.exec->shards[0].cache);
 }
 
 static void assert_same_data(struct fixture *f, struct fixture *model)
@@ -155,7 +155,7 @@ static struct buf read_expiry_rows(struct fixture *f)
     assert_int_equal(shard_read_end(shard_of(f, 0), &read), STORE_OK);
     for (struct bytes rest = buf_bytes(&read.rows); rows_next(&rest, &row) == ROWS_OK;) {
         assert_true(row_key_decode(row.key, &key));
-        if (hot_find_keyspace(f->box.exec->shards[0].hot, key.ksid) != NULL)
+        if (cache_find_keyspace(f->box.exec->shards[0].cache, key.ksid) != NULL)
             buf_append(&keys, row.key);
     }
     store_read_fini(&read);
@@ -365,7 +365,7 @@ static void a_command_that_is_aborted_while_it_loads_its_key_has_no_event(void *
 }
 
 /* Otherwise the next leader would not repeat the request, although the delay was not its fault. */
-static void a_script_whose_undo_waits_for_a_commit_is_no_culprit(void **state)
+static void a_script_whose_undo_waits_for_a_commit_is_no_poison_request(void **state)
 {
     (void)state;
     struct fixture *f = new_fixture();
@@ -375,7 +375,7 @@ static void a_script_whose_undo_waits_for_a_commit_is_no_culprit(void **state)
     send(f, &f->a, TOO_LARGE);
     box_turns(&f->box, 200);
     assert_false(f->a.is_done);
-    assert_false(f->a.request.result.is_culprit);
+    assert_false(f->a.request.result.is_poison);
     lose(f, 0);
     box_wait(&f->box, &f->a);
     fixture_free(f);
@@ -392,7 +392,7 @@ int main(void)
         cmocka_unit_test(an_undone_transaction_has_no_events_and_leaves_watches_intact),
         cmocka_unit_test(a_killed_request_stores_no_token),
         cmocka_unit_test(a_command_that_is_aborted_while_it_loads_its_key_has_no_event),
-        cmocka_unit_test(a_script_whose_undo_waits_for_a_commit_is_no_culprit),
+        cmocka_unit_test(a_script_whose_undo_waits_for_a_commit_is_no_poison_request),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -85,7 +85,7 @@ static void the_older_waits_and_the_younger_dies(void **state)
     end(&f);
 }
 
-static void everybody_may_wait_for_a_prepared_part(void **state)
+static void everybody_may_wait_for_a_prepared_participant(void **state)
 {
     (void)state;
     struct fixture f;
@@ -161,7 +161,7 @@ static void locks_of_the_shard_conflict_with_those_of_keys(void **state)
 enum { CLIENTS = 12, SHARDS = 2, KEYS = 4, STEPS = 3, REQUESTS = 20000, DEATHS_MAX = 200 };
 
 struct client {
-    struct lock_owner parts[SHARDS];
+    struct lock_owner participants[SHARDS];
     char keys[STEPS][3];
     int shards[STEPS];
     int done; /* number of granted steps */
@@ -173,7 +173,7 @@ static void draw_request(struct client *client, struct prng *prng, uint64_t numb
 {
     *client = (struct client){0};
     for (int shard = 0; shard < SHARDS; shard++)
-        lock_owner_init(&client->parts[shard], (struct txn_age){number, 0});
+        lock_owner_init(&client->participants[shard], (struct txn_age){number, 0});
     for (int step = 0; step < STEPS; step++) {
         client->shards[step] = (int)prng_below(prng, SHARDS);
         for (int i = 0; i < 2; i++)
@@ -204,24 +204,24 @@ static void check_granted_step(const struct client *clients, const struct client
     }
 }
 
-static void release_parts(struct locks **locks, struct client *client)
+static void release_participants(struct locks **locks, struct client *client)
 {
     for (int shard = 0; shard < SHARDS; shard++)
-        locks_release(locks[shard], &client->parts[shard]);
+        locks_release(locks[shard], &client->participants[shard]);
     client->done = 0;
 }
 
 static void take_step(struct locks **locks, struct client *clients, struct client *client)
 {
     int shard = client->shards[client->done];
-    enum lock_verdict verdict =
-        acquire(locks[shard], &client->parts[shard], client->keys[client->done], client->done == 0);
+    enum lock_verdict verdict = acquire(locks[shard], &client->participants[shard],
+                                        client->keys[client->done], client->done == 0);
     client->is_waiting = verdict == LOCK_WAITS;
     if (verdict == LOCK_GRANTED) {
         check_granted_step(clients, client);
         client->done++;
     } else if (verdict == LOCK_DIES) {
-        release_parts(locks, client);
+        release_participants(locks, client);
         assert_true(++client->deaths < DEATHS_MAX);
     }
 }
@@ -232,7 +232,7 @@ static struct client *choose_client(struct locks **locks, struct client *clients
     struct lock_owner *ready;
     for (int shard = 0; shard < SHARDS; shard++) {
         while ((ready = locks_next_ready(locks[shard])) != NULL)
-            CONTAINER_OF(ready - shard, struct client, parts)->is_waiting = false;
+            CONTAINER_OF(ready - shard, struct client, participants)->is_waiting = false;
     }
     uint64_t first = prng_below(prng, CLIENTS);
     for (uint64_t i = 0; i < CLIENTS; i++) {
@@ -254,17 +254,18 @@ static void random_transactions_exclude_each_other_and_all_end(void **state)
         draw_request(&clients[i], &prng, ++number);
     while (number < REQUESTS) {
         struct client *client = choose_client(locks, clients, &prng);
-        assert_true(number - client->parts[0].age.time_us < 100 * CLIENTS); /* no starvation */
+        /* No starvation. */
+        assert_true(number - client->participants[0].age.time_us < 100 * CLIENTS);
         if (client->done < STEPS) {
             take_step(locks, clients, client);
             continue;
         }
-        release_parts(locks, client);
+        release_participants(locks, client);
         draw_request(client, &prng, ++number);
     }
     for (int i = 0; i < CLIENTS; i++) {
-        assert_true(number - clients[i].parts[0].age.time_us < 100 * CLIENTS);
-        release_parts(locks, &clients[i]);
+        assert_true(number - clients[i].participants[0].age.time_us < 100 * CLIENTS);
+        release_participants(locks, &clients[i]);
     }
     locks_free(locks[0]);
     locks_free(locks[1]);
@@ -274,7 +275,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_older_waits_and_the_younger_dies),
-        cmocka_unit_test(everybody_may_wait_for_a_prepared_part),
+        cmocka_unit_test(everybody_may_wait_for_a_prepared_participant),
         cmocka_unit_test(readers_do_not_overtake_a_waiting_command),
         cmocka_unit_test(no_later_request_overtakes_one_that_waits_for_the_whole_shard),
         cmocka_unit_test(locks_of_the_shard_conflict_with_those_of_keys),

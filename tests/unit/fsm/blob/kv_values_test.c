@@ -1,5 +1,5 @@
-/* Tests of value files. The database below them is in memory, and the files are on a simulated
- * disk. A second database in memory, without value files, has the expected rows. */
+/* Tests of blob files. The database below them is in memory, and the files are on a simulated
+ * disk. A second database in memory, without blob files, has the expected rows. */
 #include "fsm/blob/kv_values.h"
 
 #include <setjmp.h>

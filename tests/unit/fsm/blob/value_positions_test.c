@@ -184,7 +184,7 @@ static bool has_expiry(uint8_t fill)
     return fill % 3 == 0;
 }
 
-/* A value begins like the K row of a string. Other K rows are never in value files. */
+/* A value begins like the K row of a string. Other K rows are never in blob files. */
 static void write_some_keys(struct fixture *fixture)
 {
     uint8_t value[VALUE_MAX] = {1, 0};

@@ -302,9 +302,9 @@ static void work_for_seconds(struct install_box *box, struct install_side *side,
         work_until_idle(box, side);
 }
 
-/* A tenth of each value file lives, so the files are not copied while the disk is large. Then
+/* A tenth of each blob file lives, so the files are not copied while the disk is large. Then
  * another program fills the disk. */
-static void value_files_are_freed_without_a_flush_when_the_disk_fills(void **state)
+static void blob_files_are_freed_without_a_flush_when_the_disk_fills(void **state)
 {
     struct install_box *box = *state;
     char key[32];
@@ -346,7 +346,7 @@ int main(void)
         TEST(a_generation_that_is_in_use_elsewhere_is_not_replaced),
         TEST(no_generation_follows_the_last_number),
         TEST(an_import_into_lost_rows_is_abandoned_after_it_was_published),
-        TEST(value_files_are_freed_without_a_flush_when_the_disk_fills),
+        TEST(blob_files_are_freed_without_a_flush_when_the_disk_fills),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

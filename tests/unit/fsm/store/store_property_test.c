@@ -49,7 +49,7 @@ struct world {
     char dir[96];
     struct disk *disk;
     struct kv_env *env;
-    struct kv_env *values; /* adds small value files to `env` */
+    struct kv_env *values; /* adds small blob files to `env` */
     struct store *store;
     struct store_flush flush;
     bool flush_under_way;

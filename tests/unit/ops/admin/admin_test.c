@@ -8,7 +8,7 @@
 
 #include "base/util/mem.h"
 #include "commands/core/call.h"
-#include "data/keyspace/records.h"
+#include "data/keyspace/catalog.h"
 #include "kv_memory.h"
 #include "node/internal.h"
 #include "server/resp/connection.h"
@@ -417,7 +417,7 @@ static void cluster_mode_has_slots_and_connection_modes(void **state)
 /* Stores the rules of a user without a check, as the leader of a later release could. */
 static void put_user(struct call *c)
 {
-    if (call_put_record(c, RECORD_USER, c->argv[1], c->argv[2]))
+    if (call_put_catalog_entry(c, CATALOG_USER, c->argv[1], c->argv[2]))
         reply_ok(&c->reply);
 }
 
@@ -426,7 +426,7 @@ static void a_user_with_an_unknown_rule_has_no_permissions(void **state)
     static const struct command rows[] = {{.name = "putuser",
                                            .group = GROUP_SERVER,
                                            .arity = 3,
-                                           .runs = RUN_CHANGES_RECORDS,
+                                           .runs = RUN_CHANGES_CATALOG,
                                            .function = put_user},
                                           {0}};
     struct fixture *f = *state;

@@ -403,8 +403,8 @@ static void a_file_of_another_format_is_a_gap_but_no_damage(void **state)
     buf_free(&path);
 }
 
-/* The test switches the stream on without a record, as if this node lagged in shard 0. */
-static void entries_with_changes_are_archived_before_the_record_of_their_reader(void **state)
+/* The test switches the stream on without a catalog entry, as if this node lagged in shard 0. */
+static void entries_with_changes_are_archived_before_their_reader_is_in_the_catalog(void **state)
 {
     struct fixture *f = *state;
     uint64_t until_us = f->now.wall_us + 100 * (uint64_t)SECOND_US;
@@ -487,7 +487,7 @@ int main(void)
         TEST(a_write_that_finds_the_disk_full_drops_the_oldest_file_and_is_repeated),
         TEST(a_wrong_bit_is_a_gap),
         TEST(a_file_of_another_format_is_a_gap_but_no_damage),
-        TEST(entries_with_changes_are_archived_before_the_record_of_their_reader),
+        TEST(entries_with_changes_are_archived_before_their_reader_is_in_the_catalog),
         TEST(files_of_another_cluster_are_deleted_and_others_are_kept),
         TEST(a_reader_may_be_freed_while_its_file_is_read),
         TEST(parked_streams_keep_a_bounded_size_of_large_entries),

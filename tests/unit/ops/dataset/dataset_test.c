@@ -19,8 +19,8 @@ struct fixture {
     struct row_source *sources[SHARDS];
     struct dataset *walk;
     struct buf key, text;
-    bool is_in_part; /* The rows are collected in `part`, instead of being applied. */
-    struct buf part, deltas;
+    bool is_in_participant; /* The rows are collected in `prepared`, instead of being applied. */
+    struct buf prepared, deltas;
 };
 
 static int begin(void **state)
@@ -39,7 +39,7 @@ static int end(void **state)
         rows_in_memory_free(f->sources[i]);
     buf_free(&f->key);
     buf_free(&f->text);
-    buf_free(&f->part);
+    buf_free(&f->prepared);
     buf_free(&f->deltas);
     test_free(f);
     return 0;
@@ -49,7 +49,7 @@ static int end(void **state)
 static void change(struct fixture *f, int shard, enum row_op op, struct bytes value)
 {
     struct buf rows = {0};
-    rows_append(f->is_in_part ? &f->part : &rows, op, buf_bytes(&f->key), value);
+    rows_append(f->is_in_participant ? &f->prepared : &rows, op, buf_bytes(&f->key), value);
     rows_in_memory_apply(f->sources[shard], buf_bytes(&rows));
     buf_free(&rows);
     buf_clear(&f->key);
@@ -199,26 +199,26 @@ static void counts_are_the_sums_of_the_present_keyspaces(void **state)
     assert_string_equal(dataset_error(f->walk), "shard 2: an N row is damaged");
 }
 
-static void records_are_returned_by_kind_and_a_damaged_one_fails_the_walk(void **state)
+static void catalog_entries_are_returned_by_kind_and_a_damaged_one_fails_the_walk(void **state)
 {
     struct fixture *f = *state;
-    struct records *records = records_new();
+    struct catalog *catalog = catalog_new();
     struct buf rows = {0};
-    struct dataset_record record;
-    records_put(records, 1, RECORD_USER, BYTES_LITERAL("ann"), BYTES_LITERAL("on"));
-    records_put(records, 1, RECORD_LIBRARY, BYTES_LITERAL("lib"), BYTES_LITERAL("code"));
-    records_append_changes(records, &rows);
+    struct dataset_catalog_entry entry;
+    catalog_put(catalog, 1, CATALOG_USER, BYTES_LITERAL("ann"), BYTES_LITERAL("on"));
+    catalog_put(catalog, 1, CATALOG_LIBRARY, BYTES_LITERAL("lib"), BYTES_LITERAL("code"));
+    catalog_append_changes(catalog, &rows);
     rows_in_memory_apply(f->sources[0], buf_bytes(&rows));
     row_key_append_meta(&f->key, BYTES_LITERAL("rz0123456789abcdef"));
     put(f, 0, BYTES_LITERAL("\0\0\0\0"));
     open_walk(f, 0);
-    assert_int_equal(dataset_next_record(f->walk, &record), ROW_STEP_ROW);
-    assert_true(record.kind == RECORD_LIBRARY && bytes_equal(record.data, BYTES_LITERAL("code")));
-    assert_int_equal(dataset_next_record(f->walk, &record), ROW_STEP_ROW);
-    assert_true(record.kind == RECORD_USER && bytes_equal(record.name, BYTES_LITERAL("ann")));
-    assert_int_equal(dataset_next_record(f->walk, &record), ROW_STEP_FAILED);
+    assert_int_equal(dataset_next_catalog_entry(f->walk, &entry), ROW_STEP_ROW);
+    assert_true(entry.kind == CATALOG_LIBRARY && bytes_equal(entry.data, BYTES_LITERAL("code")));
+    assert_int_equal(dataset_next_catalog_entry(f->walk, &entry), ROW_STEP_ROW);
+    assert_true(entry.kind == CATALOG_USER && bytes_equal(entry.name, BYTES_LITERAL("ann")));
+    assert_int_equal(dataset_next_catalog_entry(f->walk, &entry), ROW_STEP_FAILED);
     buf_free(&rows);
-    records_free(records);
+    catalog_free(catalog);
 }
 
 static void a_damaged_key_fails_the_walk_for_good(void **state)
@@ -263,14 +263,14 @@ static void close_walk(struct fixture *f)
 static void prepare(struct fixture *f, int shard, uint64_t number, bool is_whole)
 {
     struct buf rows = {0};
-    struct txn_prepared part = {
-        .is_whole = is_whole, .deltas = buf_bytes(&f->deltas), .rows = buf_bytes(&f->part)};
-    txn_prepared_append_row(&rows, id_of(number), &part);
+    struct txn_prepared prepared = {
+        .is_whole = is_whole, .deltas = buf_bytes(&f->deltas), .rows = buf_bytes(&f->prepared)};
+    txn_prepared_append_row(&rows, id_of(number), &prepared);
     rows_in_memory_apply(f->sources[shard], buf_bytes(&rows));
     buf_free(&rows);
-    buf_clear(&f->part);
+    buf_clear(&f->prepared);
     buf_clear(&f->deltas);
-    f->is_in_part = false;
+    f->is_in_participant = false;
 }
 
 static void decide(struct fixture *f, uint64_t number)
@@ -280,25 +280,25 @@ static void decide(struct fixture *f, uint64_t number)
     put(f, 1, BYTES_LITERAL(""));
 }
 
-static void a_prepared_part_counts_exactly_if_its_decision_exists(void **state)
+static void a_prepared_participant_counts_exactly_if_its_decision_exists(void **state)
 {
     struct fixture *f = *state;
     put_string(f, 0, 1, "b", 0);
     put_string(f, 0, 1, "f", 0);
     put_big_value(f, 2, "s", 1, "kmq");
-    f->is_in_part = true;
+    f->is_in_participant = true;
     for (const char *const *name = (const char *const[]){"a", "c", "d", "z", NULL}; *name; name++)
         put_string(f, 0, 1, *name, 0);
     row_key_append_key(&f->key, 1, 'b', 7, BYTES_LITERAL("b"));
     change(f, 0, ROW_DELETE, BYTES_LITERAL(""));
     prepare(f, 0, 1, false);
-    f->is_in_part = true;
+    f->is_in_participant = true;
     put_elements(f, 2, 1, "jmnz");
     row_key_append_element(&f->key, 1, BYTES_LITERAL("q"));
     change(f, 2, ROW_DELETE, BYTES_LITERAL(""));
     put_big_value(f, 2, "t", 2, "x");
     prepare(f, 2, 1, false);
-    f->is_in_part = true;
+    f->is_in_participant = true;
     put_string(f, 2, 1, "undecided", 0);
     prepare(f, 2, 2, false);
     decide(f, 7);
@@ -309,7 +309,7 @@ static void a_prepared_part_counts_exactly_if_its_decision_exists(void **state)
     assert_string_equal(describe(f, 0), " 0:a 0:c 0:d 0:f 0:z 2:s.j.k.m.n.z 2:t.x");
 }
 
-static void the_counts_have_the_deltas_of_all_committed_parts(void **state)
+static void the_counts_have_the_deltas_of_all_committed_participants(void **state)
 {
     struct fixture *f = *state;
     struct dataset_counts counts;
@@ -328,30 +328,30 @@ static void the_counts_have_the_deltas_of_all_committed_parts(void **state)
     assert_true(counts.keys == 8 && counts.expiring == 2 && counts.size == 60);
 }
 
-static void a_part_of_a_whole_shard_changes_databases_and_records(void **state)
+static void a_participant_of_a_whole_shard_changes_databases_and_the_catalog(void **state)
 {
     struct fixture *f = *state;
-    struct records *records = records_new();
-    struct dataset_record record;
+    struct catalog *catalog = catalog_new();
+    struct dataset_catalog_entry entry;
     put_string(f, 0, 1, "flushed", 0);
-    f->is_in_part = true;
+    f->is_in_participant = true;
     flush_first_database(f, 0);
     put_string(f, 0, 17, "new", 0);
-    records_put(records, 1, RECORD_LIBRARY, BYTES_LITERAL("lib"), BYTES_LITERAL("code"));
-    records_append_changes(records, &f->part);
-    records_free(records);
+    catalog_put(catalog, 1, CATALOG_LIBRARY, BYTES_LITERAL("lib"), BYTES_LITERAL("code"));
+    catalog_append_changes(catalog, &f->prepared);
+    catalog_free(catalog);
     prepare(f, 0, 1, true);
     open_walk(f, 0);
     assert_string_equal(describe(f, 0), " 0:flushed");
-    assert_int_equal(dataset_next_record(f->walk, &record), ROW_STEP_END);
+    assert_int_equal(dataset_next_catalog_entry(f->walk, &entry), ROW_STEP_END);
     decide(f, 1);
     open_walk(f, 0);
     assert_string_equal(describe(f, 0), " 0:new");
-    assert_int_equal(dataset_next_record(f->walk, &record), ROW_STEP_ROW);
-    assert_true(bytes_equal(record.data, BYTES_LITERAL("code")));
+    assert_int_equal(dataset_next_catalog_entry(f->walk, &entry), ROW_STEP_ROW);
+    assert_true(bytes_equal(entry.data, BYTES_LITERAL("code")));
 }
 
-static void a_damaged_part_or_an_unreadable_decision_fails_the_walk(void **state)
+static void a_damaged_participant_or_an_unreadable_decision_fails_the_walk(void **state)
 {
     struct fixture *f = *state;
     txn_row_key_append(&f->key, ROW_KIND_PREPARED, id_of(1));
@@ -377,13 +377,13 @@ int main(void)
         TEST(a_key_is_left_out_from_the_millisecond_of_its_expiry_on),
         TEST(elements_can_be_skipped_and_read_again),
         TEST(counts_are_the_sums_of_the_present_keyspaces),
-        TEST(records_are_returned_by_kind_and_a_damaged_one_fails_the_walk),
+        TEST(catalog_entries_are_returned_by_kind_and_a_damaged_one_fails_the_walk),
         TEST(a_damaged_key_fails_the_walk_for_good),
         TEST(a_failed_read_never_looks_like_the_end),
-        TEST(a_prepared_part_counts_exactly_if_its_decision_exists),
-        TEST(the_counts_have_the_deltas_of_all_committed_parts),
-        TEST(a_part_of_a_whole_shard_changes_databases_and_records),
-        TEST(a_damaged_part_or_an_unreadable_decision_fails_the_walk),
+        TEST(a_prepared_participant_counts_exactly_if_its_decision_exists),
+        TEST(the_counts_have_the_deltas_of_all_committed_participants),
+        TEST(a_participant_of_a_whole_shard_changes_databases_and_the_catalog),
+        TEST(a_damaged_participant_or_an_unreadable_decision_fails_the_walk),
     };
     return cmocka_run_group_tests_name("dataset", tests, NULL, NULL);
 }

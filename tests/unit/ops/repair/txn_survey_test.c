@@ -69,7 +69,7 @@ static void check(const char *first, const char *second, const char *third, cons
     txn_survey_free(survey);
 }
 
-static void any_trace_of_a_commit_commits_the_prepared_parts(void **state)
+static void any_trace_of_a_commit_commits_the_prepared_participants(void **state)
 {
     (void)state;
     check("D", "P", "P", "commit");
@@ -79,7 +79,7 @@ static void any_trace_of_a_commit_commits_the_prepared_parts(void **state)
     check("D", "|", "P", "commit");
 }
 
-static void parts_without_such_a_trace_are_aborted(void **state)
+static void participants_without_such_a_trace_are_aborted(void **state)
 {
     (void)state;
     check("", "P", "P", "abort");
@@ -87,7 +87,7 @@ static void parts_without_such_a_trace_are_aborted(void **state)
     check("|", "P", "Pp", "abort");
 }
 
-static void each_shard_that_lacks_its_part_is_reported(void **state)
+static void each_shard_that_lacks_its_participant_is_reported(void **state)
 {
     (void)state;
     check("D", "", "P", "commit 1");
@@ -106,9 +106,9 @@ static void an_abort_is_doubtful_if_the_decision_may_be_compacted(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(any_trace_of_a_commit_commits_the_prepared_parts),
-        cmocka_unit_test(parts_without_such_a_trace_are_aborted),
-        cmocka_unit_test(each_shard_that_lacks_its_part_is_reported),
+        cmocka_unit_test(any_trace_of_a_commit_commits_the_prepared_participants),
+        cmocka_unit_test(participants_without_such_a_trace_are_aborted),
+        cmocka_unit_test(each_shard_that_lacks_its_participant_is_reported),
         cmocka_unit_test(an_abort_is_doubtful_if_the_decision_may_be_compacted),
     };
     return cmocka_run_group_tests_name("txn_survey", tests, NULL, NULL);

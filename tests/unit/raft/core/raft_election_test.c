@@ -491,7 +491,7 @@ static void a_sick_node_is_elected_only_if_no_healthy_node_can_win(void **state)
             options.seed = seed;
             raft_net_begin(net, &options);
             raft_net_elect(net, 0, 0);
-            raft_set_sickness(raft_net_raft(net, 1), 2);
+            raft_set_health_level(raft_net_raft(net, 1), 2);
             (void)raft_net_propose(net, 0);
             raft_net_deliver_all_without(net, has_longer_log ? 1U << 2 : 0);
             raft_net_crash(net, 0, UINT32_MAX);

@@ -287,7 +287,7 @@ static void raft_transferring_leader_still_takes_proposals(void **state)
     assert_true(commit(net, 1) > index);
 }
 
-/* ---- pulses, which a helper thread sends while the leader's loop is busy ---- */
+/* ---- keepalives, which a helper thread sends while the leader's loop is busy ---- */
 
 static bool holds_off(struct raft_net *net, uint32_t n)
 {
@@ -295,16 +295,16 @@ static bool holds_off(struct raft_net *net, uint32_t n)
            raft_leader(raft_net_raft(net, n)) == 1;
 }
 
-/* The leader's loop is busy, so it sends pulses but no heartbeats. Its followers start no election
- * and vote for nobody. */
-static void raft_pulse_holds_elections_off(void **state)
+/* The leader's loop is busy, so it sends keepalives but no heartbeats. Its followers start no
+ * election and vote for nobody. */
+static void raft_keepalive_holds_elections_off(void **state)
 {
     struct raft_net *net = form_led(state, 3, 3);
     uint64_t step_us = net->options.config.election_min_us / 2;
     for (int i = 0; i < 60; i++) {
         raft_net_advance_time(net, step_us);
         for (uint32_t n = 1; n < 3; n++) {
-            raft_note_pulse(raft_net_raft(net, n), raft_net_clock(net, n), 1, term(net, 0));
+            raft_note_keepalive(raft_net_raft(net, n), raft_net_clock(net, n), 1, term(net, 0));
             raft_net_tick(net, n);
             assert_true(holds_off(net, n));
         }
@@ -316,12 +316,12 @@ static void raft_pulse_holds_elections_off(void **state)
     }
     raft_net_advance_time(net, net->options.config.election_max_us);
     raft_net_tick(net, 1);
-    assert_false(holds_off(net, 1)); /* The pulses have ended. */
+    assert_false(holds_off(net, 1)); /* The keepalives have ended. */
 }
 
-/* L9: a pulse does not show that the loop works, so it neither extends a lease nor confirms a
+/* L9: a keepalive does not show that the loop works, so it neither extends a lease nor confirms a
  * round. */
-static void raft_pulse_extends_no_lease_and_confirms_no_round(void **state)
+static void raft_keepalive_extends_no_lease_and_confirms_no_round(void **state)
 {
     struct raft_net *net = form_led(state, 3, 3);
     assert_true(has_lease(net, 0));
@@ -329,58 +329,60 @@ static void raft_pulse_extends_no_lease_and_confirms_no_round(void **state)
     uint64_t answered = net->reads_answered;
     raft_net_advance_time(net, LEASE_US);
     for (raft_node peer = 2; peer <= 3; peer++)
-        raft_note_pulse_answer(raft_net_raft(net, 0), raft_net_clock(net, 0), peer, term(net, 0));
+        raft_note_keepalive_answer(raft_net_raft(net, 0), raft_net_clock(net, 0), peer,
+                                   term(net, 0));
     assert_false(has_lease(net, 0));
     assert_int_equal(net->reads_answered, answered);
 }
 
-/* A pulse has no effect if it is from another leader or another term, or if the receiver is a
+/* A keepalive has no effect if it is from another leader or another term, or if the receiver is a
  * leader or a candidate. */
-static void raft_pulse_of_another_leader_or_term_is_nothing(void **state)
+static void raft_keepalive_of_another_leader_or_term_is_nothing(void **state)
 {
     struct raft_net *net = form_led(state, 3, 3);
     raft_term now = term(net, 0);
     raft_net_advance_time(net, net->options.config.election_max_us - 1);
     drop_all(net);
     struct raft *raft = raft_net_raft(net, 1);
-    raft_note_pulse(raft, raft_net_clock(net, 1), 3, now);
-    raft_note_pulse(raft, raft_net_clock(net, 1), 1, now + 1);
-    raft_note_pulse(raft, raft_net_clock(net, 1), 1, now - 1);
-    raft_note_pulse(raft, raft_net_clock(net, 1), 0, now);
+    raft_note_keepalive(raft, raft_net_clock(net, 1), 3, now);
+    raft_note_keepalive(raft, raft_net_clock(net, 1), 1, now + 1);
+    raft_note_keepalive(raft, raft_net_clock(net, 1), 1, now - 1);
+    raft_note_keepalive(raft, raft_net_clock(net, 1), 0, now);
     raft_net_advance_time(net, 1);
     raft_net_tick(net, 1);
     assert_int_equal(raft_role(raft), RAFT_PRE_CANDIDATE);
     assert_int_equal(raft_term_now(raft), now);
-    raft_note_pulse(raft, raft_net_clock(net, 1), 1, now);
+    raft_note_keepalive(raft, raft_net_clock(net, 1), 1, now);
     assert_int_equal(raft_role(raft), RAFT_PRE_CANDIDATE);
-    raft_note_pulse(raft_net_raft(net, 0), raft_net_clock(net, 0), 2, now);
+    raft_note_keepalive(raft_net_raft(net, 0), raft_net_clock(net, 0), 2, now);
     assert_true(leads(net, 0));
 }
 
-/* 6.2: a leader with a busy loop remains the leader if a quorum has answered its pulses. */
-static void raft_pulse_answers_count_as_contact_with_a_quorum(void **state)
+/* 6.2: a leader with a busy loop remains the leader if a quorum has answered its keepalives. */
+static void raft_keepalive_answers_count_as_contact_with_a_quorum(void **state)
 {
     struct raft_net *net = form_led(state, 3, 3);
     struct raft *raft = raft_net_raft(net, 0);
     raft_net_advance_time(net, net->options.config.election_max_us * 30);
-    raft_note_pulse_answer(raft, raft_net_clock(net, 0), 2, term(net, 0));
+    raft_note_keepalive_answer(raft, raft_net_clock(net, 0), 2, term(net, 0));
     raft_net_tick(net, 0);
     assert_true(leads(net, 0));
 }
 
-/* Answers to pulses do not count if they are from another term or from a node that is no member. */
-static void raft_pulse_answers_of_others_are_nothing(void **state)
+/* Answers to keepalives do not count if they are from another term or from a node that is no
+ * member. */
+static void raft_keepalive_answers_of_others_are_nothing(void **state)
 {
     struct raft_net *net = form_led(state, 3, 3);
     struct raft *raft = raft_net_raft(net, 0);
     raft_net_advance_time(net, net->options.config.election_max_us);
-    raft_note_pulse_answer(raft, raft_net_clock(net, 0), 2, term(net, 0) - 1);
-    raft_note_pulse_answer(raft, raft_net_clock(net, 0), 2, term(net, 0) + 1);
-    raft_note_pulse_answer(raft, raft_net_clock(net, 0), 9, term(net, 0));
-    raft_note_pulse_answer(raft, raft_net_clock(net, 0), 1, term(net, 0)); /* the node itself */
+    raft_note_keepalive_answer(raft, raft_net_clock(net, 0), 2, term(net, 0) - 1);
+    raft_note_keepalive_answer(raft, raft_net_clock(net, 0), 2, term(net, 0) + 1);
+    raft_note_keepalive_answer(raft, raft_net_clock(net, 0), 9, term(net, 0));
+    raft_note_keepalive_answer(raft, raft_net_clock(net, 0), 1, term(net, 0)); /* the node itself */
     raft_net_tick(net, 0);
     assert_false(leads(net, 0));
-    raft_note_pulse_answer(raft_net_raft(net, 1), raft_net_clock(net, 1), 1, term(net, 1));
+    raft_note_keepalive_answer(raft_net_raft(net, 1), raft_net_clock(net, 1), 1, term(net, 1));
 }
 
 /* The heartbeats of all groups are sent at the same time, even if the groups elected their leaders
@@ -401,11 +403,11 @@ static void raft_heartbeats_are_due_at_multiples_of_their_interval(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(raft_pulse_holds_elections_off),
-        TEST(raft_pulse_extends_no_lease_and_confirms_no_round),
-        TEST(raft_pulse_of_another_leader_or_term_is_nothing),
-        TEST(raft_pulse_answers_count_as_contact_with_a_quorum),
-        TEST(raft_pulse_answers_of_others_are_nothing),
+        TEST(raft_keepalive_holds_elections_off),
+        TEST(raft_keepalive_extends_no_lease_and_confirms_no_round),
+        TEST(raft_keepalive_of_another_leader_or_term_is_nothing),
+        TEST(raft_keepalive_answers_count_as_contact_with_a_quorum),
+        TEST(raft_keepalive_answers_of_others_are_nothing),
         TEST(raft_heartbeats_are_due_at_multiples_of_their_interval),
         TEST(raft_lease_counts_from_the_sending_of_the_round),
         TEST(raft_round_is_confirmed_by_a_quorum_of_voters),

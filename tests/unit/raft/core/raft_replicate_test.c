@@ -588,7 +588,7 @@ static void raft_install_is_acknowledged_after_the_reset_is_stored(void **state)
 
 /* Figure 5.3: if the log contains the last entry of the snapshot, later entries are kept, because
  * they may already be acknowledged. */
-static void raft_install_keeps_a_log_that_holds_the_mark(void **state)
+static void raft_install_keeps_a_log_that_holds_the_last_entry_of_the_snapshot(void **state)
 {
     (void)state;
     const raft_term terms[] = {1, 2, 2};
@@ -829,7 +829,7 @@ int main(void)
         TEST(raft_probe_in_flight_is_not_repeated),
         TEST(raft_peer_below_the_log_start_gets_a_snapshot_and_continues),
         TEST(raft_install_is_acknowledged_after_the_reset_is_stored),
-        TEST(raft_install_keeps_a_log_that_holds_the_mark),
+        TEST(raft_install_keeps_a_log_that_holds_the_last_entry_of_the_snapshot),
         TEST(raft_install_at_or_below_commit_is_answered_and_not_taken),
         TEST(raft_recovers_after_thousands_of_terms_without_a_commit),
         TEST(raft_refuses_and_counts_messages_that_make_no_sense),

@@ -39,7 +39,7 @@ static void an_install_updates_a_follower_and_the_log_continues_after_it(void **
     uint64_t installed = shard_last_index(leader->shard);
     assert_true(shard_applied_index(side->shard) < installed);
     trio_install(&trio, leader, side);
-    assert_int_equal(shard_status(side->shard).mark, installed);
+    assert_int_equal(shard_status(side->shard).logged_flushed, installed);
     assert_int_equal(side->offered, installed);
     assert_rows_from(side, installed - 9, installed);
     uint64_t next = trio_propose(&trio, leader);
@@ -445,9 +445,9 @@ static void lost_rows_are_not_restored_below_the_log_start(void **state)
     trio_fini(&trio);
 }
 
-/* Without rows, the member reads the members of the group from the snapshot mark in its log. The
+/* Without rows, the member reads the members of the group from the FLUSHED record in its log. The
  * list with which the group was created is too old. */
-static void a_member_without_rows_has_the_members_of_its_mark(void **state)
+static void a_member_without_rows_has_the_members_of_its_flushed_index(void **state)
 {
     (void)state;
     struct trio trio = {0};
@@ -520,10 +520,10 @@ static void a_member_without_its_log_does_not_start_and_names_the_remedy(void **
     trio_fini(&trio);
 }
 
-/* Opens the rows with a log that contains the entries 1 to `last` of this term. The mark in the log
+/* Opens the rows with a log that contains the entries 1 to `last` of this term. The FLUSHED record
  * names three members, the rows only two. */
 static enum shard_start start_with(struct trio *trio, struct trio_side *side, uint64_t last,
-                                   uint64_t term, struct wal_position mark, struct buf *error)
+                                   uint64_t term, struct wal_position flushed, struct buf *error)
 {
     struct entry *entries[64];
     assert_true(last <= COUNT_OF(entries));
@@ -533,10 +533,10 @@ static enum shard_start start_with(struct trio *trio, struct trio_side *side, ui
         entries[i]->term = term;
     }
     struct wal_group_state group = {
-        .hard = {.term = term}, .mark = mark, .entries = entries, .entry_count = last};
+        .hard = {.term = term}, .flushed = flushed, .entries = entries, .entry_count = last};
     struct members members = {.count = 3, .at = {trio_member(1), trio_member(2), trio_member(3)}};
     struct buf bytes = members_bytes(&members);
-    if (mark.index > 0)
+    if (flushed.index > 0)
         buf_append(&group.members, buf_bytes(&bytes));
     struct shard_options options = {.node_id = side->node,
                                     .seed = 1,
@@ -581,7 +581,7 @@ a_log_that_ends_below_the_rows_has_lost_promises_and_one_beyond_them_has_not(voi
     kv_memory_crash(leader->kv);
     const struct {
         uint64_t last, term;
-        struct wal_position mark;
+        struct wal_position flushed;
         enum shard_start start; /* SHARD_START_FRESH: the start must be refused */
         const char *error;
     } CASES[] = {
@@ -594,7 +594,7 @@ a_log_that_ends_below_the_rows_has_lost_promises_and_one_beyond_them_has_not(voi
     for (size_t i = 0; i < COUNT_OF(CASES); i++) {
         struct buf error = {0};
         assert_int_equal(
-            start_with(&trio, leader, CASES[i].last, CASES[i].term, CASES[i].mark, &error),
+            start_with(&trio, leader, CASES[i].last, CASES[i].term, CASES[i].flushed, &error),
             CASES[i].start);
         buf_append_u8(&error, 0);
         assert_non_null(strstr((const char *)error.data, CASES[i].error));
@@ -621,7 +621,7 @@ int main(void)
         cmocka_unit_test(discarded_rows_are_restored_at_the_applied_index_or_later),
         cmocka_unit_test(a_start_that_finds_damage_continues_without_rows),
         cmocka_unit_test(lost_rows_are_not_restored_below_the_log_start),
-        cmocka_unit_test(a_member_without_rows_has_the_members_of_its_mark),
+        cmocka_unit_test(a_member_without_rows_has_the_members_of_its_flushed_index),
         cmocka_unit_test(a_node_alone_without_rows_does_not_start),
         cmocka_unit_test(a_member_without_its_log_does_not_start_and_names_the_remedy),
         cmocka_unit_test(

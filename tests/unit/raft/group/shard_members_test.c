@@ -408,7 +408,7 @@ static void a_tail_is_kept_for_slow_followers_and_does_not_count_for_admission(v
     leader->wants_flush = true;
     trio_turns(&trio, 20);
     struct shard_status status = shard_status(leader->shard);
-    assert_int_equal(status.mark, last);
+    assert_int_equal(status.logged_flushed, last);
     assert_in_range(status.log_bytes, 1000 - 100, 1000);
     assert_int_equal(shard_backlog_bytes(leader->shard), 0);
     assert_in_range(status.base, last - 40, last - 10);
@@ -458,7 +458,7 @@ static void the_tail_outlives_a_restart(void **state)
     for (uint32_t i = 0; i < 3; i++)
         trio.sides[i].wants_flush = true;
     trio_turns(&trio, 20);
-    assert_int_equal(shard_status(leader->shard).mark, last);
+    assert_int_equal(shard_status(leader->shard).logged_flushed, last);
     for (uint32_t i = 0; i < 3; i++) {
         if (!trio.sides[i].is_down)
             trio_crash(&trio.sides[i]);
@@ -505,7 +505,7 @@ static void the_log_is_not_compacted_above_the_pin_of_an_install(void **state)
         assert_true(shard_status(leader->shard).base <= pin);
     }
     trio_turns(&trio, 20);
-    assert_int_equal(shard_status(leader->shard).mark, last);
+    assert_int_equal(shard_status(leader->shard).logged_flushed, last);
     assert_int_equal(shard_status(leader->shard).base, pin);
     assert_int_equal(shard_backlog_bytes(leader->shard), 0);
     shard_keep_log_above(leader->shard, 0);
@@ -515,8 +515,9 @@ static void the_log_is_not_compacted_above_the_pin_of_an_install(void **state)
     trio_fini(&trio);
 }
 
-/* The power fails after the snapshot mark of a follower is durable and before its log start is. The
- * leader has no new entry for this shard, so no further mark would move the log start. */
+/* The power fails after the flushed index of a follower is durable and before its log start is. The
+ * leader has no new entry for this shard, so no further logged flushed index would move the log
+ * start. */
 static void the_log_of_an_idle_shard_is_compacted_after_a_crash(void **state)
 {
     (void)state;
@@ -527,13 +528,13 @@ static void the_log_of_an_idle_shard_is_compacted_after_a_crash(void **state)
     uint64_t last = trio_propose(&trio, leader);
     trio_turns(&trio, 10);
     side->wants_flush = true;
-    for (int i = 0; i < 100 && side->shard->compaction.state != SHARD_MARK_BASED; i++)
+    for (int i = 0; i < 100 && side->shard->compaction.state != COMPACTION_BASED; i++)
         trio_turns(&trio, 1);
-    assert_int_equal(side->shard->compaction.state, SHARD_MARK_BASED);
+    assert_int_equal(side->shard->compaction.state, COMPACTION_BASED);
     sim_disk_cut_power_after(side->disk, 0);
     trio_crash(side);
     trio_open(&trio, side);
-    assert_int_equal(side->shard->compaction.mark.index, last);
+    assert_int_equal(side->shard->compaction.logged_flushed.index, last);
     assert_true(side->shard->compaction.base.index < last);
     for (int i = 0; i < 100; i++) {
         trio_write_other_shard(side, TRIO_SEGMENT_SIZE / 4);

@@ -1,5 +1,5 @@
 /* Tests for one shard on a simulated disk: when entries count as durable, the order of flush,
- * snapshot mark and compaction, and restarts. */
+ * logged flushed index and compaction, and restarts. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -108,12 +108,12 @@ static void fini(struct box *box)
     sim_disk_free(box->disk);
 }
 
-/* Checks the order of log start, snapshot mark and flushed index (L3), which must always be
+/* Checks the order of log start, logged flushed index and flushed index (L3), which must always be
  * valid. */
 static void check_order(struct box *box)
 {
     struct shard_status status = shard_status(box->shard);
-    assert_true(status.base <= status.mark && status.mark <= status.flushed);
+    assert_true(status.base <= status.logged_flushed && status.logged_flushed <= status.flushed);
     assert_true(status.flushed <= status.applied && status.applied <= status.commit);
     assert_true(status.commit <= status.last);
 }
@@ -270,9 +270,9 @@ static void the_times_of_entries_increase_strictly_and_follow_the_causal_time(vo
     fini(&box);
 }
 
-/* ---- flush, mark, compaction ---- */
+/* ---- flush, flushed index, compaction ---- */
 
-static void the_log_is_compacted_only_up_to_a_durable_mark(void **state)
+static void the_log_is_compacted_only_up_to_the_logged_flushed_index(void **state)
 {
     (void)state;
     struct box box;
@@ -286,14 +286,14 @@ static void the_log_is_compacted_only_up_to_a_durable_mark(void **state)
     box.wants_flush = true;
     turn(&box); /* The flush was submitted to the worker. */
     box.holds_wal = true;
-    turns(&box, 10); /* The mark was written to the log, but not synced. */
+    turns(&box, 10); /* The flushed index was written to the log, but not synced. */
     struct shard_status status = shard_status(box.shard);
     assert_int_equal(status.flushed, index);
-    assert_true(status.mark < index && status.base < index);
+    assert_true(status.logged_flushed < index && status.base < index);
     box.holds_wal = false;
     turns(&box, 10);
     status = shard_status(box.shard);
-    assert_int_equal(status.mark, index);
+    assert_int_equal(status.logged_flushed, index);
     assert_int_equal(status.base, index);
     assert_int_equal(shard_backlog_bytes(box.shard), 0);
     fini(&box);
@@ -350,8 +350,9 @@ static void a_restart_replays_what_was_not_flushed_and_nothing_else(void **state
     fini(&box);
 }
 
-/* The power fails at each step of a run with flushes, marks and compactions. Each entry that may
- * have been acknowledged must exist afterwards, and the restart must detect no contradiction. */
+/* The power fails at each step of a run with flushes, flushed indexes and compactions. Each entry
+ * that may have been acknowledged must exist afterwards, and the restart must detect no
+ * contradiction. */
 static void power_loss_at_any_step_loses_nothing_that_was_applied(void **state)
 {
     (void)state;
@@ -388,7 +389,7 @@ static void power_loss_at_any_step_loses_nothing_that_was_applied(void **state)
 
 struct refusal {
     bool is_fresh;
-    struct wal_position base, mark;
+    struct wal_position base, flushed;
     size_t entries;
     uint64_t term;    /* term of the entries */
     const char *text; /* the expected error; NULL: the start succeeds */
@@ -405,7 +406,7 @@ static void refused(struct box *box, const struct refusal *refusal)
     struct wal_group_state group = {
         .hard = {.term = 9, .vote = 1},
         .base = refusal->base,
-        .mark = refusal->mark,
+        .flushed = refusal->flushed,
         .entries = entries,
         .entry_count = refusal->entries,
     };
@@ -471,9 +472,9 @@ static void a_single_member_leads_until_it_resigns(void **state)
     assert_false(shard_commits_without_this_node(box.shard));
     assert_int_equal(shard_transfer_leadership(box.shard, box.boot_us, 9), RAFT_UNKNOWN);
     assert_false(shard_is_transferring(box.shard));
-    /* Pulses of a node that is no member change nothing. */
-    shard_handle_pulse(box.shard, box.boot_us, 9, term);
-    shard_handle_pulse_answer(box.shard, box.boot_us, 9, term);
+    /* Keepalives of a node that is no member change nothing. */
+    shard_handle_keepalive(box.shard, box.boot_us, 9, term);
+    shard_handle_keepalive_answer(box.shard, box.boot_us, 9, term);
     assert_int_equal(shard_lead_term(box.shard), term);
     shard_resign(box.shard);
     for (int i = 0; i < 300 && shard_lead_term(box.shard) <= term; i++)
@@ -579,7 +580,7 @@ int main(void)
         cmocka_unit_test(a_new_leader_serves_only_after_its_own_entry_is_applied),
         cmocka_unit_test(time_ahead_of_the_wall_clock_advances_at_nine_tenths_at_any_call_rate),
         cmocka_unit_test(the_times_of_entries_increase_strictly_and_follow_the_causal_time),
-        cmocka_unit_test(the_log_is_compacted_only_up_to_a_durable_mark),
+        cmocka_unit_test(the_log_is_compacted_only_up_to_the_logged_flushed_index),
         cmocka_unit_test(one_turn_frees_only_some_megabytes_of_the_log),
         cmocka_unit_test(a_restart_replays_what_was_not_flushed_and_nothing_else),
         cmocka_unit_test(power_loss_at_any_step_loses_nothing_that_was_applied),

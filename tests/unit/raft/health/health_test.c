@@ -221,7 +221,7 @@ static struct world *world_with_spare_files(void)
         turns(world, 2);
     }
     struct wal_position last = {.index = 40, .term = 1};
-    wal_put_mark(side->wal, TRIO_OTHER_GROUP, last, (struct bytes){0});
+    wal_put_flushed_index(side->wal, TRIO_OTHER_GROUP, last, (struct bytes){0});
     wal_put_base(side->wal, TRIO_OTHER_GROUP, last);
     side->wants_flush = true;
     turns(world, 100);

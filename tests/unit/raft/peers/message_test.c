@@ -35,7 +35,7 @@ static void draw(struct prng *prng, enum raft_message_kind kind, struct raft_mes
             .hint_index = prng_next(prng),
             .hint_term = prng_next(prng),
             .round = prng_next(prng),
-            .sickness = (uint8_t)prng_below(prng, RAFT_SICKNESS_MAX + 1),
+            .health_level = (uint8_t)prng_below(prng, RAFT_HEALTH_LEVEL_MAX + 1),
         };
         return;
     case RAFT_HEARTBEAT:
@@ -46,7 +46,7 @@ static void draw(struct prng *prng, enum raft_message_kind kind, struct raft_mes
         out->heartbeat_answer = (struct raft_heartbeat_answer){
             .round = prng_next(prng),
             .received = prng_next(prng),
-            .sickness = (uint8_t)prng_below(prng, RAFT_SICKNESS_MAX + 1),
+            .health_level = (uint8_t)prng_below(prng, RAFT_HEALTH_LEVEL_MAX + 1),
             .rows_lost = prng_chance(prng, 500000),
         };
         return;
@@ -126,7 +126,7 @@ static void fields_keep_their_meaning(void **state)
                                                         .hint_index = 2,
                                                         .hint_term = 3,
                                                         .round = 4,
-                                                        .sickness = 6};
+                                                        .health_level = 6};
     message_append(&bytes, 9, &message);
     struct fields fields = fields_of(buf_bytes(&bytes));
     assert_true(message_decode(&fields, &scratch, &in));
@@ -136,7 +136,7 @@ static void fields_keep_their_meaning(void **state)
     assert_int_equal(in.message.append_answer.hint_index, 2);
     assert_int_equal(in.message.append_answer.hint_term, 3);
     assert_int_equal(in.message.append_answer.round, 4);
-    assert_int_equal(in.message.append_answer.sickness, 6);
+    assert_int_equal(in.message.append_answer.health_level, 6);
     buf_free(&bytes);
     message_scratch_free(&scratch);
 }

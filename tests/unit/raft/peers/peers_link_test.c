@@ -350,9 +350,9 @@ static void a_long_stream_arrives_complete(void **state)
     mem_free(chunk);
 }
 
-/* The loop of node 1 is in a long turn. Its pulses keep the links open until busy-max has
+/* The loop of node 1 is in a long turn. Its keepalives keep the links open until busy-max has
  * passed. */
-static void pulses_are_sent_while_the_loop_is_busy_until_busy_max(void **state)
+static void keepalives_are_sent_while_the_loop_is_busy_until_busy_max(void **state)
 {
     (void)state;
     /* The links survive a stall of the machine that is shorter than SILENT_US. */
@@ -372,12 +372,12 @@ static void pulses_are_sent_while_the_loop_is_busy_until_busy_max(void **state)
         box_turn(&box, 1);
         assert_int_equal(box_count(&box, 1, PEERS_IN_LINK_DOWN), 0);
     }
-    size_t pulses = box_count(&box, 1, PEERS_IN_PULSE);
-    assert_true(pulses >= 3);
-    assert_int_equal(box_find(&box, 1, PEERS_IN_PULSE, 0)->input.pulse.group, 4);
-    assert_int_equal(box_find(&box, 1, PEERS_IN_PULSE, 0)->input.pulse.term, 6);
+    size_t keepalives = box_count(&box, 1, PEERS_IN_KEEPALIVE);
+    assert_true(keepalives >= 3);
+    assert_int_equal(box_find(&box, 1, PEERS_IN_KEEPALIVE, 0)->input.keepalive.group, 4);
+    assert_int_equal(box_find(&box, 1, PEERS_IN_KEEPALIVE, 0)->input.keepalive.term, 6);
     box_turn(&box, 0);
-    assert_true(box_count(&box, 0, PEERS_IN_PULSE_ANSWER) >= 1);
+    assert_true(box_count(&box, 0, PEERS_IN_KEEPALIVE_ANSWER) >= 1);
     assert_int_equal(box_count(&box, 0, PEERS_IN_LINK_DOWN), 0);
     while (box_count(&box, 1, PEERS_IN_LINK_DOWN) == 0) {
         box_turn(&box, 1);
@@ -388,7 +388,7 @@ static void pulses_are_sent_while_the_loop_is_busy_until_busy_max(void **state)
 
 /* The thread and the loop write to the same links all the time. Frames must not be mixed or
  * reordered. */
-static void pulses_and_turns_do_not_mix_their_frames(void **state)
+static void keepalives_and_turns_do_not_mix_their_frames(void **state)
 {
     (void)state;
     enum { TICK_US = 100, SEND_US = 500000 };
@@ -415,7 +415,7 @@ static void pulses_and_turns_do_not_mix_their_frames(void **state)
         forget();
         assert_true(clock_boot_us() - begun_us < BOX_PATIENCE_US);
     }
-    assert_true(peers_counters(box.nodes[0].peers).pulses_sent > 10);
+    assert_true(peers_counters(box.nodes[0].peers).keepalives_sent > 10);
     assert_int_equal(box_status(&box, 0, 1).links, PEERS_CHANNELS);
     assert_int_equal(box_status(&box, 1, 0).refused, 0);
 }
@@ -466,8 +466,8 @@ int main(void)
         TEST(broken_connections_are_restored),
         TEST(a_slow_reader_of_bulk_does_not_delay_control),
         TEST(a_long_stream_arrives_complete),
-        TEST(pulses_are_sent_while_the_loop_is_busy_until_busy_max),
-        TEST(pulses_and_turns_do_not_mix_their_frames),
+        TEST(keepalives_are_sent_while_the_loop_is_busy_until_busy_max),
+        TEST(keepalives_and_turns_do_not_mix_their_frames),
         TEST(a_host_name_is_resolved_by_a_thread),
         TEST(links_of_a_removed_member_are_closed_until_it_is_added_again),
     };

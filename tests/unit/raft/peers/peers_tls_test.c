@@ -102,8 +102,8 @@ static void an_encrypted_link_is_restored(void **state)
     BOX_UNTIL(&box, box_all_linked(&box));
 }
 
-/* The pulse thread and the loop use the same TLS session under the lock. */
-static void pulses_are_encrypted_too(void **state)
+/* The keepalive thread and the loop use the same TLS session under the lock. */
+static void keepalives_are_encrypted_too(void **state)
 {
     (void)state;
     for (size_t i = 0; i < 2; i++)
@@ -113,11 +113,11 @@ static void pulses_are_encrypted_too(void **state)
     peers_set_leadership(box.nodes[0].peers, 1, 2);
     box_turns(&box);
     uint64_t begun_us = clock_boot_us();
-    while (box_count(&box, 1, PEERS_IN_PULSE) < 3) {
+    while (box_count(&box, 1, PEERS_IN_KEEPALIVE) < 3) {
         box_turn(&box, 1);
         assert_true(clock_boot_us() - begun_us < BOX_PATIENCE_US);
     }
-    BOX_UNTIL(&box, box_count(&box, 0, PEERS_IN_PULSE_ANSWER) >= 3);
+    BOX_UNTIL(&box, box_count(&box, 0, PEERS_IN_KEEPALIVE_ANSWER) >= 3);
     assert_true(box_all_linked(&box));
 }
 
@@ -258,7 +258,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(encrypted_links_transfer_all_kinds_of_input),
         TEST(an_encrypted_link_is_restored),
-        TEST(pulses_are_encrypted_too),
+        TEST(keepalives_are_encrypted_too),
         TEST(frames_that_tls_has_buffered_are_read),
         TEST(a_dialler_without_tls_is_refused),
         TEST(a_dialler_with_tls_is_refused_by_a_node_without),

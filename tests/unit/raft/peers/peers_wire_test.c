@@ -473,11 +473,11 @@ static void frames_with_wrong_content_are_refused(void **state)
     put_u32(&bad, 2);
     put_u32(&bad, 0);
     put_u64(&bad, 1);
-    assert_true(is_refused(&box, PEERS_CONTROL, FRAME_PULSE, buf_bytes(&bad)));
+    assert_true(is_refused(&box, PEERS_CONTROL, FRAME_KEEPALIVE, buf_bytes(&bad)));
     put_le32(bad.data, 1);
-    assert_false(is_refused(&box, PEERS_CONTROL, FRAME_PULSE, buf_bytes(&bad)));
+    assert_false(is_refused(&box, PEERS_CONTROL, FRAME_KEEPALIVE, buf_bytes(&bad)));
     put_le32(bad.data + 4, PEERS_GROUPS_MAX);
-    assert_true(is_refused(&box, PEERS_CONTROL, FRAME_PULSE, buf_bytes(&bad)));
+    assert_true(is_refused(&box, PEERS_CONTROL, FRAME_KEEPALIVE, buf_bytes(&bad)));
     buf_free(&good);
     buf_free(&bad);
 }
@@ -526,9 +526,9 @@ static void parts_with_wrong_content_are_refused(void **state)
     buf_free(&head);
 }
 
-/* ---- pulse ---- */
+/* ---- keepalive ---- */
 
-static void a_pulse_has_the_led_groups_and_is_answered(void **state)
+static void a_keepalive_has_the_led_groups_and_is_answered(void **state)
 {
     (void)state;
     struct peers *leader = box.nodes[0].peers;
@@ -538,25 +538,25 @@ static void a_pulse_has_the_led_groups_and_is_answered(void **state)
     peers_set_leadership(leader, 10, 0);
     drain(&box);
     uint64_t turn_us = box.ahead_us;
-    peers_send_due_pulses(leader, turn_us + BOX_TICK_US);
-    assert_int_equal(peers_counters(leader).pulses_sent, 0);
-    peers_send_due_pulses(leader, turn_us + BOX_BUSY_US);
-    assert_int_equal(peers_counters(leader).pulses_sent, 0);
-    peers_send_due_pulses(leader, turn_us + BOX_BUSY_US - 1);
-    peers_send_due_pulses(leader, turn_us + BOX_TICK_US * 2);
-    assert_int_equal(peers_counters(leader).pulses_sent, 2);
+    peers_send_due_keepalives(leader, turn_us + BOX_TICK_US);
+    assert_int_equal(peers_counters(leader).keepalives_sent, 0);
+    peers_send_due_keepalives(leader, turn_us + BOX_BUSY_US);
+    assert_int_equal(peers_counters(leader).keepalives_sent, 0);
+    peers_send_due_keepalives(leader, turn_us + BOX_BUSY_US - 1);
+    peers_send_due_keepalives(leader, turn_us + BOX_TICK_US * 2);
+    assert_int_equal(peers_counters(leader).keepalives_sent, 2);
     wire_move(&box, 0, 1, PEERS_CONTROL, 7);
-    assert_int_equal(box_count(&box, 1, PEERS_IN_PULSE), 4);
-    const struct peers_input *pulse = &box_find(&box, 1, PEERS_IN_PULSE, 1)->input;
-    assert_int_equal(pulse->node, 1);
-    assert_int_equal(pulse->pulse.group, 9);
-    assert_int_equal(pulse->pulse.term, 8);
+    assert_int_equal(box_count(&box, 1, PEERS_IN_KEEPALIVE), 4);
+    const struct peers_input *keepalive = &box_find(&box, 1, PEERS_IN_KEEPALIVE, 1)->input;
+    assert_int_equal(keepalive->node, 1);
+    assert_int_equal(keepalive->keepalive.group, 9);
+    assert_int_equal(keepalive->keepalive.term, 8);
     wire_move(&box, 1, 0, PEERS_CONTROL, SIZE_MAX);
-    assert_int_equal(box_count(&box, 0, PEERS_IN_PULSE_ANSWER), 4);
-    pulse = &box_find(&box, 0, PEERS_IN_PULSE_ANSWER, 0)->input;
-    assert_int_equal(pulse->node, 2);
-    assert_int_equal(pulse->pulse.group, 3);
-    assert_int_equal(pulse->pulse.term, 7);
+    assert_int_equal(box_count(&box, 0, PEERS_IN_KEEPALIVE_ANSWER), 4);
+    keepalive = &box_find(&box, 0, PEERS_IN_KEEPALIVE_ANSWER, 0)->input;
+    assert_int_equal(keepalive->node, 2);
+    assert_int_equal(keepalive->keepalive.group, 3);
+    assert_int_equal(keepalive->keepalive.term, 7);
 }
 
 static void a_notice_reaches_only_its_node(void **state)
@@ -571,15 +571,15 @@ static void a_notice_reaches_only_its_node(void **state)
     assert_true(notice.incarnation == UINT64_MAX && notice.number == 5 && notice.kind == 1);
 }
 
-/* Pulses and frames of the loop may alternate in any order. */
-static void pulses_and_other_frames_share_a_link(void **state)
+/* Keepalives and frames of the loop may alternate in any order. */
+static void keepalives_and_other_frames_share_a_link(void **state)
 {
     (void)state;
     drain(&box);
     for (int i = 0; i < 5; i++) {
         struct raft_message message = message_of(RAFT_VOTE);
         peers_send_message(box.nodes[0].peers, 0, &message);
-        peers_send_due_pulses(box.nodes[0].peers, box.ahead_us + BOX_TICK_US * 2);
+        peers_send_due_keepalives(box.nodes[0].peers, box.ahead_us + BOX_TICK_US * 2);
     }
     wire_move(&box, 0, 1, PEERS_CONTROL, 3);
     assert_int_equal(box_count(&box, 1, PEERS_IN_MESSAGE), 5);
@@ -604,9 +604,9 @@ int main(void)
         TEST(a_repeated_or_missing_frame_ends_the_link),
         TEST(frames_with_wrong_content_are_refused),
         TEST(parts_with_wrong_content_are_refused),
-        TEST(a_pulse_has_the_led_groups_and_is_answered),
+        TEST(a_keepalive_has_the_led_groups_and_is_answered),
         TEST(a_notice_reaches_only_its_node),
-        TEST(pulses_and_other_frames_share_a_link),
+        TEST(keepalives_and_other_frames_share_a_link),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -27,7 +27,7 @@ struct model_entry {
 struct model_group {
     struct wal_hard_state hard;
     struct wal_position base;
-    struct wal_position mark;
+    struct wal_position flushed;
     uint64_t members; /* The list of members is generated from this seed. 0: no members. */
     uint64_t last;
     struct model_entry entries[LOG_MAX]; /* the first entry has the index base.index + 1 */
@@ -120,9 +120,9 @@ static void do_append(struct world *world, uint32_t number)
 static void do_truncate(struct world *world, uint32_t number)
 {
     struct model_group *group = &world->now.groups[number];
-    if (group->last == group->mark.index)
+    if (group->last == group->flushed.index)
         return;
-    uint64_t index = draw(world, group->mark.index + 1, group->last);
+    uint64_t index = draw(world, group->flushed.index + 1, group->last);
     uint64_t old = term_at(group, index);
     append_new(world, number, index, chance(world, 20) && old > 1 ? old - 1 : old + 1);
     world->truncations++;
@@ -174,19 +174,19 @@ static void do_hard_state(struct world *world, uint32_t number)
     wal_put_hard_state(world->box.wal, number, *hard);
 }
 
-static void move_mark(struct world *world, uint32_t number, uint64_t index)
+static void move_flushed_index(struct world *world, uint32_t number, uint64_t index)
 {
     struct model_group *group = &world->now.groups[number];
-    group->mark = (struct wal_position){index, term_at(group, index)};
+    group->flushed = (struct wal_position){index, term_at(group, index)};
     group->members = ++world->seed_of_entry;
-    wal_put_mark(world->box.wal, number, group->mark,
-                 bytes_of(&group->members, sizeof(group->members)));
+    wal_put_flushed_index(world->box.wal, number, group->flushed,
+                          bytes_of(&group->members, sizeof(group->members)));
 }
 
-static void do_mark(struct world *world, uint32_t number)
+static void do_flushed_index(struct world *world, uint32_t number)
 {
     const struct model_group *group = &world->now.groups[number];
-    move_mark(world, number, draw(world, group->mark.index, group->last));
+    move_flushed_index(world, number, draw(world, group->flushed.index, group->last));
 }
 
 static void move_base(struct world *world, uint32_t number, uint64_t index)
@@ -201,14 +201,14 @@ static void move_base(struct world *world, uint32_t number, uint64_t index)
 static void do_base(struct world *world, uint32_t number)
 {
     const struct model_group *group = &world->now.groups[number];
-    move_base(world, number, draw(world, group->base.index, group->mark.index));
+    move_base(world, number, draw(world, group->base.index, group->flushed.index));
 }
 
 static void do_reset(struct world *world, uint32_t number)
 {
     struct model_group *group = &world->now.groups[number];
-    uint64_t index = draw(world, group->mark.index, group->last + 20);
-    group->base = group->mark = (struct wal_position){index, draw(world, 1, 9)};
+    uint64_t index = draw(world, group->flushed.index, group->last + 20);
+    group->base = group->flushed = (struct wal_position){index, draw(world, 1, 9)};
     group->members = ++world->seed_of_entry;
     group->last = index;
     wal_put_reset(world->box.wal, number, group->base,
@@ -227,7 +227,7 @@ static void do_something(struct world *world)
     else if (what < 66)
         do_hard_state(world, number);
     else if (what < 76)
-        do_mark(world, number);
+        do_flushed_index(world, number);
     else if (what < 90)
         do_base(world, number);
     else if (what < 91)
@@ -298,7 +298,8 @@ static bool group_equal(const struct wal_group_state *found, const struct model_
 {
     struct bytes members = bytes_of(&model->members, model->members == 0 ? 0 : sizeof(uint64_t));
     if (found->hard.term != model->hard.term || found->hard.vote != model->hard.vote ||
-        !position_equal(found->base, model->base) || !position_equal(found->mark, model->mark) ||
+        !position_equal(found->base, model->base) ||
+        !position_equal(found->flushed, model->flushed) ||
         !bytes_equal(buf_bytes(&found->members), members) ||
         found->entry_count != model->last - model->base.index)
         return false;
@@ -386,7 +387,7 @@ static void stop_in_order(struct world *world)
     struct box *box = &world->box;
     const char *text = NULL;
     for (uint32_t i = 0; i < GROUPS; i++) {
-        move_mark(world, i, world->now.groups[i].last);
+        move_flushed_index(world, i, world->now.groups[i].last);
         move_base(world, i, world->now.groups[i].last);
     }
     while (!wal_failed(box->wal, &text) &&

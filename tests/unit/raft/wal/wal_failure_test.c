@@ -90,7 +90,7 @@ static void maintenance_waits_when_the_worker_has_no_room(void **state)
     box_open(&box);
     box_append_each(&box, 0, 1, COMPACTED, ENTRY_SIZE);
     struct wal_position position = {COMPACTED, 1};
-    wal_put_mark(box.wal, 0, position, bytes_of(NULL, 0));
+    wal_put_flushed_index(box.wal, 0, position, bytes_of(NULL, 0));
     wal_put_base(box.wal, 0, position);
     assert_true(wal_submit(box.wal, box.worker)); /* The first segments are not needed any more. */
     assert_true(box_run(&box));
@@ -129,16 +129,16 @@ static void a_large_batch_frees_its_memory_when_it_is_cleared(void **state)
     struct wal_batch batch;
     struct buf members = {0};
     memset(buf_extend(&members, WAL_MEMBERS_SIZE_MAX), 1, WAL_MEMBERS_SIZE_MAX);
-    const struct wal_record mark = {
-        .kind = WAL_RECORD_MARK, .index = 1, .term = 1, .payload = buf_bytes(&members)};
+    const struct wal_record flushed = {
+        .kind = WAL_RECORD_FLUSHED, .index = 1, .term = 1, .payload = buf_bytes(&members)};
     wal_batch_init(&batch);
     for (int i = 0; i < 10; i++)
-        wal_batch_add_record(&batch, &mark);
+        wal_batch_add_record(&batch, &flushed);
     size_t kept = batch.bytes.capacity;
     wal_batch_clear(&batch);
     assert_int_equal(batch.bytes.capacity, kept);
     for (int i = 0; i < 100; i++)
-        wal_batch_add_record(&batch, &mark);
+        wal_batch_add_record(&batch, &flushed);
     assert_true(batch.bytes.capacity > 6 << 20);
     wal_batch_clear(&batch);
     assert_true(batch.bytes.capacity < 4096);

@@ -116,10 +116,11 @@ static void a_log_on_a_real_disk_rolls_compacts_and_is_recovered(void **state)
             append(place, 0, ++index, i == 0 ? 100000 : 200);
         append(place, 1, (uint64_t)round + 1, 60);
         if (round % 10 == 9) {
-            wal_put_mark(place->wal, 0, (struct wal_position){index - 5, 1}, BYTES_LITERAL("m"));
+            wal_put_flushed_index(place->wal, 0, (struct wal_position){index - 5, 1},
+                                  BYTES_LITERAL("m"));
             wal_put_base(place->wal, 0, (struct wal_position){index - 10, 1});
-            wal_put_mark(place->wal, 1, (struct wal_position){(uint64_t)round, 1},
-                         BYTES_LITERAL("m"));
+            wal_put_flushed_index(place->wal, 1, (struct wal_position){(uint64_t)round, 1},
+                                  BYTES_LITERAL("m"));
             wal_put_base(place->wal, 1, (struct wal_position){(uint64_t)round, 1});
         }
         wait_for_promise(place, wal_collecting_batch(place->wal));

@@ -311,7 +311,7 @@ static void invalid_records_are_refused_with_a_reason(void **state)
         {{{.kind = WAL_RECORD_HARD, .group = 2}, {0}}, "the group does not exist"},
         {{{.kind = WAL_RECORD_HARD, .term = 5}, {.kind = WAL_RECORD_HARD, .term = 4}},
          "the term decreases"},
-        {{{.kind = WAL_RECORD_MARK, .index = 5}, {.kind = WAL_RECORD_MARK, .index = 4}},
+        {{{.kind = WAL_RECORD_FLUSHED, .index = 5}, {.kind = WAL_RECORD_FLUSHED, .index = 4}},
          "the snapshot mark decreases"},
         {{{.kind = WAL_RECORD_BASE, .index = 5}, {0}}, "above the snapshot mark"},
         {{{.kind = WAL_RECORD_RESET, .index = 5}, {.kind = WAL_RECORD_RESET, .index = 4}},
@@ -365,12 +365,12 @@ static void a_segment_without_its_store_record_is_refused(void **state)
 static void a_record_cut_anywhere_cannot_be_read(void **state)
 {
     (void)state;
-    const struct wal_record mark = {
-        .kind = WAL_RECORD_MARK, .index = 5, .term = 1, .payload = BYTES_LITERAL("members")};
+    const struct wal_record flushed = {
+        .kind = WAL_RECORD_FLUSHED, .index = 5, .term = 1, .payload = BYTES_LITERAL("members")};
     struct buf bytes = {0};
     struct wal_record record;
-    wal_append_record(&bytes, &mark, mark.payload.size);
-    buf_append(&bytes, mark.payload);
+    wal_append_record(&bytes, &flushed, flushed.payload.size);
+    buf_append(&bytes, flushed.payload);
     for (size_t size = 1; size < bytes.size; size++) {
         struct bytes rest = bytes_of(bytes.data, size);
         assert_int_equal(wal_next_record(&rest, &record), WAL_NEXT_BAD);

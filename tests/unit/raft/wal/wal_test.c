@@ -32,7 +32,7 @@ static void a_new_log_is_fresh_and_empty_and_an_old_one_is_not(void **state)
     for (uint32_t i = 0; i < 3; i++) {
         const struct wal_group_state *group = box_group(box, i);
         assert_true(group->hard.term == 0 && group->hard.vote == 0);
-        assert_true(group->base.index == 0 && group->mark.index == 0);
+        assert_true(group->base.index == 0 && group->flushed.index == 0);
         assert_true(group->entry_count == 0 && group->members.size == 0);
     }
     assert_int_equal(wal_written_batch(box->wal), 0);
@@ -50,7 +50,7 @@ static void everything_promised_is_recovered(void **state)
         box_append(box, 0, i, 2, 60);
     box_append(box, 2, 1, 4, 3000);
     wal_put_hard_state(box->wal, 0, (struct wal_hard_state){7, 3});
-    wal_put_mark(box->wal, 0, (struct wal_position){3, 2}, BYTES_LITERAL("abc"));
+    wal_put_flushed_index(box->wal, 0, (struct wal_position){3, 2}, BYTES_LITERAL("abc"));
     wal_put_base(box->wal, 0, (struct wal_position){2, 2});
     box_settle(box);
     assert_int_equal(wal_promised_batch(box->wal), 1);
@@ -58,7 +58,7 @@ static void everything_promised_is_recovered(void **state)
         box_open(box);
         const struct wal_group_state *group = box_group(box, 0);
         assert_true(group->hard.term == 7 && group->hard.vote == 3);
-        assert_true(group->mark.index == 3 && group->mark.term == 2);
+        assert_true(group->flushed.index == 3 && group->flushed.term == 2);
         assert_true(group->base.index == 2 && group->base.term == 2);
         assert_true(bytes_equal(buf_bytes(&group->members), BYTES_LITERAL("abc")));
         box_assert_entries(box, 0, 3, 5, 2, 60);
@@ -150,7 +150,7 @@ static void a_reset_replaces_the_log_and_drops_entries_above_it(void **state)
     box_open(box);
     const struct wal_group_state *group = box_group(box, 0);
     assert_true(group->base.index == 6 && group->base.term == 3);
-    assert_true(group->mark.index == 6 && group->mark.term == 3);
+    assert_true(group->flushed.index == 6 && group->flushed.term == 3);
     assert_true(bytes_equal(buf_bytes(&group->members), BYTES_LITERAL("installed")));
     assert_int_equal(group->entry_count, 0);
     box_append(box, 0, 7, 3, 40);
@@ -269,7 +269,7 @@ static void what_must_be_synced_is_synced_in_every_mode(void **state)
         if (i == 1)
             wal_put_hard_state(box->wal, 0, (struct wal_hard_state){1, 1});
         if (i == 2)
-            wal_put_mark(box->wal, 0, position, BYTES_LITERAL("m"));
+            wal_put_flushed_index(box->wal, 0, position, BYTES_LITERAL("m"));
         if (i == 3)
             wal_put_base(box->wal, 0, position);
         if (i == 4)
@@ -556,7 +556,7 @@ static void an_idle_group_pins_nothing_but_its_state_survives(void **state)
     struct box *box = *state;
     wal_put_hard_state(box->wal, 1, (struct wal_hard_state){9, 2});
     box_append(box, 1, 1, 9, 60);
-    wal_put_mark(box->wal, 1, (struct wal_position){1, 9}, BYTES_LITERAL("idle"));
+    wal_put_flushed_index(box->wal, 1, (struct wal_position){1, 9}, BYTES_LITERAL("idle"));
     wal_put_base(box->wal, 1, (struct wal_position){1, 9});
     box_settle(box);
     for (uint64_t i = 1; i <= 200; i++) {
@@ -570,7 +570,7 @@ static void an_idle_group_pins_nothing_but_its_state_survives(void **state)
     box_open(box);
     const struct wal_group_state *group = box_group(box, 1);
     assert_true(group->hard.term == 9 && group->hard.vote == 2);
-    assert_true(group->base.index == 1 && group->base.term == 9 && group->mark.index == 1);
+    assert_true(group->base.index == 1 && group->base.term == 9 && group->flushed.index == 1);
     assert_true(bytes_equal(buf_bytes(&group->members), BYTES_LITERAL("idle")));
 }
 
@@ -580,7 +580,7 @@ static void a_tail_costs_no_segment_but_the_newest(void **state)
 {
     struct box *box = *state;
     box_append_each(box, 1, 1, 3, 60);
-    wal_put_mark(box->wal, 1, (struct wal_position){3, 1}, BYTES_LITERAL("idle"));
+    wal_put_flushed_index(box->wal, 1, (struct wal_position){3, 1}, BYTES_LITERAL("idle"));
     box_settle(box);
     assert_int_equal(wal_log_start_for_newest_segments(box->wal, 1), 0);
     uint64_t written = 0;

@@ -1,15 +1,15 @@
 /* Tests for server/proxy/proxy.c: this node executes requests of clients of another node. */
 #include "server_box.h"
 
-#include "router/forward/home.h"
-#include "router/forward/serving.h"
+#include "router/forward/forward_server.h"
+#include "router/forward/origin.h"
 
-enum { HOME = 9, EPOCH = 1, TERM = 1, LARGE = 8 << 20 };
+enum { ORIGIN = 9, EPOCH = 1, TERM = 1, LARGE = 8 << 20 };
 
 struct served {
     struct box box;
     struct transport *transport;
-    struct serving *serving;
+    struct forward_server *forward_server;
     uint64_t last_number;
     size_t cut_size;    /* bytes that are missing at the end of the next requests */
     struct bytes token; /* of the next requests */
@@ -25,13 +25,13 @@ static int open_served(void **state)
     struct forward_message message;
     box_open(&s->box);
     s->transport = transport_new();
-    s->serving = serving_new(s->transport, FAKE_SHARDS);
-    server_set_serving(s->box.server, s->serving);
-    assert_true(transport_open_link(s->transport, HOME));
-    serving_set_leadership(s->serving, 0, TERM);
-    assert_true(serving_receive(s->serving, HOME, &enter));
-    assert_true(serving_welcome_homes(s->serving, 0, 0));
-    assert_true(transport_next_batch(s->transport, HOME, &s->batch));
+    s->forward_server = forward_server_new(s->transport, FAKE_SHARDS);
+    server_set_forward_server(s->box.server, s->forward_server);
+    assert_true(transport_open_link(s->transport, ORIGIN));
+    forward_server_set_leadership(s->forward_server, 0, TERM);
+    assert_true(forward_server_receive(s->forward_server, ORIGIN, &enter));
+    assert_true(forward_server_welcome_origins(s->forward_server, 0, 0));
+    assert_true(transport_next_batch(s->transport, ORIGIN, &s->batch));
     struct bytes rest = buf_bytes(&s->batch);
     assert_true(forward_message_decode(&rest, &message) && message.kind == FORWARD_WELCOME);
     buf_clear(&s->batch);
@@ -43,7 +43,7 @@ static int close_served(void **state)
 {
     struct served *s = *state;
     box_close(&s->box);
-    serving_free(s->serving);
+    forward_server_free(s->forward_server);
     transport_free(s->transport);
     buf_free(&s->batch);
     buf_free(&s->answer);
@@ -51,7 +51,8 @@ static int close_served(void **state)
     return 0;
 }
 
-/* The home sends a command of one word and up to two arguments, or a transaction with several. */
+/* The origin node sends a command of one word and up to two arguments, or a transaction with
+ * several. */
 static void request(struct served *s, uint64_t client, const char *const *lines, int count)
 {
     struct bytes words[8][3];
@@ -81,7 +82,7 @@ static void request(struct served *s, uint64_t client, const char *const *lines,
                                       .client = client,
                                       .number = ++s->last_number,
                                       .payload = buf_bytes(&bytes)};
-    assert_true(serving_receive(s->serving, HOME, &message));
+    assert_true(forward_server_receive(s->forward_server, ORIGIN, &message));
     buf_free(&bytes);
     box_turn(&s->box);
 }
@@ -92,7 +93,7 @@ static void request(struct served *s, uint64_t client, const char *const *lines,
         request(s, client, lines, COUNT_OF(lines));                                                \
     } while (0)
 
-/* Returns the reply in the next answer to the home; NULL: there is none. */
+/* Returns the reply in the next answer to the origin node; NULL: there is none. */
 static const char *take_answer(struct served *s)
 {
     struct forward_message message;
@@ -100,7 +101,7 @@ static const char *take_answer(struct served *s)
     for (;;) {
         struct bytes rest = buf_bytes(&s->batch);
         enum transport_result result =
-            transport_receive(s->transport, HOME, s->batch.size > 0 ? &rest : &none, &message);
+            transport_receive(s->transport, ORIGIN, s->batch.size > 0 ? &rest : &none, &message);
         if (result == TRANSPORT_MESSAGE) {
             buf_clear(&s->answer);
             buf_append(&s->answer, message.payload);
@@ -111,10 +112,10 @@ static const char *take_answer(struct served *s)
         if (result == TRANSPORT_MESSAGE)
             return (const char *)s->answer.data;
         buf_free(&s->batch);
-        if (!transport_next_batch(s->transport, HOME, &s->batch))
+        if (!transport_next_batch(s->transport, ORIGIN, &s->batch))
             return NULL;
-        transport_confirm_batch(s->transport, HOME, s->batch.size);
-        serving_retry_stalled_clients(s->serving);
+        transport_confirm_batch(s->transport, ORIGIN, s->batch.size);
+        forward_server_retry_stalled_clients(s->forward_server);
     }
 }
 
@@ -146,7 +147,7 @@ static void results_that_wait_for_the_log_have_a_limited_size(void **state)
     for (uint64_t client = 1; client <= COUNT; client++)
         REQUEST(s, client, "GET a");
     assert_null(take_answer(s));
-    assert_in_range(s->box.exec->runs - before, 1, SERVING_ANSWERS_MAX / LARGE + 1);
+    assert_in_range(s->box.exec->runs - before, 1, FORWARD_SERVER_ANSWERS_MAX / LARGE + 1);
     fake_exec_commit(s->box.exec);
     box_turn(&s->box);
     assert_string_equal(take_answer(s), "+OK\r\n");

@@ -288,7 +288,7 @@ static void a_request_that_cannot_be_cancelled_outlives_its_client(void **state)
     struct session *other = server_client_new(f->box.server);
     box_feed(other, "waitset a 2\r\n");
     box_turn(&f->box);
-    f->box.exec->keeps_runs = true;
+    f->box.exec->keeps_tasks = true;
     server_client_free(other);
     assert_int_equal(server_client_count(f->box.server), 1);
     f->box.exec->lets_go = true;

@@ -1,5 +1,6 @@
-/* Tests for server/request/forwarding.c: requests that another node executes, with a fake home. */
-#include "fake_home.h"
+/* Tests for server/request/forwarding.c: requests that another node executes, with a fake
+ * origin. */
+#include "fake_origin.h"
 #include "server_box.h"
 
 #include "server/session/session.h"
@@ -7,7 +8,7 @@
 
 struct remote {
     struct box box;
-    struct home *home;
+    struct origin *origin;
     struct session *client;
 };
 
@@ -15,9 +16,9 @@ static int open_remote(void **state)
 {
     struct remote *r = mem_zero(sizeof(*r));
     box_open(&r->box);
-    r->home = fake_home_new();
+    r->origin = fake_origin_new();
     r->box.exec->elsewhere = "other:7000";
-    server_set_home(r->box.server, r->home);
+    server_set_origin(r->box.server, r->origin);
     r->client = server_client_new(r->box.server);
     *state = r;
     return 0;
@@ -28,7 +29,7 @@ static int close_remote(void **state)
     struct remote *r = *state;
     server_client_free(r->client);
     box_close(&r->box);
-    fake_home_free(r->home);
+    fake_origin_free(r->origin);
     mem_free(r);
     return 0;
 }
@@ -42,9 +43,9 @@ static void feed(struct remote *r, const char *text)
 /* Asserts which requests were sent since the last call. */
 static void expect_sent(struct remote *r, size_t *from, const char *const *texts, size_t count)
 {
-    assert_int_equal(r->home->count - *from, count);
+    assert_int_equal(r->origin->count - *from, count);
     for (size_t i = 0; i < count; i++)
-        assert_string_equal((const char *)r->home->sent[*from + i].text.data, texts[i]);
+        assert_string_equal((const char *)r->origin->sent[*from + i].text.data, texts[i]);
     *from += count;
 }
 
@@ -67,10 +68,10 @@ static void a_pipeline_is_sent_at_once_and_answered_in_order(void **state)
     feed(r, "SET a 1\r\nGET a\r\nGET b\r\n");
     EXPECT_SENT(r, &from, "SET a 1", "GET a", "GET b");
     expect_replies(r, "");
-    (void)fake_home_answer(r->home, "+OK\r\n");
-    (void)fake_home_answer(r->home, "$1\r\n1\r\n");
+    (void)fake_origin_answer(r->origin, "+OK\r\n");
+    (void)fake_origin_answer(r->origin, "$1\r\n1\r\n");
     expect_replies(r, "+OK\r\n$1\r\n1\r\n");
-    (void)fake_home_answer(r->home, "$-1\r\n");
+    (void)fake_origin_answer(r->origin, "$-1\r\n");
     expect_replies(r, "$-1\r\n");
 }
 
@@ -95,10 +96,10 @@ static void a_command_of_this_node_waits_for_earlier_replies(void **state)
     feed(r, "GET a\r\nPING\r\nGET b\r\nNOSUCHCOMMAND\r\n");
     EXPECT_SENT(r, &from, "GET a");
     expect_replies(r, "");
-    (void)fake_home_answer(r->home, "$1\r\n1\r\n");
+    (void)fake_origin_answer(r->origin, "$1\r\n1\r\n");
     expect_replies(r, "$1\r\n1\r\n+PONG\r\n");
     EXPECT_SENT(r, &from, "GET b");
-    (void)fake_home_answer(r->home, "$1\r\n2\r\n");
+    (void)fake_origin_answer(r->origin, "$1\r\n2\r\n");
     expect_replies(r, "$1\r\n2\r\n-ERR unknown command 'NOSUCHCOMMAND', with args beginning "
                       "with: \r\n");
 }
@@ -108,7 +109,7 @@ static void input_that_is_no_request_is_reported_after_earlier_replies(void **st
     struct remote *r = *state;
     feed(r, "GET a\r\n*1\r\n!x\r\n");
     expect_replies(r, "");
-    (void)fake_home_answer(r->home, "$1\r\n1\r\n");
+    (void)fake_origin_answer(r->origin, "$1\r\n1\r\n");
     box_turn(&r->box);
     expect_replies(r, "$1\r\n1\r\n-ERR Protocol error: expected '$', got '!'\r\n");
     assert_true(server_client_is_closed(r->client));
@@ -121,7 +122,7 @@ static void a_client_that_ends_its_input_receives_all_replies(void **state)
     server_client_end_input(r->client);
     box_turn(&r->box);
     assert_false(server_client_is_closed(r->client));
-    (void)fake_home_answer(r->home, "$1\r\n1\r\n");
+    (void)fake_origin_answer(r->origin, "$1\r\n1\r\n");
     expect_replies(r, "$1\r\n1\r\n");
     box_turn(&r->box);
     assert_true(server_client_is_closed(r->client));
@@ -133,15 +134,15 @@ static void a_transaction_is_one_request(void **state)
     size_t from = 0;
     feed(r, "MULTI\r\nSELECT 1\r\nSET a 1\r\nEXEC\r\nGET a\r\n");
     EXPECT_SENT(r, &from, "SELECT 1; SET a 1");
-    assert_int_equal(r->home->sent[0].flags, FORWARD_IS_TRANSACTION);
+    assert_int_equal(r->origin->sent[0].flags, FORWARD_IS_TRANSACTION);
     expect_replies(r, "+OK\r\n+QUEUED\r\n+QUEUED\r\n");
-    fake_home_answer(r->home, "*2\r\n+OK\r\n+OK\r\n")->database = 1;
+    fake_origin_answer(r->origin, "*2\r\n+OK\r\n+OK\r\n")->database = 1;
     expect_replies(r, "*2\r\n+OK\r\n+OK\r\n");
     box_turn(&r->box);
     EXPECT_SENT(r, &from, "GET a");
-    assert_int_equal(r->home->sent[1].database, 1);
+    assert_int_equal(r->origin->sent[1].database, 1);
     assert_null(r->client->transaction);
-    (void)fake_home_answer(r->home, "$-1\r\n");
+    (void)fake_origin_answer(r->origin, "$-1\r\n");
     expect_replies(r, "$-1\r\n");
 }
 
@@ -153,10 +154,10 @@ static void connection_commands_of_a_transaction_run_on_this_node(void **state)
     EXPECT_SENT(r, &from, "SET a 1; GET a");
     expect_replies(r, "+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n");
     assert_null(r->client->labels[LABEL_NAME]);
-    (void)fake_home_answer(r->home, "*2\r\n+OK\r\n$1\r\n1\r\n");
+    (void)fake_origin_answer(r->origin, "*2\r\n+OK\r\n$1\r\n1\r\n");
     expect_replies(r, "*4\r\n+OK\r\n+OK\r\n$1\r\n1\r\n$2\r\nme\r\n");
     feed(r, "MULTI\r\nSET a 1\r\nCLIENT SETNAME you\r\nEXEC\r\n");
-    (void)fake_home_answer(r->home, "-EXECABORT refused\r\n");
+    (void)fake_origin_answer(r->origin, "-EXECABORT refused\r\n");
     expect_replies(r, "+OK\r\n+QUEUED\r\n+QUEUED\r\n-EXECABORT refused\r\n");
     assert_string_equal(r->client->labels[LABEL_NAME], "me");
 }
@@ -168,19 +169,19 @@ static void a_command_for_all_shards_is_sent_to_each_of_them(void **state)
     r->box.exec->is_spanning = true;
     feed(r, "DEL a\r\n"); /* any command can play the role of DBSIZE */
     for (int i = 0; i < FAKE_SHARDS; i++) {
-        assert_int_equal(r->home->count, i + 1);
-        assert_int_equal(r->home->sent[i].shard, i);
-        assert_int_equal(r->home->sent[i].flags & FORWARD_ONE_SHARD, FORWARD_ONE_SHARD);
+        assert_int_equal(r->origin->count, i + 1);
+        assert_int_equal(r->origin->sent[i].shard, i);
+        assert_int_equal(r->origin->sent[i].flags & FORWARD_ONE_SHARD, FORWARD_ONE_SHARD);
         expect_replies(r, "");
-        (void)fake_home_answer(r->home, i == 0 ? ":10\r\n" : ":2\r\n");
+        (void)fake_origin_answer(r->origin, i == 0 ? ":10\r\n" : ":2\r\n");
         box_turn(&r->box);
     }
     expect_replies(r, ":16\r\n");
     assert_int_equal(request_only_shard(request), SHARD_ALL);
     r->box.exec->is_spanning = false;
     feed(r, "GET a\r\n");
-    assert_int_equal(r->home->sent[FAKE_SHARDS].flags, FORWARD_IS_READ);
-    (void)fake_home_answer(r->home, "$-1\r\n");
+    assert_int_equal(r->origin->sent[FAKE_SHARDS].flags, FORWARD_IS_READ);
+    (void)fake_origin_answer(r->origin, "$-1\r\n");
     expect_replies(r, "$-1\r\n");
 }
 
@@ -190,20 +191,20 @@ static void a_watch_gives_its_number_to_the_next_exec(void **state)
     size_t from = 0;
     feed(r, "WATCH a\r\nWATCH b\r\nMULTI\r\nSET a 1\r\nEXEC\r\nMULTI\r\nSET a 2\r\nEXEC\r\n");
     EXPECT_SENT(r, &from, "WATCH a");
-    fake_home_answer(r->home, "+OK\r\n")->watch = 17;
+    fake_origin_answer(r->origin, "+OK\r\n")->watch = 17;
     expect_replies(r, "+OK\r\n");
     EXPECT_SENT(r, &from, "WATCH b");
-    assert_int_equal(r->home->sent[1].watch, 17);
-    fake_home_answer(r->home, "+OK\r\n")->watch = 18;
+    assert_int_equal(r->origin->sent[1].watch, 17);
+    fake_origin_answer(r->origin, "+OK\r\n")->watch = 18;
     expect_replies(r, "+OK\r\n+OK\r\n+QUEUED\r\n");
     EXPECT_SENT(r, &from, "SET a 1");
-    assert_int_equal(r->home->sent[2].watch, 17);
-    assert_int_equal(r->home->sent[2].flags, FORWARD_IS_TRANSACTION | FORWARD_HAS_WATCHES);
-    (void)fake_home_answer(r->home, "*-1\r\n");
+    assert_int_equal(r->origin->sent[2].watch, 17);
+    assert_int_equal(r->origin->sent[2].flags, FORWARD_IS_TRANSACTION | FORWARD_HAS_WATCHES);
+    (void)fake_origin_answer(r->origin, "*-1\r\n");
     expect_replies(r, "*-1\r\n+OK\r\n+QUEUED\r\n");
     EXPECT_SENT(r, &from, "SET a 2");
-    assert_int_equal(r->home->sent[3].flags, FORWARD_IS_TRANSACTION);
-    (void)fake_home_answer(r->home, "*1\r\n+OK\r\n");
+    assert_int_equal(r->origin->sent[3].flags, FORWARD_IS_TRANSACTION);
+    (void)fake_origin_answer(r->origin, "*1\r\n+OK\r\n");
     expect_replies(r, "*1\r\n+OK\r\n");
 }
 
@@ -213,16 +214,16 @@ static void a_blocking_command_watches_nothing(void **state)
     size_t from = 0;
     feed(r, "BLPOP a 1\r\n");
     EXPECT_SENT(r, &from, "BLPOP a 1");
-    (void)fake_home_answer(r->home, "*-1\r\n");
+    (void)fake_origin_answer(r->origin, "*-1\r\n");
     expect_replies(r, "*-1\r\n");
     feed(r, "WATCH a\r\n");
     EXPECT_SENT(r, &from, "WATCH a");
-    (void)fake_home_answer(r->home, "-NOPERM no\r\n");
+    (void)fake_origin_answer(r->origin, "-NOPERM no\r\n");
     expect_replies(r, "-NOPERM no\r\n");
     feed(r, "MULTI\r\nSET a 1\r\nEXEC\r\n");
     EXPECT_SENT(r, &from, "SET a 1");
-    assert_int_equal(r->home->sent[2].flags, FORWARD_IS_TRANSACTION);
-    (void)fake_home_answer(r->home, "*1\r\n+OK\r\n");
+    assert_int_equal(r->origin->sent[2].flags, FORWARD_IS_TRANSACTION);
+    (void)fake_origin_answer(r->origin, "*1\r\n+OK\r\n");
     expect_replies(r, "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
 }
 
@@ -235,17 +236,17 @@ static void a_watch_on_this_node_fails_after_the_leadership_was_lost(void **stat
     r->box.exec->elsewhere = "other:7000";
     feed(r, "MULTI\r\nSET a 1\r\nEXEC\r\nMULTI\r\nSET a 2\r\nEXEC\r\n");
     expect_replies(r, "+OK\r\n+OK\r\n+QUEUED\r\n*-1\r\n+OK\r\n+QUEUED\r\n");
-    assert_int_equal(r->home->count, 1);
-    (void)fake_home_answer(r->home, "*1\r\n+OK\r\n");
+    assert_int_equal(r->origin->count, 1);
+    (void)fake_origin_answer(r->origin, "*1\r\n+OK\r\n");
     expect_replies(r, "*1\r\n+OK\r\n");
 }
 
-static void errors_of_the_home_have_the_codes_of_redis(void **state)
+static void errors_of_the_origin_have_the_codes_of_redis(void **state)
 {
     struct remote *r = *state;
     feed(r, "SET a 1\r\nSET a 2\r\n");
-    fake_home_answer(r->home, "")->result = HOME_NOT_EXECUTED;
-    fake_home_answer(r->home, "")->result = HOME_UNKNOWN;
+    fake_origin_answer(r->origin, "")->result = ORIGIN_NOT_EXECUTED;
+    fake_origin_answer(r->origin, "")->result = ORIGIN_UNKNOWN;
     expect_replies(r, "-CLUSTERDOWN No leader was elected within forward-timeout; nothing was "
                       "changed\r\n-INDETERMINATE This node could not find out whether "
                       "the write was committed\r\n");
@@ -270,21 +271,21 @@ static void a_replaced_write_is_sent_to_the_new_leader_before_later_requests(voi
     expect_replies(r, "");
     lose_leadership(r, EXEC_GATE_CLOSED);
     feed(r, "SET a 3\r\n"); /* is held: the fate of the others is not known yet */
-    assert_int_equal(r->home->count, 0);
+    assert_int_equal(r->origin->count, 0);
     lose_leadership(r, EXEC_GATE_REPLACED);
     box_turn(&r->box);
     EXPECT_SENT(r, &from, "SET a 1");
-    (void)fake_home_answer(r->home, "+OK\r\n");
+    (void)fake_origin_answer(r->origin, "+OK\r\n");
     expect_replies(r, "+OK\r\n+PONG\r\n");
     EXPECT_SENT(r, &from, "SET a 2", "GET a");
-    (void)fake_home_answer(r->home, "+OK\r\n");
+    (void)fake_origin_answer(r->origin, "+OK\r\n");
     expect_replies(r, "");
-    (void)fake_home_answer(r->home, "$1\r\n2\r\n");
+    (void)fake_origin_answer(r->origin, "$1\r\n2\r\n");
     expect_replies(r, "+OK\r\n$1\r\n2\r\n");
     box_turn(&r->box);
     box_turn(&r->box);
     EXPECT_SENT(r, &from, "SET a 3");
-    (void)fake_home_answer(r->home, "+OK\r\n");
+    (void)fake_origin_answer(r->origin, "+OK\r\n");
     expect_replies(r, "+OK\r\n");
 }
 
@@ -303,8 +304,8 @@ static void a_repeated_subcommand_may_block_like_the_first_one(void **state)
     lose_leadership(r, EXEC_GATE_REPLACED);
     box_turn(&r->box);
     EXPECT_SENT(r, &from, "OUTER SET 1");
-    assert_true(r->home->sent[0].may_block);
-    (void)fake_home_answer(r->home, "+OK\r\n");
+    assert_true(r->origin->sent[0].may_block);
+    (void)fake_origin_answer(r->origin, "+OK\r\n");
     expect_replies(r, "+OK\r\n");
 }
 
@@ -329,9 +330,9 @@ static void a_large_request_is_repeated_as_well(void **state)
     lose_leadership(r, EXEC_GATE_REPLACED);
     for (int i = 0; i < 3; i++) {
         box_turn(&r->box);
-        assert_int_equal(r->home->count, i + 1);
-        assert_int_equal(r->home->sent[i].text.size, i == 0 ? sizeof("SET b 1") : SIZE + 7);
-        (void)fake_home_answer(r->home, i == 2 ? "*1\r\n+OK\r\n" : "+OK\r\n");
+        assert_int_equal(r->origin->count, i + 1);
+        assert_int_equal(r->origin->sent[i].text.size, i == 0 ? sizeof("SET b 1") : SIZE + 7);
+        (void)fake_origin_answer(r->origin, i == 2 ? "*1\r\n+OK\r\n" : "+OK\r\n");
     }
     expect_replies(r, "+OK\r\n+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
     buf_free(&text);
@@ -345,7 +346,7 @@ static void a_committed_write_is_not_sent_again(void **state)
     lose_leadership(r, EXEC_GATE_CLOSED);
     fake_exec_commit(r->box.exec);
     expect_replies(r, "+OK\r\n");
-    assert_int_equal(r->home->count, 0);
+    assert_int_equal(r->origin->count, 0);
     assert_int_equal(r->client->output.kept.count, 0);
 }
 
@@ -356,7 +357,7 @@ static void a_write_with_an_unknown_result_is_not_sent_again(void **state)
     feed(r, "SET a 1\r\n");
     lose_leadership(r, EXEC_GATE_UNKNOWN);
     box_turn(&r->box);
-    assert_int_equal(r->home->count, 0);
+    assert_int_equal(r->origin->count, 0);
     expect_replies(r, "-INDETERMINATE Leadership was lost; this write may or may not have been "
                       "committed\r\n");
 }
@@ -372,7 +373,7 @@ static void a_read_is_not_sent_again_if_a_later_write_may_have_taken_effect(void
     feed(r, "SET d 1\r\nGET h\r\nSET d 2\r\n");
     lose_leadership(r, EXEC_GATE_UNKNOWN);
     box_turn(&r->box);
-    assert_int_equal(r->home->count, 0);
+    assert_int_equal(r->origin->count, 0);
     buf_printf(&expected,
                "%s-CLUSTERDOWN Leadership was lost before this read was confirmed; it cannot be "
                "repeated, because a later write may have taken effect\r\n%s",
@@ -396,11 +397,11 @@ static void a_read_after_a_replaced_write_is_sent_again_with_it(void **state)
     lose_leadership(r, EXEC_GATE_REPLACED);
     box_turn(&r->box);
     EXPECT_SENT(r, &from, "SET d 1");
-    (void)fake_home_answer(r->home, "+OK\r\n");
+    (void)fake_origin_answer(r->origin, "+OK\r\n");
     box_turn(&r->box);
     box_turn(&r->box);
     EXPECT_SENT(r, &from, "GET h");
-    (void)fake_home_answer(r->home, "$3\r\nnew\r\n");
+    (void)fake_origin_answer(r->origin, "$3\r\nnew\r\n");
     expect_replies(r, "+OK\r\n$3\r\nnew\r\n");
     server_client_free(other);
 }
@@ -413,7 +414,7 @@ static void a_read_is_not_sent_again_if_no_majority_stores_its_entry(void **stat
     feed(r, "SET d 1\r\nGET h\r\n");
     r->box.exec->is_stalled = true;
     expect_replies(r, "-INDETERMINATE stalled\r\n-CLUSTERDOWN stalled\r\n");
-    assert_int_equal(r->home->count, 0);
+    assert_int_equal(r->origin->count, 0);
     assert_int_equal(r->client->output.kept.count, 0);
 }
 
@@ -424,7 +425,7 @@ static void end_request_during_repeat(struct remote *r, size_t *from)
     feed(r, "SET d 1\r\nGET h\r\nWAITSET h 1\r\n");
     lose_leadership(r, EXEC_GATE_REPLACED);
     box_turn(&r->box);
-    (void)fake_home_answer(r->home, "+OK\r\n");
+    (void)fake_origin_answer(r->origin, "+OK\r\n");
     box_turn(&r->box);
     expect_replies(r, "+OK\r\n");
     EXPECT_SENT(r, from, "SET d 1", "GET h");
@@ -434,11 +435,11 @@ static void end_request_during_repeat(struct remote *r, size_t *from)
 
 static void answer_repeated_requests(struct remote *r, size_t *from)
 {
-    (void)fake_home_answer(r->home, "$-1\r\n");
+    (void)fake_origin_answer(r->origin, "$-1\r\n");
     expect_replies(r, "$-1\r\n");
     box_turn(&r->box);
     EXPECT_SENT(r, from, "WAITSET h 1");
-    (void)fake_home_answer(r->home, "+OK\r\n");
+    (void)fake_origin_answer(r->origin, "+OK\r\n");
     expect_replies(r, "+OK\r\n");
 }
 
@@ -493,46 +494,46 @@ static void a_replaced_transaction_is_repeated_as_a_whole(void **state)
     lose_leadership(r, EXEC_GATE_REPLACED);
     expect_replies(r, "+OK\r\n+QUEUED\r\n+QUEUED\r\n");
     EXPECT_SENT(r, &from, "SET a 1; GET b");
-    assert_int_equal(r->home->sent[0].flags, FORWARD_IS_TRANSACTION);
-    (void)fake_home_answer(r->home, "*2\r\n+OK\r\n$-1\r\n");
+    assert_int_equal(r->origin->sent[0].flags, FORWARD_IS_TRANSACTION);
+    (void)fake_origin_answer(r->origin, "*2\r\n+OK\r\n$-1\r\n");
     expect_replies(r, "*2\r\n+OK\r\n$-1\r\n");
 }
 
 /* ---- waiting, limits and clients that disconnect ---- */
 
-static void all_clients_wait_while_the_home_is_full(void **state)
+static void all_clients_wait_while_the_origin_is_full(void **state)
 {
     struct remote *r = *state;
     struct session *other = server_client_new(r->box.server);
     feed(r, "GET a\r\n");
-    r->home->refuses = true;
+    r->origin->refuses = true;
     box_feed(other, "GET b\r\n");
     feed(r, "GET c\r\n");
-    assert_int_equal(r->home->count, 1);
-    r->home->refuses = false;
-    (void)fake_home_answer(r->home, "$-1\r\n");
+    assert_int_equal(r->origin->count, 1);
+    r->origin->refuses = false;
+    (void)fake_origin_answer(r->origin, "$-1\r\n");
     box_turn(&r->box);
     box_turn(&r->box);
-    assert_int_equal(r->home->count, 3);
-    (void)fake_home_answer(r->home, "$-1\r\n");
-    (void)fake_home_answer(r->home, "$-1\r\n");
+    assert_int_equal(r->origin->count, 3);
+    (void)fake_origin_answer(r->origin, "$-1\r\n");
+    (void)fake_origin_answer(r->origin, "$-1\r\n");
     server_client_free(other);
 }
 
 /* No answer arrives for the requests of a client that has disconnected. */
-static void clients_continue_when_the_client_that_filled_the_home_disconnects(void **state)
+static void clients_continue_when_the_client_that_filled_the_origin_disconnects(void **state)
 {
     struct remote *r = *state;
     struct session *other = server_client_new(r->box.server);
     box_feed(other, "GET a\r\n");
     box_turn(&r->box);
-    r->home->refuses = true;
+    r->origin->refuses = true;
     feed(r, "GET b\r\n");
-    assert_int_equal(r->home->count, 1);
-    r->home->refuses = false;
+    assert_int_equal(r->origin->count, 1);
+    r->origin->refuses = false;
     server_client_free(other);
     box_turn(&r->box);
-    assert_int_equal(r->home->count, 2);
+    assert_int_equal(r->origin->count, 2);
 }
 
 /* A message of a channel can stop and continue a client while its next request is held. */
@@ -544,15 +545,15 @@ static void a_held_request_runs_once_although_the_client_was_stalled(void **stat
     struct buf message = {0};
     memset(buf_extend(&message, OUTPUT_STALL_BYTES + 1), 'm', OUTPUT_STALL_BYTES + 1);
     feed(r, "GET a\r\n");
-    r->home->refuses = true;
+    r->origin->refuses = true;
     box_feed(third, "GET b\r\n");
     box_turn(&r->box);
     box_feed(other, "PING\r\n");
     box_turn(&r->box);
     session_push_message(other, buf_bytes(&message), NULL);
     assert_int_equal(strlen(box_take(&r->box, other)), message.size);
-    r->home->refuses = false;
-    (void)fake_home_answer(r->home, "$-1\r\n");
+    r->origin->refuses = false;
+    (void)fake_origin_answer(r->origin, "$-1\r\n");
     box_turn(&r->box);
     box_turn(&r->box);
     assert_string_equal(box_take(&r->box, other), "+PONG\r\n");
@@ -570,22 +571,22 @@ static void a_command_for_another_node_waits_for_replies_of_this_node(void **sta
     feed(r, "SET a 1\r\n");
     r->box.exec->elsewhere = "other:7000";
     feed(r, "WATCH b\r\n");
-    assert_int_equal(r->home->count, 0);
+    assert_int_equal(r->origin->count, 0);
     fake_exec_commit(r->box.exec);
     expect_replies(r, "+OK\r\n");
     box_turn(&r->box);
     EXPECT_SENT(r, &from, "WATCH b");
-    (void)fake_home_answer(r->home, "+OK\r\n");
+    (void)fake_origin_answer(r->origin, "+OK\r\n");
     expect_replies(r, "+OK\r\n");
 }
 
-/* The request has changed nothing, and its home or its client may send it again. */
+/* The request has changed nothing, and its origin node or its client may send it again. */
 static void an_aborted_request_of_a_disconnected_client_publishes_nothing(void **state)
 {
     struct remote *r = *state;
     struct session *other = server_client_new(r->box.server);
     r->box.exec->elsewhere = NULL;
-    r->box.exec->keeps_runs = true;
+    r->box.exec->keeps_tasks = true;
     feed(r, "SUBSCRIBE news\r\n");
     (void)box_take(&r->box, r->client);
     box_feed(other, "WAITSET a 1\r\n");
@@ -610,29 +611,29 @@ static void large_replies_reduce_the_number_of_requests_under_way(void **state)
     for (int i = 0; i < 10; i++)
         box_feed(r->client, "GET a\r\n");
     box_turn(&r->box);
-    assert_int_equal(r->home->count, 10);
+    assert_int_equal(r->origin->count, 10);
     for (int i = 0; i < 10; i++)
-        (void)fake_home_answer(r->home, (const char *)large.data);
+        (void)fake_origin_answer(r->origin, (const char *)large.data);
     box_turn(&r->box);
     (void)box_take(&r->box, r->client);
     for (int i = 0; i < 10; i++)
         box_feed(r->client, "GET a\r\n");
     box_turn(&r->box);
-    assert_int_equal(r->home->count, 12);
+    assert_int_equal(r->origin->count, 12);
     buf_free(&large);
 }
 
-static void the_home_drops_the_requests_of_a_client_that_disconnects(void **state)
+static void the_origin_drops_the_requests_of_a_client_that_disconnects(void **state)
 {
     struct remote *r = *state;
     struct session *other = server_client_new(r->box.server);
     uint64_t id = other->id;
     box_feed(other, "MULTI\r\nSET a 1\r\nEXEC\r\n");
     box_turn(&r->box);
-    assert_int_equal(r->home->count, 1);
+    assert_int_equal(r->origin->count, 1);
     server_client_free(other);
-    assert_int_equal(r->home->forgotten, id);
-    (void)fake_home_answer(r->home, "*1\r\n+OK\r\n");
+    assert_int_equal(r->origin->forgotten, id);
+    (void)fake_origin_answer(r->origin, "*1\r\n+OK\r\n");
     box_turn(&r->box);
 }
 
@@ -640,10 +641,10 @@ static void muted_replies_of_other_nodes_are_dropped(void **state)
 {
     struct remote *r = *state;
     feed(r, "CLIENT REPLY SKIP\r\nSET a 1\r\nGET a\r\n");
-    (void)fake_home_answer(r->home, "+OK\r\n");
+    (void)fake_origin_answer(r->origin, "+OK\r\n");
     box_turn(&r->box);
     box_turn(&r->box);
-    (void)fake_home_answer(r->home, "$1\r\n1\r\n");
+    (void)fake_origin_answer(r->origin, "$1\r\n1\r\n");
     expect_replies(r, "$1\r\n1\r\n");
 }
 
@@ -663,7 +664,7 @@ int main(void)
         REMOTE_TEST(a_watch_gives_its_number_to_the_next_exec),
         REMOTE_TEST(a_blocking_command_watches_nothing),
         REMOTE_TEST(a_watch_on_this_node_fails_after_the_leadership_was_lost),
-        REMOTE_TEST(errors_of_the_home_have_the_codes_of_redis),
+        REMOTE_TEST(errors_of_the_origin_have_the_codes_of_redis),
         REMOTE_TEST(a_replaced_write_is_sent_to_the_new_leader_before_later_requests),
         REMOTE_TEST(a_repeated_subcommand_may_block_like_the_first_one),
         REMOTE_TEST(a_large_request_is_repeated_as_well),
@@ -676,13 +677,13 @@ int main(void)
         REMOTE_TEST(a_request_that_ends_during_a_repeat_does_not_release_later_ones),
         REMOTE_TEST(explain_shows_the_wait_and_the_barriers_of_a_client),
         REMOTE_TEST(a_replaced_transaction_is_repeated_as_a_whole),
-        REMOTE_TEST(all_clients_wait_while_the_home_is_full),
-        REMOTE_TEST(clients_continue_when_the_client_that_filled_the_home_disconnects),
+        REMOTE_TEST(all_clients_wait_while_the_origin_is_full),
+        REMOTE_TEST(clients_continue_when_the_client_that_filled_the_origin_disconnects),
         REMOTE_TEST(a_held_request_runs_once_although_the_client_was_stalled),
         REMOTE_TEST(an_aborted_request_of_a_disconnected_client_publishes_nothing),
         REMOTE_TEST(a_command_for_another_node_waits_for_replies_of_this_node),
         REMOTE_TEST(large_replies_reduce_the_number_of_requests_under_way),
-        REMOTE_TEST(the_home_drops_the_requests_of_a_client_that_disconnects),
+        REMOTE_TEST(the_origin_drops_the_requests_of_a_client_that_disconnects),
         REMOTE_TEST(muted_replies_of_other_nodes_are_dropped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

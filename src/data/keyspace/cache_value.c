@@ -1,0 +1,177 @@
+/* Changes values that are not strings. Between cache_edit_begin and cache_edit_end, the functions
+ * of the type own the value. They may replace it, and they append the rows of changed elements
+ * directly to the open entry. */
+#include "data/keyspace/cache_describe.h"
+#include "data/keyspace/cache_internal.h"
+#include "data/registry/types.h"
+
+int64_t cache_earliest_expiry_ms(const struct object *object)
+{
+    int64_t expire_ms = object_expire_ms(object);
+    int64_t due_ms = object->encoding == ENCODING_VALUE
+                         ? value_earliest_expiry_ms(object_tail_pointer(object))
+                         : 0;
+    if (expire_ms == 0 || (due_ms != 0 && due_ms < expire_ms))
+        return due_ms;
+    return expire_ms;
+}
+
+/* Records the state before the change in `edit`, because cache_edit_end needs the difference. */
+void cache_edit_begin(struct object_cache *cache, struct keyspace *keyspace, uint64_t order,
+                      struct bytes key, struct object *object, enum object_type type,
+                      struct edit *edit)
+{
+    ASSERT(cache->is_open);
+    bool is_new = object == NULL || object->state == OBJECT_ABSENT;
+    ASSERT(is_new || (object->state == OBJECT_LOADED && object->type == type &&
+                      object->encoding == ENCODING_VALUE));
+    if (!is_new)
+        cache_protect_savepoint(cache, object);
+    struct value *value =
+        is_new ? type_of((uint8_t)type)->create(&cache->env) : object_tail_pointer(object);
+    *edit = (struct edit){
+        .value = value,
+        .rows = value->object_id != 0 ? &cache->open_rows : NULL,
+        .changes =
+            cache_describes(cache, keyspace) ? cache_begin_description(cache, keyspace, key) : NULL,
+        .env = &cache->env,
+        .object = is_new ? NULL : object,
+        .rows_before = cache->open_rows.size,
+        .memory_before = value_memory(value),
+        .rows_size_before = value_rows_size(value),
+        .due_before_ms = is_new ? 0 : cache_earliest_expiry_ms(object),
+        .order = order,
+    };
+    cache->pages->edit = edit;
+}
+
+/* Returns how many bytes the change adds to the entry. If the value has element rows, the changed
+ * rows are already in the entry. Otherwise the result is an upper bound: the value may become too
+ * large for its K row, and then all its elements need rows. */
+static size_t estimate_change_size(const struct object_cache *cache, const struct edit *edit)
+{
+    ASSERT(edit->value != NULL);
+    if (edit->rows != NULL)
+        return cache->open_rows.size - edit->rows_before;
+    uint64_t size = value_rows_size(edit->value);
+    uint64_t inline_size = size < VALUE_INLINE_MAX ? size : VALUE_INLINE_MAX;
+    uint64_t growth = size > edit->rows_size_before ? size - edit->rows_size_before : 0;
+    return growth > inline_size ? growth : inline_size;
+}
+
+static struct object *set_value(struct object_cache *cache, struct keyspace *keyspace,
+                                uint64_t order, struct bytes key, struct object *object,
+                                struct value *value, int64_t expire_ms)
+{
+    ASSERT(value->object_id == 0 && value->form != VALUE_FORM_HEAD &&
+           !value_must_be_deleted(value));
+    ASSERT(expire_ms >= 0);
+    object = cache_get_or_create_object(cache, keyspace, order, key, object);
+    cache_discard_value(cache, keyspace, object);
+    cache->open_size += value_rows_size(value);
+    keyspace->memory += value_memory(value);
+    if (value_is_paged(value))
+        cache_add_paged_value(cache, keyspace, value);
+    const struct sized_tail tail = sized_tail_of(value, 0); /* see cache_measure_object */
+    return cache_set_encoded_value(cache, keyspace, object, (enum object_type)value->type,
+                                   ENCODING_VALUE, bytes_of(&tail, sizeof(tail)), expire_ms);
+}
+
+static struct object *end_edit_of_new_key(struct object_cache *cache, struct keyspace *keyspace,
+                                          uint64_t order, struct bytes key, struct object *object,
+                                          struct edit *edit, bool has_changed)
+{
+    ASSERT(edit->object == NULL);
+    if (has_changed && !value_must_be_deleted(edit->value))
+        return set_value(cache, keyspace, order, key, object, edit->value, 0);
+    value_free(edit->value);
+    return object;
+}
+
+/* Makes the edited value that of its object. Its encoding, and so its size in memory, may change
+ * even if its content does not. */
+static void store_edited_value(struct keyspace *keyspace, const struct edit *edit)
+{
+    ASSERT(edit->memory_before <= keyspace->memory);
+    keyspace->memory += value_memory(edit->value);
+    keyspace->memory -= edit->memory_before;
+    memcpy(object_tail(edit->object), &edit->value, sizeof(struct value *));
+    if (value_is_paged(edit->value))
+        cache_measure_paged_value(keyspace, edit->value);
+}
+
+struct object *cache_edit_end(struct object_cache *cache, struct keyspace *keyspace, uint64_t order,
+                              struct bytes key, struct object *object, struct edit *edit,
+                              bool has_changed)
+{
+    ASSERT(cache->is_open && edit->value != NULL);
+    struct value *value = edit->value;
+    cache->pages->edit = NULL;
+    /* After a failure, the value may have a part of a change. It enters the ring of unapplied
+     * changes, so that undoing the task drops it. */
+    bool has_failed = cache_has_page_failure(cache);
+    if (has_failed)
+        has_changed = edit->object != NULL;
+    if (edit->changes != NULL)
+        cache_describe_end_of_edit(cache, edit, has_changed);
+    if (edit->object == NULL)
+        return end_edit_of_new_key(cache, keyspace, order, key, object, edit, has_changed);
+    ASSERT(edit->object == object);
+    ASSERT(has_changed || cache->open_rows.size == edit->rows_before);
+    store_edited_value(keyspace, edit);
+    if (!has_changed)
+        return object;
+    if (value->object_id == cache->pages->frozen_id)
+        cache_freeze_value(cache, 0);
+    object = cache_record_change(cache, keyspace, object, edit->due_before_ms, edit->signals);
+    cache->open_size += estimate_change_size(cache, edit);
+    if (!value_must_be_deleted(value) || has_failed)
+        return object;
+    cache_delete_key(cache, keyspace, object);
+    return NULL;
+}
+
+struct object *cache_set_value(struct object_cache *cache, struct keyspace *keyspace,
+                               uint64_t order, struct bytes key, struct object *object,
+                               struct value *value, int64_t expire_ms)
+{
+    if (cache_describes(cache, keyspace))
+        cache_describe_value(cache, keyspace, key, object, value, expire_ms);
+    return set_value(cache, keyspace, order, key, object, value, expire_ms);
+}
+
+/* Only a replica may remove elements without deleting their rows. is_pruned records that the value
+ * differs from its rows. */
+void cache_hide_expired_elements(struct object_cache *cache, struct keyspace *keyspace,
+                                 struct object *object, int64_t now_ms)
+{
+    const struct type *type = type_of(object->type);
+    ASSERT(cache->is_replica && object->state == OBJECT_LOADED && type != NULL);
+    ASSERT(!object->is_unapplied);
+    struct edit edit = {.value = object_tail_pointer(object), .env = &cache->env, .object = object};
+    edit.memory_before = value_memory(edit.value);
+    cache->pages->edit = &edit;
+    while (value_has_expired_elements(edit.value, now_ms) && !cache_has_page_failure(cache))
+        (void)type->expire(&edit, now_ms);
+    cache->pages->edit = NULL;
+    store_edited_value(keyspace, &edit);
+    object->is_pruned = 1;
+}
+
+uint32_t cache_expire_elements(struct object_cache *cache, struct keyspace *keyspace,
+                               struct object *object, int64_t now_ms)
+{
+    const struct type *type = type_of(object->type);
+    struct edit edit;
+    ASSERT(type != NULL && type->expire != NULL);
+    cache_edit_begin(cache, keyspace, object->order, object_key(object), object,
+                     (enum object_type)object->type, &edit);
+    /* The value stores its earliest expiry time, which may be too early. type->expire corrects this
+     * time. Such a correction counts as a change, too, because the T row contains the time. */
+    int64_t due_ms = value_earliest_expiry_ms(edit.value);
+    uint32_t removed = type->expire(&edit, now_ms);
+    bool has_changed = removed > 0 || value_earliest_expiry_ms(edit.value) != due_ms;
+    (void)cache_edit_end(cache, keyspace, object->order, object_key(object), object, &edit,
+                         has_changed);
+    return removed;
+}

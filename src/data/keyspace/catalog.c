@@ -1,0 +1,423 @@
+#include "data/keyspace/catalog.h"
+
+#include "base/codec/row_key.h"
+#include "base/util/assert.h"
+#include "base/util/endian.h"
+#include "base/util/hash.h"
+#include "base/util/mem.h"
+
+/*   M "r" kind:u8 digest:16 -> name_size:le32 name data
+ *
+ * A name may be too long for the key of an M row, so the key has a digest of the name: two XXH3
+ * hashes with fixed seeds. Long names of elements use the same digest. */
+enum { PREFIX = 'r', VALUE_HEAD_SIZE = 4 };
+
+struct catalog {
+    struct hash_index by_key;
+    struct list all; /* every struct catalog_entry, in the order of creation */
+    /* Each struct catalog_entry that an applied entry has changed and that catalog_take_next_change
+     * has not returned yet. */
+    struct list changed;
+    /* The catalog entry that the last catalog_take_next_change returned, or NULL. */
+    struct catalog_entry *taken;
+    uint64_t applied_index;
+    struct buf open_rows; /* rows of the open entry */
+    uint64_t library_version, library_index;
+    enum upstream_mode upstream_mode;
+};
+
+struct catalog *catalog_new(void)
+{
+    struct catalog *catalog = mem_zero(sizeof(*catalog));
+    list_init(&catalog->all);
+    list_init(&catalog->changed);
+    return catalog;
+}
+
+static void entry_free(struct catalog *catalog, struct catalog_entry *entry)
+{
+    ASSERT(!list_is_empty(&entry->link));
+    hash_index_remove(&catalog->by_key, &entry->by_key);
+    list_remove(&entry->link);
+    list_remove(&entry->changed_link);
+    buf_free(&entry->name);
+    buf_free(&entry->data);
+    buf_free(&entry->newest);
+    mem_free(entry);
+}
+
+void catalog_free(struct catalog *catalog)
+{
+    if (catalog == NULL)
+        return;
+    while (!list_is_empty(&catalog->all))
+        entry_free(catalog, CONTAINER_OF(catalog->all.next, struct catalog_entry, link));
+    ASSERT(list_is_empty(&catalog->changed));
+    hash_index_fini(&catalog->by_key);
+    buf_free(&catalog->open_rows);
+    mem_free(catalog);
+}
+
+/* ---- finding ---- */
+
+static struct catalog_key compute_key(uint8_t kind, struct bytes name)
+{
+    struct catalog_key key = {{PREFIX, kind}};
+    put_le64(key.bytes + 2, hash_bytes(name, 1));
+    put_le64(key.bytes + 10, hash_bytes(name, 2));
+    return key;
+}
+
+static uint64_t hash_catalog_key(const struct catalog_key *key)
+{
+    ASSERT(key->bytes[0] == PREFIX);
+    return get_le64(key->bytes + 2) + key->bytes[1];
+}
+
+static struct catalog_entry *find_entry(const struct catalog *catalog,
+                                        const struct catalog_key *key)
+{
+    struct hash_node *node = hash_index_find(&catalog->by_key, hash_catalog_key(key));
+    for (; node != NULL; node = hash_index_find_next(&catalog->by_key, node)) {
+        struct catalog_entry *entry = CONTAINER_OF(node, struct catalog_entry, by_key);
+        if (memcmp(&entry->key, key, sizeof(*key)) == 0)
+            return entry;
+    }
+    return NULL;
+}
+
+static struct catalog_entry *find_or_add_entry(struct catalog *catalog,
+                                               const struct catalog_key *key, struct bytes name)
+{
+    struct catalog_entry *entry = find_entry(catalog, key);
+    if (entry != NULL)
+        return entry;
+    entry = mem_zero(sizeof(*entry));
+    entry->key = *key;
+    buf_append(&entry->name, name);
+    list_init(&entry->link);
+    list_init(&entry->changed_link);
+    list_push_back(&catalog->all, &entry->link);
+    hash_index_add(&catalog->by_key, &entry->by_key, hash_catalog_key(key));
+    return entry;
+}
+
+static bool exists_in_newest_state(const struct catalog_entry *entry)
+{
+    return entry->newest_index != 0 ? entry->newest_exists : entry->exists;
+}
+
+enum catalog_kind catalog_kind(const struct catalog_entry *entry)
+{
+    return (enum catalog_kind)entry->key.bytes[1];
+}
+
+struct bytes catalog_entry_newest_data(const struct catalog_entry *entry)
+{
+    ASSERT(exists_in_newest_state(entry));
+    return buf_bytes(entry->newest_index != 0 ? &entry->newest : &entry->data);
+}
+
+bool catalog_find(const struct catalog *catalog, enum catalog_kind kind, struct bytes name,
+                  struct bytes *data)
+{
+    struct catalog_key key = compute_key((uint8_t)kind, name);
+    const struct catalog_entry *entry = find_entry(catalog, &key);
+    if (entry == NULL || !exists_in_newest_state(entry))
+        return false;
+    *data = catalog_entry_newest_data(entry);
+    return true;
+}
+
+bool catalog_find_applied(const struct catalog *catalog, enum catalog_kind kind, struct bytes name,
+                          struct bytes *data)
+{
+    struct catalog_key key = compute_key((uint8_t)kind, name);
+    const struct catalog_entry *entry = find_entry(catalog, &key);
+    if (entry == NULL || !entry->exists)
+        return false;
+    *data = buf_bytes(&entry->data);
+    return true;
+}
+
+const struct catalog_entry *catalog_next(const struct catalog *catalog, enum catalog_kind kind,
+                                         const struct catalog_entry *entry)
+{
+    ASSERT(entry == NULL || catalog_kind(entry) == kind);
+    const struct list *at = entry == NULL ? catalog->all.next : entry->link.next;
+    for (; at != &catalog->all; at = at->next) {
+        const struct catalog_entry *next = CONTAINER_OF(at, struct catalog_entry, link);
+        if (catalog_kind(next) == kind && exists_in_newest_state(next))
+            return next;
+    }
+    return NULL;
+}
+
+const struct catalog_entry *catalog_next_applied(const struct catalog *catalog,
+                                                 enum catalog_kind kind,
+                                                 const struct catalog_entry *entry)
+{
+    const struct list *at = entry == NULL ? catalog->all.next : entry->link.next;
+    for (; at != &catalog->all; at = at->next) {
+        const struct catalog_entry *next = CONTAINER_OF(at, struct catalog_entry, link);
+        if (catalog_kind(next) == kind && next->exists)
+            return next;
+    }
+    return NULL;
+}
+
+uint64_t catalog_library_version(const struct catalog *catalog)
+{
+    return catalog->library_version;
+}
+
+uint64_t catalog_library_index(const struct catalog *catalog)
+{
+    return catalog->library_index;
+}
+
+enum upstream_mode catalog_upstream_mode(const struct catalog *catalog)
+{
+    return catalog->upstream_mode;
+}
+
+/* To be called after the newest data of a catalog entry have changed. */
+static void update_upstream_mode(struct catalog *catalog, const struct catalog_entry *entry)
+{
+    struct upstream_position position = {0};
+    if (catalog_kind(entry) != CATALOG_UPSTREAM_POSITION)
+        return;
+    if (exists_in_newest_state(entry))
+        (void)upstream_position_parse(catalog_entry_newest_data(entry), &position);
+    catalog->upstream_mode = position.mode;
+}
+
+/* ---- the leader ---- */
+
+/* Updates library_version and library_index if the catalog entry is a function library. `index` is
+ * the log index of the open entry that changes the catalog entry, or 0 if an applied entry has
+ * changed it. */
+static void count_library_change(struct catalog *catalog, const struct catalog_entry *entry,
+                                 uint64_t index)
+{
+    if (catalog_kind(entry) != CATALOG_LIBRARY)
+        return;
+    catalog->library_version++;
+    if (index != 0)
+        catalog->library_index = index;
+}
+
+static void append_entry_row(struct buf *rows, enum row_op op, const struct catalog_key *key,
+                             struct bytes value)
+{
+    /* Other nodes ignore a put whose value is too short, so the catalog entry would be lost. */
+    ASSERT(op == ROW_DELETE ? value.size == 0 : value.size >= VALUE_HEAD_SIZE);
+    struct buf row_key = {0};
+    row_key_append_meta(&row_key, bytes_of(key->bytes, sizeof(key->bytes)));
+    rows_append(rows, op, buf_bytes(&row_key), value);
+    buf_free(&row_key);
+}
+
+void catalog_append_put_row(struct buf *rows, enum catalog_kind kind, struct bytes name,
+                            struct bytes data)
+{
+    struct catalog_key key = compute_key((uint8_t)kind, name);
+    struct buf value = {0};
+    put_le32(buf_extend(&value, VALUE_HEAD_SIZE), (uint32_t)name.size);
+    buf_append(&value, name);
+    buf_append(&value, data);
+    append_entry_row(rows, ROW_PUT, &key, buf_bytes(&value));
+    buf_free(&value);
+}
+
+void catalog_put(struct catalog *catalog, uint64_t index, enum catalog_kind kind, struct bytes name,
+                 struct bytes data)
+{
+    ASSERT(index > catalog->applied_index && name.size <= CATALOG_NAME_MAX);
+    struct catalog_key key = compute_key((uint8_t)kind, name);
+    struct catalog_entry *entry = find_or_add_entry(catalog, &key, name);
+    ASSERT(entry->newest_index <= index);
+    catalog_append_put_row(&catalog->open_rows, kind, name, data);
+    buf_clear(&entry->newest);
+    buf_append(&entry->newest, data);
+    entry->newest_exists = true;
+    entry->newest_index = index;
+    count_library_change(catalog, entry, index);
+    update_upstream_mode(catalog, entry);
+}
+
+void catalog_delete(struct catalog *catalog, uint64_t index, enum catalog_kind kind,
+                    struct bytes name)
+{
+    struct catalog_key key = compute_key((uint8_t)kind, name);
+    struct catalog_entry *entry = find_entry(catalog, &key);
+    ASSERT(entry != NULL && exists_in_newest_state(entry));
+    ASSERT(index > catalog->applied_index && index >= entry->newest_index);
+    append_entry_row(&catalog->open_rows, ROW_DELETE, &key, bytes_of(NULL, 0));
+    buf_clear(&entry->newest);
+    entry->newest_exists = false;
+    entry->newest_index = index;
+    count_library_change(catalog, entry, index);
+    update_upstream_mode(catalog, entry);
+}
+
+bool catalog_has_changes(const struct catalog *catalog)
+{
+    return catalog->open_rows.size > 0;
+}
+
+void catalog_append_changes(struct catalog *catalog, struct buf *rows)
+{
+    buf_append(rows, buf_bytes(&catalog->open_rows));
+    buf_free(&catalog->open_rows);
+}
+
+void catalog_drop_unapplied_changes(struct catalog *catalog)
+{
+    struct list *at, *after;
+    buf_clear(&catalog->open_rows);
+    catalog->library_version++;
+    catalog->library_index = 0;
+    LIST_FOR_EACH(at, after, &catalog->all) {
+        struct catalog_entry *entry = CONTAINER_OF(at, struct catalog_entry, link);
+        buf_free(&entry->newest);
+        entry->newest_index = 0;
+        update_upstream_mode(catalog, entry);
+        if (!entry->exists && list_is_empty(&entry->changed_link)) {
+            ASSERT(entry != catalog->taken);
+            entry_free(catalog, entry);
+        }
+    }
+}
+
+/* ---- all nodes ---- */
+
+static void add_to_changed_entries(struct catalog *catalog, struct catalog_entry *entry)
+{
+    ASSERT(entry->newest_index == 0 || entry->newest_index > catalog->applied_index);
+    entry->change_count = list_is_empty(&entry->changed_link) ? 1 : entry->change_count + 1;
+    list_remove(&entry->changed_link);
+    list_push_back(&catalog->changed, &entry->changed_link);
+    count_library_change(catalog, entry, 0);
+    update_upstream_mode(catalog, entry);
+}
+
+/* Call this when the entry at `index` is applied. On the leader, drops entry->newest, unless a
+ * later entry has changed the catalog entry again. */
+static void drop_newest_data_if_applied(struct catalog_entry *entry, uint64_t index)
+{
+    ASSERT(entry->newest_index != 0 || entry->newest.size == 0);
+    if (entry->newest_index == 0 || entry->newest_index > index)
+        return;
+    buf_free(&entry->newest);
+    entry->newest_index = 0;
+}
+
+static void apply_delete(struct catalog *catalog, const struct catalog_key *key, uint64_t index)
+{
+    struct catalog_entry *entry = find_entry(catalog, key);
+    if (entry == NULL)
+        return;
+    drop_newest_data_if_applied(entry, index);
+    buf_free(&entry->data);
+    entry->exists = false;
+    add_to_changed_entries(catalog, entry);
+}
+
+/* Splits the value of a row into the name and the data of the catalog entry. Returns false if the
+ * row is malformed: it came from a peer or a disk (L11). A catalog entry that does not fit its key
+ * could not be deleted by its name. */
+static bool parse_value(const struct catalog_key *key, struct bytes value, struct bytes *name,
+                        struct bytes *data)
+{
+    uint32_t name_size = value.size < VALUE_HEAD_SIZE ? 0 : get_le32(value.data);
+    if (value.size < VALUE_HEAD_SIZE || name_size > value.size - VALUE_HEAD_SIZE)
+        return false;
+    *name = bytes_of(value.data + VALUE_HEAD_SIZE, name_size);
+    *data = bytes_of(name->data + name_size, value.size - VALUE_HEAD_SIZE - name_size);
+    struct catalog_key expected = compute_key(key->bytes[1], *name);
+    return memcmp(key, &expected, sizeof(expected)) == 0;
+}
+
+static bool parse_key(struct bytes row_key, struct catalog_key *key)
+{
+    if (row_key.size != 1 + sizeof(*key) || row_key.data[0] != ROW_KIND_META ||
+        row_key.data[1] != PREFIX)
+        return false;
+    memcpy(key, row_key.data + 1, sizeof(*key));
+    return true;
+}
+
+bool catalog_is_key_of_kind(struct bytes row_key, enum catalog_kind kind)
+{
+    struct catalog_key key;
+    return parse_key(row_key, &key) && key.bytes[1] == kind;
+}
+
+bool catalog_decode_row(const struct row *row, enum catalog_kind *kind, struct bytes *name,
+                        struct bytes *data)
+{
+    struct catalog_key key;
+    if (!parse_key(row->key, &key))
+        return false;
+    *kind = (enum catalog_kind)key.bytes[1];
+    return parse_value(&key, row->value, name, data);
+}
+
+bool catalog_apply_row(struct catalog *catalog, uint64_t index, const struct row *row)
+{
+    struct catalog_key key;
+    if (!parse_key(row->key, &key))
+        return false;
+    catalog->applied_index = index;
+    if (row->op == ROW_DELETE) {
+        apply_delete(catalog, &key, index);
+        return true;
+    }
+    struct bytes name, data;
+    if (!parse_value(&key, row->value, &name, &data))
+        return true;
+    struct catalog_entry *entry = find_or_add_entry(catalog, &key, name);
+    drop_newest_data_if_applied(entry, index);
+    buf_clear(&entry->data);
+    buf_append(&entry->data, data);
+    entry->exists = true;
+    add_to_changed_entries(catalog, entry);
+    return true;
+}
+
+void catalog_clear(struct catalog *catalog)
+{
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &catalog->all) {
+        struct catalog_entry *entry = CONTAINER_OF(at, struct catalog_entry, link);
+        ASSERT(entry->newest_index == 0);
+        buf_free(&entry->data);
+        entry->exists = false;
+        add_to_changed_entries(catalog, entry);
+    }
+}
+
+const struct catalog_entry *catalog_take_next_change(struct catalog *catalog)
+{
+    if (catalog->taken != NULL && !exists_in_newest_state(catalog->taken) &&
+        list_is_empty(&catalog->taken->changed_link) && catalog->taken->newest_index == 0)
+        entry_free(catalog, catalog->taken);
+    catalog->taken = NULL;
+    if (list_is_empty(&catalog->changed))
+        return NULL;
+    struct catalog_entry *entry =
+        CONTAINER_OF(catalog->changed.next, struct catalog_entry, changed_link);
+    ASSERT(!list_is_empty(&entry->link));
+    list_remove(&entry->changed_link);
+    catalog->taken = entry;
+    return entry;
+}
+
+void catalog_append_key_range(struct buf *from, struct buf *to)
+{
+    ASSERT(from->size == 0 && to->size == 0);
+    static const uint8_t first = PREFIX, after = PREFIX + 1;
+    row_key_append_meta(from, bytes_of(&first, 1));
+    row_key_append_meta(to, bytes_of(&after, 1));
+}

@@ -1,0 +1,32 @@
+#include "exec/multikey/multikey.h"
+
+#include "exec/multikey/rules.h"
+#include "exec/multikey/scratch.h"
+
+static multikey_rule_fn *const RULES[] = {
+    [MULTIKEY_MGET] = multikey_mget,
+    [MULTIKEY_MSET] = multikey_mset,
+    [MULTIKEY_SUM] = multikey_sum,
+    [MULTIKEY_POP] = multikey_pop,
+    [MULTIKEY_STREAMS] = multikey_read_streams,
+    [MULTIKEY_MOVE_ELEMENTS] = multikey_move_elements,
+    [MULTIKEY_MOVE_MEMBER] = multikey_move_member,
+    [MULTIKEY_STORE_RESULT] = multikey_store_result,
+    [MULTIKEY_COPY_SOURCES] = multikey_copy_sources,
+    [MULTIKEY_COPY] = multikey_copy_command,
+    [MULTIKEY_SORT] = multikey_sort,
+    [MULTIKEY_MIGRATE] = multikey_migrate,
+};
+
+bool multikey_run(struct txn *txn, struct call *c)
+{
+    multikey_rule_fn *rule = RULES[c->command->multikey];
+    struct command_key_list list;
+    command_key_list_init(&list, c->command, c->argv, c->argc);
+    ASSERT(rule != NULL && list.count > 0);
+    struct multikey multikey = {txn, c, list.keys, list.count};
+    /* After its timeout, a command replies nil whatever its keys contain. */
+    bool continues = c->block.is_timed_out ? scratch_run_without_keys(&multikey) : rule(&multikey);
+    command_key_list_fini(&list);
+    return continues;
+}

@@ -1,0 +1,131 @@
+/* The beginning and the end of a build. The order of the durable steps is: BUILDING, the shards,
+ * the log, quoin.id, and the deletion of BUILDING. */
+#include "ops/bulkload/bulk_loader.h"
+
+#include "base/os/path.h"
+#include "base/os/random.h"
+#include "base/util/mem.h"
+#include "base/util/prng.h"
+#include "base/util/steps.h"
+#include "ops/bulkload/state.h"
+#include "raft/wal/create.h"
+
+/* The log has only the state of the shards, and each start begins a new segment. */
+enum { SEGMENT_SIZE = 64 << 10 };
+
+static struct identity draw_identity(const struct bulk_loader_options *options)
+{
+    /* The caller may have drawn other ids from the same seed. */
+    struct prng prng = prng_init(options->seed ^ UINT64_C(0x6275696c64657221));
+    /* The first start decides whether the version rises further. */
+    uint16_t version = version_max(options->version, VERSION_OLDEST);
+    ASSERT(version <= VERSION_NEWEST);
+    struct identity identity = {.version = {version, version},
+                                .cluster_id = prng_next(&prng) | 1,
+                                .shards = options->shards,
+                                .slot_rules = options->slot_rules,
+                                .has_log = 1,
+                                .members = {.count = 1, .at = {options->self}}};
+    struct member *self = &identity.members.at[0];
+    identity.seed = prng_next(&prng);
+    identity.node_id = self->node = self->node != 0 ? self->node : 1;
+    identity.store_id = self->store_id =
+        self->store_id != 0 ? self->store_id : prng_next(&prng) | 1;
+    self->is_voter = true;
+    return identity;
+}
+
+struct bulk_loader *bulk_loader_new(const struct bulk_loader_options *options)
+{
+    ASSERT(options->shards >= 1 && options->shards <= WAL_GROUPS_MAX);
+    struct bulk_loader *loader = mem_zero(sizeof(*loader));
+    loader->options = *options;
+    loader->identity = draw_identity(options);
+    slot_map_init(&loader->slot_map, options->shards, &loader->options.slot_rules);
+    if (bulk_loader_mark_incomplete(loader))
+        loader->sorter = sorter_new(&(struct sorter_options){
+            .disk = options->disk, .dir = options->dir, .memory_max = options->memory_max});
+    return loader;
+}
+
+void bulk_loader_free(struct bulk_loader *loader)
+{
+    if (loader == NULL)
+        return;
+    sorter_free(loader->sorter);
+    sorter_free(loader->tokens.sorter);
+    buf_free(&loader->tokens.name);
+    /* If this fails, BUILDING remains, and the next start continues. */
+    bool was_incomplete;
+    if (loader->has_begun && !loader->is_complete &&
+        !bulk_loader_discard_incomplete(loader->options.disk, loader->options.dir, &was_incomplete,
+                                        &loader->error))
+        buf_clear(&loader->error);
+    buf_free(&loader->row_key);
+    buf_free(&loader->head);
+    buf_free(&loader->rows);
+    buf_free(&loader->error);
+    mem_free(loader);
+}
+
+const struct identity *bulk_loader_identity(const struct bulk_loader *loader)
+{
+    return &loader->identity;
+}
+
+uint64_t bulk_loader_key_count(const struct bulk_loader *loader)
+{
+    return loader->key_count;
+}
+
+/* ---- the end ---- */
+
+/* Creates the log of a member that has just received a snapshot of each shard. */
+static bool write_log(struct bulk_loader *loader, struct bytes members)
+{
+    struct buf dir = {0}, error = {0};
+    uint64_t secret;
+    random_fill(&secret, sizeof(secret));
+    const struct wal_options options = {.dir = path_join(&dir, loader->options.dir, "wal"),
+                                        .group_count = loader->options.shards,
+                                        .segment_size = SEGMENT_SIZE,
+                                        .sync = WAL_SYNC_ALWAYS,
+                                        .store_id = loader->identity.store_id,
+                                        .new_secret = secret};
+    struct wal_position *starts = mem_alloc(options.group_count * sizeof(*starts));
+    for (uint32_t id = 0; id < options.group_count; id++)
+        starts[id] = (struct wal_position){BULK_LOADER_INDEX, BULK_LOADER_TERM};
+    bool is_ok = wal_create(loader->options.disk, &options, starts, members, &error);
+    if (!is_ok)
+        (void)bulk_loader_fail(loader, "%.*s", (int)error.size, (const char *)error.data);
+    mem_free(starts);
+    buf_free(&dir);
+    buf_free(&error);
+    return is_ok;
+}
+
+static bool write_identity(struct bulk_loader *loader)
+{
+    const struct bulk_loader_options *options = &loader->options;
+    struct buf error = {0};
+    enum identity_err err = DURABLE_STEP(
+        identity_written, identity_write(options->disk, options->dir, &loader->identity, &error));
+    if (err != IDENTITY_OK)
+        (void)bulk_loader_fail(loader, "%.*s", (int)error.size, (const char *)error.data);
+    buf_free(&error);
+    return err == IDENTITY_OK;
+}
+
+bool bulk_loader_finish(struct bulk_loader *loader)
+{
+    ASSERT(!loader->is_complete);
+    struct buf members = {0};
+    members_append(&members, &loader->identity.members);
+    loader->is_complete = bulk_loader_error(loader) == NULL && bulk_loader_choose_tokens(loader) &&
+                          bulk_loader_write_shards(loader, buf_bytes(&members)) &&
+                          write_log(loader, buf_bytes(&members)) && write_identity(loader) &&
+                          bulk_loader_mark_complete(loader);
+    buf_free(&members);
+    ASSERT(loader->is_complete == (bulk_loader_error(loader) == NULL));
+    return loader->is_complete;
+}

@@ -1,0 +1,56 @@
+/* The front end for ports with other protocols (server/session/front_end.h). The port decodes a
+ * request into the arguments of a command, and encodes the reply. A *gateway session* is the
+ * session of one of its connections. It is a client like any other: CLIENT LIST shows it,
+ * maxclients counts it, and its requests are checked, paused and forwarded.
+ *
+ *   open --> submit --> log_in --> the command --> reply --> submit ...
+ *                                    at any time: the session ends --> closed */
+#pragma once
+
+#include "server/session/front_end.h"
+
+struct gateway_session;
+struct conn;
+struct requests;
+
+/* Called only in the phases of server/server.h, and by server_free. */
+struct gateway_session_functions {
+    /* Called before each attempt to execute the request, so a request that was delayed uses no
+     * revoked credential. Logs the session in (server/access/login.h), and returns NULL. Otherwise
+     * returns the error that becomes the reply. With STALE_USERS_ERROR, the request first waits. */
+    const char *(*log_in)(void *owner, struct session *session);
+    /* `reply` is in RESP3, and is valid during the call. */
+    void (*reply)(void *owner, struct bytes reply);
+    /* The gateway session is freed. If its request has no reply, it may or may not have taken
+     * effect. */
+    void (*closed)(void *owner);
+};
+
+struct gateway_sessions {
+    struct front_end front_end;
+    struct requests *requests;
+};
+
+/* Borrows `socket`, which provides the addresses, until gateway_session_close or `closed`. */
+struct gateway_session *gateway_session_open(struct gateway_sessions *gateway_sessions,
+                                             const struct gateway_session_functions *functions,
+                                             void *owner, const struct conn *socket, bool has_tls);
+
+/* Borrows the arguments until `reply` or `closed`. size: the bytes that the client has sent.
+ * REQUIRES: the previous request has its reply. */
+void gateway_session_submit(struct gateway_session *gateway_session, const struct bytes *argv,
+                            int argc, size_t size);
+
+/* Ends the session soon, and cancels its request if that is possible. A blocked request takes
+ * nothing any more, unless another node executes it just now. */
+void gateway_session_close(struct gateway_session *gateway_session);
+
+/* ---- for server/server.c ---- */
+
+void gateway_sessions_init(struct gateway_sessions *gateway_sessions, struct requests *requests);
+/* Exec must execute nothing afterwards. */
+void gateway_sessions_fini(struct gateway_sessions *gateway_sessions);
+void gateway_sessions_execute(struct gateway_sessions *gateway_sessions);
+void gateway_sessions_reply(struct gateway_sessions *gateway_sessions);
+void gateway_sessions_close_marked(struct gateway_sessions *gateway_sessions);
+bool gateway_sessions_have_work(const struct gateway_sessions *gateway_sessions);

@@ -1,0 +1,158 @@
+"""Requests over several shards, while a link or the leader of one of their shards is lost."""
+
+import contextlib
+import functools
+import socket
+
+from cluster import Cluster
+from links import APPEND
+from quoin import ask, asks, same, shared, wait_for
+from resp import NULL_ARRAY
+
+LEADERS = [1, 2, 3]  # of the shards, which have the keys A, B and C
+A, B, C = "b", "c", "a"
+PATIENCE = 120
+
+
+@shared
+def shared_cluster():
+    return Cluster(3, has_links=True, shards=3, cluster_enabled="no", appendfsync="no",
+                   forward_timeout=60000, busy_reply_threshold=100)
+
+
+@contextlib.contextmanager
+def placed_cluster():
+    """Yields the cluster and a function that connects to a node. Each node leads one shard, but
+    an election may change this at any time."""
+    cluster = shared_cluster()
+    cluster.mend()
+
+    def is_placed():
+        for shard, number in enumerate(LEADERS):
+            cluster.transfer(number, shard)
+        return cluster.leaders(3) == LEADERS
+    wait_for(is_placed, PATIENCE, "a leader on each node")
+    with contextlib.ExitStack() as stack:
+        def connect(number):
+            cluster.wait_for_answers(number)
+            return stack.enter_context(cluster.client(number, timeout=PATIENCE))
+        for number in cluster.servers:
+            ask(connect(number), ["MSET", A, "old", B, "old", C, "old"], "OK")
+        yield cluster, connect
+
+
+def total(cluster, field):
+    return sum(int(cluster.info(number)[field]) for number in cluster.servers
+               if cluster.runs(number))
+
+
+def faults(cluster):
+    """Node 1 coordinates, node 2 has a participant, and node 3 has the clients."""
+    return {"link": lambda: cluster.links.reset(2), "part": lambda: cluster.kill(2),
+            "coordinator": lambda: cluster.kill(1)}
+
+
+def test_a_blocked_client_is_served_once_after_the_loss_of_a_link_or_leader():
+    lists = [f"{{{A}}}list", f"{{{B}}}list"]
+    for fault in faults(shared_cluster()).values():
+        with placed_cluster() as (cluster, connect):
+            popper, r = connect(3), connect(3)
+            popper.send("BLPOP", *lists, 0)
+            wait_for(lambda: total(cluster, "blocked_requests") == 1, PATIENCE, "a blocked client")
+            fault()
+            ask(r, ["RPUSH", lists[1], "first", "second"], 2)
+            same(popper.read(), [lists[1].encode(), b"first"])
+            ask(r, ["LPOP", lists[1], 2], [b"second"])
+            wait_for(lambda: total(cluster, "txn_parts") + total(cluster, "blocked_requests") == 0,
+                     PATIENCE, "the end of all parts")
+
+
+def test_migrate_deletes_nothing_and_is_not_repeated_after_the_loss_of_a_link_or_leader():
+    for fault in faults(shared_cluster()).values():
+        with placed_cluster() as (_, connect), socket.create_server(("127.0.0.1", 0)) as target:
+            r = connect(3)
+            target.settimeout(PATIENCE)
+            # After an election, the fault may miss the request. Its timeout must then end first.
+            r.send("MIGRATE", *target.getsockname(), "", 0, 250 * PATIENCE, "KEYS", A, B)
+            with target.accept()[0], target.accept()[0]:
+                fault()
+                reply = r.read()
+            assert reply.startswith((b"IOERR ", b"INDETERMINATE ")), reply
+            asks(r, (["MGET", A, B], [b"old", b"old"]), (["MSET", A, 1, B, 1], "OK"))
+            target.setblocking(False)
+            with contextlib.suppress(BlockingIOError), target.accept()[0]:
+                raise AssertionError("MIGRATE was repeated")
+
+
+def test_requests_for_other_shards_are_answered_while_shard_0_has_no_leader():
+    def overtakes():  # The election may end first.
+        with placed_cluster() as (cluster, connect):
+            waiting, r, term = connect(2), connect(2), cluster.shard(2)["term"]
+            cluster.pause(1)
+            waiting.send("MSET", B, 1, A, 1)
+            asks(r, (["INCR", f"{{{B}}}n"], 1), (["MSET", f"{{{B}}}n", 0, C, 2], "OK"))
+            was_waiting = not waiting.has_input(0) and cluster.shard(2)["term"] == term
+            same(waiting.read(), b"OK")
+            return was_waiting
+    wait_for(overtakes, PATIENCE, "an answer before the election")
+
+
+def test_exec_replies_nil_if_a_transaction_on_its_watched_key_was_prepared_and_aborted():
+    def is_aborted():  # The transaction commits if node 1 hands over its shard in time.
+        with placed_cluster() as (cluster, connect):
+            writer, watcher = connect(1), connect(2)
+            ask(watcher, ["WATCH", B], "OK")
+            wait_for(lambda: total(cluster, "txn_parts") == 0, PATIENCE, "the end of all parts")
+            for number in (2, 3):
+                cluster.links.cut_channel(1, number, APPEND)
+            writer.send("MSET", A, "new", B, "new")
+            wait_for(lambda: cluster.info(2)["txn_prepared_parts"] != "0" or writer.has_input(0),
+                     PATIENCE, "the prepared participant")
+            was_open = not writer.has_input(0)
+            cluster.kill(1)
+            values = watcher("MGET", A, B)
+            same(values[0], values[1])
+            if not was_open or values[0] == b"new":
+                return False
+            same(watcher.pipeline(["MULTI"], ["GET", B], ["EXEC"])[2], NULL_ARRAY)
+            return True
+    wait_for(is_aborted, PATIENCE, "an aborted transaction")
+
+
+def test_wait_counts_the_copies_of_all_shards_that_the_client_has_written():
+    """Node 1 receives nothing of the last shard, which is never the first one of a request."""
+    script = "redis.call('SET', KEYS[1], 1) redis.call('SET', ARGV[1], 1)"
+    writes = [[["MSET", B, 1, C, 1]], [["EVAL", script, 1, B, C]], [["SET", A, 1], ["SET", C, 1]]]
+
+    def counts_exactly(requests):  # The cut makes nodes sick, so leaders may change.
+        with placed_cluster() as (cluster, connect):
+            r, admin, term = connect(2), connect(2), cluster.term(2)
+            name = r("CLIENT", "ID")
+            cluster.links.cut_channel(3, 1, APPEND)
+            r.pipeline(*requests)
+            counts = [r("WAIT", 2, 20), r("WAITAOF", 0, 2, 20)[1]]
+            r.send("WAIT", 3, 0)
+            wait_for(lambda: admin("CLIENT", "UNBLOCK", name) == 1, PATIENCE, "a blocked WAIT")
+            counts.append(r.read())
+            if cluster.term(2) != term or cluster.claimed_leader(2) != 3:
+                return False
+            assert all(count in (0, 1) for count in counts), (requests, counts)
+            cluster.links.heal()
+            same([r("WAIT", 2, 0), r("WAITAOF", 1, 2, 0)], [2, [1, 2]])
+            return True
+    for requests in writes:
+        wait_for(functools.partial(counts_exactly, requests), PATIENCE, "a run without an election")
+
+
+def test_the_origin_of_an_endless_script_stops_without_waiting_for_it():
+    script = "redis.call('MSET', KEYS[1], 1, KEYS[2], 1) redis.log(redis.LOG_WARNING, 'endless') " \
+             "while true do redis.call('GET', KEYS[2]) end"
+    with placed_cluster() as (cluster, connect):
+        connect(3).send("EVAL", script, 2, A, B)
+        wait_for(lambda: any("no other node will repeat" in node.log()
+                             for node in cluster.servers.values()), PATIENCE, "a slow script")
+        same(cluster[3].stop(), 0)
+        assert "without an answer" not in cluster[3].log()
+        r = connect(1)
+        wait_for(lambda: r("SCRIPT", "KILL") and r("MGET", A, B) == [b"old"] * 2, PATIENCE,
+                 "the end of the script")
