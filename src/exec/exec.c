@@ -4,7 +4,6 @@
 #include "exec/exec.h"
 
 #include "base/codec/row_key.h"
-#include "commands/core/call_run.h"
 #include "commands/lua/engine.h"
 #include "data/keyspace/cache_pages.h"
 #include "data/keyspace/catalog.h"

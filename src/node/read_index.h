@@ -12,7 +12,6 @@
 #include "base/config/config.h"
 #include "base/util/turn_time.h"
 #include "raft/group/replicas.h"
-#include "raft/group/shard.h"
 #include "raft/rpc/rpc.h"
 
 struct exec;

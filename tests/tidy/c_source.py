@@ -128,7 +128,7 @@ class CSource:
             names |= set(re.findall(r"(\w+)(?:\s*\[[^]]*\])*\s*(?:=\s*)?$", head.strip()))
             for _, body in braced:
                 if re.search(r"\benum\b", head):
-                    names |= set(re.findall(r"[{,]\s*(\w+)", body))
+                    names |= set(re.findall(r"[{,)]\s*(\w+)", body))
         for expansion in re.findall(r"^([A-Z][A-Z0-9_]+)\(([^)]*)\)", self.plain, re.MULTILINE):
             names |= generated_names(self.code, *expansion)
         return names

@@ -22,11 +22,11 @@ struct service {
     struct command query, order, read_step, write_step;
 };
 
-#define SERVICE_DECLARATION(keyspace, keys, row) extern const struct service row;
-DATA_SERVICES(SERVICE_DECLARATION)
-
 /* Returns the number of the keyspace that the command uses while this database is selected. */
 static inline int command_keyspace(const struct command *command, int database)
 {
     return command_is_service(command) ? command->service->keyspace : database;
 }
+
+#define SERVICE_DECLARATION(keyspace, keys, row) extern const struct service row;
+DATA_SERVICES(SERVICE_DECLARATION)

@@ -3,6 +3,7 @@
 #include "base/codec/fields.h"
 #include "base/resp/resp_reader.h"
 #include "commands/core/call_run.h"
+#include "commands/service/operation.h"
 
 /* ---- operations ---- */
 

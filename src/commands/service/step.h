@@ -10,7 +10,6 @@
 
 #include "commands/core/command_rows.h"
 #include "commands/core/service.h"
-#include "commands/service/operation.h"
 
 enum { SERVICE_OPERATION_KEY_AT = 2, SERVICE_OPERATION_ARGC = 4 };
 enum { SERVICE_STEP_SUBJECT_AT = 1, SERVICE_STEP_ACTION_AT = 5 };

@@ -37,6 +37,7 @@
 #include "data/keyspace/use.h"
 #include "data/registry/services.h"
 #include "data/string/string.h"
+#include "data/value/keyspaces.h"
 #include "data/value/value.h"
 
 /* Buffers and values with at least this many bytes are freed by a helper thread. */

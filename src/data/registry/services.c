@@ -1,6 +1,7 @@
 #include "data/registry/services.h"
 
 #include "base/util/assert.h"
+#include "data/value/keyspaces.h"
 
 #define DECLARATION(keyspace, keys, service) extern const struct service_keys keys;
 #define ENTRY(keyspace, keys, service)       [keyspace] = &(keys),

@@ -3,7 +3,6 @@
 #pragma once
 
 #include "base/codec/slot.h"
-#include "data/value/keyspaces.h"
 
 /* Returns the part of the key that names its lock (struct service_keys). */
 struct bytes service_subject_of_key(int keyspace, struct bytes key);

@@ -1,6 +1,7 @@
 #include "exec/background/service_job.h"
 
 #include "base/resp/resp_reader.h"
+#include "commands/service/operation.h"
 #include "exec/background/background.h"
 
 void service_job_add(struct exec *exec, struct service_job *job,

@@ -2,7 +2,6 @@
  * only change the ids, so they write O(1) rows. The rows of an unused id are deleted in the
  * background. */
 #include "base/codec/slot.h"
-#include "commands/core/call_run.h"
 #include "data/keyspace/watch.h"
 #include "exec/catalog/following.h"
 #include "exec/commands/tables.h"

@@ -16,7 +16,7 @@
 #include "exec/task/shards.h"
 #include "exec/task/task.h"
 #include "router/slots/gather.h"
-#include "router/slots/router.h"
+#include "router/slots/slot_map.h"
 
 enum {
     KEYS_SLICE = 4096,

@@ -1,7 +1,7 @@
 /* Registers the commands of this folder. */
 #pragma once
 
-#include "exec/state/request.h"
+struct command_table;
 
 /* Adds the commands that exec implements itself because they use several shards or can be
  * suspended: KEYS, SCAN, RANDOMKEY, DBSIZE, FLUSHDB, FLUSHALL, SWAPDB, MIGRATE, EVAL and DEBUG. */

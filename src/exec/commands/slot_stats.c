@@ -11,7 +11,7 @@
 #include "exec/task/key_walk.h"
 #include "exec/task/shards.h"
 #include "exec/task/task.h"
-#include "router/slots/router.h"
+#include "router/slots/slot_map.h"
 
 enum { STATS_SLICE = 4096 };
 

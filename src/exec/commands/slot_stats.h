@@ -1,7 +1,7 @@
 /* CLUSTER SLOT-STATS. */
 #pragma once
 
-#include "exec/state/request.h"
+struct call;
 
 /* Implements CLUSTER SLOT-STATS, for the slots of the shards that this node leads. In the command
  * table, it must have the same flags as SCAN. */

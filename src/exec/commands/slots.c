@@ -8,7 +8,6 @@
 #include "exec/task/key_walk.h"
 #include "exec/task/shards.h"
 #include "exec/task/task.h"
-#include "router/slots/router.h"
 
 enum { SLOT_SLICE = 4096 };
 

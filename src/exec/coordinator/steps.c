@@ -7,7 +7,6 @@
 #include "commands/core/call_run.h"
 #include "exec/coordinator/txn.h"
 #include "exec/state/events.h"
-#include "exec/task/suspend.h"
 #include "exec/txn/too_large.h"
 
 /* ---- declaring locks ---- */

@@ -2,6 +2,7 @@
 
 #include "base/codec/fields.h"
 #include "base/resp/resp_reader.h"
+#include "commands/service/operation.h"
 #include "commands/service/step.h"
 #include "exec/state/state.h"
 

@@ -7,7 +7,7 @@
 #include "commands/core/collection.h"
 #include "exec/state/state.h"
 #include "router/slots/gather.h"
-#include "router/slots/router.h"
+#include "router/slots/slot_map.h"
 
 static void plan_one_shard(struct gather_plan *plan, uint32_t shard)
 {

@@ -22,6 +22,7 @@
 #include "exec/task/undo.h"
 #include "router/forward/report.h"
 #include "router/slots/gather.h"
+#include "router/slots/router.h"
 
 /* A round of queued commands ends at this size, because each round copies its commands. */
 enum { ROUND_SIZE_MAX = 4 << 20 };

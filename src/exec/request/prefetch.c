@@ -7,7 +7,7 @@
 #include "data/registry/types.h"
 #include "exec/load/load.h"
 #include "exec/state/state.h"
-#include "router/slots/router.h"
+#include "router/slots/slot_map.h"
 
 enum { CACHE_LINE_SIZE = 64 };
 

@@ -6,7 +6,7 @@
 #include "base/util/mutants.h"
 #include "exec/state/events.h"
 #include "exec/state/state.h"
-#include "router/slots/router.h"
+#include "router/slots/slot_map.h"
 
 /* Requests wait this long for a new leader, unless forward-timeout is shorter. With the default
  * election-timeout, an election takes one or two seconds. */

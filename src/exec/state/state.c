@@ -5,9 +5,8 @@
 #include "exec/state/effects.h"
 #include "exec/state/events.h"
 #include "exec/state/large_entry.h"
-#include "exec/state/loan.h"
 #include "exec/state/schedule.h"
-#include "router/slots/router.h"
+#include "router/slots/slot_map.h"
 
 static void init_shard(struct exec *exec, const struct exec_options *options, uint32_t id)
 {

@@ -23,7 +23,7 @@
 #include "exec/state/sessions.h"
 #include "exec/state/settings.h"
 #include "raft/group/active_set.h"
-#include "router/slots/router.h"
+#include "router/slots/slot_map.h"
 
 enum { EXEC_SHARDS_MAX = SHARD_SET_MAX }; /* maximum of the directive `shards` */
 

@@ -7,7 +7,6 @@
 #include "exec/paging/paging.h"
 #include "exec/state/state.h"
 #include "exec/task/suspend.h"
-#include "router/slots/router.h"
 
 enum {
     /* A command starts again at most this often. A value with ten million elements has four levels

@@ -3,7 +3,6 @@
 #include "base/os/crash.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
-#include "commands/core/call_run.h"
 #include "exec/state/effects.h"
 #include "exec/state/events.h"
 #include "exec/state/loan.h"

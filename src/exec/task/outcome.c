@@ -1,7 +1,6 @@
 #include "exec/task/outcome.h"
 
 #include "base/util/mutants.h"
-#include "commands/core/call_run.h"
 #include "exec/state/call_counts.h"
 #include "exec/state/effects.h"
 #include "exec/state/events.h"

@@ -4,7 +4,7 @@
 #include "base/util/mem.h"
 #include "ops/import/shard_tag.h"
 #include "ops/import/words.h"
-#include "router/slots/router.h"
+#include "router/slots/slot_map.h"
 
 struct crossing {
     struct attempt *attempt;

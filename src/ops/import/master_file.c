@@ -9,7 +9,7 @@
 #include "data/rdb/file.h"
 #include "data/rdb/value.h"
 #include "ops/import/words.h"
-#include "router/slots/router.h"
+#include "router/slots/slot_map.h"
 
 enum { PIECE_SIZE = 128 << 10, MARK_SIZE = 40, LARGE_PIECES = 8 };
 

@@ -13,7 +13,7 @@
 #pragma once
 
 #include "ops/import/attempt.h"
-#include "router/slots/router.h"
+#include "router/slots/slot_map.h"
 
 /* A place in the commands of the upstream. */
 struct place {

@@ -16,7 +16,6 @@
 #pragma once
 
 #include "base/util/prng.h"
-#include "exec/state/outbox.h"
 #include "raft/core/raft.h"
 
 #ifdef RAFT_MUTANTS

@@ -40,7 +40,6 @@
 #include "base/util/log.h"
 #include "base/util/turn_time.h"
 #include "base/util/version.h"
-#include "exec/state/request.h"
 #include "raft/core/raft.h"
 #include "raft/rpc/rpc.h"
 

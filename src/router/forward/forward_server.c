@@ -3,7 +3,6 @@
 #include "base/util/hash_index.h"
 #include "base/util/list.h"
 #include "base/util/mem.h"
-#include "exec/state/request.h"
 #include "router/forward/effect.h"
 #include "router/forward/mutants.h"
 #include "router/forward/read_sample.h"

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "base/metrics/metrics.h"
-#include "base/os/clock.h"
 #include "base/os/crash.h"
 #include "base/util/mem.h"
 #include "server/resp/tls_settings.h"

@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "cluster.h"
-#include "base/codec/slot.h"
 #include "router/slots/slot_map.h"
 
 /* The value was committed at this time or before, by this log entry or an earlier one. */

@@ -1,3 +1,4 @@
+#include "data/value/keyspaces.h"
 #include "historian.h"
 
 #include <stdlib.h>
@@ -9,7 +10,6 @@
 #include "base/codec/txn_history.h"
 #include "ops/dataset/settle.h"
 #include "exec/state/change_stream.h"
-#include "data/keyspace/cache.h"
 #include "node/internal.h"
 #include "rows_in_memory.h"
 

@@ -15,7 +15,6 @@
 #include "base/util/prng.h"
 #include "base/codec/row_key.h"
 #include "base/codec/slot.h"
-#include "exec/state/request.h"
 #include "cache_box.h"
 #include "data/keyspace/cache_held.h"
 

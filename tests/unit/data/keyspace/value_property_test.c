@@ -20,7 +20,6 @@
 #include "commands/core/call_run.h"
 #include "commands/generic/generic_commands.h"
 #include "commands/string/string_commands.h"
-#include "exec/state/request.h"
 #include "cache_box.h"
 #include "random_commands.h"
 #include "data/registry/types.h"

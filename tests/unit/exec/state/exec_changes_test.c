@@ -8,7 +8,6 @@
 #include "base/codec/change_writer.h"
 #include "base/resp/resp_parser.h"
 #include "base/codec/slot.h"
-#include "router/slots/router.h"
 #include "random_commands.h"
 #include "data/registry/types.h"
 #include "data/stream/stream.h"

@@ -9,7 +9,6 @@
 #include "base/codec/slot.h"
 #include "exec/load/load.h"
 #include "exec/state/loan.h"
-#include "router/slots/router.h"
 
 enum { MEMBERS = 2 * CALL_LONG_WORK, PER_CALL = 100 };
 

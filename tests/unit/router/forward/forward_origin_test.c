@@ -10,7 +10,6 @@
 
 #include "base/util/endian.h"
 #include "base/util/mem.h"
-#include "exec/state/request.h"
 #include "router/forward/effect.h"
 #include "router/forward/origin.h"
 #include "router/forward/notice.h"
