@@ -12,7 +12,6 @@
 #include "exec/catalog/functions.h"
 #include "exec/catalog/owner.h"
 #include "exec/catalog/stored_scripts.h"
-#include "exec/catalog/writer.h"
 #include "exec/coordinator/coordinators.h"
 #include "exec/coordinator/steps.h"
 #include "exec/load/load.h"
@@ -225,12 +224,6 @@ bool exec_new(struct exec **out, const struct exec_options *options, struct buf 
             return false;
     }
     return true;
-}
-
-void exec_set_origin(struct exec *exec, struct origin *origin)
-{
-    exec_pass_entries_to(exec, origin);
-    catalog_writer_set_origin(catalog_owner_writer(exec->catalog_owner), origin);
 }
 
 void exec_connect_transactions(struct exec *exec, struct rpc *rpc)

@@ -6,8 +6,6 @@
 
 #include "exec/state/settings.h"
 
-struct origin;
-
 /* Return the owner of the catalog (exec/catalog/owner.h), and the scripts in it. */
 struct catalog_owner *exec_catalog_owner(const struct exec *exec);
 struct stored_scripts *exec_stored_scripts(const struct exec *exec);
@@ -25,10 +23,6 @@ void exec_free(struct exec *exec); /* No job and no task may be active. NULL is 
 
 /* Writes the list of the keys in memory for the next start. Blocks. REQUIRES: no job is active. */
 void exec_save_warm_keys(struct exec *exec);
-
-/* Sets the origin node of forwarded requests (router/forward/origin.h), to which exec passes all
- * applied entries. To be called once, before the first entry is applied. Borrows it. */
-void exec_set_origin(struct exec *exec, struct origin *origin);
 
 /* Lets transactions over several shards reach other nodes (exec/txn/wire.h).
  * exec_connect_transactions is called at most once, and borrows `rpc`.

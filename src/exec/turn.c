@@ -8,7 +8,6 @@
 #include "exec/background/defragment.h"
 #include "exec/background/evict.h"
 #include "exec/catalog/owner.h"
-#include "exec/commands/catalog_writes.h"
 #include "exec/coordinator/coordinators.h"
 #include "exec/load/load.h"
 #include "exec/paging/paging.h"
@@ -99,7 +98,6 @@ void exec_start_background_work(struct exec *exec)
     if (exec->shard_count > 1)
         participants_continue(exec->participants);
     dispatch_overdue_expiries(exec);
-    catalog_writes_execute_own(exec);
     dispatch_service_jobs(exec);
     propose_change_stream(exec);
     catalog_owner_send_status(exec->catalog_owner);

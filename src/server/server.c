@@ -9,6 +9,7 @@
 #include "server/commands/register.h"
 #include "server/commands/settings.h"
 #include "server/gateway/gateway_session.h"
+#include "server/internal/internal_client.h"
 #include "server/metrics.h"
 #include "server/proxy/proxy.h"
 #include "server/request/outbox.h"
@@ -33,6 +34,7 @@ struct server {
     struct acceptor acceptor;
     struct gateway_sessions gateway_sessions;
     struct proxies proxies;
+    struct internal_clients internal_clients;
     struct settings *settings;
     struct config_context config_context;
     bool is_open;
@@ -102,6 +104,7 @@ void server_open(struct server *server, const struct server_options *options)
     acceptor_init(&server->acceptor, &server->connections, &server->owner);
     gateway_sessions_init(&server->gateway_sessions, &server->requests);
     proxies_init(&server->proxies, &server->requests);
+    internal_clients_init(&server->internal_clients, &server->requests);
     connect_catalog(server, options);
 }
 
@@ -120,6 +123,11 @@ struct gateway_sessions *server_gateway_sessions(struct server *server)
     return &server->gateway_sessions;
 }
 
+struct internal_clients *server_internal_clients(struct server *server)
+{
+    return &server->internal_clients;
+}
+
 const struct sessions *server_sessions(const struct server *server)
 {
     return &server->sessions;
@@ -132,6 +140,7 @@ void server_free(struct server *server)
         gateway_sessions_fini(&server->gateway_sessions);
         connections_fini(&server->connections);
         proxies_free(&server->proxies);
+        internal_clients_fini(&server->internal_clients);
         settings_free(server->settings);
         acceptor_fini(&server->acceptor);
         requests_fini(&server->requests);
@@ -221,6 +230,7 @@ void server_execute(struct server *server, struct turn_time now)
     gateway_sessions_execute(&server->gateway_sessions);
     requests_complete_finished(&server->requests); /* Their key may just have changed. */
     proxies_execute_requests(&server->proxies);    /* the next requests of these clients */
+    internal_clients_execute(&server->internal_clients);
     connections_close_marked(&server->connections);
     gateway_sessions_close_marked(&server->gateway_sessions);
     pubsub_send_to_nodes(&server->pubsub);
@@ -229,6 +239,7 @@ void server_execute(struct server *server, struct turn_time now)
 void server_handle_applied_entries(struct server *server)
 {
     struct sessions *sessions = &server->sessions;
+    internal_clients_handle_applied_entries(&server->internal_clients);
     /* A request may wait for a change of the catalog that has just been applied. */
     if (waits_need_check(&sessions->waits))
         exec_apply_catalog(sessions->exec);
@@ -275,6 +286,7 @@ int64_t server_max_sleep_us(const struct server *server)
     if (!list_is_empty(&server->connections.front_end.runnable) ||
         !list_is_empty(&server->connections.front_end.writable) ||
         gateway_sessions_have_work(&server->gateway_sessions) ||
+        internal_clients_have_work(&server->internal_clients) ||
         !list_is_empty(&server->proxies.front_end.runnable) || server->needs_turn)
         return 0;
     uint64_t now_us = server->sessions.now.boot_us, due_us = server->sessions.waits.deadline_us;

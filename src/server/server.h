@@ -27,6 +27,7 @@
 #include "server/stats/latency_monitor.h"
 
 struct gateway_sessions;
+struct internal_clients;
 struct metrics;
 struct catalog;
 struct requests;
@@ -68,6 +69,8 @@ const struct sessions *server_sessions(const struct server *server);
 
 /* Returns the front end for ports with other protocols (server/gateway/gateway_session.h). */
 struct gateway_sessions *server_gateway_sessions(struct server *server);
+/* Returns the front end for the writes of this node (server/internal/internal_client.h). */
+struct internal_clients *server_internal_clients(struct server *server);
 
 /* Closes all clients and frees the server. Must be called before exec is freed; exec must execute
  * nothing afterwards. NULL is legal. */

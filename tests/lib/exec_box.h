@@ -16,11 +16,15 @@
 #include "commands/registry/register.h"
 #include "commands/generic/generic_commands.h"
 #include "commands/string/string_commands.h"
+#include "exec/catalog/owner.h"
+#include "exec/catalog/writer.h"
+#include "exec/commands/catalog_writes.h"
 #include "exec/commands/register.h"
 #include "exec/exec.h"
 #include "exec/leadership.h"
 #include "exec/request/dispatch.h"
 #include "exec/request/watched_keys.h"
+#include "exec/state/leader.h"
 #include "exec/state/open_entry.h"
 #include "exec/state/state.h"
 #include "collect.h"
@@ -29,6 +33,7 @@
 #include "free_sessions.h"
 #include "kv_memory.h"
 #include "puppet.h"
+#include "router/forward/origin.h"
 #include "router/slots/slot_map.h"
 #include "server/request/redirect.h"
 #include "raft/group/internal.h"
@@ -58,6 +63,7 @@ struct exec_box {
     bool holds_wal;     /* the log writes nothing, so no entry is committed */
     bool holds_readers; /* reads of LevelDB do not complete */
     bool wants_flush;
+    bool sends_catalog_writes; /* otherwise they stay pending */
     /* Each shard has three members, so it can lose its leader and elect one again. */
     bool has_peers;
     struct puppet puppets[BOX_SHARDS_MAX];
@@ -297,8 +303,31 @@ BOX_UNUSED static void box_begin(struct exec_box *box)
         box_note_done(CONTAINER_OF(request, struct box_client, request));
 }
 
+/* Stands for server/internal/. The writes must be able to run at once. */
+BOX_UNUSED static void box_execute_catalog_writes(struct exec_box *box)
+{
+    struct catalog_writer *writer = catalog_owner_writer(exec_catalog_owner(box->exec));
+    while (box->sends_catalog_writes && catalog_writer_has_unsent(writer) &&
+           leader_may_change_catalog(box->exec)) {
+        const struct catalog_write *write = catalog_writer_take_unsent(writer);
+        struct bytes argv[] = {bytes_of_string(catalog_change_name(write->change)),
+                               buf_bytes(&write->argument)};
+        struct buf out = {0};
+        struct request request = {.argv = argv,
+                                  .argc = 2,
+                                  .command = catalog_writes_find_command(argv[0]),
+                                  .reply = {.out = &out, .protocol = 2}};
+        assert_int_equal(dispatch_request(box->exec, &request), EXEC_DONE);
+        uint64_t index = request.result.gate_count > 0 ? request.result.gates[0].index : 0;
+        catalog_writer_handle_answer(
+            writer, &(struct origin_answer){.reply = buf_bytes(&out), .index = index});
+        buf_free(&out);
+    }
+}
+
 BOX_UNUSED static void box_end(struct exec_box *box)
 {
+    box_execute_catalog_writes(box);
     exec_start_background_work(box->exec);
     open_entry_propose_all(box->exec);
     for (uint32_t id = 0; id < box->shard_count; id++)

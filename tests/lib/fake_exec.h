@@ -701,6 +701,13 @@ void exec_apply_catalog(struct exec *exec)
     (void)exec;
 }
 
+/* Without an origin node, catalog writes stay pending. */
+bool leader_may_change_catalog(const struct exec *exec)
+{
+    (void)exec;
+    return false;
+}
+
 bool leader_is_single_node(const struct exec *exec)
 {
     (void)exec;

@@ -11,7 +11,6 @@
 #define UNKNOWN   "INDETERMINATE This node could not find out whether the change was committed"
 
 struct catalog_writer {
-    struct origin *origin; /* NULL: the node has no links */
     struct list pending;
     /* The first write that is SENT or QUEUED, and the first that is QUEUED; &pending: none. */
     struct list *unanswered, *unsent;
@@ -94,43 +93,7 @@ void catalog_writer_free(struct catalog_writer *writer)
     mem_free(writer);
 }
 
-void catalog_writer_set_origin(struct catalog_writer *writer, struct origin *origin)
-{
-    ASSERT(writer->origin == NULL && writer->last_number == 0);
-    writer->origin = origin;
-}
-
-/* ---- submitting and sending ---- */
-
-static void send_write(struct origin *origin, const struct catalog_write *write)
-{
-    const struct catalog_author *author = &write->author;
-    struct bytes argv[4] = {bytes_of_string(catalog_change_name(write->change)),
-                            buf_bytes(&write->argument)};
-    struct forward_command command = {argv, 2};
-    struct forward_request request = {.protocol = 2,
-                                      .flags = author->has_no_login ? FORWARD_HAS_NO_LOGIN : 0,
-                                      .user = BYTES_LITERAL("default"),
-                                      .commands = &command,
-                                      .command_count = 1};
-    if (author->command != NULL) {
-        request.user = author->user;
-        argv[command.argc++] = bytes_of_string(author->command);
-        argv[command.argc++] = bytes_of_string(author->subcommand);
-    }
-    (void)origin_send(origin, 0, CATALOG_WRITER_CLIENT, &request);
-}
-
-static void send_writes(struct catalog_writer *writer)
-{
-    while (writer->origin != NULL && writer->unsent != &writer->pending &&
-           origin_accepts(writer->origin, CATALOG_WRITER_CLIENT)) {
-        struct catalog_write *write = write_of_link(writer->unsent);
-        send_write(writer->origin, write);
-        write->state = CATALOG_WRITE_SENT;
-        writer->unsent = write->link.next;
-    }
-}
+/* ---- submitting ---- */
 
 static bool is_full(const struct catalog_writer *writer, enum catalog_change change, size_t size)
 {
@@ -170,7 +133,6 @@ struct catalog_write *catalog_writer_submit(struct catalog_writer *writer,
     writer->count++;
     writer->counts[change]++;
     writer->size += size;
-    send_writes(writer);
     return write;
 }
 
@@ -220,27 +182,20 @@ uint64_t catalog_writer_ended_number(const struct catalog_writer *writer)
                                            : write_of_link(writer->pending.next)->number - 1;
 }
 
-/* ---- results ---- */
+/* ---- sending, and results ---- */
 
-struct catalog_write *catalog_writer_next_unsent(const struct catalog_writer *writer)
+bool catalog_writer_has_unsent(const struct catalog_writer *writer)
 {
-    bool has_one = writer->origin == NULL && writer->unsent != &writer->pending;
-    return has_one ? write_of_link(writer->unsent) : NULL;
+    return writer->unsent != &writer->pending;
 }
 
-void catalog_writer_set_result(struct catalog_writer *writer, struct catalog_write *write,
-                               uint64_t index, struct bytes error)
+const struct catalog_write *catalog_writer_take_unsent(struct catalog_writer *writer)
 {
-    ASSERT(writer->unanswered == &write->link);
-    if (error.size > 0) {
-        end_write(writer, write, error);
-        return;
-    }
-    write->state = CATALOG_WRITE_WRITTEN;
-    write->index = index;
-    writer->unanswered = write->link.next;
-    if (writer->unsent == &write->link)
-        writer->unsent = write->link.next;
+    ASSERT(catalog_writer_has_unsent(writer));
+    struct catalog_write *write = write_of_link(writer->unsent);
+    write->state = CATALOG_WRITE_SENT;
+    writer->unsent = write->link.next;
+    return write;
 }
 
 /* Returns the error without '-' and the line end, or no bytes if the write has succeeded. */
@@ -256,9 +211,16 @@ static struct bytes error_of_answer(const struct origin_answer *answer)
 
 void catalog_writer_handle_answer(struct catalog_writer *writer, const struct origin_answer *answer)
 {
-    ASSERT(writer->unanswered != writer->unsent); /* The origin node answers each request once. */
-    catalog_writer_set_result(writer, write_of_link(writer->unanswered), answer->index,
-                              error_of_answer(answer));
+    ASSERT(writer->unanswered != writer->unsent); /* Each write gets one answer. */
+    struct catalog_write *write = write_of_link(writer->unanswered);
+    struct bytes error = error_of_answer(answer);
+    if (error.size > 0) {
+        end_write(writer, write, error);
+        return;
+    }
+    write->state = CATALOG_WRITE_WRITTEN;
+    write->index = answer->index;
+    writer->unanswered = write->link.next;
 }
 
 void catalog_writer_update(struct catalog_writer *writer, uint64_t applied_index)
@@ -266,5 +228,4 @@ void catalog_writer_update(struct catalog_writer *writer, uint64_t applied_index
     while (writer->pending.next != writer->unanswered &&
            write_of_link(writer->pending.next)->index <= applied_index)
         end_write(writer, write_of_link(writer->pending.next), bytes_of(NULL, 0));
-    send_writes(writer);
 }

@@ -3,11 +3,11 @@
  * executed by another node, and only a part of their work changes a catalog entry. They submit this
  * part as a *catalog write*.
  *
- * The writer is a client of the origin node (router/forward/origin.h), also with `cluster-enabled
- * yes`. So the writes of a node take effect once (L8), and in the order of catalog_writer_submit. A
- * node without links has no origin node: exec/ takes the writes with catalog_writer_next_unsent.
+ * The writer only keeps the writes and their states. One internal client sends them
+ * (server/internal/internal_client.h), so they take effect once (L8), and in the order of
+ * catalog_writer_submit.
  *
- *   QUEUED --origin has room--> SENT --answer--> WRITTEN --applied on this node--> APPLIED
+ *   QUEUED --client has room--> SENT --answer--> WRITTEN --applied on this node--> APPLIED
  *                                 \-----error--> FAILED
  *
  * changes.h has the formats of the arguments, and executes the writes on the leader. */
@@ -17,12 +17,6 @@
 #include "base/util/buf.h"
 #include "base/util/hash_index.h"
 #include "base/util/list.h"
-
-/* The client id of the forwarded requests. The leader recognises catalog writes by this id. */
-#define CATALOG_WRITER_CLIENT UINT64_MAX
-/* The batches of an upstream have this client id plus the id of their shard. No client of a
- * connection has such a high id. */
-#define UPSTREAM_CLIENT_FIRST (UINT64_MAX - 65536)
 
 enum {
     /* Limits of the pending writes. The writes of EVAL are optional, and have lower limits. */
@@ -78,15 +72,12 @@ struct catalog_write {
     bool is_held;     /* The submitter has not called catalog_write_release yet. */
 };
 
-struct origin;
 struct origin_answer;
 struct catalog_writer;
 
 struct catalog_writer *catalog_writer_new(void);
 /* NULL is legal. REQUIRES: all writes are released. */
 void catalog_writer_free(struct catalog_writer *writer);
-/* Borrows the origin node. To be called at most once, before the first write. */
-void catalog_writer_set_origin(struct catalog_writer *writer, struct origin *origin);
 
 /* ---- for commands ---- */
 
@@ -115,18 +106,11 @@ uint64_t catalog_writer_ended_number(const struct catalog_writer *writer);
 
 /* ---- in each turn ---- */
 
-/* Handles an answer of the origin node for CATALOG_WRITER_CLIENT. */
+bool catalog_writer_has_unsent(const struct catalog_writer *writer);
+/* Returns the oldest write that is QUEUED, and makes it SENT. The caller sends it, and passes one
+ * answer for each write, in their order. REQUIRES: catalog_writer_has_unsent. */
+const struct catalog_write *catalog_writer_take_unsent(struct catalog_writer *writer);
 void catalog_writer_handle_answer(struct catalog_writer *writer,
                                   const struct origin_answer *answer);
-/* Ends the writes that shard 0 has applied, and sends further writes if the origin node has
- * room. */
+/* Ends the writes that shard 0 has applied. */
 void catalog_writer_update(struct catalog_writer *writer, uint64_t applied_index);
-
-/* ---- for a node without an origin node ---- */
-
-/* Returns the oldest write that is QUEUED. Returns NULL if there is none, or if there is an origin
- * node. The caller executes the write and passes the result to catalog_writer_set_result. */
-struct catalog_write *catalog_writer_next_unsent(const struct catalog_writer *writer);
-/* error is empty if the write has succeeded. `index` is then the value for catalog_write.index. */
-void catalog_writer_set_result(struct catalog_writer *writer, struct catalog_write *write,
-                               uint64_t index, struct bytes error);

@@ -183,6 +183,11 @@ bool leader_may_change_shard(const struct exec_shard *es)
     return (es->holder == NULL || NODE_MUTANT(holder_is_ignored)) && leader_may_propose(es);
 }
 
+bool leader_may_change_catalog(const struct exec *exec)
+{
+    return leader_may_change_shard(&exec->shards[0]);
+}
+
 bool leader_may_propose(const struct exec_shard *es)
 {
     return exec_leads(es) && !es->exec->clock_unknown && shard_may_execute(es->shard) &&

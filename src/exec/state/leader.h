@@ -34,6 +34,9 @@ uint64_t leader_count_losses(const struct exec *exec);
 /* Returns whether this node is the only member of the cluster. */
 bool leader_is_single_node(const struct exec *exec);
 
+/* Returns whether this node may change shard 0 now (leader_may_change_shard). */
+bool leader_may_change_catalog(const struct exec *exec);
+
 uint32_t exec_find_shard_of_key(const struct exec *exec, struct bytes key);
 
 /* Sets the address "host:port" of the other node that leads the shard. "" if no leader is known, or

@@ -25,7 +25,7 @@ void exec_advance_causal_time(struct exec *exec, uint64_t time_us)
 
 /* ---- settings ---- */
 
-void exec_pass_entries_to(struct exec *exec, struct origin *origin)
+void exec_set_origin(struct exec *exec, struct origin *origin)
 {
     ASSERT(exec->origin == NULL);
     exec->origin = origin;

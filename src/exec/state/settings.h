@@ -115,10 +115,11 @@ void exec_set_clock_confirmed(struct exec *exec, bool is_known);
 uint64_t exec_causal_time_us(const struct exec *exec);
 void exec_advance_causal_time(struct exec *exec, uint64_t time_us);
 
-/* ---- for exec/ ---- */
+/* Sets the origin node of forwarded requests (router/forward/origin.h), to which exec passes all
+ * applied entries. To be called once, before the first entry is applied. Borrows it. */
+void exec_set_origin(struct exec *exec, struct origin *origin);
 
-/* The part of exec_set_origin that passes the applied entries to the origin node. */
-void exec_pass_entries_to(struct exec *exec, struct origin *origin);
+/* ---- for exec/ ---- */
 
 /* Sets the time of the turn, which never decreases. */
 void exec_set_time(struct exec *exec, struct turn_time now);

@@ -14,6 +14,7 @@
 #include "ops/import/relay.h"
 #include "ops/import/replay.h"
 #include "ops/import/replicaof.h"
+#include "server/request/requests.h"
 #include "server/resp/tls_settings.h"
 #include "server/server.h"
 
@@ -22,6 +23,7 @@ enum { RETRY_US = 1000 * 1000, FIRST_RETRY_US = 50 * 1000 };
 struct upstream {
     struct cluster_state cluster;
     struct requests *requests;
+    struct internal_clients *internal_clients;
     int wake_fd;
 
     uint64_t epoch;          /* of the applied target */
@@ -127,7 +129,7 @@ static bool create_thread(struct upstream *upstream)
 {
     if (!mailbox_init(&upstream->mailbox, upstream->cluster.slot_map, upstream->wake_fd))
         return false;
-    upstream->relay = relay_new(upstream->requests, &upstream->mailbox);
+    upstream->relay = relay_new(upstream->internal_clients, &upstream->mailbox);
     upstream->worker = worker_new("quoin-import", 1, 1, upstream->wake_fd);
     return true;
 }
@@ -290,6 +292,7 @@ bool upstream_open(struct upstream *upstream, const struct upstream_options *opt
 {
     upstream->cluster = options->cluster;
     upstream->requests = server_requests(options->server);
+    upstream->internal_clients = server_internal_clients(options->server);
     upstream->wake_fd = options->wake_fd;
     if (!check_directive(upstream, error))
         return false;
@@ -340,9 +343,7 @@ void upstream_execute(struct upstream *upstream, bool is_stopping)
 
 void upstream_handle_applied_entries(struct upstream *upstream)
 {
-    if (upstream->relay != NULL) {
+    if (upstream->relay != NULL)
         update_skipping(upstream);
-        relay_receive(upstream->relay);
-    }
     update_loading_error(upstream);
 }

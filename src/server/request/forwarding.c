@@ -3,12 +3,11 @@
 #include "base/resp/resp_reader.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
-#include "exec/catalog/owner.h"
-#include "exec/exec.h"
 #include "exec/request/gather_plan.h"
 #include "exec/request/prefetch.h"
 #include "exec/request/route.h"
 #include "exec/state/leader.h"
+#include "exec/state/settings.h"
 #include "router/forward/origin.h"
 #include "server/request/command_stats.h"
 #include "server/request/finish.h"
@@ -48,10 +47,11 @@ void forwarding_set_origin(struct requests *requests, struct origin *origin)
         leader_enable_forwarding(requests->sessions->exec);
 }
 
-void forwarding_set_upstream(struct requests *requests, forwarding_answer_fn *handle, void *context)
+void forwarding_set_internal_handler(struct requests *requests, forwarding_answer_fn *handle,
+                                     void *context)
 {
-    requests->forwarding.handle_upstream_answer = handle;
-    requests->forwarding.upstream = context;
+    requests->forwarding.handle_internal_answer = handle;
+    requests->forwarding.internal = context;
 }
 
 void forwarding_set_mode(struct session *session, enum forwarding_mode mode)
@@ -762,11 +762,8 @@ void forwarding_handle_answers(struct requests *requests)
     while (forwarding->origin != NULL && origin_next_answer(forwarding->origin, &answer)) {
         struct session *session = session_find(requests->sessions, answer.client);
         has_answers = true;
-        if (answer.client == CATALOG_WRITER_CLIENT)
-            catalog_writer_handle_answer(
-                catalog_owner_writer(exec_catalog_owner(requests->sessions->exec)), &answer);
-        else if (answer.client >= UPSTREAM_CLIENT_FIRST)
-            forwarding->handle_upstream_answer(forwarding->upstream, &answer);
+        if (answer.client >= UPSTREAM_CLIENT_FIRST)
+            forwarding->handle_internal_answer(forwarding->internal, &answer);
         else if (session != NULL)
             handle_answer(session, &answer);
     }

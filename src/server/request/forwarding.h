@@ -40,6 +40,11 @@ struct origin;
 struct origin_answer;
 struct requests;
 
+/* The client ids of server/internal/, by which the leader recognises their requests. The batches of
+ * an upstream add the id of their shard. No client of a connection has such a high id. */
+#define UPSTREAM_CLIENT_FIRST (UINT64_MAX - 65536)
+#define CATALOG_WRITER_CLIENT UINT64_MAX
+
 typedef void forwarding_answer_fn(void *context, const struct origin_answer *answer);
 
 struct forwarding {
@@ -49,8 +54,8 @@ struct forwarding {
     bool is_full;
     bool is_stopping; /* see forwarding_stop */
     bool has_many_shards;
-    forwarding_answer_fn *handle_upstream_answer;
-    void *upstream;
+    forwarding_answer_fn *handle_internal_answer;
+    void *internal;
     struct watch_table *watched_keys; /* for watches_add */
 };
 
@@ -79,8 +84,8 @@ struct forwarded {
 void forwarding_set_origin(struct requests *requests, struct origin *origin);
 
 /* Sets the function that gets the answers for the client ids from UPSTREAM_CLIENT_FIRST on. */
-void forwarding_set_upstream(struct requests *requests, forwarding_answer_fn *handle,
-                             void *context);
+void forwarding_set_internal_handler(struct requests *requests, forwarding_answer_fn *handle,
+                                     void *context);
 
 enum forwarding_mode {
     FORWARDING_NEVER,

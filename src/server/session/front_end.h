@@ -1,7 +1,8 @@
 /* A front end receives requests, and sends their replies: server/resp/ for connections with the
- * Redis protocol, server/gateway/ for other protocols, and server/proxy/ for requests that other
- * nodes forward. It creates a session for each of its clients, and calls session_execute
- * (server/request/run.h). Everything below the session is the same for all front ends. */
+ * Redis protocol, server/gateway/ for other protocols, server/proxy/ for requests that other
+ * nodes forward, and server/internal/ for those of this node. It creates a session for each of its
+ * clients, and calls session_execute (server/request/run.h). Everything below the session is the
+ * same for all front ends. */
 #pragma once
 
 #include "base/net/address.h"

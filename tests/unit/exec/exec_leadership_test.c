@@ -511,6 +511,7 @@ static void the_leader_announces_a_change_of_the_catalog_before_the_next_heartbe
     (void)state;
     struct fixture *f = fixture_new(1);
     const struct puppet *puppet = &f->box.puppets[0];
+    f->box.sends_catalog_writes = true;
     while (puppet->commit < shard_last_index(shard_of(f, 0)))
         box_turn(&f->box); /* until a regular heartbeat was sent */
     catalog_write_release(stored_scripts_submit_flush(exec_stored_scripts(f->box.exec), NULL));

@@ -1,4 +1,4 @@
-/* Catalog writes that go through the origin node, and the status that the nodes exchange. */
+/* The states of catalog writes, and the status that the nodes exchange. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,7 +8,7 @@
 
 #include "exec/catalog/confirmation.h"
 #include "exec/catalog/writer.h"
-#include "fake_origin.h"
+#include "router/forward/origin.h"
 #include "rpc_box.h"
 
 #define NOTHING bytes_of(NULL, 0)
@@ -21,32 +21,34 @@ static struct catalog_write *submit(struct catalog_writer *writer, const char *t
                                  bytes_of_string(text), NULL);
 }
 
-static void answer(struct catalog_writer *writer, struct origin *origin, const char *reply,
-                   enum origin_result result, uint64_t index)
+static void expect_unsent(struct catalog_writer *writer, const char *text)
 {
-    struct origin_answer *given = fake_origin_answer(origin, reply);
-    given->result = result;
-    given->index = index;
-    catalog_writer_handle_answer(writer, given);
+    const struct catalog_write *write = catalog_writer_take_unsent(writer);
+    assert_int_equal(write->state, CATALOG_WRITE_SENT);
+    assert_true(bytes_equal(buf_bytes(&write->argument), bytes_of_string(text)));
+}
+
+static void answer(struct catalog_writer *writer, const char *reply, enum origin_result result,
+                   uint64_t index)
+{
+    struct origin_answer given = {.result = result,
+                                  .reply = bytes_of_string(reply),
+                                  .has_failed = reply[0] == '-',
+                                  .index = index};
+    catalog_writer_handle_answer(writer, &given);
 }
 
 static void writes_are_sent_in_order_and_end_when_they_are_applied(void **state)
 {
     (void)state;
     struct catalog_writer *writer = catalog_writer_new();
-    struct origin *origin = fake_origin_new();
-    catalog_writer_set_origin(writer, origin);
     struct catalog_write *a = submit(writer, "a");
-    origin->refuses = true;
     catalog_write_release(submit(writer, "b"));
-    assert_null(catalog_writer_next_unsent(writer));
-    origin->refuses = false;
-    catalog_writer_update(writer, 100);
-    assert_int_equal(origin->count, 2);
-    assert_string_equal((const char *)origin->sent[1].text.data, "load-script b");
-    assert_true(origin->sent[1].client == CATALOG_WRITER_CLIENT && origin->sent[1].shard == 0);
-    answer(writer, origin, "+OK\r\n", ORIGIN_ANSWERED, 101);
-    answer(writer, origin, "+OK\r\n", ORIGIN_ANSWERED, 102);
+    expect_unsent(writer, "a");
+    expect_unsent(writer, "b");
+    assert_false(catalog_writer_has_unsent(writer));
+    answer(writer, "+OK\r\n", ORIGIN_ANSWERED, 101);
+    answer(writer, "+OK\r\n", ORIGIN_ANSWERED, 102);
     catalog_writer_update(writer, 100);
     assert_int_equal(a->state, CATALOG_WRITE_WRITTEN);
     assert_ptr_equal(catalog_writer_find(writer, BYTES_LITERAL("a"), 0), a);
@@ -59,7 +61,6 @@ static void writes_are_sent_in_order_and_end_when_they_are_applied(void **state)
     assert_int_equal(catalog_writer_ended_number(writer), 2);
     catalog_write_release(a);
     catalog_writer_free(writer);
-    fake_origin_free(origin);
 }
 
 static void expect_error(struct catalog_write *write, const char *beginning)
@@ -74,26 +75,23 @@ static void a_failed_write_reports_whether_it_may_take_effect(void **state)
 {
     (void)state;
     struct catalog_writer *writer = catalog_writer_new();
-    struct origin *origin = fake_origin_new();
-    catalog_writer_set_origin(writer, origin);
     struct catalog_write *a = submit(writer, "a"), *b = submit(writer, "b"),
                          *c = submit(writer, "c");
-    origin->refuses = true;
+    expect_unsent(writer, "a");
+    expect_unsent(writer, "b");
+    expect_unsent(writer, "c");
     struct catalog_write *d = submit(writer, "d");
     catalog_writer_cancel(writer, d, "CLUSTERDOWN");
-    answer(writer, origin, "-MISCONF full\r\n", ORIGIN_ANSWERED, 0);
-    answer(writer, origin, "", ORIGIN_NOT_EXECUTED, 0);
-    answer(writer, origin, "", ORIGIN_UNKNOWN, 0);
+    answer(writer, "-MISCONF full\r\n", ORIGIN_ANSWERED, 0);
+    answer(writer, "", ORIGIN_NOT_EXECUTED, 0);
+    answer(writer, "", ORIGIN_UNKNOWN, 0);
     assert_string_equal((const char *)a->error.data, "MISCONF full");
     expect_error(a, "MISCONF");
     expect_error(b, "CLUSTERDOWN ");
     expect_error(c, "INDETERMINATE ");
     expect_error(d, "CLUSTERDOWN");
-    origin->refuses = false;
-    catalog_writer_update(writer, 0);
-    assert_int_equal(origin->count, 3); /* The cancelled write is never sent. */
+    assert_false(catalog_writer_has_unsent(writer)); /* The cancelled write is never sent. */
     catalog_writer_free(writer);
-    fake_origin_free(origin);
 }
 
 static int count_accepted(struct catalog_writer *writer, enum catalog_change change, size_t size)

@@ -1,6 +1,4 @@
-/* Scripts that are stored for all nodes: who writes them, and the limits. The node has no origin
- * node, so it executes its own catalog writes. catalog_writer_test.c tests those that are
- * forwarded. */
+/* Scripts that are stored for all nodes: who writes them, and the limits. */
 #include "exec/commands/eval.h"
 #include "exec_rival.h"
 
@@ -40,6 +38,7 @@ static const struct script *compile(struct fixture *f, struct bytes text)
 
 static void run_turns(struct fixture *f)
 {
+    f->box.sends_catalog_writes = true;
     for (int i = 0; i < TURNS; i++) {
         box_turn(&f->box);
         apply_catalog(f);
