@@ -205,12 +205,13 @@ SAMPLES = [
       "tests/PROMISES.md": "## README.md\n| words | tests |\n|---|---|\n"
                            "| is fast | `a/b.py` `it_is_fast` |\n",
       "tests/a/b.py": "def test_it_is_fast(r):\n"},
-     {"README.md": "* It is fast.\n* It is safe.\n", "conf/guide/a.md": "It is fast.\n",
+     {"README.md": "* It is fast.\n* It is safe.\n",
+      "src/ARCHITECTURE.md": "* **L1 It lasts.**\n\nNo law.\n",
       "tests/PROMISES.md": "## README.md\n| is fast | `a/b.py` `it_is_slow` |\n"
                            "| is small | `a/b.py` |\n## gone.md\n| is fast | `a/b.py` |\n",
       "tests/a/b.py": "def test_it_is_fast(r):\n"},
-     [("README.md", 2), ("conf/guide/a.md", 1), ("tests/PROMISES.md", 2), ("tests/PROMISES.md", 3),
-      ("tests/PROMISES.md", 5)]),
+     [("README.md", 2), ("src/ARCHITECTURE.md", 1), ("tests/PROMISES.md", 2),
+      ("tests/PROMISES.md", 3), ("tests/PROMISES.md", 5)]),
     (checks.marked_tests_name_a_difference,
      {"conf/guide/differences.md": "## Through a follower\n\n* **`ROLE` differs:** it does.\n",
       "conf/guide/shards.md": "## Differences from one shard\n\n* **Logs:** there are several.\n",

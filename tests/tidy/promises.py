@@ -1,16 +1,11 @@
-"""Compares README.md and the guides with tests/PROMISES.md, which names the tests of each of their
-paragraphs."""
+"""Compares the laws and README.md with tests/PROMISES.md, which names their tests."""
 
 import re
 
 TABLE = "tests/PROMISES.md"
-REFERENCE = "conf/guide/commands.md"  # is generated from the command table and the other guides
+# The documents with promises, and how each of their promises begins.
+PROMISES = {"README.md": "", "src/ARCHITECTURE.md": r"\* \*\*L\d"}
 ROW = re.compile(r"^\| (.+?) \| (.+) \|$")
-
-
-def is_for_users(path):
-    return path == "README.md" or (path.startswith("conf/guide/") and path.endswith(".md")
-                                   and path != REFERENCE)
 
 
 def paragraphs(text):
@@ -63,7 +58,8 @@ def new_row(text):
 
 
 def complaints_about(tree, document, table):
-    promises = paragraphs(tree.read(document)) if document in tree.paths else []
+    found = paragraphs(tree.read(document)) if document in tree.paths else []
+    promises = [(line, text) for line, text in found if re.match(PROMISES.get(document, ""), text)]
     complaints = [(document, line, f"{TABLE} needs a row below \"## {document}\": {new_row(text)}")
                   for line, text in promises
                   if not any(words in text for _, words, _ in table) and not is_caption(text)]
@@ -79,6 +75,6 @@ def complaints_about(tree, document, table):
 
 
 def promises_name_their_tests(tree):
-    tables = {path: [] for path in tree.paths if is_for_users(path)} | rows(tree.read(TABLE))
+    tables = {path: [] for path in PROMISES} | rows(tree.read(TABLE))
     return [complaint for document, table in tables.items()
             for complaint in complaints_about(tree, document, table)]

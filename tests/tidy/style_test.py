@@ -8,10 +8,10 @@ import pytest
 import checks
 from exceptions import read_exceptions, split_by_exceptions
 from options import BUILD, ROOT, built
-from promises import REFERENCE
 from tree import Tree
 
 EXCEPTIONS = "tests/tidy/exceptions.txt"
+REFERENCE = "conf/guide/commands.md"
 
 
 @pytest.fixture(scope="module")
