@@ -1,18 +1,16 @@
 /* Tests for exec/state/effects.c: the log entry with the effect of a forwarded request also has its
- * reply, and the origin node finds it there. */
+ * reply, which the shard keeps as a receipt. */
 #include "exec_box.h"
 
 #include "base/util/mem.h"
 #include "router/forward/effect.h"
-#include "router/forward/origin.h"
 
 enum { NODE = 3, INCARNATION = 4 };
 
 struct fixture {
     struct exec_box box;
     struct box_client client;
-    struct transport *transport;
-    struct origin *origin;
+    uint64_t last_number;
     struct exec_origin request_origin;
     struct report_writer report;
     uint32_t only_shard;
@@ -25,14 +23,6 @@ static int begin_with(void **state, uint32_t shards)
     f->only_shard = SHARD_ALL;
     box_init(&f->box, shards);
     box_client_init(&f->client);
-    f->transport = transport_new();
-    struct origin_options options = {.transport = f->transport,
-                                     .node = NODE,
-                                     .incarnation = INCARNATION,
-                                     .shard_count = shards,
-                                     .timeout_us = 1000000};
-    f->origin = origin_new(&options);
-    exec_set_origin(f->box.exec, f->origin);
     box_serve(&f->box);
     *state = f;
     return 0;
@@ -53,31 +43,27 @@ static int end(void **state)
     struct fixture *f = *state;
     box_client_fini(&f->box, &f->client);
     box_fini(&f->box);
-    origin_free(f->origin);
-    transport_free(f->transport);
     buf_free(&f->earlier);
     mem_free(f);
     return 0;
 }
 
-/* The origin node waits for a request, whose effect this node executes. */
-static uint64_t forward_request(struct fixture *f)
+static uint64_t next_number(struct fixture *f)
 {
-    struct bytes word = BYTES_LITERAL("any");
-    struct forward_command command = {.argv = &word, .argc = 1};
-    struct forward_request request = {.protocol = 2, .commands = &command, .command_count = 1};
-    return origin_send(f->origin, f->only_shard == SHARD_ALL ? 0 : f->only_shard, 1, &request);
+    return ++f->last_number;
 }
 
 static void set_origin(struct fixture *f, uint64_t number)
 {
     report_writer_reset(&f->report, (struct report_options){0});
-    f->request_origin = (struct exec_origin){.only_shard = f->only_shard,
-                                             .report = &f->report,
-                                             .node = NODE,
-                                             .incarnation = INCARNATION,
-                                             .number = number,
-                                             .earlier = buf_bytes(&f->earlier)};
+    f->request_origin =
+        (struct exec_origin){.only_shard = f->only_shard,
+                             .report = &f->report,
+                             .node = NODE,
+                             .incarnation = INCARNATION,
+                             .number = number,
+                             .shard = f->only_shard == SHARD_ALL ? 0 : f->only_shard,
+                             .earlier = buf_bytes(&f->earlier)};
     f->client.origin = &f->request_origin;
 }
 
@@ -97,29 +83,46 @@ static void execute(struct fixture *f, uint64_t number, const char *line)
     box_wait(&f->box, &f->client);
 }
 
-static void expect_answer(struct fixture *f, uint64_t number, const char *reply)
+/* Returns false if the shard has no receipt of the request. *out points into `receipts`. */
+static bool find_receipt(struct fixture *f, uint64_t number, struct buf *receipts,
+                         struct effect *out)
 {
-    struct origin_answer answer;
-    assert_true(origin_next_answer(f->origin, &answer));
-    assert_int_equal(answer.number, number);
-    assert_int_equal(answer.result, ORIGIN_ANSWERED);
-    assert_int_equal(answer.reply.size, strlen(reply));
-    assert_memory_equal(answer.reply.data, reply, answer.reply.size);
+    struct open_requests open = {.origin = NODE, .incarnation = INCARNATION, .bound = 1};
+    receipts_append_open(shard_receipts(f->box.shards[f->request_origin.shard]), &open, receipts);
+    struct bytes rest = buf_bytes(receipts);
+    for (struct receipt receipt; receipt_next(&rest, &receipt);) {
+        if (receipt.number == number)
+            return effect_read_receipt(&receipt, out);
+    }
+    return false;
 }
 
-static void expect_no_answer(struct fixture *f)
+/* reply NULL: the receipt has none. */
+static void expect_receipt(struct fixture *f, uint64_t number, const char *reply)
 {
-    struct origin_answer answer;
-    assert_false(origin_next_answer(f->origin, &answer));
+    struct buf receipts = {0};
+    struct effect effect = {0};
+    assert_true(find_receipt(f, number, &receipts, &effect));
+    assert_int_equal((effect.flags & EFFECT_LACKS_REPLY) != 0, reply == NULL);
+    assert_true(bytes_equal(effect.reply, bytes_of_string(reply == NULL ? "" : reply)));
+    buf_free(&receipts);
 }
 
-static void the_origin_finds_the_reply_of_a_write_in_the_log(void **state)
+static void expect_no_receipt(struct fixture *f, uint64_t number)
+{
+    struct buf receipts = {0};
+    struct effect effect;
+    assert_false(find_receipt(f, number, &receipts, &effect));
+    buf_free(&receipts);
+}
+
+static void the_reply_of_a_write_is_in_the_log(void **state)
 {
     struct fixture *f = *state;
-    uint64_t number = forward_request(f);
+    uint64_t number = next_number(f);
     execute(f, number, "INCRBY a 5");
     assert_true(f->client.request.result.is_recorded);
-    expect_answer(f, number, ":5\r\n");
+    expect_receipt(f, number, ":5\r\n");
 }
 
 /* The origin node sends a command for all shards to each of them. */
@@ -127,10 +130,10 @@ static void a_command_for_all_shards_is_in_the_log_of_its_shard(void **state)
 {
     struct fixture *f = *state;
     for (f->only_shard = 0; f->only_shard < 2; f->only_shard++) {
-        uint64_t number = forward_request(f);
+        uint64_t number = next_number(f);
         execute(f, number, "FLUSHDB");
         assert_true(f->client.request.result.is_recorded);
-        expect_answer(f, number, "+OK\r\n");
+        expect_receipt(f, number, "+OK\r\n");
     }
 }
 
@@ -140,35 +143,35 @@ static void requests_without_an_effect_are_not_in_the_log(void **state)
     static const char *const lines[] = {"GET a", "DEL missing", "SETNX a 2", "INCR a b c",
                                         "LPUSH a 1"};
     assert_string_equal(box_call(&f->box, &f->client, "SET a x"), "+OK\r\n");
-    uint64_t number = forward_request(f);
+    uint64_t number = next_number(f);
     for (size_t i = 0; i < COUNT_OF(lines); i++) {
         execute(f, number, lines[i]);
         assert_false(f->client.request.result.is_recorded);
-        expect_no_answer(f);
+        expect_no_receipt(f, number);
     }
 }
 
 static void the_entry_also_has_earlier_results(void **state)
 {
     struct fixture *f = *state;
-    uint64_t read = forward_request(f), write = forward_request(f);
+    uint64_t read = next_number(f), write = next_number(f);
     struct effect effect = {
         .origin = NODE, .incarnation = INCARNATION, .number = read, .flags = EFFECT_IS_NONE};
     effect.reply = BYTES_LITERAL("$-1\r\n");
     effect_append_row(&f->earlier, &effect);
     execute(f, write, "SET a 1");
-    expect_answer(f, read, "$-1\r\n");
-    expect_answer(f, write, "+OK\r\n");
+    expect_receipt(f, read, "$-1\r\n");
+    expect_receipt(f, write, "+OK\r\n");
 }
 
 static void transactions_have_one_reply_in_the_log(void **state)
 {
     struct fixture *f = *state;
-    uint64_t number = forward_request(f);
+    uint64_t number = next_number(f);
     set_origin(f, number);
     assert_string_equal(box_transact(&f->box, &f->client, "SET a 1\nGET a"),
                         "*2\r\n+OK\r\n$1\r\n1\r\n");
-    expect_answer(f, number, "*2\r\n+OK\r\n$1\r\n1\r\n");
+    expect_receipt(f, number, "*2\r\n+OK\r\n$1\r\n1\r\n");
 }
 
 /* Otherwise the origin node would send the request again if the answer is lost, and the subscribers
@@ -176,21 +179,22 @@ static void transactions_have_one_reply_in_the_log(void **state)
 static void messages_of_scripts_and_transactions_are_an_effect(void **state)
 {
     struct fixture *f = *state;
-    uint64_t script = forward_request(f), transaction = forward_request(f);
+    uint64_t script = next_number(f), transaction = next_number(f);
     execute(f, script, "EVAL return(redis.call('publish','channel','message')) 0");
     assert_true(f->client.request.result.is_recorded);
-    expect_answer(f, script, ":0\r\n");
+    expect_receipt(f, script, ":0\r\n");
     set_origin(f, transaction);
     assert_string_equal(box_transact(&f->box, &f->client, "GET a\nPUBLISH channel message"),
                         "*2\r\n$-1\r\n:0\r\n");
     assert_true(f->client.request.result.is_recorded);
-    expect_answer(f, transaction, "*2\r\n$-1\r\n:0\r\n");
+    expect_receipt(f, transaction, "*2\r\n$-1\r\n:0\r\n");
 }
 
 static void messages_of_own_clients_need_no_entry(void **state)
 {
     struct fixture *f = *state;
     static const char *const line = "EVAL return(redis.call('publish','channel','message')) 0";
+    f->box.sends_catalog_writes = true;
     (void)box_call(&f->box, &f->client, line); /* stores the script */
     uint64_t last = shard_last_index(f->box.shards[0]);
     assert_string_equal(box_call(&f->box, &f->client, line), ":0\r\n");
@@ -207,7 +211,7 @@ static void a_reply_that_shows_another_shard_waits_for_its_changes(void **state)
     box_client_init(&other);
     box_begin(&f->box);
     box_send(&f->box, &other, "SET {a} 1"); /* {a} is in shard 1, {b} in shard 0 */
-    uint64_t number = forward_request(f);
+    uint64_t number = next_number(f);
     set_origin(f, number);
     box_exec(&f->box, &f->client, "SET {b} 1\nDBSIZE");
     box_end(&f->box);
@@ -215,7 +219,7 @@ static void a_reply_that_shows_another_shard_waits_for_its_changes(void **state)
     box_wait(&f->box, &f->client);
     assert_string_equal(box_reply(&f->client), "*2\r\n+OK\r\n:2\r\n");
     assert_true(f->client.request.result.is_recorded);
-    expect_answer(f, number, "*2\r\n+OK\r\n:2\r\n");
+    expect_receipt(f, number, "*2\r\n+OK\r\n:2\r\n");
     box_wait(&f->box, &other);
     box_client_fini(&f->box, &other);
 }
@@ -228,9 +232,9 @@ static void a_reply_that_exceeds_the_entry_is_left_out(void **state)
     box_set_big(&f->box, &f->client, "a", 1 << 20);
     f->box.limits.entry_size_max = 1 << 20;
     exec_set_limits(f->box.exec, f->box.limits);
-    execute(f, forward_request(f), "GETDEL a");
+    execute(f, next_number(f), "GETDEL a");
     assert_true(f->client.request.result.is_recorded);
-    expect_no_answer(f);
+    expect_receipt(f, f->last_number, NULL);
 }
 
 /* While a helper thread executes a long command, the event loop must not use the object cache of
@@ -245,7 +249,7 @@ static void a_scan_can_end_during_a_long_command(void **state)
     (void)box_call(&f->box, &other, "ZADD a 1 x 2 y 3 z");
     f->box.holds_readers = true;
     box_begin(&f->box);
-    set_origin(f, forward_request(f));
+    set_origin(f, next_number(f));
     box_send(&f->box, &f->client, "SCAN 0");
     box_send(&f->box, &other, "COPY a b");
     box_end(&f->box);
@@ -267,7 +271,7 @@ static void a_scan_can_end_during_a_long_command(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(the_origin_finds_the_reply_of_a_write_in_the_log),
+        TEST(the_reply_of_a_write_is_in_the_log),
         cmocka_unit_test_setup_teardown(a_command_for_all_shards_is_in_the_log_of_its_shard,
                                         begin_with_two_shards, end),
         TEST(requests_without_an_effect_are_not_in_the_log),
