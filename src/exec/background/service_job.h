@@ -13,15 +13,19 @@ struct service_job;
 
 struct service_job_kind {
     const struct service *service;
-    /* Is called in each turn, and again after an operation that was complete at once. Returns the
-     * result of service_job_query or service_job_order, or NULL if no operation is due. */
+    /* Is called in each turn while the job is due, and again after an operation that was complete
+     * at once. Returns the result of service_job_query or service_job_order, or NULL if no
+     * operation is due. */
     struct request *(*begin_step)(struct service_job *job, struct exec *exec);
     /* Frees the struct that contains the job. */
     void (*free)(struct service_job *job);
 };
 
-/* The service embeds this struct in the state of its job. Only exec uses the fields. */
+/* The service embeds this struct in the state of its job. */
 struct service_job {
+    /* The service may set this: an idle job is not due before this time since boot. Only exec uses
+     * the other fields. */
+    uint64_t due_us;
     const struct service_job_kind *kind;
     struct service_job *next;
     enum { SERVICE_JOB_IDLE, SERVICE_JOB_RUNNING, SERVICE_JOB_GATED } state;

@@ -38,9 +38,12 @@ static struct request *begin_step(struct service_job *job, struct exec *exec)
     if (result == SERVICE_JOB_ANSWERED && driver->sources.count == 0)
         queue_directory_decode_page(answer, &driver->sources);
     bool has_next = driver->next < driver->sources.count;
-    if (result == SERVICE_JOB_PENDING || (!has_next && exec->now.boot_us < driver->due_us) ||
-        is_paused || !leader_may_change_shard(es))
+    if (result == SERVICE_JOB_PENDING || is_paused || !leader_may_change_shard(es))
         return NULL;
+    if (!has_next && exec->now.boot_us < driver->due_us) {
+        job->due_us = driver->due_us;
+        return NULL;
+    }
     if (has_next) {
         const uint8_t count = (uint8_t)driver->sources.count;
         return service_job_order(job, exec, &move_tasks_step_order,

@@ -29,7 +29,6 @@ struct round {
 struct queue_sampler {
     struct service_job job;
     const struct exec *exec;
-    uint64_t due_us; /* of the next step, in microseconds since boot */
     struct round shown, growing;
     struct queue_directory_page page; /* no names: the job lists those above `last` */
     int next;                         /* the queue in the page that the job reads */
@@ -59,7 +58,7 @@ static void end_round(struct queue_sampler *sampler, uint64_t due_us)
     sampler->growing = (struct round){0};
     sampler->next = sampler->page.count = 0;
     sampler->last = (struct sqs_name){0};
-    sampler->due_us = due_us;
+    sampler->job.due_us = due_us;
 }
 
 /* After a failure, no queues are shown instead of outdated ones. */
@@ -86,7 +85,7 @@ static void use_depths(struct queue_sampler *sampler, const struct bytes *answer
         round->queues[round->count++] = queue;
     sampler->last = queue.name;
     if (sampler->next % BURST_QUEUES == 0)
-        sampler->due_us = now_us + BURST_PAUSE_US;
+        sampler->job.due_us = now_us + BURST_PAUSE_US;
     if (sampler->next == sampler->page.count)
         sampler->next = sampler->page.count = 0;
     if (round->count == SAMPLED_QUEUES_MAX)
@@ -107,7 +106,7 @@ static struct request *begin_step(struct service_job *job, struct exec *exec)
         use_names(sampler, result == SERVICE_JOB_ANSWERED ? &answer : NULL, now_us);
     else if (result != SERVICE_JOB_NONE)
         use_depths(sampler, result == SERVICE_JOB_ANSWERED ? &answer : NULL, now_us);
-    if (now_us < sampler->due_us || (exec_leads(es) && !leader_may_change_shard(es)))
+    if (now_us < sampler->job.due_us || (exec_leads(es) && !leader_may_change_shard(es)))
         return NULL;
     if (!exec_leads(es) ||
         (es->cache->databases[KEYSPACE_QUEUES]->keys == 0 && sampler->shown.count == 0)) {
