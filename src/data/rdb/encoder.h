@@ -9,7 +9,7 @@ struct rdb_encoder {
     /* Appends what precedes the elements, and returns the format. */
     uint8_t (*begin)(struct rdb_writer *writer, struct buf *out);
     void (*put_elements)(struct rdb_writer *writer, struct buf *out);
-    /* Returns false if the row is damaged. */
+    /* Returns false if the row is damaged. NULL if the type has no element rows. */
     bool (*put_row)(struct rdb_writer *writer, struct bytes element, struct bytes row,
                     struct buf *out);
     /* NULL: nothing follows. If it sets writer->from, put_row and `end` are called again. */

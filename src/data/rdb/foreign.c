@@ -1,6 +1,5 @@
 #include "data/rdb/foreign.h"
 
-enum { MODULE_END, MODULE_SIGNED, MODULE_UNSIGNED, MODULE_FLOAT, MODULE_DOUBLE, MODULE_STRING };
 enum { ARRAY_STRING, ARRAY_INTEGER, ARRAY_DOUBLE, ARRAY_SHORT_STRING };
 
 bool rdb_begin_module(struct rdb_foreign *foreign, struct bytes *rest)

@@ -8,6 +8,9 @@
 
 #include "data/rdb/reader.h"
 
+/* The kinds of the data of a module. */
+enum { MODULE_END, MODULE_SIGNED, MODULE_UNSIGNED, MODULE_FLOAT, MODULE_DOUBLE, MODULE_STRING };
+
 struct rdb_foreign {
     bool is_array;
     uint64_t left; /* elements of an array */

@@ -104,7 +104,7 @@ void value_encode(const struct value *value, struct buf *out)
 
 static struct value *decode_head(const struct type *type, uint64_t object_id, struct bytes bytes)
 {
-    if (bytes.size < COUNT_SIZE)
+    if (type->create_head == NULL || bytes.size < COUNT_SIZE)
         return NULL;
     struct value *value = type->create_head(get_le32(bytes.data));
     value_set_object_id(value, object_id);

@@ -181,6 +181,9 @@ struct type {
     /* Returns NULL if the bytes were not made by encode_inline (L11). */
     struct value *(*decode_inline)(struct bytes bytes, const struct type_env *env);
 
+    /* A type whose values always fit into VALUE_INLINE_MAX bytes has no element rows. All its
+     * functions from here to `expire` may be NULL. */
+
     /* The K row of a value with element rows contains the object id, the count, and a last part
      * that the type defines. encode_head appends this last part, and decode_head reads it. Both are
      * NULL if the type has no such part. create_head creates a value with VALUE_FORM_HEAD and this

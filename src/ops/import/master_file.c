@@ -8,6 +8,7 @@
 #include "base/util/number.h"
 #include "data/rdb/file.h"
 #include "data/rdb/value.h"
+#include "data/registry/types.h"
 #include "ops/import/words.h"
 #include "router/slots/slot_map.h"
 
@@ -69,7 +70,7 @@ static void add_piece(struct load *load, const struct rdb_item *item)
     else if (item->value == NULL)
         add_item(load, shard, UPSTREAM_COMMAND, database,
                  ARGUMENTS(WORD("APPEND"), key, item->text));
-    else if (item->value->count > 0 || item->value->type == TYPE_STREAM)
+    else if (!value_must_be_deleted(item->value))
         add_item(load, shard, UPSTREAM_PIECE, database, ARGUMENTS(WORD("loading"), key, payload));
     load->key_count += item->is_first;
     load->piece_count = item->is_first ? 1 : load->piece_count + 1;

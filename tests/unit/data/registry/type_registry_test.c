@@ -36,14 +36,19 @@ static void each_type_has_all_required_functions_and_its_own_name(void **state)
         assert_true(type->memory && type->copy && type->encoding && type->digest && type->check);
         assert_true(type->inline_size && type->decode_inline);
         bool is_always_paged = type->paged != NULL && type->begin_load == NULL;
-        assert_true(is_always_paged || (type->encode_inline && type->emit && type->begin_load &&
-                                        type->load_row && type->finish_load));
+        bool has_rows = type->create_head != NULL;
+        assert_true(is_always_paged || type->encode_inline);
+        assert_true(is_always_paged || !has_rows ||
+                    (type->emit && type->begin_load && type->load_row && type->finish_load));
         assert_int_equal(type->encode_head == NULL, type->decode_head == NULL);
         assert_int_equal(type->due_ms == NULL, type->expire == NULL);
-        struct value *empty = type->create(&env), *head = type->create_head(7);
+        struct value *empty = type->create(&env);
         assert_true(empty->type == number && empty->count == 0 && empty->form != VALUE_FORM_HEAD);
-        assert_true(head->type == number && head->count == 7 && head->form == VALUE_FORM_HEAD);
         value_free(empty);
+        if (!has_rows)
+            continue;
+        struct value *head = type->create_head(7);
+        assert_true(head->type == number && head->count == 7 && head->form == VALUE_FORM_HEAD);
         value_free(head);
     }
 }
