@@ -140,7 +140,8 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
         return run_on_fiber(es, request);
     }
     counters_add_call(exec, request, &c);
-    exec->counters.changes += c.changes;
+    if (c.changes > 0 && (request->command->runs & RUN_CHANGES_CATALOG) == 0)
+        exec->counters.changes += c.changes;
     if (c.block.is_blocked)
         return wait_for_key_change(es, request, &c);
     if (call_awaits_pages(&c))

@@ -354,7 +354,8 @@ void command_stats_record_refusal(struct session *session)
 void command_stats_count_failure(struct session *session, struct command_stats *entry,
                                  struct bytes reply, bool is_error_counted)
 {
-    if (find_report(session) != NULL)
+    /* The error of a proxy or an internal client is counted where a client receives it. */
+    if (session->front_end->has_remote_clients)
         return;
     if (!is_error_counted)
         stats_count_error(session->sessions->stats, resp_error_text(reply));
