@@ -7,7 +7,7 @@
 #include "base/util/mem.h"
 #include "base/util/number.h"
 
-enum { IDENTITY_FORMAT = 5, HEX_SIZE = 16 };
+enum { HEX_SIZE = 16 };
 
 #define HEADER_ANY BYTES_LITERAL("quoin-id ")
 

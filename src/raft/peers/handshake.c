@@ -116,11 +116,17 @@ static bool has_newer_link(const struct peers *peers, const struct peer *peer,
            hello->dial <= channel->dialled;
 }
 
+static enum hello_verdict verdict_of_invalid(struct bytes greeting)
+{
+    return hello_has_other_protocol(greeting) ? HELLO_PROTOCOL_DIFFERS : HELLO_INVALID;
+}
+
 static void on_hello(struct peers *peers, struct link *link, struct bytes payload)
 {
     struct hello hello;
     bool is_valid = hello_decode(payload, &hello) && hello.from_node != peers->self.node;
-    enum hello_verdict verdict = is_valid ? hello_check(&hello, &peers->self) : HELLO_INVALID;
+    enum hello_verdict verdict =
+        is_valid ? hello_check(&hello, &peers->self) : verdict_of_invalid(payload);
     const struct peer *peer = is_valid ? peers_find(peers, hello.from_node) : NULL;
     if (peer != NULL && has_newer_link(peers, peer, &hello))
         verdict = HELLO_STALE;
@@ -199,7 +205,8 @@ static void on_challenge(struct peers *peers, struct link *link, struct bytes pa
     struct hello hello;
     bool is_valid = hello_decode(payload, &hello) && hello.from_node == link->node &&
                     hello.channel == link->channel && hello.dial == link->dial;
-    enum hello_verdict verdict = is_valid ? hello_check(&hello, &peers->self) : HELLO_INVALID;
+    enum hello_verdict verdict =
+        is_valid ? hello_check(&hello, &peers->self) : verdict_of_invalid(payload);
     if (verdict != HELLO_WELCOME) {
         refuse_greeting(peers, link, &hello, verdict);
         return;

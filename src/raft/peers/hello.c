@@ -4,6 +4,7 @@
 #include "raft/peers/hello.h"
 
 #include "base/codec/fields.h"
+#include "base/util/endian.h"
 
 #define HELLO_MAGIC "QUOINPER"
 
@@ -27,6 +28,13 @@ void hello_append(struct buf *out, const struct hello *hello)
     put_u64(out, hello->dial);
     buf_append(out, bytes_of(hello->nonce, HELLO_NONCE_SIZE));
     ASSERT(out->size - before == HELLO_SIZE);
+}
+
+bool hello_has_other_protocol(struct bytes in)
+{
+    return in.size >= MAGIC_SIZE + sizeof(uint16_t) &&
+           bytes_start_with(in, BYTES_LITERAL(HELLO_MAGIC)) &&
+           get_le16(in.data + MAGIC_SIZE) != HELLO_PROTOCOL;
 }
 
 bool hello_decode(struct bytes in, struct hello *out)

@@ -33,6 +33,9 @@ struct hello {
 
 void hello_append(struct buf *out, const struct hello *hello);
 MUST_USE bool hello_decode(struct bytes in, struct hello *out);
+/* Returns whether the bytes begin like a greeting of another protocol, whose other fields may have
+ * another layout. */
+bool hello_has_other_protocol(struct bytes in);
 
 /* The result of a handshake. The numbers are part of the format (REFUSE, VERDICT). */
 enum hello_verdict {

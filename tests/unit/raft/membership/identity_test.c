@@ -8,10 +8,16 @@
 #include <cmocka.h>
 
 #include "base/util/hash.h"
+#include "fsm/store/meta.h"
+#include "ops/archive/format.h"
 #include "raft/membership/identity.h"
+#include "raft/wal/format.h"
 #include "sim_disk.h"
 
-#define HEAD "quoin-id 5\nrequired 0000000000000004\nused 0000000000000004\n"
+_Static_assert(IDENTITY_FORMAT == 6 && WAL_FORMAT == 2 && STORE_FORMAT == 10 && ARCHIVE_FORMAT == 1,
+               "a new format of a file also raises IDENTITY_FORMAT");
+
+#define HEAD "quoin-id 6\nrequired 0000000000000004\nused 0000000000000004\n"
 
 static struct identity some_identity(void)
 {
@@ -108,10 +114,10 @@ static void expect_error(struct bytes text, enum identity_err err, const char *e
 static void another_format_is_distinguished_from_damage(void **state)
 {
     (void)state;
-    expect_error(BYTES_LITERAL("quoin-id 6\nanything"), IDENTITY_OTHER_VERSION,
-                 "/d/quoin.id: format 6 is newer than format 5 of this program. Use a newer");
-    expect_error(BYTES_LITERAL("quoin-id 4\nanything"), IDENTITY_OTHER_VERSION,
-                 "/d/quoin.id: format 4 is older than format 5 of this program. Use the release");
+    expect_error(BYTES_LITERAL("quoin-id 7\nanything"), IDENTITY_OTHER_VERSION,
+                 "/d/quoin.id: format 7 is newer than format 6 of this program. Use a newer");
+    expect_error(BYTES_LITERAL("quoin-id 5\nanything"), IDENTITY_OTHER_VERSION,
+                 "/d/quoin.id: format 5 is older than format 6 of this program. Use the release");
     expect_error(BYTES_LITERAL("quoin-ix 4\n"), IDENTITY_DAMAGED, "/d/quoin.id: damaged");
 }
 

@@ -536,6 +536,8 @@ static void a_greeting_decodes_to_what_was_encoded(void **state)
     assert_int_equal(back.dial, 1);
     assert_true(back.versions.required == VERSION_OLDEST && back.versions.newest == VERSION_NEWEST);
     assert_false(hello_decode(bytes_of(bytes.data, bytes.size - 1), &back));
+    assert_true(hello_has_other_protocol(BYTES_LITERAL("QUOINPER\xff\xff and another layout")));
+    assert_false(hello_has_other_protocol(BYTES_LITERAL("GET / HTTP/1.1\r\n")));
     buf_append_u8(&bytes, 0);
     assert_false(hello_decode(buf_bytes(&bytes), &back));
     bytes.size--;
