@@ -60,7 +60,10 @@ static const char *read_policy(const struct sqs_json *object, struct redrive_pol
     if (!sqs_parse_arn(sqs_json_text(arn), &target))
         return "Invalid value for deadLetterTargetArn.";
     policy->target = sqs_copy_name(target);
-    return read_receive_count(count->text, &policy->receive_count_max, reason);
+    struct bytes text = count->kind == JSON_ARRAY    ? BYTES_LITERAL("[...]")
+                        : count->kind == JSON_OBJECT ? BYTES_LITERAL("{...}")
+                                                     : count->text;
+    return read_receive_count(text, &policy->receive_count_max, reason);
 }
 
 bool redrive_parse_policy(struct bytes text, struct redrive_policy *policy,
