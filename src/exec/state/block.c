@@ -182,16 +182,19 @@ bool block_has_token(const struct exec_shard *es, const struct request *request)
 void block_join_keys(struct exec_shard *es, struct waiter *waiter, const struct call *c)
 {
     ASSERT(c->block.awaited_type != TYPE_NONE);
+    /* The action of a service may have run as a transaction, whose call has no keyspace. */
+    int database = command_is_service(c->command) ? c->command->service->keyspace
+                                                  : c->shard.keyspace->database;
     struct command_key_list list;
     command_key_list_init(&list, c->command, c->argv, c->argc);
     for (int i = 0; i < list.count; i++) {
-        struct awaited awaited = {
-            .database = command_keyspace(c->command, c->shard.keyspace->database),
-            .key = c->argv[list.keys[i].position],
-            .type = c->block.awaited_type,
-            .is_shared = c->block.awaited_type != TYPE_STREAM || c->block.awaits_group,
-            .group = c->block.awaited_group,
-            .is_claim = c->block.awaits_claims};
+        struct awaited awaited = {.database = database,
+                                  .key = c->argv[list.keys[i].position],
+                                  .type = c->block.awaited_type,
+                                  .is_shared =
+                                      c->block.awaited_type != TYPE_STREAM || c->block.awaits_group,
+                                  .group = c->block.awaited_group,
+                                  .is_claim = c->block.awaits_claims};
         if ((list.keys[i].flags & KEY_INSERT) == 0)
             waiters_add(es->waiters, waiter, &awaited);
     }
