@@ -297,11 +297,13 @@ def test_a_pause_can_be_ended_while_the_disk_is_full():
              ("SET k v", E("MISCONF …")))
 
 
-def test_the_catalog_writes_of_a_single_node_count_as_no_keys_and_no_errors():
+def test_catalog_writes_count_as_no_keys_and_their_errors_count_once():
     with Server() as server, server.client() as client:
         asks(client, (["EVAL", "return 1", 0], 1), ("SCRIPT FLUSH", "OK"), ("ACL SETUSER u", "OK"))
-        same(server.info()["keys_changed"], "0")
-        ask(client, "CONFIG SET disk-reserve 1000000gb", "OK")
+        same(server.total("keys_changed"), 0)
+        for node in server.nodes:
+            with node.client() as operator:
+                ask(operator, "CONFIG SET disk-reserve 1000000gb", "OK")
         wait_for(lambda: client("SCRIPT", "LOAD", f"return {time.monotonic()}")
                  .startswith(b"MISCONF"), what="refused writes")
         same(server.info()["total_error_replies"], "1")
