@@ -143,6 +143,12 @@ def test_a_test_in_namespaces_can_pass_fail_and_be_skipped():
     assert "the reason of the skip" in done.stdout and "the wrong value" in done.stdout
 
 
+@pytest.mark.full
+def test_the_soak_finds_the_tests_of_this_tree():
+    done = subprocess.run([f"{ROOT}/tests/soak", "--minutes=0"], capture_output=True, text=True)
+    assert re.search(r"to draw from: \d+ plain", done.stdout), done.stdout + done.stderr
+
+
 def test_the_soak_continues_after_a_failure_and_prints_the_command_that_repeats_it(tree):
     with start(tree, "faults/a_test.py", """
 def test_fails(): assert not (OPTIONS.soak and OPTIONS.seed > 1)
