@@ -381,6 +381,10 @@ def test_the_first_connection_after_a_start_needs_the_stored_password():
             with server.client() as r:
                 r("AUTH", f"pw{number - 1}")
                 set_user(r, "default", "resetpass", f">pw{number}")
+                if server.companions:
+                    # A follower may reply before its own log has the entry. It would then start
+                    # like a node that has missed the change, which answers PING.
+                    asks(r, ("SET later 1", "OK"), ("WAIT 2 0", 2))
             end()
             with connect_at_once(server) as first:
                 asks(first, ("PING", NO_LOGIN), (f"AUTH pw{number - 1}", WRONG),
