@@ -135,7 +135,8 @@ def test_each_family_of_commands_gives_the_same_data():
         server = stack.enter_context(Server())
         consumer = Consumer(server, start_targets(stack))
         names = [family.name for family in differential.FAMILIES] + ["streams"] * 2
-        for seed, name in enumerate(names * ROUNDS):
+        rounds = min(ROUNDS, 10) if OPTIONS.several_shards else ROUNDS
+        for seed, name in enumerate(names * rounds):
             server.client()("FLUSHALL")
             run_case(server, consumer, seed, [name], OTHER_MAKERS)
         expected = b"SETRANGE RENAME LPOP LINSERT LREM SREM ZADD HSET XTRIM XCLAIM RESTORE FUNCTION"

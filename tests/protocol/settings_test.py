@@ -304,6 +304,7 @@ def test_catalog_writes_count_as_no_keys_and_their_errors_count_once():
         for node in server.nodes:
             with node.client() as operator:
                 ask(operator, "CONFIG SET disk-reserve 1000000gb", "OK")
+        ask(client, "CONFIG RESETSTAT", "OK")  # The transfers of a start may have been refused.
         wait_for(lambda: client("SCRIPT", "LOAD", f"return {time.monotonic()}")
                  .startswith(b"MISCONF"), what="refused writes")
         same(server.info()["total_error_replies"], "1")

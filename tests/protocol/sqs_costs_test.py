@@ -15,6 +15,7 @@ from work import settle, steps
 pytestmark = [pytest.mark.quoin_only, pytest.mark.modes(follower="soak")]
 
 MESSAGES, GROUPS = (1_000_000, 100_000) if OPTIONS.soak else (10_000, 5_000)
+FORWARDED_MAX = 200_000  # Three counting servers need too long for a million messages.
 ROUNDS, SECONDS = 20, 1.5
 GROWTH_MAX = 2.5  # of the steps; the trees of a million rows have four levels instead of two
 
@@ -61,6 +62,7 @@ def create_in_first_shard(client, fifo, attributes):
 
 
 def compare_sizes(server, large, fifo, members, receives, **attributes):
+    large = min(large, FORWARDED_MAX) if server.companions else large
     with server.client(protocol=3, timeout=PATIENCE) as client, server.leader.client() as counter:
         found = []
         for count in (100, large):

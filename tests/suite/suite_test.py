@@ -146,7 +146,7 @@ def test_a_test_in_namespaces_can_pass_fail_and_be_skipped():
 @pytest.mark.full
 def test_the_soak_finds_the_tests_of_this_tree():
     done = subprocess.run([f"{ROOT}/tests/soak", "--minutes=0"], capture_output=True, text=True)
-    assert re.search(r"to draw from: \d+ plain", done.stdout), done.stdout + done.stderr
+    assert re.search(r"to draw from: [1-9]\d* plain", done.stdout), done.stdout + done.stderr
 
 
 def test_the_soak_continues_after_a_failure_and_prints_the_command_that_repeats_it(tree):

@@ -37,6 +37,7 @@ static void each_type_has_all_required_functions_and_its_own_name(void **state)
         assert_true(type->inline_size && type->decode_inline);
         bool is_always_paged = type->paged != NULL && type->begin_load == NULL;
         bool has_rows = type->create_head != NULL;
+        assert_true(has_rows || !(type->emit || type->begin_load || type->paged));
         assert_true(is_always_paged || type->encode_inline);
         assert_true(is_always_paged || !has_rows ||
                     (type->emit && type->begin_load && type->load_row && type->finish_load));
