@@ -105,11 +105,12 @@ struct config {
     struct config_list bind; /* if an address begins with '-', this machine need not have it */
     int64_t port;            /* 0: no TCP */
     int64_t tcp_backlog;
-    int64_t io_threads;     /* 1: the event loop reads and writes the connections of clients */
-    char *unixsocket;       /* "": none */
-    int64_t unixsocketperm; /* 0: the umask decides */
-    int64_t timeout;        /* seconds until an idle client is disconnected; 0: never */
-    int64_t tcp_keepalive;  /* seconds between keepalive probes; 0: off */
+    int64_t io_threads;      /* 1: the event loop reads and writes the connections of clients */
+    char *unixsocket;        /* "": none */
+    int64_t unixsocketperm;  /* 0: the umask decides */
+    int64_t timeout;         /* seconds until an idle client is disconnected; 0: never */
+    int64_t login_timeout_s; /* until a client without a login is disconnected; 0: never */
+    int64_t tcp_keepalive;   /* seconds between keepalive probes; 0: off */
     bool protected_mode;
     char *requirepass;        /* "": none */
     char *aclfile;            /* "": none */

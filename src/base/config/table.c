@@ -252,6 +252,8 @@ static const struct config_directive table[] = {
           "permissions of the Unix socket, octal"),
     INT("timeout", NODE, timeout, 0, INT_MAX, "0",
         "seconds until an idle client is disconnected; 0: never"),
+    INT("login-timeout", NODE, login_timeout_s, 0, INT_MAX, "10",
+        "seconds in which a client must log in, if it needs a password; 0: no limit"),
     INT("tcp-keepalive", NODE, tcp_keepalive, 0, INT_MAX, "300",
         "seconds between keepalive probes; 0: none"),
     BOOL("protected-mode", NODE, protected_mode, "yes",

@@ -11,6 +11,8 @@ enum {
     WRITE_MAX = 1024 * 1024, /* bytes that are written for one event */
     JOINED_MAX = 16 * 1024,  /* A body up to this size is written together with its head. */
     TEXT_MAX = 1024,
+    UNSCREENED_MAX = 4096, /* bytes of an incomplete body; see http_screen_fn */
+    SLOW_BODY_US = 1000 * 1000,
 };
 
 enum state { HANDSHAKE, IDLE, READING, HANDLING, WRITING, DRAINING, CLOSED };
@@ -29,8 +31,9 @@ struct http_connection {
     void (*notify_hangup)(void *state); /* may be NULL */
     void *hangup_state;
     void *owner_state;
-    size_t memory; /* its part of counters.memory */
-    bool is_last;  /* No request follows the one that is being handled. */
+    size_t memory;    /* its part of counters.memory */
+    bool is_screened; /* The present request may send its body. */
+    bool is_last;     /* No request follows the one that is being handled. */
 };
 
 /* ---- buffers ---- */
@@ -215,6 +218,7 @@ static void send_response(struct http_connection *connection, struct http_respon
     connection->body = *body;
     *body = (struct buf){0};
     http_parser_reset(connection->parser);
+    connection->is_screened = false;
     begin_writing(connection, after);
 }
 
@@ -228,8 +232,9 @@ void http_respond(struct http_connection *connection, struct http_response respo
         close_connection(connection);
         return;
     }
-    bool keeps_alive = http_parser_request(connection->parser)->keeps_alive && !connection->is_last;
-    enum state last = connection->input.size > 0 ? DRAINING : CLOSED;
+    const struct http_request *request = http_parser_request(connection->parser);
+    bool keeps_alive = request->keeps_alive && !connection->is_last;
+    enum state last = connection->input.size > 0 || request->lacks_body ? DRAINING : CLOSED;
     send_response(connection, response, body, keeps_alive ? IDLE : last);
 }
 
@@ -273,6 +278,47 @@ static void call_handler(struct http_connection *connection)
         watch(connection, NET_HANGUP);
 }
 
+static struct http_connection *connection_at(struct list *link)
+{
+    return CONTAINER_OF(link, struct http_connection, link);
+}
+
+static void refuse_slow_request(struct http_connection *connection)
+{
+    connection->connections->counters.dropped++;
+    refuse_request(connection, 408, "The client has sent its request too slowly.");
+}
+
+/* Clients that never complete their bodies must not keep the memory from others. Refuses the
+ * oldest of them until the body of `needy` fits, and returns whether it does. */
+static bool reclaim_memory(struct http_connection *needy)
+{
+    struct http_connections *connections = needy->connections;
+    uint64_t late_us = connections->now_us + connections->limits.request_us - SLOW_BODY_US;
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &connections->open) {
+        struct http_connection *other = connection_at(at);
+        if (other == needy || other->state != READING || other->memory <= UNSCREENED_MAX ||
+            other->deadline_us > late_us)
+            continue;
+        refuse_slow_request(other);
+        if (count_memory(needy))
+            return true;
+    }
+    return false;
+}
+
+static bool may_receive_body(struct http_connection *connection)
+{
+    const struct http_connections *connections = connection->connections;
+    if (connection->is_screened || connections->screen == NULL ||
+        http_parser_body_size(connection->parser) <= UNSCREENED_MAX)
+        return true;
+    connection->is_screened =
+        connections->screen(connections->owner_context, http_parser_head(connection->parser));
+    return connection->is_screened;
+}
+
 static void parse_input(struct http_connection *connection)
 {
     size_t consumed;
@@ -281,7 +327,11 @@ static void parse_input(struct http_connection *connection)
     buf_consume(&connection->input, consumed);
     if (connection->input.size == 0)
         return_spare(&connection->input, &connection->connections->spare_input);
-    if (!count_memory(connection)) {
+    if (parsed == HTTP_PARSED_PART && !may_receive_body(connection)) {
+        http_parser_skip_body(connection->parser);
+        parsed = HTTP_PARSED_REQUEST;
+    }
+    if (!count_memory(connection) && !reclaim_memory(connection)) {
         connection->connections->counters.dropped++;
         refuse_request(connection, 503, "Too many large requests are under way. Try again.");
         return;
@@ -331,7 +381,7 @@ static void read_request(struct http_connection *connection)
 static void discard_input(struct http_connection *connection)
 {
     enum conn_err err = read_input(connection);
-    buf_clear(&connection->input);
+    return_spare(&connection->input, &connection->connections->spare_input);
     if (err == CONN_ENDED || err == CONN_BROKEN)
         close_connection(connection);
     else
@@ -454,11 +504,6 @@ void http_close(struct http_connection *connection)
 
 /* ---- all connections ---- */
 
-static struct http_connection *connection_at(struct list *link)
-{
-    return CONTAINER_OF(link, struct http_connection, link);
-}
-
 /* Closes the oldest connection of the larger group: those that wait for input, or those that write.
  * So idle clients cannot cut off a response, and clients that do not read cannot make each new
  * connection replace the one before it. */
@@ -512,14 +557,12 @@ void http_connections_add(struct http_connections *connections, int fd)
 
 static void close_overdue(struct http_connection *connection)
 {
-    if (connection->state == IDLE || connection->state == DRAINING) {
+    if (connection->state == IDLE || connection->state == DRAINING)
         close_connection(connection);
-    } else if (connection->state == READING) {
-        connection->connections->counters.dropped++;
-        refuse_request(connection, 408, "The client has sent its request too slowly.");
-    } else {
+    else if (connection->state == READING)
+        refuse_slow_request(connection);
+    else
         drop_connection(connection);
-    }
 }
 
 void http_connections_close_overdue(struct http_connections *connections)

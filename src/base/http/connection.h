@@ -22,6 +22,11 @@ struct tls;
 typedef void http_handler_fn(void *context, struct http_connection *connection,
                              const struct http_request *request);
 
+/* Returns whether the head of a request has credentials that may be valid. It is called before the
+ * server keeps more than a few kilobytes of an incomplete body. If not, the handler gets the
+ * request at once, with lacks_body, and must refuse it. */
+typedef bool http_screen_fn(void *context, const struct http_request *head);
+
 struct http_limits {
     size_t connections_max;
     size_t body_max; /* of a request, in bytes */
@@ -29,9 +34,10 @@ struct http_limits {
         request_us; /* from the first byte of a request to its last; for HANDSHAKE and DRAINING */
     uint64_t write_us; /* without any progress of a response */
     uint64_t idle_us;  /* before and between requests */
-    /* For the bodies of all requests and responses together, in bytes; 0: no limit. At the limit, a
-     * large request gets status 503, and a large response that does not fit into its socket ends
-     * the connection. */
+    /* For the bodies of all requests and responses together, in bytes; 0: no limit. At the limit,
+     * large requests that have been incomplete for a second get status 408. If this frees too
+     * little, a large request gets status 503, and a large response that does not fit into its
+     * socket ends the connection. */
     size_t memory_max;
 };
 
@@ -90,7 +96,8 @@ struct http_connections {
     http_handler_fn *handle;
     void *context;
     struct http_owner owner;
-    void *owner_context;
+    http_screen_fn *screen;
+    void *owner_context; /* also of `screen` */
     struct http_date date;
     /* Empty buffers that a connection borrows while it reads or writes. So a connection that waits
      * has none, and a small request allocates none. */

@@ -408,6 +408,22 @@ const struct http_fault *http_parser_fault(const struct http_parser *parser)
     return &parser->now.fault;
 }
 
+const struct http_request *http_parser_head(const struct http_parser *parser)
+{
+    return parser->now.phase == PHASE_BODY ? &parser->now.request : NULL;
+}
+
+void http_parser_skip_body(struct http_parser *parser)
+{
+    struct progress *now = &parser->now;
+    ASSERT(now->phase == PHASE_BODY);
+    now->phase = PHASE_COMPLETE;
+    buf_free(&now->body);
+    now->request.body = BYTES_LITERAL("");
+    now->request.lacks_body = true;
+    now->request.keeps_alive = false;
+}
+
 bool http_parser_has_begun(const struct http_parser *parser)
 {
     return parser->now.has_begun;

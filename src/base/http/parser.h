@@ -40,6 +40,13 @@ MUST_USE enum http_parsed http_parse(struct http_parser *parser, struct bytes in
 const struct http_request *http_parser_request(const struct http_parser *parser);
 const struct http_fault *http_parser_fault(const struct http_parser *parser);
 
+/* Returns the request while its body is incomplete, and otherwise NULL. */
+const struct http_request *http_parser_head(const struct http_parser *parser);
+
+/* Ends the request before the end of its body, which is freed. Nothing more can be parsed.
+ * REQUIRES: http_parser_head is not NULL. */
+void http_parser_skip_body(struct http_parser *parser);
+
 /* Returns whether a request has begun. Empty lines before a request do not count. */
 bool http_parser_has_begun(const struct http_parser *parser);
 

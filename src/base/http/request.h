@@ -26,6 +26,7 @@ struct http_request {
     const struct http_header *headers;
     size_t header_count;
     struct bytes body; /* without the framing of chunks */
+    bool lacks_body;   /* The body was not received; see http_screen_fn. */
     bool keeps_alive;  /* The client may send another request on this connection. */
 };
 

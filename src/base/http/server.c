@@ -63,6 +63,7 @@ struct http_server *http_server_new(const struct http_options *options)
                                                     .handle = route_request,
                                                     .context = server,
                                                     .owner = options->owner,
+                                                    .screen = options->screen,
                                                     .owner_context = options->context};
     list_init(&server->connections.open);
     list_init(&server->connections.closed);

@@ -22,8 +22,9 @@ struct http_route {
 struct http_options { /* all pointers are borrowed */
     const struct http_route *routes;
     struct http_owner owner;
-    void *context;       /* of the handlers and of `owner` */
-    const char *headers; /* lines for every response, each with CR LF */
+    http_screen_fn *screen; /* NULL: all bodies are received */
+    void *context;          /* of the handlers, `owner` and `screen` */
+    const char *headers;    /* lines for every response, each with CR LF */
     struct http_limits limits;
 };
 

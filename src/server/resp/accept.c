@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "server/access/protected_mode.h"
+#include "server/access/strangers.h"
 #include "server/session/session.h"
 
 enum { ACCEPTS_PER_TURN = 128 };
@@ -27,10 +28,22 @@ static void refuse_connection(struct acceptor *acceptor, struct conn *conn, cons
 }
 
 /* An unfinished handshake needs a descriptor like a client, so it counts as one. */
-static bool has_too_many_clients(const struct acceptor *acceptor)
+static int64_t count_free_places(const struct acceptor *acceptor)
 {
-    return acceptor->sessions->count + acceptor->handshakes.count >=
-           (size_t)acceptor->sessions->config->maxclients;
+    return acceptor->sessions->config->maxclients -
+           (int64_t)(acceptor->sessions->count + acceptor->handshakes.count);
+}
+
+static bool make_room_for_client(struct acceptor *acceptor)
+{
+    return count_free_places(acceptor) > 0 || strangers_close_oldest(acceptor->sessions);
+}
+
+/* A replaced stranger keeps its descriptor until the end of the phase, so the next connection
+ * waits for the next turn. */
+static bool may_accept_more(const struct acceptor *acceptor, int accepted, int limit)
+{
+    return accepted < limit && (accepted == 0 || count_free_places(acceptor) >= 0);
 }
 
 static void add_plain_connection(struct acceptor *acceptor, int fd,
@@ -44,7 +57,7 @@ static void add_plain_connection(struct acceptor *acceptor, int fd,
 static void begin_tls_connection(struct acceptor *acceptor, int fd,
                                  const struct side_port *side_port)
 {
-    if (!has_too_many_clients(acceptor)) {
+    if (make_room_for_client(acceptor)) {
         handshakes_begin(acceptor, fd, side_port);
         return;
     }
@@ -58,7 +71,7 @@ void acceptor_add_connection(struct acceptor *acceptor, struct conn *conn,
                              const struct side_port *side_port)
 {
     ASSERT(acceptor->loop != NULL && conn->source.kind == SOURCE_CLIENT);
-    if (has_too_many_clients(acceptor)) {
+    if (!make_room_for_client(acceptor)) {
         refuse_connection(acceptor, conn, full_text, full_reason);
         return;
     }
@@ -157,7 +170,9 @@ static void accept_connections(struct acceptor *acceptor, struct listener *liste
     bool is_sentinel = listener->source.kind == SOURCE_SENTINEL_LISTENER;
     struct listeners *group = is_sentinel ? &acceptor->sentinel_listeners : &acceptor->listeners;
     int fd;
-    for (int i = 0; i < ACCEPTS_PER_TURN && accept_connection(acceptor, group, listener, &fd); i++)
+    for (int i = 0; may_accept_more(acceptor, i, ACCEPTS_PER_TURN) &&
+                    accept_connection(acceptor, group, listener, &fd);
+         i++)
         add_plain_connection(acceptor, fd, is_sentinel ? acceptor->sentinel_port : NULL);
 }
 
@@ -168,7 +183,9 @@ static void accept_tls_connections(struct acceptor *acceptor, struct listener *l
         is_sentinel ? &acceptor->sentinel_listeners : &acceptor->tls_listeners;
     int fd;
     int limit = handshakes_accept_limit(acceptor);
-    for (int i = 0; i < limit && accept_connection(acceptor, group, listener, &fd); i++)
+    for (int i = 0;
+         may_accept_more(acceptor, i, limit) && accept_connection(acceptor, group, listener, &fd);
+         i++)
         begin_tls_connection(acceptor, fd, is_sentinel ? acceptor->sentinel_port : NULL);
     handshakes_update_listeners(acceptor);
 }
@@ -192,8 +209,8 @@ static bool uses_tls(const struct acceptor *acceptor, const struct listener *lis
  * that. */
 void acceptor_receive(struct acceptor *acceptor, struct net_events events)
 {
-    struct listener *gateway_sessions[3 * LISTENERS_MAX];
-    size_t gateway_session_count = 0;
+    struct listener *ready[3 * LISTENERS_MAX];
+    size_t ready_count = 0;
     bool has_reports = false;
     for (size_t i = 0; i < events.count; i++) {
         struct net_source *source = events.events[i].source;
@@ -205,18 +222,17 @@ void acceptor_receive(struct acceptor *acceptor, struct net_events events)
         else if (source->kind == SOURCE_IO_THREADS)
             has_reports = true;
         else if (is_listener(source))
-            gateway_sessions[gateway_session_count++] =
-                CONTAINER_OF(source, struct listener, source);
+            ready[ready_count++] = CONTAINER_OF(source, struct listener, source);
     }
     if (has_reports)
         connections_handle_reports(acceptor->connections);
     handshakes_continue(acceptor);
     connections_close_marked(acceptor->connections);
-    for (size_t i = 0; i < gateway_session_count; i++) {
-        if (uses_tls(acceptor, gateway_sessions[i]))
-            accept_tls_connections(acceptor, gateway_sessions[i]);
+    for (size_t i = 0; i < ready_count; i++) {
+        if (uses_tls(acceptor, ready[i]))
+            accept_tls_connections(acceptor, ready[i]);
         else
-            accept_connections(acceptor, gateway_sessions[i]);
+            accept_connections(acceptor, ready[i]);
     }
     connections_close_marked(acceptor->connections);
 }

@@ -4,6 +4,7 @@
 
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
+#include "server/access/strangers.h"
 #include "server/request/lifetime.h"
 #include "server/request/requests.h"
 #include "server/resp/batch.h"
@@ -12,6 +13,10 @@ enum {
     WRITE_MAX = 4 * 1024 * 1024, /* maximum bytes that are written to a client per turn */
     /* If an I/O thread has this much unwritten output of a client, no more is passed on. */
     PASSED_MAX = 256 * 1024,
+    /* The limits of a client without a login. Its longest useful request is a HELLO with a user
+     * and a password of RESP_UNAUTHENTICATED_BULK_MAX each. */
+    UNTRUSTED_QUERY_MAX = 2 * RESP_UNAUTHENTICATED_BULK_MAX + 2 * INPUT_UNTRUSTED_READ_MAX,
+    UNTRUSTED_STALL_BYTES = 4 * 1024,
 };
 
 /* ---- sizes ---- */
@@ -22,6 +27,18 @@ static size_t query_size(const struct connection *connection)
     const struct transaction *transaction = connection->session->transaction;
     return input_size(&connection->input) +
            (transaction == NULL ? 0 : transaction_memory(transaction));
+}
+
+static bool is_untrusted(const struct connection *connection)
+{
+    return !connection->input.rules.is_trusted && connection->has_socket;
+}
+
+static uint64_t query_limit(const struct connection *connection)
+{
+    return is_untrusted(connection)
+               ? UNTRUSTED_QUERY_MAX
+               : connection->session->sessions->config->client_query_buffer_limit;
 }
 
 static size_t passed_size(const struct connection *connection)
@@ -81,15 +98,20 @@ static void set_list_membership(struct list *link, struct list *list, bool belon
         list_push_back(list, link);
 }
 
+static size_t stall_size(const struct connection *connection)
+{
+    return is_untrusted(connection) ? UNTRUSTED_STALL_BYTES : OUTPUT_STALL_BYTES;
+}
+
 static bool must_stall(const struct connection *connection)
 {
-    return unsent_size(connection) > OUTPUT_STALL_BYTES ||
+    return unsent_size(connection) > stall_size(connection) ||
            connection->session->output.barrier_count >= OUTPUT_BARRIERS_FULL;
 }
 
 static bool may_resume(const struct connection *connection)
 {
-    return unsent_size(connection) <= OUTPUT_RESUME_BYTES &&
+    return unsent_size(connection) <= stall_size(connection) / 2 &&
            connection->session->output.barrier_count <= OUTPUT_BARRIERS_FULL / 2;
 }
 
@@ -174,7 +196,7 @@ static void update_link(struct connection *connection)
 {
     if (connection->is_reading)
         return;
-    uint64_t limit = connection->session->sessions->config->client_query_buffer_limit;
+    uint64_t limit = query_limit(connection);
     size_t used = query_size(connection) - input_size(&connection->input);
     if (accepts_input(connection)) {
         connection->is_reading = true;
@@ -209,12 +231,16 @@ bool connection_close_if_query_too_big(struct connection *connection)
 {
     struct session *session = connection->session;
     struct sessions *sessions = session->sessions;
-    uint64_t limit = sessions->config->client_query_buffer_limit;
-    if (query_size(connection) + input_positions_size(&connection->input) <= limit)
+    if (query_size(connection) + input_positions_size(&connection->input) <=
+        query_limit(connection))
         return false;
     stats_count(sessions->stats, STAT_QUERY_LIMIT_CLOSES, 1);
-    session_log_close_reason(session, LOG_LEVEL_WARNING,
-                             "its request exceeds client-query-buffer-limit");
+    if (is_untrusted(connection))
+        session_log_close_reason(session, LOG_LEVEL_VERBOSE,
+                                 "its request is too large for a client without a login");
+    else
+        session_log_close_reason(session, LOG_LEVEL_WARNING,
+                                 "its request exceeds client-query-buffer-limit");
     session_close_soon(session);
     return true;
 }
@@ -564,7 +590,10 @@ struct connection *connection_new(struct connections *connections, struct conn *
                                   const struct side_port *side_port)
 {
     struct connection *connection = create_connection(connections, conn, NULL, side_port);
-    return conn == NULL || attach_socket(connection, conn) ? connection : NULL;
+    if (conn == NULL)
+        return connection;
+    strangers_add(connection->session);
+    return attach_socket(connection, conn) ? connection : NULL;
 }
 
 struct connection *connection_new_for_batch(struct connections *connections, struct batch *batch)

@@ -209,9 +209,11 @@ static size_t reserve_space(struct input *input, struct buf_pool *pool)
 struct input_read input_read(struct input *input, struct conn *conn, struct buf_pool *pool)
 {
     struct input_read read = {0};
-    size_t room, got;
+    size_t room, got, size_max = input->rules.is_trusted ? READ_MAX : INPUT_UNTRUSTED_READ_MAX;
     do {
         room = reserve_space(input, pool);
+        if (!input->rules.is_trusted && room > size_max)
+            room = size_max;
         read.err = conn_read(conn, input->bytes.data + input->bytes.size, room, &got);
         if (read.err != CONN_OK)
             return read;
@@ -219,7 +221,7 @@ struct input_read input_read(struct input *input, struct conn *conn, struct buf_
         read.size += got;
         read.calls++;
         /* The event poll would not report input that TLS has already decrypted. */
-    } while ((got == room && read.size < READ_MAX) || conn_has_input(conn));
+    } while ((got == room && read.size < size_max) || conn_has_input(conn));
     return read;
 }
 

@@ -21,6 +21,7 @@ enum {
     INPUT_AHEAD_MAX = 16, /* maximum number of requests that are parsed at once */
     /* No further request is parsed ahead when the parsed ones have this many arguments. */
     INPUT_AHEAD_ARGS = 256,
+    INPUT_UNTRUSTED_READ_MAX = 16 * 1024, /* one record of TLS */
 };
 
 /* A parsed request. Its arguments point into the input. */
@@ -93,7 +94,8 @@ struct input_read {
 };
 
 /* Appends bytes from the connection: all that it has decrypted, and up to 64 KiB or one buffer of
- * other bytes. `pool` provides the memory. REQUIRES: no request is being executed. */
+ * other bytes. Under untrusted rules, stops after INPUT_UNTRUSTED_READ_MAX. `pool` provides the
+ * memory. REQUIRES: no request is being executed. */
 struct input_read input_read(struct input *input, struct conn *conn, struct buf_pool *pool);
 
 /* Returns the size of the positions of arguments that the parser has stored, or 0 if they are few.

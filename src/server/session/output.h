@@ -42,7 +42,6 @@ enum {
     /* When a client has more unsent output than this, the server stops reading from it and
      * executing its requests. It continues when at most half of this size is unsent. */
     OUTPUT_STALL_BYTES = 1024 * 1024,
-    OUTPUT_RESUME_BYTES = OUTPUT_STALL_BYTES / 2,
     /* When a client has this many barriers, which take 256 KiB, the server executes none of its
      * requests until half of the barriers are gone. */
     OUTPUT_BARRIERS_FULL = 8 * 1024,

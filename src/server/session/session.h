@@ -95,7 +95,8 @@ struct sessions {
     struct hash_index by_id;
     size_t count;
     uint64_t last_id;
-    struct list gated; /* sessions with replies that wait at a gate */
+    struct list gated;     /* sessions with replies that wait at a gate */
+    struct list strangers; /* the oldest first (server/access/strangers.h) */
 };
 
 struct session {
@@ -104,13 +105,14 @@ struct session {
     void *owner; /* the state that the front end has for this session */
     uint64_t id;
     struct session_peer peer;
-    uint64_t created_us;      /* in microseconds since boot; 0 until the first turn */
-    struct list all_link;     /* on sessions->all or front_end->orphans */
-    struct hash_node by_id;   /* in sessions->by_id, until the client is disconnected */
-    struct list gate_link;    /* on sessions->gated */
-    struct list run_link;     /* on front_end->runnable */
-    struct list write_link;   /* on front_end->writable */
-    struct list closing_link; /* on front_end->closing */
+    uint64_t created_us;       /* in microseconds since boot; 0 until the first turn */
+    struct list all_link;      /* on sessions->all or front_end->orphans */
+    struct hash_node by_id;    /* in sessions->by_id, until the client is disconnected */
+    struct list gate_link;     /* on sessions->gated */
+    struct list run_link;      /* on front_end->runnable */
+    struct list write_link;    /* on front_end->writable */
+    struct list closing_link;  /* on front_end->closing */
+    struct list stranger_link; /* on sessions->strangers */
     bool is_closing;      /* Executes no more requests, and is closed when all output is sent. */
     bool is_closing_soon; /* Is disconnected at the end of the current phase. */
     bool is_closed;       /* disconnected, but not freed yet */

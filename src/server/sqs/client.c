@@ -163,7 +163,7 @@ static void end_session(void *owner)
 static bool has_room(void *context)
 {
     const struct sqs *sqs = context;
-    return server_client_count(sqs->server) < (size_t)sqs->config->maxclients;
+    return server_make_room_for_client(sqs->server);
 }
 
 static void *open_client(void *context, struct http_connection *connection, bool has_tls)

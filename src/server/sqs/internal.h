@@ -49,3 +49,4 @@ http_handler_fn sqs_handle_request;
 
 /* login.c: see gateway_session_functions.log_in. */
 const char *sqs_log_in(struct sqs_client *client, struct session *session);
+http_screen_fn sqs_screen_request;

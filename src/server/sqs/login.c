@@ -5,8 +5,12 @@
 #include "server/access/denials.h"
 #include "server/access/protected_mode.h"
 #include "server/request/requests.h"
+#include "server/server.h"
 #include "server/sqs/errors.h"
 #include "server/sqs/internal.h"
+
+/* For a request that sqs_screen_request has refused just before its login became possible. */
+#define LOGIN_CHANGED "SQS ServiceUnavailable The keys or users have just changed. Try again."
 
 static const char *text_of(const struct buf *error)
 {
@@ -86,9 +90,29 @@ const char *sqs_log_in(struct sqs_client *client, struct session *session)
     bool is_known = access_keys_find(exec_catalog(sessions->exec), client->signature.key_id, &key);
     if (!is_known && users_is_login_optional(&sessions->users)) {
         login_begin(logins, session);
-        return refuse_browsers(sessions->config, client->request);
+        return client->request->lacks_body ? LOGIN_CHANGED
+                                           : refuse_browsers(sessions->config, client->request);
     }
     if (client->signature_error.size > 0)
         return text_of(&client->signature_error);
+    if (is_known && client->request->lacks_body)
+        return LOGIN_CHANGED;
     return log_in_with_key(client, session, is_known ? &key : NULL);
+}
+
+/* The signature covers the body, so only the id of the key can be checked here. */
+bool sqs_screen_request(void *context, const struct http_request *head)
+{
+    const struct sqs *sqs = context;
+    const struct sessions *sessions = server_sessions(sqs->server);
+    if (users_is_login_optional(&sessions->users))
+        return true;
+    struct sqs_signature signature = {0};
+    struct buf error = {0};
+    struct access_key key;
+    bool is_known = sqs_signature_parse(&signature, head, &error) &&
+                    access_keys_find(exec_catalog(sessions->exec), signature.key_id, &key);
+    sqs_signature_free(&signature);
+    buf_free(&error);
+    return is_known;
 }

@@ -54,6 +54,7 @@ static bool open_server(struct sqs *sqs, struct buf *error)
     const struct http_options options = {
         .routes = routes,
         .owner = sqs_connection_functions,
+        .screen = sqs_screen_request,
         .context = sqs,
         .headers = "",
         .limits = {.connections_max = SIZE_MAX, /* The owner applies maxclients. */

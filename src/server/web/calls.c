@@ -15,6 +15,7 @@ struct web_call {
     struct web *web;
     struct http_connection *connection;
     bool is_for_metrics, is_from_browser;
+    bool lacks_body; /* Only the login is tried, so that ACL LOG shows its failure. */
     struct buf credentials, commands;
     struct bytes user; /* who has logged in; may point into `credentials` */
     struct batch *batch;
@@ -97,7 +98,11 @@ static void finish_call(void *context, enum batch_result result, struct buf *rep
     struct web_call *call = context;
     switch (result) {
     case BATCH_ANSWERED:
-        respond_with_answer(call, replies);
+        if (call->lacks_body)
+            http_respond_text(call->connection, refusal(call, 503),
+                              "The users have just changed. Nothing was executed.");
+        else
+            respond_with_answer(call, replies);
         break;
     case BATCH_LOGIN_FAILED:
         respond_with_error(call, buf_bytes(replies));
@@ -165,7 +170,8 @@ static bool read_login(struct web_call *call, const struct http_request *request
 /* The last inline command needs no line end, which helps users of curl. */
 static bool read_commands(struct web_call *call, const struct http_request *request)
 {
-    struct bytes body = call->is_for_metrics ? BYTES_LITERAL("INFO none") : request->body;
+    struct bytes body =
+        call->is_for_metrics || call->lacks_body ? BYTES_LITERAL("INFO none") : request->body;
     buf_append(&call->commands, body);
     if (body.size > 0 && body.data[0] != '*' && body.data[body.size - 1] != '\n')
         buf_append_string(&call->commands, "\r\n");
@@ -188,8 +194,10 @@ static void begin_call(struct web *web, struct http_connection *connection,
                        const struct http_request *request, bool is_for_metrics)
 {
     struct web_call *call = mem_alloc(sizeof(*call));
-    *call =
-        (struct web_call){.web = web, .connection = connection, .is_for_metrics = is_for_metrics};
+    *call = (struct web_call){.web = web,
+                              .connection = connection,
+                              .is_for_metrics = is_for_metrics,
+                              .lacks_body = request->lacks_body};
     web->call_count++;
     struct batch_options options = {.socket = http_connection_socket(connection),
                                     .is_unrecorded = is_for_metrics,
@@ -205,6 +213,25 @@ static void begin_call(struct web *web, struct http_connection *connection,
     options.commands = buf_bytes(&call->commands);
     call->batch = server_begin_batch(web->node.server, &options);
     http_watch_hangup(connection, hang_up, call);
+}
+
+bool web_screen_request(void *context, const struct http_request *head)
+{
+    const struct web *web = context;
+    if (web->node.server == NULL)
+        return false;
+    const struct users *users = &sessions_of(web)->users;
+    struct bytes header = http_request_header(head, "authorization"), name, password;
+    if (users_is_login_optional(users))
+        return true;
+    struct buf credentials = {0};
+    const struct user *user = NULL;
+    if (header.data != NULL && http_decode_basic(header, &credentials, &name, &password))
+        user = name.size == 0 ? users->standard : users_find(users, name);
+    bool is_valid = user != NULL && user->permissions.is_on &&
+                    acl_user_has_password(&user->permissions, password);
+    buf_free(&credentials);
+    return is_valid;
 }
 
 void web_handle_resp(void *context, struct http_connection *connection,

@@ -30,6 +30,7 @@ struct web {
 
 /* calls.c: the routes that need a session */
 http_handler_fn web_handle_resp, web_handle_metrics;
+http_screen_fn web_screen_request;
 
 /* files.c */
 http_handler_fn web_handle_file;

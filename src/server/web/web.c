@@ -145,6 +145,7 @@ static bool open_server(struct web *web, struct buf *error)
     enum { SECOND_US = 1000 * 1000 };
     const struct http_options options = {
         .routes = routes,
+        .screen = web_screen_request,
         .context = web,
         .headers = security_headers,
         .limits = {.connections_max = WEB_CONNECTIONS_MAX,

@@ -13,7 +13,7 @@ RANGES = {
     "shards": (1, 16), "io-threads": (1, 4), "reader-threads": (1, 4),
     "wal-segment-size": (MB, 16 * MB),
     # The test must be able to connect.
-    "maxclients": (200, 10000), "tcp-backlog": (128, 1024),
+    "maxclients": (200, 10000), "tcp-backlog": (128, 1024), "login-timeout": (10, 3600),
     # A request may wait so long, and must not count as hanging.
     "forward-timeout": (100, 5000),
     # Each fault may cost several elections.

@@ -544,6 +544,20 @@ static void at_the_limit_of_memory_only_large_bodies_are_refused(void **state)
     (void)close(second);
 }
 
+static void at_the_limit_of_memory_a_slow_body_is_refused_first(void **state)
+{
+    struct bench *bench = *state;
+    int slow = begin_large_request(bench, MEMORY_MAX / 2);
+    serve_until(bench, &counters(bench)->memory, MEMORY_MAX / 2);
+    bench->now_us += SECOND_US;
+    int fast = begin_large_request(bench, MEMORY_MAX / 2);
+    send_text(fast, "x");
+    expect_text(receive(bench, fast, "x]"), "HTTP/1.1 200 ");
+    expect_text(receive(bench, slow, NULL), "HTTP/1.1 408 ");
+    (void)close(slow);
+    (void)close(fast);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_bench, close_bench)
 
 int main(void)
@@ -564,6 +578,8 @@ int main(void)
         TEST(requests_that_wait_for_handlers_are_never_closed),
         TEST(a_handler_is_notified_once_of_a_hangup_and_still_responds),
         cmocka_unit_test_setup_teardown(at_the_limit_of_memory_only_large_bodies_are_refused,
+                                        open_bench_with_little_memory, close_bench),
+        cmocka_unit_test_setup_teardown(at_the_limit_of_memory_a_slow_body_is_refused_first,
                                         open_bench_with_little_memory, close_bench),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

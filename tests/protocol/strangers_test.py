@@ -1,0 +1,127 @@
+"""A client without a login holds little memory for a short time, and keeps nobody out. Each test
+runs for all ports of PORTS."""
+
+import collections
+import contextlib
+
+import pytest
+
+from quoin import Server, ask, free_port, parse_info, same, wait_for
+from resp import Client, encode
+from sqs import Sqs
+from web import basic, post, resp
+
+pytestmark = [pytest.mark.quoin_only, pytest.mark.modes(follower=None, shards=None)]
+
+PASSWORD = "secret"
+MIB = 1 << 20
+
+
+def http_head(path, size, *headers):
+    lines = [f"POST {path} HTTP/1.1", "Host: localhost", f"Content-Length: {size}", *headers]
+    return "\r\n".join([*lines, "", ""]).encode()
+
+
+def use_resp(server, port):
+    with Client(port) as client:
+        same(client.pipeline(("AUTH", PASSWORD), ("PING",)), [b"OK", b"PONG"])
+
+
+def use_http(server, port):
+    same(resp(port, ("SET", "k", "x" * 100000), auth=("default", PASSWORD)), [b"OK"])
+
+
+def use_sqs(server, port):
+    with Sqs(port, key=server.key) as sqs:
+        url = sqs("CreateQueue", QueueName="q")["QueueUrl"]
+        assert sqs("SendMessage", QueueUrl=url, MessageBody="x" * 100000)["MessageId"]
+
+
+UNREAD_REPLIES = b"GET a\r\n" * 300000
+ENDLESS_REQUEST = encode(*["x" * 16000] * 10)[:-1]
+
+# use: what a client with a login does. floods: what strangers send, without reading anything.
+Port = collections.namedtuple("Port", "use floods counts_as_client")
+PORTS = {
+    "port": Port(use_resp, [UNREAD_REPLIES, ENDLESS_REQUEST], True),
+    "sentinel-port": Port(use_resp, [UNREAD_REPLIES, ENDLESS_REQUEST], True),
+    "sqs-port": Port(use_sqs, [http_head("/", 7 * MIB) + bytes(MIB)], True),
+    "http-port": Port(use_http, [http_head("/resp", MIB, *login) + bytes(MIB - 1) for login in
+                                 ([], ["Authorization: " + basic("default", "wrong")])], False),
+}
+# tls-port has the connections of `port`; peers_test.c limits the handshakes of cluster-port.
+OTHER_PORTS = {"tls-port", "cluster-port", "rdma-port"}
+CLIENT_PORTS = [name for name, port in PORTS.items() if port.counts_as_client]
+
+
+@contextlib.contextmanager
+def guarded(**directives):
+    """Yields a server with a password on each port, and its operator."""
+    ports = {name: free_port() for name in PORTS if name != "port"}
+    with Server(requirepass=PASSWORD, sentinel_password=PASSWORD, **ports, **directives) as server:
+        with server.client() as operator:
+            ask(operator, f"AUTH {PASSWORD}", "OK")
+            server.ports = {**ports, "port": server.port}
+            server.key = [part.decode() for part in operator("ACCESSKEY", "CREATE", "default")]
+            yield server, operator
+
+
+def number(operator, field):
+    return int(parse_info(operator("INFO", "everything"))[field])
+
+
+def test_each_port_is_in_the_table(r):
+    names = {name.decode() for name in r("CONFIG", "GET", "*port")[::2]}
+    same({name for name in names if "announce" not in name} - OTHER_PORTS, set(PORTS))
+
+
+@pytest.mark.parametrize("io_threads", [1, 2])
+@pytest.mark.parametrize("name", PORTS)
+def test_a_stranger_holds_little_memory(name, io_threads):
+    count = 40
+    with guarded(io_threads=io_threads, login_timeout=0) as (server, operator):
+        for flood in PORTS[name].floods:
+            with contextlib.ExitStack() as stack:
+                PORTS[name].use(server, server.ports[name])
+                before = number(operator, "allocator_allocated")
+                for _ in range(count):
+                    stranger = stack.enter_context(Client(server.ports[name], receive_buffer=4096))
+                    stranger.socket.setblocking(False)
+                    with contextlib.suppress(OSError):
+                        stranger.socket.send(flood)
+                for _ in range(200):  # Each turn reads from each stranger that it can serve.
+                    ask(operator, "PING", "PONG")
+                assert number(operator, "allocator_allocated") - before < count * 64 * 1024 + MIB
+                PORTS[name].use(server, server.ports[name])
+
+
+@pytest.mark.parametrize("name", CLIENT_PORTS)
+def test_a_new_client_replaces_the_oldest_stranger(name):
+    with guarded(maxclients=10, login_timeout=0) as (server, operator):
+        for other in CLIENT_PORTS:
+            wait_for(lambda: number(operator, "connected_clients") == 1)
+            strangers = []
+            for count in range(2, 11):
+                strangers.append(Client(server.ports[name]))
+                wait_for(lambda: number(operator, "connected_clients") == count)
+            PORTS[other].use(server, server.ports[other])
+            assert strangers[0].is_closed() and not strangers[1].has_input(0.01)
+            for stranger in strangers:
+                stranger.close()
+
+
+def test_only_strangers_time_out():
+    with guarded() as (server, operator), contextlib.ExitStack() as stack:
+        strangers = [stack.enter_context(Client(server.ports[name])) for name in CLIENT_PORTS]
+        ask(operator, "CONFIG SET login-timeout 1", "OK")
+        assert all(stranger.is_closed() for stranger in strangers)
+        same(number(operator, "client_timeouts"), len(strangers))
+
+
+def test_a_large_request_without_a_login_gets_the_usual_refusal():
+    with guarded() as (server, operator), Sqs(server.ports["sqs-port"], key=("no", "key")) as sqs:
+        error = sqs.error("SendMessage", QueueUrl="q", MessageBody="x" * MIB)
+        same((error.status, error.code), (403, "InvalidClientTokenId"))
+        for login in (None, ("default", "wrong")):
+            same(post(server.ports["http-port"], b"PING\r\n" * 100000, auth=login).status, 401)
+        same(len(operator("ACL", "LOG")), 2)
