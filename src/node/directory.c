@@ -146,7 +146,8 @@ static bool choose_node_number(const struct config *config, uint64_t *number, st
 
 /* Draws the identity of a new node. Without the directive `cluster`, the node immediately forms a
  * cluster of its own. With the directive, the cluster id is 0 until the cluster is formed. */
-static bool draw_identity(struct directory *directory, struct prng *prng, struct buf *error)
+static bool draw_identity(struct directory *directory, struct prng *prng, uint64_t hash_secret,
+                          struct buf *error)
 {
     const struct config *config = directory->config;
     bool is_alone = config->cluster[0] == 0 && !directory->has_quarantine;
@@ -159,7 +160,7 @@ static bool draw_identity(struct directory *directory, struct prng *prng, struct
         .version = {version, version},
         .store_id = random_id(prng),
         .cluster_id = is_alone ? random_id(prng) : 0,
-        .seed = random_id(prng),
+        .seed = random_id(prng) ^ hash_secret,
         .node_id = number,
         .shards = (uint64_t)config->shards,
         .slot_rules = slot_setting_choose(&directory->slot_setting, (uint64_t)config->shards),
@@ -174,10 +175,10 @@ static bool draw_identity(struct directory *directory, struct prng *prng, struct
 /* Creates the identity at the first start. A node whose files were set aside stays in its cluster,
  * but is a new member: it has another store id, no log and no member list (L4). */
 static bool create_identity(struct directory *directory, const struct identity *former,
-                            uint64_t seed, struct buf *error)
+                            const struct node_options *options, struct buf *error)
 {
     const struct config *config = directory->config;
-    struct prng prng = prng_init(seed);
+    struct prng prng = prng_init(options->seed);
     if (former->cluster_id != 0)
         directory->identity = (struct identity){.version = former->version,
                                                 .store_id = random_id(&prng),
@@ -186,7 +187,7 @@ static bool create_identity(struct directory *directory, const struct identity *
                                                 .node_id = former->node_id,
                                                 .shards = former->shards,
                                                 .slot_rules = former->slot_rules};
-    else if (!draw_identity(directory, &prng, error))
+    else if (!draw_identity(directory, &prng, options->hash_secret, error))
         return false;
     return identity_matches_config(directory, error) &&
            DURABLE_STEP(identity_written, identity_write(directory->disk, config->dir,
@@ -224,7 +225,8 @@ static bool check_is_empty(struct directory *directory, struct buf *error)
 
 /* Reads quoin.id, or creates it at the first start. If the file is damaged, the start fails,
  * because no other file says to which node and cluster the data belongs. */
-static bool open_identity(struct directory *directory, uint64_t seed, struct buf *error)
+static bool open_identity(struct directory *directory, const struct node_options *options,
+                          struct buf *error)
 {
     struct identity former;
     if (!quarantine_find(directory->disk, directory->config->dir, &directory->has_quarantine,
@@ -234,7 +236,8 @@ static bool open_identity(struct directory *directory, uint64_t seed, struct buf
     case IDENTITY_OK:
         return identity_matches_config(directory, error) && sync_identity(directory, error);
     case IDENTITY_ABSENT:
-        return check_is_empty(directory, error) && create_identity(directory, &former, seed, error);
+        return check_is_empty(directory, error) &&
+               create_identity(directory, &former, options, error);
     case IDENTITY_DAMAGED:
         directory->identity = (struct identity){0};
         directory->has_lost_promises = true;
@@ -334,12 +337,11 @@ bool directory_open(struct directory *directory, const struct node_options *opti
     if (!finish_repairs(directory, error))
         return false;
     directory->disk_size = has_lock ? filesystem_size_bytes(config->dir) : 0;
-    if (!discard_incomplete_build(directory, error) ||
-        !open_identity(directory, options->seed, error))
+    if (!discard_incomplete_build(directory, error) || !open_identity(directory, options, error))
         return false;
     directory->wal_dir = path_new(config->dir, "wal");
     if (directory->kv == NULL)
-        open_databases(directory, options->seed);
+        open_databases(directory, options->seed ^ options->hash_secret);
     return true;
 }
 

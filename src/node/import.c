@@ -44,6 +44,7 @@ static bool load_files(struct node *node, const struct redis_files *files, struc
                    .shards = node->shard_count,
                    .slot_rules = rules,
                    .seed = node->options.seed,
+                   .hash_secret = node->options.hash_secret,
                    .memory_max = choose_sorter_memory(&node->limits),
                    .kv = node->directory.kv,
                    .avoids_threads = !node->options.has_threads},
@@ -55,7 +56,7 @@ static bool load_files(struct node *node, const struct redis_files *files, struc
         .may_continue = may_continue,
         .context = node,
     };
-    options.types.hash_seed = node->options.seed;
+    options.types.hash_seed = node->options.seed ^ node->options.hash_secret;
     address_describe_node(node->config, &node->directory.identity, &options.loader.self);
     ports_set_start_phase(node->ports, "is importing the files of Redis");
     if (!rdb_load(&options, &result, error))

@@ -75,6 +75,7 @@ bool node_join_cluster(struct node *node, struct buf *error)
         .shards = node->shard_count,
         .slot_setting = node->directory.slot_setting,
         .seed = node->options.seed,
+        .hash_secret = node->options.hash_secret,
         .allowed_version = version_plan_allowed((uint16_t)node->config->cluster_version_max),
     };
     ports_set_start_phase(node->ports, "is waiting for its cluster");

@@ -185,6 +185,7 @@ static int run_server(struct config *config, struct log *log, struct bytes notes
         .stop_fd = open_stop_fd(),
         .seed = random_seed(),
         .log_secret = random_seed(),
+        .hash_secret = random_seed(),
         .read_clocks = read_clocks,
         .measure_us = clock_boot_us,
         .measure_cpu_us = clock_cpu_us,

@@ -26,6 +26,9 @@ struct node_options {
     uint64_t seed;     /* for random ids, timeouts and choices */
     /* wal_options.new_secret. It does not come from `seed`, because commands show those ids. */
     uint64_t log_secret;
+    /* Is mixed into the seed of each hash function. A client can compute `seed` from an id, and
+     * could otherwise choose names that collide. */
+    uint64_t hash_secret;
     /* Commands with at least this much work run on a helper thread; 0: the default. */
     uint64_t long_work_min;
     /* Log entries with more than eight times this size are sent to other nodes in parts; 0: the

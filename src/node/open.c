@@ -505,7 +505,7 @@ static bool open_server(struct node *node, struct buf *error)
         .rpc = peers_rpc(node->peers),
         .loop = node->options.has_sockets ? node->loop : NULL,
         .measure_us = node->options.measure_us,
-        .seed = node->options.seed,
+        .seed = node->options.seed ^ node->options.hash_secret,
         .metrics = node->metrics,
         .owner = {.context = node,
                   .is_replica = is_replica,
@@ -630,7 +630,7 @@ static bool open_admin(struct node *node, uint64_t start_us, struct buf *error)
         .origin = node->origin,
     };
     if (!ports_connect(node->ports, &cluster, node->server, peers_rpc(node->peers),
-                       node->options.seed, error))
+                       node->options.seed ^ node->options.hash_secret, error))
         return false;
     cluster.named_master = sentinel_named_master(ports_sentinel(node->ports));
     admin_open(node->admin, &cluster, node->server, node->options.seed);

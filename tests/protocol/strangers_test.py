@@ -3,9 +3,12 @@ runs for all ports of PORTS."""
 
 import collections
 import contextlib
+import os
+import re
 
 import pytest
 
+from cluster import Cluster
 from quoin import Server, ask, free_port, parse_info, same, wait_for
 from resp import Client, encode
 from sqs import Sqs
@@ -125,3 +128,26 @@ def test_a_large_request_without_a_login_gets_the_usual_refusal():
         for login in (None, ("default", "wrong")):
             same(post(server.ports["http-port"], b"PING\r\n" * 100000, auth=login).status, 401)
         same(len(operator("ACL", "LOG")), 2)
+
+
+def successors(number, count):
+    """The next numbers of the generator in base/util/prng.c that has returned this one."""
+    multiplier, mask = 0x2545f4914f6cdd1d, (1 << 64) - 1
+    state = number * pow(multiplier, -1, 1 << 64) & mask
+    for _ in range(count):
+        state ^= state >> 12
+        state ^= state << 25 & mask
+        state ^= state >> 27
+        yield state * multiplier & mask
+
+
+def test_the_ids_of_a_node_do_not_reveal_its_hash_seed():
+    with Server() as single, Cluster(2) as cluster:
+        for server in (single, cluster[1]):
+            with open(os.path.join(server.data, "quoin.id")) as file:
+                ids = {name: int(digits, 16) for name, digits in
+                       re.findall(r"^(store|cluster|seed) (\w+)$", file.read(), re.MULTILINE)}
+            # The lowest bit of an id may have been set.
+            derived = {number | 1 for name in ("store", "cluster") for bit in (0, 1)
+                       for number in successors(ids[name] ^ bit, 4)}
+            assert ids["seed"] | 1 not in derived

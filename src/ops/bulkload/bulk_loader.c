@@ -27,7 +27,7 @@ static struct identity draw_identity(const struct bulk_loader_options *options)
                                 .has_log = 1,
                                 .members = {.count = 1, .at = {options->self}}};
     struct member *self = &identity.members.at[0];
-    identity.seed = prng_next(&prng);
+    identity.seed = prng_next(&prng) ^ options->hash_secret;
     identity.node_id = self->node = self->node != 0 ? self->node : 1;
     identity.store_id = self->store_id =
         self->store_id != 0 ? self->store_id : prng_next(&prng) | 1;

@@ -288,7 +288,7 @@ bool formation_found_cluster(struct formation_wait *wait, struct buf *error)
     struct formation formation = {
         .version = {version, version},
         .cluster_id = prng_next(&prng) | 1,
-        .seed = prng_next(&prng),
+        .seed = prng_next(&prng) ^ options->hash_secret,
         .shards = options->shards,
         .slot_rules = slot_setting_choose(&options->slot_setting, options->shards),
         .founds = true,

@@ -53,6 +53,7 @@ struct formation_options {     /* all pointers must remain valid until the node 
     uint32_t shards; /* the configured number; a cluster with another number is refused */
     struct slot_setting slot_setting;
     uint64_t seed;
+    uint64_t hash_secret; /* is mixed into the hash seed, because the id of the cluster is public */
     uint16_t allowed_version; /* a cluster that this node founds has at most this version */
 };
 

@@ -304,6 +304,7 @@ static enum tool_exit build(struct restoration *work)
                                           .report_progress = report_writing,
                                           .context = work->tool};
     random_fill(&options.seed, sizeof(options.seed));
+    random_fill(&options.hash_secret, sizeof(options.hash_secret));
     work->loader = bulk_loader_new(&options);
     struct backup_restore copy = {
         .sources = backup_fold_sources(work->fold),
