@@ -295,3 +295,20 @@ def test_small_hashes_and_sets_keep_their_order():
                 server.restart(hard=hard)
             with server.client() as client:
                 has_order(client, orders)
+
+
+def test_a_scan_is_complete_if_the_client_keeps_its_cursor_in_a_double(r):
+    names = [b"n%d" % n for n in range(600)]
+    pairs = [word for name in names for word in (name, 1)]
+    for request, step in ((["SCAN"], 1), (["SSCAN", "s"], 1), (["HSCAN", "h"], 2),
+                          (["ZSCAN", "z"], 2)):
+        r("FLUSHALL")
+        r(*{"SCAN": ["MSET", *pairs], "SSCAN": ["SADD", "s", *names],
+            "HSCAN": ["HSET", "h", *pairs], "ZSCAN": ["ZADD", "z", *pairs[::-1]]}[request[0]])
+        cursor, found = None, set()
+        while cursor != 0:
+            text, elements = r(*request, cursor or 0, "COUNT", 7)
+            cursor = int(float(text))
+            same(cursor, int(text))
+            found.update(elements[::step])
+        same(found, set(names))

@@ -394,7 +394,8 @@ bool table_read_slice(const struct table *table, uint64_t *cursor, size_t count_
         uint64_t capacity = (uint64_t)part->capacity;
         for (uint64_t home = from * capacity >> 32; home < capacity; home++) {
             if (objects->size >= count_min * sizeof(struct object *)) {
-                *cursor = number << (TABLE_CURSOR_BITS - PART_BITS) | (home << 32) / capacity
+                uint64_t first_hash = ((home << 32) + capacity - 1) / capacity;
+                *cursor = number << (TABLE_CURSOR_BITS - PART_BITS) | first_hash
                                                                           << CURSOR_SPARE_BITS;
                 return true;
             }

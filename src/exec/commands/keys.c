@@ -24,6 +24,7 @@ enum {
     /* After this many attempts without a key, RANDOMKEY replies nil, because all keys may be
      * expired. */
     RANDOM_TRIES = 16,
+    CURSOR_SHIFT = 48 - SCAN_CURSOR_HASH_BITS, /* A cursor lacks these bits of an order number. */
 };
 
 /* Returns the first order number of the shard. An order number is the slot of a key, followed by
@@ -211,9 +212,9 @@ static uint32_t next_included_shard(const struct task *task, uint32_t shard)
 /* Returns shard_count for a cursor behind the last slot. */
 static uint32_t shard_of_cursor(const struct exec *exec, uint64_t cursor)
 {
-    return cursor >> 48 >= SLOT_COUNT
-               ? exec->shard_count
-               : slot_map_shard_of_slot(exec->slot_map, (uint16_t)(cursor >> 48));
+    uint64_t slot = cursor >> SCAN_CURSOR_HASH_BITS;
+    return slot >= SLOT_COUNT ? exec->shard_count
+                              : slot_map_shard_of_slot(exec->slot_map, (uint16_t)slot);
 }
 
 /* Examines about scan->count keys of the shards of the task, and advances the cursor. Returns false
@@ -224,30 +225,33 @@ static bool scan_shards(struct call *c, const struct scan *scan, uint64_t *curso
     struct task *task = task_of(c);
     struct exec *exec = task->exec;
     uint32_t first = shard_of_cursor(exec, *cursor), shard = next_included_shard(task, first);
-    uint64_t from = shard == first ? *cursor : 0;
-    for (size_t examined = 0; shard < exec->shard_count && examined < (size_t)scan->count;) {
+    uint64_t from = shard == first ? *cursor << CURSOR_SHIFT : 0;
+    size_t wanted = (size_t)scan->count;
+    while (shard < exec->shard_count && wanted > 0) {
         struct key_slice slice;
         if (!key_slice_read(task, &exec->shards[shard], c->database,
-                            from != 0 ? from : first_order_number(exec, shard),
-                            (size_t)scan->count - examined, &slice)) {
+                            from != 0 ? from : first_order_number(exec, shard), wanted, &slice)) {
             key_slice_reply_error(c, &exec->shards[shard]);
             return false;
         }
         add_scanned_keys(c, scan, &slice, list);
-        examined += slice.count;
-        bool is_complete = slice.is_complete;
-        *cursor = slice.next;
+        size_t examined = slice.count;
+        from = slice.is_complete ? 0 : slice.next;
         key_slice_free(&slice);
-        if (!is_complete)
+        if (from >> CURSOR_SHIFT > *cursor) {
+            *cursor = from >> CURSOR_SHIFT;
             return true;
-        from = 0;
+        }
+        if (from != 0) /* The next key has the same cursor, so the scan would never end. */
+            continue;
+        wanted -= examined < wanted ? examined : wanted;
         if (request_only_shard(task->request) != SHARD_ALL) { /* Another task has the next shard. */
             shard++;
             break;
         }
         shard = next_included_shard(task, shard + 1);
     }
-    *cursor = shard < exec->shard_count ? first_order_number(exec, shard) : 0;
+    *cursor = shard < exec->shard_count ? first_order_number(exec, shard) >> CURSOR_SHIFT : 0;
     return true;
 }
 

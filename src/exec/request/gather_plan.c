@@ -34,7 +34,7 @@ static void plan_scan(const struct exec *exec, const struct queued *command,
     }
     plan->rule = GATHER_CURSORS;
     plan->slot_map = exec->slot_map;
-    plan->first = shard_of_slot(exec, cursor >> 48);
+    plan->first = shard_of_slot(exec, cursor >> SCAN_CURSOR_HASH_BITS);
     plan->count = exec->shard_count - plan->first;
     plan->keys_wanted = count < GATHER_SCAN_COUNT_MAX ? count : GATHER_SCAN_COUNT_MAX;
 }

@@ -46,7 +46,7 @@ static bool add_by_type(struct gather *gather, struct bytes reply)
     return false;
 }
 
-/* The upper 16 bits of a cursor are the slot at which the scan continues. A later shard whose keys
+/* A cursor has the slot at which the scan continues. A later shard whose keys
  * would exceed keys_wanted is left to the next call, because the cursor is still at its start. */
 static bool add_cursor_and_keys(struct gather *gather, uint32_t shard, struct bytes reply)
 {
@@ -54,7 +54,7 @@ static bool add_cursor_and_keys(struct gather *gather, uint32_t shard, struct by
     uint64_t cursor;
     size_t count;
     if (!resp_read_head(&reply, RESP_ARRAY, &count) || !resp_read_bulk(&reply, &text) ||
-        !number_parse_u64(text, &cursor) || cursor >> 48 >= SLOT_COUNT ||
+        !number_parse_u64(text, &cursor) || cursor >> SCAN_CURSOR_HASH_BITS >= SLOT_COUNT ||
         !resp_read_head(&reply, RESP_ARRAY, &count)) {
         set_last_reply(gather, BYTES_LITERAL("-ERR The leader of a shard has sent no cursor\r\n"));
         return true;
@@ -64,7 +64,8 @@ static bool add_cursor_and_keys(struct gather *gather, uint32_t shard, struct by
     gather->cursor = cursor;
     add_elements(gather, count, reply);
     return gather->element_count >= gather->plan.keys_wanted ||
-           slot_map_shard_of_slot(gather->plan.slot_map, (uint16_t)(cursor >> 48)) <= shard;
+           slot_map_shard_of_slot(gather->plan.slot_map,
+                                  (uint16_t)(cursor >> SCAN_CURSOR_HASH_BITS)) <= shard;
 }
 
 static unsigned value_of_digit(uint8_t digit)
