@@ -340,11 +340,24 @@ static void end_by_conflict(struct participant *participant, struct txn_lock con
     buf_free(&payload);
 }
 
+static bool has_locks_on_this_node(const struct participants *participants, struct txn_id id)
+{
+    for (uint32_t shard = 0; shard < participants->exec->shard_count; shard++) {
+        const struct participant *participant = participant_find(participants, id, shard);
+        if (participant != NULL && !list_is_empty(&participant->locks.owner.held))
+            return true;
+    }
+    return false;
+}
+
+/* A transaction that has locks in any shard of this node may exceed the limit. Otherwise one with
+ * more keys than the limit would die of its own locks in each attempt. */
 static bool would_exceed_lock_limit(const struct step *step)
 {
     const struct participant *participant = step->participant;
     return participant->participants->exec->locking.lock_count >= LOCKS_MAX &&
-           list_is_empty(&participant->locks.owner.held) && step->input.locks.size > 0;
+           step->input.locks.size > 0 &&
+           !has_locks_on_this_node(participant->participants, participant->id);
 }
 
 /* At the limit of locks, only a transaction without locks may wait: others could wait for ever. */

@@ -128,8 +128,14 @@ static bool load_cold_key_from_helper(struct call *c, uint64_t order, struct byt
     struct lend *lend = task->lend;
     return_to_loop(task);
     c->env = lend->loop_env;
-    /* If the key cannot be loaded, the command changes nothing more and ends soon. */
-    if (task->is_aborted || !task_load_cold_key(c, order, key, needs_value))
+    if (task->is_aborted)
+        return false;
+    /* The loads that other requests have begun end with the loan, and one may have loaded the key.
+     * If the key cannot be loaded, the command changes nothing more and ends soon. */
+    struct object *object;
+    if (cache_find(c->shard.cache, c->shard.keyspace, order, key,
+                   needs_value ? CACHE_VALUE : CACHE_HEAD, &object) == CACHE_COLD &&
+        !task_load_cold_key(c, order, key, needs_value))
         return false;
     if (move_to_helper(task))
         c->env = &lend->env;
