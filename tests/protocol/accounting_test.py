@@ -1,6 +1,7 @@
 """What INFO and SLOWLOG count: commands of clients, of transactions, of scripts, and those that
 waited."""
 
+import itertools
 import re
 
 import pytest
@@ -287,3 +288,19 @@ def test_rules_and_names_of_acl_users_are_not_shown(r):
                      [b"ACL", b"SETUSER", b"(redacted)", b"(redacted)", b"(redacted)"]])
     finally:
         ask(r, "CONFIG SET slowlog-log-slower-than 10000", "OK")
+
+
+@pytest.mark.quoin_only
+def test_a_long_command_is_counted_with_its_duration_wherever_it_runs(r):
+    """Each request computes for over a millisecond on any machine, mostly on a helper thread."""
+    r("RPUSH", "a", *range(60000, 0, -1))
+    r("SADD", "b", *[f"m{n}" for n in range(60000)])
+    r("MSET", "c", "x" * 3000, "d", "y" * 3000)
+    requests = ["SORT a ALPHA LIMIT 0 1", "SORT a ALPHA STORE e", "SUNIONSTORE f b", "LCS c d LEN"]
+    for request, is_queued in itertools.product(map(str.split, requests), (False, True)):
+        asks(r, ("CONFIG SET slowlog-log-slower-than 1000", "OK"), ("CONFIG RESETSTAT", "OK"),
+             ("SLOWLOG RESET", "OK"))
+        r.pipeline(*([["MULTI"], ["GET", "g"], request, ["EXEC"]] if is_queued else [request]))
+        assert command(r, request[0].lower())[3] >= 1000, (request, is_queued)
+        assert " ".join(request) in logged(r), (request, is_queued)
+    log_slow_ones(r)

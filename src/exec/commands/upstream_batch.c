@@ -355,8 +355,9 @@ static bool read_slice(struct application *application, struct bytes *items, str
     return slice->count > 0;
 }
 
-static void check_reply_of_step(struct task *task, size_t reply_begin)
+static void check_reply_of_step(struct task *task, size_t reply_begin, uint64_t busy_us)
 {
+    (void)busy_us;
     const struct call *c = &task->call;
     struct application *application = CONTAINER_OF(c->reply.out, struct application, reply);
     struct upstream_item item = {UPSTREAM_COMMAND, (uint32_t)c->database, c->argv, c->argc};

@@ -3,6 +3,7 @@
 #include "base/os/crash.h"
 #include "exec/coordinator/txn.h"
 #include "exec/state/schedule.h"
+#include "exec/state/state.h"
 #include "exec/task/suspend.h"
 
 /* On the stack of the fiber, which is not freed before the workers have ended. */
@@ -11,13 +12,16 @@ struct txn_job {
     struct txn *txn;
     void (*run)(void *context);
     void *context;
+    uint64_t took_us;
 };
 
 static void run_job(struct job *job)
 {
-    const struct txn_job *own = CONTAINER_OF(job, struct txn_job, job);
+    struct txn_job *own = CONTAINER_OF(job, struct txn_job, job);
     const void *outer = crash_swap_subject(own->txn->request);
+    uint64_t begin_us = exec_measure_us(txn_exec(own->txn));
     own->run(own->context);
+    own->took_us = exec_measure_us(txn_exec(own->txn)) - begin_us;
     (void)crash_swap_subject(outer);
 }
 
@@ -29,11 +33,12 @@ static void end_job(struct job *job)
 
 bool txn_offload(struct txn *txn, void (*run)(void *context), void *context)
 {
-    struct txn_job own = {{.run = run_job, .done = end_job}, txn, run, context};
+    struct txn_job own = {{.run = run_job, .done = end_job}, txn, run, context, 0};
     while (!worker_submit(txn_exec(txn)->readers, &own.job)) {
         if (task_wait_for_next_turn(txn_task(txn), TASK_KEEPS_NOTHING) == TASK_ABORTED)
             return txn_await_answers(txn);
     }
     enum task_wake wake = task_suspend(txn_task(txn), TASK_KEEPS_NOTHING);
+    txn->request->result.busy_us += own.took_us;
     return txn_await_answers(txn) && wake == TASK_WOKEN;
 }

@@ -165,6 +165,7 @@ static void read_result(struct txn *txn, struct txn_call *call)
     if (call->shard == txn->id.shard || !NODE_MUTANT(txn_decisions_lack_changes_of_participants))
         buf_append(&txn->changes, result->changes);
     txn_task(txn)->call.changes += result->changed_keys;
+    txn->request->result.busy_us += result->busy_us;
     txn_count_lookups(txn, result->hits, result->misses);
     if ((result->flags & TXN_RESULT_FAILS_TASK) == 0)
         return;

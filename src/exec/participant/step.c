@@ -544,6 +544,15 @@ static void name_limit_of_participant(struct task *task)
                    : "");
 }
 
+/* Returns the time that the step has used since the last call. */
+static uint32_t take_busy_us(struct task *task)
+{
+    exec_add_busy_time(task->exec, task->request);
+    uint64_t busy_us = task->request->result.busy_us;
+    task->request->result.busy_us = 0;
+    return busy_us < UINT32_MAX ? (uint32_t)busy_us : UINT32_MAX;
+}
+
 static void append_result(struct task *task, uint8_t flags)
 {
     struct step *step = step_of(task->request);
@@ -573,6 +582,7 @@ static void append_result(struct task *task, uint8_t flags)
                                                            .hits = is_quiet ? 0 : counts.hits,
                                                            .misses = is_quiet ? 0 : counts.misses,
                                                            .changed_keys = c->changes,
+                                                           .busy_us = take_busy_us(task),
                                                            .reply = buf_bytes(&step->reply),
                                                            .events = buf_bytes(&step->events),
                                                            .changes = buf_bytes(&step->changes)});

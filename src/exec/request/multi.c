@@ -119,9 +119,9 @@ static void defer_queued_command(struct task *task, struct deferred_commands *de
     report_inner_command(task, INNER_DEFERRED, NULL, task->call.reply.out->size, 0);
 }
 
-static void report_queued_step(struct task *task, size_t reply_begin)
+static void report_queued_step(struct task *task, size_t reply_begin, uint64_t busy_us)
 {
-    report_inner_command(task, INNER_COMMAND, NULL, reply_begin, 0);
+    report_inner_command(task, INNER_COMMAND, NULL, reply_begin, busy_us);
 }
 
 /* Runs at least the first of `count` commands, and returns their number. A coordinator sends

@@ -194,7 +194,7 @@ static size_t size_of_command(const struct queued *command)
 }
 
 int over_shards_run_queued(struct task *task, const struct queued *queue, int count,
-                           void (*finish)(struct task *task, size_t reply_begin))
+                           void (*finish)(struct task *task, size_t reply_begin, uint64_t busy_us))
 {
     struct txn *txn = task_txn(task);
     struct buf calls = {0};
@@ -217,7 +217,7 @@ int over_shards_run_queued(struct task *task, const struct queued *queue, int co
         call_set_command(&task->call, queue[i].command, queue[i].argv, queue[i].argc);
         call_begin_inner(&task->call, 0);
         txn_pass_reply(&task->call, &first[i].result);
-        finish(task, reply_begin);
+        finish(task, reply_begin, first[i].result.busy_us);
     }
     buf_free(&calls);
     txn_end_command(txn);

@@ -31,7 +31,7 @@ void over_shards_run_command(struct task *task);
 /* Executes the first queued commands in one round, as far as each of them needs only one step.
  * Returns their number, which may be 0. `finish` is called for each command after its reply. */
 int over_shards_run_queued(struct task *task, const struct queued *queue, int count,
-                           void (*finish)(struct task *task, size_t reply_begin));
+                           void (*finish)(struct task *task, size_t reply_begin, uint64_t busy_us));
 
 /* Returns the command that a step names with TXN_COMMAND_INTERNAL, or NULL. */
 const struct command *over_shards_find_step_command(struct bytes name);

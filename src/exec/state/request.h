@@ -194,7 +194,7 @@ struct request_result {
      * reply. */
     bool is_recorded;
     uint64_t changes; /* number of changed keys */
-    uint64_t busy_us; /* time that the loop spent on the request, without its waits */
+    uint64_t busy_us; /* time that threads and other shards spent on the request, without waits */
     /* The events and messages of a task, until it ends (exec/state/events.h). If some remain when
      * the request is complete, they wait for no log entry: the caller calls events_publish_stored.
      */

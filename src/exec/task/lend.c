@@ -36,7 +36,8 @@ struct lend {
     struct reply_bound bound;
     struct reply loop_reply;
     struct buf events;
-    bool has_events; /* keyspace events are enabled */
+    bool has_events;  /* keyspace events are enabled */
+    uint64_t took_us; /* of the last job */
 };
 
 /* ---- on the event loop: the job of the helper thread ---- */
@@ -46,7 +47,9 @@ static void run_lend_job(struct job *job)
 {
     struct lend *lend = CONTAINER_OF(job, struct lend, job);
     const void *outer = crash_swap_subject(lend->task->request);
+    uint64_t begin_us = exec_measure_us(lend->es->exec);
     bool is_suspended = fiber_resume(lend->task->fiber);
+    lend->took_us = exec_measure_us(lend->es->exec) - begin_us;
     (void)crash_swap_subject(outer);
     ASSERT(is_suspended); /* The fiber ends on the event loop, to which its pool belongs. */
 }
@@ -116,6 +119,7 @@ static void return_to_loop(struct task *task)
     fiber_yield(task->fiber);
     ASSERT(task->exec->env.context == task && !exec_is_lent(task->shard));
     task->keeps_objects = false;
+    task->request->result.busy_us += task->lend->took_us;
 }
 
 /* ---- long commands ---- */

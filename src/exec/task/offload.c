@@ -16,6 +16,7 @@ struct offload {
     struct task *task; /* NULL: the task was aborted, and the result will be discarded */
     /* For the report of a crash on the helper thread; NULL like `task`. */
     _Atomic(const struct request *) request;
+    uint64_t took_us;
     bool is_done; /* The helper thread has finished. */
 };
 
@@ -23,7 +24,9 @@ static void run_offload_job(struct job *job)
 {
     struct offload *offload = CONTAINER_OF(job, struct offload, job);
     const void *outer = crash_swap_subject(atomic_load(&offload->request));
+    uint64_t begin_us = exec_measure_us(offload->es->exec);
     offload->work->run(offload->work);
+    offload->took_us = exec_measure_us(offload->es->exec) - begin_us;
     (void)crash_swap_subject(outer);
 }
 
@@ -114,6 +117,7 @@ bool offload_run(struct task *task, struct worker *worker, struct offload_work *
         return false;
     }
     ASSERT(offload->is_done);
+    task->request->result.busy_us += offload->took_us;
     offload_free(offload);
     return true;
 }

@@ -26,7 +26,7 @@ const struct metric stats_metric_rows[] = {
     {"eventloop_duration_sum", METRIC_COUNTER, UNIT_MICROSECONDS, AT(turns_us),
      "Duration of all turns, without sleep."},
     {"eventloop_duration_cmd_sum", METRIC_COUNTER, UNIT_MICROSECONDS, AT(counters[STAT_REQUEST_US]),
-     "Time that the event loop has spent on commands."},
+     "Time spent on commands, also by helper threads and other nodes."},
     {"eventloop_duration_max", METRIC_GAUGE, UNIT_MICROSECONDS, AT(turn_us_max),
      "Duration of the longest turn."},
     {"eventloop_cpu_max", METRIC_GAUGE, UNIT_MICROSECONDS, AT(turn_cpu_us_max),
