@@ -143,7 +143,7 @@ static struct call_limits call_limits_of(const struct config *config)
 static void write_event_letters(const struct config *config, char *events)
 {
     ASSERT(events[0] == 0);
-    static const char classes[] = "g$lshzxetdmn";
+    static const char classes[] = "g$lshzxetdmnoc";
     if (!config_has_event_class(config, 'K') && !config_has_event_class(config, 'E'))
         return;
     _Static_assert(sizeof(classes) <= sizeof(((struct exec_limits *)0)->events),

@@ -231,3 +231,40 @@ def test_each_node_delivers_the_events_of_all_shards_once():
             while len(found) < 30:
                 found += listener.events()
             same(sorted(found), sorted((f"__keyspace@0__:k{i}", "set") for i in range(30)))
+
+
+# The events of the key d, as Redis 8.8 sends them. The type of the new value comes first.
+REPLACEMENTS = {
+    "SET d v": "string overwritten set", "MSET d v e v": "string overwritten set",
+    "BITOP OR d string": "string overwritten set",
+    "RENAME string d": "string new rename_to overwritten",
+    "RENAME set d": "set new rename_to overwritten",
+    "COPY set d REPLACE": "set new copy_to overwritten",
+    "SUNIONSTORE d set": "set overwritten sunionstore",
+    "ZUNIONSTORE d 1 set": "zset overwritten zunionstore",
+    "SORT set STORE d": "list overwritten sortstore",
+}
+
+
+@pytest.mark.quoin_only
+def test_a_replaced_value_and_its_new_type_are_events(r, server):
+    ask(r, "CONFIG SET notify-keyspace-events KAnoc", "OK")
+    listener = Listener(server, "__keyspace@0__:d")
+
+    def events_of(request):
+        listener.events()
+        r(*request.split())
+        return [event for _, event in listener.events()]
+    for old_type, creation in {"string": "SET d 1", "set": "SADD d 1"}.items():
+        for request, text in REPLACEMENTS.items():
+            r.pipeline(["FLUSHALL"], creation.split(), ["SET", "string", 1], ["SADD", "set", 1])
+            new_type, *expected = text.split()
+            if new_type != old_type:
+                expected.insert(expected.index("overwritten") + 1, "type_changed")
+            same((request, events_of(request)), (request, expected))
+    r("DEL", "d")
+    same(events_of("HSETEX d EX 100 FIELDS 1 f 1"), ["new", "hset", "hexpire"])
+    r("SET", "d", 1)
+    same(events_of("INCRBYFLOAT d 1"), ["incrbyfloat"])
+    ask(r, ["CONFIG", "SET", "notify-keyspace-events", ""], "OK")
+    listener.close()

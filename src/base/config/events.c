@@ -5,7 +5,7 @@
 #include "base/config/config.h"
 
 /* Bit i of a set represents letters[i]. */
-static const char letters[] = "g$lshzxetdnKEm";
+static const char letters[] = "g$lshzxetdnocKEm";
 
 enum { ALL_CLASSES = (1 << 10) - 1 }; /* the letters g to d, which A abbreviates */
 
@@ -18,7 +18,7 @@ bool config_events_parse(struct bytes text, uint32_t *events)
             set |= ALL_CLASSES;
         else if (at != NULL)
             set |= 1U << (at - letters);
-        else
+        else if (text.data[i] != 'a') /* the arrays of Redis 8.8, which cannot exist here */
             return false;
     }
     *events = set;

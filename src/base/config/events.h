@@ -4,8 +4,8 @@
 #include "base/util/assert.h"
 #include "base/util/buf.h"
 
-/* Converts letters of "g$lshzxetdnKEm" to a set of bits. The letter A stands for the ten classes
- * before n. Returns false if there is any other letter. */
+/* Converts letters of "g$lshzxetdnocKEm" to a set of bits, and ignores the letter a. The letter A
+ * stands for the ten classes before n. Returns false if there is any other letter. */
 MUST_USE bool config_events_parse(struct bytes letters, uint32_t *events);
 
 /* Appends the letters in the order in which CONFIG GET of Redis returns them. Appends A instead of

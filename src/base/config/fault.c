@@ -58,7 +58,7 @@ static const char *plain_fault_text(enum config_fault_kind kind)
     case CONFIG_FAULT_LIMITS_VALUE:
         return " is not a valid limit; expected " LIMITS_FORM;
     case CONFIG_FAULT_EVENTS:
-        return " contains other letters than Ag$lshzxeKEtmdn";
+        return " contains other letters than Ag$lshzxeKEtmdnoca";
     case CONFIG_FAULT_FORMAT:
     case CONFIG_FAULT_NONE:
         break;

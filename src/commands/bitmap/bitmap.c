@@ -294,6 +294,7 @@ static void store_result(struct call *c, struct bytes result)
     struct bytes key = c->argv[2];
     if (result.size > 0) {
         call_set_string(c, key, result, CALL_NO_EXPIRE);
+        call_notify_overwrite(c, key);
         call_notify(c, '$', "set", key);
     } else if (call_delete(c, key)) {
         call_notify(c, 'g', "del", key);

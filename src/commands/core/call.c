@@ -462,6 +462,21 @@ static bool is_expiry_past(const struct call *c, int64_t expire_ms)
     return expire_ms != CALL_NO_EXPIRE && expire_ms <= c->expired_ms;
 }
 
+static void note_types(struct call *c, const struct object *old, uint8_t new_type)
+{
+    c->old_type = old != NULL && object_is_present(old) ? old->type : (uint8_t)TYPE_NONE;
+    c->new_type = new_type;
+}
+
+void call_notify_overwrite(struct call *c, struct bytes key)
+{
+    if (c->old_type == TYPE_NONE)
+        return;
+    call_notify(c, 'o', "overwritten", key);
+    if (c->old_type != c->new_type)
+        call_notify(c, 'c', "type_changed", key);
+}
+
 void call_set_string(struct call *c, struct bytes key, struct bytes value, int64_t expire_ms)
 {
     ASSERT(expire_ms >= CALL_KEEP_EXPIRE);
@@ -474,8 +489,10 @@ void call_set_string(struct call *c, struct bytes key, struct bytes value, int64
         expire_ms = is_present ? object_expire_ms(object) : CALL_NO_EXPIRE;
     if (is_expiry_past(c, expire_ms)) {
         (void)call_delete(c, key);
+        c->old_type = TYPE_NONE;
         return;
     }
+    note_types(c, object, TYPE_STRING);
     (void)cache_set_string(c->shard.cache, c->shard.keyspace, order, key, object, value, expire_ms);
     finish_change(c);
     if (!is_present)
@@ -559,8 +576,10 @@ void call_set_value(struct call *c, struct bytes key, struct value *value, int64
     if (c->is_aborted || is_expiry_past(c, expire_ms)) {
         value_free(value);
         (void)call_delete(c, key);
+        c->old_type = TYPE_NONE;
         return;
     }
+    note_types(c, object, value->type);
     (void)cache_set_value(c->shard.cache, c->shard.keyspace, order, key, object, value, expire_ms);
     finish_change(c);
     if (!is_present)
@@ -597,6 +616,7 @@ void call_rename(struct call *c, struct bytes from, struct bytes to)
 {
     ASSERT(!bytes_equal(from, to));
     uint64_t from_order, to_order;
+    note_types(c, find_object(c, to, false, &to_order), TYPE_NONE);
     (void)call_delete(c, to);
     /* `from` must be looked up first. Looking up `to` may suspend the task to load a cold key.
      * Meanwhile the object of a deleted key may be freed, but not the object of an existing key. */
@@ -605,6 +625,7 @@ void call_rename(struct call *c, struct bytes from, struct bytes to)
     if (c->is_aborted)
         return;
     ASSERT(from_object != NULL && object_is_present(from_object) && from_object != to_object);
+    c->new_type = from_object->type;
     cache_rename_key(c->shard.cache, c->shard.keyspace, from_object, to_order, to, to_object);
     finish_change(c);
     call_notify(c, 'n', "new", to);

@@ -186,6 +186,8 @@ struct call {
     bool has_reserved; /* call_check_edit_size has already checked the size of the arguments */
     /* The command must start again on a fiber, for long work or for a paged value. */
     bool needs_fiber;
+    /* The types before and after the last replacement of a value; see call_notify_overwrite. */
+    uint8_t old_type, new_type;
     bool has_moved; /* call_expect_work has moved the command to a helper thread */
     struct call_counts counts;
     struct call_pages pages;
@@ -449,8 +451,12 @@ MUST_USE bool call_check_further_key(struct call *c, struct bytes key);
 void call_count(struct call *c, enum command_counter counter);
 
 /* Reports a keyspace event. A command calls this once for each event that it causes. event_class is
- * one of the letters "g$lshzxetmdn" of the directive notify-keyspace-events. */
+ * one of the letters "g$lshzxetmdnoc" of the directive notify-keyspace-events. */
 void call_notify(struct call *c, char event_class, const char *event, struct bytes key);
+
+/* Reports "overwritten" and "type_changed" if they apply to the last call_set_string,
+ * call_set_value or call_rename. For commands that replace a value without using the old one. */
+void call_notify_overwrite(struct call *c, struct bytes key);
 
 int64_t call_expire_ms(const struct call *c, const struct object *object); /* 0: no expiry */
 

@@ -238,6 +238,7 @@ void collection_store_result(struct call *c, struct bytes key, struct value *val
     }
     if (count > 0) {
         call_set_value(c, key, value, CALL_NO_EXPIRE);
+        call_notify_overwrite(c, key);
         call_notify(c, event_class, event, key);
     } else {
         value_free(value);

@@ -108,6 +108,17 @@ static void notify_in_database(struct call *c, int database, char event_class, c
     call_use_database(c, here);
 }
 
+static void notify_copy(struct call *c, int database, struct bytes to, bool is_replaced)
+{
+    int here = c->database;
+    call_use_database(c, database);
+    if (is_replaced) /* The copy is a new key, also if it replaces another one. */
+        call_notify(c, 'n', "new", to);
+    call_notify(c, 'g', "copy_to", to);
+    call_notify_overwrite(c, to);
+    call_use_database(c, here);
+}
+
 static void reply_same_object_error(struct call *c)
 {
     call_error(c, "ERR source and destination objects are the same");
@@ -130,11 +141,8 @@ void copy_copy(struct call *c)
         return;
     }
     enum copy_result result = copy_value(c, from, options.database, to);
-    /* The copy is a new key, also if it replaces another one. */
-    if (result == COPY_DONE && is_replaced)
-        notify_in_database(c, options.database, 'n', "new", to);
     if (result == COPY_DONE)
-        notify_in_database(c, options.database, 'g', "copy_to", to);
+        notify_copy(c, options.database, to, is_replaced);
     if (result != COPY_FAILED)
         reply_int(&c->reply, result == COPY_DONE ? 1 : 0);
 }

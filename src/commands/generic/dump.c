@@ -145,5 +145,6 @@ void generic_restore(struct call *c)
     if (object != NULL && is_replaced)
         call_notify(c, 'n', "new", c->argv[1]);
     call_notify(c, 'g', "restore", c->argv[1]);
+    call_notify_overwrite(c, c->argv[1]);
     reply_ok(&c->reply);
 }

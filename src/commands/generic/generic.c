@@ -76,6 +76,7 @@ static enum rename_result rename_key(struct call *c, bool only_if_free)
     call_rename(c, from, to);
     call_notify(c, 'g', "rename_from", from);
     call_notify(c, 'g', "rename_to", to);
+    call_notify_overwrite(c, to);
     return RENAME_DONE;
 }
 

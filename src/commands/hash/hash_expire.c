@@ -480,21 +480,22 @@ static bool parse_hsetex(struct call *c, struct field_ttl *ttl, struct hsetex_co
     return false;
 }
 
+static bool has_ttl_passed(const struct call *c, const struct field_ttl *ttl)
+{
+    return ttl->is_given && !ttl->keeps && ttl->expire_ms <= c->expired_ms;
+}
+
 static void set_fields(struct call *c, struct edit *edit, const struct fields *fields,
                        const struct field_ttl *ttl)
 {
     int64_t expire_ms = ttl->keeps ? HASH_KEEP_EXPIRE : ttl->expire_ms;
-    bool has_passed = ttl->is_given && !ttl->keeps && ttl->expire_ms <= c->expired_ms;
     for (int i = 0; i < fields->count; i++) {
         struct bytes field = c->argv[fields->first + 2 * i];
-        if (has_passed)
+        if (has_ttl_passed(c, ttl))
             (void)hash_remove(edit, field);
         else
             (void)hash_put(edit, field, c->argv[fields->first + 2 * i + 1], expire_ms);
     }
-    call_notify(c, 'h', has_passed ? "hdel" : "hset", c->argv[1]);
-    if (ttl->is_given && !ttl->keeps && !has_passed)
-        call_notify(c, 'h', "hexpire", c->argv[1]);
 }
 
 void hash_hsetex(struct call *c)
@@ -516,6 +517,14 @@ void hash_hsetex(struct call *c)
     if (!call_edit_begin(c, c->argv[1], TYPE_HASH, &edit))
         return;
     set_fields(c, &edit, &fields, &ttl);
+    /* The end of the edit reports "del", which is the last event, or "new", which is the first. */
+    bool has_passed = has_ttl_passed(c, &ttl);
+    if (has_passed)
+        call_notify(c, 'h', "hdel", c->argv[1]);
     call_edit_end(c, c->argv[1], &edit, true);
+    if (!has_passed)
+        call_notify(c, 'h', "hset", c->argv[1]);
+    if (!has_passed && ttl.is_given && !ttl.keeps)
+        call_notify(c, 'h', "hexpire", c->argv[1]);
     reply_int(&c->reply, 1);
 }

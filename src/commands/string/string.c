@@ -155,6 +155,7 @@ static bool check_pair_size(struct call *c, struct bytes key, struct bytes value
 static void set_string(struct call *c, struct bytes key, struct bytes value, int64_t expire_ms)
 {
     call_set_string(c, key, value, expire_ms);
+    call_notify_overwrite(c, key);
     call_notify(c, '$', "set", key);
     if (expire_ms > 0)
         call_notify(c, 'g', "expire", key);

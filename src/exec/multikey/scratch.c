@@ -131,18 +131,29 @@ bool scratch_fetch(struct scratch *scratch)
 
 /* ---- the run, which may be on a helper thread ---- */
 
-/* Each command reports each key that it changes, so the events also find the changed keys. */
+static void append_event(struct scratch *scratch, struct scratch_event event, struct bytes key)
+{
+    buf_append(&scratch->events, bytes_of(&event, sizeof(event)));
+    buf_append(&scratch->events, key);
+}
+
+/* Each command reports each key that it changes, so the events also find the changed keys. A head
+ * has another type in scratch memory than in its shard, so "type_changed" is decided here. */
 static void record_event(struct call *c, char event_class, const char *name, struct bytes key)
 {
     struct scratch *scratch = CONTAINER_OF(c->env, struct scratch, env);
-    struct scratch_event event = {name, key.size, c->database, event_class};
-    buf_append(&scratch->events, bytes_of(&event, sizeof(event)));
-    buf_append(&scratch->events, key);
+    if (event_class != 'c')
+        append_event(scratch, (struct scratch_event){name, key.size, c->database, event_class},
+                     key);
     if (event_class == 'm')
         return;
     struct scratch_key *changed = find_key(scratch, c->database, key);
     ASSERT(changed != NULL);
     changed->is_changed = changed->need.is_exclusive;
+    if (event_class != 'o' || changed->type == c->new_type)
+        return;
+    changed->type = c->new_type;
+    append_event(scratch, (struct scratch_event){"type_changed", key.size, c->database, 'c'}, key);
 }
 
 static bool next_event(struct bytes *rest, struct scratch_event *event, struct bytes *key)
@@ -238,6 +249,7 @@ static void run_in_new_memory(void *context)
     cache_open_entry(cache, 1);
     for (struct scratch_key *key = scratch->first; key != NULL; key = key->next) {
         key->is_changed = false;
+        key->type = key->excerpt.type;
         buf_clear(&key->payload);
         scratch->has_bad_excerpt |= !load_key(cache, key);
     }

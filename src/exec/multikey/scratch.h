@@ -29,6 +29,7 @@ struct scratch_key {
     struct excerpt excerpt; /* set by scratch_fetch */
     /* The result of the last run: whether the key was changed, and its new value. */
     bool is_changed;
+    uint8_t type;       /* after the last event "overwritten"; at first that of the excerpt */
     struct buf payload; /* empty: the key does not exist, or keeps_changes is false */
     int64_t expire_ms;
 };
