@@ -75,6 +75,10 @@ static struct cache_policy policy_of(const struct config *config)
                                         .only_expiring = true},
         [CONFIG_POLICY_VOLATILE_RANDOM] = {CACHE_ORDER_RANDOM, .is_evicting = true,
                                            .only_expiring = true},
+        [CONFIG_POLICY_ALLKEYS_LRM] = {CACHE_ORDER_RECENCY, .is_evicting = true,
+                                       .ignores_reads = true},
+        [CONFIG_POLICY_VOLATILE_LRM] = {CACHE_ORDER_RECENCY, .is_evicting = true,
+                                        .only_expiring = true, .ignores_reads = true},
         [CONFIG_POLICY_VOLATILE_TTL] = {CACHE_ORDER_EXPIRY, .is_evicting = true,
                                         .only_expiring = true},
     };

@@ -3,6 +3,7 @@
 #include <sys/eventfd.h>
 
 #include "base/util/mem.h"
+#include "commands/core/foreign_names.h"
 #include "commands/registry/register.h"
 #include "data/keyspace/head_row.h"
 #include "exec/commands/register.h"
@@ -447,6 +448,12 @@ static bool rename_commands(struct node *node, struct buf *error)
             node->table, bytes_of_string(rename->name), bytes_of_string(rename->new_name));
         if (err == COMMAND_RENAME_OK)
             continue;
+        if (err == COMMAND_RENAME_UNKNOWN && command_is_foreign(bytes_of_string(rename->name))) {
+            log_write(node->log, LOG_LEVEL_NOTICE,
+                      "%s: rename-command %s: no effect: Quoin has no such command", rename->place,
+                      rename->name);
+            continue;
+        }
         buf_printf(error, "%s: rename-command %s: %s", rename->place, rename->name,
                    rename_error_text(err));
         return false;

@@ -176,6 +176,9 @@ OTHERWISE = {"cluster-announce-hostname", "latency-tracking-info-percentiles",
              "oom-score-adj-values", "proc-title-template", "activedefrag", "locale-collate",
              "maxmemory-samples", "cluster-announce-client-ipv4", "cluster-announce-client-ipv6",
              "cluster-blacklist-ttl"}
+# The errors list the choices, of which newer versions have more.
+MORE_CHOICES = {"repl-diskless-load", "shutdown-on-sigint", "shutdown-on-sigterm",
+                "cluster-slot-stats-enabled"}
 
 
 @pytest.mark.quoin_only
@@ -190,8 +193,8 @@ def test_config_checks_and_stores_directives_without_effect(r):
             theirs, ours = (c("CONFIG", "SET", name, word) for c in (client, r))
             if name in OTHERWISE or re.search(rb"Unknown option|protected", theirs):
                 continue
-            if name == "repl-diskless-load":  # Valkey 8.1 has one more choice.
-                theirs = theirs.replace(b", flush-before-load", b"")
+            if name in MORE_CHOICES and b"must be" in theirs:
+                theirs, ours = (Error(text.split(b" - argument")[0]) for text in (theirs, ours))
             if theirs == ours == b"OK" and name != "repl-backlog-size":  # Redis rounds it up
                 theirs, ours = (c("CONFIG", "GET", name) for c in (client, r))
                 accepted += 1

@@ -178,9 +178,10 @@ static enum config_err set_directive(struct config *config, struct bytes name, s
 {
     const struct config_directive *directive = config_find_directive(name);
     const struct config_unsupported *unsupported = config_find_unsupported(name);
-    if (directive == NULL) {
-        return refuse_directive(error, name, unsupported->why);
-    }
+    if (directive == NULL)
+        return config_unsupported_accepts(unsupported, value)
+                   ? CONFIG_OK
+                   : refuse_directive(error, name, unsupported->why);
     struct config_fault fault;
     if (config_value_parse(directive, config, &value, 1, &fault))
         return CONFIG_OK;

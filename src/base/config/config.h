@@ -39,6 +39,8 @@ enum config_maxmemory_policy {
     CONFIG_POLICY_VOLATILE_LFU,
     CONFIG_POLICY_VOLATILE_RANDOM,
     CONFIG_POLICY_VOLATILE_TTL,
+    CONFIG_POLICY_ALLKEYS_LRM,
+    CONFIG_POLICY_VOLATILE_LRM,
 };
 
 enum config_client_class {
@@ -84,7 +86,7 @@ struct config_amount {
     uint64_t value;
 };
 
-enum { CONFIG_IGNORED_MAX = 128 };
+enum { CONFIG_IGNORED_MAX = 160 };
 
 /* The value of a Redis directive that has no effect in Quoin. The value is kept because tools
  * compare the reply of CONFIG GET with what they have set. */
@@ -330,8 +332,8 @@ MUST_USE enum config_err config_load_args(struct config *config, int argc, char 
 
 enum {
     CONFIG_INCLUDE_DEPTH_MAX = 16,
-    CONFIG_WORDS_MAX = 128, /* words in a line, including the directive */
-    CONFIG_LIST_MAX = 16,   /* words in a list, such as the addresses of bind */
+    CONFIG_WORDS_MAX = 1024, /* words in a line; a `user` line may name each command */
+    CONFIG_LIST_MAX = 16,    /* words in a list, such as the addresses of bind */
 };
 
 /* Appends the usage text, with the help and default of every directive. */

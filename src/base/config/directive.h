@@ -54,7 +54,7 @@ struct config_directive {
     const struct config_list_format *format; /* LIST only; NULL: any words */
     const char *initial;                     /* the default, as written in a file */
     const char *help;                        /* one line */
-    /* NULL for a directive with an effect. Otherwise Redis 7.2 has this directive and Quoin ignores
+    /* NULL for a directive with an effect. Otherwise Redis has this directive and Quoin ignores
      * it: the value is checked and CONFIG GET returns it. This text, "no effect: …", is logged. */
     const char *ignored;
 };

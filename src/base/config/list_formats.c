@@ -39,21 +39,45 @@ const struct config_list_format key_groups_format = {
     .is_cumulative = true,
 };
 
+/* `known` ends with NULL. */
+static bool are_known_words(const struct bytes *words, size_t count, const char *const *known)
+{
+    for (size_t i = 0; i < count; i++) {
+        const char *const *at = known;
+        while (*at != NULL && !bytes_is_word(words[i], *at))
+            at++;
+        if (*at == NULL)
+            return false;
+    }
+    return count > 0;
+}
+
+static bool are_slot_stats(const struct bytes *words, size_t count)
+{
+    return are_known_words(words, count, (const char *[]){"yes", "no", "cpu", "net", "mem", NULL});
+}
+
+#define SLOT_STATS_WORDS "no, yes, cpu, net, mem"
+
+const struct config_list_format slot_stats_format = {
+    .is_valid = are_slot_stats,
+    .plain = " is not one of: " SLOT_STATS_WORDS,
+    .reply = "argument(s) must be one of the following: " SLOT_STATS_WORDS,
+};
+
 static bool are_shutdown_words(const struct bytes *words, size_t count)
 {
+    static const char *const known[] = {"default", "save", "nosave",   "now",
+                                        "force",   "safe", "failover", NULL};
     bool saves = false, saves_not = false;
     for (size_t i = 0; i < count; i++) {
         saves |= bytes_is_word(words[i], "save");
         saves_not |= bytes_is_word(words[i], "nosave");
-        if (!bytes_is_word(words[i], "default") && !bytes_is_word(words[i], "save") &&
-            !bytes_is_word(words[i], "nosave") && !bytes_is_word(words[i], "now") &&
-            !bytes_is_word(words[i], "force"))
-            return false;
     }
-    return count > 0 && !(saves && saves_not);
+    return are_known_words(words, count, known) && !(saves && saves_not);
 }
 
-#define SHUTDOWN_WORDS "default, save, nosave, now, force"
+#define SHUTDOWN_WORDS "default, save, nosave, now, force, safe, failover"
 
 const struct config_list_format shutdown_format = {
     .is_valid = are_shutdown_words,

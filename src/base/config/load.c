@@ -207,6 +207,8 @@ static enum config_err apply_directive(const struct source *source, struct bytes
     const struct config_unsupported *unsupported = config_find_unsupported(name);
     if (directive == NULL && unsupported == NULL)
         return refuse_line(source, name, "unknown directive");
+    if (directive == NULL && word_count == 1 && config_unsupported_accepts(unsupported, words[0]))
+        return CONFIG_OK;
     if (directive == NULL)
         return refuse_line(source, bytes_of_string(unsupported->name), unsupported->why);
     struct config_fault fault;

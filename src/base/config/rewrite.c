@@ -10,7 +10,7 @@
 
 #define HEADING "# Written by CONFIG REWRITE"
 
-enum { DIRECTIVES_MAX = 256 };
+enum { DIRECTIVES_MAX = 512 };
 
 struct rewrite {
     const struct config *config;

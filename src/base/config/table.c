@@ -1,5 +1,5 @@
-/* The table of all directives: those of Quoin first, then the directives of Redis 7.2 that have no
- * effect in Quoin. */
+/* The table of all directives: those of Quoin first, then the directives of Redis and Valkey that
+ * have no effect in Quoin. */
 #include "base/config/directive.h"
 
 #include <limits.h>
@@ -70,10 +70,12 @@ static const struct config_choice policy_choices[] = {
     {"volatile-lfu", CONFIG_POLICY_VOLATILE_LFU},
     {"volatile-random", CONFIG_POLICY_VOLATILE_RANDOM},
     {"volatile-ttl", CONFIG_POLICY_VOLATILE_TTL},
+    {"volatile-lrm", CONFIG_POLICY_VOLATILE_LRM},
     {"allkeys-lru", CONFIG_POLICY_ALLKEYS_LRU},
     {"allkeys-lfu", CONFIG_POLICY_ALLKEYS_LFU},
     {"allkeys-lhd", CONFIG_POLICY_ALLKEYS_LHD},
     {"allkeys-random", CONFIG_POLICY_ALLKEYS_RANDOM},
+    {"allkeys-lrm", CONFIG_POLICY_ALLKEYS_LRM},
     {"noeviction", CONFIG_POLICY_NOEVICTION},
     {NULL, 0},
 };
@@ -146,7 +148,7 @@ enum scope {
 #define EVENTS(name, scope, field, initial, help)                                                  \
     ROW(name, NULL, CONFIG_KIND_EVENTS, scope, uint32_t, field, 0, 0, NULL, initial, help)
 
-/* ---- directives of Redis 7.2 that have no effect in Quoin ----
+/* ---- directives of Redis and Valkey that have no effect in Quoin ----
  *
  * A file written for Redis loads without changes, and tools that compare CONFIG GET with the values
  * that they have set find these values. */
@@ -166,6 +168,8 @@ enum scope {
 #define OWN_SHUTDOWN "no effect: every stop is orderly, and all data is already on disk"
 #define SYSTEM       "no effect: the operating system's setting applies"
 #define MAY_LEAD     "no effect: every voter may become the leader"
+#define PLAIN_TCP    "no effect: connections use plain TCP"
+#define OBSOLETE     "no effect: only old versions of Redis use it"
 #define NO_USE       "no effect: Quoin has no such feature"
 
 static const struct config_choice guarded_choices[] = {
@@ -187,11 +191,12 @@ static const struct config_choice oom_choices[] = {
 };
 
 static const struct config_choice diskless_choices[] = {
-    {"disabled", 0},
-    {"on-empty-db", 1},
-    {"swapdb", 2},
-    {NULL, 0},
+    {"disabled", 0},          {"on-empty-db", 1}, {"swapdb", 2},
+    {"flush-before-load", 3}, {"flushdb", 4},     {NULL, 0},
 };
+
+static const struct config_choice saving_choices[] = {{"sync", 0}, {"best-effort", 1}, {NULL, 0}};
+static const struct config_choice strictness_choices[] = {{"strict", 0}, {"relaxed", 1}, {NULL, 0}};
 
 static const struct config_choice endpoint_choices[] = {
     {"ip", 0},
@@ -402,7 +407,7 @@ static const struct config_directive table[] = {
            "notify systemd or upstart when the server is ready"),
     CHOICE("enable-debug-command", FIXED, enable_debug_command, debug_choices, "no",
            "which clients may use DEBUG"),
-    INT("hz", NODE, hz, 1, 500, "10", "only returned by INFO and CONFIG GET"),
+    INT("hz", NODE, hz, 0, INT_MAX, "10", "only returned by INFO and CONFIG GET"),
 
     STRING("appenddirname", FIXED, appenddirname, "appendonlydir",
            "the folder of the AOF of Redis that a first start imports"),
@@ -631,13 +636,54 @@ static const struct config_directive table[] = {
     IGNORED_INT("cluster-blacklist-ttl", NULL, NODE, 0, UINT32_MAX, "60", CLUSTER_ONLY),
     IGNORED_STRING("cluster-announce-client-ipv4", NULL, NODE, "", CLUSTER_ONLY),
     IGNORED_STRING("cluster-announce-client-ipv6", NULL, NODE, "", CLUSTER_ONLY),
-    IGNORED_BOOL("cluster-slot-stats-enabled", NULL, NODE, "no", CLUSTER_ONLY),
+    IGNORED_LIST("cluster-slot-stats-enabled", NODE, &slot_stats_format, "no", CLUSTER_ONLY),
     IGNORED_BOOL("dual-channel-replication-enabled", NULL, NODE, "no", RAFT),
     IGNORED_INT("events-per-io-thread", NULL, NODE, 0, INT_MAX, "2", ONE_LOOP),
     IGNORED_BOOL("extended-redis-compatibility", NULL, NODE, "no", NO_USE),
     IGNORED_INT("max-new-connections-per-cycle", NULL, NODE, 1, 1000, "10", ONE_LOOP),
     IGNORED_INT("max-new-tls-connections-per-cycle", NULL, NODE, 1, 1000, "1", ONE_LOOP),
     IGNORED_INT("prefetch-batch-max-size", NULL, NODE, 0, 128, "16", ONE_LOOP),
+
+    /* Directives of Valkey 9. */
+    IGNORED_INT("active-defrag-cycle-us", NULL, NODE, 0, 100000, "500", OWN_MEMORY),
+    IGNORED_CHOICE("cluster-config-save-behavior", NODE, saving_choices, "sync", CLUSTER_ONLY),
+    IGNORED_INT("cluster-databases", NULL, FIXED, 1, INT_MAX, "1",
+                "no effect: `databases` also applies with cluster-enabled yes"),
+    IGNORED_INT("cluster-manual-failover-timeout", NULL, NODE, 1, INT_MAX, "5000", CLUSTER_ONLY),
+    IGNORED_INT("cluster-slot-migration-log-max-len", NULL, NODE, 0, INT64_MAX, "1000",
+                CLUSTER_ONLY),
+    IGNORED_STRING("hash-seed", NULL, FIXED, "", "no effect: all nodes have the same hash seed"),
+    IGNORED_BOOL("io-threads-always-active", NULL, NODE, "no", IO_THREADS),
+    IGNORED_INT("min-io-threads-avoid-copy-reply", NULL, NODE, 0, INT_MAX, "7", IO_THREADS),
+    IGNORED_BOOL("mptcp", NULL, FIXED, "no", PLAIN_TCP),
+    IGNORED_CHOICE("rdb-version-check", NODE, strictness_choices, "strict",
+                   "no effect: Quoin reads each file whose contents it knows"),
+    IGNORED_LIST("rdma-bind", NODE, NULL, "", NO_USE),
+    IGNORED_INT("rdma-completion-vector", NULL, FIXED, -1, 1024, "-1", NO_USE),
+    IGNORED_MEMORY("rdma-rx-size", FIXED, 0, "1048576", NO_USE),
+    IGNORED_BOOL("repl-mptcp", NULL, FIXED, "no", PLAIN_TCP),
+    IGNORED_STRING("slot-migration-max-failover-repl-bytes", NULL, NODE, "0", CLUSTER_ONLY),
+
+    /* Directives of Redis 8. */
+    IGNORED_INT("aof-load-corrupt-tail-max-size", NULL, NODE, 0, INT64_MAX, "0", NO_AOF),
+    IGNORED_INT("array-slice-size", NULL, NODE, 256, 65536, "4096", NO_USE),
+    IGNORED_INT("array-sparse-kmax", NULL, NODE, 0, 256, "10", NO_USE),
+    IGNORED_INT("array-sparse-kmin", NULL, NODE, 0, 256, "5", NO_USE),
+    IGNORED_INT("cluster-compatibility-sample-ratio", NULL, NODE, 0, 100, "0", NO_USE),
+    IGNORED_MEMORY("cluster-slot-migration-handoff-max-lag-bytes", NODE, 0, "1048576",
+                   CLUSTER_ONLY),
+    IGNORED_INT("cluster-slot-migration-write-pause-timeout", NULL, NODE, 0, INT64_MAX, "10000",
+                CLUSTER_ONLY),
+    IGNORED_BOOL("key-memory-histograms", NULL, NODE, "no", NO_USE),
+    IGNORED_BOOL("lazyexpire-nested-arbitrary-keys", NULL, NODE, "yes", NO_USE),
+    IGNORED_INT("lookahead", NULL, NODE, 1, INT_MAX, "16", NO_USE),
+    IGNORED_MEMORY("replica-full-sync-buffer-limit", NODE, 0, "0", RAFT),
+    IGNORED_BOOL("vset-force-single-threaded-execution", NULL, NODE, "no", NO_USE),
+
+    /* Directives of old versions, which Redis and Valkey ignore, too. */
+    IGNORED_INT("list-max-ziplist-entries", NULL, FIXED, 0, INT64_MAX, "512", OBSOLETE),
+    IGNORED_INT("list-max-ziplist-value", NULL, FIXED, 0, INT64_MAX, "64", OBSOLETE),
+    IGNORED_BOOL("lua-replicate-commands", NULL, FIXED, "yes", OBSOLETE),
 };
 
 _Static_assert(__COUNTER__ - IGNORED_FROM <= CONFIG_IGNORED_MAX, "config.ignored is too short");

@@ -1,12 +1,12 @@
-/* Directives of Redis 7.2 that Quoin does not support and that would be dangerous to ignore, such
- * as those for access control and replication. They are refused with any value. */
+/* Directives of Redis and Valkey whose meaning Quoin cannot give. They are refused by name, except
+ * with the value that describes what Quoin does anyway. */
 #pragma once
 
 #include "base/util/bytes.h"
 
 struct config_unsupported {
     const char *name;
-    const char *value; /* what CONFIG GET returns; NULL: CONFIG GET does not list it */
+    const char *value; /* the only accepted one, which CONFIG GET returns; NULL: there is none */
     const char *why;   /* "not supported: …" */
 };
 
@@ -14,3 +14,5 @@ const struct config_unsupported *config_unsupported_directives(size_t *count);
 
 /* Finds a directive by name, ignoring case. NULL if there is none. */
 const struct config_unsupported *config_find_unsupported(struct bytes name);
+
+bool config_unsupported_accepts(const struct config_unsupported *directive, struct bytes value);

@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
@@ -13,8 +14,7 @@
 
 #include "base/util/mem.h"
 
-/* Parses a numeric address, "*" or "::*". Host names are refused, because resolving a name could
- * block the start and have different results each time. */
+/* Parses a numeric address, "*" or "::*". */
 static bool parse_address(const char *text, uint16_t port, struct sockaddr_storage *out,
                           socklen_t *size)
 {
@@ -35,6 +35,28 @@ static bool parse_address(const char *text, uint16_t port, struct sockaddr_stora
         ipv6->sin6_family = AF_INET6;
         ipv6->sin6_port = htons(port);
         *size = sizeof(*ipv6);
+        return true;
+    }
+    return false;
+}
+
+/* Finds the first address of a host name. IPv4 is preferred, as in Redis. Blocks. */
+static bool resolve_name(const char *name, uint16_t port, struct sockaddr_storage *out,
+                         socklen_t *size)
+{
+    static const int families[] = {AF_INET, AF_INET6};
+    if (strpbrk(name, ":[") != NULL || name[strspn(name, "0123456789.")] == 0)
+        return false; /* a wrong address, which no name server needs to see */
+    char service[sizeof("65535")];
+    (void)snprintf(service, sizeof(service), "%u", port);
+    for (size_t i = 0; i < COUNT_OF(families); i++) {
+        struct addrinfo *found;
+        struct addrinfo hints = {.ai_family = families[i], .ai_socktype = SOCK_STREAM};
+        if (getaddrinfo(name, service, &hints, &found) != 0)
+            continue;
+        *size = found->ai_addrlen;
+        memcpy(out, found->ai_addr, found->ai_addrlen);
+        freeaddrinfo(found);
         return true;
     }
     return false;
@@ -101,8 +123,9 @@ static bool open_tcp_listener(struct listeners *listeners, const struct listen_o
     const char *host = text + is_optional;
     struct sockaddr_storage address;
     socklen_t size;
-    if (!parse_address(host, options->port, &address, &size))
-        return set_error(listeners, text, "not a numeric IPv4 or IPv6 address");
+    if (!parse_address(host, options->port, &address, &size) &&
+        !resolve_name(host, options->port, &address, &size))
+        return set_error(listeners, text, "neither an address nor a known host name");
     int fd = listen_at((struct sockaddr *)&address, size, options);
     int reason = errno;
     if (fd < 0 && is_optional && is_missing_address_error(reason))

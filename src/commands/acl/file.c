@@ -11,6 +11,13 @@ static struct bytes trim_spaces(struct bytes text)
     return text;
 }
 
+/* ACL SAVE begins the rules with "on" or "off". Other lines may be aligned with spaces. */
+static bool has_empty_name(struct bytes line)
+{
+    return bytes_start_with(line, BYTES_LITERAL(" on ")) ||
+           bytes_start_with(line, BYTES_LITERAL(" off "));
+}
+
 bool acl_next_line(struct bytes *rest, struct bytes *line, int *number)
 {
     while (rest->size > 0) {
@@ -18,8 +25,11 @@ bool acl_next_line(struct bytes *rest, struct bytes *line, int *number)
         ++*number;
         if (line->size == 0 || line->data[0] == '#')
             continue;
-        if (bytes_start_with(*line, BYTES_LITERAL("user ")))
-            *line = trim_spaces(bytes_of(line->data + 5, line->size - 5));
+        if (!bytes_start_with(*line, BYTES_LITERAL("user ")))
+            return true;
+        *line = bytes_of(line->data + 5, line->size - 5);
+        if (!has_empty_name(*line))
+            *line = trim_spaces(*line);
         return true;
     }
     return false;

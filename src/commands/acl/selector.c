@@ -7,6 +7,7 @@
 #include "base/util/hash.h"
 #include "base/util/mem.h"
 #include "commands/core/acl_category.h"
+#include "commands/core/foreign_names.h"
 
 const char *acl_err_text(enum acl_err err)
 {
@@ -31,6 +32,8 @@ const char *acl_err_text(enum acl_err err)
                "hexadecimal characters";
     case ACL_ARGUMENT_OF_SUBCOMMAND:
         return "Allowing first-arg of a subcommand is not supported";
+    case ACL_DATABASE_RULE:
+        return "Limiting a user to some databases is not supported";
     }
     UNREACHABLE();
 }
@@ -220,6 +223,10 @@ static enum acl_err apply_command_rule(struct acl_selector *selector,
     bool is_permitted = rule.data[0] == '+';
     struct bytes name = bytes_of(rule.data + 1, rule.size - 1);
     enum acl_err err = ACL_OK;
+    if (command_is_foreign(name)) {
+        record_rule(selector, (char)rule.data[0], name);
+        return ACL_OK;
+    }
     if (name.size > 0 && name.data[0] == '@') {
         struct bytes category = bytes_of(name.data + 1, name.size - 1);
         err = apply_category_rule(selector, catalogue, category, is_permitted);
@@ -339,8 +346,11 @@ static enum acl_err apply_channel_rule(struct acl_selector *selector, struct byt
 enum acl_err acl_selector_apply_rule(struct acl_selector *selector,
                                      const struct acl_catalogue *catalogue, struct bytes rule)
 {
-    if (rule.size == 0)
+    /* Valkey 9.1 has rules for databases. Here, each user may use all of them. */
+    if (rule.size == 0 || bytes_is_word(rule, "alldbs"))
         return ACL_OK;
+    if (bytes_is_word(rule, "resetdbs") || bytes_start_with(rule, BYTES_LITERAL("db=")))
+        return ACL_DATABASE_RULE;
     bool is_reset = bytes_is_word(rule, "resetkeys");
     if (is_reset || bytes_is_word(rule, "allkeys") || bytes_equal(rule, BYTES_LITERAL("~*"))) {
         remove_all_patterns(&selector->keys);

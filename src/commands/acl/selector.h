@@ -18,6 +18,7 @@ enum acl_err {
     ACL_NO_SUCH_PASSWORD, /* The password that should be removed does not exist. */
     ACL_BAD_HASH,         /* A hash must have 64 lower-case hexadecimal digits. */
     ACL_ARGUMENT_OF_SUBCOMMAND,
+    ACL_DATABASE_RULE,
 };
 
 const char *acl_err_text(enum acl_err err); /* returns the error text of Redis */

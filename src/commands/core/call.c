@@ -184,6 +184,12 @@ static bool stays_on_disk(const struct call *c, const struct object *object)
                                  : is_string_too_long(c, object);
 }
 
+static bool counts_as_use(const struct call *c)
+{
+    return !c->keeps_access && (c->command->runs & RUN_NO_TOUCH) == 0 &&
+           (!c->shard.cache->policy.ignores_reads || (c->command->flags & CMD_WRITE) != 0);
+}
+
 /* Finds the object of a key in memory and updates its access time. Returns false if the key is
  * cold. */
 static bool find_in_memory(struct call *c, struct bytes key, bool needs_value, uint64_t order,
@@ -200,7 +206,7 @@ static bool find_in_memory(struct call *c, struct bytes key, bool needs_value, u
         *object = NULL;
         return true;
     }
-    if (*object != NULL && !c->keeps_access && (c->command->runs & RUN_NO_TOUCH) == 0)
+    if (*object != NULL && counts_as_use(c))
         cache_touch_object(c->shard.cache, *object, c->random ^ order << 16);
     return found != CACHE_COLD || (*object != NULL && stays_on_disk(c, *object));
 }

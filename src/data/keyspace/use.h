@@ -29,6 +29,7 @@ struct cache_policy {
     enum cache_order order;
     bool is_evicting;
     bool only_expiring; /* only keys with an expiry are evicted */
+    bool ignores_reads; /* only commands that may write count as uses */
     uint32_t samples;   /* the directive maxmemory-samples */
     uint32_t log_factor;
     uint32_t decay_minutes; /* 0: the counters do not decay */

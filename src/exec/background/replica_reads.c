@@ -38,7 +38,7 @@ static void use_key(struct exec_shard *es, struct keyspace *keyspace, struct byt
 {
     struct object_cache *cache = es->cache;
     uint16_t slot = slot_of_key(cache->slot_rules, key);
-    if (slot < cache->first_slot || slot > cache->last_slot)
+    if (slot < cache->first_slot || slot > cache->last_slot || cache->policy.ignores_reads)
         return;
     uint64_t order = cache_key_order(cache, slot, key);
     struct object *object;

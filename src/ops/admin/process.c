@@ -104,7 +104,9 @@ static void collect_process(void *context, struct metric_output *out)
         .config_file = config->path == NULL ? "" : config->path,
         .id = getpid(),
         .port = config->port != 0 ? config->port : config->tls_port,
-        .hz = config->hz,
+        .hz = config->hz < 1     ? 1
+              : config->hz > 500 ? 500
+                                 : config->hz, /* as in Redis */
         .time_us = cluster->now->wall_us,
         .uptime_s = uptime_s,
         .uptime_days = uptime_s / 86400,

@@ -247,7 +247,7 @@ static void numbers_are_limited(void **state)
         {"proto-max-bulk-len", {"1048576", "1048577", "2mb"}, "1048575"},
         {"entry-max", {"1mb", "1006632959", "960mb"}, "1006632961"},
         {"disk-reserve", {"99%", "100%", "auto"}, "101%"},
-        {"hz", {"1", "499", "500"}, "501"},
+        {"hz", {"0", "1000", "2147483647"}, "2147483648"},
         {"slowlog-log-slower-than", {"-1", "0", "9223372036854775807"}, "-2"},
     };
     for (size_t i = 0; i < COUNT_OF(limits); i++) {

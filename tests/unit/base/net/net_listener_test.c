@@ -139,10 +139,10 @@ static void a_minus_does_not_excuse_a_port_that_is_taken(void **state)
     (void)close(fd);
 }
 
-static void names_are_not_addresses(void **state)
+static void malformed_addresses_are_refused(void **state)
 {
     (void)state;
-    static const char *const bad[] = {"localhost", "", "-", "127.0.0.1:80", "256.0.0.1", "[::1]"};
+    static const char *const bad[] = {"", "-", "127.0.0.1:80", "256.0.0.1", "[::1]"};
     for (size_t i = 0; i < COUNT_OF(bad); i++) {
         struct listen_options options = tcp_options(&bad[i], 1, free_port());
         struct listeners listeners;
@@ -553,7 +553,7 @@ int main(void)
         cmocka_unit_test(a_missing_address_is_named),
         cmocka_unit_test(a_server_without_any_address_does_not_start),
         cmocka_unit_test(a_minus_does_not_excuse_a_port_that_is_taken),
-        cmocka_unit_test(names_are_not_addresses),
+        cmocka_unit_test(malformed_addresses_are_refused),
         cmocka_unit_test(more_addresses_than_there_is_room_for_are_refused),
         cmocka_unit_test(port_0_without_a_unix_socket_listens_nowhere),
         cmocka_unit_test(accept_returns_no_connection_if_none_waits),
