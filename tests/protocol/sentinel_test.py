@@ -70,9 +70,10 @@ def test_a_single_node_names_itself_in_both_protocols():
                   b"config-epoch": b"1", b"num-slaves": b"0", b"num-other-sentinels": b"0",
                   b"quorum": b"1"}
         same(len(fields[b"runid"]), 40)
-        same(s3("SENTINEL", "MASTER", NAME).dict(), fields)
-        asks(s, ("SENTINEL MASTERS", [[word for pair in fields.items() for word in pair]]),
-             (f"SENTINEL REPLICAS {NAME}", []), (f"SENTINEL SLAVES {NAME}", []),
+        (words,) = s("SENTINEL", "MASTERS")
+        for found in (s3("SENTINEL", "MASTER", NAME).dict(), dict(zip(words[::2], words[1::2]))):
+            same({name: found[name] for name in fields}, fields)
+        asks(s, (f"SENTINEL REPLICAS {NAME}", []), (f"SENTINEL SLAVES {NAME}", []),
              (f"SENTINEL SENTINELS {NAME}", []),
              (f"SENTINEL CKQUORUM {NAME}", "OK 1 usable Sentinels. The cluster has a majority"),
              (f"SENTINEL FAILOVER {NAME}", E("NOGOODSLAVE…")),
@@ -88,7 +89,10 @@ def test_a_single_node_names_itself_in_both_protocols():
         same(s3("HELLO", 3).dict()[b"mode"], b"sentinel")
         same(parse_info(s("INFO"))["redis_mode"], "sentinel")
         same(parse_info(s("INFO", "sentinel")),
-             {"sentinel_masters": "1", "sentinel_tilt": "0", "master0":
+             {"sentinel_masters": "1", "sentinel_tilt": "0", "sentinel_tilt_since_seconds": "-1",
+              "sentinel_total_tilt": "0", "sentinel_running_scripts": "0",
+              "sentinel_scripts_queue_length": "0", "sentinel_simulate_failure_flags": "0",
+              "master0":
               f"name=mymaster,status=ok,address=127.0.0.1:{server.port},slaves=0,sentinels=1"})
         same(role(server)[0], b"master")
         with server.client() as r:
@@ -355,3 +359,18 @@ def test_members_and_announced_addresses_are_followed():
         nodes.master([3 - old])
         wait_for(lambda: nodes.flags(3 - old, "SENTINELS") == {}, SECONDS, "an empty list")
         wait_for(lambda: nodes.named_by(old) != old, SECONDS, "the removed node to resign")
+
+
+def test_instances_have_the_fields_of_redis_in_its_order():
+    common = "name ip port runid flags link-pending-commands link-refcount last-ping-sent " \
+        "last-ok-ping-reply last-ping-reply down-after-milliseconds "
+    role = common + "info-refresh role-reported role-reported-time "
+    expected = {"MASTERS": role + "config-epoch num-slaves num-other-sentinels quorum "
+                "failover-timeout parallel-syncs",
+                f"SLAVES {NAME}": role + "master-link-down-time master-link-status master-host "
+                "master-port slave-priority slave-repl-offset replica-announced",
+                f"SENTINELS {NAME}": common + "last-hello-message voted-leader voted-leader-epoch"}
+    with SentinelCluster(2) as cluster, cluster.sentinel(cluster.master()) as s:
+        for request, names in expected.items():
+            (words,) = wait_for(lambda: s("SENTINEL", *request.split()), SECONDS)
+            same(b" ".join(words[::2]).decode(), names)

@@ -81,13 +81,14 @@ static void describe_peer(const struct cluster_state *cluster, const struct memb
 /* Returns the replication offset of a member: the number of log entries that it has stored. Only
  * leaders know this. For the shards that this node does not lead, the own offset is used, so that
  * these shards do not appear as a delay. */
-static uint64_t replication_offset_of(const struct cluster_state *cluster, uint64_t peer)
+uint64_t role_offset_of_member(const struct cluster_state *cluster, uint64_t peer)
 {
-    ASSERT(peer != 0 && peer != cluster->identity->node_id);
+    ASSERT(peer != 0);
     uint64_t offset = 0;
     REPLICAS_FOR_EACH(cluster->replicas, id) {
         struct raft_peer_status peers[RAFT_MEMBERS_MAX];
-        bool leads = shard_lead_term(cluster_shard(cluster, id)) != 0;
+        bool leads =
+            peer != cluster->identity->node_id && shard_lead_term(cluster_shard(cluster, id)) != 0;
         size_t count = leads ? shard_peers(cluster_shard(cluster, id), peers) : 0;
         offset += leads ? 0 : shard_applied_index(cluster_shard(cluster, id));
         for (size_t i = 0; i < count; i++)
@@ -155,7 +156,7 @@ static void describe_master(const struct cluster_state *cluster, struct replicat
         ASSERT(out->replica_count < COUNT_OF(out->replicas));
         *replica = (struct replication_peer){0};
         describe_peer(cluster, &members.at[i], replica);
-        replica->offset = replication_offset_of(cluster, members.at[i].node);
+        replica->offset = role_offset_of_member(cluster, members.at[i].node);
         describe_progress(cluster, members.at[i].node, replica);
         out->replica_count += replica->is_linked;
     }

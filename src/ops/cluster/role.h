@@ -36,4 +36,7 @@ bool role_is_replica(const struct cluster_state *cluster);
  * although it executes all requests. */
 bool role_names_other_master(const struct cluster_state *cluster);
 
+/* Returns the number of log entries that a member has stored, as far as this node knows. */
+uint64_t role_offset_of_member(const struct cluster_state *cluster, uint64_t peer);
+
 void role_command(struct call *c); /* ROLE; the context is the struct cluster_state */

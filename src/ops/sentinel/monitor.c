@@ -1,7 +1,5 @@
 #include "ops/sentinel/monitor.h"
 
-enum { SILENCE_MAX_US = 1000000 }; /* A live node sends a heartbeat or a keepalive every 50 ms. */
-
 /* ---- the state of the members ---- */
 
 static uint64_t own_node(const struct monitor *monitor)
@@ -43,7 +41,7 @@ static bool has_contact(const struct monitor *monitor, uint64_t node)
 {
     uint64_t contact_us;
     return cluster_is_linked(monitor->cluster, node, &contact_us) &&
-           contact_us + SILENCE_MAX_US > monitor->cluster->now->boot_us;
+           contact_us + MONITOR_SILENCE_MAX_US > monitor->cluster->now->boot_us;
 }
 
 /* health_has_majority changes a second later. In this second, a node that is cut off would name

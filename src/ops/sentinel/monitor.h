@@ -8,6 +8,9 @@
 #include "ops/sentinel/report.h"
 #include "raft/rpc/rpc.h"
 
+/* A live node sends a heartbeat or a keepalive every 50 ms. */
+enum { MONITOR_SILENCE_MAX_US = 1000000 };
+
 struct monitor_peer {
     uint64_t node; /* 0: unused */
     bool is_linked;

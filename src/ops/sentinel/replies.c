@@ -1,8 +1,9 @@
-/* The replies of SENTINEL and INFO. All values of an instance are strings, as in Redis. Fields of
- * Sentinel that have no meaning here, such as the times of its pings, are left out. */
+/* The replies of SENTINEL and INFO. All values of an instance are strings, as in Redis. Each
+ * message from a node counts as the reply to a ping. */
 #include <stdio.h>
 
 #include "base/codec/redis_version.h"
+#include "ops/cluster/role.h"
 #include "ops/sentinel/internal.h"
 
 struct host {
@@ -38,17 +39,48 @@ static void reply_number_field(struct reply *reply, const char *name, uint64_t v
 struct instance {
     const char *name, *host, *id, *flags;
     uint16_t port;
+    uint64_t silent_ms; /* since the last message of the node */
 };
+
+static uint64_t ms_since(const struct sentinel *sentinel, uint64_t time_us)
+{
+    const struct cluster_state *cluster = &sentinel->cluster;
+    time_us = time_us > cluster->start_us ? time_us : cluster->start_us;
+    return cluster->now->boot_us > time_us ? (cluster->now->boot_us - time_us) / 1000 : 0;
+}
+
+static uint64_t find_silent_ms(const struct sentinel *sentinel, const struct topology_node *node)
+{
+    uint64_t contact_us;
+    (void)cluster_is_linked(&sentinel->cluster, node->node, &contact_us);
+    return ms_since(sentinel, contact_us);
+}
 
 /* Writes the fields that all kinds of instances have. The caller then writes more_count fields. */
 static void begin_instance(struct reply *reply, struct instance instance, size_t more_count)
 {
-    reply_map(reply, 5 + more_count);
+    reply_map(reply, 11 + more_count);
     reply_string_field(reply, "name", instance.name);
     reply_string_field(reply, "ip", instance.host);
     reply_number_field(reply, "port", instance.port);
     reply_string_field(reply, "runid", instance.id);
     reply_string_field(reply, "flags", instance.flags);
+    reply_number_field(reply, "link-pending-commands", 0);
+    reply_number_field(reply, "link-refcount", 1);
+    reply_number_field(reply, "last-ping-sent", 0);
+    reply_number_field(reply, "last-ok-ping-reply", instance.silent_ms);
+    reply_number_field(reply, "last-ping-reply", instance.silent_ms);
+    reply_number_field(reply, "down-after-milliseconds", MONITOR_SILENCE_MAX_US / 1000);
+}
+
+/* Writes three fields of a master or replica. */
+static void reply_role(const struct sentinel *sentinel, struct reply *reply,
+                       struct instance instance, const char *role)
+{
+    reply_number_field(reply, "info-refresh", instance.silent_ms);
+    reply_string_field(reply, "role-reported", role);
+    reply_number_field(reply, "role-reported-time",
+                       ms_since(sentinel, sentinel->topology.epoch_us));
 }
 
 /* ---- the master ---- */
@@ -65,13 +97,17 @@ static void describe_master(const struct sentinel *sentinel, const struct sessio
         .port = master->address.data_port,
         .id = master->id,
         .flags = master->can_serve ? "master" : "s_down,o_down,master,disconnected",
+        .silent_ms = find_silent_ms(sentinel, master),
     };
-    begin_instance(reply, instance, 5);
-    reply_string_field(reply, "role-reported", "master");
+    begin_instance(reply, instance, 9);
+    reply_role(sentinel, reply, instance, "master");
     reply_number_field(reply, "config-epoch", topology->epoch);
     reply_number_field(reply, "num-slaves", topology_count_replicas(topology));
     reply_number_field(reply, "num-other-sentinels", topology_count_other_sentinels(topology));
     reply_number_field(reply, "quorum", topology->quorum);
+    reply_number_field(reply, "failover-timeout",
+                       (uint64_t)sentinel->cluster.config->forward_timeout_ms);
+    reply_number_field(reply, "parallel-syncs", MEMBERS_MAX);
 }
 
 /* Without a master, each of the three commands has the reply after which its libraries try the next
@@ -109,9 +145,10 @@ void sentinel_reply_address(const struct sentinel *sentinel, const struct sessio
 
 /* ---- the other nodes ---- */
 
-static void describe_replica(struct reply *reply, const struct topology_node *node,
-                             const struct topology_node *master)
+static void describe_replica(const struct sentinel *sentinel, struct reply *reply,
+                             const struct topology_node *node)
 {
+    const struct topology_node *master = &sentinel->topology.master;
     char name[MEMBERS_HOST_MAX + sizeof(":65535")];
     (void)snprintf(name, sizeof(name), "%s:%u", node->address.host, node->address.data_port);
     struct instance instance = {
@@ -120,13 +157,18 @@ static void describe_replica(struct reply *reply, const struct topology_node *no
         .port = node->address.data_port,
         .id = node->id,
         .flags = node->can_serve ? "slave" : "s_down,slave,disconnected",
+        .silent_ms = find_silent_ms(sentinel, node),
     };
-    begin_instance(reply, instance, 5);
-    reply_string_field(reply, "role-reported", "slave");
+    begin_instance(reply, instance, 10);
+    reply_role(sentinel, reply, instance, "slave");
+    reply_number_field(reply, "master-link-down-time", node->can_serve ? 0 : instance.silent_ms);
     reply_string_field(reply, "master-link-status", node->can_serve ? "ok" : "err");
     reply_string_field(reply, "master-host", master->address.host);
     reply_number_field(reply, "master-port", master->address.data_port);
     reply_number_field(reply, "slave-priority", 100);
+    reply_number_field(reply, "slave-repl-offset",
+                       role_offset_of_member(&sentinel->cluster, node->node));
+    reply_number_field(reply, "replica-announced", 1);
 }
 
 void sentinel_reply_replicas(const struct sentinel *sentinel, const struct session *session,
@@ -137,7 +179,7 @@ void sentinel_reply_replicas(const struct sentinel *sentinel, const struct sessi
     reply_array(reply, topology_count_replicas(topology));
     for (uint32_t i = 0; i < topology->count; i++) {
         if (topology_is_replica(topology, &topology->nodes[i]))
-            describe_replica(reply, &topology->nodes[i], &topology->master);
+            describe_replica(sentinel, reply, &topology->nodes[i]);
     }
 }
 
@@ -155,9 +197,14 @@ void sentinel_reply_sentinels(const struct sentinel *sentinel, const struct sess
             .port = node->address.sentinel_port,
             .id = node->id,
             .flags = node->is_up ? "sentinel" : "s_down,sentinel,disconnected",
+            .silent_ms = find_silent_ms(sentinel, node),
         };
-        if (node->node != topology->own_node)
-            begin_instance(reply, instance, 0);
+        if (node->node == topology->own_node)
+            continue;
+        begin_instance(reply, instance, 3);
+        reply_number_field(reply, "last-hello-message", instance.silent_ms);
+        reply_string_field(reply, "voted-leader", "?");
+        reply_number_field(reply, "voted-leader-epoch", 0);
     }
 }
 
@@ -228,6 +275,9 @@ void sentinel_reply_info(const struct sentinel *sentinel, const struct session *
     if (wants_section(session, "sentinel"))
         buf_printf(&text,
                    "%s# Sentinel\r\nsentinel_masters:1\r\nsentinel_tilt:0\r\n"
+                   "sentinel_tilt_since_seconds:-1\r\nsentinel_total_tilt:0\r\n"
+                   "sentinel_running_scripts:0\r\nsentinel_scripts_queue_length:0\r\n"
+                   "sentinel_simulate_failure_flags:0\r\n"
                    "master0:name=%s,status=%s,address=%s:%u,slaves=%u,sentinels=%u\r\n",
                    text.size > 0 ? "\r\n" : "", config->sentinel_master_name,
                    topology->master.can_serve ? "ok" : "odown", host.text,

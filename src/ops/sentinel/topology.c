@@ -57,6 +57,8 @@ void topology_update(struct topology *topology, const struct monitor *monitor)
         topology->own_node = topology->master.node = monitor->cluster->identity->node_id;
         topology->master.address = monitor->own.address;
     }
+    if (topology->epoch_us == 0 || topology->epoch != monitor->own.epoch)
+        topology->epoch_us = monitor->cluster->now->boot_us;
     topology->epoch = monitor->own.epoch;
     list_nodes(topology, monitor);
     if (name_upstream(topology, monitor))

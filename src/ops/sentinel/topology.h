@@ -17,6 +17,7 @@ struct topology {
     /* While no node can be named, this is the last master, and its can_serve is false. */
     struct topology_node master;
     uint64_t epoch;
+    uint64_t epoch_us; /* when this node has received the epoch, in microseconds since boot */
     uint64_t own_node;
     uint32_t quorum; /* a majority of the voters */
     uint32_t count;
