@@ -453,3 +453,9 @@ def test_a_policy_may_have_any_character_but_must_be_strict_json_in_utf8(r3):
     for wrong in (b'{"a": "\xc3"}', b'{"a": 1,}', '{"a": ü}'.encode()):
         reply = r3("SQS", "SetQueueAttributes", "letters", "Attributes", "Policy", wrong)
         assert isinstance(reply, Error) and b"Policy" in reply, (wrong, reply)
+
+
+def test_a_redrive_allow_policy_may_have_null_for_its_sources(r3):
+    policy = '{"redrivePermission":"denyAll","sourceQueueArns":null}'  # as Terraform sends it
+    create(r3, "without-sources", RedriveAllowPolicy=policy)
+    same(attributes_of(r3, "without-sources")["RedriveAllowPolicy"], policy)

@@ -14,12 +14,13 @@ static const struct json_value *find_member(const struct sqs_json *object, const
     return object->root == NULL ? NULL : json_find_child(&object->document, object->root, name);
 }
 
+/* A member that is null counts as missing. */
 static size_t count_children(const struct sqs_json *object, const struct json_value *parent)
 {
     size_t count = 0;
     for (const struct json_value *child = json_first_child(&object->document, parent);
          child != NULL; child = json_next_sibling(&object->document, child))
-        count++;
+        count += child->kind != JSON_NULL || parent->kind == JSON_ARRAY;
     return count;
 }
 
