@@ -4,6 +4,9 @@ without replies, messages, keyspace events, and commands that affect other clien
 
 import os
 import socket
+import time
+
+import pytest
 
 from cluster import Cluster
 from quoin import Server, same, wait_for
@@ -279,3 +282,26 @@ def test_a_lost_command_for_all_shards_is_never_redirected_or_done_by_half():
                               for shard in (0, 1)}) == 2, 60, "two leaders")
         cluster.links.heal()
         same([writer.read(), counter.read(), flusher.read(), flusher.read()], [b"OK", 2, b"OK", 0])
+
+
+@pytest.mark.parametrize("io_threads", [1, 2])
+def test_a_thawed_node_drops_only_the_requests_of_closed_connections(io_threads):
+    with Cluster(3, io_threads=io_threads) as cluster, cluster.stable_leaders():
+        frozen = cluster.followers(cluster.leader())[0]
+        with cluster.client(frozen) as known, cluster.client(frozen) as patient:
+            same([known("PING"), patient("PING")], [b"PONG"] * 2)
+            cluster.pause(frozen)
+            patient.send("SET", "patient", "old")
+            for client, size in ((known, 100000), (cluster.client(frozen), 1),
+                                 (cluster.client(frozen), 100000)):
+                client.send("SET", "left", "old" * size)
+                client.close()
+            same(cluster.on_leader("SET", "left", "new"), b"OK")
+            time.sleep(2.1)  # the pause that the guide names
+            cluster.resume(frozen)
+            same(patient.read(), b"OK")
+            wait_for(lambda: cluster.info(frozen, "clients")["connected_clients"] == "2")
+        with cluster.client(frozen) as hasty:
+            hasty.send("SET", "hasty", "new")
+        wait_for(lambda: cluster.on_leader("GET", "hasty") == b"new")
+        same(cluster.on_leader("MGET", "left", "patient"), [b"new", b"old"])

@@ -5,6 +5,7 @@
 #include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <stdio.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -142,4 +143,17 @@ void conn_format_local_address(const struct conn *conn, char text[static NET_ADD
     if (!get_local_address(conn, &address))
         address.ss_family = AF_UNSPEC;
     net_format_address(&address, text);
+}
+
+bool conn_has_hung_up(const struct conn *conn)
+{
+    return poll(&(struct pollfd){.fd = conn->source.fd, .events = POLLRDHUP}, 1, 0) > 0;
+}
+
+uint64_t conn_input_age_us(const struct conn *conn)
+{
+    struct tcp_info info;
+    socklen_t size = sizeof(info);
+    bool is_known = getsockopt(conn->source.fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0;
+    return is_known ? (uint64_t)info.tcpi_last_data_recv * 1000 : 0;
 }

@@ -61,6 +61,12 @@ void conn_close(struct conn *conn);
  * whose end is a message that conn_close sends. */
 void conn_end_output(struct conn *conn);
 
+/* Returns whether the peer has ended its output or the connection, also behind unread input. */
+bool conn_has_hung_up(const struct conn *conn);
+
+/* Returns the time since the kernel received the last bytes of a TCP socket; 0: it is unknown. */
+uint64_t conn_input_age_us(const struct conn *conn);
+
 void conn_set_keepalive(struct conn *conn, uint32_t keepalive_s); /* 0 disables the probes */
 
 /* conn_format_peer_address writes the address of the peer as text, and conn_format_local_address

@@ -33,6 +33,7 @@ struct connection {
     struct list soft_link;   /* on connections->over_soft */
     uint64_t last_active_us; /* in microseconds since boot */
     uint64_t over_soft_us; /* when the output exceeded the soft limit, in microseconds since boot */
+    uint64_t known_pause_us; /* the value of connections->paused_until_us at the last check */
     struct conn conn;
     /* With io-threads, the socket belongs to an I/O thread, and `conn` is only a copy for its
      * addresses. NULL: the loop uses `conn`. */
@@ -51,6 +52,7 @@ struct connection {
     /* The socket is broken, but the requests that were received are still executed, and their
      * replies are discarded. */
     bool is_abandoned;
+    bool has_old_input;  /* The next request may have begun to arrive during a pause (pauses.c). */
     struct batch *batch; /* provides the input and takes the output; NULL: it is no batch */
     bool has_hung_up;    /* The client of the batch waits for no blocking command. */
     bool is_unrecorded;  /* see batch_options */
@@ -73,6 +75,8 @@ struct connections {
     /* When a client with another protocol, such as HTTP, was last logged, in microseconds since
      * boot; 0: never. */
     uint64_t foreign_logged_us;
+    /* For pauses.c, in microseconds since boot; 0: never. */
+    uint64_t last_turn_us, paused_until_us;
 };
 
 void connections_init(struct connections *connections, struct requests *requests,
@@ -102,6 +106,13 @@ void connections_collect_io_counters(struct connections *connections);
  * (maintenance.c). connections_need_maintenance returns whether the loop must wake up for this. */
 void connections_maintain(struct connections *connections);
 bool connections_need_maintenance(const struct connections *connections);
+
+/* To be called once in each turn, before any request is executed (pauses.c). */
+void connections_notice_pause(struct connections *connections);
+
+/* Makes the connection execute no further request if its client has left during a pause of this
+ * node. To be called if known_pause_us is outdated, or has_old_input is true. */
+void connection_handle_pause(struct connection *connection);
 
 /* Sets the present value of tcp-keepalive on all sockets. O(connections). */
 void connections_apply_keepalive(struct connections *connections);
