@@ -493,3 +493,14 @@ def test_the_link_uses_tls_and_a_user_with_few_rights():
             wait_for_link(server)
             m("INCR", "a")
             same(check_copy(server, master), 1)
+
+
+@pytest.mark.parametrize("shards", [1, 4])
+@pytest.mark.parametrize("words", ["BLPOP a b 0", "XREAD BLOCK 0 STREAMS a $"])
+def test_replicaof_ends_a_blocked_command_as_in_redis(shards, words):
+    with Server(target="redis", repl_diskless_sync_delay=0) as master, \
+            quoin(shards=shards) as server, server.client() as r, server.client(20) as waiter:
+        waiter.send(*words.split())
+        wait_for(lambda: server.info()["blocked_clients"] == "1")
+        same(r("REPLICAOF", "127.0.0.1", master.port), b"OK")
+        assert waiter.read().startswith(b"UNBLOCKED force unblock")

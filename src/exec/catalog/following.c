@@ -1,6 +1,7 @@
 #include "exec/catalog/following.h"
 
 #include "exec/catalog/upstream_entries.h"
+#include "exec/state/block.h"
 
 #define NO_NAME BYTES_LITERAL("")
 
@@ -11,6 +12,9 @@ const char *following_find_error(const struct exec_shard *es, const struct reque
     if (mode == UPSTREAM_OFF || (command->runs & RUN_INTERNAL) != 0 ||
         (mode == UPSTREAM_ABANDONED && command_flushes(command)))
         return NULL;
+    if (request->wait.block.is_waiting &&
+        (upstream_is_incomplete(mode) || request_has_flagged_write(request)))
+        return EXEC_BECAME_REPLICA;
     if (upstream_is_incomplete(mode) &&
         (request->queue != NULL || (command->flags & CMD_LOADING) == 0))
         return following_loading_error(es->exec);
@@ -107,7 +111,11 @@ void following_encode_new_position(const struct exec_shard *es, struct upstream_
 void following_put_encoded_position(struct exec_shard *es, struct bytes data)
 {
     ASSERT(es->cache->is_open && !cache_has_savepoint(es->cache));
+    enum upstream_mode before = catalog_upstream_mode(es->catalog);
     catalog_put(es->catalog, es->cache->open_index, CATALOG_UPSTREAM_POSITION, NO_NAME, data);
+    /* Blocked writes end with EXEC_BECAME_REPLICA, and blocked reads when the data are replaced. */
+    if (following_is_on(es) && catalog_upstream_mode(es->catalog) != before)
+        block_wake_all(es);
     es->cache->open_size += data.size;
 }
 

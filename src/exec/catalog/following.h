@@ -7,7 +7,9 @@
 #include "data/keyspace/catalog.h"
 #include "exec/state/state.h"
 
-#define EXEC_READ_ONLY        "READONLY You can't write against a read only replica."
+#define EXEC_READ_ONLY "READONLY You can't write against a read only replica."
+#define EXEC_BECAME_REPLICA                                                                        \
+    "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
 #define EXEC_POSITION_CHANGED "another node has changed the position of the shard"
 
 /* Returns whether only the upstream changes keys. They neither expire nor are evicted then. */

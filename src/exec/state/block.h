@@ -68,7 +68,7 @@ void block_leave_keys(struct exec *exec, struct request *request);
 /* Returns whether another request with the token of this one is blocked. */
 bool block_has_token(const struct exec_shard *es, const struct request *request);
 
-/* Makes all blocked requests of the shard ready, because its leadership is lost. */
+/* Makes all blocked requests of the shard ready, because it no longer executes them. */
 void block_wake_all(struct exec_shard *es);
 
 /* The woken requests of a shard run between these two calls. block_begin_serving_woken returns

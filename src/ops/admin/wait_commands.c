@@ -11,6 +11,7 @@
 
 #include "base/util/mem.h"
 #include "commands/core/call.h"
+#include "exec/catalog/following.h"
 #include "ops/admin/durability.h"
 #include "server/request/finish.h"
 #include "server/request/forwarding.h"
@@ -70,10 +71,6 @@ static bool unblock_wait(struct session *session, void *state, const char *error
     return true;
 }
 
-/* The error with which Redis ends WAIT when a master becomes a replica. */
-#define MOVED_TEXT                                                                                 \
-    "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
-
 /* Returns whether there are enough copies, or another node must reply because it leads a shard of
  * the client. If WAITAOF has to wait for the local disk, also requests a sync of the log. */
 static bool is_wait_over(struct session *session, void *context)
@@ -105,7 +102,7 @@ static void resume_wait(struct session *session, void *state)
     if (!wait->has_moved) {
         end_wait(session, wait, NULL);
     } else if (!session_is_forwarded(session) || !forwarding_has_written_elsewhere(session)) {
-        end_wait(session, wait, MOVED_TEXT);
+        end_wait(session, wait, EXEC_BECAME_REPLICA);
     } else {
         (void)free_wait(session, wait);
         forwarding_send_wait(session);
