@@ -43,6 +43,8 @@ def use(server):
         client("XREADGROUP", "GROUP", "workers", "ann", "STREAMS", "log", ">")
         client("EVAL", "return 1", 0)
         client("LPUSH", "item", 1)
+        if server.companions:  # INFO keyspace shows the writes of other connections a moment later.
+            server.companions.wait_until_applied(client)
 
 
 def read_metrics(server):
