@@ -1,5 +1,6 @@
 """Clients with TLS: certificates, their replacement while the server runs, and redirects."""
 
+import contextlib
 import os
 import shutil
 import socket
@@ -494,3 +495,16 @@ def is_linked(port, context):
             return all("linked=4" in info[f"link{number}"] for number in (2, 3))
     except (OSError, ConnectionClosed):
         return False
+
+
+@pytest.mark.quoin_only
+def test_silent_handshakes_do_not_keep_clients_out():
+    def is_served():
+        with contextlib.suppress(OSError, ConnectionClosed), server.client() as client:
+            return client("PING") == b"PONG"
+    with Server(**directives(maxclients=10)) as server, server.client() as r, \
+            contextlib.ExitStack() as stack:
+        for _ in range(12):
+            stack.enter_context(Client(server.directives["tls-port"]))
+        wait_for(lambda: parse_info(r("INFO", "stats"))["rejected_connections"] != "0")
+        wait_for(is_served, what="a place for a client")

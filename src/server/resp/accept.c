@@ -36,7 +36,8 @@ static int64_t count_free_places(const struct acceptor *acceptor)
 
 static bool make_room_for_client(struct acceptor *acceptor)
 {
-    return count_free_places(acceptor) > 0 || strangers_close_oldest(acceptor->sessions);
+    return count_free_places(acceptor) > 0 || strangers_close_oldest(acceptor->sessions) ||
+           handshakes_close_slowest(acceptor);
 }
 
 /* A replaced stranger keeps its descriptor until the end of the phase, so the next connection

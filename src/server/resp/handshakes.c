@@ -4,7 +4,7 @@
 #include "server/request/requests.h"
 #include "server/resp/accept.h"
 
-enum { LOG_EVERY_US = 10 * 1000 * 1000 };
+enum { LOG_EVERY_US = 10 * 1000 * 1000, SLOW_US = 1000 * 1000 };
 
 struct handshake {
     struct conn conn;
@@ -193,6 +193,16 @@ static struct handshake *oldest_handshake(struct acceptor *acceptor)
 {
     struct list *all = &acceptor->handshakes.all;
     return list_is_empty(all) ? NULL : CONTAINER_OF(all->next, struct handshake, link);
+}
+
+bool handshakes_close_slowest(struct acceptor *acceptor)
+{
+    struct handshake *oldest = oldest_handshake(acceptor);
+    if (oldest == NULL || oldest->begun_us == 0 ||
+        oldest->begun_us + SLOW_US > acceptor->sessions->now.boot_us)
+        return false;
+    abort_handshake(acceptor, oldest, "it is slow, and maxclients is reached", false);
+    return true;
 }
 
 /* The start time of a handshake cannot be set when the connection is accepted: the known time

@@ -63,3 +63,6 @@ void handshakes_continue(struct acceptor *acceptor);
  * acceptor->sessions->now has its new value. */
 void handshakes_close_overdue(struct acceptor *acceptor);
 void handshakes_close_all(struct acceptor *acceptor);
+
+/* Closes the oldest handshake if it has taken a second. Otherwise returns false. */
+MUST_USE bool handshakes_close_slowest(struct acceptor *acceptor);
