@@ -12,6 +12,7 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import threading
 import uuid
 
 import pytest
@@ -70,10 +71,13 @@ def pytest_configure(config):
     os.environ.update({MARK: "1", "LC_ALL": "C.UTF-8"})
     os.environ.setdefault("TSAN_OPTIONS", TSAN_OPTIONS.format(config.rootpath))
     os.environ["MAKEFLAGS"] = ""  # A make that a test starts is no part of the calling make.
-    for signum in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(signum, interrupt)
-    # A shell starts background jobs with SIGINT ignored, which our children would inherit.
-    signal.signal(signal.SIGINT, signal.default_int_handler)
+    # execnet sometimes runs a worker in another thread, which cannot set handlers. The main process
+    # of pytest then still ends the servers of this worker.
+    if threading.current_thread() is threading.main_thread():
+        for signum in (signal.SIGTERM, signal.SIGHUP):
+            signal.signal(signum, interrupt)
+        # A shell starts background jobs with SIGINT ignored, which our children would inherit.
+        signal.signal(signal.SIGINT, signal.default_int_handler)
     config.add_cleanup(kill_marked_processes)
 
 
