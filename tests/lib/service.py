@@ -136,7 +136,8 @@ class Service:
 
     def next_notification(self):
         try:
-            return self.notifications.recv(100)
+            text = self.notifications.recv(100)
+            return None if text.startswith(b"EXTEND_TIMEOUT_USEC=") else text  # a slow start
         except BlockingIOError:
             assert self.process.poll() is None, f"exit code {self.process.returncode}\n{self.log()}"
             return None
