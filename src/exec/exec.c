@@ -39,7 +39,7 @@ static void record_keyspace_event(struct call *c, char event_class, const char *
         return;
     if (task_of(c) != NULL && task_txn(task_of(c)) != NULL) {
         txn_add_event(task_txn(task_of(c)), event_class,
-                      (struct txn_event){(uint8_t)c->database, bytes_of_string(event), key});
+                      (struct txn_event){(uint16_t)c->database, bytes_of_string(event), key});
         return;
     }
     struct exec_shard *es = &exec->shards[exec_shard_of_key(exec, key)];
@@ -73,11 +73,17 @@ static bool read_rows_blocking(struct shard *shard, struct store_read *read, str
     return false;
 }
 
-static bool read_keys_blocking(struct shard *shard, const struct bytes *keys, size_t count,
-                               struct store_read *read, struct buf *error)
+static bool read_kind_blocking(struct shard *shard, uint8_t kind, struct store_read *read,
+                               struct buf *error)
 {
-    *read = (struct store_read){.keys = keys, .key_count = count};
-    return read_rows_blocking(shard, read, error);
+    const uint8_t end = kind + 1;
+    *read = (struct store_read){.from = bytes_of(&kind, 1),
+                                .to = bytes_of(&end, 1),
+                                .rows_max = SIZE_MAX,
+                                .bytes_max = SIZE_MAX};
+    bool is_ok = read_rows_blocking(shard, read, error);
+    read->from = read->to = bytes_of(NULL, 0);
+    return is_ok;
 }
 
 static void restore_meta_rows(struct object_cache *cache, const struct store_read *read)
@@ -91,15 +97,19 @@ static void restore_meta_rows(struct object_cache *cache, const struct store_rea
         cache_restore_unfinished_index(cache, row.value);
 }
 
-static void restore_key_counts(struct object_cache *cache, const struct store_read *read)
+/* Reads the N rows. They also show which databases are in use. */
+static bool restore_key_counts(struct exec_shard *es, struct buf *error)
 {
-    ASSERT(cache->is_replica && read->key_count == KEYSPACE_COUNT);
-    struct bytes rest = buf_bytes(&read->rows);
+    struct store_read read;
     struct row row;
-    for (int i = 0; i < KEYSPACE_COUNT && rows_next(&rest, &row) == ROWS_OK; i++) {
-        if (row.op != ROW_DELETE)
-            cache_restore_key_counts(cache, cache->databases[i]->id, row.value);
+    struct row_key key;
+    bool is_ok = read_kind_blocking(es->shard, ROW_KIND_KEYSPACE, &read, error);
+    for (struct bytes rest = buf_bytes(&read.rows); is_ok && rows_next(&rest, &row) == ROWS_OK;) {
+        if (row_key_decode(row.key, &key))
+            cache_restore_key_counts(es->cache, key.ksid, row.value);
     }
+    store_read_fini(&read);
+    return is_ok;
 }
 
 /* Reads all catalog entries with one read. All of them must fit into memory anyway. */
@@ -125,12 +135,8 @@ static bool restore_catalog(struct exec_shard *es, struct buf *error)
 /* Reads the P rows or the D rows. There are only those of open transactions. */
 static bool restore_transactions(struct exec_shard *es, uint8_t kind, struct buf *error)
 {
-    const uint8_t end = kind + 1;
-    struct store_read read = {.from = bytes_of(&kind, 1),
-                              .to = bytes_of(&end, 1),
-                              .rows_max = SIZE_MAX,
-                              .bytes_max = SIZE_MAX};
-    bool is_ok = es->exec->shard_count == 1 || read_rows_blocking(es->shard, &read, error);
+    struct store_read read = {0};
+    bool is_ok = es->exec->shard_count == 1 || read_kind_blocking(es->shard, kind, &read, error);
     if (is_ok)
         participants_apply_rows(es->exec->participants, es, buf_bytes(&read.rows));
     store_read_fini(&read);
@@ -142,31 +148,18 @@ static bool restore_transactions(struct exec_shard *es, uint8_t kind, struct buf
 static bool restore_metadata(struct exec_shard *es, struct buf *error)
 {
     ASSERT(es->exec->now.boot_us == 0); /* Before the first turn, the loop may be blocked. */
-    struct buf keys[KEYSPACE_COUNT] = {{0}};
-    struct bytes views[KEYSPACE_COUNT];
-    struct store_read read;
-    row_key_append_meta(&keys[0], CACHE_MAP_NAME);
-    row_key_append_meta(&keys[1], CACHE_UNFINISHED_INDEX_NAME);
-    views[0] = buf_bytes(&keys[0]);
-    views[1] = buf_bytes(&keys[1]);
-    bool is_ok = read_keys_blocking(es->shard, views, 2, &read, error);
+    struct buf map = {0}, index = {0};
+    row_key_append_meta(&map, CACHE_MAP_NAME);
+    row_key_append_meta(&index, CACHE_UNFINISHED_INDEX_NAME);
+    const struct bytes keys[] = {buf_bytes(&map), buf_bytes(&index)};
+    struct store_read read = {.keys = keys, .key_count = COUNT_OF(keys)};
+    bool is_ok = read_rows_blocking(es->shard, &read, error);
     if (is_ok)
         restore_meta_rows(es->cache, &read);
     store_read_fini(&read);
-    for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        buf_clear(&keys[i]);
-        row_key_append_keyspace(&keys[i], es->cache->databases[i]->id);
-        views[i] = buf_bytes(&keys[i]);
-    }
-    if (is_ok) {
-        is_ok = read_keys_blocking(es->shard, views, KEYSPACE_COUNT, &read, error);
-        if (is_ok)
-            restore_key_counts(es->cache, &read);
-        store_read_fini(&read);
-    }
-    for (int i = 0; i < KEYSPACE_COUNT; i++)
-        buf_free(&keys[i]);
-    return is_ok && restore_catalog(es, error) &&
+    buf_free(&map);
+    buf_free(&index);
+    return is_ok && restore_key_counts(es, error) && restore_catalog(es, error) &&
            restore_transactions(es, ROW_KIND_PREPARED, error) &&
            restore_transactions(es, ROW_KIND_DECISION, error);
 }

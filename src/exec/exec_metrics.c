@@ -217,7 +217,7 @@ static const struct metric database_rows[] = {
 /* As in Redis, databases without keys are omitted. */
 static void collect_databases(void *exec, struct metric_output *out)
 {
-    for (int i = 0; i < DATABASE_COUNT; i++) {
+    for (int i = 0; i < DATABASE_MAX; i = counters_next_database(exec, i + 1)) {
         struct exec_database_counts counts = counters_of_database(exec, i);
         if (counts.keys > 0)
             metrics_put_object(out, metric_number((uint64_t)i).text, NULL, &counts);

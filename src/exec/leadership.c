@@ -80,8 +80,7 @@ static void change_leadership(struct exec_shard *es, uint64_t term)
         replica_restart_reads(es);
     /* While another node led the shard, its changes were not compared with the watched keys. All
      * watched keys therefore count as changed. */
-    for (int database = 0; database < DATABASE_COUNT; database++)
-        watch_notify_database(es->watches, database, NULL, NULL);
+    watch_notify_database(es->watches, EVERY_DATABASE, NULL, NULL);
     leader_set_term(es, term);
     if (term != 0)
         cache_set_term(es->cache, term);

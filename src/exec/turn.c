@@ -114,18 +114,15 @@ static void apply_entry_of_other_leader(struct exec_shard *es, const struct entr
                                         struct bytes rows)
 {
     ASSERT(!es->cache->is_open);
-    struct keyspace *before[KEYSPACE_COUNT];
-    memcpy(before, es->cache->databases, sizeof(before));
+    const struct keyspace *older_garbage = es->cache->garbage.keyspaces;
     struct cache_mirror *mirror = exec_leads(es) && shard_has_executed(es->shard, entry)
                                       ? NULL
                                       : budget_get_mirror(es, entry, rows);
     cache_mirror_entry(es->cache, entry->index, rows, mirror, entry->elements_to == 0);
     if (entry->key_count > 0)
         cache_mirror_key_rows(es->cache, large_entry_key_rows(entry), entry->key_count, mirror);
-    for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        if (es->cache->databases[before[i]->database] == before[i])
-            continue;
-        loader_abandon(es, before[i]);
+    for (struct keyspace *at = es->cache->garbage.keyspaces; at != older_garbage; at = at->next) {
+        loader_abandon(es, at);
         background_note_dropped_objects(es);
     }
 }
@@ -139,8 +136,7 @@ static void apply_whole_participant(struct exec_shard *es, const struct entry *e
     watch_hold_notifications(es->watches);
     apply_entry_of_other_leader(es, entry, rows);
     watch_drop_held_notifications(es->watches);
-    for (int i = 0; i < KEYSPACE_COUNT; i++)
-        waiters_wake_database(es->waiters, i);
+    waiters_wake_database(es->waiters, EVERY_DATABASE);
 }
 
 /* The time of an own entry is the start of the turn that has executed its writes. That may be the

@@ -710,3 +710,37 @@ def test_the_commands_refuse_a_wrong_order_and_free_the_cut_of_a_lost_client(r, 
         ask(clients[1], "BACKUP BASE", E("ERR the cut was taken with NOROWS"))
         same(in_progress(), 4)
     wait_for(lambda: in_progress() == 0)
+
+
+def test_high_databases_are_restored_copied_to_a_new_member_and_exported():
+    def has_all(server):
+        with server.client() as client:
+            for number in (0, 16, 256, 700, 16383):
+                asks(client, (f"SELECT {number}", "OK"), ("DBSIZE", int(number != 256)),
+                     ("GET k", {256: None, 700: b"256"}.get(number, b"%d" % number)))
+
+    with Cluster(3, shards=2, databases=16384, log_tail=0) as cluster, destination() as dest:
+        cluster.kill(3)
+        cluster.wait_for_leaders()
+        with cluster.client(1) as client:
+            for number in (0, 16, 256, 16383):
+                asks(client, (f"SELECT {number}", "OK"), (f"SET k {number}", "OK"))
+            asks(client, ("SWAPDB 256 700", "OK"))
+        for number in (1, 2):
+            with cluster.client(number) as client:
+                asks(client, ("RAFT SNAPSHOT", "OK"))
+            cluster.restart(number)
+            cluster.wait_for_leaders()
+        cluster.start(3)
+        cluster.wait_until_equal()
+        for shard in (0, 1):
+            cluster.transfer(3, shard)
+        has_all(cluster[3])
+        backup(cluster[3], dest)
+        with restored(dest, databases=16384) as server, server.client() as client:
+            has_all(server)
+            asks(client, ("SAVE", "OK"))
+            with Server(start=False, databases=16384) as importer:
+                os.makedirs(importer.data, exist_ok=True)
+                shutil.copy(os.path.join(server.data, "dump.rdb"), importer.data)
+                has_all(importer.start())

@@ -162,12 +162,11 @@ struct object_cache *cache_box_restore(const struct row_map *rows, uint64_t seed
     const struct buf *value = row_map_find(rows, buf_bytes(&key));
     if (value != NULL)
         cache_restore_keyspace_ids(cache, buf_bytes(value));
-    for (int i = 0; i < DATABASE_COUNT; i++) {
-        buf_clear(&key);
-        row_key_append_keyspace(&key, cache->databases[i]->id);
-        value = row_map_find(rows, buf_bytes(&key));
-        if (value != NULL)
-            cache_restore_key_counts(cache, cache->databases[i]->id, buf_bytes(value));
+    const uint8_t kind = ROW_KIND_KEYSPACE;
+    for (size_t at = row_map_seek(rows, bytes_of(&kind, 1)); at < rows->count; at++) {
+        struct row_key counts;
+        if (row_key_decode(buf_bytes(&rows->items[at].key), &counts) && counts.kind == kind)
+            cache_restore_key_counts(cache, counts.ksid, buf_bytes(&rows->items[at].value));
     }
     buf_free(&key);
     return cache;
@@ -175,9 +174,9 @@ struct object_cache *cache_box_restore(const struct row_map *rows, uint64_t seed
 
 static struct keyspace *needs_scan(const struct object_cache *cache)
 {
-    for (int i = 0; i < DATABASE_COUNT; i++) {
-        if (key_filter_needs_scan(&cache->databases[i]->filter))
-            return cache->databases[i];
+    CACHE_FOR_EACH(database, cache) {
+        if (key_filter_needs_scan(&database->keyspace->filter))
+            return database->keyspace;
     }
     return NULL;
 }
@@ -211,10 +210,9 @@ void cache_box_slice_begin(struct cache_box_slice *slice, const struct object_ca
 
 void cache_box_slice_end(struct cache_box_slice *slice, struct object_cache *cache, bool is_read)
 {
-    for (int i = 0; i < DATABASE_COUNT && slice->cache == cache; i++) {
-        struct keyspace *keyspace = cache->databases[i];
-        if (keyspace->id != slice->ksid || !keyspace->filter.is_reading)
-            continue;
+    struct keyspace *keyspace =
+        slice->cache == cache ? cache_find_keyspace(cache, slice->ksid) : NULL;
+    if (keyspace != NULL && keyspace->filter.is_reading) {
         if (is_read)
             cache_end_filter_scan_slice(cache, keyspace, buf_bytes(&slice->rows),
                                         buf_bytes(&slice->next));

@@ -89,7 +89,12 @@ struct box_client {
 
 BOX_UNUSED static void box_select(struct call *c)
 {
-    call_use_database(c, (int)strtol((const char *)c->argv[1].data, NULL, 10));
+    int database = (int)strtol((const char *)c->argv[1].data, NULL, 10);
+    if (database >= c->env->databases) {
+        call_error(c, "ERR DB index is out of range");
+        return;
+    }
+    call_use_database(c, database);
     reply_ok(&c->reply);
 }
 
@@ -190,7 +195,7 @@ BOX_UNUSED static void box_init(struct exec_box *box, uint32_t shards)
     box->limits =
         (struct exec_limits){.entry_size_max = 1 << 24,
                              .commands = {.string_size_max = 1 << 24, .hll_sparse_max = 3000},
-                             .databases = DATABASE_COUNT,
+                             .databases = 16,
                              .memory_max = 1 << 30,
                              .backlog_max = 1 << 28,
                              .types = type_env_default(0)};

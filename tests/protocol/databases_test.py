@@ -1,8 +1,9 @@
-"""Sixteen databases: SELECT, SWAPDB, FLUSHDB, FLUSHALL, MOVE's absence of surprises."""
+"""Databases: SELECT, SWAPDB, FLUSHDB, FLUSHALL, MOVE's absence of surprises."""
 
 import pytest
 
-from quoin import E, Server, ask, asks
+from quoin import E, Server, ask, asks, wait_for
+from resp import NULL_ARRAY
 
 pytestmark = pytest.mark.modes(memory_only="full")
 
@@ -94,3 +95,47 @@ def test_the_number_of_databases_can_be_smaller():
         asks(r, ("SELECT 1", "OK"), ("SET a 1", "OK"), ("SELECT 2", error), ("MOVE a 2", error),
              ("COPY a b DB 2", error), ("SWAPDB 0 2", error), ("COPY a b DB 0", 1),
              ("CONFIG GET databases", [b"databases", b"2"]))
+
+
+HIGH = (15, 16, 255, 256, 257, 16383)
+
+
+def contents(client, numbers=HIGH):
+    replies = client.pipeline(*[words for number in numbers
+                                for words in (("SELECT", number), ("GET", "k"), ("DBSIZE",))])
+    return {number: replies[3 * at + 1:3 * at + 3] for at, number in enumerate(numbers)}
+
+
+def test_the_number_of_databases_can_be_larger():
+    with Server(databases=16384, notify_keyspace_events="Eg") as server, \
+            server.client() as r, server.client() as listener:
+        asks(r, ("SELECT 16384", E("ERR DB index is out of range")))
+        for number in HIGH:
+            asks(r, (f"SELECT {number}", "OK"), ("DBSIZE", 0), (f"MSET k {number} l 1", "OK"))
+        assert contents(r) == {number: [b"%d" % number, 2] for number in HIGH}
+        assert contents(r, (0, 1, 17)) == dict.fromkeys((0, 1, 17), [None, 0])
+        asks(listener, ("SUBSCRIBE __keyevent@300__:move_to",
+                        [b"subscribe", b"__keyevent@300__:move_to", 1]))
+        asks(r, ("SELECT 257", "OK"), ("MULTI", "OK"), ("MOVE k 300", "QUEUED"),
+             ("COPY l m DB 9000", "QUEUED"), ("EXEC", [1, 1]), ("SWAPDB 256 1000", "OK"),
+             ("SELECT 255", "OK"), ("FLUSHDB", "OK"))
+        assert listener.read() == [b"message", b"__keyevent@300__:move_to", b"k"]
+        expected = {16: [b"16", 2], 255: [None, 0], 256: [None, 0], 257: [None, 1],
+                    300: [b"257", 1], 1000: [b"256", 2], 9000: [None, 1], 16383: [b"16383", 2]}
+        assert contents(r, expected) == expected
+        wait_for(lambda: list(server.info("keyspace")) == [
+            f"db{number}" for number in (15, 16, 257, 300, 1000, 9000, 16383)])
+        asks(r, ("FLUSHALL", "OK"))
+        assert contents(r, expected) == dict.fromkeys(expected, [None, 0])
+
+
+def test_a_watch_and_a_blocked_client_notice_the_first_use_of_a_database():
+    with Server(databases=100) as server, server.client() as r, server.client() as watcher, \
+            server.client() as waiter:
+        asks(watcher, ("SELECT 70", "OK"), ("WATCH list", "OK"))
+        asks(waiter, ("SELECT 70", "OK"))
+        waiter.send("BLPOP", "list", 0)
+        wait_for(lambda: int(server.info("clients")["blocked_clients"]) == 1)
+        asks(r, ("RPUSH list a b", 2), ("SWAPDB 0 70", "OK"))
+        assert waiter.read() == [b"list", b"a"]
+        asks(watcher, ("MULTI", "OK"), ("PING", "QUEUED"), ("EXEC", NULL_ARRAY))

@@ -4,7 +4,7 @@
 #include "base/util/number.h"
 
 enum {
-    COUNT_OFFSET = 2,
+    COUNT_OFFSET = 3,
     KEPT_CAPACITY_MAX = 2 << 20, /* a larger buffer is freed when it becomes empty */
 };
 
@@ -22,8 +22,8 @@ static void limit_size(struct change_writer *writer)
 
 void change_writer_select(struct change_writer *writer, int database, struct bytes key)
 {
-    ASSERT(database >= 0 && database < CHANGE_DATABASE_COUNT);
-    writer->database = (uint8_t)database;
+    ASSERT(database >= 0 && database < CHANGE_DATABASE_MAX);
+    writer->database = (uint16_t)database;
     writer->key = key;
     limit_size(writer);
     writer->selected_at = writer->command_at = writer->bytes.size;
@@ -67,7 +67,7 @@ void change_begin_kind(struct change_writer *writer, enum change_kind kind, cons
     writer->extendable = NULL;
     uint8_t *head = buf_extend(&writer->bytes, CHANGE_HEAD_SIZE);
     head[0] = (uint8_t)kind;
-    head[1] = writer->database;
+    put_le16(head + 1, writer->database);
     put_le32(head + COUNT_OFFSET, 0);
     change_add_word(writer, name);
 }

@@ -22,7 +22,7 @@ struct change_writer {
     /* The name of the last command if change_extend may continue it; otherwise NULL. */
     const char *extendable;
     struct bytes key;
-    uint8_t database;
+    uint16_t database;
 };
 
 void change_writer_fini(struct change_writer *writer);

@@ -39,8 +39,9 @@ static const char FLUSH_SLOTS_SCRIPT[] =
     "  until cursor == '0'\n"
     "end\n"
     "if ARGV[1] == 'FLUSHDB' then return flush() end\n"
-    "for database = 0, 15 do\n"
-    "  if not redis.pcall('SELECT', database).err then flush() end\n"
+    "for database = 0, 16383 do\n"
+    "  if redis.pcall('SELECT', database).err then break end\n"
+    "  flush()\n"
     "end\n";
 
 /* ---- the row ---- */
@@ -124,11 +125,11 @@ enum changes_err changes_next(struct bytes *rest, struct change *change)
 {
     if (rest->size == 0)
         return CHANGES_END;
-    if (rest->size < CHANGE_HEAD_SIZE || rest->data[1] >= CHANGE_DATABASE_COUNT)
+    if (rest->size < CHANGE_HEAD_SIZE || get_le16(rest->data + 1) >= CHANGE_DATABASE_MAX)
         return CHANGES_BAD;
     *change = (struct change){
-        .database = rest->data[1],
-        .argument_count = get_le32(rest->data + 2),
+        .database = get_le16(rest->data + 1),
+        .argument_count = get_le32(rest->data + 3),
         .arguments = bytes_of(rest->data + CHANGE_HEAD_SIZE, rest->size - CHANGE_HEAD_SIZE),
     };
     struct bytes after = change->arguments, first[3] = {{0}}, other;

@@ -4,7 +4,7 @@
  * a C row is a gap in the stream. The store ignores C rows.
  *
  *   "C" -> change*
- *   change   := kind:u8 database:u8 count:le32 argument{count}       the first one is the name
+ *   change   := kind:u8 database:le16 count:le32 argument{count}       the first one is the name
  *   argument := size:u8 bytes | 0xff size:le32 bytes                 size:u8 is below 0xff
  *
  * The changes are in the order in which they were made, and those of one entry are atomic. The
@@ -28,9 +28,9 @@ enum change_kind {
 };
 
 enum {
-    CHANGE_DATABASE_COUNT = 16,
+    CHANGE_DATABASE_MAX = 16384,
     CHANGES_ROW_SIZE_MIN = 10, /* an empty C row */
-    CHANGE_HEAD_SIZE = 6,
+    CHANGE_HEAD_SIZE = 7,
     CHANGE_LONG_ARGUMENT = 0xff,
 };
 

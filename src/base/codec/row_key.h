@@ -38,7 +38,7 @@ enum {
 /* No keyspace has the id ROW_NAMING_KSID + database. A *naming row* is a delete of a K row with
  * such an id. It is only in log entries, and names a changed key that has no other K row in the
  * entry, for WATCH and CLIENT TRACKING. */
-enum { ROW_NAMING_DATABASES = 16 };
+enum { ROW_NAMING_DATABASES = 16384 };
 #define ROW_NAMING_KSID (UINT32_MAX - ROW_NAMING_DATABASES)
 
 static inline bool row_ksid_is_naming(uint32_t ksid)

@@ -25,7 +25,7 @@ bool txn_row_key_decode(struct bytes key, uint8_t kind, struct txn_id *id)
 void txn_lock_append(struct buf *out, struct txn_lock lock)
 {
     ASSERT(lock.key.size <= UINT32_MAX);
-    put_u8(out, lock.keyspace);
+    put_u16(out, lock.keyspace);
     put_u8(out, lock.is_exclusive);
     put_sized(out, lock.key);
 }
@@ -33,7 +33,7 @@ void txn_lock_append(struct buf *out, struct txn_lock lock)
 bool txn_lock_next(struct bytes *rest, struct txn_lock *lock)
 {
     struct fields fields = fields_of(*rest);
-    lock->keyspace = read_u8(&fields);
+    lock->keyspace = read_u16(&fields);
     uint8_t is_exclusive = read_u8(&fields);
     lock->is_exclusive = is_exclusive == 1;
     lock->key = read_sized(&fields);

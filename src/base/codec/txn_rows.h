@@ -6,7 +6,7 @@
  *   "F"    -> positions                                      only in the entry of a finish
  *
  *   id        := shard:be32 term:be64 number:be64
- *   lock      := keyspace:u8 is_exclusive:u8 size:le32 key
+ *   lock      := keyspace:le16 is_exclusive:u8 size:le32 key
  *   delta     := ksid:le32 keys:le64 expiring:le64 size:le64      in two's complement
  *   positions := (shard:le32 index:le64)*
  *
@@ -43,7 +43,7 @@ MUST_USE bool txn_row_key_decode(struct bytes key, uint8_t kind, struct txn_id *
 
 /* A key that a participant locks. */
 struct txn_lock {
-    uint8_t keyspace; /* a position in cache->databases: a database, or an internal keyspace */
+    uint16_t keyspace; /* the number of a database, or of an internal keyspace */
     bool is_exclusive;
     struct bytes key;
 };

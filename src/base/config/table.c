@@ -471,7 +471,8 @@ static const struct config_directive table[] = {
            "normal 0 0 0 replica 256mb 64mb 60 pubsub 32mb 8mb 60",
            "limits of a client's unsent replies: class hard soft seconds"),
 
-    INT("databases", FIXED, databases, 1, 16, "16", "number of databases that clients can select"),
+    INT("databases", FIXED, databases, 1, 16384, "16",
+        "number of databases that clients can select"),
     INT_ALIAS("hash-max-listpack-entries", "hash-max-ziplist-entries", CLUSTER,
               hash_max_listpack_entries, 0, INT64_MAX, "512",
               "OBJECT ENCODING: largest number of fields of a listpack hash"),

@@ -30,7 +30,7 @@ void call_wait_for_all_changes(struct call *c)
 
 void call_use_database(struct call *c, int database)
 {
-    ASSERT(database >= 0 && database < DATABASE_COUNT);
+    ASSERT(database >= 0 && database < DATABASE_MAX);
     c->database = database;
     c->shard.keyspace = c->shard.cache == NULL ? NULL : call_choose_keyspace(c, c->shard.cache);
     call_clear_lookups(c); /* the same argument names another key in the new database */

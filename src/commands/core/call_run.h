@@ -69,9 +69,9 @@ static inline void call_init(struct call *c, const struct call_setup *setup)
 
 /* Returns the keyspace that the present command of the call uses in this object cache. */
 static inline struct keyspace *call_choose_keyspace(const struct call *c,
-                                                    const struct object_cache *cache)
+                                                    struct object_cache *cache)
 {
-    return cache->databases[command_keyspace(c->command, c->database)];
+    return cache_keyspace(cache, command_keyspace(c->command, c->database));
 }
 
 /* Gives a new call the object cache of the shard that owns its keys. */

@@ -12,8 +12,8 @@
 /* Creates the keyspace of an empty database. It is complete in memory, because it has no keys. */
 struct keyspace *cache_keyspace_new(uint32_t id, int database)
 {
-    ASSERT(database >= 0 && database < KEYSPACE_COUNT);
-    ASSERT((database >= DATABASE_COUNT) == keyspace_id_is_internal(id));
+    ASSERT(database >= 0 && database < KEYSPACE_MAX);
+    ASSERT((database >= DATABASE_MAX) == keyspace_id_is_internal(id));
     struct keyspace *keyspace = mem_zero(sizeof(*keyspace));
     keyspace->id = id;
     keyspace->database = database;
@@ -36,12 +36,10 @@ struct object_cache *cache_new(uint64_t hash_seed)
     signals_init(&cache->signals, hash_seed);
     cache->catalog = catalog_new();
     cache->pages = cache_pages_new();
-    for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        cache->applied_ids[i] = keyspace_initial_id(i);
-        cache->databases[i] = cache_keyspace_new(cache->applied_ids[i], i);
-    }
-    cache->next_id = cache->applied_next_id = DATABASE_COUNT + 1;
-    ASSERT(cache->databases[DATABASE_COUNT - 1]->id < cache->next_id);
+    (void)cache_use_database(cache, 0);
+    for (int number = KEYSPACE_TOKENS; number < KEYSPACE_MAX; number++)
+        (void)cache_use_database(cache, number);
+    cache->next_id = cache->applied_next_id = KEYSPACE_FIRST_NEW_ID;
     return cache;
 }
 
@@ -60,8 +58,9 @@ void cache_free(struct object_cache *cache)
     if (cache == NULL)
         return;
     ASSERT(cache->head <= cache->tail);
-    for (int i = 0; i < KEYSPACE_COUNT; i++)
-        garbage_add_keyspace(&cache->garbage, cache->databases[i]);
+    CACHE_FOR_EACH(database, cache)
+        garbage_add_keyspace(&cache->garbage, database->keyspace);
+    mem_free(cache->databases.at);
     garbage_free(&cache->garbage);
     signals_fini(&cache->signals);
     unapplied_order_free(cache->unapplied_order);
@@ -97,13 +96,58 @@ void cache_set_encoding_limits(struct object_cache *cache, const struct type_env
     cache->env.hash_seed = cache->hash_seed;
 }
 
+/* Returns the position of the first database with at least this number. */
+static size_t search_database(const struct cache_databases *databases, int number)
+{
+    size_t low = 0, high = databases->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (databases->at[middle].number < number)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+struct cache_database *cache_use_database(struct object_cache *cache, int number)
+{
+    struct cache_databases *databases = &cache->databases;
+    size_t at = search_database(databases, number);
+    if (at < databases->count && databases->at[at].number == number)
+        return &databases->at[at];
+    databases->at = mem_realloc(databases->at, (databases->count + 1) * sizeof(*databases->at));
+    struct cache_database *added = &databases->at[at];
+    memmove(added + 1, added, (databases->count++ - at) * sizeof(*added));
+    uint32_t id = keyspace_initial_id(number);
+    *added = (struct cache_database){
+        .number = number, .applied_id = id, .keyspace = cache_keyspace_new(id, number)};
+    return added;
+}
+
+struct keyspace *cache_keyspace_from(const struct object_cache *cache, int number)
+{
+    size_t at = search_database(&cache->databases, number);
+    return at < cache->databases.count ? cache->databases.at[at].keyspace : NULL;
+}
+
 struct keyspace *cache_find_keyspace(const struct object_cache *cache, uint32_t id)
 {
-    for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        if (cache->databases[i]->id == id)
-            return cache->databases[i];
+    CACHE_FOR_EACH(database, cache) {
+        if (database->keyspace->id == id)
+            return database->keyspace;
     }
     return NULL;
+}
+
+struct keyspace *cache_use_keyspace_of_row(struct object_cache *cache, uint32_t id)
+{
+    struct keyspace *keyspace = cache_find_keyspace(cache, id);
+    int number = keyspace_of_initial_id(id);
+    if (keyspace != NULL || number == KEYSPACE_MAX)
+        return keyspace;
+    keyspace = cache_keyspace(cache, number);
+    return keyspace->id == id ? keyspace : NULL;
 }
 
 /* Returns the result of cache_find for an object that is in memory. */
@@ -126,7 +170,8 @@ static enum cache_found classify_object(const struct object *object, enum cache_
 enum cache_found cache_find(struct object_cache *cache, struct keyspace *keyspace, uint64_t order,
                             struct bytes key, enum cache_need need, struct object **object)
 {
-    ASSERT(cache->databases[keyspace->database] == keyspace); /* the keyspace was not flushed */
+    ASSERT(cache_keyspace(cache, keyspace->database) ==
+           keyspace); /* the keyspace was not flushed */
     *object = table_find(&keyspace->table, order, key);
     /* While this node was a replica, it removed expired elements from memory only
      * (cache_hide_expired_elements). As the leader it must delete their rows, so the value is

@@ -1,4 +1,4 @@
-/* The object cache of one shard: the objects of its sixteen databases that are in memory, the open
+/* The object cache of one shard: the objects of its databases that are in memory, the open
  * entry, and the ring of unapplied changes.
  *
  * The leader changes objects here first; cache_close_entry turns the changes into the rows of one
@@ -82,7 +82,7 @@ struct keyspace {
 
 static inline bool keyspace_is_internal(const struct keyspace *keyspace)
 {
-    return keyspace->database >= DATABASE_COUNT;
+    return keyspace->database >= DATABASE_MAX;
 }
 
 /* A keyspace that FLUSHDB or FLUSHALL has replaced by an entry that is not applied yet. If
@@ -129,8 +129,27 @@ struct held_objects {
     struct held_changes *active; /* collects the present changes; NULL: the open entry does */
 };
 
+/* A copy of keyspace.keys, keyspace.expiring and keyspace.counts_changed. */
 struct cache_counts {
     int64_t keys, expiring;
+    bool have_changed;
+};
+
+/* A database or an internal keyspace that is in use. */
+struct cache_database {
+    int number;
+    uint32_t applied_id; /* of its keyspace as of the applied index */
+    struct keyspace *keyspace;
+    struct cache_counts at_savepoint;
+    struct cache_counts without_held; /* only while the object cache is holding (cache_held.h) */
+};
+
+/* Ordered by number. The database 0 and the internal keyspaces always exist. Another database is
+ * added at its first use, and is never removed. A database that is not here is empty, and has its
+ * initial keyspace id. So unused databases cost nothing. */
+struct cache_databases {
+    struct cache_database *at;
+    size_t count;
 };
 
 /* The state of the open entry before the changes of a task (cache_savepoint.c). */
@@ -139,7 +158,6 @@ struct cache_savepoint {
     size_t rows_size; /* size of cache.open_rows */
     size_t open_size;
     size_t changes_size; /* size of the commands in cache.changes */
-    struct cache_counts counts[KEYSPACE_COUNT];
     /* The objects with earlier changes that the task has changed again, the element rows and T rows
      * of these earlier changes, and their K rows. */
     struct buf objects, rows, key_rows;
@@ -151,15 +169,10 @@ struct cache_pages;
 struct catalog;
 
 struct object_cache {
-    struct keyspace *databases[KEYSPACE_COUNT];
-    uint32_t applied_ids[KEYSPACE_COUNT]; /* keyspace id of each database as of the applied index */
-    uint32_t next_id;                     /* next keyspace id to assign */
-    uint32_t applied_next_id;             /* value of next_id as of the applied index */
-    bool map_changed;                     /* the open entry changes `databases` or `next_id` */
-    /* One bit for each position in `databases`; a bit is never cleared. Without its bit, a keyspace
-     * has no memory, no size and no changed counts. Each turn reads these of each active shard, and
-     * the unused keyspaces of many shards would fill the processor's cache. */
-    uint32_t used_keyspaces;
+    struct cache_databases databases;
+    uint32_t next_id;         /* next keyspace id to assign */
+    uint32_t applied_next_id; /* value of next_id as of the applied index */
+    bool map_changed;         /* the open entry changes a keyspace id or `next_id` */
     /* Index of the entry that last changed which keyspace a database has. Every reply waits for
      * this entry. */
     uint64_t map_index;
@@ -256,6 +269,25 @@ static inline uint16_t keyspace_slot_of_key(const struct object_cache *cache,
 }
 
 /* ---- finding ---- */
+
+/* Returns the database or internal keyspace with this number, and adds it at its first use. The
+ * pointer is valid until the next one is added. */
+struct cache_database *cache_use_database(struct object_cache *cache, int number);
+
+/* Returns the keyspace that cache_use_database finds. It is valid until it is flushed. */
+static inline struct keyspace *cache_keyspace(struct object_cache *cache, int number)
+{
+    return (number == 0 ? cache->databases.at : cache_use_database(cache, number))->keyspace;
+}
+
+/* Returns the keyspace with the lowest number from `number` on that is in use. For a number up to
+ * DATABASE_MAX, that is at the latest the internal KEYSPACE_TOKENS. NULL: there is none. */
+struct keyspace *cache_keyspace_from(const struct object_cache *cache, int number);
+
+/* Visits the databases in use, and then the internal keyspaces. None may be added meanwhile. */
+#define CACHE_FOR_EACH(database, cache)                                                            \
+    for (struct cache_database * (database) = (cache)->databases.at;                               \
+         (database) < (cache)->databases.at + (cache)->databases.count; (database)++)
 
 /* Returns the keyspace with this id, or NULL if no database has it, for instance after a flush. */
 struct keyspace *cache_find_keyspace(const struct object_cache *cache, uint32_t id);
@@ -405,7 +437,8 @@ void cache_rename_key(struct object_cache *cache, struct keyspace *keyspace, str
                       uint64_t to_order, struct bytes to, struct object *to_object);
 
 /* Replaces the keyspace of a database by an empty one. Returns the old keyspace, which a helper
- * thread will free. The caller must therefore abort all loads of its keys at once. */
+ * thread will free. The caller must therefore abort all loads of its keys at once, and must call
+ * cache_describe_flush. */
 struct keyspace *cache_flush_database(struct object_cache *cache, int database);
 void cache_swap_databases(struct object_cache *cache, int a, int b);
 

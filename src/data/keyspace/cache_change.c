@@ -111,7 +111,8 @@ struct object *cache_record_change(struct object_cache *cache, struct keyspace *
 {
     ASSERT(cache->is_open);
     ASSERT(object->state != OBJECT_LOADING && object->state != OBJECT_LOADING_BODY);
-    ASSERT(cache->databases[keyspace->database] == keyspace); /* the keyspace was not flushed */
+    ASSERT(cache_keyspace(cache, keyspace->database) ==
+           keyspace); /* the keyspace was not flushed */
     if (cache_diverts_changes(cache)) {
         if (!object_is_held(object))
             cache_hold_object(cache, begin_slot(cache, keyspace, object, due_ms));
@@ -213,7 +214,7 @@ struct object *cache_get_or_create_object(struct object_cache *cache, struct key
                                           uint64_t order, struct bytes key, struct object *object)
 {
     if (object == NULL)
-        object = cache_object_new(cache, keyspace, order, key,
+        object = cache_object_new(keyspace, order, key,
                                   cache_object_size(key.size, false, sizeof(struct sized_tail)));
     ASSERT(object->order == order && object_key_size(object) == key.size);
     ASSERT(object->state == OBJECT_ABSENT || object_is_present(object));
@@ -266,7 +267,7 @@ struct object *cache_set_string(struct object_cache *cache, struct keyspace *key
         cache_describe_string(cache, keyspace, key, value, expire_ms);
     const struct string_layout layout = cache_choose_string_layout(key.size, value, expire_ms != 0);
     if (object == NULL)
-        object = cache_object_new(cache, keyspace, order, key,
+        object = cache_object_new(keyspace, order, key,
                                   cache_object_size(key.size, expire_ms != 0, layout.tail_size));
     object = cache_get_or_create_object(cache, keyspace, order, key, object);
     bool is_complete = overwrite_string(object, &layout, value, expire_ms);
@@ -461,24 +462,27 @@ static void record_keyspace_reassignment(struct object_cache *cache)
  * counts as well, because memory returns to it if leadership is lost. */
 static bool is_keyspace_id_in_use(const struct object_cache *cache, uint32_t id)
 {
-    for (int i = 0; i < DATABASE_COUNT; i++) {
-        if (cache->databases[i]->id == id || cache->applied_ids[i] == id)
+    CACHE_FOR_EACH(database, cache) {
+        if (database->keyspace->id == id || database->applied_id == id)
             return true;
     }
-    return keyspace_id_is_internal(id);
+    return false;
 }
 
 /* Returns a new keyspace id for a database whose old id is `old`. After four billion flushes the
- * ids begin again at 0. Two kinds of ids are therefore skipped: ids that a database still has, and
+ * ids begin again. Two kinds of ids are therefore skipped: ids that a database still has, and
  * `old` if it is among the next FRESH_IDS ids, because its rows may not be swept yet. */
 static uint32_t new_keyspace_id(struct object_cache *cache, uint32_t old)
 {
     ASSERT(cache->map_changed); /* the entry will contain the new next_id */
     if (old - cache->next_id < FRESH_IDS)
         cache->next_id = old + 1;
-    while (row_ksid_is_naming(cache->next_id) || is_keyspace_id_in_use(cache, cache->next_id))
-        cache->next_id++;
-    return cache->next_id++;
+    for (;; cache->next_id++) {
+        if (cache->next_id < KEYSPACE_FIRST_NEW_ID || cache->next_id >= ROW_NAMING_KSID)
+            cache->next_id = KEYSPACE_FIRST_NEW_ID;
+        if (!is_keyspace_id_in_use(cache, cache->next_id))
+            return cache->next_id++;
+    }
 }
 
 /* Records the applied counts of a flushed keyspace. If leadership is lost before the flush is
@@ -506,12 +510,10 @@ static void record_flushed_keyspace(struct object_cache *cache, const struct key
  * million. */
 struct keyspace *cache_flush_database(struct object_cache *cache, int database)
 {
-    ASSERT(database >= 0 && database < DATABASE_COUNT);
-    struct keyspace *old = cache->databases[database];
+    ASSERT(database >= 0 && database < DATABASE_MAX);
+    struct keyspace *old = cache_keyspace(cache, database);
     ASSERT(old->database == database);
     record_keyspace_reassignment(cache);
-    if (cache_has_change_stream(cache))
-        cache_describe_flush(cache, database);
     add_keyspace_sweep(cache, old->id);
     record_flushed_keyspace(cache, old);
     cache_clear_ring_slots(cache, old);
@@ -521,26 +523,23 @@ struct keyspace *cache_flush_database(struct object_cache *cache, int database)
            old->id); /* otherwise the sweep of the old keyspace would delete new rows */
     fresh->counts_changed = true;
     fresh->unapplied_from = cache->tail;
-    cache->databases[database] = fresh;
-    cache_use_keyspace(cache, database);
+    cache_use_database(cache, database)->keyspace = fresh;
     waiters_wake_database(cache->signals.waiters, database);
     return old;
 }
 
 void cache_swap_databases(struct object_cache *cache, int a, int b)
 {
-    ASSERT(a >= 0 && a < DATABASE_COUNT && b >= 0 && b < DATABASE_COUNT);
+    ASSERT(a >= 0 && a < DATABASE_MAX && b >= 0 && b < DATABASE_MAX);
     record_keyspace_reassignment(cache);
     if (cache_has_change_stream(cache))
         cache_describe_swap(cache, a, b);
-    struct keyspace *first = cache->databases[a];
-    ASSERT(first->database == a && cache->databases[b]->database == b);
-    cache->databases[a] = cache->databases[b];
-    cache->databases[b] = first;
-    cache->databases[a]->database = a;
-    cache->databases[b]->database = b;
-    cache_use_keyspace(cache, a);
-    cache_use_keyspace(cache, b);
+    struct keyspace *first = cache_keyspace(cache, a), *second = cache_keyspace(cache, b);
+    ASSERT(first->database == a && second->database == b);
+    cache_use_database(cache, a)->keyspace = second;
+    cache_use_database(cache, b)->keyspace = first;
+    second->database = a;
+    first->database = b;
     waiters_wake_database(cache->signals.waiters, a);
     waiters_wake_database(cache->signals.waiters, b);
 }

@@ -10,13 +10,10 @@
 #include "data/registry/types.h"
 #include "data/string/hyperloglog.h"
 
-_Static_assert((int)CHANGE_DATABASE_COUNT == (int)DATABASE_COUNT, "a change names its database");
+_Static_assert((int)CHANGE_DATABASE_MAX == (int)DATABASE_MAX, "a change names its database");
 
 struct cache_changes {
     struct change_writer writer;
-    /* These bytes of the writer flush the databases 0 to flush_count - 1, in this order. */
-    size_t flushes_from, flushes_to;
-    int flush_count;
     bool is_incomplete; /* a change has no command, so the entry must not get a C row */
 };
 
@@ -54,7 +51,7 @@ static struct change_writer *begin_without_key(struct object_cache *cache, int d
                                                enum change_kind kind, const char *name)
 {
     struct change_writer *writer =
-        cache_begin_description(cache, cache->databases[database], bytes_of(NULL, 0));
+        cache_begin_description(cache, cache_keyspace(cache, database), bytes_of(NULL, 0));
     change_begin_kind(writer, kind, name);
     return writer;
 }
@@ -198,35 +195,19 @@ static bool has_all_slots(const struct object_cache *cache)
     return cache->first_slot == 0 && cache->last_slot == ROW_KEY_SLOTS - 1;
 }
 
-static void describe_flush(struct object_cache *cache, int database, const char *name)
+void cache_describe_flush(struct object_cache *cache, int database)
 {
+    if (!cache_has_change_stream(cache))
+        return;
+    bool is_all = database == EVERY_DATABASE;
     struct change_writer *writer = begin_without_key(
-        cache, database, has_all_slots(cache) ? CHANGE_DATABASES : CHANGE_FLUSH_SLOTS, name);
+        cache, is_all ? 0 : database, has_all_slots(cache) ? CHANGE_DATABASES : CHANGE_FLUSH_SLOTS,
+        is_all ? "FLUSHALL" : "FLUSHDB");
     if (!has_all_slots(cache)) {
         change_add_int(writer, cache->first_slot);
         change_add_int(writer, cache->last_slot);
     }
     count_in_entry(cache);
-}
-
-/* FLUSHALL flushes the databases one by one. Their commands are replaced by one, which also works
- * on a consumer with fewer databases. */
-void cache_describe_flush(struct object_cache *cache, int database)
-{
-    struct cache_changes *changes = cache->changes;
-    if (database != changes->flush_count || changes->flushes_to != changes->writer.bytes.size)
-        changes->flush_count = 0;
-    if (changes->flush_count == DATABASE_COUNT - 1) {
-        change_writer_truncate(&changes->writer, changes->flushes_from);
-        changes->flush_count = 0;
-        describe_flush(cache, 0, "FLUSHALL");
-        return;
-    }
-    describe_flush(cache, database, "FLUSHDB");
-    if (database == 0)
-        changes->flushes_from = changes->writer.selected_at;
-    changes->flushes_to = changes->writer.bytes.size;
-    changes->flush_count += database == changes->flush_count;
 }
 
 /* No command swaps only the keys of some slots, so with several shards the entry is a gap. */
@@ -270,7 +251,6 @@ size_t cache_descriptions_size(const struct object_cache *cache)
 static void remove_descriptions(struct cache_changes *changes, size_t size)
 {
     change_writer_consume(&changes->writer, size);
-    changes->flush_count = 0;
     changes->is_incomplete = false;
 }
 
@@ -306,7 +286,7 @@ void cache_add_descriptions(struct object_cache *cache, struct bytes commands)
 {
     if (!cache_has_change_stream(cache))
         return;
-    change_writer_append(cache_begin_description(cache, cache->databases[0], bytes_of(NULL, 0)),
-                         commands);
+    change_writer_append(
+        cache_begin_description(cache, cache_keyspace(cache, 0), bytes_of(NULL, 0)), commands);
     count_in_entry(cache);
 }

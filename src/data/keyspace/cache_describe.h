@@ -34,6 +34,7 @@ void cache_describe_rename(struct object_cache *cache, const struct keyspace *ke
 void cache_describe_value(struct object_cache *cache, const struct keyspace *keyspace,
                           struct bytes key, const struct object *old, const struct value *value,
                           int64_t expire_ms);
+/* database: EVERY_DATABASE for FLUSHALL. The change stream may be off. */
 void cache_describe_flush(struct object_cache *cache, int database);
 void cache_describe_swap(struct object_cache *cache, int a, int b);
 

@@ -15,6 +15,7 @@ void held_fini(struct held_changes *held)
     ASSERT(!held_has_objects(held));
     buf_free(&held->slots);
     buf_free(&held->rows);
+    mem_free(held->counts);
     cache_changes_free(held->descriptions);
     held_init(held, held->is_whole);
 }
@@ -38,6 +39,17 @@ static void swap_rows(struct object_cache *cache, struct held_changes *held)
     cache->open_size = size;
 }
 
+static struct held_counts *counts_of_database(struct held_changes *held, int database)
+{
+    for (size_t i = 0; i < held->database_count; i++) {
+        if (held->counts[i].database == database)
+            return &held->counts[i];
+    }
+    held->counts = mem_realloc(held->counts, (held->database_count + 1) * sizeof(*held->counts));
+    held->counts[held->database_count] = (struct held_counts){.database = database};
+    return &held->counts[held->database_count++];
+}
+
 void cache_begin_holding(struct object_cache *cache, struct held_changes *held)
 {
     ASSERT(cache->is_open && !cache_has_savepoint(cache) && !cache_is_holding(cache));
@@ -48,15 +60,14 @@ void cache_begin_holding(struct object_cache *cache, struct held_changes *held)
         return;
     }
     swap_rows(cache, held);
-    held->changed_counts = 0;
-    for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        struct keyspace *keyspace = cache->databases[i];
-        const struct cache_counts added = held->counts[i];
-        held->counts[i] = (struct cache_counts){keyspace->keys, keyspace->expiring};
-        held->changed_counts |= (uint32_t)keyspace->counts_changed << i;
-        keyspace->keys += added.keys;
-        keyspace->expiring += added.expiring;
+    CACHE_FOR_EACH(database, cache)
+        database->without_held = keyspace_counts(database->keyspace);
+    for (size_t i = 0; i < held->database_count; i++) {
+        struct keyspace *keyspace = cache_keyspace(cache, held->counts[i].database);
+        keyspace->keys += held->counts[i].keys;
+        keyspace->expiring += held->counts[i].expiring;
     }
+    held->database_count = 0;
 }
 
 struct held_changes *cache_end_holding(struct object_cache *cache)
@@ -67,14 +78,17 @@ struct held_changes *cache_end_holding(struct object_cache *cache)
     if (held->is_whole)
         return held;
     swap_rows(cache, held);
-    for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        struct keyspace *keyspace = cache->databases[i];
-        const struct cache_counts others = held->counts[i];
-        held->counts[i] = (struct cache_counts){keyspace->keys - others.keys,
-                                                keyspace->expiring - others.expiring};
+    CACHE_FOR_EACH(database, cache) {
+        struct keyspace *keyspace = database->keyspace;
+        const struct cache_counts others = database->without_held;
+        if (keyspace->keys != others.keys || keyspace->expiring != others.expiring) {
+            struct held_counts *added = counts_of_database(held, database->number);
+            added->keys = keyspace->keys - others.keys;
+            added->expiring = keyspace->expiring - others.expiring;
+        }
         keyspace->keys = others.keys;
         keyspace->expiring = others.expiring;
-        keyspace->counts_changed = (held->changed_counts >> i & 1) != 0;
+        keyspace->counts_changed = others.have_changed;
     }
     return held;
 }
@@ -182,19 +196,21 @@ void cache_prepare_held(struct object_cache *cache, struct held_changes *held, s
         cache_encode_and_undo_open_entry(cache, rows);
         return;
     }
-    int64_t sizes[KEYSPACE_COUNT] = {0};
+    for (size_t i = 0; i < held->database_count; i++)
+        held->counts[i].size = 0;
     for (size_t i = 0; i < count_objects(held); i++) {
         struct cache_slot *slot = &slot_at(cache, held, i)->slot;
-        sizes[slot->keyspace->database] +=
+        counts_of_database(held, slot->keyspace->database)->size +=
             (int64_t)(cache_measure_object(slot->object) - slot->logged_size);
         encode_element_rows(cache, slot, &held->rows);
     }
     buf_append(rows, buf_bytes(&held->rows));
     for (size_t i = 0; i < count_objects(held); i++)
         cache_append_key_row(&slot_at(cache, held, i)->slot, rows);
-    for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        const struct txn_delta delta = {cache->databases[i]->id, held->counts[i].keys,
-                                        held->counts[i].expiring, sizes[i]};
+    for (size_t i = 0; i < held->database_count; i++) {
+        const struct held_counts *added = &held->counts[i];
+        const struct txn_delta delta = {cache_keyspace(cache, added->database)->id, added->keys,
+                                        added->expiring, added->size};
         if (delta.keys != 0 || delta.expiring != 0 || delta.size != 0)
             txn_delta_append(deltas, delta);
     }
@@ -209,7 +225,7 @@ static int64_t add_count(int64_t count, int64_t delta, int64_t max)
     return sum < 0 ? 0 : (sum > max ? max : sum);
 }
 
-static void add_delta(struct object_cache *cache, struct keyspace *keyspace, struct txn_delta delta)
+static void add_delta(struct keyspace *keyspace, struct txn_delta delta)
 {
     const int64_t max = INT64_C(1) << 56;
     if (delta.keys == 0 && delta.expiring == 0 && delta.size == 0)
@@ -218,7 +234,6 @@ static void add_delta(struct object_cache *cache, struct keyspace *keyspace, str
     keyspace->expiring = add_count(keyspace->expiring, delta.expiring, keyspace->keys);
     keyspace->size = add_count(keyspace->size, delta.size, max);
     keyspace->counts_changed = true;
-    cache_use_keyspace(cache, keyspace->database);
 }
 
 void cache_release_held(struct object_cache *cache, struct held_changes *held)
@@ -226,9 +241,9 @@ void cache_release_held(struct object_cache *cache, struct held_changes *held)
     ASSERT(cache->is_open && !cache_has_savepoint(cache) && !cache_is_holding(cache));
     buf_append(&cache->open_rows, buf_bytes(&held->rows));
     cache->open_size += held->size;
-    for (int i = 0; i < KEYSPACE_COUNT; i++)
+    for (size_t i = 0; i < held->database_count; i++)
         add_delta(
-            cache, cache->databases[i],
+            cache_keyspace(cache, held->counts[i].database),
             (struct txn_delta){.keys = held->counts[i].keys, .expiring = held->counts[i].expiring});
     for (size_t i = 0; i < count_objects(held); i++) {
         bool wakes = slot_at(cache, held, i)->receivers != EDIT_SIGNALS_NOBODY;
@@ -257,9 +272,9 @@ void cache_add_prepared_participant(struct object_cache *cache, const struct txn
     cache->map_index = cache->open_index;
     struct txn_delta delta;
     for (struct bytes rest = prepared->deltas; txn_delta_next(&rest, &delta);) {
-        struct keyspace *keyspace = cache_find_keyspace(cache, delta.ksid);
+        struct keyspace *keyspace = cache_use_keyspace_of_row(cache, delta.ksid);
         if (keyspace != NULL)
-            add_delta(cache, keyspace, delta);
+            add_delta(keyspace, delta);
     }
 }
 
@@ -270,7 +285,7 @@ void cache_drop_changed_keys(struct object_cache *cache, struct bytes rows)
     while (rows_next(&rows, &row) == ROWS_OK) {
         if (row.key.data[0] != ROW_KIND_KEY || !row_key_decode(row.key, &key))
             continue;
-        struct keyspace *keyspace = cache_find_keyspace(cache, key.ksid);
+        struct keyspace *keyspace = cache_use_keyspace_of_row(cache, key.ksid);
         if (keyspace == NULL)
             continue;
         struct object *object = table_find(&keyspace->table, row_key_order(&key), key.name);

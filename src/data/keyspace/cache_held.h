@@ -19,6 +19,12 @@
 #include "data/keyspace/cache.h"
 
 /* The caller provides the memory, which must not move. Only data/keyspace/ writes the fields. */
+struct held_counts {
+    int database;
+    int64_t keys, expiring;
+    int64_t size; /* only cache_prepare_held computes it */
+};
+
 struct held_changes {
     bool is_whole;
     bool keeps_expired; /* see cache_keep_expired */
@@ -29,8 +35,8 @@ struct held_changes {
     struct buf rows;
     size_t size;
     struct cache_changes *descriptions;
-    struct cache_counts counts[KEYSPACE_COUNT]; /* what the changes add */
-    uint32_t changed_counts;                    /* one bit for each keyspace.counts_changed */
+    struct held_counts *counts; /* what the changes add, for each database that has some */
+    size_t database_count;
 };
 
 void held_init(struct held_changes *held, bool is_whole);

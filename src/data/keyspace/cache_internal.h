@@ -14,23 +14,12 @@ enum {
     CACHE_RING_KEPT = 32768, /* a ring with more slots (1.5 MB) is freed once it is empty */
 };
 
-_Static_assert(KEYSPACE_COUNT <= 32, "hot.used_keyspaces has a bit for each keyspace");
+/* Like cache_find_keyspace, but the row with this id may be the first use of a database. */
+struct keyspace *cache_use_keyspace_of_row(struct object_cache *cache, uint32_t id);
 
-/* To be called when the keyspace at this position gets an object or counts, or is replaced by one
- * that may have them. */
-static inline void cache_use_keyspace(struct object_cache *cache, int database)
+static inline struct cache_counts keyspace_counts(const struct keyspace *keyspace)
 {
-    cache->used_keyspaces |= UINT32_C(1) << database;
-}
-
-/* Removes the lowest bit from *rest, a copy of cache.used_keyspaces, and returns its keyspace.
- * REQUIRES: *rest is not 0. */
-static inline struct keyspace *cache_next_used_keyspace(const struct object_cache *cache,
-                                                        uint32_t *rest)
-{
-    int database = __builtin_ctz(*rest);
-    *rest &= *rest - 1;
-    return cache->databases[database];
+    return (struct cache_counts){keyspace->keys, keyspace->expiring, keyspace->counts_changed};
 }
 
 /* A tail of ENCODING_SEPARATE or ENCODING_VALUE. */
@@ -58,8 +47,8 @@ static inline size_t object_allocated_size(const struct object *object)
 /* Creates an object without a value and adds it to the table. Its state is OBJECT_ABSENT, and it is
  * not in the ring of unapplied changes. size: the cache_object_size that it will probably get. If
  * that is right, the object does not have to move. */
-struct object *cache_object_new(struct object_cache *cache, struct keyspace *keyspace,
-                                uint64_t order, struct bytes key, size_t size);
+struct object *cache_object_new(struct keyspace *keyspace, uint64_t order, struct bytes key,
+                                size_t size);
 
 /* Gives an object this expiry (0: none), and tail_size bytes after the key. The first tail_keep
  * bytes of the tail keep their content, and the caller fills in the others. The object may move in

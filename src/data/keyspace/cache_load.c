@@ -13,7 +13,7 @@ struct object *cache_begin_load(struct object_cache *cache, struct keyspace *key
                                 uint64_t order, struct bytes key, struct object *object)
 {
     if (object == NULL) {
-        object = cache_object_new(cache, keyspace, order, key,
+        object = cache_object_new(keyspace, order, key,
                                   cache_object_size(key.size, false, sizeof(struct sized_tail)));
         object->state = OBJECT_LOADING;
     } else {

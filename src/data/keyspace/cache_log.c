@@ -29,13 +29,12 @@ enum {
 static void append_keyspace_ids(struct object_cache *cache, struct buf *rows)
 {
     ASSERT(cache->is_open);
-    struct buf key = {0};
+    struct buf key = {0}, value = {0};
     row_key_append_meta(&key, CACHE_MAP_NAME);
-    uint8_t *at = rows_append_space(rows, ROW_PUT, buf_bytes(&key), DATABASE_MAP_SIZE);
-    put_le32(at, cache->next_id);
-    for (int i = 0; i < DATABASE_COUNT; i++)
-        put_le32(at + 4 + 4 * i, cache->databases[i]->id);
+    database_encode_map(cache, &value);
+    rows_append(rows, ROW_PUT, buf_bytes(&key), buf_bytes(&value));
     buf_free(&key);
+    buf_free(&value);
 }
 
 static void append_key_counts(struct keyspace *keyspace, struct buf *rows)
@@ -117,7 +116,7 @@ void cache_append_expiry_rows(const struct cache_slot *slot, struct buf *rows)
         head_row_append_expiry(rows, ROW_PUT, slot->keyspace->id, object, due_ms);
 }
 
-_Static_assert((int)DATABASE_COUNT == (int)ROW_NAMING_DATABASES, "one id for each database");
+_Static_assert((int)DATABASE_MAX == (int)ROW_NAMING_DATABASES, "one id for each database");
 
 /* Names a changed key that gets no K row. No client watches or caches an internal key. */
 static void append_naming_row(const struct cache_slot *slot, struct buf *rows)
@@ -208,10 +207,9 @@ void cache_close_entry(struct object_cache *cache, struct buf *rows)
         close_entry_without_rows(cache, rows);
         return;
     }
-    for (uint32_t rest = cache->used_keyspaces; rest != 0;) {
-        struct keyspace *keyspace = cache_next_used_keyspace(cache, &rest);
-        if (keyspace->counts_changed)
-            append_key_counts(keyspace, rows);
+    CACHE_FOR_EACH(database, cache) {
+        if (database->keyspace->counts_changed)
+            append_key_counts(database->keyspace, rows);
     }
     buf_append(rows, buf_bytes(&cache->open_rows));
     if (cache->open_rows.capacity > CACHE_GARBAGE_SIZE)
@@ -253,7 +251,7 @@ static struct cache_flushed *find_flushed_keyspace(const struct object_cache *ca
 static void read_applied_key_counts(struct object_cache *cache, uint32_t ksid, struct bytes value)
 {
     int64_t keys, expiring, size;
-    struct keyspace *keyspace = cache_find_keyspace(cache, ksid);
+    struct keyspace *keyspace = cache_use_keyspace_of_row(cache, ksid);
     if (!database_decode_counts(value, &keys, &expiring, &size)) {
         if (keyspace != NULL)
             keyspace->is_complete = false;
@@ -269,6 +267,26 @@ static void read_applied_key_counts(struct object_cache *cache, uint32_t ksid, s
         flushed->expiring_applied = expiring;
         flushed->size_applied = size;
     }
+}
+
+static void set_applied_ids(struct object_cache *cache, struct database_map map)
+{
+    cache->applied_next_id = map.next_id;
+    CACHE_FOR_EACH(database, cache)
+        database->applied_id = keyspace_initial_id(database->number);
+    uint32_t id;
+    for (int number; database_map_next(&map, &number, &id);)
+        cache_use_database(cache, number)->applied_id = id;
+}
+
+/* Returns false, without any change, if the row is damaged. */
+static bool read_applied_ids(struct object_cache *cache, struct bytes value)
+{
+    struct database_map map;
+    if (!database_decode_map(value, &map))
+        return false;
+    set_applied_ids(cache, map);
+    return true;
 }
 
 /* Applies a row with a catalog entry, with the keyspace ids of the databases or an unfinished page
@@ -288,7 +306,7 @@ static bool apply_meta_row(struct object_cache *cache, const struct row *row)
     if (row->op == ROW_DELETE)
         return false;
     if (key.kind == ROW_KIND_META && bytes_equal(key.name, CACHE_MAP_NAME))
-        return database_decode_map(row->value, &cache->applied_next_id, cache->applied_ids);
+        return read_applied_ids(cache, row->value);
     if (key.kind == ROW_KIND_KEYSPACE)
         read_applied_key_counts(cache, key.ksid, row->value);
     return true;
@@ -304,7 +322,7 @@ static void update_key_filter(struct object_cache *cache, const struct row *row)
     if (row->op == ROW_PUT || row->key.data[0] != ROW_KIND_KEY || cache->is_only_copy ||
         !row_key_decode(row->key, &key))
         return;
-    struct keyspace *keyspace = cache_find_keyspace(cache, key.ksid);
+    struct keyspace *keyspace = cache_use_keyspace_of_row(cache, key.ksid);
     if (keyspace != NULL && !NODE_MUTANT(new_keys_miss_the_filter))
         key_filter_apply_row(&keyspace->filter, row, row_key_order(&key));
 }
@@ -408,10 +426,11 @@ static void mark_keyspace_incomplete(struct keyspace *keyspace)
 /* Creates a keyspace that a database has in the applied state, but not in memory. It is either new,
  * or this node had flushed it by an entry that was never committed. In the second case its rows
  * exist, but its objects were dropped. */
-static struct keyspace *restore_keyspace(const struct object_cache *cache, int database)
+static struct keyspace *restore_keyspace(const struct object_cache *cache,
+                                         const struct cache_database *database)
 {
-    ASSERT(database >= 0 && database < DATABASE_COUNT); /* Only databases are flushed. */
-    struct keyspace *keyspace = cache_keyspace_new(cache->applied_ids[database], database);
+    ASSERT(database->number < DATABASE_MAX); /* Only databases are flushed. */
+    struct keyspace *keyspace = cache_keyspace_new(database->applied_id, database->number);
     const struct cache_flushed *flushed = find_flushed_keyspace(cache, keyspace->id);
     /* The filter may lack keys that were added to the filter of the earlier struct. */
     if (cache->is_updating_filters)
@@ -425,13 +444,15 @@ static struct keyspace *restore_keyspace(const struct object_cache *cache, int d
     return keyspace;
 }
 
-/* Notifies the watches of databases that were flushed or swapped. */
-static void notify_changed_databases(struct object_cache *cache, struct keyspace *const *before)
+/* Removes the keyspace with this id from a list that is linked by keyspace.next. */
+static struct keyspace *take_keyspace(struct keyspace **list, uint32_t id)
 {
-    for (int i = 0; i < DATABASE_COUNT; i++) {
-        if (cache->databases[i] != before[i])
-            watch_notify_database(cache->signals.watches, i, NULL, NULL);
-    }
+    while (*list != NULL && (*list)->id != id)
+        list = &(*list)->next;
+    struct keyspace *taken = *list;
+    if (taken != NULL)
+        *list = taken->next;
+    return taken;
 }
 
 /* Gives each database the keyspace that it has in the applied state. After SWAPDB the keyspaces
@@ -440,50 +461,44 @@ static void assign_applied_keyspaces(struct object_cache *cache)
 {
     ASSERT(!cache->is_open && cache->head == cache->tail);
     cache->next_id = cache->applied_next_id;
-    struct keyspace *old[KEYSPACE_COUNT], *before[KEYSPACE_COUNT];
-    memcpy(old, cache->databases, sizeof(old));
-    memcpy(before, cache->databases, sizeof(before));
-    for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        struct keyspace *keyspace = NULL;
-        for (int j = 0; j < KEYSPACE_COUNT; j++) {
-            if (old[j] == NULL || old[j]->id != cache->applied_ids[i])
-                continue;
-            keyspace = old[j];
-            old[j] = NULL;
-        }
-        cache->databases[i] = keyspace != NULL ? keyspace : restore_keyspace(cache, i);
-        cache->databases[i]->database = i;
-        if (cache->databases[i] != before[i])
-            cache_use_keyspace(cache, i);
-    }
-    notify_changed_databases(cache, before);
-    for (int j = 0; j < KEYSPACE_COUNT; j++) {
-        if (old[j] == NULL)
+    struct keyspace *replaced = NULL;
+    CACHE_FOR_EACH(database, cache) {
+        if (database->keyspace->id == database->applied_id)
             continue;
-        cache_clear_ring_slots(cache, old[j]);
-        garbage_add_keyspace(&cache->garbage, old[j]);
+        database->keyspace->next = replaced;
+        replaced = database->keyspace;
+    }
+    CACHE_FOR_EACH(database, cache) {
+        if (database->keyspace->id == database->applied_id)
+            continue;
+        struct keyspace *swapped = take_keyspace(&replaced, database->applied_id);
+        database->keyspace = swapped != NULL ? swapped : restore_keyspace(cache, database);
+        database->keyspace->database = database->number;
+        watch_notify_database(cache->signals.watches, database->number, NULL, NULL);
+    }
+    while (replaced != NULL) {
+        struct keyspace *flushed = take_keyspace(&replaced, replaced->id);
+        cache_clear_ring_slots(cache, flushed);
+        garbage_add_keyspace(&cache->garbage, flushed);
     }
 }
 
 /* Sets the counts of the keyspace to the counts as of the applied index. */
-static void reset_counts(struct object_cache *cache, struct keyspace *keyspace)
+static void reset_counts(struct keyspace *keyspace)
 {
     keyspace->keys = keyspace->keys_applied;
     keyspace->expiring = keyspace->expiring_applied;
     keyspace->size = keyspace->size_applied;
     keyspace->has_restored_counts = true;
-    if (keyspace->size != 0)
-        cache_use_keyspace(cache, keyspace->database);
 }
 
 /* Sets the key counts of all databases to the counts as of the applied index. */
 static void reset_to_applied_counts(struct object_cache *cache)
 {
     ASSERT(!cache->is_open && cache->head == cache->tail);
-    for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        struct keyspace *keyspace = cache->databases[i];
-        reset_counts(cache, keyspace);
-        keyspace->counts_changed = false;
+    CACHE_FOR_EACH(database, cache) {
+        reset_counts(database->keyspace);
+        database->keyspace->counts_changed = false;
     }
 }
 
@@ -492,7 +507,7 @@ static void reset_to_applied_counts(struct object_cache *cache)
 static void notify_watches(struct object_cache *cache, const struct row *row, int database,
                            struct bytes key)
 {
-    ASSERT(database >= 0 && database < KEYSPACE_COUNT);
+    ASSERT(database >= 0 && database < KEYSPACE_MAX);
     if (watch_is_empty(cache->signals.watches))
         return;
     if (row->op == ROW_DELETE)
@@ -530,13 +545,13 @@ static void apply_key_row(struct object_cache *cache, struct mirrored_entry *ent
             watch_notify_key(cache->signals.watches, (int)(key->ksid - ROW_NAMING_KSID), key->name);
         return;
     }
-    struct keyspace *keyspace = cache_find_keyspace(cache, key->ksid);
+    struct keyspace *keyspace = cache_use_keyspace_of_row(cache, key->ksid);
     if (keyspace == NULL)
         return;
     notify_watches(cache, row, keyspace->database, key->name);
     uint64_t order = row_key_order(key);
     struct object *object = table_find(&keyspace->table, order, key->name);
-    if (entry->mirror == NULL || keyspace->database >= DATABASE_COUNT || is_being_loaded(object) ||
+    if (entry->mirror == NULL || keyspace->database >= DATABASE_MAX || is_being_loaded(object) ||
         !cache_mirror_key_row(cache, entry, keyspace, object, row, key))
         cache_make_key_cold(cache, keyspace, object);
 }
@@ -587,9 +602,9 @@ void cache_end_filter_update(struct object_cache *cache)
 
 /* Drops all objects of a database in O(1): they become garbage, which a helper thread frees. Counts
  * and key filter do not change. */
-static void drop_all_objects(struct object_cache *cache, int database)
+static void drop_all_objects(struct object_cache *cache, struct cache_database *database)
 {
-    struct keyspace *old = cache->databases[database];
+    struct keyspace *old = database->keyspace;
     old->is_complete &= old->keys_applied == 0;
     if (old->table.count == 0)
         return;
@@ -600,7 +615,7 @@ static void drop_all_objects(struct object_cache *cache, int database)
     fresh->memory = 0;
     fresh->paged = NULL;
     fresh->unapplied_from = cache->tail;
-    cache->databases[database] = fresh;
+    database->keyspace = fresh;
     old->filter = (struct key_filter){0};
     garbage_add_keyspace(&cache->garbage, old);
 }
@@ -612,11 +627,13 @@ void cache_mirror_key_rows(struct object_cache *cache, struct bytes rows, size_t
     struct mirrored_entry entry = {.mirror = mirror};
     struct row row;
     struct row_key key;
-    for (int i = 0; i < KEYSPACE_COUNT && count > DROPPED_AT_ONCE; i++) {
-        drop_all_objects(cache, i);
-        watch_notify_database(cache->signals.watches, i, NULL, NULL);
+    if (count > DROPPED_AT_ONCE) {
+        CACHE_FOR_EACH(database, cache)
+            drop_all_objects(cache, database);
+        watch_notify_database(cache->signals.watches, EVERY_DATABASE, NULL, NULL);
+        return;
     }
-    while (count <= DROPPED_AT_ONCE && rows_next(&rows, &row) == ROWS_OK) {
+    while (rows_next(&rows, &row) == ROWS_OK) {
         if (row_key_decode(row.key, &key))
             apply_key_row(cache, &entry, &row, &key);
     }
@@ -627,8 +644,8 @@ void cache_mirror_key_rows(struct object_cache *cache, struct bytes rows, size_t
 static void drop_objects_in_ring(struct object_cache *cache)
 {
     if (cache->tail - cache->head > DROPPED_AT_ONCE && cache->held.count == 0) {
-        for (int i = 0; i < KEYSPACE_COUNT; i++)
-            drop_all_objects(cache, i);
+        CACHE_FOR_EACH(database, cache)
+            drop_all_objects(cache, database);
         cache->head = cache->tail;
     }
     for (; cache->head < cache->tail; cache->head++) {
@@ -709,7 +726,7 @@ bool cache_needs_new_term(const struct object_cache *cache)
 void cache_restore_keyspace_ids(struct object_cache *cache, struct bytes value)
 {
     ASSERT(cache->tail == 1); /* no key has changed yet */
-    if (database_decode_map(value, &cache->applied_next_id, cache->applied_ids))
+    if (read_applied_ids(cache, value))
         assign_applied_keyspaces(cache);
 }
 
@@ -720,7 +737,7 @@ void cache_restore_key_counts(struct object_cache *cache, uint32_t ksid, struct 
     struct keyspace *keyspace = cache_find_keyspace(cache, ksid);
     if (keyspace == NULL || NODE_MUTANT(counts_are_not_restored))
         return;
-    reset_counts(cache, keyspace);
+    reset_counts(keyspace);
     mark_keyspace_incomplete(keyspace);
 }
 
@@ -728,11 +745,10 @@ void cache_restore_key_counts(struct object_cache *cache, uint32_t ksid, struct 
 static void replace_by_empty_databases(struct object_cache *cache)
 {
     ASSERT(cache->head == cache->tail);
-    for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        struct keyspace *old = cache->databases[i];
-        cache_clear_ring_slots(cache, old);
-        garbage_add_keyspace(&cache->garbage, old);
-        cache->databases[i] = cache_keyspace_new(cache->applied_ids[i], i);
+    CACHE_FOR_EACH(database, cache) {
+        cache_clear_ring_slots(cache, database->keyspace);
+        garbage_add_keyspace(&cache->garbage, database->keyspace);
+        database->keyspace = cache_keyspace_new(database->applied_id, database->number);
     }
 }
 
@@ -744,22 +760,19 @@ void cache_replace_by_snapshot(struct object_cache *cache, uint64_t index, struc
     cache->released = index;
     if (NODE_MUTANT(installs_keep_objects))
         return;
-    cache->applied_next_id = DATABASE_COUNT + 1; /* the initial value, which an M row may replace */
+    set_applied_ids(cache, DATABASE_MAP_INITIAL); /* An M row may replace them. */
     catalog_clear(cache->catalog);
     cache_restore_unfinished_index(cache, bytes_of(NULL, 0));
-    for (int i = 0; i < KEYSPACE_COUNT; i++)
-        cache->applied_ids[i] = keyspace_initial_id(i);
     for (struct bytes rest = rows; rows_next(&rest, &row) == ROWS_OK;)
         (void)apply_meta_row(cache, &row);
     /* The counts can only be read after the databases have their new ids, so the rows are read
      * twice. */
     replace_by_empty_databases(cache);
-    for (int i = 0; i < DATABASE_COUNT; i++)
-        watch_notify_database(cache->signals.watches, i, NULL, NULL); /* Any key may differ. */
+    watch_notify_database(cache->signals.watches, EVERY_DATABASE, NULL, NULL);
     cache->next_id = cache->applied_next_id;
     for (struct bytes rest = rows; rows_next(&rest, &row) == ROWS_OK;)
         (void)apply_meta_row(cache, &row);
     reset_to_applied_counts(cache);
-    for (int i = 0; i < KEYSPACE_COUNT; i++)
-        mark_keyspace_incomplete(cache->databases[i]);
+    CACHE_FOR_EACH(database, cache)
+        mark_keyspace_incomplete(database->keyspace);
 }

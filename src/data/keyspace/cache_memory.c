@@ -26,25 +26,23 @@ enum {
 uint64_t cache_memory(const struct object_cache *cache)
 {
     uint64_t memory = 0;
-    for (uint32_t rest = cache->used_keyspaces; rest != 0;) {
-        const struct keyspace *keyspace = cache_next_used_keyspace(cache, &rest);
-        memory += keyspace->memory + keyspace->table.memory;
-    }
+    CACHE_FOR_EACH(database, cache)
+        memory += database->keyspace->memory + database->keyspace->table.memory;
     return memory;
 }
 
 uint64_t cache_unused_pool_memory(const struct object_cache *cache)
 {
     uint64_t unused = 0;
-    for (int i = 0; i < KEYSPACE_COUNT; i++)
-        unused += cache->databases[i]->pool.unused;
+    CACHE_FOR_EACH(database, cache)
+        unused += database->keyspace->pool.unused;
     return unused;
 }
 
 uint64_t cache_token_memory(const struct object_cache *cache)
 {
-    return cache->databases[KEYSPACE_TOKENS]->memory +
-           cache->databases[KEYSPACE_TOKENS]->table.memory;
+    const struct keyspace *tokens = cache_keyspace_from(cache, KEYSPACE_TOKENS);
+    return tokens->memory + tokens->table.memory;
 }
 
 /* Uses the bytes of a string and not its encoding, because the encoding may change when the string
@@ -75,16 +73,18 @@ static uint64_t data_size_of(const struct keyspace *keyspace)
 uint64_t cache_data_size(const struct object_cache *cache)
 {
     uint64_t size = 0;
-    for (uint32_t rest = cache->used_keyspaces & ~(UINT32_C(1) << KEYSPACE_TOKENS); rest != 0;)
-        size += data_size_of(cache_next_used_keyspace(cache, &rest));
+    CACHE_FOR_EACH(database, cache)
+        size += database->number == KEYSPACE_TOKENS ? 0 : data_size_of(database->keyspace);
     return size;
 }
 
 struct cache_key_counts cache_count_keys(const struct object_cache *cache)
 {
     struct cache_key_counts counts = {0};
-    for (int i = 0; i < DATABASE_COUNT; i++) {
-        const struct keyspace *keyspace = cache->databases[i];
+    CACHE_FOR_EACH(database, cache) {
+        const struct keyspace *keyspace = database->keyspace;
+        if (keyspace_is_internal(keyspace))
+            break;
         counts.all += keyspace->keys;
         counts.in_memory += (int64_t)keyspace->table.count;
         counts.expiring += keyspace->expiring;
@@ -107,8 +107,8 @@ void cache_set_policy(struct object_cache *cache, const struct cache_policy *pol
 struct cache_filters cache_filter_statistics(const struct object_cache *cache)
 {
     struct cache_filters sum = {0};
-    for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        const struct key_filter *filter = &cache->databases[i]->filter;
+    CACHE_FOR_EACH(database, cache) {
+        const struct key_filter *filter = &database->keyspace->filter;
         sum.memory += key_filter_memory(filter);
         sum.incomplete += filter->complete == NULL || filter->gaps.size > 0;
         sum.keys += filter->complete != NULL ? filter_count(filter->complete) : 0;
@@ -136,21 +136,21 @@ static bool may_page_out_object(const struct object_cache *cache, const struct o
             paged_page_count(cache_paged_of(object)) <= PAGE_OUT_PAGES_MAX);
 }
 
-/* Chooses one of the first `count` keyspaces at random, weighted by its number of objects in
- * memory. Returns NULL if there are none. With DATABASE_COUNT, no internal keyspace is chosen. */
-static struct keyspace *choose_random_keyspace(const struct object_cache *cache, int count,
+/* Chooses a keyspace with a number below `end` at random, weighted by its number of objects in
+ * memory. Returns NULL if there are none. */
+static struct keyspace *choose_random_keyspace(const struct object_cache *cache, int end,
                                                struct prng *prng)
 {
     uint64_t total = 0;
-    for (int i = 0; i < count; i++)
-        total += cache->databases[i]->table.count;
+    CACHE_FOR_EACH(database, cache)
+        total += database->number < end ? database->keyspace->table.count : 0;
     if (total == 0)
         return NULL;
     uint64_t at = prng_below(prng, total);
-    for (int i = 0; i < count; i++) {
-        if (at < cache->databases[i]->table.count)
-            return cache->databases[i];
-        at -= cache->databases[i]->table.count;
+    CACHE_FOR_EACH(database, cache) {
+        if (at < database->keyspace->table.count)
+            return database->keyspace;
+        at -= database->keyspace->table.count;
     }
     UNREACHABLE();
 }
@@ -264,7 +264,7 @@ uint32_t cache_choose_victims(const struct object_cache *cache, uint64_t random,
     if (cache->is_only_copy)
         tries *= VICTIM_TRIES_WITHOUT_ROWS; /* The keys cannot be found by their T rows. */
     for (uint32_t i = 0; i < tries && list.compared < size; i += VICTIM_BATCH) {
-        struct keyspace *keyspace = choose_random_keyspace(cache, DATABASE_COUNT, &prng);
+        struct keyspace *keyspace = choose_random_keyspace(cache, DATABASE_MAX, &prng);
         if (keyspace == NULL)
             break;
         offer_random_objects(cache, &prng, keyspace, &list);
@@ -282,8 +282,8 @@ struct dropped {
 static uint32_t count_objects_with_size(const struct object_cache *cache, uint64_t bytes)
 {
     uint64_t count = 1;
-    for (int i = 0; i < KEYSPACE_COUNT; i++)
-        count += cache->databases[i]->table.count;
+    CACHE_FOR_EACH(database, cache)
+        count += database->keyspace->table.count;
     uint64_t wanted = bytes / (cache_memory(cache) / count + 1) + 1;
     return wanted < CACHE_VICTIMS_MAX ? (uint32_t)wanted : CACHE_VICTIMS_MAX;
 }
@@ -297,7 +297,7 @@ static void page_out_sample(struct object_cache *cache, struct keyspace *only, s
     struct victim_list list = {.victims = victims, .max = wanted};
     for (uint32_t i = 0; i < wanted * PAGE_OUT_SAMPLE; i += VICTIM_BATCH) {
         struct keyspace *keyspace =
-            only != NULL ? only : choose_random_keyspace(cache, KEYSPACE_COUNT, prng);
+            only != NULL ? only : choose_random_keyspace(cache, KEYSPACE_MAX, prng);
         if (keyspace != NULL && keyspace->table.count > 0)
             offer_random_objects(cache, prng, keyspace, &list);
     }
@@ -337,7 +337,7 @@ uint64_t cache_page_out_objects(struct object_cache *cache, uint64_t bytes, uint
 uint64_t cache_page_out_tokens(struct object_cache *cache, uint64_t bytes, uint32_t tries,
                                uint64_t random)
 {
-    return page_out_samples(cache, cache->databases[KEYSPACE_TOKENS], bytes, tries, random);
+    return page_out_samples(cache, cache_keyspace(cache, KEYSPACE_TOKENS), bytes, tries, random);
 }
 
 bool cache_drop_key(struct object_cache *cache, struct keyspace *keyspace, uint64_t order,
@@ -354,8 +354,8 @@ bool cache_drop_key(struct object_cache *cache, struct keyspace *keyspace, uint6
 uint64_t cache_page_out_all(struct object_cache *cache)
 {
     uint64_t count = 0;
-    for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        struct keyspace *keyspace = cache->databases[i];
+    CACHE_FOR_EACH(database, cache) {
+        struct keyspace *keyspace = database->keyspace;
         struct buf clean = {0};
         uint64_t cursor = 0;
         for (struct object *object; (object = table_next(&keyspace->table, &cursor)) != NULL;) {
@@ -415,14 +415,12 @@ static uint64_t check_objects(const struct object_cache *cache, const struct key
 void cache_check_invariants(const struct object_cache *cache)
 {
     ASSERT(cache->head <= cache->open_from && cache->open_from <= cache->tail);
-    for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        const struct keyspace *keyspace = cache->databases[i];
+    CACHE_FOR_EACH(database, cache) {
+        const struct keyspace *keyspace = database->keyspace;
         table_check(&keyspace->table);
-        ASSERT(keyspace->database == i && keyspace->expiring <= keyspace->keys);
+        ASSERT(keyspace->database == database->number && keyspace->expiring <= keyspace->keys);
         ASSERT(check_objects(cache, keyspace) == keyspace->memory);
         ASSERT(keyspace->size >= 0);
-        if ((cache->used_keyspaces >> i & 1) == 0)
-            ASSERT(keyspace->table.memory == 0 && keyspace->size == 0 && !keyspace->counts_changed);
         if (keyspace->filter.complete != NULL && !cache->is_updating_filters)
             ASSERT(filter_count(keyspace->filter.complete) == (uint64_t)keyspace->keys_applied);
     }

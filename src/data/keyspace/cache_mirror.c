@@ -270,7 +270,7 @@ static struct object *create_object(struct object_cache *cache, struct keyspace 
     if (head->type == TYPE_STRING && head->object_id == 0)
         tail_size = cache_choose_string_layout(key->name.size, head->inlined, has_expire).tail_size;
     struct object *object =
-        cache_object_new(cache, keyspace, row_key_order(key), key->name,
+        cache_object_new(keyspace, row_key_order(key), key->name,
                          cache_object_size(key->name.size, has_expire, tail_size));
     cache_set_access(cache, object,
                      use_with_counter(&cache->policy, cache->clock, USE_COUNTER_FIRST));

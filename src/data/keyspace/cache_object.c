@@ -33,8 +33,8 @@ static void write_sizes_and_expiry(struct object *object, size_t key_size, size_
         memcpy(object->data + object_expiry_offset(object), &expire_ms, sizeof(expire_ms));
 }
 
-struct object *cache_object_new(struct object_cache *cache, struct keyspace *keyspace,
-                                uint64_t order, struct bytes key, size_t size)
+struct object *cache_object_new(struct keyspace *keyspace, uint64_t order, struct bytes key,
+                                size_t size)
 {
     ASSERT(key.size <= OBJECT_KEY_MAX && order >> 48 < SLOT_COUNT);
     size_t size_min = cache_object_size(key.size, false, 0);
@@ -47,7 +47,6 @@ struct object *cache_object_new(struct object_cache *cache, struct keyspace *key
                            spare < OBJECT_SHORT_TAIL_MAX ? spare : OBJECT_SHORT_TAIL_MAX, 0);
     if (key.size > 0)
         memcpy(object->data + object_key_offset(object), key.data, key.size);
-    cache_use_keyspace(cache, keyspace->database);
     keyspace->memory += object_allocated_size(object);
     table_insert(&keyspace->table, object);
     return object;

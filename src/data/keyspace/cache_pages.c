@@ -84,9 +84,9 @@ void cache_measure_paged_value(struct keyspace *keyspace, const struct value *va
 struct keyspace *cache_find_keyspace_of_paged(const struct object_cache *cache,
                                               const struct paged *paged)
 {
-    for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        if (paged_values_has(cache->databases[i]->paged, paged))
-            return cache->databases[i];
+    CACHE_FOR_EACH(database, cache) {
+        if (paged_values_has(database->keyspace->paged, paged))
+            return database->keyspace;
     }
     UNREACHABLE();
 }
@@ -94,8 +94,8 @@ struct keyspace *cache_find_keyspace_of_paged(const struct object_cache *cache,
 struct paged_totals cache_paged_totals(const struct object_cache *cache)
 {
     struct paged_totals sum = {0};
-    for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        struct paged_totals totals = paged_values_totals(cache->databases[i]->paged);
+    CACHE_FOR_EACH(database, cache) {
+        struct paged_totals totals = paged_values_totals(database->keyspace->paged);
         sum.values += totals.values;
         sum.memory += totals.memory;
     }
@@ -205,8 +205,8 @@ uint64_t cache_drop_pages(struct object_cache *cache, uint64_t bytes)
     uint64_t memory = cache_paged_totals(cache).memory, dropped = 0;
     if (cache->is_only_copy || memory == 0 || bytes == 0)
         return 0;
-    for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        struct keyspace *keyspace = cache->databases[i];
+    CACHE_FOR_EACH(database, cache) {
+        struct keyspace *keyspace = database->keyspace;
         double share = (double)paged_values_totals(keyspace->paged).memory / (double)memory;
         if (share > 0)
             dropped +=

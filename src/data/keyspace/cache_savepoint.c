@@ -35,9 +35,8 @@ void cache_set_savepoint(struct object_cache *cache)
     savepoint->rows_size = cache->open_rows.size;
     savepoint->open_size = cache->open_size;
     savepoint->changes_size = cache_descriptions_size(cache);
-    for (int i = 0; i < KEYSPACE_COUNT; i++)
-        savepoint->counts[i] =
-            (struct cache_counts){cache->databases[i]->keys, cache->databases[i]->expiring};
+    CACHE_FOR_EACH(database, cache)
+        database->at_savepoint = keyspace_counts(database->keyspace);
 }
 
 static void clear_buffer(struct buf *buffer)
@@ -122,14 +121,16 @@ static void count_saved_objects_as_logged(struct object_cache *cache)
     }
 }
 
+/* The first call sets the counts of the savepoint, and the second one returns to the present. */
 static void swap_counts(struct object_cache *cache)
 {
-    for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        struct keyspace *keyspace = cache->databases[i];
-        const struct cache_counts other = cache->savepoint.counts[i];
-        cache->savepoint.counts[i] = (struct cache_counts){keyspace->keys, keyspace->expiring};
+    CACHE_FOR_EACH(database, cache) {
+        struct keyspace *keyspace = database->keyspace;
+        const struct cache_counts other = database->at_savepoint;
+        database->at_savepoint = keyspace_counts(keyspace);
         keyspace->keys = other.keys;
         keyspace->expiring = other.expiring;
+        keyspace->counts_changed |= other.have_changed;
     }
 }
 
@@ -160,9 +161,6 @@ void cache_close_earlier_changes(struct object_cache *cache, struct buf *rows)
 {
     ASSERT(cache->is_open && cache->savepoint.from >= cache->open_from &&
            cache_may_set_savepoint(cache));
-    bool counts_changed[KEYSPACE_COUNT];
-    for (int i = 0; i < KEYSPACE_COUNT; i++)
-        counts_changed[i] = cache->databases[i]->counts_changed;
     count_saved_objects_as_logged(cache);
     close_entry_at_savepoint(cache, rows);
     cache->is_open = true;
@@ -170,7 +168,7 @@ void cache_close_earlier_changes(struct object_cache *cache, struct buf *rows)
     cache->open_size -= cache->savepoint.open_size;
     for (uint64_t at = cache->open_from; at < cache->tail; at++)
         cache->ring[at & cache->ring_mask].index = cache->open_index;
-    for (int i = 0; i < KEYSPACE_COUNT; i++)
-        cache->databases[i]->counts_changed = counts_changed[i] && cache->tail > cache->open_from;
+    CACHE_FOR_EACH(database, cache)
+        database->keyspace->counts_changed &= cache->tail > cache->open_from;
     cache_clear_savepoint(cache);
 }

@@ -10,7 +10,7 @@ struct value;
 
 /* All zero: empty. */
 struct garbage {
-    struct keyspace *keyspaces; /* linked by keyspace.next */
+    struct keyspace *keyspaces; /* linked by keyspace.next, the newest one first */
     struct buf raws;            /* pointers to struct string_raw */
     struct buf values;          /* pointers to struct value */
 };

@@ -7,6 +7,7 @@
 #include "base/util/hash.h"
 #include "base/util/hash_index.h"
 #include "base/util/mem.h"
+#include "data/value/keyspaces.h"
 
 struct queue {
     struct hash_node by_key;
@@ -246,10 +247,9 @@ void waiters_wake_key(struct waiters *waiters, int database, struct bytes key)
 /* Wakes all queues of a database that was flushed or swapped, because all its keys have changed. */
 void waiters_wake_database(struct waiters *waiters, int database)
 {
-    ASSERT(database >= 0);
     for (struct hash_node *at = NULL; (at = hash_index_next(&waiters->by_key, at)) != NULL;) {
         struct queue *queue = CONTAINER_OF(at, struct queue, by_key);
-        if (queue->awaited.database == database)
+        if (queue->awaited.database == database || database == EVERY_DATABASE)
             wake_queue(waiters, queue);
     }
 }

@@ -56,7 +56,8 @@ bool waiters_is_empty(const struct waiters *waiters);
 
 /* Wakes the waiters of a changed key. */
 void waiters_wake_key(struct waiters *waiters, int database, struct bytes key);
-/* Wakes the waiters of all keys of a database. O(number of keys with waiters). */
+/* Wakes the waiters of all keys of a database, or of EVERY_DATABASE. O(number of keys with
+ * waiters). */
 void waiters_wake_database(struct waiters *waiters, int database);
 
 /* Returns the next waiter that was woken, or NULL if there is none. The waiter stays in its queues.

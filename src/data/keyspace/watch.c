@@ -6,6 +6,7 @@
 #include "base/util/hash.h"
 #include "base/util/hash_index.h"
 #include "base/util/mem.h"
+#include "data/value/keyspaces.h"
 
 struct watch {
     struct hash_node by_key; /* removed when the key changes: one notification is enough */
@@ -189,12 +190,11 @@ void watch_notify_database(struct watch_table *table, int database,
                            bool (*is_changed)(void *context, struct bytes key, bool *was_expired),
                            void *context)
 {
-    ASSERT(database >= 0);
     for (struct hash_node *at = NULL; (at = hash_index_next(&table->by_key, at)) != NULL;) {
         struct watch *watch = CONTAINER_OF(at, struct watch, by_key);
         struct bytes key = bytes_of(watch->key, watch->key_size);
         ASSERT(!watch->is_notified);
-        if (watch->database != database)
+        if (watch->database != database && database != EVERY_DATABASE)
             continue;
         remember_state(watch);
         if (is_changed == NULL || is_changed(context, key, &watch->was_expired))

@@ -50,9 +50,9 @@ bool watch_find_unchanged(const struct watch_table *table, int database, struct 
 void watch_visit_keys(struct list *watches,
                       void (*visit)(void *context, int database, struct bytes key), void *context);
 
-/* Notifies the watches of a database that was flushed or swapped. is_changed must return whether
- * the flush or swap changes this key; NULL: it changes all keys. is_changed may also set
- * *was_expired, which has the same meaning as in watch_add. */
+/* Notifies the watches of a database that was flushed or swapped, or of EVERY_DATABASE. is_changed
+ * must return whether the flush or swap changes this key; NULL: it changes all keys. is_changed may
+ * also set *was_expired, which has the same meaning as in watch_add. */
 void watch_notify_database(struct watch_table *table, int database,
                            bool (*is_changed)(void *context, struct bytes key, bool *was_expired),
                            void *context);

@@ -17,6 +17,7 @@
 #include "data/rdb/foreign.h"
 #include "data/rdb/long_string.h"
 #include "data/registry/types.h"
+#include "data/value/keyspaces.h"
 
 enum {
     OPCODE_FIRST = 240,
@@ -36,7 +37,6 @@ enum {
 enum {
     MAGIC_SIZE = 9,
     VERSION_WITH_CHECKSUM = 5,
-    DATABASES = 16,
     KEY_SHOWN_MAX = 200, /* bytes of a key in a message */
 };
 
@@ -138,7 +138,7 @@ static enum outcome return_piece(struct rdb_parser *parser, struct bytes text, b
     *item = (struct rdb_item){.kind = RDB_ITEM_PIECE,
                               .key = buf_bytes(&parser->key),
                               .text = text,
-                              .database = (int)(parser->database % DATABASES),
+                              .database = (int)(parser->database % DATABASE_MAX),
                               .expire_ms = parser->expire_ms,
                               .value = value,
                               .is_first = parser->is_first,
@@ -222,8 +222,8 @@ static enum outcome return_unsupported_key(struct rdb_parser *parser, struct rdb
     struct buf *text = &parser->text;
     buf_clear(text);
     append_key_name(parser, text);
-    if (parser->database >= DATABASES) {
-        buf_printf(text, ": there are only %d databases", DATABASES);
+    if (parser->database >= DATABASE_MAX) {
+        buf_printf(text, ": there are only %d databases", DATABASE_MAX);
     } else if (parser->state != FOREIGN) {
         buf_printf(text, ": a key may have at most %d bytes", ROW_KEY_NAME_MAX);
     } else if (parser->foreign.is_array) {
@@ -246,7 +246,7 @@ static enum outcome read_key(struct rdb_parser *parser, uint8_t format, struct b
     parser->expire_ms = parser->next_expire_ms;
     parser->next_expire_ms = 0;
     parser->is_first = true;
-    parser->is_skipped = parser->state == FOREIGN || parser->database >= DATABASES ||
+    parser->is_skipped = parser->state == FOREIGN || parser->database >= DATABASE_MAX ||
                          parser->key.size > ROW_KEY_NAME_MAX;
     if (parser->is_skipped)
         return return_unsupported_key(parser, item);

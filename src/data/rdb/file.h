@@ -30,7 +30,7 @@ struct rdb_item {
     struct bytes text; /* in a piece: the next bytes of a string */
 
     /* The other fields are set in each piece. */
-    int database;        /* 0 to 15 */
+    int database;        /* below DATABASE_MAX */
     int64_t expire_ms;   /* 0: no expiry. Keys and fields that have expired are not left out. */
     struct value *value; /* NULL for a string. The parser frees it. */
     bool is_first, is_last;

@@ -4,15 +4,15 @@
 #include "data/value/keyspaces.h"
 
 #define DECLARATION(keyspace, keys, service) extern const struct service_keys keys;
-#define ENTRY(keyspace, keys, service)       [keyspace] = &(keys),
+#define ENTRY(keyspace, keys, service)       [SERVICE_INDEX(keyspace)] = &(keys),
 
 DATA_SERVICES(DECLARATION)
 
 static const struct service_keys *keys_of(int keyspace)
 {
-    static const struct service_keys *const KEYS[KEYSPACE_COUNT] = {DATA_SERVICES(ENTRY)};
-    ASSERT(keyspace_is_of_service(keyspace) && keyspace < KEYSPACE_COUNT);
-    return KEYS[keyspace];
+    static const struct service_keys *const KEYS[SERVICE_COUNT] = {DATA_SERVICES(ENTRY)};
+    ASSERT(keyspace_is_of_service(keyspace) && keyspace < KEYSPACE_MAX);
+    return KEYS[SERVICE_INDEX(keyspace)];
 }
 
 struct bytes service_subject_of_key(int keyspace, struct bytes key)

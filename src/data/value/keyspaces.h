@@ -8,11 +8,17 @@
 #include "data/value/registry.h"
 
 enum {
-    DATABASE_COUNT = 16,              /* databases that clients can select */
-    KEYSPACE_TOKENS = DATABASE_COUNT, /* the tokens of ONCE (exec/request/once.h) */
-    DATA_SERVICES(DATA_CONSTANT)      /* one for each service */
-    KEYSPACE_COUNT,
+    EVERY_DATABASE = -1,            /* only where a function names it */
+    DATABASE_MAX = 16384,           /* the highest value of the directive databases */
+    KEYSPACE_TOKENS = DATABASE_MAX, /* the tokens of ONCE (exec/request/once.h) */
+    DATA_SERVICES(DATA_CONSTANT)    /* one for each service */
+    KEYSPACE_MAX,                   /* All numbers are lower. */
 };
+
+enum { SERVICE_COUNT = KEYSPACE_MAX - KEYSPACE_TOKENS - 1 };
+
+/* The position of a service's keyspace in tables of services. A constant expression. */
+#define SERVICE_INDEX(keyspace) ((keyspace)-KEYSPACE_TOKENS - 1)
 
 static inline bool keyspace_is_of_service(int number)
 {
@@ -21,20 +27,29 @@ static inline bool keyspace_is_of_service(int number)
 
 /* ---- ids ----
  *
- * Rows name a keyspace by an id. The ids of databases count up from 1, and each flush takes a new
- * one. Those of the internal keyspaces count down from 0, modulo 2^32, and never change. */
+ * Rows name a keyspace by an id. The initial ids of databases count up from 1, and each flush takes
+ * a higher one. Those of the internal keyspaces count down from 0, modulo 2^32, and never change.
+ */
 
-enum { KEYSPACE_TOKENS_ID = 0 };
+enum { KEYSPACE_TOKENS_ID = 0, KEYSPACE_FIRST_NEW_ID = DATABASE_MAX + 1 };
 
 static inline bool keyspace_id_is_internal(uint32_t id)
 {
-    return (uint32_t)(0 - id) < KEYSPACE_COUNT - DATABASE_COUNT;
+    return (uint32_t)(0 - id) < KEYSPACE_MAX - DATABASE_MAX;
 }
 
 /* Returns the id of a keyspace that was never flushed or swapped. */
 static inline uint32_t keyspace_initial_id(int number)
 {
-    return (uint32_t)(number < DATABASE_COUNT ? number + 1 : KEYSPACE_TOKENS - number);
+    return (uint32_t)(number < DATABASE_MAX ? number + 1 : KEYSPACE_TOKENS - number);
+}
+
+/* The reverse of keyspace_initial_id. Returns KEYSPACE_MAX for an id that only a flush assigns. */
+static inline int keyspace_of_initial_id(uint32_t id)
+{
+    if (keyspace_id_is_internal(id))
+        return KEYSPACE_TOKENS + (int)(0 - id);
+    return id <= DATABASE_MAX ? (int)id - 1 : KEYSPACE_MAX;
 }
 
 /* ---- services ---- */

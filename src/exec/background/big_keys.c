@@ -12,6 +12,7 @@
 #include "data/registry/types.h"
 #include "exec/background/background.h"
 #include "exec/load/row_scan.h"
+#include "exec/state/loan.h"
 #include "exec/state/state.h"
 
 enum {
@@ -89,7 +90,8 @@ static void advance_database(struct big_key_search *search, const struct exec *e
 {
     buf_clear(&search->rows.from);
     search->cursor = 0;
-    if (++search->database < DATABASE_COUNT)
+    search->database = loan_shard_next_database(&exec->shards[search->shard], search->database + 1);
+    if (search->database < DATABASE_MAX)
         return;
     search->database = 0;
     if (++search->shard == exec->shard_count)
@@ -218,9 +220,9 @@ static void examine_objects(struct big_key_search *search, const struct exec *ex
 /* Returns the keyspace of the current database. Returns NULL if it is empty, or if the database was
  * flushed or swapped since its first slice. */
 static const struct keyspace *find_keyspace(struct big_key_search *search,
-                                            const struct object_cache *cache)
+                                            struct object_cache *cache)
 {
-    const struct keyspace *keyspace = cache->databases[search->database];
+    const struct keyspace *keyspace = cache_keyspace(cache, search->database);
     if (search->rows.from.size == 0 && search->cursor == 0)
         search->ksid = keyspace->id;
     return keyspace->id == search->ksid && keyspace->keys > 0 ? keyspace : NULL;

@@ -91,7 +91,7 @@ static uint64_t object_memory_max(const struct exec *exec)
 static void page_out_tokens(struct exec_shard *es)
 {
     if (tasks_use_objects(es) || es->cache->is_only_copy ||
-        es->cache->databases[KEYSPACE_TOKENS]->table.count == 0)
+        cache_keyspace(es->cache, KEYSPACE_TOKENS)->table.count == 0)
         return;
     uint64_t memory = cache_token_memory(es->cache), memory_max = evict_token_memory_max(es);
     if (memory > memory_max)

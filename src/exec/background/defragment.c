@@ -42,7 +42,9 @@ static void end_database(struct exec *exec)
 {
     struct defragmentation *pass = &exec->background->defragmentation;
     pass->cursor = 0;
-    pass->database = (pass->database + 1) % KEYSPACE_COUNT;
+    const struct keyspace *next =
+        cache_keyspace_from(exec->shards[pass->shard].cache, pass->database + 1);
+    pass->database = next != NULL ? next->database : 0;
     pass->shard += pass->database == 0;
     pass->is_active = pass->shard < exec->shard_count;
 }
@@ -61,7 +63,7 @@ void defragment_continue(struct exec *exec)
         /* A suspended task or a helper thread may have pointers to objects or values. */
         if (es->holder != NULL || offload_count(es) > 0)
             return;
-        struct keyspace *keyspace = es->cache->databases[pass->database];
+        struct keyspace *keyspace = cache_keyspace(es->cache, pass->database);
         uint64_t count = left < keyspace->table.count ? left : keyspace->table.count;
         if (count == 0 || !cache_defragment(es->cache, keyspace, &pass->cursor, count))
             end_database(exec);

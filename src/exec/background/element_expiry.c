@@ -212,7 +212,7 @@ static bool request_expiry_for_command(struct exec_shard *es, const struct keysp
 
 bool element_expiry_is_awaited(struct exec_shard *es, struct request *request)
 {
-    const struct keyspace *keyspace = es->cache->databases[request->database];
+    const struct keyspace *keyspace = cache_keyspace(es->cache, request->database);
     if (paged_values_totals(keyspace->paged).values == 0 || es->cache->is_only_copy ||
         es->stall.reason != NULL || !may_delete_elements(es))
         return false;

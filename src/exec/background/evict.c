@@ -371,12 +371,8 @@ static bool evict_from_other_shards(const struct exec_shard *es, const struct us
 static bool has_evictable_keys(const struct exec_shard *es)
 {
     const struct cache_policy *policy = &es->exec->limits.policy;
-    for (int database = 0; database < DATABASE_COUNT && policy->is_evicting; database++) {
-        struct exec_database_counts counts = loan_shard_database_counts(es, database);
-        if ((policy->only_expiring ? counts.expiring : counts.keys) > 0)
-            return true;
-    }
-    return false;
+    struct cache_key_counts counts = loan_shard_key_counts(es);
+    return policy->is_evicting && (policy->only_expiring ? counts.expiring : counts.all) > 0;
 }
 
 /* Returns whether evictions in other shards are going to make room. Those of other leaders reduce

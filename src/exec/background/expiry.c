@@ -184,8 +184,8 @@ static void expire_objects(struct expiry_scan *scan)
     if (max == 0)
         return;
     scan->due_us = exec->now.boot_us;
-    for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        struct keyspace *keyspace = es->cache->databases[i];
+    CACHE_FOR_EACH(database, es->cache) {
+        struct keyspace *keyspace = database->keyspace;
         while (examined < max && keyspace_may_have_expired(keyspace, now_ms))
             expired += examine_slice(es, keyspace, &examined);
     }

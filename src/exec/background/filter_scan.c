@@ -38,9 +38,9 @@ struct filter_scan {
 /* Returns the next keyspace whose keys must be read, or NULL if there is none. */
 static struct keyspace *find_keyspace_to_scan(const struct object_cache *cache)
 {
-    for (int i = 0; i < KEYSPACE_COUNT; i++) {
-        if (key_filter_needs_scan(&cache->databases[i]->filter))
-            return cache->databases[i];
+    CACHE_FOR_EACH(database, cache) {
+        if (key_filter_needs_scan(&database->keyspace->filter))
+            return database->keyspace;
     }
     return NULL;
 }

@@ -59,8 +59,8 @@ bool replica_reads_use_sample(struct exec *exec, uint32_t shard, struct bytes sa
         return !exec_leads(es);
     background_note_uses(es);
     while (read_sample_next(&sample, &database, &key)) {
-        if (database < DATABASE_COUNT)
-            use_key(es, es->cache->databases[database], key);
+        if (database < DATABASE_MAX)
+            use_key(es, cache_keyspace(es->cache, (int)database), key);
     }
     return true;
 }

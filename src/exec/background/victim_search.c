@@ -29,6 +29,7 @@
 #include "exec/load/load.h"
 #include "exec/load/row_scan.h"
 #include "exec/state/leader.h"
+#include "exec/state/loan.h"
 #include "exec/state/state.h"
 #include "fsm/leveldb/kv.h"
 
@@ -107,12 +108,19 @@ static struct victim_search *get_search(struct exec_shard *es)
 
 /* ---- reading slices ---- */
 
+/* Returns the next database in use; DATABASE_MAX: there is none. */
+static int next_database(const struct victim_search *search)
+{
+    return loan_shard_next_database(search->rows.es, search->database + 1);
+}
+
 /* Moves to the next database. After the last one, a new pass begins. */
 static void advance_database(struct victim_search *search)
 {
     buf_clear(&search->rows.from);
-    bool is_last = search->reads_expiries || search->database + 1 == DATABASE_COUNT;
-    search->database = is_last ? 0 : search->database + 1;
+    int next = next_database(search);
+    bool is_last = search->reads_expiries || next == DATABASE_MAX;
+    search->database = is_last ? 0 : next;
     search->is_pass_over |= is_last;
 }
 
@@ -150,10 +158,11 @@ static bool begin_pass_if_due(struct victim_search *search)
  * start. */
 static void set_range_of_keys(struct victim_search *search)
 {
-    const struct object_cache *cache = search->rows.es->cache;
-    while (cache->databases[search->database]->keys == 0 && search->database + 1 < DATABASE_COUNT)
+    struct object_cache *cache = search->rows.es->cache;
+    while (cache_keyspace(cache, search->database)->keys == 0 &&
+           next_database(search) < DATABASE_MAX)
         advance_database(search);
-    uint32_t ksid = cache->databases[search->database]->id;
+    uint32_t ksid = cache_keyspace(cache, search->database)->id;
     if (search->rows.from.size == 0 || search->ksid != ksid) {
         buf_clear(&search->rows.from);
         row_key_append_key_prefix(&search->rows.from, ksid);
@@ -168,8 +177,8 @@ static void set_range_of_keys(struct victim_search *search)
  * wider. */
 static void limit_range_of_keys(struct victim_search *search, uint64_t rows)
 {
-    const struct object_cache *cache = search->rows.es->cache;
-    uint64_t keys = (uint64_t)cache->databases[search->database]->keys + 1;
+    struct object_cache *cache = search->rows.es->cache;
+    uint64_t keys = (uint64_t)cache_keyspace(cache, search->database)->keys + 1;
     uint64_t begin = (uint64_t)cache->first_slot << 48;
     uint64_t end = ((uint64_t)cache->last_slot + 1) << 48;
     uint64_t per_key = (end - begin) / keys;

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/codec/fields.h"
 #include "base/util/buf.h"
 #include "base/util/hash.h"
 #include "data/registry/types.h"
@@ -59,11 +60,11 @@ struct digest digest_of_value(const struct object *object)
 
 void digest_add_key(struct digest *sum, int database, struct bytes key, const struct object *object)
 {
-    ASSERT(database >= 0 && database <= UINT8_MAX);
+    ASSERT(database >= 0 && database <= UINT16_MAX);
     struct digest digest = digest_of_value(object);
     struct buf scratch = {0};
     append_text(&scratch, key);
-    buf_append_u8(&scratch, (uint8_t)database);
+    put_u16(&scratch, (uint16_t)database);
     extend_digest(&digest, &scratch);
     add_digest(sum, digest);
     buf_free(&scratch);

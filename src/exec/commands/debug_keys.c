@@ -81,11 +81,11 @@ static struct object *find_or_load_object(struct task *task, struct exec_shard *
 {
     ASSERT(!task->is_aborted);
     uint64_t order = cache_key_order(
-        es->cache, keyspace_slot_of_key(es->cache, es->cache->databases[database], key), key);
+        es->cache, keyspace_slot_of_key(es->cache, cache_keyspace(es->cache, database), key), key);
     enum task_wake wake = TASK_WOKEN;
     while (wake == TASK_WOKEN) {
         loan_take_back(es); /* If the task does not hold it, another one may have lent it. */
-        struct keyspace *keyspace = es->cache->databases[database];
+        struct keyspace *keyspace = cache_keyspace(es->cache, database);
         struct object *object;
         enum cache_found found = cache_find(es->cache, keyspace, order, key, CACHE_VALUE, &object);
         if (found != CACHE_COLD) {
@@ -123,6 +123,18 @@ void debug_object(struct call *c)
 
 /* ---- RELOAD ---- */
 
+/* Advances *database to the next database or service with keys. Returns false if there is none. */
+static bool find_next_database(const struct exec_shard *es, int *database)
+{
+    const struct keyspace *keyspace;
+    while ((keyspace = cache_keyspace_from(es->cache, *database + 1)) != NULL) {
+        *database = keyspace->database;
+        if (*database != KEYSPACE_TOKENS && keyspace->keys > 0)
+            return true;
+    }
+    return false;
+}
+
 /* Loads all keys of the slice. Returns false if the task was aborted. Keys that could not be read
  * are counted in exec->counters.load_errors. */
 static bool load_keys_of_slice(struct task *task, struct exec_shard *es, int database,
@@ -130,7 +142,7 @@ static bool load_keys_of_slice(struct task *task, struct exec_shard *es, int dat
 {
     ASSERT(!task->is_aborted);
     for (size_t i = 0; i < slice->count; i++) {
-        struct keyspace *keyspace = es->cache->databases[database];
+        struct keyspace *keyspace = cache_keyspace(es->cache, database);
         struct object *object;
         const struct walked_key *key = &slice->keys[i];
         if (cache_find(es->cache, keyspace, key->order, key->key, CACHE_VALUE, &object) !=
@@ -197,10 +209,9 @@ void debug_reload(struct call *c)
         /* Objects with changes that are not applied would stay in memory. */
         ASSERT(exec->shards[id].cache->head == exec->shards[id].cache->tail);
         exec->counters.paged_out += cache_page_out_all(exec->shards[id].cache);
-        for (int database = 0; database < KEYSPACE_COUNT && is_ok && !task->is_aborted; database++)
-            is_ok = database == KEYSPACE_TOKENS ||
-                    exec->shards[id].cache->databases[database]->keys == 0 ||
-                    load_database(task, &exec->shards[id], database);
+        for (int database = -1;
+             is_ok && !task->is_aborted && find_next_database(&exec->shards[id], &database);)
+            is_ok = load_database(task, &exec->shards[id], database);
     }
     if (is_ok && exec->counters.load_errors == errors)
         reply_ok(&c->reply);
@@ -277,9 +288,8 @@ void debug_digest(struct call *c)
     struct digest sum = {0};
     for (uint32_t id = 0; id < task->exec->shard_count; id++) {
         struct exec_shard *es = &task->exec->shards[id];
-        for (int database = 0; database < KEYSPACE_COUNT && es->holder == task; database++) {
-            if (database == KEYSPACE_TOKENS || es->cache->databases[database]->keys == 0 ||
-                add_database_to_digest(task, es, database, &sum))
+        for (int database = -1; es->holder == task && find_next_database(es, &database);) {
+            if (add_database_to_digest(task, es, database, &sum))
                 continue;
             call_error(c, "IOERR keys could not be read from disk; see the log");
             return;

@@ -2,6 +2,7 @@
  * only change the ids, so they write O(1) rows. The rows of an unused id are deleted in the
  * background. */
 #include "base/codec/slot.h"
+#include "data/keyspace/cache_describe.h"
 #include "data/keyspace/watch.h"
 #include "exec/catalog/following.h"
 #include "exec/commands/tables.h"
@@ -36,8 +37,8 @@ enum watched_state { WATCHED_MISSING, WATCHED_EXPIRED, WATCHED_PRESENT };
  * may exist. */
 static enum watched_state find_watched_state(const struct watched *watched, struct bytes key)
 {
-    ASSERT(watched->database >= 0 && watched->database < DATABASE_COUNT);
-    struct keyspace *keyspace = watched->cache->databases[watched->database];
+    ASSERT(watched->database >= 0 && watched->database < DATABASE_MAX);
+    struct keyspace *keyspace = cache_keyspace(watched->cache, watched->database);
     struct object *object;
     uint64_t order = cache_order_of_key(watched->cache, key);
     enum cache_found found = cache_find(watched->cache, keyspace, order, key, CACHE_HEAD, &object);
@@ -77,27 +78,37 @@ static void open_entry_for_databases(struct task *task, struct exec_shard *es)
     ASSERT(es->cache->is_open);
 }
 
+static void flush_keyspace(struct call *c, struct exec_shard *es, int database)
+{
+    struct watched watched = {es->cache, database, c->now_ms};
+    watch_notify_database(es->watches, database, is_changed_by_removal, &watched);
+    c->changes += (uint64_t)cache_keyspace(es->cache, database)->keys;
+    struct keyspace *old = cache_flush_database(es->cache, database);
+    loader_abandon(es, old);
+}
+
 static void flush_shard(struct call *c, struct exec_shard *es, int database)
 {
     ASSERT(exec_leads(es) && task_of(c)->is_exclusive);
-    struct watched watched = {es->cache, database, c->now_ms};
     open_entry_for_databases(task_of(c), es);
-    watch_notify_database(es->watches, database, is_changed_by_removal, &watched);
-    c->changes += (uint64_t)es->cache->databases[database]->keys;
-    struct keyspace *old = cache_flush_database(es->cache, database);
-    loader_abandon(es, old);
+    cache_describe_flush(es->cache, database);
+    if (database == EVERY_DATABASE) {
+        for (int at = 0; at < DATABASE_MAX; at = cache_keyspace_from(es->cache, at + 1)->database)
+            flush_keyspace(c, es, at);
+        following_forget_abandoned_import(es);
+    } else {
+        flush_keyspace(c, es, database);
+    }
     outcome_add_gate(task_of(c), es, es->cache->open_index);
 }
 
-static void flush_databases(struct call *c, int first, int last)
+/* database: EVERY_DATABASE for FLUSHALL. */
+static void flush_databases(struct call *c, int database)
 {
-    ASSERT(first >= 0 && first <= last && last < DATABASE_COUNT);
     struct task *task = task_of(c);
     for (uint32_t id = 0; id < task->exec->shard_count; id++) {
-        for (int database = first; database <= last && shard_set_has(&task->shards, id); database++)
+        if (shard_set_has(&task->shards, id))
             flush_shard(c, &task->exec->shards[id], database);
-        if (first != last && shard_set_has(&task->shards, id))
-            following_forget_abandoned_import(&task->exec->shards[id]);
     }
     call_use_database(c, c->database); /* The database has a new keyspace. */
     reply_ok(&c->reply);
@@ -107,13 +118,13 @@ static void flush_databases(struct call *c, int first, int last)
 static void flushdb_command(struct call *c)
 {
     if (check_flush_arguments(c))
-        flush_databases(c, c->database, c->database);
+        flush_databases(c, c->database);
 }
 
 static void flushall_command(struct call *c)
 {
     if (check_flush_arguments(c))
-        flush_databases(c, 0, DATABASE_COUNT - 1);
+        flush_databases(c, EVERY_DATABASE);
 }
 
 /* Parses the two database numbers of SWAPDB. As in Redis, both arguments must be numbers before the

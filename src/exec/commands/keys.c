@@ -494,7 +494,7 @@ static void randomkey_command(struct call *c)
         if (es == NULL)
             break;
         const struct keyspace *keyspace =
-            es->holder == NULL ? es->cache->databases[c->database] : NULL;
+            es->holder == NULL ? cache_keyspace(es->cache, c->database) : NULL;
         if (keyspace != NULL && keyspace->is_complete &&
             reply_random_from_memory(c, keyspace, &prng))
             return;

@@ -174,7 +174,8 @@ static void apply_item(struct application *application, const struct upstream_it
 static void begin_loads(struct application *application, const struct upstream_item *item)
 {
     struct call *c = application->c;
-    if (item->database >= DATABASE_COUNT || c->shard.cache->databases[item->database]->is_complete)
+    if (item->database >= DATABASE_MAX ||
+        cache_keyspace(c->shard.cache, (int)item->database)->is_complete)
         return;
     const struct command *command = find_command(application, item);
     struct command_key keys[PRELOADED_KEYS_MAX];

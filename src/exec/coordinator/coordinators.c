@@ -45,7 +45,7 @@ static void handle_conflict(struct txn *txn, const struct txn_message *message)
     if (txn_lock_next(&rest, &lock)) {
         put_u32(&txn->contended, message->shard);
         txn_lock_append(&txn->contended, lock);
-        if (lock.keyspace < DATABASE_COUNT)
+        if (lock.keyspace < DATABASE_MAX)
             outbox_add(&txn->coordinators->exec->outbox,
                        (struct outbox_item){.kind = OUTBOX_CONFLICT, .name = lock.key});
     }

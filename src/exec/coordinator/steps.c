@@ -148,7 +148,7 @@ bool txn_await_contended_locks(struct txn *txn)
 static bool add_events(struct txn *txn, struct bytes rest)
 {
     struct txn_event event;
-    while (txn_event_next(&rest, &event) && event.database < DATABASE_COUNT)
+    while (txn_event_next(&rest, &event) && event.database < DATABASE_MAX)
         events_store(txn->request, event.database, event.name, event.key);
     return rest.size == 0;
 }

@@ -17,7 +17,7 @@ struct txn;
  * The command is found by the name with which it was declared, so rename-command has no effect. */
 struct txn_call {
     uint32_t shard;
-    uint8_t database;
+    uint16_t database;
     uint8_t flags; /* enum txn_command_flag */
     const struct bytes *argv;
     int argc;

@@ -92,7 +92,7 @@ static void examine_next_key(struct batch_preload *bulk, struct request *request
 {
     struct exec_shard *es = bulk->es;
     const struct command_key *found = &bulk->list.keys[bulk->key_at++];
-    struct keyspace *keyspace = es->cache->databases[bulk->command.database];
+    struct keyspace *keyspace = cache_keyspace(es->cache, bulk->command.database);
     struct bytes key = bulk->command.queued.argv[found->position];
     uint64_t order;
     struct object *object;

@@ -304,7 +304,7 @@ static void release_waiters(struct load *load)
 
 void loader_abandon(struct exec_shard *es, const struct keyspace *keyspace)
 {
-    ASSERT(keyspace == NULL || es->cache->databases[keyspace->database] != keyspace);
+    ASSERT(keyspace == NULL || cache_keyspace(es->cache, keyspace->database) != keyspace);
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &loads_of(es)->all) {
         struct load *load = CONTAINER_OF(at, struct load, link);

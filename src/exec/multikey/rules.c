@@ -24,7 +24,7 @@ struct txn_call multikey_make_call(const struct multikey *multikey, struct bytes
     struct bytes *copy = txn_allocate(multikey->txn, (size_t)argc * sizeof(*copy));
     memcpy(copy, argv, (size_t)argc * sizeof(*copy));
     return (struct txn_call){.shard = txn_shard_of_key(multikey->txn, key),
-                             .database = (uint8_t)multikey->c->database,
+                             .database = (uint16_t)multikey->c->database,
                              .flags = flags,
                              .argv = copy,
                              .argc = argc};

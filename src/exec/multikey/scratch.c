@@ -99,7 +99,7 @@ static struct txn_call make_fetch(const struct multikey *multikey, const struct 
     for (int i = 0; i < need->argument_count; i++)
         argv[3 + i] = need->arguments[i];
     return (struct txn_call){.shard = txn_shard_of_key(multikey->txn, need->key),
-                             .database = (uint8_t)need->database,
+                             .database = (uint16_t)need->database,
                              .flags = TXN_COMMAND_INTERNAL,
                              .argv = argv,
                              .argc = argc};
@@ -174,7 +174,7 @@ static enum call_thread begin_long_work(struct call *c)
 
 static bool load_key(struct object_cache *cache, const struct scratch_key *key)
 {
-    struct keyspace *keyspace = cache->databases[key->need.database];
+    struct keyspace *keyspace = cache_keyspace(cache, key->need.database);
     struct bytes name = key->need.key;
     struct rdb_result result;
     if (key->excerpt.type == TYPE_NONE)
@@ -197,8 +197,8 @@ static void save_key(struct object_cache *cache, struct scratch_key *key)
     char text[STRING_INT_TEXT_MAX];
     struct bytes name = key->need.key;
     struct object *object;
-    if (cache_find(cache, cache->databases[key->need.database], cache_order_of_key(cache, name),
-                   name, CACHE_VALUE, &object) != CACHE_PRESENT)
+    if (cache_find(cache, cache_keyspace(cache, key->need.database),
+                   cache_order_of_key(cache, name), name, CACHE_VALUE, &object) != CACHE_PRESENT)
         return;
     struct rdb_source source = dump_source_of(object, text);
     source.is_lossless = true;
@@ -307,7 +307,7 @@ bool scratch_report(struct scratch *scratch)
     for (struct scratch_event event; next_event(&rest, &event, &key);) {
         struct bytes name = bytes_of(event.name, strlen(event.name));
         txn_add_event(multikey->txn, event.event_class,
-                      (struct txn_event){(uint8_t)event.database, name, key});
+                      (struct txn_event){(uint16_t)event.database, name, key});
     }
     txn_count_lookups(multikey->txn, c->counts.hits, c->counts.misses);
     if (c->block.is_blocked)
@@ -332,7 +332,7 @@ static struct txn_call make_write(const struct multikey *multikey, const struct 
         key->payload.size > 0
             ? multikey_make_call(multikey, name, TXN_COMMAND_QUIET, restore, COUNT_OF(restore))
             : multikey_make_call(multikey, name, TXN_COMMAND_QUIET, del, COUNT_OF(del));
-    call.database = (uint8_t)key->need.database;
+    call.database = (uint16_t)key->need.database;
     return call;
 }
 

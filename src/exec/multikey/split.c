@@ -18,7 +18,7 @@ static void assign_keys(const struct multikey *multikey, struct split_form form,
         if (newest[shard] == 0 || (form.keeps_order && newest[shard] != split->count)) {
             split->calls[split->count++] =
                 (struct txn_call){.shard = shard,
-                                  .database = (uint8_t)multikey->c->database,
+                                  .database = (uint16_t)multikey->c->database,
                                   .flags = form.flags,
                                   .argc = form.head_count};
             newest[shard] = (uint32_t)split->count;

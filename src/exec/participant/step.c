@@ -167,7 +167,7 @@ static bool read_input(const struct participant *participant, const struct txn_m
     input->flags = message->flags;
     buf_append(&input->payload, message->payload);
     for (struct bytes rest = message->locks; txn_lock_next(&rest, &lock);) {
-        if (lock.keyspace >= KEYSPACE_COUNT || lock.key.size > OBJECT_KEY_MAX)
+        if (lock.keyspace >= KEYSPACE_MAX || lock.key.size > OBJECT_KEY_MAX)
             return false;
         txn_lock_append(&input->locks,
                         locking_lock_of_key(lock.keyspace, lock.key, lock.is_exclusive));
@@ -182,7 +182,7 @@ static bool read_input(const struct participant *participant, const struct txn_m
         *queued = (struct queued){
             find_command(participant->participants, encoded->flags, argv, encoded->argc), argv,
             encoded->argc};
-        if (encoded->database >= DATABASE_COUNT || !may_execute(participant, queued))
+        if (encoded->database >= DATABASE_MAX || !may_execute(participant, queued))
             return false;
         locking_append(&input->locks, queued, may_write(input, queued));
         argv += encoded->argc;
@@ -730,13 +730,14 @@ static void execute_steps_of_whole_participant(struct task *task)
 static uint64_t find_change_index(const struct object_cache *cache, struct txn_lock lock)
 {
     uint64_t newest = 0;
-    int first = lock.keyspace, last = lock.keyspace == 0 ? DATABASE_COUNT - 1 : lock.keyspace;
-    for (int i = first; i <= last; i++) {
-        const struct keyspace *keyspace = cache->databases[i];
-        if (keyspace->table.count == 0)
+    CACHE_FOR_EACH(database, cache) {
+        const struct keyspace *keyspace = database->keyspace;
+        if (keyspace->table.count == 0 ||
+            lock.keyspace != (keyspace_is_internal(keyspace) ? database->number : 0))
             continue;
-        uint16_t slot = i == KEYSPACE_TOKENS ? cache->first_slot
-                                             : keyspace_slot_of_key(cache, keyspace, lock.key);
+        uint16_t slot = database->number == KEYSPACE_TOKENS
+                            ? cache->first_slot
+                            : keyspace_slot_of_key(cache, keyspace, lock.key);
         const struct object *object =
             table_find(&keyspace->table, cache_key_order(cache, slot, lock.key), lock.key);
         uint64_t index = cache_object_change_index(cache, keyspace, object);
@@ -779,7 +780,7 @@ static void load_keys(struct exec_shard *es, struct step *step, int at)
 {
     const struct queued *queued = &step->input.commands[at];
     int database = command_keyspace(queued->command, step->input.encoded[at].database);
-    struct keyspace *keyspace = es->cache->databases[database];
+    struct keyspace *keyspace = cache_keyspace(es->cache, database);
     if (keyspace->is_complete)
         return;
     bool needs_value = batch_preload_needs_values(queued);
@@ -807,7 +808,7 @@ static bool begin_batch_preload(struct exec_shard *es, struct step *step)
         return request->wait.batch_preload != NULL;
     for (int at = 0; at < step->input.count; at++) {
         int database = step->input.encoded[at].database;
-        if (es->cache->databases[database]->is_complete &&
+        if (cache_keyspace(es->cache, database)->is_complete &&
             !command_is_service(step->input.commands[at].command))
             continue;
         if (request->wait.batch_preload == NULL)

@@ -115,13 +115,13 @@ static void reply_stored(const struct exec *exec, struct request *request, struc
 
 static bool has_too_many_tokens(const struct exec_shard *es)
 {
-    return es->cache->databases[KEYSPACE_TOKENS]->keys >= (int64_t)es->exec->limits.tokens_max;
+    return cache_keyspace(es->cache, KEYSPACE_TOKENS)->keys >= (int64_t)es->exec->limits.tokens_max;
 }
 
 /* In the memory-only mode, tokens cannot be paged out. */
 static bool lacks_token_memory(const struct exec_shard *es)
 {
-    return es->cache->is_only_copy && es->cache->databases[KEYSPACE_TOKENS]->keys > 0 &&
+    return es->cache->is_only_copy && cache_keyspace(es->cache, KEYSPACE_TOKENS)->keys > 0 &&
            cache_token_memory(es->cache) >= evict_token_memory_max(es);
 }
 
@@ -129,7 +129,7 @@ enum once_state once_check_token(struct exec_shard *es, struct request *request,
 {
     ASSERT(has_token(request) && exec_leads(es) &&
            (es->holder == NULL || request->wait.txn != NULL));
-    struct keyspace *tokens = es->cache->databases[KEYSPACE_TOKENS];
+    struct keyspace *tokens = cache_keyspace(es->cache, KEYSPACE_TOKENS);
     uint64_t order = order_of_token(es, *request->token);
     struct object *object;
     enum cache_found found =
@@ -211,8 +211,9 @@ static int64_t end_of_token_ms(const struct exec_shard *es, const struct request
 {
     const struct exec_limits *limits = &es->exec->limits;
     const struct service *service = request->command->service;
-    uint64_t ttl_ms =
-        service != NULL ? limits->service_token_ttl_ms[service->keyspace] : limits->token_ttl_ms;
+    uint64_t ttl_ms = service != NULL
+                          ? limits->service_token_ttl_ms[SERVICE_INDEX(service->keyspace)]
+                          : limits->token_ttl_ms;
     return (int64_t)(es->now_us / 1000 + (NODE_MUTANT(tokens_expire_early) ? 1000 : ttl_ms));
 }
 
@@ -231,7 +232,7 @@ static void store_reply(struct exec_shard *es, const struct request *request, st
     buf_append_u8(&value, is_kept ? ONCE_STORED : ONCE_TOO_LARGE);
     if (is_kept)
         buf_append(&value, buf_bytes(&once->stored));
-    struct keyspace *tokens = cache->databases[KEYSPACE_TOKENS];
+    struct keyspace *tokens = cache_keyspace(cache, KEYSPACE_TOKENS);
     uint64_t order = order_of_token(es, *request->token);
     struct object *object;
     enum cache_found found = cache_find(cache, tokens, order, *request->token, CACHE_HEAD, &object);

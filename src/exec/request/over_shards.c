@@ -57,7 +57,7 @@ static struct txn_call make_call(struct task *task, uint32_t shard, const struct
 {
     const struct command_table *table = task->exec->table;
     struct txn_call call = {.shard = shard == ROUTER_NONE ? task->shard->id : shard,
-                            .database = (uint8_t)task->call.database,
+                            .database = (uint16_t)task->call.database,
                             .flags = txn_reply_flags(&task->call),
                             .argv = command->argv,
                             .argc = command->argc};

@@ -24,8 +24,8 @@ uint32_t prefetch_shard_of_key(const struct exec *exec, const struct exec_hashed
 /* Returns NULL while a helper thread uses the keyspace. */
 static struct keyspace *find_keyspace(const struct exec_shard *es, int database)
 {
-    ASSERT(database >= 0 && database < DATABASE_COUNT);
-    return es->cache == NULL ? NULL : es->cache->databases[database];
+    ASSERT(database >= 0 && database < DATABASE_MAX);
+    return es->cache == NULL ? NULL : cache_keyspace(es->cache, database);
 }
 
 void prefetch_table(const struct exec *exec, int database, struct bytes key,

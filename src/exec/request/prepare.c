@@ -27,7 +27,7 @@ void prepare_call_without_shard(struct exec *exec, struct call *c, struct reques
                                 uint64_t now_us)
 {
     const struct request_block *block = &request->wait.block;
-    ASSERT(request->database >= 0 && request->database < DATABASE_COUNT);
+    ASSERT(request->database >= 0 && request->database < DATABASE_MAX);
     const struct call_setup setup = {
         .argv = request->argv,
         .argc = request->argc,
@@ -119,7 +119,7 @@ bool prepare_many_keys(struct exec_shard *es, struct request *request)
     const struct queued *commands = request->queue == NULL ? &self : request->queue;
     int count = request->queue == NULL ? 1 : request->queue_count;
     if (request->wait.batch_preload == NULL) {
-        if (es->cache->databases[request->database]->is_complete ||
+        if (cache_keyspace(es->cache, request->database)->is_complete ||
             (request->command->flags & CMD_BLOCKING) != 0 ||
             !batch_preload_is_needed(commands, count))
             return true;
@@ -158,7 +158,7 @@ static void preload_key(struct preload *preload, struct bytes key, bool needs_va
  * because an expired key makes EXEC fail. */
 static void preload_watched_key(void *context, int database, struct bytes key)
 {
-    ASSERT(database >= 0 && database < DATABASE_COUNT);
+    ASSERT(database >= 0 && database < DATABASE_MAX);
     struct preload *preload = context;
     call_use_database(&preload->call, database);
     preload_key(preload, key, false);

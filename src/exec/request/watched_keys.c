@@ -14,9 +14,9 @@ enum { NAME_SIZE = sizeof(uint64_t) };
 static bool is_key_expired(const struct exec_shard *es, int database, struct bytes key,
                            int64_t now_ms)
 {
-    const struct object_cache *cache = es->cache;
+    struct object_cache *cache = es->cache;
     const struct object *object =
-        table_find(&cache->databases[database]->table, cache_order_of_key(cache, key), key);
+        table_find(&cache_keyspace(cache, database)->table, cache_order_of_key(cache, key), key);
     return object != NULL && object_is_present(object) && object_is_expired(object, now_ms);
 }
 
@@ -31,7 +31,7 @@ uint64_t watched_keys_name(struct exec *exec, struct watch_set *set)
 
 void watched_keys_add(struct exec *exec, struct watch_set *set, int database, struct bytes key)
 {
-    ASSERT(database >= 0 && database < DATABASE_COUNT);
+    ASSERT(database >= 0 && database < DATABASE_MAX);
     struct exec_shard *es = &exec->shards[exec_shard_of_key(exec, key)];
     exec_activate(es);
     int64_t now_ms = (int64_t)(exec_read_time_us(es) / 1000);
@@ -47,7 +47,7 @@ void watched_keys_add(struct exec *exec, struct watch_set *set, int database, st
 
 static void append_key(void *context, int database, struct bytes key)
 {
-    txn_lock_append(context, (struct txn_lock){.keyspace = (uint8_t)database, .key = key});
+    txn_lock_append(context, (struct txn_lock){.keyspace = (uint16_t)database, .key = key});
 }
 
 /* No set has the name 0. */
@@ -116,7 +116,7 @@ static bool has_listed_key_changed(struct txn *txn, struct bytes list)
     struct bytes rest = bytes_of(list.data + NAME_SIZE, list.size - NAME_SIZE);
     struct buf memory = {0};
     struct txn_lock lock;
-    while (txn_lock_next(&rest, &lock) && lock.keyspace < DATABASE_COUNT) {
+    while (txn_lock_next(&rest, &lock) && lock.keyspace < DATABASE_MAX) {
         struct bytes *argv = txn_allocate(txn, 3 * sizeof(*argv));
         argv[0] = BYTES_LITERAL(WATCH_COMMAND);
         argv[1] = bytes_of(list.data, NAME_SIZE);

@@ -296,7 +296,7 @@ void block_leave_keys(struct exec *exec, struct request *request)
  * the group or the key was deleted. */
 bool block_may_have_data(struct exec_shard *es, const struct awaited *awaited)
 {
-    ASSERT(awaited->database >= 0 && awaited->database < KEYSPACE_COUNT);
+    ASSERT(awaited->database >= 0 && awaited->database < KEYSPACE_MAX);
     struct object *object;
     bool is_group = awaited->type == TYPE_STREAM && awaited->is_shared;
     if (is_group || keyspace_is_of_service(awaited->database))
@@ -304,8 +304,8 @@ bool block_may_have_data(struct exec_shard *es, const struct awaited *awaited)
     if (locking_is_key_locked_for_change(es, awaited->database, awaited->key))
         return true;
     uint64_t order = cache_order_of_key(es->cache, awaited->key);
-    enum cache_found found = cache_find(es->cache, es->cache->databases[awaited->database], order,
-                                        awaited->key, CACHE_HEAD, &object);
+    enum cache_found found = cache_find(es->cache, cache_keyspace(es->cache, awaited->database),
+                                        order, awaited->key, CACHE_HEAD, &object);
     return found == CACHE_COLD || (found == CACHE_PRESENT && object->type == awaited->type);
 }
 
@@ -347,7 +347,7 @@ struct request *block_take_woken(struct exec_shard *es, struct waiter *waiter,
 void block_postpone_wake(struct exec_shard *es, const struct awaited *awaited)
 {
     txn_lock_append(&es->blocking.postponed,
-                    (struct txn_lock){(uint8_t)awaited->database, false, awaited->key});
+                    (struct txn_lock){(uint16_t)awaited->database, false, awaited->key});
 }
 
 void block_repeat_postponed_wakes(struct exec_shard *es)

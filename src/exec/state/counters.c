@@ -107,9 +107,19 @@ static void add_sampled_ttls(const struct exec_shard *es, const struct keyspace 
     }
 }
 
+int counters_next_database(const struct exec *exec, int from)
+{
+    int first = DATABASE_MAX;
+    for (uint32_t id = 0; id < exec->shard_count && first > from; id++) {
+        int database = loan_shard_next_database(&exec->shards[id], from);
+        first = database < first ? database : first;
+    }
+    return first;
+}
+
 struct exec_database_counts counters_of_database(const struct exec *exec, int database)
 {
-    ASSERT(database >= 0 && database < DATABASE_COUNT);
+    ASSERT(database >= 0 && database < DATABASE_MAX);
     struct exec_database_counts counts = {0};
     int64_t sampled = 0;
     double sum_ms = 0;
@@ -122,8 +132,8 @@ struct exec_database_counts counters_of_database(const struct exec *exec, int da
         counts.expiring += part.expiring;
         counts.in_memory += part.in_memory;
         counts.table_memory += part.table_memory;
-        if (!exec_is_lent(es))
-            add_sampled_ttls(es, es->cache->databases[database], &sum_ms, &sampled);
+        if (!exec_is_lent(es) && part.expiring > 0)
+            add_sampled_ttls(es, cache_keyspace(es->cache, database), &sum_ms, &sampled);
     }
     double average_ms = sampled == 0 ? 0 : sum_ms / (double)sampled;
     counts.ttl_ms = average_ms < (double)INT64_MAX ? (int64_t)average_ms : INT64_MAX;

@@ -22,6 +22,10 @@ struct exec_database_counts {
  * O(shards). */
 struct exec_database_counts counters_of_database(const struct exec *exec, int database);
 
+/* Returns the first database with at least the number `from` that may have keys; DATABASE_MAX:
+ * there is none. */
+int counters_next_database(const struct exec *exec, int from);
+
 /* Returns the bytes of all keys and values in memory. */
 uint64_t counters_object_memory(const struct exec *exec);
 

@@ -85,10 +85,9 @@ uint64_t events_record(struct exec_shard *es, int database, char event_class, co
 {
     ASSERT(event != NULL && key.size <= OBJECT_KEY_MAX);
     /* Internal keyspaces have no keys of clients. */
-    if (database >= DATABASE_COUNT || !events_is_class_enabled(es->exec, event_class))
+    if (database >= DATABASE_MAX || !events_is_class_enabled(es->exec, event_class))
         return 0;
-    ASSERT(database >= 0 && database < DATABASE_COUNT &&
-           (event_class == 'm' || es->cache->is_open));
+    ASSERT(database >= 0 && database < DATABASE_MAX && (event_class == 'm' || es->cache->is_open));
     struct waiting_event waiting = {.event = event, .name_size = key.size, .database = database};
     if (es->events.held != NULL && !NODE_MUTANT(events_overtake_messages)) {
         buf_append(es->events.held, bytes_of(&waiting, sizeof(waiting)));
@@ -188,7 +187,7 @@ void events_encode_held(const struct request *request, struct buf *out)
         struct waiting_event waiting = read_event(events, at);
         struct bytes key = bytes_of(events->data + at + sizeof(waiting), waiting.name_size);
         ASSERT(waiting.event != NULL); /* Only a session publishes messages. */
-        txn_event_append(out, &(struct txn_event){(uint8_t)waiting.database,
+        txn_event_append(out, &(struct txn_event){(uint16_t)waiting.database,
                                                   bytes_of_string(waiting.event), key});
         at += size_of_event(&waiting);
     }

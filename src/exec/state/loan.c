@@ -11,6 +11,11 @@ struct held_job {
     job_fn *done;
 };
 
+struct lent_database {
+    int number;
+    struct exec_database_counts counts;
+};
+
 struct loan {
     struct object_cache *cache;
     struct job *job;
@@ -22,13 +27,26 @@ struct loan {
     uint64_t data_size, garbage_count, last_change_index;
     struct cache_filters filters;
     struct paged_totals paged;
-    struct exec_database_counts databases[DATABASE_COUNT];
+    struct cache_key_counts keys;
+    size_t database_count;
+    struct lent_database databases[]; /* as in cache->databases */
 };
+
+static struct exec_database_counts count_keyspace(const struct keyspace *keyspace)
+{
+    return (struct exec_database_counts){
+        .keys = keyspace->keys,
+        .expiring = keyspace->expiring,
+        .in_memory = (int64_t)keyspace->table.count,
+        .table_memory = keyspace->table.memory,
+    };
+}
 
 void loan_begin(struct exec_shard *es, struct job *job, struct request *request)
 {
     ASSERT(!exec_is_lent(es) && es->holder == request->wait.task);
-    struct loan *loan = mem_alloc(sizeof(*loan));
+    struct loan *loan =
+        mem_alloc(sizeof(*loan) + es->cache->databases.count * sizeof(loan->databases[0]));
     *loan = (struct loan){
         .cache = es->cache,
         .job = job,
@@ -39,9 +57,11 @@ void loan_begin(struct exec_shard *es, struct job *job, struct request *request)
         .last_change_index = loan_last_change_index(es),
         .filters = loan_shard_filters(es),
         .paged = loan_shard_paged_totals(es),
+        .keys = loan_shard_key_counts(es),
     };
-    for (int i = 0; i < DATABASE_COUNT; i++)
-        loan->databases[i] = loan_shard_database_counts(es, i);
+    CACHE_FOR_EACH(database, es->cache)
+        loan->databases[loan->database_count++] =
+            (struct lent_database){database->number, count_keyspace(database->keyspace)};
     signals_hold(&es->cache->signals);
     es->loan = loan;
     es->cache = NULL;
@@ -130,19 +150,34 @@ struct paged_totals loan_shard_paged_totals(const struct exec_shard *es)
     return exec_is_lent(es) ? es->loan->paged : cache_paged_totals(es->cache);
 }
 
+struct cache_key_counts loan_shard_key_counts(const struct exec_shard *es)
+{
+    return exec_is_lent(es) ? es->loan->keys : cache_count_keys(es->cache);
+}
+
+/* Returns the first database in use from this number on, or else the keyspace of the tokens. */
+static struct lent_database find_database_from(const struct exec_shard *es, int number)
+{
+    ASSERT(number >= 0 && number <= DATABASE_MAX);
+    if (!exec_is_lent(es)) {
+        const struct keyspace *keyspace = cache_keyspace_from(es->cache, number);
+        return (struct lent_database){keyspace->database, count_keyspace(keyspace)};
+    }
+    const struct lent_database *database = es->loan->databases;
+    while (database->number < number)
+        database++;
+    return *database;
+}
+
+int loan_shard_next_database(const struct exec_shard *es, int from)
+{
+    return find_database_from(es, from).number;
+}
+
 struct exec_database_counts loan_shard_database_counts(const struct exec_shard *es, int database)
 {
-    ASSERT(database >= 0 && database < DATABASE_COUNT);
-    if (exec_is_lent(es))
-        return es->loan->databases[database];
-    const struct keyspace *keyspace = es->cache->databases[database];
-    ASSERT(keyspace->database == database);
-    return (struct exec_database_counts){
-        .keys = keyspace->keys,
-        .expiring = keyspace->expiring,
-        .in_memory = (int64_t)keyspace->table.count,
-        .table_memory = keyspace->table.memory,
-    };
+    const struct lent_database found = find_database_from(es, database);
+    return found.number == database ? found.counts : (struct exec_database_counts){0};
 }
 
 uint64_t loan_last_change_index(const struct exec_shard *es)

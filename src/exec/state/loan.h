@@ -50,6 +50,10 @@ uint64_t loan_shard_data_size(const struct exec_shard *es); /* cache_data_size *
 uint64_t loan_shard_garbage_count(const struct exec_shard *es);
 struct cache_filters loan_shard_filters(const struct exec_shard *es);
 struct paged_totals loan_shard_paged_totals(const struct exec_shard *es);
+struct cache_key_counts loan_shard_key_counts(const struct exec_shard *es);
+
+/* Returns the first database in use with at least the number `from`; DATABASE_MAX: none. */
+int loan_shard_next_database(const struct exec_shard *es, int from);
 
 /* The result has no average TTL. */
 struct exec_database_counts loan_shard_database_counts(const struct exec_shard *es, int database);

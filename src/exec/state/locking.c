@@ -29,7 +29,7 @@ void locking_free(struct exec_shard *es)
 struct txn_lock locking_lock_of_key(int keyspace, struct bytes key, bool is_exclusive)
 {
     return (struct txn_lock){
-        .keyspace = keyspace < DATABASE_COUNT ? 0 : (uint8_t)keyspace,
+        .keyspace = keyspace < DATABASE_MAX ? 0 : (uint16_t)keyspace,
         .is_exclusive = is_exclusive,
         .key = keyspace_is_of_service(keyspace) ? service_subject_of_key(keyspace, key) : key};
 }
@@ -288,7 +288,7 @@ static enum lock_passage conclude(struct request *request, bool has_passed)
 /* A read deletes the expired keys and elements that it finds. */
 static bool would_expire_data(const struct exec_shard *es, int database, struct bytes locks)
 {
-    const struct keyspace *keyspace = es->cache->databases[database];
+    const struct keyspace *keyspace = cache_keyspace(es->cache, database);
     struct txn_lock lock;
     while (txn_lock_next(&locks, &lock)) {
         if (!locking_is_key_locked(es, keyspace, lock.key))

@@ -52,7 +52,7 @@ struct locking {
 void locking_init(struct exec_shard *es);
 void locking_free(struct exec_shard *es);
 
-/* Returns the lock that protects the key. `keyspace` is a position in cache->databases. */
+/* Returns the lock that protects the key. `keyspace` is a number (keyspaces.h). */
 struct txn_lock locking_lock_of_key(int keyspace, struct bytes key, bool is_exclusive);
 
 /* Appends the locks of the declared keys of the command. */
@@ -122,7 +122,7 @@ void locking_wake_users(struct exec_shard *es);
 bool locking_is_key_locked(const struct exec_shard *es, const struct keyspace *keyspace,
                            struct bytes key);
 
-/* The same, but only for an exclusive lock. `keyspace` is a position in cache->databases. */
+/* The same, but only for an exclusive lock. `keyspace` is a number (keyspaces.h). */
 bool locking_is_key_locked_for_change(const struct exec_shard *es, int keyspace, struct bytes key);
 
 /* Returns whether a P row may have the K row of the key, or may replace all databases. */

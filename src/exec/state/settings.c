@@ -41,7 +41,7 @@ const char *exec_get_write_refusal(const struct exec *exec)
 void exec_set_limits(struct exec *exec, struct exec_limits limits)
 {
     ASSERT(limits.entry_size_max > 0 && limits.commands.string_size_max > 0);
-    ASSERT(limits.databases > 0 && limits.databases <= DATABASE_COUNT);
+    ASSERT(limits.databases > 0 && limits.databases <= DATABASE_MAX);
     exec->limits = limits;
     if (limits.long_work_min != 0 || exec->env.long_work_min == 0)
         exec->env.long_work_min = limits.long_work_min == 0 ? CALL_LONG_WORK : limits.long_work_min;

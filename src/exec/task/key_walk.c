@@ -176,14 +176,14 @@ static bool begin_database_walk(struct walk *walk, struct task *task, struct exe
                                 struct buf *high)
 {
     for (;;) {
-        uint32_t ksid = es->cache->databases[database]->id;
+        uint32_t ksid = cache_keyspace(es->cache, database)->id;
         buf_clear(low);
         buf_clear(high);
         set_read_range(low, high, ksid, from);
         walk_start_read(walk, task, es, buf_bytes(low), buf_bytes(high), keys_max);
         if (walk->is_lost)
             return false;
-        if (es->cache->databases[database]->id == ksid)
+        if (cache_keyspace(es->cache, database)->id == ksid)
             return true;
         struct walk_rows outdated;
         if (walk_finish_read(walk, &outdated))
@@ -254,7 +254,7 @@ static bool read_slice_of_objects(struct task *task, struct exec_shard *es, int 
     ASSERT(es->cache->is_only_copy);
     if (!wait_for_objects(task, es, keys_max))
         return false;
-    const struct keyspace *keyspace = es->cache->databases[database];
+    const struct keyspace *keyspace = cache_keyspace(es->cache, database);
     uint64_t slot_bits = from & ~ROW_KEY_HASH_MAX, cursor = from & ROW_KEY_HASH_MAX;
     struct buf objects = {0};
     slice->is_complete = !table_read_slice(&keyspace->table, &cursor, keys_max, &objects);
@@ -270,7 +270,7 @@ bool key_slice_read(struct task *task, struct exec_shard *es, int database, uint
 {
     ASSERT(task->exec->env.context == task);
     ASSERT(!task->is_aborted);
-    ASSERT(keys_max > 0 && database >= 0 && database < KEYSPACE_COUNT);
+    ASSERT(keys_max > 0 && database >= 0 && database < KEYSPACE_MAX);
     *slice = (struct key_slice){0};
     if (!wait_for_other_tasks(task, es))
         return false;
@@ -285,8 +285,8 @@ bool key_slice_read(struct task *task, struct exec_shard *es, int database, uint
     }
     const struct object_cache *cache = es->cache;
     uint64_t term = es->leadership.term;
-    struct unapplied_keys unapplied =
-        copy_changed_keys(es, cache->databases[database]->id, from, keys_max, &slice->names);
+    struct unapplied_keys unapplied = copy_changed_keys(es, cache_keyspace(es->cache, database)->id,
+                                                        from, keys_max, &slice->names);
     outcome_add_gate(task, es, cache_last_change_index(cache));
     bool is_ok = walk_finish_read(&walk, &slice->rows);
     /* If the leadership was lost during the read, the rows may be old (L9). */

@@ -14,7 +14,7 @@ struct lock_entry {
     struct list holders;
     struct list waiters;   /* the oldest first */
     uint32_t strong_count; /* claims in both lists that are SHARED or EXCLUSIVE */
-    uint8_t keyspace;
+    uint16_t keyspace;
     struct bytes key; /* follows the struct */
 };
 

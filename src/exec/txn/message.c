@@ -50,11 +50,11 @@ bool txn_message_decode(struct bytes bytes, struct txn_message *out)
            txn_count_locks(out->locks, &lock_count);
 }
 
-void txn_command_append(struct buf *out, uint8_t database, uint8_t flags, const struct bytes *argv,
+void txn_command_append(struct buf *out, uint16_t database, uint8_t flags, const struct bytes *argv,
                         int argc)
 {
     ASSERT(argc > 0);
-    put_u8(out, database);
+    put_u16(out, database);
     put_u8(out, flags);
     put_u32(out, (uint32_t)argc);
     for (int i = 0; i < argc; i++)
@@ -64,7 +64,7 @@ void txn_command_append(struct buf *out, uint8_t database, uint8_t flags, const 
 bool txn_command_next(struct bytes *rest, struct txn_command *command)
 {
     struct fields fields = fields_of(*rest);
-    command->database = read_u8(&fields);
+    command->database = read_u16(&fields);
     command->flags = read_u8(&fields);
     uint32_t count = read_u32(&fields);
     if (count == 0 || count > INT32_MAX)
@@ -113,7 +113,7 @@ bool txn_result_next(struct bytes *rest, struct txn_result *result)
 
 void txn_event_append(struct buf *out, const struct txn_event *event)
 {
-    put_u8(out, event->database);
+    put_u16(out, event->database);
     put_sized(out, event->name);
     put_sized(out, event->key);
 }
@@ -121,7 +121,7 @@ void txn_event_append(struct buf *out, const struct txn_event *event)
 bool txn_event_next(struct bytes *rest, struct txn_event *event)
 {
     struct fields fields = fields_of(*rest);
-    event->database = read_u8(&fields);
+    event->database = read_u16(&fields);
     event->name = read_sized(&fields);
     event->key = read_sized(&fields);
     return fields_take_rest(&fields, rest);

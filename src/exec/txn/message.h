@@ -124,13 +124,13 @@ enum txn_command_flag {
 };
 
 struct txn_command {
-    uint8_t database;
+    uint16_t database;
     uint8_t flags;          /* enum txn_command_flag */
     int argc;               /* at least 1 */
     struct bytes arguments; /* for txn_command_read_arguments */
 };
 
-void txn_command_append(struct buf *out, uint8_t database, uint8_t flags, const struct bytes *argv,
+void txn_command_append(struct buf *out, uint16_t database, uint8_t flags, const struct bytes *argv,
                         int argc);
 /* Removes the first command from *rest. Returns false at the end, and for invalid bytes; in this
  * case rest->size is not 0. */
@@ -161,7 +161,7 @@ MUST_USE bool txn_result_next(struct bytes *rest, struct txn_result *result); /*
 
 /* A keyspace event whose class is configured. The coordinator publishes it after the decision. */
 struct txn_event {
-    uint8_t database;
+    uint16_t database;
     struct bytes name, key;
 };
 

@@ -43,9 +43,14 @@ uint32_t key_uses_append_slice(const struct object_cache *cache, struct key_uses
     uint32_t examined = 0;
     while (!key_uses_has_ended(*cursor) && examined < KEY_USES_SLICE_OBJECTS &&
            uses->size < SLICE_SIZE) {
+        const struct keyspace *keyspace = cache_keyspace_from(cache, (int)cursor->database);
+        if (keyspace->database != (int)cursor->database) {
+            *cursor = (struct key_uses_cursor){.database = (uint32_t)keyspace->database};
+            continue;
+        }
         buf_clear(&objects);
-        bool has_more = table_read_slice(&cache->databases[cursor->database]->table,
-                                         &cursor->position, STEP_OBJECTS, &objects);
+        bool has_more =
+            table_read_slice(&keyspace->table, &cursor->position, STEP_OBJECTS, &objects);
         for (size_t at = 0; at < objects.size; at += sizeof(struct object *), examined++) {
             const struct object *object;
             memcpy(&object, objects.data + at, sizeof(struct object *));
@@ -67,10 +72,10 @@ static int compare_scores(const void *left, const void *right)
 /* number: below the number of objects in all databases. */
 static const struct table *find_table(const struct object_cache *cache, uint64_t number)
 {
-    int database = 0;
-    while (number >= cache->databases[database]->table.count)
-        number -= cache->databases[database++]->table.count;
-    return &cache->databases[database]->table;
+    const struct cache_database *database = cache->databases.at;
+    for (; number >= database->keyspace->table.count; database++)
+        number -= database->keyspace->table.count;
+    return &database->keyspace->table;
 }
 
 struct key_uses_estimate key_uses_estimate(const struct object_cache *cache, double share,

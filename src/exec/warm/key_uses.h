@@ -12,19 +12,19 @@ enum {
 
 /* The position of a pass. All zero: its beginning. */
 struct key_uses_cursor {
-    uint32_t database; /* DATABASE_COUNT: the pass has ended */
+    uint32_t database; /* DATABASE_MAX: the pass has ended */
     uint64_t position; /* a cursor of table_read_slice */
 };
 
 static inline bool key_uses_has_ended(struct key_uses_cursor cursor)
 {
-    return cursor.database >= DATABASE_COUNT;
+    return cursor.database >= DATABASE_MAX;
 }
 
 /* Returns whether a cursor from another node can be used (L11). */
 static inline bool key_uses_cursor_is_valid(struct key_uses_cursor cursor)
 {
-    return cursor.database <= DATABASE_COUNT && cursor.position >> TABLE_CURSOR_BITS == 0;
+    return cursor.database <= DATABASE_MAX && cursor.position >> TABLE_CURSOR_BITS == 0;
 }
 
 /* Only keys within both limits are listed. */

@@ -90,7 +90,7 @@ static enum rpc_outcome answer_request(void *ctx, const struct rpc_message *requ
         return RPC_ANSWERED;
     if (is_at_beginning(cursor) && filter.idle_max != UINT32_MAX &&
         last_stamp == background_use_stamp(es))
-        cursor.database = DATABASE_COUNT;
+        cursor.database = DATABASE_MAX;
     struct buf uses = {0};
     uint32_t examined = key_uses_append_slice(es->cache, &cursor, filter, &uses);
     put_cursor(answer, cursor);

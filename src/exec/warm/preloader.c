@@ -94,15 +94,15 @@ static uint32_t merge_access(const struct object_cache *cache, uint32_t a, uint3
 static enum cache_found find_key(struct object_cache *cache, const struct wanted_key *key,
                                  struct object **object)
 {
-    return cache_find(cache, cache->databases[key->use.database], key->order, key->use.key,
-                      key->use.has_value ? CACHE_VALUE : CACHE_HEAD, object);
+    return cache_find(cache, cache_keyspace(cache, (int)key->use.database), key->order,
+                      key->use.key, key->use.has_value ? CACHE_VALUE : CACHE_HEAD, object);
 }
 
 /* Records the use in the object of the key. Returns true and sets *key if the key is cold. */
 static bool apply_use(struct object_cache *cache, const struct key_use *use, struct wanted_key *key)
 {
     uint16_t slot = slot_of_key(cache->slot_rules, use->key);
-    if (use->database >= DATABASE_COUNT || slot < cache->first_slot || slot > cache->last_slot)
+    if (use->database >= DATABASE_MAX || slot < cache->first_slot || slot > cache->last_slot)
         return false;
     struct object *object;
     *key = (struct wanted_key){
@@ -178,7 +178,7 @@ static bool is_being_loaded(const struct object *object)
 static bool start_load(struct preloader *preloader, struct wanted_key *key, struct object *head)
 {
     struct exec_shard *es = preloader->es;
-    struct keyspace *keyspace = es->cache->databases[key->use.database];
+    struct keyspace *keyspace = cache_keyspace(es->cache, (int)key->use.database);
     uint64_t size = head == NULL ? HEAD_SIZE_MAX : cache_recorded_size(head);
     bool replaces = key->may_replace && !exec_leads(es) &&
                     size <= preloader->exec->limits.memory_max / REPLACING_SHARE;
@@ -206,7 +206,8 @@ static bool continue_key(struct preloader *preloader, struct wanted_key *key, ui
     if (is_being_loaded(object))
         return true;
     if (found == CACHE_MISSING && object != NULL && object->pins == 0)
-        (void)cache_drop_key(cache, cache->databases[key->use.database], key->order, key->use.key);
+        (void)cache_drop_key(cache, cache_keyspace(cache, (int)key->use.database), key->order,
+                             key->use.key);
     *loaded += found == CACHE_PRESENT;
     return found == CACHE_COLD && object != NULL && !key->is_loading_value &&
            start_load(preloader, key, object);

@@ -46,10 +46,7 @@ struct saved_uses {
 
 static uint64_t count_objects(const struct exec_shard *es)
 {
-    uint64_t count = 0;
-    for (int database = 0; database < DATABASE_COUNT && !exec_is_lent(es); database++)
-        count += es->cache->databases[database]->table.count;
-    return count;
+    return exec_is_lent(es) ? 0 : (uint64_t)cache_count_keys(es->cache).in_memory;
 }
 
 static struct memory_summary summarize_memory(const struct exec *exec)

@@ -56,7 +56,7 @@ static uint64_t add_databases(struct fields *fields, const struct exec *exec, ui
 {
     uint64_t in_memory = 0;
     *keys = 0;
-    for (int i = 0; i < DATABASE_COUNT; i++) {
+    for (int i = 0; i < DATABASE_MAX; i = counters_next_database(exec, i + 1)) {
         struct exec_database_counts counts = counters_of_database(exec, i);
         char name[16];
         if (counts.keys == 0)

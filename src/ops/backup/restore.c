@@ -80,7 +80,8 @@ static bool copy_key(const struct backup_restore *restore, struct dataset *walk,
 static bool copy_keys(const struct backup_restore *restore, struct dataset *walk)
 {
     uint64_t size = 0;
-    for (int database = 0; database < KEYSPACE_COUNT; database++) {
+    for (int database = 0; database < KEYSPACE_MAX;
+         database = dataset_next_database(walk, database + 1)) {
         struct dataset_key key;
         enum row_step step;
         dataset_begin_database(walk, database);

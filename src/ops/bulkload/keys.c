@@ -43,7 +43,7 @@ static bool put_key_rows(struct bulk_loader *loader, uint32_t ksid, struct bytes
 bool bulk_loader_put_head(struct bulk_loader *loader, int database, struct bytes key,
                           struct bytes head, int64_t due_ms)
 {
-    ASSERT(database >= 0 && database < DATABASE_COUNT);
+    ASSERT(database >= 0 && database < DATABASE_MAX);
     loader->key_count++;
     return put_key_rows(loader, keyspace_initial_id(database), key, head, due_ms);
 }

@@ -6,6 +6,7 @@
 #include "base/util/endian.h"
 #include "base/util/words.h"
 #include "data/keyspace/cache.h"
+#include "data/keyspace/database_rows.h"
 #include "data/keyspace/head_row.h"
 #include "fsm/blob/kv_values.h"
 #include "fsm/leveldb/kv_leveldb.h"
@@ -37,8 +38,9 @@ struct writing {
     struct store *store;
     struct store_import import;
     struct buf filled, written; /* chunks; the job of the import reads the second one */
-    struct key_counts
-        counts[KEYSPACE_COUNT]; /* by id, modulo 2^32: those of services are the last */
+    uint32_t ksid;              /* of the last K row; these rows are ordered by it */
+    struct key_counts counts;   /* of this keyspace */
+    struct buf count_rows;      /* the N rows of the earlier keyspaces */
 };
 
 /* ---- the jobs of the import ---- */
@@ -96,18 +98,33 @@ static bool publish_rows(struct writing *writing)
 
 /* ---- rows ---- */
 
+static void end_keyspace(struct writing *writing)
+{
+    if (writing->counts.keys == 0)
+        return;
+    struct buf key = {0};
+    row_key_append_keyspace(&key, writing->ksid);
+    uint8_t *value =
+        rows_append_space(&writing->count_rows, ROW_PUT, buf_bytes(&key), DATABASE_COUNTS_SIZE);
+    put_le64(value, writing->counts.keys);
+    put_le64(value + 8, writing->counts.expiring);
+    put_le64(value + 16, writing->counts.size);
+    writing->counts = (struct key_counts){0};
+    buf_free(&key);
+}
+
 static void count_key(struct writing *writing, struct bytes row_key, struct bytes value)
 {
     struct head head;
     bool is_valid = head_row_decode(value, &head);
+    ASSERT(is_valid); /* The sorter has verified its checksum. */
     uint32_t ksid = get_be32(row_key.data + 1);
-    /* The sorter has verified its checksum. */
-    ASSERT(is_valid && (ksid <= DATABASE_COUNT || keyspace_id_is_internal(ksid)));
-    struct key_counts *counts =
-        &writing->counts[ksid <= DATABASE_COUNT ? ksid : ksid + KEYSPACE_COUNT];
-    counts->keys++;
-    counts->expiring += head.expire_ms != 0;
-    counts->size += head_row_recorded_size(row_key.size - ROW_KEY_K_SIZE, &head);
+    if (ksid != writing->ksid)
+        end_keyspace(writing);
+    writing->ksid = ksid;
+    writing->counts.keys++;
+    writing->counts.expiring += head.expire_ms != 0;
+    writing->counts.size += head_row_recorded_size(row_key.size - ROW_KEY_K_SIZE, &head);
 }
 
 /* Copies the rows of the shard whose kind is below `end_kind`. */
@@ -129,44 +146,15 @@ static bool copy_rows(struct writing *writing, uint32_t shard, uint8_t end_kind)
     return true;
 }
 
-static void append_keyspace_ids(struct buf *rows)
-{
-    struct buf key = {0};
-    row_key_append_meta(&key, CACHE_MAP_NAME);
-    uint8_t *value = rows_append_space(rows, ROW_PUT, buf_bytes(&key), 4 + 4 * DATABASE_COUNT);
-    put_le32(value, DATABASE_COUNT + 1);
-    for (int database = 0; database < DATABASE_COUNT; database++)
-        put_le32(value + 4 + 4 * database, keyspace_initial_id(database));
-    buf_free(&key);
-}
-
-static void append_key_counts(const struct key_counts *counts, struct buf *rows)
-{
-    struct buf key = {0};
-    for (uint32_t at = 0; at < KEYSPACE_COUNT; at++) {
-        if (counts[at].keys == 0)
-            continue;
-        buf_clear(&key);
-        row_key_append_keyspace(&key, at <= DATABASE_COUNT ? at : at - KEYSPACE_COUNT);
-        uint8_t *value = rows_append_space(rows, ROW_PUT, buf_bytes(&key), 24);
-        put_le64(value, counts[at].keys);
-        put_le64(value + 8, counts[at].expiring);
-        put_le64(value + 16, counts[at].size);
-    }
-    buf_free(&key);
-}
-
-/* The order is E, K, "M databases", the catalog ("M r"), N, T. */
+/* The order is E, K, the catalog ("M r"), N, T. All databases have their initial keyspace ids, so
+ * there is no row "M databases". */
 static bool write_rows(struct writing *writing, uint32_t shard)
 {
-    memset(writing->counts, 0, sizeof(writing->counts));
-    if (!copy_rows(writing, shard, ROW_KIND_META))
-        return false;
-    append_keyspace_ids(&writing->filled);
-    if (!copy_rows(writing, shard, ROW_KIND_KEYSPACE))
-        return false;
-    append_key_counts(writing->counts, &writing->filled);
-    return copy_rows(writing, shard, UINT8_MAX);
+    bool is_ok = copy_rows(writing, shard, ROW_KIND_KEYSPACE);
+    end_keyspace(writing);
+    buf_append(&writing->filled, buf_bytes(&writing->count_rows));
+    buf_free(&writing->count_rows);
+    return is_ok && copy_rows(writing, shard, UINT8_MAX);
 }
 
 static bool check_nothing_is_repeated(struct bulk_loader *loader)

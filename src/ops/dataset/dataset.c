@@ -13,7 +13,8 @@
 struct walked_shard {
     struct row_source *source;
     bool has_ids;
-    uint32_t ids[KEYSPACE_COUNT]; /* the keyspace of each database */
+    struct buf map_value;    /* of the row "M databases" */
+    struct database_map map; /* points into map_value */
 };
 
 struct dataset {
@@ -22,6 +23,9 @@ struct dataset {
     struct buf from, to;        /* the range of the last seek */
     struct row_cursor *catalog; /* NULL: no catalog entry was requested yet */
     uint32_t catalog_shard;
+
+    bool has_used;              /* `is_used` was read */
+    bool is_used[DATABASE_MAX]; /* The database has a K row in some shard. */
 
     int database;
     uint32_t shard;              /* of the current key; shard_count: the database has ended */
@@ -63,6 +67,8 @@ void dataset_free(struct dataset *walk)
     leave_shard(walk);
     row_cursor_free(walk->catalog);
     settled_free(walk->settled);
+    for (uint32_t id = 0; id < walk->shard_count; id++)
+        buf_free(&walk->shards[id].map_value);
     buf_free(&walk->from);
     buf_free(&walk->to);
     buf_free(&walk->row);
@@ -135,16 +141,12 @@ static bool read_keyspace_ids(struct dataset *walk, uint32_t shard)
     struct walked_shard *own = &walk->shards[shard];
     if (own->has_ids)
         return true;
-    for (int database = 0; database < KEYSPACE_COUNT; database++)
-        own->ids[database] = keyspace_initial_id(database);
+    own->map = DATABASE_MAP_INITIAL;
     clear_range(walk);
     row_key_append_meta(&walk->from, CACHE_MAP_NAME);
-    struct buf value = {0};
-    uint32_t next_id;
-    enum row_step step = read_row(walk, shard, &value);
-    if (step == ROW_STEP_ROW && !database_decode_map(buf_bytes(&value), &next_id, own->ids))
+    enum row_step step = read_row(walk, shard, &own->map_value);
+    if (step == ROW_STEP_ROW && !database_decode_map(buf_bytes(&own->map_value), &own->map))
         step = fail(walk, shard, "the row \"M databases\" is damaged");
-    buf_free(&value);
     own->has_ids = step != ROW_STEP_FAILED;
     return own->has_ids;
 }
@@ -155,7 +157,7 @@ static void add_counts(struct dataset *walk, uint32_t shard, int database,
     if (!read_keyspace_ids(walk, shard))
         return;
     clear_range(walk);
-    row_key_append_keyspace(&walk->from, walk->shards[shard].ids[database]);
+    row_key_append_keyspace(&walk->from, database_map_find_id(walk->shards[shard].map, database));
     struct buf value = {0};
     int64_t keys = 0, expiring = 0, size = 0;
     if (read_row(walk, shard, &value) == ROW_STEP_ROW &&
@@ -169,18 +171,54 @@ static void add_counts(struct dataset *walk, uint32_t shard, int database,
 
 bool dataset_read_counts(struct dataset *walk, int database, struct dataset_counts *out)
 {
-    ASSERT(database >= 0 && database < KEYSPACE_COUNT);
+    ASSERT(database >= 0 && database < KEYSPACE_MAX);
     *out = (struct dataset_counts){0};
     for (uint32_t id = 0; id < walk->shard_count && dataset_error(walk) == NULL; id++)
         add_counts(walk, id, database, out);
     return dataset_error(walk) == NULL;
 }
 
+/* Reads the first K row of each keyspace. The N rows would be cheaper, but a wrong one must not
+ * hide keys from a backup. */
+static void find_used_databases(struct dataset *walk, uint32_t shard)
+{
+    struct row_cursor *cursor = row_cursor_new(walk->shards[shard].source);
+    struct row_key first = {0};
+    for (struct bytes key, value;;) {
+        clear_range(walk);
+        row_key_append_key_prefix(&walk->from, first.ksid + 1);
+        row_key_append_key_prefix(&walk->to, ROW_NAMING_KSID);
+        row_cursor_seek(cursor, buf_bytes(&walk->from), buf_bytes(&walk->to));
+        if (next_row(walk, shard, cursor, &key, &value) != ROW_STEP_ROW)
+            break;
+        if (!row_key_decode(key, &first)) {
+            (void)fail(walk, shard, "the K row of a key is damaged");
+            break;
+        }
+        int database = database_map_find_number(walk->shards[shard].map, first.ksid);
+        if (database < DATABASE_MAX)
+            walk->is_used[database] = true;
+    }
+    row_cursor_free(cursor);
+}
+
+int dataset_next_database(struct dataset *walk, int from)
+{
+    for (uint32_t id = 0; id < walk->shard_count && !walk->has_used; id++) {
+        if (dataset_error(walk) == NULL && read_keyspace_ids(walk, id))
+            find_used_databases(walk, id);
+    }
+    walk->has_used = true;
+    while (from < DATABASE_MAX && !walk->is_used[from] && dataset_error(walk) == NULL)
+        from++;
+    return from;
+}
+
 /* ---- keys ---- */
 
 void dataset_begin_database(struct dataset *walk, int database)
 {
-    ASSERT(database >= 0 && database < KEYSPACE_COUNT);
+    ASSERT(database >= 0 && database < KEYSPACE_MAX);
     leave_shard(walk);
     walk->database = database;
     walk->shard = 0;
@@ -192,7 +230,7 @@ static bool enter_shard(struct dataset *walk)
         return false;
     const struct walked_shard *own = &walk->shards[walk->shard];
     clear_range(walk);
-    row_key_append_key_prefix(&walk->from, own->ids[walk->database]);
+    row_key_append_key_prefix(&walk->from, database_map_find_id(own->map, walk->database));
     buf_append(&walk->to, buf_bytes(&walk->from));
     row_key_advance_past_prefix(&walk->to);
     walk->keys = row_cursor_new(own->source);

@@ -59,11 +59,15 @@ struct dataset_counts {
     uint64_t size; /* approximate bytes of all keys and values */
 };
 
-/* Reads the counts of a database below KEYSPACE_COUNT. Does not move the walk. Returns false if the
+/* Reads the counts of a database below KEYSPACE_MAX. Does not move the walk. Returns false if the
  * walk has failed. */
 MUST_USE bool dataset_read_counts(struct dataset *walk, int database, struct dataset_counts *out);
 
-/* Lets dataset_next_key return the keys of this database (below KEYSPACE_COUNT), from the first
+/* Returns the first number from `from` on that is not an unused database. The internal keyspaces
+ * count as used. A failure is reported by the next dataset_next_key. */
+int dataset_next_database(struct dataset *walk, int from);
+
+/* Lets dataset_next_key return the keys of this database (below KEYSPACE_MAX), from the first
  * one. The databases may be walked in any order, and repeatedly. */
 void dataset_begin_database(struct dataset *walk, int database);
 

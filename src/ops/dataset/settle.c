@@ -54,7 +54,7 @@ static const char *end_participant(struct row row, struct settle_outcomes outcom
     if (error != NULL || !is_committed)
         return error;
     if (!txn_prepared_decode(row.value, &prepared) || !has_valid_keys(prepared.rows) ||
-        prepared.deltas.size / TXN_DELTA_SIZE > KEYSPACE_COUNT)
+        prepared.deltas.size / TXN_DELTA_SIZE > KEYSPACE_MAX)
         return DAMAGED_PARTICIPANT;
     buf_append(rows, prepared.rows);
     for (struct txn_delta delta; txn_delta_next(&prepared.deltas, &delta);)

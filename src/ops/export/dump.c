@@ -120,16 +120,17 @@ static enum row_step next_library(struct dump *dump, struct dataset *walk,
 
 static void begin_database(struct dump *dump, struct dataset *walk, int database)
 {
-    dump->database = dump->options.omits_keys ? DATABASE_COUNT : database;
+    dump->database =
+        dump->options.omits_keys ? DATABASE_MAX : dataset_next_database(walk, database);
     dump->has_database_head = false;
-    if (dump->database < DATABASE_COUNT)
-        dataset_begin_database(walk, database);
+    if (dump->database < DATABASE_MAX)
+        dataset_begin_database(walk, dump->database);
 }
 
 /* Reads the next key of any database into dump->key. */
 static enum row_step next_key(struct dump *dump, struct dataset *walk)
 {
-    while (dump->database < DATABASE_COUNT) {
+    while (dump->database < DATABASE_MAX) {
         enum row_step step = dataset_next_key(walk, &dump->key);
         if (step == ROW_STEP_ROW)
             dump->read_size += dump->key.name.size + dump->key.row_value.size;
@@ -137,7 +138,7 @@ static enum row_step next_key(struct dump *dump, struct dataset *walk)
             return step;
         begin_database(dump, walk, dump->database + 1);
     }
-    return ROW_STEP_END;
+    return dataset_error(walk) == NULL ? ROW_STEP_END : ROW_STEP_FAILED;
 }
 
 /* ---- the survey ---- */

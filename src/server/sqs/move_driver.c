@@ -20,7 +20,7 @@ struct move_driver {
 static bool may_have_running_tasks(struct object_cache *cache)
 {
     struct object *object;
-    struct keyspace *queues = cache->databases[KEYSPACE_QUEUES];
+    struct keyspace *queues = cache_keyspace(cache, KEYSPACE_QUEUES);
     if (queues->keys == 0)
         return false;
     uint16_t slot = keyspace_slot_of_key(cache, queues, QUEUE_DIRECTORY_MOVING_KEY);

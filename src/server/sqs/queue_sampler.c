@@ -109,7 +109,7 @@ static struct request *begin_step(struct service_job *job, struct exec *exec)
     if (now_us < sampler->job.due_us || (exec_leads(es) && !leader_may_change_shard(es)))
         return NULL;
     if (!exec_leads(es) ||
-        (es->cache->databases[KEYSPACE_QUEUES]->keys == 0 && sampler->shown.count == 0)) {
+        (cache_keyspace(es->cache, KEYSPACE_QUEUES)->keys == 0 && sampler->shown.count == 0)) {
         clear_round(&sampler->growing);
         end_round(sampler, now_us + BURST_PAUSE_US);
         return NULL;

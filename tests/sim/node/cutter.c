@@ -53,7 +53,8 @@ static void mix(struct digest *digest, struct bytes name, struct bytes value)
 static void begin_next_database(struct digest *digest)
 {
     struct dataset_counts counts;
-    if (++digest->database > KEYSPACE_TOKENS)
+    digest->database = dataset_next_database(digest->walk, digest->database + 1);
+    if (digest->database > KEYSPACE_TOKENS)
         return;
     dataset_begin_database(digest->walk, digest->database);
     if (dataset_read_counts(digest->walk, digest->database, &counts))

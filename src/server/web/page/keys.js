@@ -7,6 +7,7 @@ import { isError } from "./resp.js";
 import { queryAll, read, readAll } from "./server.js";
 import { TYPES, valuePanel } from "./value.js";
 
+// Further databases are offered if they have keys.
 const DATABASES = Array.from({ length: 16 }, (_, database) => database);
 const PAGE_KEYS = 100;
 // A search for a rare name stops after this many calls of SCAN, until the user continues it.
@@ -39,11 +40,22 @@ async function describe(database, keys) {
     .filter(({ type }) => type !== "none");
 }
 
-// Returns the number of keys in each database, or [] if it is not available.
+// Returns pairs of a database and its number of keys, as far as they are available.
 async function countKeys() {
-  if ((await queryAll([["SELECT", 0], ["DBSIZE"]])).some(isError)) return [];
-  const values = await readAll(0, DATABASES.flatMap((database) => [["SELECT", database], ["DBSIZE"]]));
-  return values.some(isError) ? [] : values.filter((_, index) => index % 2 === 1);
+  const [info, ...probes] = await queryAll([["INFO", "keyspace"], ["SELECT", 0], ["DBSIZE"]]);
+  if (probes.some(isError)) return [];
+  const used = isError(info) ? [] : Array.from(info.matchAll(/^db(\d+):/gm), (match) => Number(match[1]));
+  const databases = [...new Set([...DATABASES, ...used])];
+  const values = await readAll(0, databases.flatMap((database) => [["SELECT", database], ["DBSIZE"]]));
+  return databases.map((database, index) => [database, values[2 * index + 1]])
+    .filter((_, index) => !values.slice(2 * index, 2 * index + 2).some(isError));
+}
+
+// Returns the option of a database, and adds it in the order of the numbers if it is missing.
+function optionOf(select, number) {
+  const next = [...select.options].find((option) => Number(option.value) >= number);
+  if (next?.value === `${number}`) return next;
+  return select.insertBefore(h("option", { value: number }, number), next ?? null);
 }
 
 // The list is one stop for Tab; the arrow keys move within it.
@@ -73,8 +85,8 @@ export function keysView() {
     more.hidden = true;
     if (!(await continueSearch())) return;
     const counts = await countKeys().catch(() => []);
-    counts.forEach((keys, number) =>
-      patch(database.control.options[number], keys > 0 ? `${number} (${counted(keys, "key")})` : number));
+    counts.forEach(([number, keys]) =>
+      patch(optionOf(database.control, number), keys > 0 ? `${number} (${counted(keys, "key")})` : number));
   }
 
   // Returns whether the search has succeeded and is still the current one.
@@ -127,11 +139,11 @@ export function keysView() {
   }
 
   function open(parameters) {
-    const number = DATABASES.find((candidate) => `${candidate}` === parameters.get("db")) ?? 0;
+    const number = /^\d{1,5}$/.test(parameters.get("db")) ? Number(parameters.get("db")) : 0;
     if (parameters.has("key")) {
       const key = parseShown(parameters.get("key"));
       address = keyAddress(number, key);
-      database.control.value = number;
+      optionOf(database.control, number).selected = true;
       replace(detail, valuePanel(number, key));
       detail.scrollIntoView({ block: "nearest" });
       markOpenKey();

@@ -219,7 +219,8 @@ static void values_with_a_zero_byte_are_refused(void **state)
 static void errors_for_unsupported_values_give_the_reason(void **state)
 {
     struct fixture *f = *state;
-    check_refused(f, "databases 32", "quoin.conf:1: databases: '32' is not between 1 and 16");
+    check_refused(f, "databases 16385",
+                  "quoin.conf:1: databases: '16385' is not between 1 and 16384");
     check_refused(f, "user", "quoin.conf:1: user: a name and rules are expected");
     check_refused(f, "loadmodule json.so",
                   "quoin.conf:1: loadmodule: not supported: modules cannot be loaded");

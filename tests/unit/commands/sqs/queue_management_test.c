@@ -86,7 +86,7 @@ static void deleted_queues_leave_no_key(void **state)
     expect_success(ask(f, "SQS DeleteQueue dead0"));
     expect_success(ask(f, "SQS DeleteQueue jobs0"));
     let_time_pass(f, 62000);
-    assert_int_equal(f->box.exec->shards[0].cache->databases[KEYSPACE_QUEUES]->keys, 0);
+    assert_int_equal(cache_keyspace(f->box.exec->shards[0].cache, KEYSPACE_QUEUES)->keys, 0);
     fixture_free(f);
 }
 
@@ -156,7 +156,7 @@ static void tokens_of_sqs_have_their_own_lifetime(void **state)
     (void)state;
     struct fixture *f = fixture_new(1);
     f->box.limits.token_ttl_ms = 1000000;
-    f->box.limits.service_token_ttl_ms[KEYSPACE_QUEUES] = 5000;
+    f->box.limits.service_token_ttl_ms[SERVICE_INDEX(KEYSPACE_QUEUES)] = 5000;
     f->box.limits.tokens_max = 10;
     exec_set_limits(f->box.exec, f->box.limits);
     make_dead_letters(f, 0, 0);

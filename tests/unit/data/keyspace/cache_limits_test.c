@@ -58,31 +58,29 @@ static void append_key_row(const struct object_cache *cache, struct buf *rows, e
 static void a_map_or_counts_of_a_wrong_size_change_nothing(void **state)
 {
     struct object_cache *cache = *state;
-    uint32_t id = cache->databases[0]->id;
+    uint32_t id = cache_keyspace(cache, 0)->id;
     cache_restore_keyspace_ids(cache, BYTES_LITERAL("abc"));
     cache_restore_key_counts(cache, id, BYTES_LITERAL("abc"));
-    assert_int_equal(cache->databases[0]->id, id);
-    assert_int_equal(cache->databases[0]->keys, 0);
+    assert_int_equal(cache_keyspace(cache, 0)->id, id);
+    assert_int_equal(cache_keyspace(cache, 0)->keys, 0);
     uint8_t counts[24] = {5};
     /* No database has this id. */
-    cache_restore_key_counts(cache, 999, bytes_of(counts, sizeof(counts)));
-    for (int i = 0; i < DATABASE_COUNT; i++)
-        assert_int_equal(cache->databases[i]->keys, 0);
+    cache_restore_key_counts(cache, 99999, bytes_of(counts, sizeof(counts)));
+    for (int i = 0; i < DATABASE_MAX; i++)
+        assert_int_equal(cache_keyspace(cache, i)->keys, 0);
 }
 
 static void no_database_gets_the_keyspace_of_the_tokens(void **state)
 {
     struct object_cache *cache = *state;
-    uint8_t map[4 + 4 * DATABASE_COUNT] = {100};
-    for (int i = 1; i < DATABASE_COUNT; i++)
-        map[4 + 4 * i] = (uint8_t)(20 + i);
+    uint8_t map[] = {100, 0, 0, 0, /* 0: */ 0, 0, 0, 0, 0, 0, /* 1: */ 1, 0, 21, 0, 0, 0};
     cache_restore_keyspace_ids(cache, bytes_of(map, sizeof(map)));
-    assert_int_equal(cache->databases[0]->id, 1);
-    assert_int_equal(cache->databases[1]->id, 2);
-    map[4] = 20;
+    assert_int_equal(cache_keyspace(cache, 0)->id, 1);
+    assert_int_equal(cache_keyspace(cache, 1)->id, 2);
+    map[6] = 20;
     cache_restore_keyspace_ids(cache, bytes_of(map, sizeof(map)));
-    assert_int_equal(cache->databases[0]->id, 20);
-    assert_int_equal(cache->databases[KEYSPACE_TOKENS]->id, KEYSPACE_TOKENS_ID);
+    assert_int_equal(cache_keyspace(cache, 0)->id, 20);
+    assert_int_equal(cache_keyspace(cache, KEYSPACE_TOKENS)->id, KEYSPACE_TOKENS_ID);
 }
 
 static void restore_counts(struct object_cache *cache, int64_t keys, int64_t expiring)
@@ -90,7 +88,7 @@ static void restore_counts(struct object_cache *cache, int64_t keys, int64_t exp
     uint8_t counts[24] = {0};
     put_le64(counts, (uint64_t)keys);
     put_le64(counts + 8, (uint64_t)expiring);
-    cache_restore_key_counts(cache, cache->databases[0]->id, bytes_of(counts, sizeof(counts)));
+    cache_restore_key_counts(cache, cache_keyspace(cache, 0)->id, bytes_of(counts, sizeof(counts)));
 }
 
 /* The database may have keys, although their number is unknown. */
@@ -100,14 +98,14 @@ static void impossible_counts_are_refused_and_hide_no_keys(void **state)
     (void)state;
     for (size_t i = 0; i < COUNT_OF(COUNTS); i++) {
         struct object_cache *cache = cache_new(3);
-        const struct keyspace *keyspace = cache->databases[0];
+        const struct keyspace *keyspace = cache_keyspace(cache, 0);
         struct object *object;
         restore_counts(cache, COUNTS[i][0], COUNTS[i][1]);
         assert_int_equal(keyspace->keys, 0);
         assert_int_equal(keyspace->expiring, 0);
-        assert_int_equal(
-            cache_find(cache, cache->databases[0], order_of(cache, KEY), KEY, CACHE_HEAD, &object),
-            CACHE_COLD);
+        assert_int_equal(cache_find(cache, cache_keyspace(cache, 0), order_of(cache, KEY), KEY,
+                                    CACHE_HEAD, &object),
+                         CACHE_COLD);
         cache_free(cache);
     }
 }
@@ -116,7 +114,7 @@ static void impossible_counts_are_refused_and_hide_no_keys(void **state)
 static struct object *load_expiring_key(struct object_cache *cache, struct bytes key)
 {
     static const uint8_t VALUE[] = {TYPE_STRING, 0, 'v'};
-    struct keyspace *keyspace = cache->databases[0];
+    struct keyspace *keyspace = cache_keyspace(cache, 0);
     struct object *object = cache_begin_load(cache, keyspace, order_of(cache, key), key, NULL);
     object = cache_end_load(cache, keyspace, object, true, bytes_of(VALUE, sizeof(VALUE)),
                             (struct cache_body){0});
@@ -127,7 +125,7 @@ static struct object *load_expiring_key(struct object_cache *cache, struct bytes
 static void counts_that_are_too_low_never_become_negative(void **state)
 {
     struct object_cache *cache = *state;
-    const struct keyspace *keyspace = cache->databases[0];
+    const struct keyspace *keyspace = cache_keyspace(cache, 0);
     struct buf rows = {0};
     restore_counts(cache, 1, 0); /* There are two keys. */
     cache_open_entry(cache, 1);
@@ -135,8 +133,8 @@ static void counts_that_are_too_low_never_become_negative(void **state)
     struct object *two = load_expiring_key(cache, BYTES_LITERAL("two"));
     assert_int_equal(keyspace->keys, 1);
     assert_int_equal(keyspace->expiring, 1);
-    cache_delete_key(cache, cache->databases[0], one);
-    cache_delete_key(cache, cache->databases[0], two);
+    cache_delete_key(cache, cache_keyspace(cache, 0), one);
+    cache_delete_key(cache, cache_keyspace(cache, 0), two);
     assert_int_equal(keyspace->keys, 0);
     assert_int_equal(keyspace->expiring, 0);
     cache_close_entry(cache, &rows);
@@ -151,20 +149,20 @@ static void rows_of_unknown_keyspaces_and_names_are_ignored(void **state)
     struct buf rows = {0};
     uint8_t name[2 + ROW_KEY_META_MAX] = {ROW_KIND_META}; /* one byte too long */
     rows_append(&rows, ROW_PUT, bytes_of(name, sizeof(name)), BYTES_LITERAL("v"));
-    append_key_row(cache, &rows, ROW_PUT_NEW, 999, KEY);
+    append_key_row(cache, &rows, ROW_PUT_NEW, 99999, KEY);
     cache_mirror_entry(cache, 1, buf_bytes(&rows), NULL, false);
     struct object *object;
-    for (int i = 0; i < DATABASE_COUNT; i++)
-        assert_int_equal(
-            cache_find(cache, cache->databases[i], order_of(cache, KEY), KEY, CACHE_HEAD, &object),
-            CACHE_MISSING);
+    for (int i = 0; i < DATABASE_MAX; i++)
+        assert_int_equal(cache_find(cache, cache_keyspace(cache, i), order_of(cache, KEY), KEY,
+                                    CACHE_HEAD, &object),
+                         CACHE_MISSING);
     buf_free(&rows);
 }
 
 static void a_damaged_row_is_not_loaded(void **state)
 {
     struct object_cache *cache = *state;
-    struct keyspace *keyspace = cache->databases[0];
+    struct keyspace *keyspace = cache_keyspace(cache, 0);
     static const uint8_t UNKNOWN_TYPE[] = {99, 0, 1}, NO_SET[] = {TYPE_SET, 0, 99, 99};
     const struct bytes damaged[] = {bytes_of(UNKNOWN_TYPE, sizeof(UNKNOWN_TYPE)),
                                     bytes_of(NO_SET, sizeof(NO_SET)), bytes_of(NULL, 0)};
@@ -182,7 +180,7 @@ static void a_damaged_row_is_not_loaded(void **state)
 static void a_victim_with_a_damaged_size_is_not_loaded(void **state)
 {
     struct object_cache *cache = *state;
-    struct keyspace *keyspace = cache->databases[0];
+    struct keyspace *keyspace = cache_keyspace(cache, 0);
     static const uint8_t HEAD[] = {TYPE_STRING, 0, 'v', 'v', 'v', 'v', 'v', 'v', 'v', 'v'};
     const uint64_t sizes[] = {0, sizeof(HEAD) - 1, UINT32_MAX};
     for (size_t i = 0; i < COUNT_OF(sizes); i++) {
@@ -227,7 +225,7 @@ static void entries_of_other_leaders_notify_watches(void **state)
     struct list changed, deleted, other;
     bool is_changed = false, is_deleted = false, is_other = false;
     struct buf rows = {0};
-    uint32_t ksid = cache->databases[0]->id;
+    uint32_t ksid = cache_keyspace(cache, 0)->id;
     list_init(&changed);
     list_init(&deleted);
     list_init(&other);
@@ -254,10 +252,10 @@ static void the_removal_of_an_expired_key_notifies_only_watches_from_before(void
     list_init(&after);
     cache_open_entry(cache, 1);
     struct object *object =
-        cache_set_string(cache, cache->databases[0], order_of(cache, KEY), KEY, NULL, KEY, 1);
+        cache_set_string(cache, cache_keyspace(cache, 0), order_of(cache, KEY), KEY, NULL, KEY, 1);
     watch_add(cache->signals.watches, &before, &is_before, 0, KEY, false);
     watch_add(cache->signals.watches, &after, &is_after, 0, KEY, true);
-    cache_delete_expired_key(cache, cache->databases[0], object);
+    cache_delete_expired_key(cache, cache_keyspace(cache, 0), object);
     assert_true(is_before);
     assert_false(is_after);
     watch_remove_all(&before);
@@ -277,10 +275,11 @@ static void the_sizes_include_a_database_from_its_first_use(void **state)
     struct object_cache *cache = *state;
     struct buf rows = {0};
     uint8_t counts[24] = {[16] = 200};
-    cache_restore_key_counts(cache, cache->databases[1]->id, bytes_of(counts, sizeof(counts)));
+    cache_restore_key_counts(cache, cache_keyspace(cache, 1)->id, bytes_of(counts, sizeof(counts)));
     assert_sizes(cache, 0, 200);
     cache_open_entry(cache, 1);
-    (void)cache_set_string(cache, cache->databases[2], order_of(cache, KEY), KEY, NULL, KEY, 0);
+    (void)cache_set_string(cache, cache_keyspace(cache, 2), order_of(cache, KEY), KEY, NULL, KEY,
+                           0);
     cache_close_entry(cache, &rows);
     cache_handle_own_applied_entry(cache, 1, buf_bytes(&rows));
     uint64_t memory = cache_memory(cache), data_size = cache_data_size(cache);
@@ -294,10 +293,10 @@ static void the_sizes_include_a_database_from_its_first_use(void **state)
     cache_close_entry(cache, &rows);
 
     struct object_cache *follower = cache_new(3);
-    cache_restore_key_counts(follower, follower->databases[1]->id,
+    cache_restore_key_counts(follower, cache_keyspace(follower, 1)->id,
                              bytes_of(counts, sizeof(counts)));
     cache_mirror_entry(follower, 2, buf_bytes(&rows), NULL, true);
-    assert_int_equal(follower->databases[3]->size, 200);
+    assert_int_equal(cache_keyspace(follower, 3)->size, 200);
     assert_sizes(follower, 0, 200);
     cache_free(follower);
     buf_free(&rows);
@@ -312,7 +311,8 @@ static void the_ring_shrinks_after_a_large_transaction(void **state)
     cache_open_entry(cache, 1);
     for (uint32_t i = 0; i < KEYS; i++) {
         struct bytes key = bytes_of(&i, sizeof(i));
-        (void)cache_set_string(cache, cache->databases[0], order_of(cache, key), key, NULL, KEY, 0);
+        (void)cache_set_string(cache, cache_keyspace(cache, 0), order_of(cache, key), key, NULL,
+                               KEY, 0);
     }
     cache_close_entry(cache, &rows);
     assert_true(cache->ring_mask >= KEYS);
@@ -320,7 +320,7 @@ static void the_ring_shrinks_after_a_large_transaction(void **state)
     while (cache_has_applied_changes(cache))
         cache_release_applied_changes(cache);
     assert_int_equal(cache->ring_mask, mask);
-    assert_int_equal(cache->databases[0]->keys, KEYS);
+    assert_int_equal(cache_keyspace(cache, 0)->keys, KEYS);
     cache_check_invariants(cache);
     buf_free(&rows);
 }
@@ -334,11 +334,11 @@ static void change_many_keys(struct object_cache *cache, uint32_t keys, bool del
         struct bytes key = bytes_of(&i, sizeof(i));
         struct object *object;
         uint64_t order = order_of(cache, key);
-        (void)cache_find(cache, cache->databases[0], order, key, CACHE_HEAD, &object);
+        (void)cache_find(cache, cache_keyspace(cache, 0), order, key, CACHE_HEAD, &object);
         if (deletes)
-            cache_delete_key(cache, cache->databases[0], object);
+            cache_delete_key(cache, cache_keyspace(cache, 0), object);
         else
-            (void)cache_set_string(cache, cache->databases[0], order, key, object, KEY, 0);
+            (void)cache_set_string(cache, cache_keyspace(cache, 0), order, key, object, KEY, 0);
     }
     cache_close_entry(cache, &rows);
     cache_handle_own_applied_entry(cache, cache->released + 1, buf_bytes(&rows));
@@ -357,20 +357,21 @@ static void the_changes_of_a_large_entry_leave_the_ring_in_slices(void **state)
     assert_true(cache_has_applied_changes(cache));
     assert_int_equal(cache_last_change_index(cache), 0); /* No reply waits for the applied entry. */
     assert_int_equal(
-        cache_find(cache, cache->databases[0], order_of(cache, key), key, CACHE_HEAD, &object),
+        cache_find(cache, cache_keyspace(cache, 0), order_of(cache, key), key, CACHE_HEAD, &object),
         CACHE_MISSING);
     /* A key that exists again stays when its old tombstone is released. */
     cache_open_entry(cache, 3);
-    (void)cache_set_string(cache, cache->databases[0], order_of(cache, key), key, object, KEY, 0);
+    (void)cache_set_string(cache, cache_keyspace(cache, 0), order_of(cache, key), key, object, KEY,
+                           0);
     int slices = 0;
     for (; cache_has_applied_changes(cache); slices++)
         cache_release_applied_changes(cache);
     assert_in_range(slices, 2, 5);
     cache_check_invariants(cache);
-    assert_int_equal(cache->databases[0]->table.count, 1);
+    assert_int_equal(cache_keyspace(cache, 0)->table.count, 1);
     key = bytes_of(&first, sizeof(first));
     assert_int_equal(
-        cache_find(cache, cache->databases[0], order_of(cache, key), key, CACHE_HEAD, &object),
+        cache_find(cache, cache_keyspace(cache, 0), order_of(cache, key), key, CACHE_HEAD, &object),
         CACHE_MISSING);
     assert_null(object);
 }
@@ -384,22 +385,22 @@ static void very_many_changes_are_dropped_with_all_other_objects(void **state)
     cache_open_entry(cache, 2);
     for (uint32_t i = 0; i < KEYS; i++) {
         struct bytes key = bytes_of(&i, sizeof(i));
-        (void)cache_find(cache, cache->databases[0], order_of(cache, key), key, CACHE_HEAD,
+        (void)cache_find(cache, cache_keyspace(cache, 0), order_of(cache, key), key, CACHE_HEAD,
                          &object);
-        (void)cache_set_string(cache, cache->databases[0], order_of(cache, key), key, object, KEY,
-                               0);
+        (void)cache_set_string(cache, cache_keyspace(cache, 0), order_of(cache, key), key, object,
+                               KEY, 0);
     }
     cache_drop_unapplied_changes(cache);
-    assert_int_equal(cache->databases[0]->table.count, 0);
-    assert_int_equal(cache->databases[0]->keys, 10);
+    assert_int_equal(cache_keyspace(cache, 0)->table.count, 0);
+    assert_int_equal(cache_keyspace(cache, 0)->keys, 10);
     cache_check_invariants(cache);
     const uint32_t numbers[] = {9, 10};
     const enum cache_found expected[] = {CACHE_COLD, CACHE_MISSING};
     for (size_t i = 0; i < COUNT_OF(numbers); i++) {
         struct bytes key = bytes_of(&numbers[i], sizeof(numbers[i]));
-        assert_int_equal(
-            cache_find(cache, cache->databases[0], order_of(cache, key), key, CACHE_HEAD, &object),
-            expected[i]);
+        assert_int_equal(cache_find(cache, cache_keyspace(cache, 0), order_of(cache, key), key,
+                                    CACHE_HEAD, &object),
+                         expected[i]);
     }
 }
 
@@ -419,7 +420,7 @@ static void half_of_the_object_ids_ask_for_another_term(void **state)
 static void the_pins_of_an_object_are_limited(void **state)
 {
     struct object_cache *cache = *state;
-    struct keyspace *keyspace = cache->databases[0];
+    struct keyspace *keyspace = cache_keyspace(cache, 0);
     uint64_t order = order_of(cache, KEY);
     cache_open_entry(cache, 1);
     struct object *object = cache_set_string(cache, keyspace, order, KEY, NULL, KEY, 0);
@@ -437,7 +438,7 @@ static void the_pins_of_an_object_are_limited(void **state)
 static void large_values_are_left_to_a_helper_thread(void **state)
 {
     struct object_cache *cache = *state;
-    struct keyspace *keyspace = cache->databases[0];
+    struct keyspace *keyspace = cache_keyspace(cache, 0);
     uint64_t order = order_of(cache, KEY);
     uint8_t *bytes = mem_zero(CACHE_GARBAGE_SIZE);
     cache_open_entry(cache, 1);
@@ -466,7 +467,7 @@ static void large_values_are_left_to_a_helper_thread(void **state)
 static void a_replaced_filter_is_left_to_a_helper_thread(void **state)
 {
     struct object_cache *cache = *state;
-    struct key_filter *filter = &cache->databases[0]->filter;
+    struct key_filter *filter = &cache_keyspace(cache, 0)->filter;
     enum { KEYS = 100000 };
     static const uint8_t ROW_KEY[] = {ROW_KIND_KEY};
     struct row row = {.op = ROW_PUT_NEW, .key = bytes_of(ROW_KEY, sizeof(ROW_KEY))};
@@ -480,8 +481,9 @@ static void a_replaced_filter_is_left_to_a_helper_thread(void **state)
     /* The filter is now far too large, so it must be built again. */
     assert_true(key_filter_needs_scan(filter));
     uint64_t large = key_filter_memory(filter);
-    key_filter_begin_scan_slice(filter, cache->databases[0]->id, 0, &from);
-    cache_end_filter_scan_slice(cache, cache->databases[0], bytes_of(NULL, 0), bytes_of(NULL, 0));
+    key_filter_begin_scan_slice(filter, cache_keyspace(cache, 0)->id, 0, &from);
+    cache_end_filter_scan_slice(cache, cache_keyspace(cache, 0), bytes_of(NULL, 0),
+                                bytes_of(NULL, 0));
     assert_true(key_filter_memory(filter) < large / 10);
     assert_non_null(cache->garbage.keyspaces);
     assert_int_equal(key_filter_memory(&cache->garbage.keyspaces->filter), large);

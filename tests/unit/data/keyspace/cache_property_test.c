@@ -143,7 +143,7 @@ static uint64_t order_of(int key)
 static void check_value(struct object_cache *cache, int d, int k, const struct model *model,
                         const struct row_map *rows)
 {
-    struct keyspace *keyspace = cache->databases[d];
+    struct keyspace *keyspace = cache_keyspace(cache, d);
     const struct expected *value = &model->databases[d].keys[k];
     if (value->is_present && value->index <= cache->released)
         assert_true(key_filter_may_have(&keyspace->filter, order_of(k)));
@@ -163,10 +163,10 @@ static void check_counts(const struct object_cache *cache, const struct model *m
 {
     cache_check_invariants(cache);
     for (int d = 0; d < DATABASES; d++) {
-        assert_int_equal(cache->databases[d]->id, model->databases[d].ksid);
-        assert_false(row_ksid_is_naming(cache->databases[d]->id));
-        assert_int_equal(cache->databases[d]->keys, count(&model->databases[d], false));
-        assert_int_equal(cache->databases[d]->expiring, count(&model->databases[d], true));
+        assert_int_equal(cache_keyspace(cache, d)->id, model->databases[d].ksid);
+        assert_false(row_ksid_is_naming(cache_keyspace(cache, d)->id));
+        assert_int_equal(cache_keyspace(cache, d)->keys, count(&model->databases[d], false));
+        assert_int_equal(cache_keyspace(cache, d)->expiring, count(&model->databases[d], true));
     }
 }
 
@@ -174,7 +174,8 @@ static bool is_loading(const struct world *world, int d, int k)
 {
     for (size_t i = 0; i < world->load_count; i++) {
         const struct cache_box_load *load = &world->loads[i];
-        if (load->keyspace == world->leader->databases[d] && bytes_equal(load->key, name_of(k)))
+        if (load->keyspace == cache_keyspace(world->leader, d) &&
+            bytes_equal(load->key, name_of(k)))
             return true;
     }
     return false;
@@ -187,8 +188,9 @@ static void check_gate(const struct world *world, int d, int k)
     uint64_t expected = world->executed.map_index;
     if (key_index > expected)
         expected = key_index;
-    const struct object *object = table_find(&cache->databases[d]->table, order_of(k), name_of(k));
-    assert_int_equal(cache_object_change_index(cache, cache->databases[d], object),
+    const struct object *object =
+        table_find(&cache_keyspace(cache, d)->table, order_of(k), name_of(k));
+    assert_int_equal(cache_object_change_index(cache, cache_keyspace(cache, d), object),
                      expected > cache->released ? expected : 0);
     uint64_t newest = world->executed.newest;
     assert_int_equal(cache_last_change_index(cache), newest > cache->released ? newest : 0);
@@ -278,7 +280,7 @@ static void open_entry(struct world *world)
  * the command then does not run. */
 static bool find(struct world *world, int d, int k, enum cache_need need, struct object **object)
 {
-    struct keyspace *keyspace = world->leader->databases[d];
+    struct keyspace *keyspace = cache_keyspace(world->leader, d);
     if (is_loading(world, d, k))
         return false;
     if (world->load_count < LOADS_MAX && prng_chance(&world->prng, 400000) &&
@@ -338,7 +340,7 @@ static void do_set(struct world *world, int d, int k)
     value->expire_ms = draw_expiry(&world->prng);
     value->is_present = true;
     open_entry(world);
-    (void)cache_set_string(world->leader, world->leader->databases[d], order_of(k), name_of(k),
+    (void)cache_set_string(world->leader, cache_keyspace(world->leader, d), order_of(k), name_of(k),
                            object, buf_bytes(&value->bytes), value->expire_ms);
     touched(world, d, k);
 }
@@ -353,7 +355,7 @@ static void do_set_int(struct world *world, int d, int k)
     buf_clear(&value->bytes);
     buf_printf(&value->bytes, "%lld", (long long)number);
     open_entry(world);
-    (void)cache_set_int(world->leader, world->leader->databases[d], object, number);
+    (void)cache_set_int(world->leader, cache_keyspace(world->leader, d), object, number);
     touched(world, d, k);
 }
 
@@ -376,7 +378,7 @@ static void do_write(struct world *world, int d, int k)
     }
     memcpy(value->bytes.data + offset, bytes.data, bytes.size);
     open_entry(world);
-    (void)cache_write_string(world->leader, world->leader->databases[d], object, offset,
+    (void)cache_write_string(world->leader, cache_keyspace(world->leader, d), object, offset,
                              buf_bytes(&bytes));
     buf_free(&bytes);
     touched(world, d, k);
@@ -390,7 +392,8 @@ static void do_expire(struct world *world, int d, int k)
         return;
     value->expire_ms = draw_expiry(&world->prng);
     open_entry(world);
-    (void)cache_set_expire(world->leader, world->leader->databases[d], object, value->expire_ms);
+    (void)cache_set_expire(world->leader, cache_keyspace(world->leader, d), object,
+                           value->expire_ms);
     touched(world, d, k);
 }
 
@@ -401,7 +404,7 @@ static void do_delete(struct world *world, int d, int k)
     if (!find(world, d, k, CACHE_HEAD, &object) || !value->is_present)
         return;
     open_entry(world);
-    cache_delete_key(world->leader, world->leader->databases[d], object);
+    cache_delete_key(world->leader, cache_keyspace(world->leader, d), object);
     buf_free(&value->bytes);
     *value = (struct expected){0};
     touched(world, d, k);
@@ -415,7 +418,7 @@ static void do_rename(struct world *world, int d, int from)
     if (to == from || !find(world, d, to, CACHE_HEAD, &target) ||
         !find(world, d, from, CACHE_HEAD, &object) || !values[from].is_present)
         return;
-    struct keyspace *keyspace = world->leader->databases[d];
+    struct keyspace *keyspace = cache_keyspace(world->leader, d);
     open_entry(world);
     if (values[to].is_present)
         cache_delete_key(world->leader, keyspace, target);
@@ -450,7 +453,7 @@ static void do_flush(struct world *world, int d)
     const struct keyspace *old = cache_flush_database(world->leader, d);
     abandon_loads(world, old);
     model_clear(&world->executed.databases[d]);
-    world->executed.databases[d].ksid = world->leader->databases[d]->id;
+    world->executed.databases[d].ksid = cache_keyspace(world->leader, d)->id;
     world->executed.map_index = world->executed.newest = world->next_index;
     memset(world->is_touched[d], 0, sizeof(world->is_touched[d]));
     world->is_flushed[d] = true;
@@ -565,7 +568,8 @@ static struct cache_mirror *draw_mirror(struct world *world)
 static bool begin_follower_load(struct world *world, struct cache_box_load *load)
 {
     int k = (int)prng_below(&world->prng, KEYS);
-    struct keyspace *keyspace = world->follower->databases[prng_below(&world->prng, DATABASES)];
+    struct keyspace *keyspace =
+        cache_keyspace(world->follower, prng_below(&world->prng, DATABASES));
     struct object *object;
     if (cache_find(world->follower, keyspace, order_of(k), name_of(k), CACHE_VALUE, &object) !=
         CACHE_COLD)
@@ -578,7 +582,7 @@ static bool begin_follower_load(struct world *world, struct cache_box_load *load
 /* Ends a load that began before an entry was applied, as exec/ does. */
 static void end_follower_load(struct world *world, struct cache_box_load *load)
 {
-    if (world->follower->databases[load->keyspace->database] != load->keyspace)
+    if (cache_keyspace(world->follower, load->keyspace->database) != load->keyspace)
         buf_free(&load->value);
     else if (load->object->is_stale)
         cache_box_load_cancel(load, world->follower);
@@ -820,7 +824,7 @@ static void replay(struct world *world)
 static void move_objects(struct world *world, struct object_cache *cache)
 {
     uint64_t cursor = 0;
-    struct keyspace *keyspace = cache->databases[prng_below(&world->prng, DATABASES)];
+    struct keyspace *keyspace = cache_keyspace(cache, prng_below(&world->prng, DATABASES));
     while (cache_defragment(cache, keyspace, &cursor, prng_between(&world->prng, 1, KEYS)))
         continue;
     cache_check_invariants(cache);
@@ -872,7 +876,7 @@ static void run(uint64_t seed)
     world->mirror.prng = prng_init(seed);
     cache_set_term(world->leader, 1);
     for (int d = 0; d < DATABASES; d++)
-        world->executed.databases[d].ksid = world->leader->databases[d]->id;
+        world->executed.databases[d].ksid = cache_keyspace(world->leader, d)->id;
     model_copy(&world->logged, &world->executed);
     model_copy(&world->applied, &world->executed);
     for (int i = 0; i < STEPS; i++)

@@ -144,8 +144,8 @@ static void what_is_written_is_what_is_read(void **state)
         struct bytes key = BYTES_LITERAL("the key");
         uint64_t order = cache_order_of_key(cache, key);
         cache_open_entry(cache, 1);
-        (void)cache_set_string(cache, cache->databases[0], order, key, NULL, bytes_of(bytes, size),
-                               expire_ms);
+        (void)cache_set_string(cache, cache_keyspace(cache, 0), order, key, NULL,
+                               bytes_of(bytes, size), expire_ms);
         struct buf rows = {0};
         cache_close_entry(cache, &rows);
         struct bytes rest = buf_bytes(&rows);
@@ -177,8 +177,8 @@ static void write_chunked_head(struct buf *head)
     cache_set_term(cache, 3);
     struct bytes key = BYTES_LITERAL("the key");
     cache_open_entry(cache, 1);
-    (void)cache_set_string(cache, cache->databases[0], cache_order_of_key(cache, key), key, NULL,
-                           bytes_of(bytes, size), 0);
+    (void)cache_set_string(cache, cache_keyspace(cache, 0), cache_order_of_key(cache, key), key,
+                           NULL, bytes_of(bytes, size), 0);
     struct buf rows = {0};
     cache_close_entry(cache, &rows);
     struct bytes rest = buf_bytes(&rows);
@@ -199,7 +199,7 @@ static void an_entry_that_deletes_very_many_strings_leaves_them_to_sweeps(void *
     (void)state;
     enum { KEYS = 6000, DELETES_MAX = 1 << 20, KEY_SIZE_MAX = 100 };
     struct object_cache *cache = cache_new(1);
-    struct keyspace *keyspace = cache->databases[0];
+    struct keyspace *keyspace = cache_keyspace(cache, 0);
     struct buf head = {0}, rows = {0};
     uint8_t counts[16] = {KEYS & 0xff, KEYS >> 8};
     write_chunked_head(&head);

@@ -54,8 +54,8 @@ static struct object *set(struct object_cache *cache, struct bytes key, struct b
 {
     struct object *object;
     uint64_t order = cache_order_of_key(cache, key);
-    (void)cache_find(cache, cache->databases[0], order, key, CACHE_VALUE, &object);
-    return cache_set_string(cache, cache->databases[0], order, key, object, value, expire_ms);
+    (void)cache_find(cache, cache_keyspace(cache, 0), order, key, CACHE_VALUE, &object);
+    return cache_set_string(cache, cache_keyspace(cache, 0), order, key, object, value, expire_ms);
 }
 
 static void expect(const struct object_cache *cache, const struct object *object, struct bytes key,
@@ -74,14 +74,14 @@ static void change_layouts(struct fixture *f, struct bytes key, size_t from_size
     struct bytes from = bytes_of(f->text + 1, from_size), to = bytes_of(f->text + 2, to_size);
     struct object *object = set(cache, key, from, 0);
     expect(cache, object, key, from, 0);
-    expect(cache, cache_set_expire(cache, cache->databases[0], object, 77), key, from, 77);
+    expect(cache, cache_set_expire(cache, cache_keyspace(cache, 0), object, 77), key, from, 77);
     object = set(cache, key, to, 88);
     expect(cache, object, key, to, 88);
-    object = cache_write_string(cache, cache->databases[0], object, to_size,
+    object = cache_write_string(cache, cache_keyspace(cache, 0), object, to_size,
                                 bytes_of(to.data + to_size, 1));
     to.size++;
     expect(cache, object, key, to, 88);
-    expect(cache, cache_set_expire(cache, cache->databases[0], object, 0), key, to, 0);
+    expect(cache, cache_set_expire(cache, cache_keyspace(cache, 0), object, 0), key, to, 0);
 }
 
 static void key_value_and_expiry_survive_each_change_of_the_layout(void **state)
@@ -123,7 +123,7 @@ static struct bytes numbered_key(const uint32_t *number)
 
 static struct object *find(struct object_cache *cache, struct bytes key)
 {
-    return table_find(&cache->databases[0]->table, cache_order_of_key(cache, key), key);
+    return table_find(&cache_keyspace(cache, 0)->table, cache_order_of_key(cache, key), key);
 }
 
 /* Each key has a value of another beginning, and all have the same size. */
@@ -145,7 +145,7 @@ static void defragmentation_frees_the_blocks_between_small_objects(void **state)
     enum { KEYS = 20000, KEPT_SHARE = 10, BLOCK = 4096 };
     struct fixture *f = *state;
     struct object_cache *cache = f->cache;
-    struct keyspace *keyspace = cache->databases[0];
+    struct keyspace *keyspace = cache_keyspace(cache, 0);
     add_applied_keys(f, KEYS);
     assert_true(cache_unused_pool_memory(cache) < keyspace->memory / 50 + BLOCK);
     for (uint32_t i = 0; i < KEYS; i++) {
@@ -180,7 +180,7 @@ static void the_last_use_survives_the_ring_also_when_positions_exceed_32_bits(vo
         if (index == 1)
             cache_set_access(cache, object, 12345);
         cache_close_entry(cache, &rows);
-        assert_int_equal(cache_object_change_index(cache, cache->databases[0], object), index);
+        assert_int_equal(cache_object_change_index(cache, cache_keyspace(cache, 0), object), index);
     }
     for (uint64_t index = 1; index <= 4; index++) {
         assert_true(object->is_unapplied);

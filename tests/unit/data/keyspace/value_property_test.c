@@ -115,7 +115,7 @@ static uint64_t order_of(const struct object *object)
 static struct expected look_at(struct object_cache *cache, int key, const struct row_map *rows)
 {
     struct object *object =
-        cache_box_find(cache, cache->databases[0], random_key(key), CACHE_VALUE, rows);
+        cache_box_find(cache, cache_keyspace(cache, 0), random_key(key), CACHE_VALUE, rows);
     if (object == NULL)
         return (struct expected){.is_present = false};
     return (struct expected){.is_present = true,
@@ -179,7 +179,7 @@ static void open_entry(struct world *world)
 
 static bool dies_by_itself(const struct world *world, int key)
 {
-    struct object *object = cache_box_find(world->leader, world->leader->databases[0],
+    struct object *object = cache_box_find(world->leader, cache_keyspace(world->leader, 0),
                                            random_key(key), CACHE_HEAD, &world->rows);
     int64_t due_ms = object == NULL ? 0 : cache_earliest_expiry_ms(object);
     return due_ms != 0 && due_ms <= world->now_ms;
@@ -190,8 +190,9 @@ static void load_keys(struct world *world, const struct command *command)
     const struct random_command *drawn = &world->command;
     bool needs_values = call_needs_values(command, drawn->argv, drawn->argc);
     for (int i = 0; i < drawn->key_count; i++)
-        (void)cache_box_find(world->leader, world->leader->databases[0], random_key(drawn->keys[i]),
-                             needs_values ? CACHE_VALUE : CACHE_HEAD, &world->rows);
+        (void)cache_box_find(world->leader, cache_keyspace(world->leader, 0),
+                             random_key(drawn->keys[i]), needs_values ? CACHE_VALUE : CACHE_HEAD,
+                             &world->rows);
 }
 
 /* An error changes nothing, except that expired elements may be removed. */
@@ -247,7 +248,7 @@ static void run_command(struct world *world)
 static void expire(struct world *world)
 {
     int key = (int)prng_below(&world->prng, RANDOM_KEYS);
-    struct keyspace *keyspace = world->leader->databases[0];
+    struct keyspace *keyspace = cache_keyspace(world->leader, 0);
     if (!dies_by_itself(world, key))
         return;
     struct object *object =
@@ -284,7 +285,7 @@ static void close_entry(struct world *world)
 static void follow_entry(struct world *world, struct object_cache *cache, uint64_t index,
                          struct bytes rows)
 {
-    struct keyspace *keyspace = cache->databases[0];
+    struct keyspace *keyspace = cache_keyspace(cache, 0);
     struct bytes key = random_key((int)prng_below(&world->prng, RANDOM_KEYS));
     uint64_t order = cache_order_of_key(cache, key);
     struct object *object = table_find(&keyspace->table, order, key);
@@ -294,9 +295,9 @@ static void follow_entry(struct world *world, struct object_cache *cache, uint64
     world->mirror.room = prng_chance(&world->prng, 900000) ? 1 << 30 : 0;
     cache_mirror_entry(cache, index, rows,
                        prng_chance(&world->prng, 950000) ? &world->mirror : NULL, true);
-    object = table_find(&cache->databases[0]->table, order, key);
+    object = table_find(&cache_keyspace(cache, 0)->table, order, key);
     if (object != NULL && object->is_pruned)
-        assert_true(cache_drop_key(cache, cache->databases[0], order, key));
+        assert_true(cache_drop_key(cache, cache_keyspace(cache, 0), order, key));
 }
 
 static void apply_entry(struct world *world, bool was_executed)

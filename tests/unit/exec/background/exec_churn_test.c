@@ -15,8 +15,9 @@ enum {
     ROUNDS = 20,
     COMMANDS = 600,
     DATABASES = 3,
+    DATABASES = 16, /* of the box */
     /* M rows: identity, applied index, databases and members. N rows: one for each database. */
-    ROWS_OF_AN_EMPTY_SHARD = 4 + DATABASE_COUNT,
+    ROWS_OF_AN_EMPTY_SHARD = 4 + DATABASES,
 };
 
 struct churn {
@@ -128,8 +129,8 @@ static void delete_keys(struct churn *churn)
     for (int database = 0; database < DATABASES; database++)
         run_words(churn, argv, COUNT_OF(argv), database);
     flush_and_sweep(churn->f);
-    for (int database = 0; database < DATABASE_COUNT; database++)
-        assert_int_equal(cache_of(churn)->databases[database]->memory, 0);
+    for (int database = 0; database < DATABASES; database++)
+        assert_int_equal(cache_keyspace(cache_of(churn), database)->memory, 0);
     assert_int_equal(rows_of(churn), ROWS_OF_AN_EMPTY_SHARD);
 }
 
@@ -166,6 +167,8 @@ static void an_empty_server_has_no_past(void **state)
     (void)state;
     int rounds = is_soak() ? 100 * ROUNDS : ROUNDS;
     struct churn churn = {.f = fixture_new(1), .prng = prng_init(soak_first_seed())};
+    for (int database = 0; database < DATABASES; database++)
+        (void)cache_use_database(cache_of(&churn), database);
     churn.filter_memory = cache_filter_statistics(cache_of(&churn)).memory;
     for (int round = 0; round < rounds; round++) {
         run_round(&churn);

@@ -417,7 +417,7 @@ static void a_repeated_request_uses_its_token(void **state)
     }
     const struct object_cache *cache = f->box.exec->shards[0].cache;
     const struct object *object =
-        table_find(&cache->databases[KEYSPACE_TOKENS]->table,
+        table_find(&cache_keyspace(cache, KEYSPACE_TOKENS)->table,
                    cache_key_order(cache, cache->first_slot, token), token);
     assert_non_null(object);
     assert_int_equal(use_idle(&cache->policy, cache->clock, cache_access(cache, object)), 0);
@@ -452,8 +452,8 @@ static void a_shard_without_victims_gets_room_from_the_others(void **state)
     limit_memory(f, CACHE_ORDER_RECENCY, true);
     set_all(f, "{a}", 0, 20, "");
     set_all(f, "{b}", 0, 80, " EX 1000");
-    assert_int_not_equal(f->box.exec->shards[0].cache->databases[0]->keys, 0);
-    assert_int_not_equal(f->box.exec->shards[1].cache->databases[0]->keys, 0);
+    assert_int_not_equal(cache_keyspace(f->box.exec->shards[0].cache, 0)->keys, 0);
+    assert_int_not_equal(cache_keyspace(f->box.exec->shards[1].cache, 0)->keys, 0);
     box_set_big(&f->box, &f->a, "{a}big", 30000);
     set_all(f, "{a}", 20, 30, "");
     assert_int_equal(count(f, "{a}", 30), 30);

@@ -82,7 +82,7 @@ static void an_expiry_row_with_the_time_0_deletes_no_key(void **state)
     struct object_cache *cache = f->box.exec->shards[0].cache;
     struct buf row_key = {0};
     call(f, &f->a, "SET k v");
-    row_key_append_expiry(&row_key, 0, cache->databases[0]->id, slot_of_key(NULL, name), name);
+    row_key_append_expiry(&row_key, 0, cache_keyspace(cache, 0)->id, slot_of_key(NULL, name), name);
     box_begin(&f->box);
     box_send(&f->box, &f->a, "SET other v");
     rows_append(&cache->open_rows, ROW_PUT, buf_bytes(&row_key), bytes_of(NULL, 0));

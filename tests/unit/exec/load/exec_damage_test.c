@@ -36,7 +36,7 @@ static void damage_key_row(struct fixture *f, const char *name, struct bytes val
     const struct object_cache *cache = f->box.exec->shards[0].cache;
     struct bytes key = bytes_of_string(name);
     uint64_t order = cache_order_of_key(cache, key);
-    row_key_append_key(&row, cache->databases[0]->id, slot_of_key(NULL, key),
+    row_key_append_key(&row, cache_keyspace(cache, 0)->id, slot_of_key(NULL, key),
                        order & ROW_KEY_HASH_MAX, key);
     put_on_disk(f, &row, value);
     buf_free(&row);
@@ -49,7 +49,7 @@ static void damage_element(struct fixture *f, const char *name, struct bytes ele
     const struct object_cache *cache = f->box.exec->shards[0].cache;
     struct bytes key = bytes_of_string(name);
     const struct object *object =
-        table_find(&cache->databases[0]->table, cache_order_of_key(cache, key), key);
+        table_find(&cache_keyspace(cache, 0)->table, cache_order_of_key(cache, key), key);
     assert_non_null(object);
     uint64_t id = object->type == TYPE_STRING
                       ? ((const struct string_raw *)object_tail_pointer(object))->object_id

@@ -529,7 +529,7 @@ static void add_cold_set(struct fixture *f, const char *key, int count)
     struct object_cache *cache = f->box.exec->shards[0].cache;
     struct bytes name = bytes_of_string(key);
     uint64_t order = cache_key_order(cache, slot_of_key(cache->slot_rules, name), name);
-    assert_true(cache_drop_key(cache, cache->databases[0], order, name));
+    assert_true(cache_drop_key(cache, cache_keyspace(cache, 0), order, name));
 }
 
 static void loads_of_many_buffered_rows_start_in_several_turns(void **state)

@@ -220,7 +220,7 @@ static uint64_t compare_with_model(uint64_t seed)
     box_restart(&f->box);
     assert_same_data(f, model);
     call(f, &f->a, "DEL h0 h1 l0 l1 e0 e1 z0 z1 x0 x1 s0 s1");
-    assert_int_equal(es_of(f)->cache->databases[0]->size, 0);
+    assert_int_equal(es_of(f)->cache_keyspace(cache, 0)->size, 0);
     call(f, &f->a, "FLUSHALL");
     assert_int_equal(count_element_rows_after_sweeps(f), 0);
     buf_free(&request);
@@ -314,7 +314,7 @@ static void damage_field(struct fixture *f, const char *field)
     struct object_cache *cache = es_of(f)->cache;
     struct bytes key = BYTES_LITERAL("h");
     const struct object *object =
-        table_find(&cache->databases[0]->table, cache_order_of_key(cache, key), key);
+        table_find(&cache_keyspace(cache, 0)->table, cache_order_of_key(cache, key), key);
     struct buf row = {0};
     row_key_append_element(&row, ((const struct value *)object_tail_pointer(object))->object_id,
                            bytes_of("\0\0", 2));

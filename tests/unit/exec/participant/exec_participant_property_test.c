@@ -244,7 +244,7 @@ static void save_memory(struct world *w)
     (void)cache_drop_pages(cache, UINT32_MAX);
     if (prng_below(&w->prng, 2) == 0)
         (void)cache_page_out_all(cache);
-    while (cache_defragment(cache, cache->databases[0], &cursor, 16))
+    while (cache_defragment(cache, cache_keyspace(cache, 0), &cursor, 16))
         continue;
 }
 
@@ -318,8 +318,8 @@ static void assert_size_is_exact(struct world *w)
     }
     for (f->a.database = 1; f->a.database >= 0; f->a.database--)
         call(f, &f->a, text_of(&line));
-    assert_true(cache_of(w->p, w->shard)->databases[0]->size == 0);
-    assert_true(cache_of(w->p, w->shard)->databases[1]->size == 0);
+    assert_true(cache_keyspace(cache_of(w->p, w->shard), 0)->size == 0);
+    assert_true(cache_keyspace(cache_of(w->p, w->shard), 1)->size == 0);
     buf_free(&line);
 }
 

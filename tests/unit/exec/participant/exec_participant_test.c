@@ -348,7 +348,7 @@ static void overlap_until_deleted(struct participant_box *p, uint16_t flags, con
 {
     struct attempt *last = begin_attempt(p, 0);
     send_step(p, last, OTHER, flags | TXN_MAY_WAIT, line);
-    for (int i = 1; cache_of(p, OTHER)->databases[0]->keys > 0; i++) {
+    for (int i = 1; cache_keyspace(cache_of(p, OTHER), 0)->keys > 0; i++) {
         assert_true(i < SILENT_TURNS);
         assert_int_equal(await_answer(p, last, OTHER), TXN_OK);
         struct attempt *next = begin_attempt(p, i % 2);
@@ -394,7 +394,7 @@ static void a_locked_key_is_not_evicted(void **state)
     p->f->box.limits.policy = (struct cache_policy){.is_evicting = true, .samples = 5};
     exec_set_limits(p->f->box.exec, p->f->box.limits);
     box_turns(&p->f->box, SILENT_TURNS);
-    assert_int_equal(cache_of(p, OTHER)->databases[0]->keys, 1);
+    assert_int_equal(cache_keyspace(cache_of(p, OTHER), 0)->keys, 1);
     assert_string_equal(step(p, attempt, OTHER, "GET {a}k"), OLD);
 }
 
@@ -418,7 +418,7 @@ static void a_locked_cold_key_keeps_its_value_when_it_is_chosen_for_eviction(voi
     assert_string_equal(step(p, attempt, OTHER, "GET {a}k"),
                         "$28\r\nlong-enough-for-a-value-file\r\n");
     abort_attempt(p, attempt);
-    for (int turns = 0; cache_of(p, OTHER)->databases[0]->keys > 0; turns++) {
+    for (int turns = 0; cache_keyspace(cache_of(p, OTHER), 0)->keys > 0; turns++) {
         assert_true(turns < ANSWER_TURNS_MAX);
         box_turn(&p->f->box);
     }

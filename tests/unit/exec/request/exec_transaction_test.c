@@ -128,7 +128,7 @@ static void a_token_is_stored_although_it_has_left_memory(void **state)
         box_exec(&f->box, &f->a, "INCR n\nSELECT 1\nGET cold\nSELECT 0");
         box_end(&f->box);
         struct object_cache *cache = f->box.exec->shards[0].cache;
-        struct keyspace *tokens = cache->databases[KEYSPACE_TOKENS];
+        struct keyspace *tokens = cache_keyspace(cache, KEYSPACE_TOKENS);
         if (i == 0) {
             assert_false(f->a.is_done);
             cache_drop_key(cache, tokens, cache_key_order(cache, cache->first_slot, token), token);

@@ -243,7 +243,7 @@ static void print_key(struct exec_box *box, int database, struct bytes key, stru
     struct object_cache *cache = exec_shard_of_slot(box->exec, slot)->cache;
     struct object *object;
     enum cache_found found =
-        cache_find(cache, cache->databases[database], cache_key_order(cache, slot, key), key,
+        cache_find(cache, cache_keyspace(cache, database), cache_key_order(cache, slot, key), key,
                    CACHE_VALUE, &object);
     assert_int_not_equal(found, CACHE_COLD);
     buf_printf(out, "(%d) %.*s: ", database, (int)key.size, key.data);
@@ -594,7 +594,7 @@ static void an_entry_that_is_too_large_for_its_c_row_is_a_gap(void **state)
 static void the_example_of_the_format_is_decoded_but_no_part_of_it(void **state)
 {
     (void)state;
-    uint8_t example[] = {1, 2, 2, 0, 0, 0, 3, 'D', 'E', 'L', 1, 'k'};
+    uint8_t example[] = {1, 2, 0, 2, 0, 0, 0, 3, 'D', 'E', 'L', 1, 'k'};
     struct change change;
     for (size_t size = 1; size <= sizeof(example); size++) {
         struct bytes rest = bytes_of(example, size);

@@ -274,7 +274,7 @@ static void expect_no_pinned_object(struct fixture *f)
     const struct object_cache *cache = f->es->cache;
     struct bytes key = BYTES_LITERAL("{1}cold");
     const struct object *object =
-        table_find(&cache->databases[0]->table, cache_order_of_key(cache, key), key);
+        table_find(&cache_keyspace(cache, 0)->table, cache_order_of_key(cache, key), key);
     assert_int_equal(object->pins, 0);
     assert_false(loader_has_loads(f->es));
 }

@@ -382,7 +382,7 @@ static struct buf meta_rows(struct fixture *f)
 
 static const struct keyspace *keyspace_of(struct fixture *f, int database)
 {
-    return f->box.exec->shards[0].cache->databases[database];
+    return cache_keyspace(f->box.exec->shards[0].cache, database);
 }
 
 static void rows_from_others_replace_what_memory_knew(void **state)
@@ -441,7 +441,7 @@ static void a_filter_that_was_being_filled_begins_again_after_an_install(void **
         (void)worker_run_oldest_job(
             f->box.readers); /* One of these reads is a slice for the filter. */
     box_turns(&f->box, 1);
-    struct keyspace *keyspace = f->box.exec->shards[0].cache->databases[0];
+    struct keyspace *keyspace = cache_keyspace(f->box.exec->shards[0].cache, 0);
     assert_null(keyspace->filter.complete); /* The filter is not complete yet. */
     lose(f, 0);
     f->box.holds_readers = false;
@@ -449,7 +449,7 @@ static void a_filter_that_was_being_filled_begins_again_after_an_install(void **
                                buf_bytes(&rows));
     win(f);
     box_turns(&f->box, 200);
-    keyspace = f->box.exec->shards[0].cache->databases[0];
+    keyspace = cache_keyspace(f->box.exec->shards[0].cache, 0);
     assert_non_null(keyspace->filter.complete);
     for (int i = 0; i < KEYS; i++) {
         (void)snprintf(line, sizeof(line), "EXISTS key:%d", i);

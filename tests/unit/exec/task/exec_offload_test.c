@@ -153,10 +153,10 @@ static void an_offloaded_key_leaves_memory_when_its_task_is_aborted(void **state
     f->box.wants_flush = true;
     box_turns(&f->box, 10);
     start_offload(f);
-    assert_int_equal(cache->databases[0]->table.count, 1);
+    assert_int_equal(cache_keyspace(cache, 0)->table.count, 1);
     lose_leadership(f);
     assert_int_equal(offload_count(&f->box.exec->shards[0]), 1);
-    assert_int_equal(cache->databases[0]->table.count, 0);
+    assert_int_equal(cache_keyspace(cache, 0)->table.count, 0);
     cache_check_invariants(cache);
     f->box.holds_readers = false;
     char length[32];

@@ -135,9 +135,9 @@ static void keys_get_their_shard_a_new_object_id_and_counts(void **state)
     for (int shard = 0; shard < SHARDS; shard++) {
         struct object_cache *cache = open_cache(&site.rows[shard]);
         size_t keys = count_rows(&site.rows[shard], 'K');
-        assert_int_equal(cache->databases[5]->keys, keys);
-        assert_int_equal(cache->databases[5]->expiring, keys);
-        assert_int_equal(cache->databases[5]->size, keys * (48 + 4 + 8 + 5000));
+        assert_int_equal(cache_keyspace(cache, 5)->keys, keys);
+        assert_int_equal(cache_keyspace(cache, 5)->expiring, keys);
+        assert_int_equal(cache_keyspace(cache, 5)->size, keys * (48 + 4 + 8 + 5000));
         cache_free(cache);
     }
     end(&site);
@@ -161,7 +161,7 @@ static void tokens_reach_each_shard_with_their_slots_and_the_catalog_the_first(v
     finish_and_read(&site);
     for (int shard = 0; shard < SHARDS; shard++) {
         struct object_cache *cache = open_cache(&site.rows[shard]);
-        assert_int_equal(cache->databases[KEYSPACE_TOKENS]->keys, shard < 2 ? 2 : 1);
+        assert_int_equal(cache_keyspace(cache, KEYSPACE_TOKENS)->keys, shard < 2 ? 2 : 1);
         /* Shard 1 has received "t" twice, and keeps the rows of only one. */
         assert_int_equal(count_rows(&site.rows[shard], 'E'), 1);
         assert_int_equal(count_rows(&site.rows[shard], 'T'), shard < 2 ? 2 : 1);

@@ -94,12 +94,10 @@ static void put_counts(struct fixture *f, int shard, uint32_t ksid, uint8_t keys
     put(f, shard, bytes_of(value, sizeof(value)));
 }
 
-/* Gives the database 0 the keyspace 17, as FLUSHDB does. */
+/* Gives the database 0 the keyspace 17, which the database 16 had at first. */
 static void flush_first_database(struct fixture *f, int shard)
 {
-    uint8_t value[68] = {18};
-    for (int i = 0; i < DATABASE_COUNT; i++)
-        value[4 + 4 * i] = (uint8_t)(i == 0 ? 17 : i + 1);
+    const uint8_t value[] = {18, 0, 0, 0, /* 0: */ 0, 0, 17, 0, 0, 0, /* 16: */ 16, 0, 1, 1, 1, 1};
     row_key_append_meta(&f->key, BYTES_LITERAL("databases"));
     put(f, shard, bytes_of(value, sizeof(value)));
 }
