@@ -150,8 +150,13 @@ class Model:
         return message.visible > self.machine.now
 
     def available(self):
-        blocked = {m.group for m in self.messages if self.fifo and self.is_hidden(m)}
-        return [m for m in self.messages if not self.is_hidden(m) and m.group not in blocked]
+        found, blocked = [], set()
+        for message in self.messages:
+            if not self.is_hidden(message) and message.group not in blocked:
+                found.append(message)
+            elif self.fifo:
+                blocked.add(message.group)
+        return found
 
     def send(self, rng):
         now, body = self.machine.now, str(rng.randrange(60))

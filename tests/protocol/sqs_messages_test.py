@@ -314,12 +314,15 @@ def test_a_fifo_receive_drains_one_group_and_skips_groups_in_flight(r3):
          [("a1", numbers[0]), ("a2", numbers[2])])
     same(bodies(queue.receive()), ["b1", "b2", "c1"])
     queue.hide(first[0], 0)
-    same(queue.receive(), [])
+    same([bodies(queue.receive(VisibilityTimeout=0)) for _ in range(2)], [["a1"], ["a1"]])
     queue.refuses(f"InvalidParameterValue Value {first[0]['ReceiptHandle']} for parameter "
                   "ReceiptHandle is invalid. Reason: The receipt handle has expired.",
                   "DeleteMessage", ReceiptHandle=first[0]["ReceiptHandle"])
     same((queue.delete(first[1]), queue.delete(first[1])), ({}, {}))
-    same(bodies(queue.receive()), ["a1", "a3"])
+    again = queue.receive()
+    same(bodies(again), ["a1", "a3"])
+    queue.hide(again[1], 0)
+    same(queue.receive(), [])
 
 
 def test_each_kind_of_queue_refuses_the_members_of_the_other(r3):

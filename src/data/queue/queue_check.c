@@ -5,7 +5,8 @@ struct totals {
     uint64_t states, contents;
 };
 
-/* Checks that the group of the message exists, and is not ready while a FIFO message is hidden. */
+/* Checks that the group of the message exists, and is not delayed if a FIFO message was received.
+ */
 static bool fits_group(const struct queue_value *queue, const struct queue_message *message)
 {
     struct queue_key key;
@@ -15,8 +16,7 @@ static bool fits_group(const struct queue_value *queue, const struct queue_messa
     if (!paged_get(queue->paged, PAGED_ELEMENTS, queue_key_bytes(&key), &row) ||
         !queue_decode_group(row, &group))
         return false;
-    return !queue->attributes.is_fifo || message->receipts == 0 ||
-           (group.readiness == READY_AT && group.ready_ms >= message->visible_ms);
+    return !queue->attributes.is_fifo || message->receipts == 0 || group.readiness == READY_AT;
 }
 
 static bool is_consistent_message(const struct queue_value *queue, struct paged_row row,

@@ -35,8 +35,8 @@ static int64_t later(int64_t a_ms, int64_t b_ms)
 
 /* Computes when the group is ready. Returns false if it has no messages.
  *
- * A FIFO group is blocked until none of its messages is in flight. A receive takes messages from
- * the beginning of a free group, so only the first QUEUE_RECEIVE_MAX can have receipts. */
+ * A FIFO group is blocked while its first message is hidden. As at AWS, the messages before the
+ * first one in flight are delivered again when they become visible. */
 static bool compute_readiness(const struct queue_value *queue, struct bytes name,
                               struct queue_group *group)
 {
@@ -49,16 +49,10 @@ static bool compute_readiness(const struct queue_value *queue, struct bytes name
     group->ready_ms = later(visible_ms, group->served_ms);
     if (message.position.sequence > group->turn)
         group->turn = message.position.sequence;
-    if (!queue->attributes.is_fifo)
-        return true;
-    if (message.receipts == 0 && visible_ms > group->served_ms) {
+    if (queue->attributes.is_fifo && message.receipts == 0 && visible_ms > group->served_ms) {
         group->readiness = READY_AFTER_DELAY;
         group->ready_ms = message.position.sent_ms;
     }
-    for (int i = 1; i < QUEUE_RECEIVE_MAX && message.receipts > 0 &&
-                    next_member(queue, &cursor, name, &message) && message.receipts > 0;
-         i++)
-        group->ready_ms = later(group->ready_ms, message.visible_ms);
     return true;
 }
 

@@ -82,15 +82,11 @@ static bool is_same_group(const struct queue_message *a, const struct queue_mess
 static int64_t available_ms(const struct world *w, int index)
 {
     const struct queue_message *message = &w->model.messages[index];
-    int64_t time_ms = visible_ms(w, message);
-    for (int i = 0; w->kind == FIFO && i < w->model.count; i++) {
-        const struct queue_message *other = &w->model.messages[i];
-        if (is_same_group(message, other) && i < index)
+    for (int i = 0; w->kind == FIFO && i < index; i++) {
+        if (is_same_group(message, &w->model.messages[i]))
             return INT64_MAX;
-        if (is_same_group(message, other) && other->receipts > 0 && other->visible_ms > time_ms)
-            time_ms = other->visible_ms;
     }
-    return time_ms;
+    return visible_ms(w, message);
 }
 
 static int64_t first_available_ms(const struct world *w)
