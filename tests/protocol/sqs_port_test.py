@@ -493,6 +493,26 @@ def test_a_retry_of_the_sdk_for_php_is_recognized_by_its_own_header(server):
         same(bodies(sqs, url), ["m"])
 
 
+def test_the_trace_header_of_a_request_becomes_that_of_its_messages(server):
+    own = {"AWSTraceHeader": {"DataType": "String", "StringValue": "Root=own"}}
+    entries = [{"Id": "a", "MessageBody": "a"},
+               {"Id": "b", "MessageBody": "b", "MessageSystemAttributes": own}]
+    with client_of(server) as sqs:
+        url = new_queue(sqs)
+
+        def send(trace, action, **members):
+            request = sqs.request(action, QueueUrl=url, **members)
+            request.headers["X-Amzn-Trace-Id"] = trace
+            return result_of(sqs.exchange(request))
+        first = send("Root=1;Parent=1", "SendMessageBatch", Entries=entries, invocation="one")
+        same(send("Root=1;Parent=2", "SendMessageBatch", Entries=entries, invocation="one"), first)
+        assert "MD5OfMessageSystemAttributes" not in send("Root=2", "SendMessage", MessageBody="c")
+        send("x" * 4097, "SendMessage", MessageBody="d")
+        found = receive(sqs, url, AttributeNames=["All"])
+        same(sorted((one["Body"], one["Attributes"].get("AWSTraceHeader")) for one in found),
+             [("a", "Root=1;Parent=1"), ("b", "Root=own"), ("c", "Root=2"), ("d", None)])
+
+
 def test_a_message_that_fits_into_no_log_entry_is_an_error_that_sdks_do_not_retry():
     with SqsServer(entry_max="1mb") as server, server.sqs() as sqs:
         error = sqs.error("SendMessage", QueueUrl=new_queue(sqs), MessageBody="m" * (1 << 20))

@@ -17,6 +17,8 @@ struct service {
     /* Returns the key that an action without a key spec locks when it is a step of a
      * transaction. */
     struct bytes (*find_subject)(const struct command *action, const struct bytes *argv, int argc);
+    /* Returns whether argv[at] may differ in a retry with the same token. May be NULL. */
+    bool (*may_differ_in_retry)(const struct bytes *argv, int at);
     /* The commands that no client can send. SERVICE_COMMANDS (commands/service/step.h) sets
      * them. */
     struct command query, order, read_step, write_step;

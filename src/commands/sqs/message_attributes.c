@@ -241,6 +241,11 @@ bool sqs_encode_attributes(const struct sqs_members *members, int member, struct
     return true;
 }
 
+bool sqs_is_trace_header(struct bytes value)
+{
+    return value.size > 0 && value.size <= TRACE_HEADER_MAX && sqs_is_xml_text(value);
+}
+
 bool sqs_encode_system_attributes(const struct sqs_members *members, int member, struct buf *out,
                                   struct bytes *trace_header, struct sqs_failure *failure)
 {
@@ -252,9 +257,8 @@ bool sqs_encode_system_attributes(const struct sqs_members *members, int member,
             return sqs_fail(failure, SQS_INVALID_VALUE,
                             "Message system attribute name '%.*s' is invalid.",
                             SQS_SHOW(attribute[NAME]));
-        if (!bytes_equal(attribute[DATA_TYPE], BYTES_LITERAL("String")) || value.size == 0 ||
-            value.size > TRACE_HEADER_MAX || !sqs_is_xml_text(value) ||
-            attribute[BINARY_VALUE].size > 0)
+        if (!bytes_equal(attribute[DATA_TYPE], BYTES_LITERAL("String")) ||
+            !sqs_is_trace_header(value) || attribute[BINARY_VALUE].size > 0)
             return sqs_fail(failure, SQS_INVALID_VALUE,
                             "Message system attribute 'AWSTraceHeader' must contain a value of "
                             "type 'String' with 1 to %d bytes.",

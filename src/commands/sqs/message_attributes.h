@@ -25,3 +25,6 @@ void sqs_select_attributes(struct bytes stored, const struct sqs_members *member
 /* Replies the pairs MD5OfMessageAttributes and MessageAttributes. REQUIRES: `stored` is not
  * empty. */
 void sqs_reply_attributes(struct reply *reply, struct bytes stored);
+
+/* Returns whether the system attribute AWSTraceHeader can have this value. */
+bool sqs_is_trace_header(struct bytes value);

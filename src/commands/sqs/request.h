@@ -26,6 +26,10 @@ enum {
     SQS_WAIT_SECONDS_MAX = 20,
 };
 
+/* The member with the HTTP header X-Amzn-Trace-Id. Each attempt of a call may have its own. As the
+ * first member, its value does not distinguish two requests with the same token. */
+#define SQS_TRACE_HEADER "TraceHeader"
+
 /* ---- errors ---- */
 
 /* Replies "-SQS code message". Each byte of the message that is not part of a character of XML

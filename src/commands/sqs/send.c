@@ -5,7 +5,8 @@
 #include "commands/sqs/message_attributes.h"
 #include "commands/sqs/message_commands.h"
 
-enum { ID_OR_SENDER = SQS_ENTRY_ID, BODY, GROUP, DEDUPLICATION, DELAY, ATTRIBUTES, SYSTEM };
+enum { ID_OR_SENDER = SQS_ENTRY_ID, BODY, GROUP, DEDUPLICATION, DELAY, ATTRIBUTES, SYSTEM, TRACE };
+enum { BATCH_TRACE = 1 };
 
 #define MESSAGE_MEMBERS                                                                            \
     [BODY] = {"MessageBody", SQS_SINGLE}, [GROUP] = {"MessageGroupId", SQS_SINGLE},                \
@@ -13,9 +14,10 @@ enum { ID_OR_SENDER = SQS_ENTRY_ID, BODY, GROUP, DEDUPLICATION, DELAY, ATTRIBUTE
     [DELAY] = {"DelaySeconds", SQS_SINGLE}, [ATTRIBUTES] = {"MessageAttributes", SQS_ATTRIBUTES},  \
     [SYSTEM] = {"MessageSystemAttributes", SQS_ATTRIBUTES}
 
-static const struct sqs_member SINGLE_MEMBERS[] = {{"SenderId", SQS_SINGLE}, MESSAGE_MEMBERS, {0}};
+static const struct sqs_member SINGLE_MEMBERS[] = {
+    {"SenderId", SQS_SINGLE}, MESSAGE_MEMBERS, {SQS_TRACE_HEADER, SQS_SINGLE}, {0}};
 static const struct sqs_member BATCH_MEMBERS[] = {
-    {"SenderId", SQS_SINGLE}, {"Entries", SQS_ENTRIES}, {0}};
+    {"SenderId", SQS_SINGLE}, {SQS_TRACE_HEADER, SQS_SINGLE}, {"Entries", SQS_ENTRIES}, {0}};
 static const struct sqs_member ENTRY_MEMBERS[] = {
     {"Id", SQS_SINGLE}, MESSAGE_MEMBERS, {"Entries", SQS_ENTRIES}, {0}};
 
@@ -34,6 +36,7 @@ struct outgoing {
 struct sending {
     struct queue_attributes queue;
     struct bytes sender;
+    struct bytes trace_header; /* for messages without the system attribute */
     struct sqs_batch batch;
     struct outgoing messages[SQS_BATCH_MAX];
 };
@@ -95,6 +98,7 @@ static bool prepare_message(const struct sending *sending, struct sqs_entry *ent
     struct sqs_failure *failure = &entry->failure;
     struct queue_content *content = &message->content;
     *message = (struct outgoing){.content.sender = sending->sender,
+                                 .content.trace_header = sending->trace_header,
                                  .content.body = value_or_empty(members, BODY),
                                  .delay_seconds = sending->queue.delay_seconds};
     if (!check_body(sending, entry) ||
@@ -241,9 +245,11 @@ static size_t reply_sent(struct reply *reply, const void *context, int entry)
 }
 
 static const struct value *begin_sending(struct call *c, const struct sqs_members *members,
-                                         struct sending *sending)
+                                         int trace_member, struct sending *sending)
 {
     struct sqs_failure failure;
+    struct bytes trace = value_or_empty(members, trace_member);
+    sending->trace_header = sqs_is_trace_header(trace) ? trace : bytes_of(NULL, 0);
     sending->sender = value_or_empty(members, ID_OR_SENDER);
     if (sending->sender.size > QUEUE_TOKEN_MAX || !sqs_is_xml_text(sending->sender)) {
         (void)sqs_fail_value(&failure, "SenderId", sending->sender,
@@ -270,7 +276,8 @@ void sqs_send_message(struct call *c)
     struct sending sending;
     if (!sqs_parse_single(c, SINGLE_MEMBERS, &sending.batch))
         return;
-    const struct value *queue = begin_sending(c, &sending.batch.entries[0].members, &sending);
+    const struct value *queue =
+        begin_sending(c, &sending.batch.entries[0].members, TRACE, &sending);
     if (queue == NULL)
         return;
     if (send_entries(c, queue, &sending))
@@ -284,7 +291,7 @@ void sqs_send_message_batch(struct call *c)
     struct sqs_members members;
     if (!sqs_parse_members(c, BATCH_MEMBERS, SQS_MEMBERS_AT, &members))
         return;
-    const struct value *queue = begin_sending(c, &members, &sending);
+    const struct value *queue = begin_sending(c, &members, BATCH_TRACE, &sending);
     if (queue == NULL ||
         !sqs_parse_batch(c, "SendMessageBatch", ENTRY_MEMBERS, members.to, &sending.batch) ||
         !check_whole_batch(c, &sending))

@@ -5,6 +5,7 @@
 #include "commands/sqs/overview.h"
 #include "commands/sqs/queue_commands.h"
 #include "commands/sqs/redrive.h"
+#include "commands/sqs/request.h"
 
 static const struct service_operation *const queries[] = {
     &queue_directory_page_query, &redrive_objection_query, &sqs_depths_query, &sqs_target_query,
@@ -25,6 +26,11 @@ static struct bytes find_subject(const struct command *action, const struct byte
                : QUEUE_DIRECTORY_QUEUES_KEY;
 }
 
+static bool may_differ_in_retry(const struct bytes *argv, int at)
+{
+    return at == SQS_MEMBERS_AT + 1 && bytes_is_word(argv[SQS_MEMBERS_AT], SQS_TRACE_HEADER);
+}
+
 const struct service sqs_service = {
     .keyspace = KEYSPACE_QUEUES,
     .awaited_type = TYPE_QUEUE,
@@ -32,5 +38,6 @@ const struct service sqs_service = {
     .queries = queries,
     .orders = orders,
     .find_subject = find_subject,
+    .may_differ_in_retry = may_differ_in_retry,
     SERVICE_COMMANDS("sqs", sqs_service),
 };

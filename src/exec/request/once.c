@@ -34,6 +34,13 @@ static bool has_token(const struct request *request)
 
 /* ---- digests ---- */
 
+static bool may_differ_in_retry(const struct command *command, const struct bytes *argv, int at)
+{
+    const struct service *service = command->service;
+    return service != NULL && service->may_differ_in_retry != NULL &&
+           service->may_differ_in_retry(argv, at);
+}
+
 /* Adds a command to both halves of the digest. The hash of each argument is the seed of the next
  * one, so the digest depends on the order and on the sizes of the arguments. */
 static void digest_command(uint64_t *halves, const struct command *command,
@@ -41,8 +48,10 @@ static void digest_command(uint64_t *halves, const struct command *command,
 {
     for (int half = 0; half < 2; half++) {
         halves[half] = hash_bytes(bytes_of_string(command->name), halves[half]);
-        for (int i = 1; i < argc; i++)
-            halves[half] = hash_bytes(argv[i], halves[half] + 1);
+        for (int i = 1; i < argc; i++) {
+            if (!may_differ_in_retry(command, argv, i))
+                halves[half] = hash_bytes(argv[i], halves[half] + 1);
+        }
     }
 }
 

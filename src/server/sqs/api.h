@@ -31,7 +31,7 @@ enum sqs_trait {
     SQS_BY_NAME = 1 << 1,  /* QueueName does */
     SQS_RETURNS = 1 << 2,  /* The response has a result. */
     SQS_ONCE = 1 << 3,     /* A repeat would have another effect or reply, so it needs ONCE. */
-    SQS_SENDS = 1 << 4,    /* The command gets SenderId. */
+    SQS_SENDS = 1 << 4,    /* The command gets SenderId and TraceHeader. */
     SQS_RECEIVES = 1 << 5, /* The command gets InvocationId, and is cancelled by a hang-up. */
 };
 

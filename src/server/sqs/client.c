@@ -76,14 +76,15 @@ static struct bytes find_invocation_id(const struct http_request *request)
 
 /* The token identifies a call of an SDK with its retries. It depends on the key, so no other user
  * gets the reply. It depends on the arguments, so a client that reuses its id loses no message. */
-static void compute_token(struct sqs_client *client, struct bytes invocation)
+static void compute_token(struct sqs_client *client, struct bytes invocation,
+                          struct bytes trace_header)
 {
     struct buf *source = &client->sqs->token_source;
     const struct bytes *argv = sqs_call_argv(&client->call);
     uint64_t hash = 0;
     uint8_t digest[HMAC_SIZE];
     for (int i = 0; i < sqs_call_argc(&client->call); i++) {
-        if (argv[i].data != (const uint8_t *)client->token)
+        if (argv[i].data != (const uint8_t *)client->token && argv[i].data != trace_header.data)
             hash = hash_bytes(argv[i], hash + 1);
     }
     buf_clear(source);
@@ -117,6 +118,7 @@ void sqs_handle_request(void *context, struct http_connection *connection,
         .once = sqs->once_name,
         .sqs = sqs->sqs_name,
         .sender = sender_of(client->signature.key_id),
+        .trace_header = http_request_header(request, "x-amzn-trace-id"),
         .token = bytes_of(client->token, invocation.size > 0 ? SQS_TOKEN_SIZE : 0)};
     size_t size = request->query.size + request->body.size + request->path.size;
     if (!sqs_decode(&client->call, request, &additions, &sqs->document, &client->call_error)) {
@@ -125,7 +127,7 @@ void sqs_handle_request(void *context, struct http_connection *connection,
     }
     uint32_t traits = client->call.action->traits;
     if (invocation.size > 0 && (traits & (SQS_ONCE | SQS_RECEIVES)) != 0)
-        compute_token(client, invocation);
+        compute_token(client, invocation, additions.trace_header);
     gateway_session_submit(client->gateway_session, sqs_call_argv(&client->call),
                            sqs_call_argc(&client->call), size);
     if ((traits & SQS_RECEIVES) != 0)

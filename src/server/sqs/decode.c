@@ -324,6 +324,8 @@ static bool add_arguments(const struct decoder *decoder, const struct http_reque
     add_argument(decoder, bytes_of_string(action->name));
     if (!add_queue(decoder, request))
         return false;
+    if ((action->traits & SQS_SENDS) != 0 && additions->trace_header.size > 0)
+        add_pair(decoder, SQS_TRACE_HEADER, additions->trace_header);
     if ((action->traits & SQS_SENDS) != 0 && additions->sender.size > 0)
         add_pair(decoder, "SenderId", additions->sender);
     if ((action->traits & SQS_RECEIVES) != 0 && additions->token.size > 0)

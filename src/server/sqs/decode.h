@@ -20,6 +20,7 @@ struct sqs_additions {
     struct bytes sender;    /* may be empty */
     /* Empty if the request has no invocation id. The bytes may be filled in after sqs_decode. */
     struct bytes token;
+    struct bytes trace_header; /* X-Amzn-Trace-Id; empty: none */
 };
 
 /* The arguments point into the request, the additions and the call. `document` is only used
