@@ -19,6 +19,7 @@
 #include "server/resp/batch.h"
 #include "server/resp/requests.h"
 #include "server/resp/tls_settings.h"
+#include "server/session/pauses.h"
 
 /* Each component uses only those above it. */
 struct server {
@@ -221,7 +222,7 @@ void server_execute(struct server *server, struct turn_time now)
     if (settings_are_local(server->settings) && !leader_is_single_node(server->sessions.exec))
         settings_share(server->settings, now.boot_us);
     handshakes_close_overdue(&server->acceptor);
-    connections_notice_pause(&server->connections);
+    pauses_notice(&server->sessions);
     connections_maintain(&server->connections);
     proxies_end_dropped(&server->proxies);
     forwarding_handle_answers(&server->requests);

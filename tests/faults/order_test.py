@@ -2,15 +2,21 @@
 without replies, messages, keyspace events, and commands that affect other clients.
 """
 
+import fcntl
+import http.client
 import os
 import socket
+import struct
+import termios
 import time
 
 import pytest
 
 from cluster import Cluster
-from quoin import Server, same, wait_for
+from quoin import Server, free_port, same, wait_for
 from resp import Error, encode
+from sqs import SqsCluster
+from web import RESP_TYPE
 
 PATIENCE = 30  # seconds for one reply; it only ends a test that has failed
 PUBLISHES = "return redis.call('PUBLISH', 'news', ARGV[1])"
@@ -284,24 +290,74 @@ def test_a_lost_command_for_all_shards_is_never_redirected_or_done_by_half():
         same([writer.read(), counter.read(), flusher.read(), flusher.read()], [b"OK", 2, b"OK", 0])
 
 
+def send_until_full(client, request):
+    """Sends the request until the socket of a frozen node is full, and then some more, which the
+    own kernel keeps. Returns the number of requests."""
+    def unsent():
+        return struct.unpack("i", fcntl.ioctl(client.socket, termios.TIOCOUTQ, bytes(4)))[0]
+    client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 20)
+    count = 0
+    while unsent() < 200000:
+        send(client, *[request] * 500)
+        count += 500
+    return count
+
+
 @pytest.mark.parametrize("io_threads", [1, 2])
 def test_a_thawed_node_drops_only_the_requests_of_closed_connections(io_threads):
     with Cluster(3, io_threads=io_threads) as cluster, cluster.stable_leaders():
         frozen = cluster.followers(cluster.leader())[0]
-        with cluster.client(frozen) as known, cluster.client(frozen) as patient:
-            same([known("PING"), patient("PING")], [b"PONG"] * 2)
+        with cluster.client(frozen) as known, cluster.client(frozen) as patient, \
+                cluster.client(frozen) as known_too, cluster.client(frozen) as busy:
+            same([client("PING") for client in (known, known_too, patient, busy)], [b"PONG"] * 4)
             cluster.pause(frozen)
             patient.send("SET", "patient", "old")
             for client, size in ((known, 100000), (cluster.client(frozen), 1),
                                  (cluster.client(frozen), 100000)):
                 client.send("SET", "left", "old" * size)
                 client.close()
+            for client in (known_too, cluster.client(frozen)):
+                send_until_full(client, ("SET", "left", "old"))
+                client.close()
+            written = send_until_full(busy, ("INCR", "busy"))
             same(cluster.on_leader("SET", "left", "new"), b"OK")
             time.sleep(2.1)  # the pause that the guide names
             cluster.resume(frozen)
             same(patient.read(), b"OK")
-            wait_for(lambda: cluster.info(frozen, "clients")["connected_clients"] == "2")
+            wait_for(lambda: cluster.info(frozen, "clients")["connected_clients"] == "3")
+            same([busy.read() for _ in range(written)], list(range(1, written + 1)))
         with cluster.client(frozen) as hasty:
             hasty.send("SET", "hasty", "new")
         wait_for(lambda: cluster.on_leader("GET", "hasty") == b"new")
+        same(cluster.on_leader("MGET", "left", "patient"), [b"new", b"old"])
+
+
+class WebCluster(SqsCluster):
+    def make(self, number, listed, **directives):
+        return super().make(number, listed, http_port=free_port(), **directives)
+
+
+def test_a_thawed_node_drops_the_http_requests_of_closed_connections():
+    def post(*words):
+        connection = http.client.HTTPConnection("127.0.0.1", cluster[frozen].directives["http-port"])
+        connection.request("POST", "/resp", encode(*words), {"Content-Type": RESP_TYPE})
+        return connection
+
+    with WebCluster(3) as cluster, cluster.stable_leaders():
+        leader = cluster.leader()
+        frozen = cluster.followers(leader)[0]
+        with cluster.sqs(leader) as sqs, cluster.sqs(frozen) as patient:
+            url = sqs("CreateQueue", QueueName="q")["QueueUrl"]
+            cluster.pause(frozen)
+            with cluster.sqs(frozen) as left:
+                left.send(left.request("DeleteQueue", QueueUrl=url))
+            post("SET", "left", "old").close()
+            same(cluster.on_leader("SET", "left", "new"), b"OK")
+            waiting = post("SET", "patient", "old")
+            patient.send(patient.request("SendMessage", QueueUrl=url, MessageBody="m"))
+            time.sleep(2.1)
+            cluster.resume(frozen)
+            same((waiting.getresponse().status, patient.receive().status), (200, 200))
+            waiting.close()
+            same(len(sqs("ReceiveMessage", QueueUrl=url)["Messages"]), 1)
         same(cluster.on_leader("MGET", "left", "patient"), [b"new", b"old"])

@@ -54,7 +54,8 @@ static void decode(struct bytes body, bool is_json, bool is_valid_sample)
                                          .header_count = is_json,
                                          .body = body};
     const struct sqs_additions additions = {BYTES_LITERAL("once"), BYTES_LITERAL("sqs"),
-                                            BYTES_LITERAL("s"), BYTES_LITERAL("t")};
+                                            BYTES_LITERAL("s"), BYTES_LITERAL("t"),
+                                            BYTES_LITERAL("r")};
     struct sqs_call call = {0};
     struct sqs_document document = {0};
     struct buf error = {0}, joined = {0};

@@ -6,6 +6,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
+#include <limits.h>
 #include <stdio.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -148,6 +149,22 @@ void conn_format_local_address(const struct conn *conn, char text[static NET_ADD
 bool conn_has_hung_up(const struct conn *conn)
 {
     return poll(&(struct pollfd){.fd = conn->source.fd, .events = POLLRDHUP}, 1, 0) > 0;
+}
+
+size_t conn_unread_size(const struct conn *conn)
+{
+    int size;
+    return ioctl(conn->source.fd, FIONREAD, &size) == 0 ? (size_t)size : 0;
+}
+
+/* Linux enlarges the buffer so that the low-water mark can be reached. Unlike SO_RCVBUF, this is
+ * not limited by net.core.rmem_max. A read makes the kernel announce the new window. */
+void conn_open_receive_window(const struct conn *conn)
+{
+    uint8_t byte;
+    (void)setsockopt(conn->source.fd, SOL_SOCKET, SO_RCVLOWAT, &(int){INT_MAX}, sizeof(int));
+    (void)setsockopt(conn->source.fd, SOL_SOCKET, SO_RCVLOWAT, &(int){1}, sizeof(int));
+    (void)recv(conn->source.fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT);
 }
 
 uint64_t conn_input_age_us(const struct conn *conn)

@@ -67,6 +67,12 @@ bool conn_has_hung_up(const struct conn *conn);
 /* Returns the time since the kernel received the last bytes of a TCP socket; 0: it is unknown. */
 uint64_t conn_input_age_us(const struct conn *conn);
 
+/* Returns the bytes that the kernel has received and that were not read yet; 0: it is unknown. */
+size_t conn_unread_size(const struct conn *conn);
+
+/* Lets a TCP socket receive as much as the kernel allows (net.ipv4.tcp_rmem) before it is read. */
+void conn_open_receive_window(const struct conn *conn);
+
 void conn_set_keepalive(struct conn *conn, uint32_t keepalive_s); /* 0 disables the probes */
 
 /* conn_format_peer_address writes the address of the peer as text, and conn_format_local_address

@@ -6,6 +6,7 @@
 #include "server/request/lifetime.h"
 #include "server/request/requests.h"
 #include "server/request/run.h"
+#include "server/session/pauses.h"
 
 enum gateway_state { GATEWAY_IDLE, GATEWAY_SUBMITTED, GATEWAY_EXECUTING };
 
@@ -85,6 +86,9 @@ static void execute_request(struct gateway_session *gateway_session)
     struct session *session = gateway_session->session;
     session_note_first_turn(session);
     gateway_session->last_active_us = session->sessions->now.boot_us;
+    if (gateway_session->state == GATEWAY_SUBMITTED && pause_is_recent(session->sessions) &&
+        gateway_session->socket != NULL && conn_has_hung_up(gateway_session->socket))
+        pause_drop_requests(session);
     if (session_may_execute_request(session) && gateway_session->state == GATEWAY_SUBMITTED) {
         gateway_session->state = GATEWAY_EXECUTING;
         lookup_command(session, gateway_session->argv, gateway_session->argc,

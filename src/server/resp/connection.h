@@ -33,7 +33,10 @@ struct connection {
     struct list soft_link;   /* on connections->over_soft */
     uint64_t last_active_us; /* in microseconds since boot */
     uint64_t over_soft_us; /* when the output exceeded the soft limit, in microseconds since boot */
-    uint64_t known_pause_us; /* the value of connections->paused_until_us at the last check */
+    uint64_t known_pause_us; /* the value of sessions->paused_until_us at the last check */
+    /* Since when the next request is suspected to be from before a pause (old_input.c); 0: it is
+     * not. In microseconds since boot. */
+    uint64_t doubt_began_us;
     struct conn conn;
     /* With io-threads, the socket belongs to an I/O thread, and `conn` is only a copy for its
      * addresses. NULL: the loop uses `conn`. */
@@ -49,10 +52,10 @@ struct connection {
     /* The input has ended or is bad, and is examined again when other nodes have answered. */
     bool awaits_answers;
     bool is_stalled; /* Has too much unsent output. Executes no request until half of it is sent. */
+    bool awaits_hang_up; /* Executes no request until it is known whether the client has left. */
     /* The socket is broken, but the requests that were received are still executed, and their
      * replies are discarded. */
     bool is_abandoned;
-    bool has_old_input;  /* The next request may have begun to arrive during a pause (pauses.c). */
     struct batch *batch; /* provides the input and takes the output; NULL: it is no batch */
     bool has_hung_up;    /* The client of the batch waits for no blocking command. */
     bool is_unrecorded;  /* see batch_options */
@@ -75,8 +78,7 @@ struct connections {
     /* When a client with another protocol, such as HTTP, was last logged, in microseconds since
      * boot; 0: never. */
     uint64_t foreign_logged_us;
-    /* For pauses.c, in microseconds since boot; 0: never. */
-    uint64_t last_turn_us, paused_until_us;
+    bool await_hang_ups; /* A connection may have awaits_hang_up. */
 };
 
 void connections_init(struct connections *connections, struct requests *requests,
@@ -107,12 +109,12 @@ void connections_collect_io_counters(struct connections *connections);
 void connections_maintain(struct connections *connections);
 bool connections_need_maintenance(const struct connections *connections);
 
-/* To be called once in each turn, before any request is executed (pauses.c). */
-void connections_notice_pause(struct connections *connections);
-
 /* Makes the connection execute no further request if its client has left during a pause of this
- * node. To be called if known_pause_us is outdated, or has_old_input is true. */
-void connection_handle_pause(struct connection *connection);
+ * node. To be called if known_pause_us is outdated, or doubt_began_us is set. */
+void connection_check_old_input(struct connection *connection);
+
+/* Makes the connections with awaits_hang_up runnable, so that they are checked again. */
+void connections_recheck_old_input(struct connections *connections);
 
 /* Sets the present value of tcp-keepalive on all sockets. O(connections). */
 void connections_apply_keepalive(struct connections *connections);
@@ -134,7 +136,8 @@ static inline struct connection *connection_of(const struct session *session)
 /* Returns whether the next request of the connection may be executed now. */
 static inline bool connection_may_execute(const struct connection *connection)
 {
-    return !connection->is_stalled && session_may_execute_request(connection->session);
+    return !connection->is_stalled && !connection->awaits_hang_up &&
+           session_may_execute_request(connection->session);
 }
 
 /* Stops executing requests if too much output is unsent. */

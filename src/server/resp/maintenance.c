@@ -106,6 +106,7 @@ void connections_maintain(struct connections *connections)
     connections->next_maintenance_us = now_us + MAINTENANCE_EVERY_US;
     connections_collect_io_counters(connections);
     stats_add_sample(sessions->stats, now_us);
+    connections_recheck_old_input(connections);
     free_idle_buffers(connections);
     buf_pool_trim(&sessions->pool);
     close_timed_out_clients(connections);

@@ -258,14 +258,14 @@ static void execute_requests(struct connection *connection)
     connection->last_active_us = session->sessions->now.boot_us;
     list_remove(&connection->age_link);
     list_push_back(&connection->connections->active, &connection->age_link);
-    if (connection->known_pause_us != connection->connections->paused_until_us ||
-        connection->has_old_input)
-        connection_handle_pause(connection);
+    if (connection->known_pause_us != session->sessions->paused_until_us ||
+        connection->doubt_began_us != 0)
+        connection_check_old_input(connection);
     int count = 0;
     while (count < CONNECTION_REQUESTS_PER_TURN && execute_next_request(connection))
         count++;
     if (count > 0)
-        connection->has_old_input = false;
+        connection->doubt_began_us = 0;
     if (count == CONNECTION_REQUESTS_PER_TURN && connection_may_execute(connection))
         session_make_runnable(session);
     session_handle_output_change(session);

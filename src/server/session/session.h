@@ -97,6 +97,8 @@ struct sessions {
     uint64_t last_id;
     struct list gated;     /* sessions with replies that wait at a gate */
     struct list strangers; /* the oldest first (server/access/strangers.h) */
+    /* For pauses.h, in microseconds since boot; 0: never. */
+    uint64_t last_turn_us, paused_until_us;
 };
 
 struct session {

@@ -159,7 +159,7 @@ static void check_value(struct object_cache *cache, int d, int k, const struct m
     assert_true(bytes_equal(object_key(object), name_of(k)));
 }
 
-static void check_counts(const struct object_cache *cache, const struct model *model)
+static void check_counts(struct object_cache *cache, const struct model *model)
 {
     cache_check_invariants(cache);
     for (int d = 0; d < DATABASES; d++) {
@@ -183,7 +183,7 @@ static bool is_loading(const struct world *world, int d, int k)
 
 static void check_gate(const struct world *world, int d, int k)
 {
-    const struct object_cache *cache = world->leader;
+    struct object_cache *cache = world->leader;
     uint64_t key_index = world->executed.databases[d].keys[k].index;
     uint64_t expected = world->executed.map_index;
     if (key_index > expected)
@@ -569,7 +569,7 @@ static bool begin_follower_load(struct world *world, struct cache_box_load *load
 {
     int k = (int)prng_below(&world->prng, KEYS);
     struct keyspace *keyspace =
-        cache_keyspace(world->follower, prng_below(&world->prng, DATABASES));
+        cache_keyspace(world->follower, (int)prng_below(&world->prng, DATABASES));
     struct object *object;
     if (cache_find(world->follower, keyspace, order_of(k), name_of(k), CACHE_VALUE, &object) !=
         CACHE_COLD)
@@ -824,7 +824,7 @@ static void replay(struct world *world)
 static void move_objects(struct world *world, struct object_cache *cache)
 {
     uint64_t cursor = 0;
-    struct keyspace *keyspace = cache_keyspace(cache, prng_below(&world->prng, DATABASES));
+    struct keyspace *keyspace = cache_keyspace(cache, (int)prng_below(&world->prng, DATABASES));
     while (cache_defragment(cache, keyspace, &cursor, prng_between(&world->prng, 1, KEYS)))
         continue;
     cache_check_invariants(cache);

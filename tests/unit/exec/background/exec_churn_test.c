@@ -15,7 +15,6 @@ enum {
     ROUNDS = 20,
     COMMANDS = 600,
     DATABASES = 3,
-    DATABASES = 16, /* of the box */
     /* M rows: identity, applied index, databases and members. N rows: one for each database. */
     ROWS_OF_AN_EMPTY_SHARD = 4 + DATABASES,
 };
@@ -28,7 +27,7 @@ struct churn {
     uint64_t filter_memory; /* memory of the filters without any key */
 };
 
-static const struct object_cache *cache_of(const struct churn *churn)
+static struct object_cache *cache_of(const struct churn *churn)
 {
     return churn->f->box.exec->shards[0].cache;
 }
@@ -139,7 +138,7 @@ static void check_empty(struct churn *churn)
     struct fixture *f = churn->f;
     (void)call(f, &f->a, "FLUSHALL");
     flush_and_sweep(f);
-    const struct object_cache *cache = cache_of(churn);
+    struct object_cache *cache = cache_of(churn);
     cache_check_invariants(cache);
     assert_int_equal(cache_memory(cache), 0);
     assert_int_equal(cache_filter_statistics(cache).memory, churn->filter_memory);

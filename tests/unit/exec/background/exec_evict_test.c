@@ -415,7 +415,7 @@ static void a_repeated_request_uses_its_token(void **state)
             wait_a_second(f);
         assert_string_equal(call(f, &f->a, "INCR n"), ":1\r\n");
     }
-    const struct object_cache *cache = f->box.exec->shards[0].cache;
+    struct object_cache *cache = f->box.exec->shards[0].cache;
     const struct object *object =
         table_find(&cache_keyspace(cache, KEYSPACE_TOKENS)->table,
                    cache_key_order(cache, cache->first_slot, token), token);

@@ -33,7 +33,7 @@ static void put_on_disk(struct fixture *f, const struct buf *key, struct bytes v
 static void damage_key_row(struct fixture *f, const char *name, struct bytes value)
 {
     struct buf row = {0};
-    const struct object_cache *cache = f->box.exec->shards[0].cache;
+    struct object_cache *cache = f->box.exec->shards[0].cache;
     struct bytes key = bytes_of_string(name);
     uint64_t order = cache_order_of_key(cache, key);
     row_key_append_key(&row, cache_keyspace(cache, 0)->id, slot_of_key(NULL, key),
@@ -46,7 +46,7 @@ static void damage_key_row(struct fixture *f, const char *name, struct bytes val
 static void damage_element(struct fixture *f, const char *name, struct bytes element)
 {
     struct buf row = {0};
-    const struct object_cache *cache = f->box.exec->shards[0].cache;
+    struct object_cache *cache = f->box.exec->shards[0].cache;
     struct bytes key = bytes_of_string(name);
     const struct object *object =
         table_find(&cache_keyspace(cache, 0)->table, cache_order_of_key(cache, key), key);

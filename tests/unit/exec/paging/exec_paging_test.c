@@ -220,7 +220,7 @@ static uint64_t compare_with_model(uint64_t seed)
     box_restart(&f->box);
     assert_same_data(f, model);
     call(f, &f->a, "DEL h0 h1 l0 l1 e0 e1 z0 z1 x0 x1 s0 s1");
-    assert_int_equal(es_of(f)->cache_keyspace(cache, 0)->size, 0);
+    assert_int_equal(cache_keyspace(es_of(f)->cache, 0)->size, 0);
     call(f, &f->a, "FLUSHALL");
     assert_int_equal(count_element_rows_after_sweeps(f), 0);
     buf_free(&request);

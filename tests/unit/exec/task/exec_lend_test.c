@@ -271,7 +271,7 @@ static void lend_after_load(struct fixture *f)
 
 static void expect_no_pinned_object(struct fixture *f)
 {
-    const struct object_cache *cache = f->es->cache;
+    struct object_cache *cache = f->es->cache;
     struct bytes key = BYTES_LITERAL("{1}cold");
     const struct object *object =
         table_find(&cache_keyspace(cache, 0)->table, cache_order_of_key(cache, key), key);

@@ -149,7 +149,7 @@ static void an_offloaded_key_leaves_memory_when_its_task_is_aborted(void **state
 {
     (void)state;
     struct fixture *f = fixture_new();
-    const struct object_cache *cache = f->box.exec->shards[0].cache;
+    struct object_cache *cache = f->box.exec->shards[0].cache;
     f->box.wants_flush = true;
     box_turns(&f->box, 10);
     start_offload(f);

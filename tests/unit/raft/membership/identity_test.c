@@ -14,7 +14,7 @@
 #include "raft/wal/format.h"
 #include "sim_disk.h"
 
-_Static_assert(IDENTITY_FORMAT == 6 && WAL_FORMAT == 2 && STORE_FORMAT == 10 && ARCHIVE_FORMAT == 1,
+_Static_assert(IDENTITY_FORMAT == 7 && WAL_FORMAT == 2 && STORE_FORMAT == 11 && ARCHIVE_FORMAT == 1,
                "a new format of a file also raises IDENTITY_FORMAT");
 
 #define HEAD "quoin-id 7\nrequired 0000000000000004\nused 0000000000000004\n"
