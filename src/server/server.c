@@ -5,7 +5,7 @@
 #include "exec/catalog/owner.h"
 #include "exec/exec.h"
 #include "exec/state/leader.h"
-#include "server/access/strangers.h"
+#include "server/access/unauthenticated.h"
 #include "server/commands/config_commands.h"
 #include "server/commands/register.h"
 #include "server/commands/settings.h"
@@ -234,7 +234,7 @@ void server_execute(struct server *server, struct turn_time now)
     requests_complete_finished(&server->requests); /* Their key may just have changed. */
     proxies_execute_requests(&server->proxies);    /* the next requests of these clients */
     internal_clients_execute(&server->internal_clients);
-    strangers_close_overdue(&server->sessions);
+    unauthenticated_close_overdue(&server->sessions);
     connections_close_marked(&server->connections);
     gateway_sessions_close_marked(&server->gateway_sessions);
     pubsub_send_to_nodes(&server->pubsub);
@@ -282,7 +282,7 @@ void server_write(struct server *server)
 static bool needs_maintenance(const struct server *server)
 {
     return connections_need_maintenance(&server->connections) ||
-           server->acceptor.handshakes.count > 0 || strangers_may_time_out(&server->sessions);
+           server->acceptor.handshakes.count > 0 || unauthenticated_may_time_out(&server->sessions);
 }
 
 int64_t server_max_sleep_us(const struct server *server)
@@ -347,7 +347,7 @@ bool server_make_room_for_client(struct server *server)
 {
     struct sessions *sessions = &server->sessions;
     return sessions->count < (size_t)sessions->config->maxclients ||
-           strangers_close_oldest(sessions);
+           unauthenticated_close_oldest(sessions);
 }
 
 uint64_t server_clients_memory(const struct server *server)

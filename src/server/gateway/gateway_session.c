@@ -2,7 +2,7 @@
 
 #include "base/net/conn.h"
 #include "base/util/mem.h"
-#include "server/access/strangers.h"
+#include "server/access/unauthenticated.h"
 #include "server/request/lifetime.h"
 #include "server/request/requests.h"
 #include "server/request/run.h"
@@ -41,7 +41,7 @@ struct gateway_session *gateway_session_open(struct gateway_sessions *gateway_se
     forwarding_set_mode(gateway_session->session, FORWARDING_ALWAYS);
     stats_count(gateway_session->session->sessions->stats, STAT_CONNECTIONS, 1);
     session_make_runnable(gateway_session->session);
-    strangers_add(gateway_session->session);
+    unauthenticated_add(gateway_session->session);
     return gateway_session;
 }
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "server/access/protected_mode.h"
-#include "server/access/strangers.h"
+#include "server/access/unauthenticated.h"
 #include "server/session/session.h"
 
 enum { ACCEPTS_PER_TURN = 128 };
@@ -36,11 +36,11 @@ static int64_t count_free_places(const struct acceptor *acceptor)
 
 static bool make_room_for_client(struct acceptor *acceptor)
 {
-    return count_free_places(acceptor) > 0 || strangers_close_oldest(acceptor->sessions) ||
+    return count_free_places(acceptor) > 0 || unauthenticated_close_oldest(acceptor->sessions) ||
            handshakes_close_slowest(acceptor);
 }
 
-/* A replaced stranger keeps its descriptor until the end of the phase, so the next connection
+/* A replaced client keeps its descriptor until the end of the phase, so the next connection
  * waits for the next turn. */
 static bool may_accept_more(const struct acceptor *acceptor, int accepted, int limit)
 {

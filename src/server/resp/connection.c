@@ -4,7 +4,7 @@
 
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
-#include "server/access/strangers.h"
+#include "server/access/unauthenticated.h"
 #include "server/request/lifetime.h"
 #include "server/request/requests.h"
 #include "server/resp/batch.h"
@@ -592,7 +592,7 @@ struct connection *connection_new(struct connections *connections, struct conn *
     struct connection *connection = create_connection(connections, conn, NULL, side_port);
     if (conn == NULL)
         return connection;
-    strangers_add(connection->session);
+    unauthenticated_add(connection->session);
     return attach_socket(connection, conn) ? connection : NULL;
 }
 

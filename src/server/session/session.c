@@ -22,7 +22,8 @@ void sessions_init(struct sessions *sessions, struct config *config,
         .config = config, .table = table, .exec = exec, .log = log, .stats = stats};
     list_init(&sessions->all);
     list_init(&sessions->gated);
-    list_init(&sessions->strangers);
+    list_init(&sessions->unauthenticated);
+    list_init(&sessions->of_side_ports);
     waits_init(&sessions->waits);
     users_init(&sessions->users, sessions);
 }
@@ -50,7 +51,8 @@ static void init_list_links(struct session *session)
     list_init(&session->write_link);
     list_init(&session->gate_link);
     list_init(&session->closing_link);
-    list_init(&session->stranger_link);
+    list_init(&session->unauthenticated_link);
+    list_init(&session->side_port_link);
     list_init(&session->monitor_link);
     list_init(&session->wait.link);
     list_init(&session->watches.watches);
@@ -88,7 +90,8 @@ static void remove_from_work_lists(struct session *session)
     list_remove(&session->run_link);
     list_remove(&session->write_link);
     list_remove(&session->gate_link);
-    list_remove(&session->stranger_link);
+    list_remove(&session->unauthenticated_link);
+    list_remove(&session->side_port_link);
 }
 
 bool session_detach(struct session *session)
@@ -337,7 +340,7 @@ void session_set_login(struct session *session, struct login login)
         session->login.user->clients--;
     session->login = login;
     if (login.is_authenticated)
-        list_remove(&session->stranger_link);
+        list_remove(&session->unauthenticated_link);
     if (login.user != NULL)
         login.user->clients++;
 }

@@ -95,8 +95,9 @@ struct sessions {
     struct hash_index by_id;
     size_t count;
     uint64_t last_id;
-    struct list gated;     /* sessions with replies that wait at a gate */
-    struct list strangers; /* the oldest first (server/access/strangers.h) */
+    struct list gated;           /* sessions with replies that wait at a gate */
+    struct list unauthenticated; /* the oldest first (server/access/unauthenticated.h) */
+    struct list of_side_ports;   /* the oldest first */
     /* For pauses.h, in microseconds since boot; 0: never. */
     uint64_t last_turn_us, paused_until_us;
 };
@@ -107,14 +108,15 @@ struct session {
     void *owner; /* the state that the front end has for this session */
     uint64_t id;
     struct session_peer peer;
-    uint64_t created_us;       /* in microseconds since boot; 0 until the first turn */
-    struct list all_link;      /* on sessions->all or front_end->orphans */
-    struct hash_node by_id;    /* in sessions->by_id, until the client is disconnected */
-    struct list gate_link;     /* on sessions->gated */
-    struct list run_link;      /* on front_end->runnable */
-    struct list write_link;    /* on front_end->writable */
-    struct list closing_link;  /* on front_end->closing */
-    struct list stranger_link; /* on sessions->strangers */
+    uint64_t created_us;              /* in microseconds since boot; 0 until the first turn */
+    struct list all_link;             /* on sessions->all or front_end->orphans */
+    struct hash_node by_id;           /* in sessions->by_id, until the client is disconnected */
+    struct list gate_link;            /* on sessions->gated */
+    struct list run_link;             /* on front_end->runnable */
+    struct list write_link;           /* on front_end->writable */
+    struct list closing_link;         /* on front_end->closing */
+    struct list unauthenticated_link; /* on sessions->unauthenticated */
+    struct list side_port_link;       /* on sessions->of_side_ports */
     bool is_closing;      /* Executes no more requests, and is closed when all output is sent. */
     bool is_closing_soon; /* Is disconnected at the end of the current phase. */
     bool is_closed;       /* disconnected, but not freed yet */

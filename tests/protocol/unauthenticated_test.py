@@ -43,7 +43,7 @@ def use_sqs(server, port):
 UNREAD_REPLIES = b"GET a\r\n" * 300000
 ENDLESS_REQUEST = encode(*["x" * 16000] * 10)[:-1]
 
-# use: what a client with a login does. floods: what strangers send, without reading anything.
+# use: what a client with a login does. floods: what clients without one send, without reading anything.
 Port = collections.namedtuple("Port", "use floods counts_as_client")
 PORTS = {
     "port": Port(use_resp, [UNREAD_REPLIES, ENDLESS_REQUEST], True),
@@ -80,7 +80,7 @@ def test_each_port_is_in_the_table(r):
 
 @pytest.mark.parametrize("io_threads", [1, 2])
 @pytest.mark.parametrize("name", PORTS)
-def test_a_stranger_holds_little_memory(name, io_threads):
+def test_a_client_without_a_login_holds_little_memory(name, io_threads):
     count = 40
     with guarded(io_threads=io_threads, login_timeout=0) as (server, operator):
         for flood in PORTS[name].floods:
@@ -88,37 +88,53 @@ def test_a_stranger_holds_little_memory(name, io_threads):
                 PORTS[name].use(server, server.ports[name])
                 before = number(operator, "allocator_allocated")
                 for _ in range(count):
-                    stranger = stack.enter_context(Client(server.ports[name], receive_buffer=4096))
-                    stranger.socket.setblocking(False)
+                    guest = stack.enter_context(Client(server.ports[name], receive_buffer=4096))
+                    guest.socket.setblocking(False)
                     with contextlib.suppress(OSError):
-                        stranger.socket.send(flood)
-                for _ in range(200):  # Each turn reads from each stranger that it can serve.
+                        guest.socket.send(flood)
+                for _ in range(200):  # Each turn reads from each client that it can serve.
                     ask(operator, "PING", "PONG")
                 assert number(operator, "allocator_allocated") - before < count * 64 * 1024 + MIB
                 PORTS[name].use(server, server.ports[name])
 
 
 @pytest.mark.parametrize("name", CLIENT_PORTS)
-def test_a_new_client_replaces_the_oldest_stranger(name):
+def test_a_new_client_replaces_the_oldest_one_without_a_login(name):
     with guarded(maxclients=10, login_timeout=0) as (server, operator):
         for other in CLIENT_PORTS:
             wait_for(lambda: number(operator, "connected_clients") == 1)
-            strangers = []
+            guests = []
             for count in range(2, 11):
-                strangers.append(Client(server.ports[name]))
+                guests.append(Client(server.ports[name]))
                 wait_for(lambda: number(operator, "connected_clients") == count)
             PORTS[other].use(server, server.ports[other])
-            assert strangers[0].is_closed() and not strangers[1].has_input(0.01)
-            for stranger in strangers:
-                stranger.close()
+            assert guests[0].is_closed() and not guests[1].has_input(0.01)
+            for guest in guests:
+                guest.close()
 
 
-def test_only_strangers_time_out():
+def test_clients_of_a_sentinel_port_without_a_password_give_way_but_do_not_time_out():
+    port = free_port()
+    with Server(requirepass=PASSWORD, sentinel_port=port, maxclients=4, login_timeout=1) as server, \
+            contextlib.ExitStack() as stack:
+        operator = stack.enter_context(server.client())
+        ask(operator, f"AUTH {PASSWORD}", "OK")
+        wait_for(lambda: number(operator, "connected_clients") == 1)
+        guests = [stack.enter_context(Client(port)) for _ in range(2)]
+        same([guest("PING") for guest in guests], [b"PONG"] * 2)
+        assert stack.enter_context(server.client()).is_closed()
+        ask(stack.enter_context(Client(port)), "PING", "PONG")
+        use_resp(server, server.port)
+        assert guests[0].is_closed()
+        ask(guests[1], "PING", "PONG")
+
+
+def test_only_clients_without_a_login_time_out():
     with guarded() as (server, operator), contextlib.ExitStack() as stack:
-        strangers = [stack.enter_context(Client(server.ports[name])) for name in CLIENT_PORTS]
+        guests = [stack.enter_context(Client(server.ports[name])) for name in CLIENT_PORTS]
         ask(operator, "CONFIG SET login-timeout 1", "OK")
-        assert all(stranger.is_closed() for stranger in strangers)
-        same(number(operator, "client_timeouts"), len(strangers))
+        assert all(guest.is_closed() for guest in guests)
+        same(number(operator, "client_timeouts"), len(guests))
 
 
 def test_a_large_request_without_a_login_gets_the_usual_refusal():

@@ -1,0 +1,73 @@
+#include "server/access/unauthenticated.h"
+
+#include "base/config/config.h"
+#include "server/access/login.h"
+
+static struct session *session_of(struct list *link)
+{
+    return CONTAINER_OF(link, struct session, unauthenticated_link);
+}
+
+void unauthenticated_add(struct session *session)
+{
+    if (session->is_closing_soon)
+        return;
+    if (session->peer.side_port != NULL)
+        list_push_back(&session->sessions->of_side_ports, &session->side_port_link);
+    if (!session->login.is_authenticated)
+        list_push_back(&session->sessions->unauthenticated, &session->unauthenticated_link);
+}
+
+static void close_client(struct session *session, const char *why)
+{
+    session_log_close_reason(session, LOG_LEVEL_VERBOSE, why);
+    session_close_soon(session);
+}
+
+/* The list also has clients that need no password, but arrived while the users were stale. */
+void unauthenticated_close_overdue(struct sessions *sessions)
+{
+    uint64_t timeout_us = (uint64_t)sessions->config->login_timeout_s * 1000000;
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &sessions->unauthenticated) {
+        struct session *session = session_of(at);
+        if (timeout_us == 0 || session->created_us == 0 ||
+            session->created_us + timeout_us > sessions->now.boot_us)
+            return;
+        if (!login_is_required(session))
+            continue;
+        stats_count(sessions->stats, STAT_TIMEOUT_CLOSES, 1);
+        close_client(session, "it has not logged in within login-timeout");
+    }
+}
+
+bool unauthenticated_may_time_out(const struct sessions *sessions)
+{
+    return sessions->config->login_timeout_s > 0 && !list_is_empty(&sessions->unauthenticated);
+}
+
+/* Everybody may use a side port without a password. Its clients stay as long as they like, but must
+ * not keep out those who have the password for the data. */
+static bool close_oldest_of_open_side_port(struct sessions *sessions)
+{
+    if (list_is_empty(&sessions->of_side_ports) || users_is_login_optional(&sessions->users))
+        return false;
+    struct session *session =
+        CONTAINER_OF(sessions->of_side_ports.next, struct session, side_port_link);
+    if (login_is_required(session))
+        return false;
+    close_client(session, "its port has no password, and maxclients is reached");
+    return true;
+}
+
+bool unauthenticated_close_oldest(struct sessions *sessions)
+{
+    for (struct list *at = sessions->unauthenticated.next; at != &sessions->unauthenticated;
+         at = at->next) {
+        if (login_is_required(session_of(at))) {
+            close_client(session_of(at), "it has not logged in, and maxclients is reached");
+            return true;
+        }
+    }
+    return close_oldest_of_open_side_port(sessions);
+}
