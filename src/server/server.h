@@ -161,7 +161,7 @@ void server_flush_output(struct server *server);
 
 size_t server_client_count(const struct server *server);
 
-/* Returns whether maxclients permits a further session, if necessary in place of a stranger. */
+/* Returns whether maxclients permits a further session, perhaps in place of one without a login. */
 MUST_USE bool server_make_room_for_client(struct server *server);
 
 /* Returns whether the event loop may wait for the disk after this turn, because no other work would

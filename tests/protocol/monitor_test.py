@@ -94,6 +94,22 @@ def test_a_client_that_monitors_can_run_scripts_with_the_flag_no_writes(r, s):
     ask(s, "FUNCTION DELETE monitored", "OK")
 
 
+@pytest.mark.quoin_only
+def test_a_client_that_monitors_cannot_write_by_a_function_that_was_replaced(r, s):
+    library = """#!lua name=replaced
+        redis.register_function{function_name='f', flags={%s},
+                                callback=function() return redis.call('SET', 'k', 'v') end}"""
+    ask(s, ("FUNCTION", "LOAD", "REPLACE", library % "'no-writes'"), b"replaced")
+    asks(r, ("MONITOR", "OK"), ("MULTI", "OK"))
+    same(shown(r, 1), [("0", "client", '"MULTI"')])
+    ask(r, "FCALL f 0", "QUEUED")
+    ask(s, ("FUNCTION", "LOAD", "REPLACE", library % ""), b"replaced")
+    assert '"FUNCTION"' in shown(r, 1)[0][2]
+    ask(r, "EXEC", E("EXECABORT Transaction discarded because of: Replica can't interact with the "
+                     "keyspace"))
+    asks(s, ("GET k", None), ("FUNCTION DELETE replaced", "OK"))
+
+
 def test_monitor_is_refused_in_a_transaction(r):
     asks(r, ("MULTI", "OK"), ("MONITOR", "QUEUED"),
          ("EXEC", [E("ERR MONITOR isn't allowed for DENY BLOCKING client")]))

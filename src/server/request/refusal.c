@@ -111,13 +111,28 @@ static enum refusal_reason find_once_refusal(const struct command *command,
 }
 
 /* Returns whether Redis refuses the command to replicas. To Redis, a client with MONITOR is a
- * replica. Redis permits a script with the flag no-writes, except with commands such as EVAL_RO.
- * EXEC needs no check, because MONITOR cannot begin inside a transaction. */
-static bool uses_keyspace(const struct session *session, const struct command *command)
+ * replica. Redis permits a script with the flag no-writes, except with commands such as EVAL_RO. */
+static bool uses_keyspace(struct exec *exec, const struct command *command,
+                          const struct bytes *argv)
 {
     if ((command->runs & RUN_SCRIPT) != 0 && (command->flags & CMD_READONLY) == 0)
-        return !route_script_is_readonly(session->sessions->exec, command, session->request->argv);
+        return !route_script_is_readonly(exec, command, argv);
     return (command->flags & (CMD_WRITE | CMD_READONLY | CMD_MAY_REPLICATE)) != 0;
+}
+
+/* EXEC checks its commands again, because a function may have been replaced since it was queued. */
+static bool is_refused_to_monitor(const struct session *session, const struct command *command)
+{
+    struct exec *exec = session->sessions->exec;
+    struct transaction *transaction = session->transaction;
+    if (transaction == NULL || (command->runs & RUN_QUEUE) == 0)
+        return uses_keyspace(exec, command, session->request->argv);
+    const struct queued *queue = transaction_finish_queue(transaction);
+    for (int i = 0; i < transaction->count; i++) {
+        if (uses_keyspace(exec, queue[i].command, queue[i].argv))
+            return true;
+    }
+    return false;
 }
 
 /* Returns whether a write is refused when it is queued. */
@@ -210,7 +225,7 @@ static enum refusal_reason find_refusal_reason(struct refusal *refusal,
         return REFUSAL_SUBSCRIBED;
     if (is_blocked_by_script(refusal, session))
         return REFUSAL_BUSY;
-    if (!list_is_empty(&session->monitor_link) && uses_keyspace(session, command))
+    if (!list_is_empty(&session->monitor_link) && is_refused_to_monitor(session, command))
         return REFUSAL_MONITOR;
     return session->request->token == NULL ? REFUSAL_NONE : find_once_refusal(command, session);
 }
