@@ -139,6 +139,7 @@ static struct call_limits call_limits_of(const struct config *config)
         .string_size_max = config->proto_max_bulk_len,
         .hll_sparse_max = config->hll_sparse_max_bytes,
         .sqs_in_flight_max = (uint64_t)config->sqs_in_flight_max,
+        .dumps_for_valkey = config->rdb_format == CONFIG_RDB_VALKEY,
     };
 }
 

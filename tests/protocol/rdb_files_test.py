@@ -2,13 +2,14 @@
 
 import contextlib
 import os
+import pathlib
 import subprocess
 import tempfile
 
 import pytest
 
 from all_types import FAR_MS, LIBRARY, contents, fill, same_data
-from quoin import Server, same
+from quoin import Server, builds_cluster, same
 from references import debian_redis, references
 from replica import Replica, download
 
@@ -82,6 +83,25 @@ def test_fields_with_a_ttl_get_the_format_of_the_target_or_are_named(server, r):
                              b"with a TTL, which needs Redis 7.4 or Valkey 9")
     r("HPERSIST", "h1000", "FIELDS", 1, 1)
     same(download(server.port)[:9], b"REDIS0009")
+
+
+def test_rdb_format_chooses_the_reader_of_saves_and_payloads():
+    builds_cluster()  # The file is in the directory of this node.
+    request = ("HPEXPIRETIME", "h", "FIELDS", 2, "a", "b")
+    with Server() as server, server.client() as r:
+        for reference in (reference for reference in references() if reference.has_field_expiry):
+            r.pipeline(("HSET", "h", "a", 1, "b", 2), ("HPEXPIREAT", "h", FAR_MS, "FIELDS", 1, "a"))
+            same(r.pipeline(("CONFIG", "SET", "rdb-format", reference.family), ("SAVE",)),
+                 [b"OK", b"OK"])
+            for file in (pathlib.Path(server.data, "dump.rdb").read_bytes(), download(server.port)):
+                with loaded(reference, file) as redis:
+                    same(redis(*request), [FAR_MS, -1])
+            with reference.server() as peer, peer.client() as redis:
+                for client in (redis, r):
+                    same(client("RESTORE", "h", 0, r("DUMP", "h"), "REPLACE"), b"OK")
+                    same(client(*request), [FAR_MS, -1])
+                same(r("MIGRATE", "127.0.0.1", peer.port, "h", 0, 30000, "REPLACE"), b"OK")
+                same(redis(*request), [FAR_MS, -1])
 
 
 def test_redis_cli_fetches_all_data_or_only_the_functions(server, r):

@@ -19,6 +19,8 @@ enum config_replica_read {
     CONFIG_REPLICA_READ_LINEARIZABLE, /* It first gets the commit index from the leader. */
 };
 
+enum config_rdb_format { CONFIG_RDB_REDIS, CONFIG_RDB_VALKEY };
+
 enum config_pipeline_order { CONFIG_PIPELINE_ORDER_ALL, CONFIG_PIPELINE_ORDER_SHARD };
 
 enum config_debug_command { CONFIG_DEBUG_NO = 0, CONFIG_DEBUG_YES, CONFIG_DEBUG_LOCAL };
@@ -225,6 +227,7 @@ struct config {
     struct config_list save;       /* (seconds changes)* */
     char *dbfilename;
     bool rdbcompression, rdbchecksum;
+    int rdb_format; /* enum config_rdb_format */
     uint64_t wal_segment_size;
     uint64_t flush_bytes;
     int64_t flush_rows;

@@ -52,6 +52,12 @@ static const struct config_choice pipeline_order_choices[] = {
     {NULL, 0},
 };
 
+static const struct config_choice rdb_format_choices[] = {
+    {"redis", CONFIG_RDB_REDIS},
+    {"valkey", CONFIG_RDB_VALKEY},
+    {NULL, 0},
+};
+
 static const struct config_choice replica_read_choices[] = {
     {"stale", CONFIG_REPLICA_READ_STALE},
     {"linearizable", CONFIG_REPLICA_READ_LINEARIZABLE},
@@ -428,6 +434,8 @@ static const struct config_directive table[] = {
     STRING("dbfilename", FIXED, dbfilename, "dump.rdb", "name of the RDB file in dir"),
     BOOL("rdbcompression", NODE, rdbcompression, "yes", "compress the strings of RDB files"),
     BOOL("rdbchecksum", FIXED, rdbchecksum, "yes", "end a saved RDB file with a checksum"),
+    CHOICE("rdb-format", CLUSTER, rdb_format, rdb_format_choices, "redis",
+           "the reader of RDB files and of DUMP payloads, where their formats differ"),
     MEMORY("wal-segment-size", FIXED, wal_segment_size, MB, GB, "16mb", "size of a log segment"),
     MEMORY("flush-bytes", NODE, flush_bytes, 64 * KB, GB, "256mb",
            "unflushed log bytes of a shard that start a flush"),

@@ -109,6 +109,7 @@ struct call_limits {
     uint64_t string_size_max;   /* proto-max-bulk-len */
     uint64_t hll_sparse_max;    /* hll-sparse-max-bytes */
     uint64_t sqs_in_flight_max; /* sqs-in-flight-max; 0: no limit */
+    bool dumps_for_valkey;      /* rdb-format */
 };
 
 /* Functions and settings that exec/ provides to commands. exec/ fills it in, and

@@ -39,6 +39,7 @@ void generic_dump(struct call *c)
     struct rdb_source source = dump_source_of(object, scratch);
     if (!call_expect_work(c, dump_source_size(&source) / BYTES_PER_WORK))
         return;
+    source.is_for_valkey = c->env->limits.dumps_for_valkey;
     rdb_write_payload(&source, &payload);
     reply_bulk(&c->reply, buf_bytes(&payload));
     buf_free(&payload);

@@ -1,7 +1,7 @@
 /* Serializes values of any type in the formats of Redis. Values are written in the oldest formats,
- * which every version of Redis can read; only a hash with expiring fields needs Redis 7.4. All
- * formats of Redis up to 8.8 and of Valkey 9 are read, and those of later versions if they have
- * not changed. All functions may run on any thread.
+ * which every version of Redis can read; only a hash with expiring fields needs Redis 7.4 or
+ * Valkey 9. All formats of Redis up to 8.8 and of Valkey 9 are read, and those of later versions if
+ * they have not changed. All functions may run on any thread.
  *
  *   payload := format:u8 value version:le16 crc64:le64      (DUMP, RESTORE and MIGRATE) */
 #pragma once
@@ -13,6 +13,7 @@ struct rdb_source {
     const struct value *value; /* NULL for a string */
     struct bytes text;         /* the value of a string */
     bool is_lossless;          /* see struct rdb_style */
+    bool is_for_valkey;        /* The TTLs of hash fields get the format of Valkey, not of Redis. */
 };
 
 /* A value that was read. The caller owns both fields; rdb_result_free frees them. */

@@ -33,15 +33,19 @@ uint8_t rdb_write_value(const struct rdb_style *style, const struct value *value
 void rdb_write_payload(const struct rdb_source *source, struct buf *out)
 {
     ASSERT(out->size == 0); /* The checksum covers the whole buffer. */
+    const struct rdb_style style = {.field_ttl = source->is_for_valkey ? RDB_FIELD_TTL_VALKEY
+                                                                       : RDB_FIELD_TTL_REDIS,
+                                    .is_lossless = source->is_lossless};
     uint8_t format = RDB_STRING;
     buf_append_u8(out, 0);
     if (source->value == NULL)
         rdb_put_string(out, source->text);
     else
-        format = rdb_write_value(&(struct rdb_style){.is_lossless = source->is_lossless},
-                                 source->value, out);
+        format = rdb_write_value(&style, source->value, out);
     out->data[0] = format;
-    rdb_put_footer(out, format == RDB_HASH_DUE ? RDB_VERSION_DUE : RDB_VERSION_WRITTEN);
+    rdb_put_footer(out, format == RDB_HASH_DUE      ? RDB_VERSION_DUE
+                        : format == RDB_HASH_VALKEY ? RDB_VERSION_VALKEY
+                                                    : RDB_VERSION_WRITTEN);
 }
 
 uint8_t rdb_writer_begin(struct rdb_writer *writer, const struct rdb_style *style,

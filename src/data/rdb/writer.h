@@ -15,7 +15,7 @@ enum rdb_field_ttl {
     RDB_FIELD_TTL_UNUSED, /* The caller has verified that no field has a TTL. */
 };
 
-/* The caller fills it in. All zero is the style of DUMP. */
+/* The caller fills it in. */
 struct rdb_style {
     bool compresses; /* LZF for each text that becomes shorter */
     enum rdb_field_ttl field_ttl;

@@ -299,6 +299,7 @@ static void prepare_payload(struct call *c, struct migration *migration, struct 
     struct payload *payload = &migration->payloads[migration->count++];
     int64_t expire_ms = call_expire_ms(c, object);
     *payload = (struct payload){.key = key, .source = dump_source_of(object, scratch)};
+    payload->source.is_for_valkey = c->env->limits.dumps_for_valkey;
     copy_argument(&payload->owned_key, key);
     if (expire_ms != 0)
         payload->ttl_ms = expire_ms > c->now_ms ? expire_ms - c->now_ms : 1;

@@ -266,6 +266,14 @@ static void search(struct replica *replica)
 
 /* ---- a full resynchronization ---- */
 
+/* A server announces its version only if it is Valkey. A tool fetches a file for an unknown
+ * reader. */
+static bool is_for_valkey(const struct replica *replica)
+{
+    return replica->handshake.valkey_version != 0 ||
+           (!replica->uses_psync && sessions_of(replica)->config->rdb_format == CONFIG_RDB_VALKEY);
+}
+
 static void begin_full_sync(struct replica *replica, bool is_stream_on)
 {
     struct redis_replicas *all = replica->all;
@@ -283,7 +291,7 @@ static void begin_full_sync(struct replica *replica, bool is_stream_on)
         .created_us = sessions_of(replica)->now.wall_us,
         .compresses = sessions_of(replica)->config->rdbcompression,
         .omits_keys = handshake->wants_only_functions,
-        .is_for_valkey = handshake->valkey_version != 0,
+        .is_for_valkey = is_for_valkey(replica),
         .rejects_field_ttl = handshake->valkey_version != 0 && handshake->valkey_version < 9,
     };
     replica->full_sync = full_sync_new(all->options.cuts, &options, !handshake->accepts_mark);

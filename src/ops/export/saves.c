@@ -182,6 +182,7 @@ static void begin_writing(struct saves *saves)
         .origin = saves->origin,
         .compresses = saves->options.config->rdbcompression,
         .omits_checksum = !saves->options.config->rdbchecksum,
+        .is_for_valkey = saves->options.config->rdb_format == CONFIG_RDB_VALKEY,
     };
     save->dump = dump_new(cut_sources(save->cut), cut_shard_count(save->cut), &options);
     save->file.options = make_file_options(saves);
