@@ -262,6 +262,7 @@ void exec_free(struct exec *exec)
     remote_waiters_free(exec->remote_waiters);
     freshness_free(exec->freshness);
     loader_free(exec);
+    change_writer_fini(&exec->logged_messages.waiting);
     exec_state_free(exec);
 }
 

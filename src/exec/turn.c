@@ -45,7 +45,7 @@ bool exec_propose_time(struct exec *exec, uint32_t shard)
     /* A backup must be possible while writes are refused, but must not fill the disk. */
     if (exec_get_write_refusal(exec) != NULL && !exec_take_room_for_deletes(exec, EMPTY_ENTRY_SIZE))
         return false;
-    open_entry_propose_empty(es);
+    open_entry_propose_without_rows(es, bytes_of(NULL, 0));
     return true;
 }
 
@@ -100,6 +100,7 @@ void exec_start_background_work(struct exec *exec)
     dispatch_overdue_expiries(exec);
     dispatch_service_jobs(exec);
     propose_change_stream(exec);
+    logged_messages_propose(exec);
     catalog_owner_send_status(exec->catalog_owner);
     background_continue(exec);
     warm_continue(exec->warm);

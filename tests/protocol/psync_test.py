@@ -70,6 +70,43 @@ def test_a_step_is_atomic_and_ends_in_database_0(server, r):
              [b"SET a 1", b"MULTI", b"SET a 2", b"SELECT 11", b"SADD s x", b"SELECT 0", b"EXEC"])
 
 
+def test_messages_follow_the_earlier_writes_once_and_in_order(server, r):
+    """The replica creates its own keyspace events, and CHANGES has only changes."""
+    with online(server) as replica:
+        position, _ = r("CHANGES", "NOW")
+        r("CONFIG", "SET", "notify-keyspace-events", "KEA")
+        for key in (b"a", b"b", b"c"):
+            r.pipeline(("SET", key, 1), ("PUBLISH", key, "plain"), ("SPUBLISH", key, "shard"),
+                       ("MULTI",), ("PUBLISH", key, "queued"), ("EXEC",),
+                       ("EVAL", "redis.call('PUBLISH', KEYS[1], 'script')", 1, key),
+                       ("PUBLISH", key, "last"))
+            wanted = [b"SET %s 1" % key, b"PUBLISH %s plain" % key, b"SPUBLISH %s shard" % key,
+                      b"PUBLISH %s queued" % key, b"PUBLISH %s script" % key]
+            found = [b" ".join(words) for words in replica.commands_until(b"PUBLISH", key, b"last")]
+            same([line for line in found if line not in (b"MULTI", b"EXEC")], wanted)
+        r("CONFIG", "SET", "notify-keyspace-events", "")
+        same({words[0] for _, _, words in r("CHANGES", position)[1]}, {b"SET"})
+
+
+@pytest.mark.full
+def test_messages_cross_the_link_in_both_directions():
+    def check(master, replica):
+        with master.client() as publisher, replica.client() as listener:
+            follow(replica, master.port)
+            wait_for_link(replica)
+            listener.pipeline(("SUBSCRIBE", "c"), ("SSUBSCRIBE", "c"))
+            publisher.pipeline(("PUBLISH", "c", 1), ("SPUBLISH", "c", 2))
+            same(sorted([listener.read(), listener.read()]),
+                 [[b"message", b"c", b"1"], [b"smessage", b"c", b"2"]])
+        same(replica.client()("REPLICAOF", "NO", "ONE"), b"OK")
+    builds_cluster()
+    with Server(shards=4, appendfsync="no") as server:
+        for reference in (reference for reference in references() if reference.has_functions):
+            with reference.server(repl_diskless_sync_delay=0) as redis:
+                check(server, redis)
+                check(redis, server)
+
+
 def test_the_stream_continues_at_any_byte_also_after_a_restart():
     with Server(shards=2) as server:
         with online(server) as first, server.client() as r:

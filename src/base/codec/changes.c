@@ -114,6 +114,8 @@ static bool read_kind(struct change *change, uint8_t kind, const struct bytes fi
     case CHANGE_DATABASES:
     case CHANGE_FUNCTIONS:
         return change->argument_count >= 1;
+    case CHANGE_MESSAGE:
+        return change->argument_count == 3;
     case CHANGE_FLUSH_SLOTS:
         return change->argument_count == 3 && parse_slots(change, first[1], first[2]);
     default:

@@ -25,6 +25,7 @@ enum change_kind {
     /* FLUSHDB first last, FLUSHALL first last: one of several shards has deleted the keys of its
      * slots. Redis has no such command, so change_append_resp writes a script. */
     CHANGE_FLUSH_SLOTS = 6,
+    CHANGE_MESSAGE = 7, /* PUBLISH or SPUBLISH channel text; only for the replicas of Redis */
 };
 
 enum {

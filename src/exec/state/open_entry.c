@@ -116,7 +116,7 @@ void open_entry_propose_earlier_changes(struct exec_shard *es)
     ASSERT(index + 1 == cache->open_index);
 }
 
-void open_entry_propose_empty(struct exec_shard *es)
+void open_entry_propose_without_rows(struct exec_shard *es, struct bytes messages)
 {
     ASSERT(!es->cache->is_open && es->effects.rows.size == 0);
     struct buf payload = {0};
@@ -124,7 +124,7 @@ void open_entry_propose_empty(struct exec_shard *es)
     begin_payload(es, 0, &payload);
     change_stream_update(es);
     if (cache_has_change_stream(es->cache))
-        changes_append_row(&payload, bytes_of(NULL, 0));
+        changes_append_row(&payload, messages);
     (void)propose_payload(es, &payload);
 }
 

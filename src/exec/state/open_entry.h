@@ -44,5 +44,6 @@ void open_entry_close_if_full(struct exec_shard *es);
  * savepoint. */
 void open_entry_propose_earlier_changes(struct exec_shard *es);
 
-/* Proposes an entry without changes. REQUIRES: no entry is open. */
-void open_entry_propose_empty(struct exec_shard *es);
+/* Proposes an entry that changes no data. If the change stream is on, its C row has `messages`,
+ * which may be empty. REQUIRES: no entry is open. */
+void open_entry_propose_without_rows(struct exec_shard *es, struct bytes messages);

@@ -18,6 +18,7 @@
 #include "exec/state/large_entry.h"
 #include "exec/state/leader.h"
 #include "exec/state/locking.h"
+#include "exec/state/logged_messages.h"
 #include "exec/state/outbox.h"
 #include "exec/state/schedule.h"
 #include "exec/state/sessions.h"
@@ -108,6 +109,7 @@ struct exec {
     struct exec_limits limits;
     struct write_refusal refusal;
     struct change_stream_setting change_stream; /* the newest one of change_stream_set */
+    struct logged_messages logged_messages;
     /* The outbox gets each changed key. A helper thread that encodes an entry
      * reads this field. If it changes meanwhile, both values are right: no client can have read a
      * key of the lent shard since then. */

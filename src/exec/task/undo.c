@@ -98,7 +98,7 @@ static void undo_changes(struct task *task)
         loader_abandon(es, NULL);
         cache_undo_open_entry(es->cache);
         /* WAIT and MONITOR may already wait for the log index of the entry. */
-        open_entry_propose_empty(es);
+        open_entry_propose_without_rows(es, bytes_of(NULL, 0));
     }
     cache_clear_savepoint(es->cache);
     watch_drop_held_notifications(es->watches);

@@ -86,7 +86,7 @@ static void add_changes(struct changes_wait *wait, uint64_t time_us, const struc
         return; /* The stream has checked that such an entry is empty. */
     wait->work += rest.size;
     while ((err = changes_next(&rest, &change)) == CHANGES_OK) {
-        if (!limit_to_slots(wait, &change))
+        if (change.kind == CHANGE_MESSAGE || !limit_to_slots(wait, &change))
             continue;
         reply_array(&reply, 3);
         reply_int(&reply, (int64_t)time_us);

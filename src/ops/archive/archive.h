@@ -23,8 +23,11 @@ struct watermarks;
 enum archive_kind {
     ARCHIVE_FOR_BACKUP, /* needs the entries */
     ARCHIVE_FOR_STREAM, /* needs the entries, and C rows in them */
+    /* A reader of the stream also needs published messages (exec/state/logged_messages.h). They
+     * are logged only for two minutes after the last use. */
+    ARCHIVE_FOR_MESSAGES,
 };
-enum { ARCHIVE_KIND_COUNT = ARCHIVE_FOR_STREAM + 1 };
+enum { ARCHIVE_KIND_COUNT = ARCHIVE_FOR_MESSAGES + 1 };
 
 /* ---- for readers ---- */
 

@@ -13,12 +13,14 @@
 #include "exec/catalog/owner.h"
 #include "exec/exec.h"
 #include "exec/state/change_stream.h"
+#include "exec/state/logged_messages.h"
 #include "ops/archive/internal.h"
 #include "ops/cut/watermarks.h"
 #include "raft/group/active_set.h"
 
 enum {
     RENEW_MAX_US = 60 * 1000 * 1000,
+    MESSAGES_KEEP_MAX_US = 120 * 1000 * 1000,
     RESUBMIT_US = 500 * 1000,
     /* The log times of two shards differ by less, unless clock-skew-max is larger. */
     SKEW_US = 1000 * 1000,
@@ -26,7 +28,10 @@ enum {
 
 static struct bytes name_of_kind(enum archive_kind kind)
 {
-    return kind == ARCHIVE_FOR_BACKUP ? BYTES_LITERAL("backup") : BYTES_LITERAL("stream");
+    static const char *const NAMES[ARCHIVE_KIND_COUNT] = {[ARCHIVE_FOR_BACKUP] = "backup",
+                                                          [ARCHIVE_FOR_STREAM] = "stream",
+                                                          [ARCHIVE_FOR_MESSAGES] = "messages"};
+    return bytes_of_string(NAMES[kind]);
 }
 
 /* ---- the catalog entries ---- */
@@ -46,6 +51,8 @@ static void apply_catalog_entry(void *context, const struct catalog_entry *catal
         change_stream_set(archive->options.exec,
                           (struct change_stream_setting){.version = stream->written_us,
                                                          .until_us = stream->until_us});
+    logged_messages_set_end(archive->options.exec,
+                            archive->demand.reader_entries[ARCHIVE_FOR_MESSAGES].until_us);
 }
 
 void archive_open_demand(struct archive *archive)
@@ -58,15 +65,22 @@ void archive_open_demand(struct archive *archive)
     archive_observe(archive, archive->options.keep_us);
 }
 
-static uint64_t renewal_interval_us(const struct archive *archive)
+static uint64_t keep_us_of(const struct archive *archive, enum archive_kind kind)
 {
-    return archive->keep_us / 8 < RENEW_MAX_US ? archive->keep_us / 8 : RENEW_MAX_US;
+    bool is_limited = kind == ARCHIVE_FOR_MESSAGES && archive->keep_us > MESSAGES_KEEP_MAX_US;
+    return is_limited ? MESSAGES_KEEP_MAX_US : archive->keep_us;
+}
+
+static uint64_t renewal_interval_us(const struct archive *archive, enum archive_kind kind)
+{
+    uint64_t interval_us = keep_us_of(archive, kind) / 8;
+    return interval_us < RENEW_MAX_US ? interval_us : RENEW_MAX_US;
 }
 
 /* The last use may be one interval later than the time in the catalog entry. */
-static uint64_t lifetime_us(const struct archive *archive)
+static uint64_t lifetime_us(const struct archive *archive, enum archive_kind kind)
 {
-    return archive->keep_us + renewal_interval_us(archive);
+    return keep_us_of(archive, kind) + renewal_interval_us(archive, kind);
 }
 
 bool archive_has_reader(const struct archive *archive, enum archive_kind kind)
@@ -94,7 +108,7 @@ static void submit_catalog_entry(struct archive *archive, enum archive_kind kind
         return;
     archive->demand.submitted_us[kind] = now_us;
     struct buf argument = {0};
-    catalog_change_append_reader(&argument, name_of_kind(kind), lifetime_us(archive), is_use);
+    catalog_change_append_reader(&argument, name_of_kind(kind), lifetime_us(archive, kind), is_use);
     catalog_write_release(catalog_writer_submit(writer, CATALOG_CHANGE_READER, name_of_kind(kind),
                                                 buf_bytes(&argument), NULL));
     buf_free(&argument);
@@ -116,7 +130,8 @@ bool archive_use(struct archive *archive, enum archive_kind kind)
 {
     ASSERT(archive_refusal(archive) == NULL);
     const struct reader_entry *catalog_entry = &archive->demand.reader_entries[kind];
-    uint64_t now_us = archive->options.now->wall_us, interval_us = renewal_interval_us(archive);
+    uint64_t now_us = archive->options.now->wall_us,
+             interval_us = renewal_interval_us(archive, kind);
     bool is_ready = archive_has_reader(archive, kind);
     if (is_ready && kind == ARCHIVE_FOR_STREAM && !is_stream_on_everywhere(archive)) {
         watermarks_request(archive->options.watermarks, UINT64_MAX);
@@ -155,7 +170,8 @@ static void shorten_catalog_entries(struct archive *archive)
     for (int kind = 0; kind < ARCHIVE_KIND_COUNT; kind++) {
         const struct reader_entry *catalog_entry = &archive->demand.reader_entries[kind];
         if (catalog_entry->until_us > archive->options.now->wall_us &&
-            catalog_entry->until_us > catalog_entry->used_us + lifetime_us(archive))
+            catalog_entry->until_us >
+                catalog_entry->used_us + lifetime_us(archive, (enum archive_kind)kind))
             submit_catalog_entry(archive, (enum archive_kind)kind, false);
     }
 }

@@ -472,10 +472,17 @@ static const char *find_fault(const struct replica *replica)
     return NULL;
 }
 
+/* Returns whether the change stream is on. A copy need not wait until messages are logged. */
+static bool use_archive(struct archive *archive)
+{
+    (void)archive_use(archive, ARCHIVE_FOR_MESSAGES);
+    return archive_use(archive, ARCHIVE_FOR_STREAM);
+}
+
 static void continue_state(struct replica *replica)
 {
-    bool is_stream_on = replica->handshake.wants_only_file ||
-                        archive_use(replica->all->options.archive, ARCHIVE_FOR_STREAM);
+    bool is_stream_on =
+        replica->handshake.wants_only_file || use_archive(replica->all->options.archive);
     if (replica->state < REPLICA_COPYING)
         keep_alive(replica);
     switch (replica->state) {

@@ -9,7 +9,10 @@ enum record {
     RECORD_REPORT = 1,
     RECORD_COUNT = 2,
     RECORD_MESSAGE = 3,
+    RECORD_FOR_LOG = 4,
 };
+
+#define CAUSAL_MAX_US (UINT64_C(1) << 62) /* Later times of the log must not overflow. */
 
 static size_t find_link(const struct pubsub_exchange *exchange, uint64_t node)
 {
@@ -83,25 +86,42 @@ static void queue_all_subscriber_counts(struct pubsub_exchange *exchange, uint64
     }
 }
 
-void exchange_queue_message(struct pubsub_exchange *exchange, uint64_t node, enum topic_kind kind,
-                            struct bytes channel, struct bytes message)
+/* Returns the batch that ends with the record, or NULL if the message was dropped. */
+static struct buf *queue_message(struct pubsub_exchange *exchange, uint64_t node,
+                                 enum record record, enum topic_kind kind, struct bytes channel,
+                                 struct bytes message)
 {
     size_t at = find_link(exchange, node);
     if (at == exchange->link_count)
-        return;
+        return NULL;
     struct exchange_link *link = exchange->links[at];
     size_t size = channel.size + message.size;
     if (link->queue.open.size > 0 && link->queue.open.size + size > EXCHANGE_QUEUE_MAX) {
         exchange->dropped++;
-        return;
+        return NULL;
     }
     struct buf *out = get_send_queue(exchange, link);
-    put_u8(out, RECORD_MESSAGE);
+    put_u8(out, (uint8_t)record);
     put_u8(out, (uint8_t)kind);
     put_sized(out, channel);
     put_sized(out, message);
     link->message_epoch = exchange->epoch;
     exchange->sent++;
+    return out;
+}
+
+void exchange_queue_message(struct pubsub_exchange *exchange, uint64_t node, enum topic_kind kind,
+                            struct bytes channel, struct bytes message)
+{
+    (void)queue_message(exchange, node, RECORD_MESSAGE, kind, channel, message);
+}
+
+void exchange_queue_for_log(struct pubsub_exchange *exchange, uint64_t node, uint64_t causal_us,
+                            enum topic_kind kind, struct bytes channel, struct bytes message)
+{
+    struct buf *out = queue_message(exchange, node, RECORD_FOR_LOG, kind, channel, message);
+    if (out != NULL)
+        put_u64(out, causal_us);
 }
 
 void exchange_flush(struct pubsub_exchange *exchange)
@@ -162,15 +182,21 @@ static bool handle_subscriber_count(struct pubsub_exchange *exchange, uint64_t n
     return true;
 }
 
-static bool handle_message(struct pubsub_exchange *exchange, struct fields *fields)
+static bool handle_message(struct pubsub_exchange *exchange, enum record record,
+                           struct fields *fields)
 {
     uint8_t kind = read_u8(fields);
     struct bytes channel = read_sized(fields);
     struct bytes message = read_sized(fields);
-    if (fields->is_short || (kind != TOPIC_CHANNEL && kind != TOPIC_SHARD_CHANNEL))
+    uint64_t causal_us = record == RECORD_FOR_LOG ? read_u64(fields) : 0;
+    if (fields->is_short || causal_us > CAUSAL_MAX_US ||
+        (kind != TOPIC_CHANNEL && kind != TOPIC_SHARD_CHANNEL))
         return false;
     exchange->received++;
-    exchange->deliver(exchange->ctx, (enum topic_kind)kind, channel, message);
+    if (record == RECORD_MESSAGE)
+        exchange->deliver(exchange->ctx, (enum topic_kind)kind, channel, message);
+    else if (exchange->log != NULL)
+        exchange->log(exchange->ctx, causal_us, (enum topic_kind)kind, channel, message);
     return true;
 }
 
@@ -183,7 +209,9 @@ static bool handle_record(struct pubsub_exchange *exchange, uint64_t node, struc
     case RECORD_COUNT:
         return handle_subscriber_count(exchange, node, fields);
     case RECORD_MESSAGE:
-        return handle_message(exchange, fields);
+        return handle_message(exchange, RECORD_MESSAGE, fields);
+    case RECORD_FOR_LOG:
+        return handle_message(exchange, RECORD_FOR_LOG, fields);
     default:
         return false;
     }

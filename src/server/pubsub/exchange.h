@@ -31,6 +31,10 @@ enum {
 typedef void exchange_deliver_fn(void *ctx, enum topic_kind kind, struct bytes channel,
                                  struct bytes message);
 
+/* Passes on a message of exchange_queue_for_log. */
+typedef void exchange_log_fn(void *ctx, uint64_t causal_us, enum topic_kind kind,
+                             struct bytes channel, struct bytes message);
+
 struct exchange_link {
     uint64_t node;
     struct batch_queue queue;
@@ -46,7 +50,8 @@ struct pubsub_exchange {
     struct topics *topics;
     struct rpc *rpc;
     exchange_deliver_fn *deliver;
-    void *ctx; /* the first argument of `deliver` */
+    exchange_log_fn *log; /* set by the owner; NULL: such messages are ignored */
+    void *ctx;            /* the first argument of both functions */
     struct exchange_link *links[RPC_NODES_MAX];
     size_t link_count;
     uint64_t epoch;  /* incremented by each exchange_flush */
@@ -62,6 +67,11 @@ void exchange_fini(struct pubsub_exchange *exchange);
 /* Queues a message for the node. Drops the message if there is no link to the node. */
 void exchange_queue_message(struct pubsub_exchange *exchange, uint64_t node, enum topic_kind kind,
                             struct bytes channel, struct bytes message);
+
+/* The same for a message that the node must add to its log, in an entry after the causal time of
+ * this node (exec/state/logged_messages.h). The node does not deliver it to its subscribers. */
+void exchange_queue_for_log(struct pubsub_exchange *exchange, uint64_t node, uint64_t causal_us,
+                            enum topic_kind kind, struct bytes channel, struct bytes message);
 
 /* Sends all queued records, and the new subscriber counts of all topics that have changed. Must be
  * called at least once per turn. */

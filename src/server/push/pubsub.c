@@ -7,6 +7,9 @@
 
 #include "base/util/glob.h"
 #include "base/util/mem.h"
+#include "exec/state/leader.h"
+#include "exec/state/logged_messages.h"
+#include "exec/state/settings.h"
 #include "server/session/session.h"
 
 enum {
@@ -132,6 +135,28 @@ int64_t pubsub_publish(struct pubsub *pubsub, enum topic_kind kind, struct bytes
     for (size_t i = 0; i < receivers.node_count; i++)
         exchange_queue_message(&pubsub->exchange, receivers.nodes[i], kind, channel, message);
     return receivers.count;
+}
+
+int64_t pubsub_publish_for_client(struct pubsub *pubsub, enum topic_kind kind, struct bytes channel,
+                                  struct bytes message)
+{
+    struct exec *exec = pubsub->sessions->exec;
+    bool is_logged = logged_messages_are_wanted(exec);
+    if (is_logged && leader_is_here(exec, 0))
+        logged_messages_add(exec, kind == TOPIC_SHARD_CHANNEL, channel, message);
+    else if (is_logged)
+        exchange_queue_for_log(&pubsub->exchange, logged_messages_find_leader(exec),
+                               exec_causal_time_us(exec), kind, channel, message);
+    return pubsub_publish(pubsub, kind, channel, message);
+}
+
+/* With the causal time, the message follows the earlier writes of its client in all shards. */
+static void log_message_from_node(void *ctx, uint64_t causal_us, enum topic_kind kind,
+                                  struct bytes channel, struct bytes message)
+{
+    const struct pubsub *pubsub = ctx;
+    exec_advance_causal_time(pubsub->sessions->exec, causal_us);
+    logged_messages_add(pubsub->sessions->exec, kind == TOPIC_SHARD_CHANNEL, channel, message);
 }
 
 static void deliver_message_from_node(void *ctx, enum topic_kind kind, struct bytes channel,
@@ -267,6 +292,7 @@ void pubsub_init(struct pubsub *pubsub, struct sessions *sessions, struct rpc *r
     pubsub->sessions = sessions;
     topics_init(&pubsub->topics, seed);
     exchange_init(&pubsub->exchange, &pubsub->topics, rpc, deliver_message_from_node, pubsub);
+    pubsub->exchange.log = log_message_from_node;
 }
 
 void pubsub_fini(struct pubsub *pubsub)

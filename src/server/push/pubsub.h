@@ -22,6 +22,11 @@ void pubsub_fini(struct pubsub *pubsub);
 int64_t pubsub_publish(struct pubsub *pubsub, enum topic_kind kind, struct bytes channel,
                        struct bytes message);
 
+/* The same for a message of PUBLISH or SPUBLISH, which also reaches the replicas of Redis. These
+ * create their keyspace events themselves. */
+int64_t pubsub_publish_for_client(struct pubsub *pubsub, enum topic_kind kind, struct bytes channel,
+                                  struct bytes message);
+
 /* Returns what pubsub_publish would return, and sends nothing. */
 int64_t pubsub_count_receivers(struct pubsub *pubsub, enum topic_kind kind, struct bytes channel);
 

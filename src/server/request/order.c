@@ -4,6 +4,7 @@
 #include "base/util/mutants.h"
 #include "exec/request/route.h"
 #include "exec/state/leader.h"
+#include "exec/state/logged_messages.h"
 #include "router/forward/origin.h"
 #include "server/request/requests.h"
 
@@ -69,7 +70,9 @@ bool order_holds_local_command(const struct session *session, const struct comma
 static bool could_reorder_messages(const struct session *session)
 {
     const struct topics *topics = &requests_of(session)->pubsub->topics;
-    return !topics_is_empty(topics) && !NODE_MUTANT(shards_reorder_messages) &&
+    bool has_receivers =
+        !topics_is_empty(topics) || logged_messages_are_wanted(session->sessions->exec);
+    return has_receivers && !NODE_MUTANT(shards_reorder_messages) &&
            (order_of(session)->has_queued_messages || publishes_events(session->sessions->config) ||
             has_command(session->request, may_publish));
 }
@@ -217,11 +220,11 @@ int64_t order_publish(struct session *session, const struct exec_message *messag
         order_note_messages(session);
     if (!in_transaction &&
         (!output_is_gated(&session->output) || NODE_MUTANT(messages_overtake_writes)))
-        return pubsub_publish(pubsub, kind, message->channel, message->text);
+        return pubsub_publish_for_client(pubsub, kind, message->channel, message->text);
     int64_t count = pubsub_count_receivers(pubsub, kind, message->channel);
     /* Requests are not held for the order of messages while nobody has subscribed. So a
      * client that subscribes before the commit must not receive such a message. */
-    if (count == 0)
+    if (count == 0 && !logged_messages_are_wanted(session->sessions->exec))
         return 0;
     if (in_transaction)
         events_store_message(session->request, message);

@@ -9,8 +9,8 @@ static void handle_item(struct requests *requests, const struct outbox_item *ite
         events_publish(requests->pubsub, item->number, (const char *)item->text.data, item->name);
         break;
     case OUTBOX_MESSAGE:
-        (void)pubsub_publish(requests->pubsub, (enum topic_kind)item->number, item->name,
-                             item->text);
+        (void)pubsub_publish_for_client(requests->pubsub, (enum topic_kind)item->number, item->name,
+                                        item->text);
         break;
     case OUTBOX_KEY_CHANGED:
     case OUTBOX_ALL_CHANGED:
