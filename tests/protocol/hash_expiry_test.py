@@ -23,7 +23,7 @@ ONE_LIFE = E("ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be spe
 WRONG_TYPE = E("WRONGTYPE Operation against a key holding the wrong kind of value")
 EXPIRES = ("HEXPIRE", "HPEXPIRE", "HEXPIREAT", "HPEXPIREAT")
 TELLS = ("HTTL", "HPTTL", "HEXPIRETIME", "HPEXPIRETIME")
-LATEST_MS = 1 << 46  # no field lives longer
+LATEST_MS = (1 << 46) - 1  # no field lives longer
 
 
 def later(name, seconds=1000):
@@ -86,6 +86,15 @@ def test_conditions_compare_with_the_time_a_field_has(r):
              (f"{name} h {late} LT FIELDS 1 a", [0]), (f"{name} h {late} gt FIELDS 1 a", [1]),
              (f"{name} h {later(name, 3000)} GT FIELDS 1 a", [0]),
              (f"{name} h {soon} xx FIELDS 2 a c", [1, 0]))
+
+
+def test_options_may_follow_the_fields_as_in_redis_and_be_combined_as_in_valkey(r):
+    fill(r)
+    asks(r, ("HEXPIRE h 900 FIELDS 1 b NX", [1]), ("HEXPIRE h 900 FIELDS 2 a b NX", [1, 0]),
+         ("HEXPIRE h 900 FIELDS 2 a NX", [1, -2]), ("HEXPIRE h 500 XX LT FIELDS 2 a c", [1, 0]),
+         ("HEXPIRE h 900 GT FIELDS 1 a LT", MISMATCH), ("HGETEX h FIELDS 1 a PERSIST", [b"1"]),
+         ("HSETEX h FIELDS 1 d 1 FXX", 0), ("HSETEX h FIELDS 1 c 4 PXAT 9000000000000 FXX", 1),
+         ("HPEXPIRETIME h FIELDS 3 a c d", [-1, 9000000000000, -2]))
 
 
 def test_a_time_that_is_over_deletes_the_field_and_with_the_last_one_the_key(r):

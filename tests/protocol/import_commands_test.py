@@ -67,10 +67,29 @@ def test_a_key_that_has_expired_is_there_for_the_later_commands():
         ask(server.restart().client(), "GET a", b"7")
 
 
+def test_commands_with_undeclared_keys_are_replayed_once_also_after_a_restart():
+    script = "EVAL redis.call('incr','a');redis.call('incr','b')"
+    commands = encoded("INCR b", f"{script} 0", f"{script} 2 a b", "RPUSH c b a",
+                       "SORT c BY * GET * STORE {c}to", "INCR a", "XADD x 1-1 f v",
+                       "XIDMPRECORD x p m 1-1")
+    files = {"appendonly.aof": commands + encoded("JSON.SET j $ 1", f"{script} 0")}
+    with new_server(files, shards=4) as server:
+        server.start(wait=False)
+        wait_for_problem(server, "does not have the command JSON.SET")
+        server.kill()
+        server.start(wait=False)
+        wait_for(lambda: replication(server))
+        with server.client() as r:
+            ask(r, "CONFIG SET import-skip-unsupported yes", "OK")
+            wait_until_loaded(server)
+            asks(r, ("MGET a b", [b"4", b"4"]), ("LRANGE {c}to 0 -1", [b"2", b"3"]),
+                 ("XADD x IDMP p m * f v", b"1-1"))
+
+
 def test_an_incomplete_end_is_left_out():
     for end in (encoded("INCR n")[:-3], encoded("MULTI", "INCR n")):
         files = two_parts(encoded("SELECT 1", "INCR n"), encoded("INCR n") + end)
-        with new_server(files) as server:
+        with new_server(files, shards=2) as server:
             asks(server.start().client(), ("GET n", b"1"), ("SELECT 1", "OK"), ("GET n", b"1"))
             assert "ends inside a command or transaction, which is left out" in server.log()
 

@@ -309,8 +309,29 @@ def test_scripts_of_an_old_master_run_whatever_the_default_user_may_do():
         ask(r, "GET n", b"2")
 
 
-def test_a_script_that_needs_two_shards_stops_the_import():
-    with FakeMaster(full_sync()) as master, quoin(shards=2) as server, server.client() as r:
+def test_scripts_and_sort_use_undeclared_keys_of_other_shards():
+    with FakeMaster(full_sync()) as master, quoin(shards=4) as server, server.client() as r:
+        follow(server, master)
+        play(server, master, "INCR b", "EVAL redis.call('incr','b');redis.call('incr','a') 0",
+             "RPUSH {c}l b a", "SORT {c}l BY * GET # GET * STORE {c}to")
+        asks(r, ("MGET a b", [b"1", b"2"]), ("LRANGE {c}to 0 -1", [b"a", b"1", b"b", b"2"]))
+
+
+def test_a_master_may_use_renamed_commands_and_those_of_newer_versions():
+    renames = ("--rename-command", "INCR", "up", "--rename-command", "SELECT", "use")
+    with FakeMaster(full_sync()) as master, quoin(*renames) as server, server.client() as r:
+        follow(server, master)
+        play(server, master, "use 1", "UP n", "SELECT 0", "up n", "INCR n", "HSET h f 1",
+             f"HPEXPIREAT h {2 ** 63 - 1} FIELDS 1 f NX", "XADD x 1-1 f 1", "XADD x 2-1 f 1",
+             "XGROUP CREATE x g $", "XCLAIM x g c 0 1-1 FORCE", "XTRIM x MAXLEN 0 ACKED")
+        asks(r, ("GET n", b"2"), ("HPEXPIRETIME h FIELDS 1 f", [2 ** 46 - 1]), ("XLEN x", 1))
+        info = r("XINFO", "STREAM", "x")
+        same(info[info.index(b"max-deleted-entry-id") + 1], b"0-0")
+
+
+def test_a_script_that_needs_two_shards_stops_an_import_without_transactions():
+    with FakeMaster(full_sync()) as master, quoin(shards=2, cluster_enabled="yes") as server, \
+            server.client() as r:
         follow(server, master)
         master.send(encoded("INCR b", "EVAL redis.call('incr','b');redis.call('incr','a') 0"))
         wait_for_problem(server, "in database 0 has failed: CROSSSLOT")

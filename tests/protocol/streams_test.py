@@ -749,6 +749,17 @@ def test_a_message_is_remembered_for_a_while(r):
 
 
 @pytest.mark.quoin_only
+def test_xidmprecord_remembers_an_existing_entry(r):
+    fill(r, "s", "1-0", "2-0")
+    asks(r, ("XIDMPRECORD s p m 1-0", "OK"), ("XIDMPRECORD s p m 1", "OK"),
+         ("XIDMPRECORD s p m 2-0", E("ERR IID already exists…")),
+         ("XIDMPRECORD s p n 3-0", E("ERR No such message in stream")),
+         (("XIDMPRECORD", "s", "", "n", 1), E("ERR producer ID must be non-empty")),
+         (("XIDMPRECORD", "s", "p", "", 1), E("ERR idempotent ID must be non-empty")),
+         ("XIDMPRECORD none p m 1-0", NO_KEY), ("XADD s IDMP p m * f v", b"1-0"), ("XLEN s", 2))
+
+
+@pytest.mark.quoin_only
 def test_xcfgset_forgets_when_it_changes_something(r):
     first = r("XADD", "s", "IDMP", "p", "m", "*", "f", "v")
     asks(r, ("XCFGSET s IDMP-DURATION 100 IDMP-MAXSIZE 100", "OK"),

@@ -5,8 +5,8 @@ static const char NAMES[] =
     "armget armset arnext arop arring arscan arseek arset client|import-source "
     "cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations "
     "cluster|migrateslots cluster|migration cluster|syncslots module|load module|loadex "
-    "module|unload restore-asking trimslots vadd vcard vdim vemb vgetattr vinfo vismember "
-    "vlinks vrandmember vrange vrem vsetattr vsim xidmprecord ";
+    "module|unload trimslots vadd vcard vdim vemb vgetattr vinfo vismember "
+    "vlinks vrandmember vrange vrem vsetattr vsim ";
 
 bool command_is_foreign(struct bytes name)
 {

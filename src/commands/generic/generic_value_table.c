@@ -55,6 +55,20 @@ const struct command generic_value_commands[] = {
         .acl_extra = "@dangerous",
     },
     {
+        .name = "restore-asking",
+        .summary = "The form of RESTORE that MIGRATE sends in a Redis Cluster.",
+        .complexity = "O(N) in the size of the value",
+        .since = "3.0.0",
+        .group = GROUP_SERVER,
+        .arity = -4,
+        .flags = CMD_WRITE | CMD_DENYOOM | CMD_ASKING,
+        .function = generic_restore,
+        .key_specs = {KEY_AT(1, KEY_OW | KEY_UPDATE)},
+        .syntax = "key ttl:integer serialized-value [REPLACE] [ABSTTL]@5.0.0 "
+                  "[IDLETIME seconds]@5.0.0 [FREQ frequency:integer]@5.0.0",
+        .acl_extra = "@keyspace @dangerous",
+    },
+    {
         .name = "sort",
         .summary = "Sorts the elements of a value, or stores them sorted.",
         .complexity = "O(N + M * log(M)) in the numbers of elements and of those returned",

@@ -13,29 +13,40 @@ struct fields {
     int count;
 };
 
-static bool parse_count(struct call *c, int at, const char *not_positive, struct fields *fields)
+static const char *const MISMATCH =
+    "ERR The `numfields` parameter must match the number of arguments";
+
+/* Parses the fields at *at, and moves *at behind them. As in Redis 8.8, options may follow. */
+static bool parse_fields_at(struct call *c, int *at, const char *not_positive,
+                            struct fields *fields)
 {
     int64_t count;
-    if (!call_parse_int_range(c, at, 1, INT32_MAX, &count, not_positive))
+    if (!call_is_word(c, *at, "fields") || *at + 1 >= c->argc) {
+        call_error(c, "ERR Mandatory argument FIELDS is missing or not at the right position");
         return false;
-    fields->first = at + 1;
-    fields->count = (int)count;
-    if (count == c->argc - fields->first)
-        return true;
-    call_error(c, "ERR The `numfields` parameter must match the number of arguments");
-    return false;
+    }
+    if (!call_parse_int_range(c, *at + 1, 1, INT32_MAX, &count, not_positive))
+        return false;
+    *fields = (struct fields){.first = *at + 2, .count = (int)count};
+    if (count > c->argc - fields->first) {
+        call_error(c, "%s", MISMATCH);
+        return false;
+    }
+    *at = fields->first + fields->count;
+    return true;
+}
+
+static bool check_end(struct call *c, int at)
+{
+    if (at < c->argc)
+        call_error(c, "%s", MISMATCH);
+    return at == c->argc;
 }
 
 static bool parse_fields(struct call *c, int at, const char *not_positive, struct fields *fields)
 {
-    if (call_is_word(c, at, "fields") && at + 1 < c->argc)
-        return parse_count(c, at + 1, not_positive, fields);
-    call_error(c, "ERR Mandatory argument FIELDS is missing or not at the right position");
-    return false;
+    return parse_fields_at(c, &at, not_positive, fields) && check_end(c, at);
 }
-
-/* The latest expiry of a field in ms: a time in the year 4199. Redis 8 has the same limit. */
-#define FIELD_EXPIRE_MAX (INT64_C(1) << 46)
 
 static bool parse_time(struct call *c, int at, enum expire_unit unit, enum expire_base base,
                        int64_t *expire_ms)
@@ -49,7 +60,9 @@ static bool parse_time(struct call *c, int at, enum expire_unit unit, enum expir
     }
     if (!expire_parse_time(c, at, unit, base, expire_ms))
         return false;
-    if (*expire_ms <= FIELD_EXPIRE_MAX)
+    if (*expire_ms > HASH_EXPIRE_MAX && call_is_from_upstream(c))
+        *expire_ms = HASH_EXPIRE_MAX;
+    if (*expire_ms <= HASH_EXPIRE_MAX)
         return true;
     call_error(c, "ERR invalid expire time in '%s' command", c->command->name);
     return false;
@@ -68,33 +81,35 @@ static void reply_same_code(struct call *c, const struct fields *fields, int64_t
 
 /* ---- HEXPIRE ---- */
 
-enum condition { ALWAYS, IF_NONE, IF_SOME, IF_LATER, IF_EARLIER };
+/* A set of these flags; empty: the expiry is always set. Valkey combines XX with GT or LT. */
+enum { IF_NONE = 1, IF_SOME = 2, IF_LATER = 4, IF_EARLIER = 8 };
 
-static enum condition parse_condition(const struct call *c, int at)
+/* Adds the conditions from *at on, up to another word or one that contradicts the earlier ones. */
+static void parse_conditions(const struct call *c, int *at, unsigned *conditions)
 {
-    static const char *const WORDS[] = {"nx", "xx", "gt", "lt"};
-    for (int i = 0; i < 4; i++) {
-        if (call_is_word(c, at, WORDS[i]))
-            return (enum condition)(i + 1);
+    static const struct {
+        const char *word;
+        unsigned flag, excluded;
+    } WORDS[] = {{"nx", IF_NONE, IF_SOME | IF_LATER | IF_EARLIER},
+                 {"xx", IF_SOME, IF_NONE},
+                 {"gt", IF_LATER, IF_NONE | IF_EARLIER},
+                 {"lt", IF_EARLIER, IF_NONE | IF_LATER}};
+    for (;; *at += 1) {
+        size_t i = 0;
+        while (i < COUNT_OF(WORDS) && !call_is_word(c, *at, WORDS[i].word))
+            i++;
+        if (i == COUNT_OF(WORDS) || (*conditions & WORDS[i].excluded) != 0)
+            return;
+        *conditions |= WORDS[i].flag;
     }
-    return ALWAYS;
 }
 
-static bool meets_condition(enum condition condition, int64_t old_ms, int64_t new_ms)
+static bool meets_conditions(unsigned conditions, int64_t old_ms, int64_t new_ms)
 {
-    switch (condition) {
-    case ALWAYS:
-        return true;
-    case IF_NONE:
-        return old_ms == 0;
-    case IF_SOME:
-        return old_ms != 0;
-    case IF_LATER:
-        return old_ms != 0 && new_ms > old_ms;
-    case IF_EARLIER:
-        return old_ms == 0 || new_ms < old_ms;
-    }
-    UNREACHABLE();
+    unsigned met = old_ms == 0 ? IF_NONE | IF_EARLIER
+                               : IF_SOME | (new_ms > old_ms ? IF_LATER : 0U) |
+                                     (new_ms < old_ms ? IF_EARLIER : 0U);
+    return (conditions & ~met) == 0;
 }
 
 /* Changes the expiry of a field by setting the field again. The value is copied first, because
@@ -107,13 +122,13 @@ static void set_expiry(struct edit *edit, struct bytes field, struct bytes value
     buf_free(&copy);
 }
 
-static int expire_field(struct call *c, struct edit *edit, struct bytes field,
-                        enum condition condition, int64_t expire_ms)
+static int expire_field(struct call *c, struct edit *edit, struct bytes field, unsigned conditions,
+                        int64_t expire_ms)
 {
     struct hash_item item;
     if (!hash_get(edit->value, field, &item))
         return NO_FIELD;
-    if (!meets_condition(condition, item.expire_ms, expire_ms))
+    if (!meets_conditions(conditions, item.expire_ms, expire_ms))
         return NOT_MET;
     if (expire_ms <= c->expired_ms) {
         (void)hash_remove(edit, field);
@@ -123,7 +138,7 @@ static int expire_field(struct call *c, struct edit *edit, struct bytes field,
     return DONE;
 }
 
-static void expire_fields(struct call *c, const struct fields *fields, enum condition condition,
+static void expire_fields(struct call *c, const struct fields *fields, unsigned conditions,
                           int64_t expire_ms)
 {
     struct edit edit;
@@ -133,7 +148,7 @@ static void expire_fields(struct call *c, const struct fields *fields, enum cond
         return;
     reply_array(&c->reply, (size_t)fields->count);
     for (int i = 0; i < fields->count; i++) {
-        int code = expire_field(c, &edit, c->argv[fields->first + i], condition, expire_ms);
+        int code = expire_field(c, &edit, c->argv[fields->first + i], conditions, expire_ms);
         done += code == DONE;
         deleted += code == DELETED;
         reply_int(&c->reply, code);
@@ -150,16 +165,20 @@ static void run_expire(struct call *c, enum expire_unit unit, enum expire_base b
     int64_t expire_ms;
     struct fields fields;
     const struct value *hash;
+    unsigned conditions = 0;
+    int at = 3;
     if (!parse_time(c, 2, unit, base, &expire_ms))
         return;
-    enum condition condition = parse_condition(c, 3);
-    if (!parse_fields(c, condition == ALWAYS ? 3 : 4, NUM_FIELDS, &fields) ||
-        !call_find_value(c, c->argv[1], TYPE_HASH, &hash))
+    parse_conditions(c, &at, &conditions);
+    if (!parse_fields_at(c, &at, NUM_FIELDS, &fields))
+        return;
+    parse_conditions(c, &at, &conditions);
+    if (!check_end(c, at) || !call_find_value(c, c->argv[1], TYPE_HASH, &hash))
         return;
     if (hash == NULL)
         reply_same_code(c, &fields, NO_FIELD);
     else
-        expire_fields(c, &fields, condition, expire_ms);
+        expire_fields(c, &fields, conditions, expire_ms);
 }
 
 void hash_hexpire(struct call *c)
@@ -340,7 +359,9 @@ void hash_hgetex(struct call *c)
     const struct value *hash;
     struct edit edit;
     int at = 2, deleted = 0;
-    if (!parse_ttl(c, &at, "persist", &ttl) || !parse_fields(c, at, NUMBER_OF_FIELDS, &fields) ||
+    if (!parse_ttl(c, &at, "persist", &ttl) ||
+        !parse_fields_at(c, &at, NUMBER_OF_FIELDS, &fields) ||
+        (!ttl.is_given && !parse_ttl(c, &at, "persist", &ttl)) || !check_end(c, at) ||
         !call_find_value(c, c->argv[1], TYPE_HASH, &hash))
         return;
     if (hash == NULL || !ttl.is_given) {
@@ -400,16 +421,28 @@ static bool fields_meet_condition(const struct call *c, const struct value *hash
     return true;
 }
 
-static bool parse_pairs(struct call *c, int at, struct fields *fields)
+static void reply_wrong_arity(struct call *c)
+{
+    call_error(c, "ERR wrong number of arguments for '%s' command", c->command->name);
+}
+
+/* Like parse_fields_at, for fields with their values. */
+static bool parse_pairs_at(struct call *c, int *at, struct fields *fields)
 {
     int64_t count;
-    if (!call_parse_int_range(c, at, 1, INT32_MAX, &count, "ERR invalid number of fields"))
+    if (*at + 1 >= c->argc) {
+        call_error(c, "ERR Mandatory argument FIELDS is missing or not at the right position");
         return false;
-    *fields = (struct fields){.first = at + 1, .count = (int)count};
-    if (2 * count == c->argc - fields->first)
-        return true;
-    call_error(c, "ERR wrong number of arguments for '%s' command", c->command->name);
-    return false;
+    }
+    if (!call_parse_int_range(c, *at + 1, 1, INT32_MAX, &count, "ERR invalid number of fields"))
+        return false;
+    *fields = (struct fields){.first = *at + 2, .count = (int)count};
+    if (2 * count > c->argc - fields->first) {
+        reply_wrong_arity(c);
+        return false;
+    }
+    *at = fields->first + 2 * fields->count;
+    return true;
 }
 
 /* Parses the option FNX or FXX and moves *at to the next argument. If the argument is another word,
@@ -452,15 +485,21 @@ static bool parse_condition_option(struct call *c, int *at, struct hsetex_condit
     return !wanted->needs_key || !wanted->refuses_key;
 }
 
-/* Parses the arguments of HSETEX after the key: options in any order, at most one of each kind, and
- * then FIELDS with the fields. If an argument is invalid, replies an error and returns false. */
+static bool is_condition_option(const struct call *c, int at)
+{
+    return call_is_word(c, at, "fnx") || call_is_word(c, at, "fxx") || call_is_word(c, at, "nx") ||
+           call_is_word(c, at, "xx");
+}
+
+/* Parses the arguments of HSETEX after the key: FIELDS with the fields, and at most one option of
+ * each kind, in any order. If an argument is invalid, replies an error and returns false. */
 static bool parse_hsetex(struct call *c, struct field_ttl *ttl, struct hsetex_conditions *wanted,
                          struct fields *fields)
 {
-    int at = 2;
     *ttl = (struct field_ttl){0};
     *wanted = (struct hsetex_conditions){.fields = ANY_FIELDS};
-    while (at < c->argc && !call_is_word(c, at, "fields")) {
+    *fields = (struct fields){0};
+    for (int at = 2; at < c->argc || fields->count == 0;) {
         struct field_ttl one;
         if (!parse_ttl(c, &at, "keepttl", &one))
             return false;
@@ -469,15 +508,19 @@ static bool parse_hsetex(struct call *c, struct field_ttl *ttl, struct hsetex_co
                           "specified");
             return false;
         }
-        if (one.is_given)
+        if (one.is_given) {
             *ttl = one;
-        else if (!parse_condition_option(c, &at, wanted))
+        } else if (fields->count == 0 && (at == c->argc || call_is_word(c, at, "fields"))) {
+            if (!parse_pairs_at(c, &at, fields))
+                return false;
+        } else if (fields->count > 0 && !is_condition_option(c, at)) {
+            reply_wrong_arity(c);
             return false;
+        } else if (!parse_condition_option(c, &at, wanted)) {
+            return false;
+        }
     }
-    if (at + 1 < c->argc)
-        return parse_pairs(c, at + 1, fields);
-    call_error(c, "ERR Mandatory argument FIELDS is missing or not at the right position");
-    return false;
+    return true;
 }
 
 static bool has_ttl_passed(const struct call *c, const struct field_ttl *ttl)

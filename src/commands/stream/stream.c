@@ -1,4 +1,4 @@
-/* Entries of streams: XADD, XLEN, XRANGE, XTRIM, XSETID, XCFGSET. */
+/* Entries of streams: XADD, XLEN, XRANGE, XTRIM, XSETID, XCFGSET, XIDMPRECORD. */
 #include "commands/stream/stream_arguments.h"
 #include "commands/stream/stream_commands.h"
 
@@ -83,10 +83,14 @@ static bool parse_xadd(struct call *c, int *at, struct stream_options *options,
     return true;
 }
 
-/* Returns the number of entries that were removed. */
-static uint64_t trim_stream(struct edit *edit, const struct stream_options *options)
+/* Returns the number of entries that were removed. The change stream describes a gap as XDEL, which
+ * raises max_deleted_id. So only the copy of an upstream keeps this id, as the upstream does. */
+static uint64_t trim_stream(const struct call *c, struct edit *edit,
+                            const struct stream_options *options)
 {
-    return options->has_trim ? stream_trim(edit, &options->trim) : 0;
+    struct stream_trim trim = options->trim;
+    trim.keeps_max_deleted_id = call_is_from_upstream(c);
+    return options->has_trim ? stream_trim(edit, &trim) : 0;
 }
 
 /* Returns an upper limit of the number of entries that will be removed. */
@@ -141,7 +145,7 @@ static void add_entry(struct call *c, const struct new_id *wanted,
     stream_append(&edit, id, c->argv + first, (uint32_t)(c->argc - first) / 2);
     if (options->producer.size > 0 && !is_known)
         stream_message_add(&edit, options->producer, options->message, id, c->now_ms);
-    uint64_t trimmed = trim_stream(&edit, options);
+    uint64_t trimmed = trim_stream(c, &edit, options);
     call_edit_end(c, c->argv[1], &edit, true);
     call_notify(c, 't', "xadd", c->argv[1]);
     if (trimmed > 0)
@@ -252,7 +256,7 @@ void stream_xtrim(struct call *c)
     if (!call_expect_work(c, estimate_trimmed(stream, &options)) ||
         !call_edit_begin(c, c->argv[1], TYPE_STREAM, &edit))
         return;
-    uint64_t trimmed = trim_stream(&edit, &options);
+    uint64_t trimmed = trim_stream(c, &edit, &options);
     call_edit_end(c, c->argv[1], &edit, trimmed > 0);
     if (trimmed > 0)
         call_notify(c, 't', "xtrim", c->argv[1]);
@@ -397,4 +401,46 @@ void stream_xcfgset(struct call *c)
         size_max > 0 ? (uint32_t)size_max : info.size_max);
     call_edit_end(c, c->argv[1], &edit, has_changed);
     reply_ok(&c->reply);
+}
+
+/* ---- XIDMPRECORD ---- */
+
+static const char *xidmprecord_error(const struct call *c, const struct value *stream,
+                                     struct stream_id id)
+{
+    if (stream == NULL)
+        return "ERR no such key";
+    if (c->argv[2].size == 0)
+        return "ERR producer ID must be non-empty";
+    if (c->argv[3].size == 0)
+        return "ERR idempotent ID must be non-empty";
+    return stream_has_entry(stream, id) || call_is_from_upstream(c)
+               ? NULL
+               : "ERR No such message in stream";
+}
+
+/* An upstream has checked the command against its own history, whose messages expire earlier. */
+void stream_xidmprecord(struct call *c)
+{
+    const struct value *stream;
+    struct stream_id id, known;
+    struct edit edit;
+    if (!find_stream(c, &stream) || !stream_id_parse_argument(c, 4, 0, true, &id))
+        return;
+    const char *error = xidmprecord_error(c, stream, id);
+    if (error != NULL) {
+        call_error(c, "%s", error);
+        return;
+    }
+    if (!call_edit_begin(c, c->argv[1], TYPE_STREAM, &edit))
+        return;
+    bool is_known = stream_message_find(&edit, c->argv[2], c->argv[3], c->now_ms, &known);
+    if (!is_known)
+        stream_message_add(&edit, c->argv[2], c->argv[3], id, c->now_ms);
+    edit.signals = EDIT_SIGNALS_NOBODY;
+    call_edit_end(c, c->argv[1], &edit, !is_known);
+    if (is_known && stream_id_compare(known, id) != 0 && !call_is_from_upstream(c))
+        call_error(c, "ERR IID already exists for this producer with a different stream ID");
+    else
+        reply_ok(&c->reply);
 }

@@ -278,6 +278,18 @@ const struct command stream_commands[] = {
         .subcommands = xgroup_subcommands,
     },
     {
+        .name = "xidmprecord",
+        .summary = "Remembers an existing entry as a message of a producer, as XADD IDMP does.",
+        .complexity = "O(log(N))",
+        .since = "8.6.2",
+        .group = GROUP_STREAM,
+        .arity = 5,
+        .flags = CMD_WRITE | CMD_DENYOOM | CMD_FAST,
+        .function = stream_xidmprecord,
+        .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
+        .syntax = "key pid iid stream-id",
+    },
+    {
         .name = "xinfo",
         .summary = "A container for commands that describe streams.",
         .complexity = "Depends on the subcommand.",

@@ -19,6 +19,9 @@ enum {
 };
 
 #define HASH_KEEP_EXPIRE INT64_MIN
+/* The latest expiry of a field in ms, a time in the year 4199. Redis 8 refuses later ones, and
+ * Valkey does not. So an import lowers them to this time. */
+#define HASH_EXPIRE_MAX ((INT64_C(1) << 46) - 1)
 
 /* One field of a hash. `field` and `value` point into the hash or to the scratch buffers below.
  * They are valid until the hash changes. */

@@ -40,6 +40,7 @@ static bool read_packed_expiry(struct rdb_reader *reader, int64_t *expire_ms)
 static bool add_field(struct rdb_reader *reader, struct edit *edit, int64_t expire_ms)
 {
     struct bytes field = buf_bytes(&reader->name), value = buf_bytes(&reader->value);
+    expire_ms = expire_ms < HASH_EXPIRE_MAX ? expire_ms : HASH_EXPIRE_MAX;
     if (rdb_may_repeat_name(reader, edit, field))
         return hash_put(edit, field, value, expire_ms);
     hash_add_new(edit, field, value, expire_ms);

@@ -520,7 +520,7 @@ static void remove_acked_entry(struct edit *edit, struct stream_node *node, pack
     struct stream *stream = as_stream(edit->value);
     remove_entry(stream, node, at);
     stream_delete_entry(edit, id);
-    if (acked->has_kept)
+    if (acked->has_kept && !acked->trim->keeps_max_deleted_id)
         raise_max_deleted_id(stream, id);
     if (acked->has_kept && edit->changes != NULL)
         stream_describe_deletion(edit, id);

@@ -111,6 +111,9 @@ struct stream_trim {
     bool by_id;
     bool is_approximate; /* delete only whole nodes, so that more entries may remain */
     enum stream_references references;
+    /* For STREAM_ONLY_ACKED: a deletion behind a kept entry does not raise max_deleted_id, as in
+     * Redis. The lag of groups may then be too high. */
+    bool keeps_max_deleted_id;
     uint64_t max_count;
     struct stream_id min_id;
     uint64_t limit; /* for is_approximate: maximum number of entries to examine; 0: no limit */

@@ -69,8 +69,11 @@ static bool trim_next_entry(struct trimming *trimming)
         return is_delivered_to_all_groups(as_stream(edit->value), id);
     }
     /* Behind an entry that was kept, the deletion leaves a gap, like that of XDEL. */
+    struct stream_id max_deleted_id = as_stream(edit->value)->max_deleted_id;
     if (!(trimming->kept > 0 ? stream_remove(edit, id) : stream_paged_remove(edit, id)))
         return false;
+    if (trimming->trim->keeps_max_deleted_id)
+        as_stream(edit->value)->max_deleted_id = max_deleted_id;
     if (trimming->trim->references == STREAM_DROP_REFERENCES)
         (void)stream_remove_references(edit, id);
     trimming->removed++;

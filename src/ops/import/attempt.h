@@ -28,7 +28,7 @@ struct attempt_settings {
 struct attempt {
     struct attempt_settings settings;
     struct mailbox *mailbox;
-    const struct command_table *table;
+    const struct command_table *table; /* with the names of rename-command */
     struct log *log;
     struct last_load *last_load;
 

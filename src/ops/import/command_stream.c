@@ -1,6 +1,7 @@
 #include "ops/import/command_stream.h"
 
 #include "base/util/number.h"
+#include "exec/multikey/multikey.h"
 #include "ops/import/cross_shard.h"
 #include "router/slots/router.h"
 
@@ -81,6 +82,12 @@ static bool add_for_all_shards(struct command_stream *stream, const struct upstr
            (shard_queues_advance(stream->queues, in->end) && shard_queues_drain(stream->queues));
 }
 
+static bool may_use_undeclared_keys(const struct cross_command *in)
+{
+    return (in->command->runs & RUN_SCRIPT) != 0 ||
+           multikey_has_undeclared_keys(in->command, in->argv, in->argc);
+}
+
 static bool add_command(struct command_stream *stream, const struct cross_command *in)
 {
     struct upstream_item item = {UPSTREAM_COMMAND, in->begin.database, in->argv, in->argc};
@@ -90,6 +97,10 @@ static bool add_command(struct command_stream *stream, const struct cross_comman
                             ATTEMPT_SHOWN(in->argv[0]), item.database);
     if ((in->command->runs & RUN_ALL_SHARDS) != 0)
         return add_for_all_shards(stream, &item, in);
+    if (count > 1 && may_use_undeclared_keys(in) && use_unit(stream)) {
+        shard_queues_add(stream->queues, SHARD_QUEUES_SEVERAL, &item);
+        return true;
+    }
     if (count > 1 && !router_find_shard_of_command(shard_queues_slot_map(stream->queues),
                                                    in->command, in->argv, in->argc, &shard)) {
         (void)use_unit(stream);
@@ -102,7 +113,8 @@ static bool add_command(struct command_stream *stream, const struct cross_comman
 static bool handle_command(struct command_stream *stream, struct cross_command *in)
 {
     const struct command *container;
-    in->command = command_table_resolve(stream->attempt->table, in->argv, in->argc, &container);
+    in->command = command_table_resolve(command_table_before_renames(stream->attempt->table),
+                                        in->argv, in->argc, &container);
     if (in->command != NULL && command_is_importable(in->command) &&
         command_arity_fits(in->command, in->argc))
         return add_command(stream, in);
@@ -118,6 +130,17 @@ static bool reject_input(struct command_stream *stream, const char *why)
                         (unsigned long long)stream->place.offset, why);
 }
 
+/* An upstream sends a command by the name that its client has used, and a command that it composes
+ * itself by the declared name. */
+static struct bytes declared_name(const struct command_stream *stream, struct bytes name)
+{
+    const struct command_table *table = stream->attempt->table;
+    const struct command *command = command_table_find(table, name);
+    bool is_renamed =
+        command != NULL && command != command_table_find(command_table_before_renames(table), name);
+    return is_renamed ? bytes_of_string(command->name) : name;
+}
+
 /* Handles what the parser has found at `base`. Lines that begin with '#' are annotations. */
 static bool handle_parsed(struct command_stream *stream, const uint8_t *base, bool is_empty)
 {
@@ -131,6 +154,7 @@ static bool handle_parsed(struct command_stream *stream, const uint8_t *base, bo
         struct bytes *argv = (void *)buf_extend(&stream->args, parser->arg_count * sizeof(*argv));
         for (uint32_t i = 0; i < parser->arg_count; i++)
             argv[i] = resp_parser_arg(parser, base, i);
+        argv[0] = declared_name(stream, argv[0]);
         in.argv = argv;
         in.argc = (int)parser->arg_count;
         if (!handle_command(stream, &in))

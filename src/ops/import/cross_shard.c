@@ -265,6 +265,8 @@ static bool store_result(struct crossing *crossing)
     }
     if ((crossing->in->command->flags & CMD_READONLY) != 0)
         return true; /* PFCOUNT stores no count if it has several keys. */
+    if (changed > 0 && has_applied(crossing, crossing->destination))
+        return true; /* A script has taken effect in all its shards, or in none. */
     return changed == 1 && (crossing->in->command->runs & RUN_SCRIPT) == 0
                ? add_to_unit(crossing) || apply_at_destination(crossing)
                : skip_command(crossing);

@@ -488,8 +488,7 @@ bool shard_queues_open_unit(struct shard_queues *queues)
     ASSERT(shard_queues_unmarked_size(queues) == 0);
     joint->unit.is_open =
         count_marks(&joint->queue) > 0 ||
-        (queues->mailbox->has_transactions && queues->wanted.mode == UPSTREAM_FOLLOWING &&
-         queues->wanted.offset >= joint->first_offset);
+        (queues->mailbox->has_transactions && queues->wanted.offset >= joint->first_offset);
     return joint->unit.is_open;
 }
 

@@ -61,7 +61,7 @@ void shard_queues_leave_out(struct shard_queues *queues, uint32_t shard);
 bool shard_queues_has_applied(const struct shard_queues *queues, uint32_t shard, uint64_t offset);
 
 /* Makes the items up to the next shard_queues_advance a unit. Returns false if their shards must
- * apply them separately: the cluster has no transactions, clients cannot read the data yet, a shard
+ * apply them separately: the cluster has no transactions, a shard
  * may have applied some of the items, or the unit has been too large. REQUIRES: all items are
  * marked. */
 bool shard_queues_open_unit(struct shard_queues *queues);

@@ -148,11 +148,10 @@ static void begin_attempt(struct upstream *upstream, const struct upstream_targe
     if ((upstream->worker == NULL && !create_thread(upstream)) ||
         !mailbox_reset(&upstream->mailbox))
         return;
-    upstream->attempt =
-        (struct attempt){.mailbox = &upstream->mailbox,
-                         .table = command_table_before_renames(upstream->requests->sessions->table),
-                         .log = upstream->cluster.log,
-                         .last_load = &upstream->last_load};
+    upstream->attempt = (struct attempt){.mailbox = &upstream->mailbox,
+                                         .table = upstream->requests->sessions->table,
+                                         .log = upstream->cluster.log,
+                                         .last_load = &upstream->last_load};
     update_skipping(upstream);
     upstream->has_new_skipping = false;
     upstream->mailbox.has_transactions = exec_has_transactions(upstream->cluster.exec);
