@@ -119,6 +119,24 @@ def test_a_value_above_maxmemory_is_not_loaded_again_for_each_batch():
              ("LINDEX {b}list 999", element))
 
 
+def test_small_changes_of_large_collections_load_only_pages():
+    names = [f"{n:0400}" for n in range(4000)]
+    with master_of(debian_redis()) as master, quoin(maxmemory="1mb") as server, \
+            master.client() as m:
+        def change(number):
+            m.pipeline(("HSET", "h", number, 1), ("ZADD", "z", 1, number), ("RPUSH", "l", number))
+            same(m("WAIT", 1, 0), 1)
+            return server.info()
+        m.pipeline(("HSET", "h", *names), ("RPUSH", "l", *names),
+                   ("ZADD", "z", *(word for name in names for word in (0, name))))
+        follow(server, master)
+        wait_for(lambda: change(0)["page_index_builds"] == "3", 30, "three conversions")
+        before = change(1)
+        after = [change(number) for number in range(2, 12)][-1]
+        assert int(after["page_faults"]) > 0 and after["page_index_builds"] == "3", (before, after)
+        same(check_copy(server, master), 3)
+
+
 def test_clients_read_but_do_not_write_until_no_one():
     with master_of(debian_redis(), repl_diskless_sync="no") as master, quoin(shards=2) as server, \
             master.client() as m, server.client() as r, server.client() as listener:

@@ -21,6 +21,12 @@ const char *following_find_error(const struct exec_shard *es, const struct reque
     return request->token != NULL || request_has_flagged_write(request) ? EXEC_READ_ONLY : NULL;
 }
 
+bool following_is_full_sync(const struct exec_shard *es)
+{
+    return catalog_upstream_mode(es->catalog) == UPSTREAM_LOADING &&
+           following_newest_position(es).history[0] == 0;
+}
+
 bool following_is_end_of_import(const struct exec *exec, const struct request *request)
 {
     struct upstream_target target;

@@ -18,6 +18,9 @@ static inline bool following_is_on(const struct exec_shard *es)
     return catalog_upstream_mode(es->catalog) != UPSTREAM_OFF;
 }
 
+/* Returns whether a full sync is copying values, whose pieces need a value without pages. */
+bool following_is_full_sync(const struct exec_shard *es);
+
 /* Returns the error for a request that is about to use the shard, or NULL if it may run. */
 const char *following_find_error(const struct exec_shard *es, const struct request *request);
 

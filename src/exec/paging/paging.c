@@ -106,7 +106,6 @@ static struct paging_policy choose_policy(const struct exec *exec, bool is_stopp
 
 /* ---- each turn ---- */
 
-/* The commands of an upstream cannot wait for a conversion, so each of them would cancel it. */
 void paging_continue(struct exec *exec, bool is_stopping)
 {
     const struct paging_policy common = choose_policy(exec, is_stopping);
@@ -114,7 +113,8 @@ void paging_continue(struct exec *exec, bool is_stopping)
         if (exec_is_lent(es))
             continue;
         struct paging_policy policy = common;
-        policy.converts &= exec_leads(es) && es->stall.reason == NULL && !following_is_on(es);
+        policy.converts &=
+            exec_leads(es) && es->stall.reason == NULL && !following_is_full_sync(es);
         policy.refused_id = conversion_refused_id(&paging_of(es)->conversion);
         cache_set_paging_policy(es->cache, &policy);
         conversion_continue(&paging_of(es)->conversion);
@@ -147,6 +147,21 @@ static bool uses_elements_of_key(const struct queued *command, struct bytes key)
     return is_found;
 }
 
+/* Any argument counts, so that the commands of the batch need not be looked up. */
+static bool batch_names_key(struct bytes data, struct bytes key)
+{
+    struct upstream_batch batch;
+    struct upstream_item item;
+    struct buf args = {0};
+    bool is_found = false, is_valid = upstream_batch_parse(data, &batch);
+    while (is_valid && !is_found && upstream_item_read(&batch.items, &args, &item)) {
+        for (int i = 1; i < item.argc && !is_found; i++)
+            is_found = bytes_equal(item.argv[i], key);
+    }
+    buf_free(&args);
+    return is_found;
+}
+
 /* Keys of other databases with the same name wait as well, because a transaction or script may
  * select another database. A read changes a value if it finds expired elements. */
 bool paging_would_disturb_conversion(const struct exec_shard *es, const struct request *request)
@@ -154,6 +169,8 @@ bool paging_would_disturb_conversion(const struct exec_shard *es, const struct r
     const struct conversion *conversion = &paging_of(es)->conversion;
     if (!request_may_write(request) && !conversion->has_expiring_elements)
         return false;
+    if (request->queue == NULL && strcmp(request->command->name, UPSTREAM_REQUEST) == 0)
+        return batch_names_key(request->argv[2], buf_bytes(&conversion->key.name));
     const struct queued only = {request->command, request->argv, request->argc};
     const struct queued *commands = request->queue == NULL ? &only : request->queue;
     int count = request->queue == NULL ? 1 : request->queue_count;

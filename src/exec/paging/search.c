@@ -3,6 +3,7 @@
 #include "base/codec/row_key.h"
 #include "data/keyspace/cache_pages.h"
 #include "data/keyspace/head_row.h"
+#include "exec/catalog/following.h"
 
 enum {
     /* One slice in each periodic scan makes 50,000 rows in a second: a few percent of a
@@ -81,6 +82,8 @@ void paging_search_continue(struct paging_search *search)
     /* Values below a higher limit may lose their indexes, so the last search no longer counts. */
     if (!search->is_active && es->cache->pages->policy.cold_min > search->size_min)
         search->size_min = es->cache->pages->policy.cold_min;
+    if (following_is_full_sync(es))
+        search->term = 0; /* The new values need a new search. */
     if (now_us < search->due_us || search->rows.is_running || !es->cache->pages->policy.converts ||
         !shard_may_execute(es->shard))
         return;

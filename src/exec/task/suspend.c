@@ -123,7 +123,7 @@ enum task_wake task_wait_for_loads(struct task *task, enum task_keeps keeps)
 {
     ASSERT(task->exec->env.context == task);
     ASSERT(task->request->wait.task == task);
-    if (list_is_empty(&task->request->wait.loads))
+    if (task->request->wait.loads_left == 0) /* Loads from before the task stay in the list. */
         return TASK_WOKEN;
     enum task_wake wake = task_suspend(task, keeps);
     return request_take_load_failure(task->request) && wake == TASK_WOKEN ? TASK_FAILED : wake;
