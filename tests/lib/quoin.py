@@ -45,7 +45,7 @@ QUOIN_ONLY = {"shards", "wal-segment-size", "flush-bytes", "flush-age-ms", "entr
 
 # For the mode `paged`. A paged value behaves like a large encoding: it has no insertion order, and
 # keeps the score -0. So the small encodings are turned off, also at the reference. A paged stream
-# has no nodes, so an approximate trim is only the same if the size of the entries does not matter.
+# does not remember where its nodes ended before a deletion, so their size must not matter.
 PAGED = {"paged-value-min": 1, "page-max-elements": 4, "hash-max-listpack-entries": 0,
          "set-max-intset-entries": 0, "set-max-listpack-entries": 0, "zset-max-listpack-entries": 0,
          "stream-node-max-bytes": 0}

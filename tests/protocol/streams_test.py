@@ -11,7 +11,7 @@ import time
 
 import pytest
 
-from quoin import E, Server, ask, asks, same
+from quoin import E, Server, ask, asks, same, wait_for
 from resp import NULL_ARRAY, Error, Map
 
 SYNTAX = E("ERR syntax error")
@@ -642,6 +642,19 @@ def test_trimming_acked_goes_through_many_nodes(r):
     same(r("XRANGE", "s", "-", "+"), entries(*left))
     ask(r, "XTRIM s MINID 1000 ACKED", 50)
     ask(r, "XLEN s", 100)
+
+
+@pytest.mark.quoin_only
+def test_an_approximate_trim_cuts_a_paged_stream_like_one_in_memory():
+    sizes = random.Random(1).choices((1, 20, 60, 300), k=3000)
+    with Server(appendfsync="no") as whole, Server(appendfsync="no", maxmemory="100kb") as paged:
+        clients = whole.client(), paged.client()
+        for r in clients:
+            r.pipeline(*(("XADD", "s", f"{n}-1", "field", "x" * size, "other" * 20, n)
+                         for n, size in enumerate(sizes)))
+        wait_for(lambda: paged.total("page_index_builds") > 0, 30, "the conversion")
+        for words in ("MAXLEN ~ 2900", "MINID ~ 333", "MAXLEN ~ 0 LIMIT 100", "MAXLEN ~ 2000"):
+            same(*(r("XTRIM", "s", *words.split()) for r in clients))
 
 
 # --- idempotent production: Redis 8.6 ---

@@ -73,6 +73,9 @@ static inline bool stream_continues_count(const struct value *value, struct stre
  * stream.c. */
 void stream_add_entry(struct stream *stream, struct stream_id id, const struct bytes *pairs,
                       uint32_t pair_count, const struct type_env *env);
+/* The same for an entry that was decoded from its row. Defined in stream_rows.c. */
+void stream_add_entry_of_row(struct stream *stream, struct stream_entry entry,
+                             const struct type_env *env);
 
 uint64_t stream_trim_nodes(struct edit *edit, const struct stream_trim *trim); /* in stream.c */
 

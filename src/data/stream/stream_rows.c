@@ -133,13 +133,9 @@ static void begin_load(struct value **value, const struct type_env *env)
 
 enum { PAIRS_ON_STACK = 16 };
 
-static bool load_entry(struct stream *stream, struct bytes element, struct bytes row_value,
-                       const struct type_env *env)
+void stream_add_entry_of_row(struct stream *stream, struct stream_entry entry,
+                             const struct type_env *env)
 {
-    struct stream_entry entry;
-    if (!stream_decode_entry_row(element, row_value, &entry) ||
-        stream_id_compare(entry.id, stream->last_id) > 0 || stream->loaded == stream->value.count)
-        return false;
     uint32_t pair_count = entry.pair_count;
     struct stream_text few_texts[2 * PAIRS_ON_STACK], *texts = few_texts;
     struct bytes few_pairs[2 * PAIRS_ON_STACK], *pairs = few_pairs;
@@ -150,11 +146,21 @@ static bool load_entry(struct stream *stream, struct bytes element, struct bytes
     for (uint32_t i = 0; i < 2 * pair_count; i++)
         pairs[i] = pack_bytes_take(&entry.pairs, texts[i].scratch);
     stream_add_entry(stream, entry.id, pairs, pair_count, env);
-    stream->loaded++;
     if (texts != few_texts) {
         mem_free(pairs);
         mem_free(texts);
     }
+}
+
+static bool load_entry(struct stream *stream, struct bytes element, struct bytes row_value,
+                       const struct type_env *env)
+{
+    struct stream_entry entry;
+    if (!stream_decode_entry_row(element, row_value, &entry) ||
+        stream_id_compare(entry.id, stream->last_id) > 0 || stream->loaded == stream->value.count)
+        return false;
+    stream_add_entry_of_row(stream, entry, env);
+    stream->loaded++;
     return true;
 }
 

@@ -22,19 +22,6 @@ static bool read_entry_at(const struct value *value, uint64_t rank, struct paged
     return false;
 }
 
-/* An approximate trim deletes as many entries at once as a node would
- * have if all entries were like the first one. */
-static uint64_t count_entries_of_node(const struct edit *edit)
-{
-    int64_t entries_max = edit->env->stream_node_max_entries;
-    uint64_t count = entries_max > 0 ? (uint64_t)entries_max : STREAM_NODE_ENTRIES;
-    struct paged_row first;
-    if (edit->env->stream_node_max_bytes == 0 || !read_entry_at(edit->value, 0, &first))
-        return count;
-    uint64_t fitting = (edit->env->stream_node_max_bytes - 1) / first.value.size;
-    return fitting == 0 ? 1 : fitting < count ? fitting : count;
-}
-
 /* Returns true if the trim concerns all of the next `count` entries, which exist. */
 static bool must_trim(const struct trimming *trimming, uint64_t count)
 {
@@ -44,6 +31,25 @@ static bool must_trim(const struct trimming *trimming, uint64_t count)
         return value->count - count >= trimming->trim->max_count;
     return read_entry_at(value, trimming->kept + count - 1, &last) &&
            stream_id_compare(stream_key_id(last.key), trimming->trim->min_id) < 0;
+}
+
+/* An approximate trim deletes whole nodes, which a paged stream lacks. Their ends depend on the
+ * encoded sizes, so this function builds the next node as a load of the stream would. It returns
+ * the number of its entries, but counts only up to the first one that the trim does not concern. */
+static uint64_t count_entries_of_node(const struct trimming *trimming)
+{
+    const struct edit *edit = trimming->edit;
+    struct stream *built = as_stream(stream_create(edit->env));
+    struct paged_row row;
+    uint64_t count = 0;
+    while (trimming->kept + count < edit->value->count &&
+           read_entry_at(edit->value, trimming->kept + count, &row)) {
+        stream_add_entry_of_row(built, stream_decode_entry(row.key, row.value), edit->env);
+        if (built->nodes.count > 1 || !must_trim(trimming, ++count))
+            break;
+    }
+    stream_free(&built->value);
+    return count;
 }
 
 static bool is_delivered_to_all_groups(const struct stream *stream, struct stream_id id)
@@ -84,10 +90,9 @@ static uint64_t trim_pages(struct edit *edit, const struct stream_trim *trim)
 {
     struct trimming trimming = {.edit = edit, .trim = trim};
     bool has_limit = trim->is_approximate && trim->limit > 0;
-    uint64_t step =
-        trim->is_approximate && edit->value->count > 0 ? count_entries_of_node(edit) : 1;
     for (;;) {
-        uint64_t left = edit->value->count - trimming.kept, count = left < step ? left : step;
+        uint64_t count = trim->is_approximate ? count_entries_of_node(&trimming)
+                                              : trimming.kept < edit->value->count;
         if (count == 0 || (has_limit && trimming.kept + trimming.removed + count > trim->limit) ||
             !must_trim(&trimming, count))
             return trimming.removed;
