@@ -154,9 +154,8 @@ static void append_as_script(const struct change *change, struct buf *out)
 static void append_change(struct feed *feed, const struct change *change, struct buf *out)
 {
     bool sets_ttl = bytes_equal(change->name, BYTES_LITERAL("HPEXPIREAT"));
-    bool removes_ttl = bytes_equal(change->name, BYTES_LITERAL("HPERSIST"));
     select_database(feed, change->database, out);
-    if (feed->is_transaction && change->kind == CHANGE_KEY && (sets_ttl || removes_ttl))
+    if (feed->is_transaction && change->kind == CHANGE_KEY && sets_ttl)
         append_as_script(change, out);
     else
         change_append_resp(change, out);

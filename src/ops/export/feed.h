@@ -4,7 +4,7 @@
  *   step   := PING                             if its entries have no changes
  *           | [MULTI] ([SELECT n] change)+ [SELECT 0] [EXEC]        MULTI: for several changes
  *
- * Inside MULTI, a change of the TTL of a hash field is sent as an EVAL that runs the change.
+ * Inside MULTI, a new TTL of a hash field is sent as an EVAL that runs the change.
  *
  * The bytes of a step depend only on its entries, and database 0 is selected between two steps. So
  * every node produces the same bytes from the same point, and no node stores them.
@@ -23,7 +23,7 @@ enum {
     /* Raise this number when the same entries give other bytes, also through change_append_resp.
      * Ids of other versions are unknown, so their replicas receive a new copy.
      * tests/protocol/psync_test.py has a digest of the bytes of each version. */
-    FEED_VERSION = 2,
+    FEED_VERSION = 3,
     FEED_ID_SIZE = 40,
 };
 
