@@ -14,7 +14,7 @@ from following import (ID, OFFER, CrossWrites, FakeMaster, catch_up, check_copy,
 from observing import wait_for_finding, wait_for_health
 from options import OPTIONS
 from quoin import E, Server, StartFailed, ask, asks, builds_cluster, free_port, same, wait_for
-from references import debian_redis, references
+from references import debian_redis, newest, references
 from resp import Client
 
 pytestmark = pytest.mark.quoin_only
@@ -131,9 +131,8 @@ def test_small_changes_of_large_collections_load_only_pages():
                    ("ZADD", "z", *(word for name in names for word in (0, name))))
         follow(server, master)
         wait_for(lambda: change(0)["page_index_builds"] == "3", 30, "three conversions")
-        before = change(1)
-        after = [change(number) for number in range(2, 12)][-1]
-        assert int(after["page_faults"]) > 0 and after["page_index_builds"] == "3", (before, after)
+        info = [change(number) for number in range(1, 10)][-1]
+        same((info["page_faults"] != "0", info["page_index_builds"]), (True, "3"))
         same(check_copy(server, master), 3)
 
 
@@ -198,6 +197,22 @@ def test_the_master_decides_whether_a_stream_message_is_a_duplicate():
         play(server, master, "XADD x IDMP p known 1-1 f 1", "XADD x IDMP p known 2-1 f 2",
              "XADD x IDMP p unknown * f 3", "XADD x MAXLEN = 5 LIMIT 1 3-1 f 4")
         same([entry[0] for entry in r("XRANGE", "x", "-", "+")], [b"1-1", b"2-1", b"3-1"])
+
+
+@pytest.mark.full
+def test_a_full_sync_copies_the_message_history_of_small_and_large_streams():
+    if newest().version < (8, 6):
+        pytest.skip("redis-server of conda-forge is not installed")
+    with master_of(newest()) as master, quoin() as server, master.client() as m, \
+            server.client() as r:
+        for key, count in (("small", 1), ("large", 900)):
+            m.pipeline(*[("XADD", key, "*", "f", "x" * 900)] * count,
+                       ("XCFGSET", key, "IDMP-DURATION", 9000))
+        repeated = [("XADD", key, "IDMP", "p", "m", "*", "f", 1) for key in ("small", "large")]
+        ids = m.pipeline(*repeated)
+        follow(server, master)
+        ask(r, "REPLICAOF NO ONE", "OK")
+        same(r.pipeline(*repeated), ids)
 
 
 def test_half_a_transaction_is_not_applied_when_the_link_breaks():

@@ -38,6 +38,24 @@ static void add_group(struct edit *edit, const struct stream_group *from)
     }
 }
 
+/* A piece was read from a file, so the id of a message has its time. */
+static void add_message(void *context, struct bytes producer, struct bytes name,
+                        struct stream_id id)
+{
+    int64_t time_ms = id.ms < INT64_MAX ? (int64_t)id.ms : INT64_MAX;
+    struct stream_id known;
+    if (!stream_message_find(context, producer, name, time_ms, &known))
+        stream_message_add(context, producer, name, id, time_ms);
+}
+
+static void add_history(struct edit *edit, const struct value *piece)
+{
+    struct stream_message_history_info info = stream_message_history_info(piece, 0);
+    (void)stream_configure_message_history(edit, info.duration_s, info.size_max);
+    (void)stream_visit_messages(piece, add_message, edit);
+    stream_raise_message_totals(edit, info.added, info.duplicates);
+}
+
 /* Only the last piece of a stream has groups, and its entries follow the earlier ones. */
 static bool continues_stream(const struct value *stream, const struct value *piece)
 {
@@ -60,5 +78,6 @@ bool stream_append_piece(struct edit *edit, const struct value *piece)
                        info.max_deleted_id);
     for (uint32_t i = 0; i < info.groups; i++)
         add_group(edit, stream_group_at(piece, i));
+    add_history(edit, piece);
     return true;
 }

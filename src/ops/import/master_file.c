@@ -58,7 +58,8 @@ static void add_piece(struct load *load, const struct rdb_item *item)
     struct bytes expiry = bytes_of(digits, number_format_i64(digits, item->expire_ms));
     buf_clear(&load->payload);
     if (item->value != NULL)
-        rdb_write_payload(&(struct rdb_source){.value = item->value}, &load->payload);
+        rdb_write_payload(&(struct rdb_source){.value = item->value, .is_lossless = true},
+                          &load->payload);
     struct bytes payload = buf_bytes(&load->payload), key = item->key;
     struct bytes set[] = {WORD("SET"), key, item->text, WORD("PXAT"), expiry};
     int database = item->database;
