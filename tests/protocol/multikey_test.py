@@ -164,6 +164,50 @@ def test_replies_data_events_and_hits_are_those_of_one_shard():
             assert found == expected, f"{fill}\n{commands}\n{found}\n{expected}"
 
 
+# --- Time -------------------------------------------------------------------------------------
+
+def now_ms(client):
+    seconds, micros = map(int, client("TIME"))
+    return seconds * 1000 + micros // 1000
+
+
+def test_a_script_sees_keys_with_the_same_expiry_together_or_not_at_all(r):
+    script = """local first = redis.call(ARGV[1], 'b', unpack(ARGV, 2))
+                for i = 1, 2e7 do end
+                return {first, redis.call(ARGV[1], 'a', unpack(ARGV, 2))}"""
+    for keys, fill, expire, test in (
+            (["c", "d"], "SET {} 1", "PEXPIREAT {} {}", "EXISTS"),
+            (["b", "c"], "SET {} 1", "PEXPIREAT {} {}", "DEL"),
+            (["b", "a"], "SET {} 1", "PEXPIREAT {} {}", "PTTL"),
+            (["b", "c"], "HSET {} f 1 g 1", "HPEXPIREAT {} {} FIELDS 1 f", "HEXISTS f")):
+        due_ms = now_ms(r) + 60
+        r.pipeline(["DEL", "a", "b"], *[line.format(key, due_ms).split() for line in (fill, expire)
+                                        for key in "ab"])
+        first, second = r("EVAL", script, len(keys), *keys, *test.split())
+        same(first, second)
+
+
+def test_all_shards_compute_an_expiry_from_the_same_time(r):
+    script = """redis.call('SET', 'a', 1, 'EX', 100) redis.call('GET', 'c') for i = 1, 2e6 do end
+                redis.call('SET', 'b', 1, 'EX', 100)
+                return {redis.call('PTTL', 'a'), redis.call('PTTL', 'b')}"""
+    ask(r, ["EVAL", script, 0], [100000, 100000])
+    same(r("PEXPIRETIME", "a"), r("PEXPIRETIME", "b"))
+
+
+def test_a_ttl_begins_when_its_request_has_got_its_locks():
+    with Server(shards=SHARDS, busy_reply_threshold=60000, forward_timeout=60000) as server, \
+            server.client() as r, server.client() as holder, server.client() as waiter:
+        holder.send("EVAL", "redis.call('MSET', 'a', 1, 'b', 1) while true do end", 2, "a", "b")
+        wait_for(lambda: server.total("txn_locks") == 2)
+        waiter.send("MSETEX", 2, "a", 2, "b", 2, "EX", 100)
+        assert not waiter.has_input(0.2)
+        unlocked_ms = now_ms(r)
+        wait_for(lambda: r("SCRIPT", "KILL") == b"OK")
+        same(waiter.read(), 1)
+        assert r("PEXPIRETIME", "b") >= unlocked_ms + 100000 - 100
+
+
 # --- Large values -----------------------------------------------------------------------------
 
 def test_long_work_and_long_values_give_the_same_results(r):

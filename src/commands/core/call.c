@@ -283,6 +283,18 @@ static struct object *use_paged_value(struct call *c, struct object *object, boo
     return c->is_aborted ? NULL : object;
 }
 
+/* A transaction over several shards must know how long its view of the keys is valid
+ * (exec/coordinator/clock.c). Services and upstreams do not use the time of the transaction. */
+static void note_expiry(const struct call *c, const struct object *object)
+{
+    if (!cache_is_holding(c->shard.cache) || object == NULL || !object_is_present(object) ||
+        command_is_service(c->command) || call_is_from_upstream(c))
+        return;
+    int64_t expire_ms = cache_earliest_expiry_ms(object);
+    if (expire_ms > c->expired_ms)
+        cache_note_expiry(c->shard.cache, expire_ms);
+}
+
 /* Looks up a key, and loads it first if it is cold. Returns its object, which may be that of a
  * deleted key (OBJECT_ABSENT). Returns NULL if there is no such key or the task was aborted. */
 static struct object *find_object(struct call *c, struct bytes key, bool needs_value,
@@ -303,6 +315,7 @@ static struct object *find_object(struct call *c, struct bytes key, bool needs_v
         return NULL;
     if (object != NULL && object_is_paged(object))
         object = use_paged_value(c, object, needs_value);
+    note_expiry(c, object);
     make_reply_wait_for(c, cache_object_change_index(c->shard.cache, c->shard.keyspace, object));
     return object;
 }
@@ -499,7 +512,9 @@ void call_set_string(struct call *c, struct bytes key, struct bytes value, int64
         return;
     }
     note_types(c, object, TYPE_STRING);
-    (void)cache_set_string(c->shard.cache, c->shard.keyspace, order, key, object, value, expire_ms);
+    object =
+        cache_set_string(c->shard.cache, c->shard.keyspace, order, key, object, value, expire_ms);
+    note_expiry(c, object);
     finish_change(c);
     if (!is_present)
         call_notify(c, 'n', "new", key);
@@ -564,6 +579,7 @@ void call_edit_end(struct call *c, struct bytes key, struct edit *edit, bool has
         call_clear_lookups(c);
         return;
     }
+    note_expiry(c, object);
     finish_change(c);
     if (existed && object == NULL)
         call_notify(c, 'g', "del", key);
@@ -586,7 +602,9 @@ void call_set_value(struct call *c, struct bytes key, struct value *value, int64
         return;
     }
     note_types(c, object, value->type);
-    (void)cache_set_value(c->shard.cache, c->shard.keyspace, order, key, object, value, expire_ms);
+    object =
+        cache_set_value(c->shard.cache, c->shard.keyspace, order, key, object, value, expire_ms);
+    note_expiry(c, object);
     finish_change(c);
     if (!is_present)
         call_notify(c, 'n', "new", key);
@@ -614,7 +632,7 @@ void call_set_expire(struct call *c, struct bytes key, int64_t expire_ms)
     if (is_expiry_past(c, expire_ms))
         cache_delete_key(c->shard.cache, c->shard.keyspace, object);
     else
-        (void)cache_set_expire(c->shard.cache, c->shard.keyspace, object, expire_ms);
+        note_expiry(c, cache_set_expire(c->shard.cache, c->shard.keyspace, object, expire_ms));
     finish_change(c);
 }
 

@@ -104,6 +104,13 @@ void cache_note_needed_expiry(struct object_cache *cache)
     cache->held.active->needs_expiry = true;
 }
 
+void cache_note_expiry(struct object_cache *cache, int64_t expire_ms)
+{
+    struct held_changes *held = cache->held.active;
+    if (held->first_expiry_ms == 0 || expire_ms < held->first_expiry_ms)
+        held->first_expiry_ms = expire_ms;
+}
+
 void cache_describe_held_changes(struct object_cache *cache, bool is_on)
 {
     ASSERT(cache_is_holding(cache) && cache_descriptions_size(cache) == 0);

@@ -29,7 +29,8 @@ struct held_changes {
     bool is_whole;
     bool keeps_expired; /* see cache_keep_expired */
     bool needs_expiry;
-    struct buf slots; /* uint32_t: positions in cache->held.slots */
+    int64_t first_expiry_ms; /* see cache_note_expiry; 0: none */
+    struct buf slots;        /* uint32_t: positions in cache->held.slots */
     /* While the object cache is holding, the next fields have the state of the open entry
      * instead. */
     struct buf rows;
@@ -88,6 +89,9 @@ static inline bool cache_keeps_expired(const struct object_cache *cache)
 {
     return cache->held.active != NULL && cache->held.active->keeps_expired;
 }
+
+/* Records that a command has read or set a key or element which expires at this future time. */
+void cache_note_expiry(struct object_cache *cache, int64_t expire_ms);
 
 /* Sets whether the next changes are described as commands (base/codec/changes.h).
  * cache_take_descriptions moves the commands since its last call to `out`. */

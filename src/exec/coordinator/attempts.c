@@ -54,7 +54,8 @@ void txn_begin_attempt(struct txn *txn)
     txn->stage = TXN_EXECUTING;
     if (txn->end == TXN_END_NONE) /* The time in which the request was blocked does not count. */
         txn->began_us = coordinators->exec->now.boot_us;
-    txn->time_us = txn->first->now_us;
+    txn->clock = (struct txn_clock){0};
+    txn_set_time(txn);
     txn->count = txn->awaited_count = 0;
     txn->lacks_changes = txn->waiters.is_woken = false;
     txn->undeclared = NULL;
@@ -67,11 +68,6 @@ void txn_begin_attempt(struct txn *txn)
 bool txn_follows_conflict(const struct txn *txn)
 {
     return txn->end == TXN_END_CONFLICT;
-}
-
-uint64_t txn_time_us(const struct txn *txn)
-{
-    return txn->time_us;
 }
 
 /* ---- votes and the decision ---- */

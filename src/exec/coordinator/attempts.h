@@ -29,6 +29,10 @@ void txn_begin_attempt(struct txn *txn);
 /* Returns whether the attempt follows a conflict. Its keys should then be declared at once. */
 bool txn_follows_conflict(const struct txn *txn);
 
+/* Returns whether the attempt takes its declared locks before it chooses its time (clock.c). Its
+ * keys must then be declared at once. */
+bool txn_locks_first(const struct txn *txn);
+
 /* These functions add locks to the next round. txn_declare_keys adds the keys of a command. */
 void txn_declare_lock(struct txn *txn, uint32_t shard, struct txn_lock lock);
 void txn_declare_keys(struct txn *txn, const struct queued *command, bool may_write);
@@ -38,7 +42,8 @@ void txn_declare_keys(struct txn *txn, const struct queued *command, bool may_wr
 void txn_declare_lazily(struct txn *txn, const struct call *c);
 
 /* After a conflict, waits for the declared locks of that shard, without holding any other lock.
- * Then sets the time of the transaction, which txn_time_us returns. */
+ * With txn_locks_first, takes all declared locks. Then sets the time of the attempt, which
+ * txn_time_us returns. */
 MUST_USE bool txn_await_contended_locks(struct txn *txn);
 uint64_t txn_time_us(const struct txn *txn);
 

@@ -71,6 +71,7 @@ static void handle_result(struct txn *txn, struct participant_view *from,
         memcpy(copy, message->payload.data, message->payload.size);
     from->results = bytes_of(copy, message->payload.size);
     from->term = message->term;
+    txn_note_times(txn, message);
     from->has_changes |= has_changes;
     from->is_described = (message->flags & TXN_DESCRIBED) != 0;
     txn->lacks_changes |= has_changes && !from->is_described;
@@ -239,6 +240,7 @@ struct txn *txn_new(struct exec_shard *first, struct request *request, enum txn_
                                 .tie = ++coordinators->last_number * EXEC_SHARDS_MAX + first->id};
     txn->leaderless_since_us = 0;
     txn->step_flags = 0;
+    txn->had_old_time = false;
     txn->end = TXN_END_NONE;
     return txn;
 }

@@ -87,7 +87,7 @@ static void send_step(struct txn *txn, struct participant_view *participant)
     txn_send(txn, participant,
              (struct txn_message){.kind = TXN_STEP,
                                   .flags = flags,
-                                  .time_us = txn->time_us,
+                                  .time_us = txn->clock.time_us,
                                   .locks = buf_bytes(&participant->locks),
                                   .payload = buf_bytes(&participant->commands)},
              true);
@@ -139,7 +139,9 @@ bool txn_await_contended_locks(struct txn *txn)
         if (!run_round(txn, txn->troubled_shard))
             return false;
     }
-    txn->time_us = txn->first->now_us;
+    if (txn_locks_first(txn) && !txn_lock_declared(txn))
+        return false;
+    txn_set_time(txn);
     return txn->stage != TXN_IDLE;
 }
 
@@ -188,6 +190,7 @@ bool txn_execute(struct txn *txn, struct txn_call *calls, size_t count)
         (void)txn_use_participant(txn, txn->first->id); /* The decision needs a participant. */
     if (!run_round(txn, SHARD_ALL))
         return false;
+    txn_check_time(txn);
     for (size_t i = 0; i < count && txn->stage != TXN_IDLE; i++)
         read_result(txn, &calls[i]);
     return txn->stage != TXN_IDLE;

@@ -58,6 +58,15 @@ struct waiter_place {
     struct leader_view leader;
 };
 
+/* The time of an attempt (clock.c). */
+struct txn_clock {
+    uint64_t time_us;   /* of all its commands, in all shards */
+    uint64_t locked_us; /* the latest time at which a shard has granted one of its locks */
+    uint64_t expiry_ms; /* the earliest expiry after time_us that it has read or set; 0: none */
+    bool has_results;   /* A round has executed commands. */
+    bool is_late;       /* That round got its locks long after time_us. */
+};
+
 /* Memory that is freed all at once. */
 struct txn_memory {
     struct txn_chunk *newest;
@@ -79,6 +88,7 @@ struct txn {
     uint64_t next_busy_us; /* since boot; no BUSY message is sent before this time */
     uint16_t step_flags;   /* of each STEP */
     enum txn_scope scope;
+    bool had_old_time; /* An earlier attempt of this task has ended because its time was too old. */
     struct buf contended; /* (shard:le32 lock)*: the locks at which earlier attempts have died */
     struct txn_waiters waiters;
 
@@ -87,7 +97,7 @@ struct txn {
     enum txn_stage stage;
     enum txn_end end;
     uint32_t troubled_shard;
-    uint64_t time_us;
+    struct txn_clock clock;
     bool is_suspended;  /* The fiber waits for txn_wake. */
     bool is_queued;     /* The only step of the attempt may wait for a lock, and holds none. */
     bool lacks_changes; /* A participant has changes, but has not described them. */
@@ -157,6 +167,14 @@ void txn_leave_attempt(struct txn *txn);
 void txn_abort_participants(struct txn *txn);
 
 void txn_free_memory(struct txn *txn);
+
+/* ---- clock.c ---- */
+
+/* Gives the attempt the present time. REQUIRES: it has executed no command. */
+void txn_set_time(struct txn *txn);
+void txn_note_times(struct txn *txn, const struct txn_message *result);
+/* To be called after each round with commands. Ends the attempt if its time is too old. */
+void txn_check_time(struct txn *txn);
 
 /* ---- waiters.c ---- */
 

@@ -47,6 +47,7 @@ void txn_end_task(struct txn *txn, bool is_blocked)
     txn_free_memory(txn);
     buf_free(&txn->contended);
     txn->leaderless_since_us = 0;
+    txn->had_old_time = false;
 }
 
 void txn_wake_waiters(struct txn *txn)

@@ -33,9 +33,8 @@ struct participant {
     struct participants *participants;
     struct txn_id id;
     enum participant_state state;
-    uint64_t node;    /* of the coordinator, or of the last OUTCOME; 0: unknown */
-    uint64_t term;    /* in which this node has created the participant; 0: it comes from a P row */
-    uint64_t time_us; /* for the TTLs of all its commands */
+    uint64_t node; /* of the coordinator, or of the last OUTCOME; 0: unknown */
+    uint64_t term; /* in which this node has created the participant; 0: it comes from a P row */
     uint64_t active_us; /* its last message or result, since boot */
     uint64_t gap_size;  /* call.gap_size */
     struct lock_user locks;
@@ -43,7 +42,6 @@ struct participant {
     struct buf position; /* of an upstream (upstream_position.h); empty: none */
     struct step *step;   /* that runs or waits; a whole participant keeps it between its messages */
     struct read_round confirmation; /* for the vote of a participant that has only read */
-    bool has_time;                  /* Its first step has fixed time_us. */
     bool has_changes;
     bool has_failed; /* A command has ended with fails_task, so the changes may be incomplete. */
     bool owes_vote;

@@ -33,8 +33,6 @@ static void answer(const struct participants *participants, uint64_t node,
             .kind = kind, .id = message->id, .shard = message->shard, .status = status});
 }
 
-/* The time of the transaction may be ahead of this shard, and its entry must not be earlier
- * (L10). */
 static struct participant *create_participant(struct participants *participants, uint64_t node,
                                               const struct txn_message *step)
 {
@@ -43,8 +41,6 @@ static struct participant *create_participant(struct participants *participants,
                                                       (step->flags & TXN_WHOLE_SHARD) != 0);
     participant->node = node;
     participant->term = es->leadership.term;
-    participant->time_us = step->time_us;
-    exec_advance_causal_time(participants->exec, step->time_us);
     return participant;
 }
 
@@ -72,6 +68,9 @@ static bool handle_step(struct participants *participants, uint64_t node,
         return true;
     }
     participant->active_us = participants->exec->now.boot_us;
+    /* The time of the transaction may be ahead of this shard, and its entry must not be earlier
+     * (L10). */
+    exec_advance_causal_time(participants->exec, message->time_us);
     if (step_begin(participant, message))
         return true;
     const struct bytes error = BYTES_LITERAL("ERR a shard cannot execute this command in a request "

@@ -29,6 +29,7 @@ enum {
 /* The content of a STEP message. */
 struct step_input {
     uint16_t flags; /* enum txn_flag */
+    uint64_t time_us;
     struct buf payload;
     struct buf locks; /* those of the message, and those of the commands */
     int count;
@@ -36,6 +37,7 @@ struct step_input {
     struct queued *commands;
     struct bytes *arguments;
     bool has_locks;
+    uint64_t locked_us; /* the time of the shard when it granted new locks; 0: none was new */
     uint64_t last_change_index; /* of the shard at the first admission, plus 1 */
     uint64_t background_count;  /* of the participants at the first admission, plus 1 */
 };
@@ -165,6 +167,7 @@ static bool read_input(const struct participant *participant, const struct txn_m
 {
     struct txn_lock lock;
     input->flags = message->flags;
+    input->time_us = message->time_us;
     buf_append(&input->payload, message->payload);
     for (struct bytes rest = message->locks; txn_lock_next(&rest, &lock);) {
         if (lock.keyspace >= KEYSPACE_MAX || lock.key.size > OBJECT_KEY_MAX)
@@ -368,7 +371,6 @@ static enum lock_verdict acquire_locks(struct step *step, struct txn_lock *confl
         .scope = participant->held.is_whole ? LOCK_WHOLE_SHARD : LOCK_KEYS,
         .keys = participant->held.is_whole ? bytes_of(NULL, 0) : buf_bytes(&step->input.locks),
         .may_wait = (step->input.flags & TXN_MAY_WAIT) != 0 || NODE_MUTANT(txn_everybody_waits)};
-    remote_waiters_note_step(shard_of_participant(participant), participant->locks.owner.age);
     if (!would_exceed_lock_limit(step))
         return locking_acquire(&participant->locks, &request, conflict);
     struct bytes first = buf_bytes(&step->input.locks);
@@ -392,8 +394,13 @@ bool step_take_locks(struct request *request, enum exec_result *result)
         return false;
     }
     struct txn_lock conflict;
+    if (step->is_open)
+        remote_waiters_note_step(es, step->participant->locks.owner.age);
+    uint64_t count = locks_count(es->locks.table);
     enum lock_verdict verdict = step->is_open ? acquire_locks(step, &conflict) : LOCK_DIES;
     step->input.has_locks = verdict == LOCK_GRANTED;
+    if (verdict == LOCK_GRANTED && (step->traits.is_whole || locks_count(es->locks.table) > count))
+        step->input.locked_us = es->now_us;
     if (verdict == LOCK_GRANTED)
         return true;
     const char *error =
@@ -458,8 +465,7 @@ static void prepare_call(struct task *task, const struct queued *queued, struct 
         .reply = {&step->reply, protocol_of(encoded.flags), &step->bound},
         .database = encoded.database,
         /* The time of a service must never decrease, and its key may have been locked just now. */
-        .now_us =
-            command_is_service(queued->command) ? task->shard->now_us : step->participant->time_us,
+        .now_us = command_is_service(queued->command) ? task->shard->now_us : step->input.time_us,
         .random = prng_next(&exec->prng),
         .session = find_session(step->participant, queued),
         .in_transaction = !may_block,
@@ -615,6 +621,8 @@ static void send_results(struct step *step)
                                                  (is_described(step) ? TXN_DESCRIBED : 0)),
                              .term = participant->term,
                              .index = shard_applied_index(step->es->shard),
+                             .time_us = step->input.locked_us,
+                             .expiry_ms = (uint64_t)participant->held.first_expiry_ms,
                              .payload = buf_bytes(&step->results)});
     buf_free(&step->results);
     if (NODE_MUTANT(txn_reader_unlocks_early) && !participant->has_changes &&
@@ -821,9 +829,6 @@ static bool begin_batch_preload(struct exec_shard *es, struct step *step)
 static enum exec_result start_task(struct exec_shard *es, struct step *step)
 {
     struct participant *participant = step->participant;
-    if (participant->time_us < es->now_us && !participant->has_time)
-        participant->time_us = es->now_us;
-    participant->has_time = true;
     open_entry_begin(es);
     if (cache_has_change_stream(es->cache))
         step->input.flags |= TXN_DESCRIBED;

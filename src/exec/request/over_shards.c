@@ -253,7 +253,8 @@ static void declare_locks(struct task *task)
                          (struct txn_lock){KEYSPACE_TOKENS, true, *request->token});
     if (request->queue != NULL)
         declare_queued_keys(task);
-    else if (task->has_scripts || request->token != NULL || txn_follows_conflict(txn))
+    else if (task->has_scripts || request->token != NULL || txn_follows_conflict(txn) ||
+             txn_locks_first(txn))
         txn_declare_keys(txn, &own, may_write_keys(task->exec, &own));
     else
         txn_declare_lazily(txn, &task->call);

@@ -20,6 +20,9 @@ void txn_message_encode(struct buf *out, const struct txn_message *message)
         put_u64(out, message->age.tie);
         put_u64(out, message->time_us);
         put_sized(out, message->locks);
+    } else if (message->kind == TXN_RESULT) {
+        put_u64(out, message->time_us);
+        put_u64(out, message->expiry_ms);
     }
     buf_append(out, message->payload);
 }
@@ -43,6 +46,9 @@ bool txn_message_decode(struct bytes bytes, struct txn_message *out)
         out->age.tie = read_u64(&fields);
         out->time_us = read_u64(&fields);
         out->locks = read_sized(&fields);
+    } else if (kind == TXN_RESULT) {
+        out->time_us = read_u64(&fields);
+        out->expiry_ms = read_u64(&fields);
     }
     out->payload = fields.rest;
     uint32_t lock_count;

@@ -21,8 +21,8 @@ enum { TXN_MESSAGE_MAX = 1000 << 20 }; /* maximum bytes of the locks and the pay
 
 enum txn_kind {
     TXN_STEP = 1, /* flags, age, term, time_us, locks, payload: commands */
-    /* status, flags, term, index: the results show no later entry; payload: results, or as the
-     * status says */
+    /* status, flags, term, index: the results show no later entry; time_us, expiry_ms; payload:
+     * results, or as the status says */
     TXN_RESULT = 2,
     TXN_PREPARE = 3, /* term */
     /* status, index: of the P row, or 0 if the participant has only read; payload: error. */
@@ -100,7 +100,11 @@ struct txn_message {
     uint64_t term;
     uint64_t index;
     struct txn_age age;
-    uint64_t time_us;   /* the time of the transaction, for TTLs */
+    /* STEP: the time of the transaction, for TTLs. RESULT: the time of the shard when the step took
+     * its locks; 0: it needed no new one. */
+    uint64_t time_us;
+    /* The earliest future expiry that the participant has read or set so far; 0: none. */
+    uint64_t expiry_ms;
     struct bytes locks; /* txn_lock_next; the participant adds the keys of the commands itself */
     struct bytes payload;
 };
