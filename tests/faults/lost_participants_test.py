@@ -84,6 +84,19 @@ def test_migrate_deletes_nothing_and_is_not_repeated_after_the_loss_of_a_link_or
                 raise AssertionError("MIGRATE was repeated")
 
 
+def test_requests_over_the_shards_at_both_ends_of_a_broken_link_are_served():
+    """Node 1 leads the users, so no node is sick because of them."""
+    with placed_cluster() as (cluster, connect):
+        r = connect(1)
+        cluster.links.cut(2, 3)
+        asks(r, (["MGET", B, C], [b"old", b"old"]), (["MSET", C, "new", B, "new"], "OK"))
+        for number in (2, 3):
+            ask(connect(number), ["MGET", A, B, C], [b"old", b"new", b"new"])
+        cluster.links.heal()
+        wait_for(lambda: all(cluster.info(number)["sick"] == "none" for number in cluster.servers),
+                 PATIENCE, "healthy nodes")
+
+
 def test_requests_for_other_shards_are_answered_while_shard_0_has_no_leader():
     def overtakes():  # The election may end first.
         with placed_cluster() as (cluster, connect):

@@ -595,7 +595,7 @@ def test_a_leader_that_lags_in_the_first_shard_does_not_use_old_permissions():
             with log_in(admin, cluster.client(third), "bob") as bob:
                 ask(bob, "GET {a}secret", b"s")
             ask(local, "GET {a}secret", b"s")
-            same(cluster.info(lagging)["sick"], "old-users")
+            wait_for(lambda: cluster.info(lagging)["sick"] == "old-users", 60, "old users")
             cluster.links.heal()
             wait_for(lambda: cluster.info(lagging)["sick"] == "none", 60, "a healthy node")
 

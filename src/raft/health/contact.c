@@ -19,7 +19,7 @@ struct census {
     enum peers_channel dead_channel;
 };
 
-static bool is_in_contact(const struct health *health, uint64_t node)
+bool contact_is_recent(const struct health *health, uint64_t node)
 {
     struct peers_status status;
     return node == health_node_id(health) ||
@@ -39,7 +39,7 @@ static void count_member(const struct health *health, const struct member *membe
     }
     if (!member->is_voter)
         return;
-    bool has_contact = is_in_contact(health, member->node);
+    bool has_contact = contact_is_recent(health, member->node);
     census->voters++;
     census->in_contact += has_contact;
     census->cut_off += has_contact && peers_dead_since_us(peers, member->node, PEERS_APPEND) != 0;
@@ -58,10 +58,11 @@ static void update_health_level(struct health *health, const struct census *cens
                           peers_channel_name(census->dead_channel));
     contact->dead_node = census->dead_node;
     contact->dead_channel = census->dead_channel;
+    bool has_dead_link = broken_link_check(health) || census->dead_node != 0;
     if (census->cut_off > 0 && census->in_contact - census->cut_off <= census->voters / 2)
         contact->level = HEALTH_CUT_OFF;
     else
-        contact->level = census->dead_node != 0 ? HEALTH_CONNECTION : HEALTH_OK;
+        contact->level = has_dead_link ? HEALTH_CONNECTION : HEALTH_OK;
 }
 
 static void update_majority(struct health *health, const struct census *census)

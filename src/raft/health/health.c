@@ -37,6 +37,7 @@ void health_begin_watching(struct health *health, const struct health_subjects *
     ASSERT(health->subjects.replicas == NULL && subjects->replicas->shard_count > 0);
     health->subjects = *subjects;
     health->shards = mem_zero(subjects->replicas->shard_count * sizeof(*health->shards));
+    broken_link_register(health);
     ballast_reserve(health);
 }
 

@@ -4,6 +4,7 @@
  *   stall.c             a disk that does not respond, and flushes that fail
  *   damage.c            damaged rows: a snapshot from another member replaces them
  *   contact.c           dead connections, and the loss of the majority
+ *   broken_link.c       a voter that only this node cannot reach; a part of contact.c
  *   commits.c           a log that no majority stores: clients stop waiting for it
  *
  * The first four only find problems. level.c combines their results into one health level for each

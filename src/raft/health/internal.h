@@ -61,6 +61,14 @@ struct contact {
     bool has_lost_majority;
 };
 
+/* A voter that is silent here, but not for another node; see broken_link.c. */
+struct broken_link {
+    uint64_t node;                   /* 0: none */
+    uint64_t since_us, witnessed_us; /* the first and the last such answer */
+    uint64_t queried_us;
+    bool is_logged;
+};
+
 struct health {
     struct health_options options;
     struct health_limits limits;
@@ -68,6 +76,7 @@ struct health {
     struct ballast ballast;
     struct stall log_stall, store_stall;
     struct contact contact;
+    struct broken_link broken_link;
     struct shard_health *shards; /* one for each shard */
 
     uint64_t boot_us; /* time of the last step */
@@ -152,3 +161,12 @@ bool stall_blocks_flushes(const struct health *health, uint32_t shard);
 void damage_step(struct health *health);
 void contact_step(struct health *health);
 void commits_step(struct health *health);
+
+/* Returns whether the node has sent anything within the last second, or is this node. */
+bool contact_is_recent(const struct health *health, uint64_t node);
+
+/* ---- broken_link.c ---- */
+
+void broken_link_register(struct health *health);
+/* Sends the queries that are due. Returns whether a broken link makes this node sick. */
+bool broken_link_check(struct health *health);

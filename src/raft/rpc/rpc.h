@@ -30,6 +30,7 @@ enum rpc_kind {
     RPC_SENTINEL = 15,  /* ops/sentinel/monitor.h */
     RPC_KEY_USES = 16,  /* exec/warm/leader_uses.h */
     RPC_TXN = 17,       /* exec/txn/wire.h */
+    RPC_CONTACT = 20,   /* raft/health/broken_link.c */
 };
 
 /* Identifies a request. Its answer has the same id. */
