@@ -221,15 +221,85 @@ def test_long_work_and_long_values_give_the_same_results(r):
     ask(r, "LLEN list", 11000)
 
 
-def test_a_copy_between_shards_is_refused_if_its_source_does_not_fit_into_memory():
+BIG = {"list": ["RPUSH", "a", "M"], "hash": ["HSET", "a", "N", "M"], "set": ["SADD", "a", "M"],
+       "zset": ["ZADD", "a", "N", "M"], "stream": ["XADD", "a", "*", "f", "M"],
+       "string": ["APPEND", "a", "M"]}
+
+
+@pytest.mark.modes(follower="soak", shards="soak")
+@pytest.mark.parametrize("kind", [
+    pytest.param(kind, marks=pytest.mark.full if kind in ("set", "string") else pytest.mark.soak)
+    for kind in BIG])
+def test_a_value_that_is_too_large_for_one_command_can_be_renamed_to_another_shard(kind):
     too_much = E("OOM the command needs more of a large value at once than maxmemory allows; …")
-    with Server(shards=SHARDS, appendfsync="no", maxmemory="1mb") as server, server.client() as r:
-        for _ in range(40):
-            r("SADD", "a", *[os.urandom(1 << 14) for _ in range(64)])
-        wait_for(lambda: b"paged_values:1\r" in r("INFO", "memory"), 60, "a paged value")
-        asks(r, ("SADD b x", 1), ("SINTERCARD 2 b a", too_much), ("RENAME a c", too_much),
-             ("SADD {a}b x", 1), ("SINTERCARD 2 {a}b a", 0), ("RENAME a {a}c", "OK"),
-             ("SCARD {a}c", 40 * 64))
+    with Server(shards=SHARDS, appendfsync="no", maxmemory="1mb") as server, \
+            server.client(timeout=120) as r:
+        for start in range(0, 2240, 64):
+            r.pipeline(*[[{"N": number, "M": os.urandom(1 << 14)}.get(word, word)
+                          for word in BIG[kind]] for number in range(start, start + 64)])
+        wait_for(lambda: isinstance(r("DUMP", "a"), Error), 60, "a paged value")
+        if kind == "set":
+            asks(r, ("SADD b x", 1), ("SINTERCARD 2 b a", 0), ("SDIFFSTORE d b a", 1),
+                 ("SUNION a b", too_much))
+        size = {"list": "LLEN", "hash": "HLEN", "set": "SCARD", "zset": "ZCARD", "stream": "XLEN",
+                "string": "BITCOUNT"}[kind]
+        before = r(size, "a")
+        asks(r, ("SET c old", "OK"), ("RENAMENX a c", 0), (f"PEXPIREAT a {FAR_MS}", 1),
+             ("RENAME a c", "OK"), ([size, "c"], before), ("PEXPIRETIME c", FAR_MS), ("EXISTS a", 0))
+
+
+def test_commands_with_small_and_large_sources_have_the_results_of_one_shard():
+    """The sums of these scores depend on the order in which the sources are visited."""
+    templates = ["SINTER K K K", "SDIFF K K K", "SINTERCARD 2 K K", "SDIFFCARD 3 K K K",
+                 "SINTERSTORE K K K", "SDIFFSTORE K K K", "ZINTER 4 K K K K WITHSCORES",
+                 "ZINTER 2 K K AGGREGATE MIN WITHSCORES", "ZDIFF 2 K K WITHSCORES",
+                 "ZINTERCARD 3 K K K", "ZINTERSTORE K 3 K K K WEIGHTS 0.1 3 1e16",
+                 "ZDIFFSTORE K 2 K K", "RENAME K K", "RENAMENX K K", "COPY K K REPLACE"]
+    settings = {"notify_keyspace_events": "EAmnoc", "appendfsync": "no"}
+    with Server(shards=1, **settings) as one, Server(shards=SHARDS, **settings) as many:
+        pair = [Observed(one), Observed(many)]
+        for number in range(ROUNDS // 2):
+            chance, fill = random.Random(number), [["FLUSHALL"]]
+            kinds = chance.choice([["SADD"], ["ZADD"], ["SADD", "ZADD", "ZADD", "RPUSH"]])
+            for key in KEYS:
+                count = chance.choice([0, 3, 3, 40, 70, 70, 71, 200])
+                members = [0, 1, *(f"{n:0400}" for n in chance.sample(range(200), count))]
+                if (kind := chance.choice(kinds)) == "ZADD":
+                    members = [word for member in members for word in
+                               (chance.choice([0.1, 0.2, 0.3, 1e16, -1e16]), member)]
+                fill += [[kind, key, *members]] * (count > 0)
+            for observed in pair:
+                observed.client.pipeline(["HELLO", 3], *fill)
+            for template in chance.sample(templates, 8):
+                command = [chance.choice(KEYS) if word == "K" else word for word in template.split()]
+                expected, found = (observed.run([command], True) for observed in pair)
+                assert found == expected, (number, command)
+            assert pair[0].data() == pair[1].data(), number
+
+
+@pytest.mark.modes(follower=None, shards=None)
+def test_a_small_and_a_huge_source_cost_about_the_small_one():
+    commands = ["SINTER a b", "SINTERCARD 2 b a", "SDIFF a b", "SDIFFCARD 2 a b",
+                "SINTERSTORE e b a", "SDIFFSTORE e a b", "SINTER b missing", "ZINTER 2 c a",
+                "ZINTERCARD 3 b c a", "ZDIFF 2 a c", "ZINTERSTORE e 2 a c", "ZDIFFSTORE e 2 a c",
+                "RENAMENX b a", "COPY c a"]
+
+    def count_loads(server, client, command):
+        client("DEBUG", "RELOAD")
+        before = server.total("page_loads")
+        assert not isinstance(client(*command.split()), Error)
+        return server.total("page_loads") - before
+
+    def measure(shards):
+        with Server(shards=shards, appendfsync="no", paged_value_min=20000, page_max_elements=8) \
+                as server, server.client() as r:
+            members = [f"m{number:010}" for number in range(4000)]
+            r.pipeline(["SADD", "a", members[7], "x"], ["SADD", "b", *members],
+                       ["ZADD", "c", *(word for member in members for word in (1, member))])
+            wait_for(lambda: server.total("page_index_builds") == 2, 60, "page indexes")
+            return [count_loads(server, r, command) for command in commands]
+    for command, one, many in zip(commands, measure(1), measure(SHARDS)):
+        assert many <= 2 * one + 10, command  # Each large value has 500 pages.
 
 
 def test_only_a_command_that_copies_more_than_128_mib_is_refused():

@@ -10,10 +10,10 @@
 
 /* A value to be written, which is completely loaded. */
 struct rdb_source {
-    const struct value *value; /* NULL for a string */
-    struct bytes text;         /* the value of a string */
-    bool is_lossless;          /* see struct rdb_style */
-    bool is_for_valkey;        /* The TTLs of hash fields get the format of Valkey, not of Redis. */
+    const struct value *value;      /* NULL for a string */
+    struct bytes text;              /* the value of a string */
+    bool is_lossless, is_transient; /* see struct rdb_style */
+    bool is_for_valkey; /* The TTLs of hash fields get the format of Valkey, not of Redis. */
 };
 
 /* A value that was read. The caller owns both fields; rdb_result_free frees them. */

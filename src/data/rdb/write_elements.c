@@ -2,8 +2,10 @@
 #include "base/util/endian.h"
 #include "data/hash/hash.h"
 #include "data/list/list.h"
+#include "data/paged/collections.h"
 #include "data/rdb/encoder.h"
 #include "data/rdb/rdb.h"
+#include "data/registry/types.h"
 #include "data/set/set.h"
 #include "data/zset/zset.h"
 
@@ -24,6 +26,7 @@ static uint8_t begin_list(struct rdb_writer *writer, struct buf *out)
 static void put_list(struct rdb_writer *writer, struct buf *out)
 {
     struct list_walk walk = list_walk_begin(writer->value, 0, false);
+    walk.rows.is_transient = writer->style.is_transient;
     for (struct list_item item; list_next(&walk, &item);)
         put_element(writer, item.element, out);
 }
@@ -47,8 +50,9 @@ static uint8_t begin_set(struct rdb_writer *writer, struct buf *out)
 
 static void put_set(struct rdb_writer *writer, struct buf *out)
 {
-    struct set_item item;
-    for (struct set_walk walk = set_walk_begin(writer->value); set_next(&walk, &item);)
+    struct set_walk walk = set_walk_begin(writer->value);
+    walk.rows.is_transient = writer->style.is_transient;
+    for (struct set_item item; set_next(&walk, &item);)
         put_element(writer, item.member, out);
 }
 
@@ -73,15 +77,6 @@ static uint8_t begin_zset(struct rdb_writer *writer, struct buf *out)
     return RDB_ZSET_2;
 }
 
-static void put_zset(struct rdb_writer *writer, struct buf *out)
-{
-    struct zset_walk walk = zset_walk_begin(writer->value, 0, writer->value->count, true);
-    for (struct zset_item item; zset_next(&walk, &item);) {
-        put_element(writer, item.member, out);
-        rdb_put_double(out, item.score);
-    }
-}
-
 /* The row has the score in the same form as the format: the bits of the double, little-endian. */
 static bool put_zset_row(struct rdb_writer *writer, struct bytes element, struct bytes row,
                          struct buf *out)
@@ -97,19 +92,47 @@ static bool put_zset_row(struct rdb_writer *writer, struct bytes element, struct
     return true;
 }
 
+/* In the order of scores, a walk would keep the pages of long members. The format needs no order.
+ */
+static void put_paged_zset(struct rdb_writer *writer, struct buf *out)
+{
+    struct paged *pages = type_of(TYPE_ZSET)->paged->paged_of(writer->value);
+    paged_verify_count(pages, PAGED_ELEMENTS, writer->value->count);
+    struct paged_cursor cursor = paged_begin_walk(pages, PAGED_ELEMENTS, 0, false, true);
+    for (struct paged_row row; paged_next(&cursor, &row);) {
+        if (!put_zset_row(writer, row.key, row.value, out))
+            paged_report_damage(pages);
+    }
+}
+
+static void put_zset(struct rdb_writer *writer, struct buf *out)
+{
+    if (writer->style.is_transient && value_is_paged(writer->value)) {
+        put_paged_zset(writer, out);
+        return;
+    }
+    struct zset_walk walk = zset_walk_begin(writer->value, 0, writer->value->count, true);
+    for (struct zset_item item; zset_next(&walk, &item);) {
+        put_element(writer, item.member, out);
+        rdb_put_double(out, item.score);
+    }
+}
+
 const struct rdb_encoder zset_type_encoder = {begin_zset, put_zset, put_zset_row, NULL};
 
 /* ---- hashes; hash.c describes the formats with TTLs ---- */
 
 /* Returns a time before which no field expires, or 0 if no field has a TTL. A head has only a lower
  * bound, which remains for some time after the last TTL was removed. */
-static int64_t earliest_expire_ms(const struct value *hash)
+static int64_t earliest_expire_ms(const struct rdb_writer *writer)
 {
+    const struct value *hash = writer->value;
     int64_t earliest_ms = 0;
-    struct hash_item item;
     if (hash->form == VALUE_FORM_HEAD || hash_type.due_ms(hash) == 0)
         return hash_type.due_ms(hash);
-    for (struct hash_walk walk = hash_walk_begin(hash); hash_next(&walk, &item);) {
+    struct hash_walk walk = hash_walk_begin(hash);
+    walk.rows.is_transient = writer->style.is_transient;
+    for (struct hash_item item; hash_next(&walk, &item);) {
         if (item.expire_ms != 0 && (earliest_ms == 0 || item.expire_ms < earliest_ms))
             earliest_ms = item.expire_ms;
     }
@@ -120,7 +143,7 @@ static uint8_t begin_hash(struct rdb_writer *writer, struct buf *out)
 {
     uint8_t format = RDB_HASH;
     if (writer->style.field_ttl != RDB_FIELD_TTL_UNUSED)
-        writer->earliest_ms = earliest_expire_ms(writer->value);
+        writer->earliest_ms = earliest_expire_ms(writer);
     if (writer->earliest_ms != 0)
         format = writer->style.field_ttl == RDB_FIELD_TTL_VALKEY ? RDB_HASH_VALKEY : RDB_HASH_DUE;
     if (format == RDB_HASH_DUE)
@@ -142,8 +165,9 @@ static void put_field(struct rdb_writer *writer, const struct hash_item *item, s
 
 static void put_hash(struct rdb_writer *writer, struct buf *out)
 {
-    struct hash_item item;
-    for (struct hash_walk walk = hash_walk_begin(writer->value); hash_next(&walk, &item);)
+    struct hash_walk walk = hash_walk_begin(writer->value);
+    walk.rows.is_transient = writer->style.is_transient;
+    for (struct hash_item item; hash_next(&walk, &item);)
         put_field(writer, &item, out);
 }
 

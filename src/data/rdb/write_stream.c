@@ -290,8 +290,10 @@ static void put_elements(struct rdb_writer *writer, struct buf *out)
 {
     struct stream_walk walk =
         stream_walk_begin(writer->value, (struct stream_id){0}, STREAM_ID_MAX, false);
-    for (struct stream_entry entry; stream_next(&walk, &entry);)
+    for (struct stream_entry entry; stream_next(&walk, &entry);) {
+        walk.row.is_transient = writer->style.is_transient; /* The first step has set the cursor. */
         add_entry(writer, &entry, out);
+    }
 }
 
 /* The first pass loads the rows of groups and consumers into the head. */

@@ -35,7 +35,8 @@ void rdb_write_payload(const struct rdb_source *source, struct buf *out)
     ASSERT(out->size == 0); /* The checksum covers the whole buffer. */
     const struct rdb_style style = {.field_ttl = source->is_for_valkey ? RDB_FIELD_TTL_VALKEY
                                                                        : RDB_FIELD_TTL_REDIS,
-                                    .is_lossless = source->is_lossless};
+                                    .is_lossless = source->is_lossless,
+                                    .is_transient = source->is_transient};
     uint8_t format = RDB_STRING;
     buf_append_u8(out, 0);
     if (source->value == NULL)

@@ -22,6 +22,7 @@ struct rdb_style {
     /* A stream keeps its message history and the active times of its consumers. Only Quoin reads
      * such a value. Not for a value that is written row by row. */
     bool is_lossless;
+    bool is_transient; /* The pages of a paged value may leave memory once they are written. */
 };
 
 /* Appends a key, an element, or the value of a string. */

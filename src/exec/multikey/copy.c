@@ -5,16 +5,6 @@
 #include "exec/multikey/rules.h"
 #include "exec/multikey/scratch.h"
 
-/* Runs the command with the keys that were added, and frees the scratch memory. */
-static bool run_and_write_back(struct scratch *scratch)
-{
-    scratch->keeps_changes = true;
-    bool continues = scratch_fetch(scratch) && scratch_run(scratch) && scratch_report(scratch) &&
-                     scratch_write_back(scratch);
-    scratch_fini(scratch);
-    return continues;
-}
-
 bool multikey_copy_sources(struct multikey *multikey)
 {
     struct scratch scratch;
@@ -24,7 +14,39 @@ bool multikey_copy_sources(struct multikey *multikey)
         scratch_add_key(&scratch,
                         scratch_need_of(multikey, i, is_read ? EXCERPT_WHOLE : EXCERPT_HEAD));
     }
-    return run_and_write_back(&scratch);
+    scratch.keeps_changes = true;
+    bool continues = scratch_fetch(&scratch) && scratch_run(&scratch) && scratch_report(&scratch) &&
+                     scratch_write_back(&scratch);
+    scratch_fini(&scratch);
+    return continues;
+}
+
+/* ---- RENAME and COPY ---- */
+
+/* The command decides with the head of a large source, which is read only if the target changes. */
+static bool copy_to_target(struct multikey *multikey, int target_database)
+{
+    struct scratch scratch;
+    struct scratch_need need = scratch_need_of(multikey, 1, EXCERPT_HEAD);
+    need.database = target_database;
+    scratch_init(&scratch, multikey);
+    const struct scratch_key *source =
+        scratch_add_key(&scratch, scratch_need_of(multikey, 0, EXCERPT_SMALL));
+    const struct scratch_key *target = scratch_add_key(&scratch, need);
+    bool continues = scratch_fetch(&scratch);
+    scratch.keeps_changes = true;
+    scratch.copied_type = source->excerpt.type;
+    continues =
+        continues && scratch_run(&scratch) && scratch_report(&scratch) &&
+        (target->is_changed && !source->excerpt.is_whole ? scratch_write_back_copy(&scratch, source)
+                                                         : scratch_write_back(&scratch));
+    scratch_fini(&scratch);
+    return continues;
+}
+
+bool multikey_rename(struct multikey *multikey)
+{
+    return copy_to_target(multikey, multikey->c->database);
 }
 
 /* Returns the database of the destination. If an option is invalid, the result does not matter. */
@@ -42,13 +64,7 @@ static int find_database_of_copy(const struct call *c)
 
 bool multikey_copy_command(struct multikey *multikey)
 {
-    struct scratch scratch;
-    struct scratch_need target = scratch_need_of(multikey, 1, EXCERPT_HEAD);
-    target.database = find_database_of_copy(multikey->c);
-    scratch_init(&scratch, multikey);
-    scratch_add_key(&scratch, scratch_need_of(multikey, 0, EXCERPT_WHOLE));
-    scratch_add_key(&scratch, target);
-    return run_and_write_back(&scratch);
+    return copy_to_target(multikey, find_database_of_copy(multikey->c));
 }
 
 /* ---- SORT ---- */

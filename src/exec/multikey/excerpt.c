@@ -2,8 +2,10 @@
 
 #include "base/codec/fields.h"
 #include "base/resp/resp_reader.h"
+#include "base/util/number.h"
 #include "commands/core/collection.h"
 #include "commands/generic/dump.h"
+#include "commands/string/string_parts.h"
 #include "data/list/list.h"
 #include "data/registry/types.h"
 #include "data/stream/stream.h"
@@ -11,8 +13,10 @@
 enum {
     KIND_AT = 2,
     ARGUMENTS_AT = 3,
-    TRAILER_SIZE = 9,
-    BYTES_PER_WORK = 256, /* as for DUMP */
+    TRAILER_SIZE = 14,
+    SMALL_SIZE_MAX = 16 << 10, /* Copying so many bytes costs about as much as another round. */
+    ELEMENT_SIZE = 16,         /* as for RESTORE */
+    BYTES_PER_WORK = 256,      /* as for DUMP */
 };
 
 static enum excerpt_kind kind_of(const struct bytes *argv)
@@ -87,6 +91,85 @@ static struct value *cut_fields(const struct call *c, const struct value *value)
     return make_short_list(c);
 }
 
+static bool is_set_or_zset(const struct value *value)
+{
+    return value->type == TYPE_SET || value->type == TYPE_ZSET;
+}
+
+static bool find_member(const struct value *value, struct bytes member, double *score)
+{
+    bool exists =
+        value->type == TYPE_SET ? set_has(value, member) : zset_score(value, member, score);
+    collection_release_name(value, member);
+    return exists;
+}
+
+static void add_member(struct edit *part, struct bytes member, double score)
+{
+    if (part->value->type == TYPE_SET)
+        (void)set_add(part, member);
+    else
+        (void)zset_put(part, member, score);
+}
+
+static void add_if_member(struct edit *part, const struct value *value, struct bytes member)
+{
+    double score = 0;
+    if (find_member(value, member, &score))
+        add_member(part, member, score);
+}
+
+static void add_common_members(struct edit *part, const struct value *value,
+                               const struct value *wanted)
+{
+    collection_load_members(value, wanted);
+    if (wanted->type == TYPE_SET) {
+        struct set_item item;
+        for (struct set_walk walk = set_walk_begin(wanted); set_next(&walk, &item);)
+            add_if_member(part, value, item.member);
+        return;
+    }
+    struct zset_walk walk = zset_walk_begin(wanted, 0, wanted->count, false);
+    for (struct zset_item item; zset_next(&walk, &item);)
+        add_if_member(part, value, item.member);
+}
+
+/* `wanted` may be NULL. */
+static void fill_up(struct edit *part, const struct value *wanted, int64_t count)
+{
+    char text[NUMBER_INTEGER_SIZE_MAX];
+    double score;
+    for (int64_t number = 0; part->value->count < count; number++) {
+        struct bytes filler = bytes_of(text, number_format_i64(text, number));
+        if (wanted == NULL || !find_member(wanted, filler, &score))
+            add_member(part, filler, 0);
+    }
+}
+
+static struct value *cut_common(struct call *c, const struct value *value)
+{
+    struct bytes payload = c->argv[ARGUMENTS_AT];
+    struct rdb_result wanted = {0};
+    struct type_env types = *c->types;
+    int64_t count;
+    types.zset_max_listpack_entries = 0; /* A packed score cannot be -0. */
+    if (!call_parse_int_range(c, ARGUMENTS_AT + 1, 1, value->count, &count, NULL) ||
+        !call_expect_work(c, (uint64_t)count + payload.size / ELEMENT_SIZE))
+        return NULL;
+    if (payload.size > 0 && (rdb_read_payload(payload, &types, &wanted) != RDB_OK ||
+                             wanted.value == NULL || !is_set_or_zset(wanted.value))) {
+        call_error(c, "ERR Bad data format");
+        rdb_result_free(&wanted);
+        return NULL;
+    }
+    struct edit part = edit_begin_detached(value->type, &types);
+    if (wanted.value != NULL)
+        add_common_members(&part, value, wanted.value);
+    fill_up(&part, wanted.value, count);
+    rdb_result_free(&wanted);
+    return part.value;
+}
+
 static struct value *cut_value(struct call *c, const struct object *object, enum excerpt_kind kind)
 {
     if (object->type == TYPE_STRING)
@@ -100,6 +183,8 @@ static struct value *cut_value(struct call *c, const struct object *object, enum
         return cut_list(c, value, kind == EXCERPT_LEFT);
     if (object->type == TYPE_SET && kind == EXCERPT_MEMBER && has_argument)
         return cut_set(c, value);
+    if (kind == EXCERPT_COMMON && c->argc > ARGUMENTS_AT + 1 && is_set_or_zset(value))
+        return cut_common(c, value);
     if (object->type == TYPE_STREAM && kind == EXCERPT_STREAM)
         return cut_stream(c, value);
     return object->type == TYPE_LIST ? make_short_list(c) : NULL;
@@ -114,11 +199,22 @@ static bool check_size(struct call *c, uint64_t size)
     return size <= EXCERPTS_SIZE_MAX;
 }
 
-static void reply_source(struct call *c, const struct object *object, struct rdb_source source)
+/* Only the head of the object may be in memory. */
+static uint32_t count_elements(const struct object *object)
+{
+    return object->type == TYPE_STRING || object->state != OBJECT_LOADED
+               ? 0
+               : ((const struct value *)object_tail_pointer(object))->count;
+}
+
+static void reply_source(struct call *c, const struct object *object, struct rdb_source source,
+                         bool is_whole)
 {
     struct buf excerpt = {0};
     source.is_lossless = true;
     rdb_write_payload(&source, &excerpt);
+    put_u32(&excerpt, count_elements(object));
+    put_u8(&excerpt, is_whole);
     put_u64(&excerpt, (uint64_t)call_expire_ms(c, object));
     put_u8(&excerpt, object->type);
     if (check_size(c, excerpt.size))
@@ -126,21 +222,38 @@ static void reply_source(struct call *c, const struct object *object, struct rdb
     buf_free(&excerpt);
 }
 
-static void reply_whole_value(struct call *c, const struct object *object)
+static size_t measure_value(const struct object *object)
+{
+    return object->type == TYPE_STRING
+               ? string_size(object)
+               : dump_source_size(&(struct rdb_source){.value = object_tail_pointer(object)});
+}
+
+/* The size of a paged value is about that of its payload. Other values are in memory anyway. */
+static bool may_copy(struct call *c, const struct object *object)
+{
+    bool is_exact = object->type == TYPE_STRING || value_is_paged(object_tail_pointer(object));
+    return (!is_exact || check_size(c, measure_value(object))) &&
+           call_expect_work(c, measure_value(object) / BYTES_PER_WORK);
+}
+
+static void reply_whole_value(struct call *c, const struct object *object, bool is_transient)
 {
     char scratch[STRING_INT_TEXT_MAX];
     if (object->type == TYPE_STRING && !check_size(c, string_size(object)))
         return;
     object = call_find_again(c, c->argv[1]); /* A long string may have been only a head. */
-    if (object == NULL)
+    if (object == NULL || !may_copy(c, object))
         return;
     struct rdb_source source = dump_source_of(object, scratch);
-    size_t size = dump_source_size(&source);
-    /* The size of a paged value is about that of its payload. Other values are in memory anyway. */
-    if (source.value != NULL && value_is_paged(source.value) && !check_size(c, size))
-        return;
-    if (call_expect_work(c, size / BYTES_PER_WORK))
-        reply_source(c, object, source);
+    source.is_transient = is_transient;
+    reply_source(c, object, source, true);
+}
+
+static bool needs_whole_value(enum excerpt_kind kind, const struct object *object)
+{
+    return kind == EXCERPT_WHOLE || (kind == EXCERPT_FIELDS && object->type == TYPE_STRING) ||
+           (kind == EXCERPT_SMALL && measure_value(object) <= SMALL_SIZE_MAX);
 }
 
 /* The lookup is not counted, because the command repeats it in scratch memory. */
@@ -151,14 +264,39 @@ void excerpt_reply(struct call *c)
         kind == EXCERPT_HEAD ? call_find_head(c, c->argv[1]) : call_peek(c, c->argv[1]);
     if (object == NULL) {
         reply_null(&c->reply);
-    } else if (kind == EXCERPT_WHOLE || (kind == EXCERPT_FIELDS && object->type == TYPE_STRING)) {
-        reply_whole_value(c, object);
+    } else if (needs_whole_value(kind, object)) {
+        reply_whole_value(c, object, false);
     } else {
         struct value *value = cut_value(c, object, kind);
+        struct rdb_source source = {.value = value, .text = BYTES_LITERAL("")};
         if (!c->has_failed && !c->needs_fiber && !c->is_aborted)
-            reply_source(c, object, (struct rdb_source){.value = value, .text = BYTES_LITERAL("")});
+            reply_source(c, object, source, false);
         value_free(value);
     }
+}
+
+static void reply_string_in_parts(struct call *c, const struct object *string)
+{
+    char scratch[STRING_INT_TEXT_MAX];
+    struct buf text = {0};
+    size_t size = string_size(string);
+    (void)buf_reserve(&text, size);
+    while (text.size < size && !c->is_aborted)
+        buf_append(&text, string_scan_part(string, text.size, size, scratch));
+    if (!c->is_aborted)
+        reply_source(c, string, (struct rdb_source){.text = buf_bytes(&text)}, true);
+    buf_free(&text);
+}
+
+void excerpt_reply_to_copy(struct call *c)
+{
+    const struct object *object = call_find_again(c, c->argv[1]);
+    if (object == NULL)
+        reply_null(&c->reply);
+    else if (object->state == OBJECT_LOADED)
+        reply_whole_value(c, object, true);
+    else if (may_copy(c, object))
+        reply_string_in_parts(c, object);
 }
 
 bool excerpt_decode(struct bytes reply, struct excerpt *excerpt)
@@ -171,6 +309,8 @@ bool excerpt_decode(struct bytes reply, struct excerpt *excerpt)
         return item.type == RESP_NULL;
     struct fields fields = fields_of(item.text);
     excerpt->payload = read_bytes(&fields, item.text.size - TRAILER_SIZE);
+    excerpt->count = read_u32(&fields);
+    excerpt->is_whole = read_u8(&fields) != 0;
     excerpt->expire_ms = (int64_t)read_u64(&fields);
     excerpt->type = read_u8(&fields);
     return excerpt->expire_ms >= 0 && excerpt->type != TYPE_NONE;

@@ -4,7 +4,9 @@
  *
  * A participant replies nil for a missing key, and otherwise a bulk string:
  *
- *   excerpt := payload expire_ms:le64 type:u8           the type of the key, not of the payload */
+ *   excerpt := payload count:le32 is_whole:u8 expire_ms:le64 type:u8
+ *
+ * The count and the type are those of the key, not of the payload. */
 #pragma once
 
 #include "commands/core/call.h"
@@ -21,6 +23,11 @@ enum excerpt_kind {
     /* A list with one element for a list, and an empty string for the other types. */
     EXCERPT_HEAD = 'h',
     EXCERPT_WHOLE = 'w',
+    /* The whole value if it is small, and otherwise its head. */
+    EXCERPT_SMALL = 'z',
+    /* The members of a set or sorted set that the first argument has, too, which is the payload of
+     * such a value or empty. Members that neither has fill it up to the count in the second one. */
+    EXCERPT_COMMON = 'c',
     /* As many elements of one end of a list as the argument says, and one more if there is one. */
     EXCERPT_LEFT = 'l',
     EXCERPT_RIGHT = 'r',
@@ -37,11 +44,18 @@ enum excerpt_kind {
 #define EXCERPT_COMMAND            "excerpt"
 #define EXCERPT_FOR_CHANGE_COMMAND "excerpt-for-change"
 
+/* `NAME key` replies the whole value for another key. It keeps no pages, so the value may be larger
+ * than one command may otherwise use. */
+#define EXCERPT_TO_COPY_COMMAND "excerpt-to-copy"
+
 void excerpt_reply(struct call *c);
+void excerpt_reply_to_copy(struct call *c);
 bool excerpt_needs_values(const struct bytes *argv, int argc);
 
 struct excerpt {
     uint8_t type; /* enum object_type; TYPE_NONE: the key does not exist */
+    bool is_whole;
+    uint32_t count; /* of the elements; 0 for a string; unknown for EXCERPT_HEAD */
     int64_t expire_ms;
     struct bytes payload; /* points into the reply */
 };

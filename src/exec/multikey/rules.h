@@ -25,7 +25,9 @@ multikey_rule_fn multikey_read_streams;
 /* pass.c: only the moved elements, or the result, leave the shard of the source. */
 multikey_rule_fn multikey_move_elements, multikey_move_member, multikey_store_result;
 /* copy.c: the command runs in scratch memory, with copies of its keys. */
-multikey_rule_fn multikey_copy_sources, multikey_copy_command, multikey_sort;
+multikey_rule_fn multikey_copy_sources, multikey_rename, multikey_copy_command, multikey_sort;
+/* probe.c: the members of one source are looked up in the shards of the larger ones. */
+multikey_rule_fn multikey_intersect, multikey_subtract;
 
 static inline struct bytes multikey_key(const struct multikey *multikey, int index)
 {

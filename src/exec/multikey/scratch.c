@@ -30,7 +30,8 @@ void scratch_init(struct scratch *scratch, const struct multikey *multikey)
                                         .limits = exec->env.limits},
                                 .types = exec->limits.types};
     scratch->types.hash_seed = exec->hash_seed;
-    scratch->end = scratch->unfetched = &scratch->first;
+    scratch->copied_type = TYPE_NONE;
+    scratch->end = &scratch->first;
 }
 
 void scratch_fini(struct scratch *scratch)
@@ -59,7 +60,7 @@ static struct scratch_key *find_key(const struct scratch *scratch, int database,
     return NULL;
 }
 
-void scratch_add_key(struct scratch *scratch, struct scratch_need need)
+struct scratch_key *scratch_add_key(struct scratch *scratch, struct scratch_need need)
 {
     ASSERT(need.kind != EXCERPT_HEAD || need.is_exclusive); /* A shared head would count a hit. */
     struct scratch_key *key = find_key(scratch, need.database, need.key);
@@ -68,13 +69,23 @@ void scratch_add_key(struct scratch *scratch, struct scratch_need need)
         if (key->need.kind == EXCERPT_HEAD)
             key->need = need;
         key->need.is_exclusive = is_exclusive;
-        return;
+        return key;
     }
     key = txn_allocate(scratch->multikey->txn, sizeof(*key));
     *key = (struct scratch_key){.need = need};
     hash_index_add(&scratch->keys, &key->by_name, hash_bytes(need.key, scratch->types.hash_seed));
     *scratch->end = key;
     scratch->end = &key->next;
+    return key;
+}
+
+void scratch_request_again(struct scratch_key *key, enum excerpt_kind kind,
+                           const struct bytes *arguments, int argument_count)
+{
+    key->need.kind = kind;
+    key->need.arguments = arguments;
+    key->need.argument_count = argument_count;
+    key->is_fetched = false;
 }
 
 struct scratch_need scratch_need_of(const struct multikey *multikey, int index,
@@ -108,19 +119,22 @@ static struct txn_call make_fetch(const struct multikey *multikey, const struct 
 bool scratch_fetch(struct scratch *scratch)
 {
     const struct multikey *multikey = scratch->multikey;
-    struct scratch_key *first = *scratch->unfetched;
     size_t count = 0;
-    for (const struct scratch_key *key = first; key != NULL; key = key->next)
-        count++;
+    for (const struct scratch_key *key = scratch->first; key != NULL; key = key->next)
+        count += !key->is_fetched;
     struct txn_call *calls = txn_allocate(multikey->txn, count * sizeof(*calls)), *call = calls;
-    for (const struct scratch_key *key = first; key != NULL; key = key->next)
-        *call++ = make_fetch(multikey, &key->need);
-    scratch->unfetched = scratch->end;
+    for (const struct scratch_key *key = scratch->first; key != NULL; key = key->next) {
+        if (!key->is_fetched)
+            *call++ = make_fetch(multikey, &key->need);
+    }
     if (!multikey_execute_checked(multikey, calls, count))
         return false;
     call = calls;
-    for (struct scratch_key *key = first; key != NULL; key = key->next, call++) {
-        if (!excerpt_decode(call->result.reply, &key->excerpt))
+    for (struct scratch_key *key = scratch->first; key != NULL; key = key->next) {
+        if (key->is_fetched)
+            continue;
+        key->is_fetched = true;
+        if (!excerpt_decode(call++->result.reply, &key->excerpt))
             return multikey_fail_bad_reply(multikey);
         scratch->fetched_size += key->excerpt.payload.size;
     }
@@ -150,9 +164,10 @@ static void record_event(struct call *c, char event_class, const char *name, str
     struct scratch_key *changed = find_key(scratch, c->database, key);
     ASSERT(changed != NULL);
     changed->is_changed = changed->need.is_exclusive;
-    if (event_class != 'o' || changed->type == c->new_type)
+    uint8_t new_type = scratch->copied_type != TYPE_NONE ? scratch->copied_type : c->new_type;
+    if (event_class != 'o' || changed->type == new_type)
         return;
-    changed->type = c->new_type;
+    changed->type = new_type;
     append_event(scratch, (struct scratch_event){"type_changed", key.size, c->database, 'c'}, key);
 }
 
@@ -248,6 +263,7 @@ static void run_in_new_memory(void *context)
     cache_set_term(cache, 1);
     cache_open_entry(cache, 1);
     for (struct scratch_key *key = scratch->first; key != NULL; key = key->next) {
+        ASSERT(key->is_fetched);
         key->is_changed = false;
         key->type = key->excerpt.type;
         buf_clear(&key->payload);
@@ -264,7 +280,6 @@ static void run_in_new_memory(void *context)
 
 bool scratch_run(struct scratch *scratch)
 {
-    ASSERT(*scratch->unfetched == NULL);
     struct reply_bound *bound = scratch->multikey->c->reply.bound;
     scratch->bound = bound != NULL ? *bound : (struct reply_bound){.size_max = SIZE_MAX};
     scratch->is_on_loop = scratch->fetched_size <= LOOP_SIZE_MAX;
@@ -318,13 +333,14 @@ bool scratch_report(struct scratch *scratch)
     return true;
 }
 
-static struct txn_call make_write(const struct multikey *multikey, const struct scratch_key *key)
+static struct txn_call make_write(const struct multikey *multikey, const struct scratch_key *key,
+                                  struct bytes payload)
 {
     struct bytes name = key->need.key;
     struct bytes restore[] = {BYTES_LITERAL("restore"),
                               name,
                               multikey_format_number(multikey, key->expire_ms),
-                              buf_bytes(&key->payload),
+                              payload,
                               BYTES_LITERAL("replace"),
                               BYTES_LITERAL("absttl")};
     struct bytes del[] = {BYTES_LITERAL("del"), name};
@@ -336,7 +352,8 @@ static struct txn_call make_write(const struct multikey *multikey, const struct 
     return call;
 }
 
-bool scratch_write_back(struct scratch *scratch)
+/* `copy` replaces the payloads of the keys, unless it is empty. */
+static bool write_back(struct scratch *scratch, struct bytes copy)
 {
     const struct multikey *multikey = scratch->multikey;
     ASSERT(scratch->keeps_changes);
@@ -344,9 +361,29 @@ bool scratch_write_back(struct scratch *scratch)
     size_t count = 0;
     for (const struct scratch_key *key = scratch->first; key != NULL; key = key->next) {
         if (key->is_changed)
-            calls[count++] = make_write(multikey, key);
+            calls[count++] =
+                make_write(multikey, key, copy.size > 0 ? copy : buf_bytes(&key->payload));
     }
     return multikey_execute_checked(multikey, calls, count);
+}
+
+bool scratch_write_back(struct scratch *scratch)
+{
+    return write_back(scratch, bytes_of(NULL, 0));
+}
+
+bool scratch_write_back_copy(struct scratch *scratch, const struct scratch_key *source)
+{
+    const struct multikey *multikey = scratch->multikey;
+    struct bytes argv[] = {BYTES_LITERAL(EXCERPT_TO_COPY_COMMAND), source->need.key};
+    struct txn_call call =
+        multikey_make_call(multikey, argv[1], TXN_COMMAND_INTERNAL, argv, COUNT_OF(argv));
+    struct excerpt whole;
+    if (!multikey_execute_checked(multikey, &call, 1))
+        return false;
+    if (!excerpt_decode(call.result.reply, &whole) || whole.payload.size == 0)
+        return multikey_fail_bad_reply(multikey);
+    return write_back(scratch, whole.payload);
 }
 
 bool scratch_run_without_keys(const struct multikey *multikey)

@@ -27,6 +27,7 @@ struct scratch_key {
     struct scratch_key *next; /* in the order of scratch_add_key */
     struct scratch_need need;
     struct excerpt excerpt; /* set by scratch_fetch */
+    bool is_fetched;
     /* The result of the last run: whether the key was changed, and its new value. */
     bool is_changed;
     uint8_t type;       /* after the last event "overwritten"; at first that of the excerpt */
@@ -34,12 +35,14 @@ struct scratch_key {
     int64_t expire_ms;
 };
 
-/* The rules only read the fields, except for keeps_changes. */
+/* The rules only read the fields, except for keeps_changes, copied_type and types. */
 struct scratch {
     const struct multikey *multikey;
     bool keeps_changes; /* scratch_run serializes the changed keys for scratch_write_back */
+    /* The type of the value that the command copies, which may be only a head; else TYPE_NONE. */
+    uint8_t copied_type;
     struct hash_index keys;
-    struct scratch_key *first, **end, **unfetched;
+    struct scratch_key *first, **end;
     uint64_t fetched_size;
 
     struct call_env env;
@@ -60,13 +63,18 @@ void scratch_fini(struct scratch *scratch);
 
 /* Adds a key, which is missing for the command otherwise. If it was added before, it keeps the
  * earlier kind, unless that is EXCERPT_HEAD. */
-void scratch_add_key(struct scratch *scratch, struct scratch_need need);
+struct scratch_key *scratch_add_key(struct scratch *scratch, struct scratch_need need);
+
+/* Lets the next scratch_fetch replace the excerpt of the key. Borrows the arguments. */
+void scratch_request_again(struct scratch_key *key, enum excerpt_kind kind,
+                           const struct bytes *arguments, int argument_count);
 
 /* Returns the need for a declared key, without arguments. */
 struct scratch_need scratch_need_of(const struct multikey *multikey, int index,
                                     enum excerpt_kind kind);
 
-/* Locks the keys that were added since the last call, and reads their excerpts, in one round. */
+/* Locks the keys that were added or requested since the last call, and reads their excerpts, in at
+ * most one round. */
 MUST_USE bool scratch_fetch(struct scratch *scratch);
 
 /* Runs the command with the fetched keys, on a helper thread if that takes long. Has no effect on
@@ -83,6 +91,10 @@ MUST_USE bool scratch_report(struct scratch *scratch);
 
 /* Replaces or deletes the changed keys in their shards, in one round. REQUIRES: keeps_changes. */
 MUST_USE bool scratch_write_back(struct scratch *scratch);
+
+/* The same after a run that has copied the head of `source`. Each changed key that exists gets the
+ * whole value of `source` instead, which the coordinator does not decode. */
+MUST_USE bool scratch_write_back_copy(struct scratch *scratch, const struct scratch_key *source);
 
 /* Runs and reports the command as if none of its keys existed. It must not change any. */
 MUST_USE bool scratch_run_without_keys(const struct multikey *multikey);

@@ -84,16 +84,18 @@ static void multikey_only_patterns_of_by_and_get_name_undeclared_keys(void **sta
 static void multikey_an_invalid_excerpt_is_refused(void **state)
 {
     (void)state;
-    struct bytes valid = BYTES_LITERAL("$11\r\nab\7\0\0\0\0\0\0\0\1\r\n");
+    struct bytes valid = BYTES_LITERAL("$16\r\nab\3\0\0\0\1\7\0\0\0\0\0\0\0\1\r\n");
     struct excerpt excerpt;
     assert_true(excerpt_decode(valid, &excerpt));
     assert_true(bytes_equal(excerpt.payload, BYTES_LITERAL("ab")));
+    assert_true(excerpt.count == 3 && excerpt.is_whole);
     assert_int_equal(excerpt.expire_ms, 7);
     assert_int_equal(excerpt.type, 1);
     for (size_t size = 0; size < valid.size; size++)
         assert_false(excerpt_decode(bytes_of(valid.data, size), &excerpt));
     assert_false(excerpt_decode(BYTES_LITERAL("$2\r\nab\r\n"), &excerpt));
-    assert_false(excerpt_decode(BYTES_LITERAL("$9\r\n\0\0\0\0\0\0\0\xff\1\r\n"), &excerpt));
+    assert_false(
+        excerpt_decode(BYTES_LITERAL("$14\r\n\0\0\0\0\0\0\0\0\0\0\0\0\xff\1\r\n"), &excerpt));
     assert_false(excerpt_decode(BYTES_LITERAL("$18446744073709551615\r\nab\r\n"), &excerpt));
     assert_true(excerpt_decode(BYTES_LITERAL("$-1\r\n"), &excerpt));
     assert_int_equal(excerpt.type, TYPE_NONE);
