@@ -8,10 +8,10 @@ import threading
 
 import pytest
 
-from cluster import Cluster, fields
+from cluster import Cluster, fields, shard_line
 from observing import observe, plain
 from quoin import E, Server, ask, asks, same, shared, wait_for, wire
-from resp import NULL_ARRAY, Error
+from resp import NULL_ARRAY, Error, encode
 
 pytestmark = pytest.mark.quoin_only
 
@@ -366,6 +366,72 @@ def test_conflicting_transactions_are_atomic_and_counted_once(server):
     check_transfers([server], 30)
     committed, read_only, aborted, conflicts = [new - old for new, old in zip(counts(), before)]
     assert committed > 180 and read_only >= 180 and aborted >= conflicts, counts()
+
+
+def contend(server, requests):
+    """Each list of requests has a client of its own, and all wait for the locks of one script.
+    Returns the last reply of each client."""
+    with contextlib.ExitStack() as stack:
+        r, holder, *clients = [stack.enter_context(server.client(timeout=120))
+                               for _ in range(len(requests) + 2)]
+        wait_for(lambda: server.total("txn_locks") == 0)
+        holder.send("EVAL", "redis.call('MSET', 'a', 0, 'b', 0) while true do end", 2, A, B)
+        wait_for(lambda: server.total("txn_locks") == 2)
+        conflicts = server.total("txn_conflicts")
+        for client, own in zip(clients, requests):
+            client.send_raw(b"".join(encode(*request) for request in own))
+        wait_for(lambda: server.total("txn_conflicts") >= conflicts + len(clients), 120)
+        wait_for(lambda: r("SCRIPT", "KILL") == b"OK")
+        return [[client.read() for _ in own][-1] for client, own in zip(clients, requests)]
+
+
+def patient_server(**directives):
+    return Server(shards=SHARDS, forward_timeout=120000, busy_reply_threshold=120000, **directives)
+
+
+def count_entries(server):
+    return sum(int(shard_line(server.info("raft"), shard)["last"]) for shard in range(SHARDS))
+
+
+def test_contended_requests_share_their_commits():
+    """Each entry is a sync, for which all later requests would wait."""
+    both = "redis.call('INCR', KEYS[2]) return redis.call('INCR', KEYS[1])"
+    with patient_server() as server, server.client() as r:
+        before = count_entries(server)
+        same(contend(server, [[["MSET", A, 0, B, 0]]] * 200), [b"OK"] * 200)
+        replies = contend(server, [[["MULTI"], ["INCR", A], ["INCR", B], ["EXEC"]],
+                                   [["MULTI"], ["INCR", B], ["INCR", A], ["EXEC"]],
+                                   [["EVAL", both, 2, A, B]]] * 50)
+        counts = [reply if isinstance(reply, list) else [reply] * 2 for reply in replies]
+        same(sorted(counts), [[number, number] for number in range(1, 151)])
+        ask(r, "MGET a b", [b"150", b"150"])
+        assert count_entries(server) - before < 150
+
+
+def test_a_request_does_not_fail_because_of_those_that_share_its_commit():
+    fill = "redis.call('INCR', 'b') redis.call('SET', ARGV[1], string.rep('x', ARGV[2])) " \
+           "return redis.call('INCR', 'a')"
+    sizes = [10, 700000, 10, 3000000, 10, 10]
+    large = "redis.call('INCR', 'b') redis.call('COPY', '{b}source', ARGV[1]) " \
+            "return redis.call('INCR', 'a')"
+    with patient_server(entry_max="2mb") as server, server.client() as r:
+        ask(r, ["SET", "{b}source", "x" * 700000], "OK")
+        same(sorted(contend(server, [[["EVAL", large, 2, A, B, f"{{b}}{number}"]]
+                                     for number in range(8)])), list(range(1, 9)))
+        replies = contend(server, [[["EVAL", fill, 2, A, B, "{b}x", size]] for size in sizes])
+        assert b"entry-max" in replies.pop(3)
+        same(sorted(replies), list(range(9, 14)))
+        ask(r, "MGET a b", [b"13", b"13"])
+
+
+def test_a_blocked_client_is_served_between_two_contended_requests():
+    with patient_server() as server, server.client() as popper:
+        popper.send("BLPOP", "{b}list", 0)
+        wait_for(lambda: server.total("blocked_requests") == 1)
+        script = "redis.call('INCR', 'a') redis.call('INCR', 'b') local count = " \
+                 "redis.call('DEL', KEYS[3]) redis.call('RPUSH', KEYS[3], 'x') return count"
+        same(sorted(contend(server, [[["EVAL", script, 3, A, B, "{b}list"]]] * 4)), [0, 0, 1, 1])
+        same(popper.read(), [b"{b}list", b"x"])
 
 
 def test_a_script_waits_behind_a_command_that_waits_for_the_whole_shard():

@@ -3,6 +3,7 @@
 
 #include "data/keyspace/cache_describe.h"
 #include "data/keyspace/cache_internal.h"
+#include "data/keyspace/waiters.h"
 #include "data/keyspace/watch.h"
 
 void held_init(struct held_changes *held, bool is_whole)
@@ -111,6 +112,13 @@ void cache_note_expiry(struct object_cache *cache, int64_t expire_ms)
         held->first_expiry_ms = expire_ms;
 }
 
+int64_t cache_take_noted_expiry(struct held_changes *held)
+{
+    int64_t expire_ms = held->first_expiry_ms;
+    held->first_expiry_ms = 0;
+    return expire_ms;
+}
+
 void cache_describe_held_changes(struct object_cache *cache, bool is_on)
 {
     ASSERT(cache_is_holding(cache) && cache_descriptions_size(cache) == 0);
@@ -133,6 +141,24 @@ static struct held_slot *slot_at(const struct object_cache *cache, const struct 
     uint32_t position;
     memcpy(&position, held->slots.data + at * sizeof(position), sizeof(position));
     return &cache->held.slots[position];
+}
+
+/* No request can begin to wait for a changed key, because the key is locked. */
+bool cache_has_awaited_changes(const struct object_cache *cache, struct held_changes *held)
+{
+    const struct waiters *waiters = cache->signals.waiters;
+    if (waiters_is_empty(waiters))
+        return false;
+    if (held->is_whole)
+        return cache_has_changes(cache);
+    for (size_t i = held->unawaited_count; i < count_objects(held); i++) {
+        const struct cache_slot *slot = &slot_at(cache, held, i)->slot;
+        if (!waiters_await_key(waiters, slot->keyspace->database, object_key(slot->object)))
+            held->unawaited_count += held->unawaited_count == i;
+        else if (object_is_present(slot->object))
+            return true;
+    }
+    return false;
 }
 
 /* ---- the end of a participant ---- */

@@ -31,6 +31,7 @@ struct held_changes {
     bool needs_expiry;
     int64_t first_expiry_ms; /* see cache_note_expiry; 0: none */
     struct buf slots;        /* uint32_t: positions in cache->held.slots */
+    size_t unawaited_count;  /* No request waits for the keys of so many of the first slots. */
     /* While the object cache is holding, the next fields have the state of the open entry
      * instead. */
     struct buf rows;
@@ -92,6 +93,12 @@ static inline bool cache_keeps_expired(const struct object_cache *cache)
 
 /* Records that a command has read or set a key or element which expires at this future time. */
 void cache_note_expiry(struct object_cache *cache, int64_t expire_ms);
+/* Returns the earliest such time since the last call, or 0. */
+int64_t cache_take_noted_expiry(struct held_changes *held);
+
+/* Returns whether a changed key exists, and a blocked request waits for it. Costs O(1) for each
+ * newly changed key, unless one of the keys is awaited. */
+bool cache_has_awaited_changes(const struct object_cache *cache, struct held_changes *held);
 
 /* Sets whether the next changes are described as commands (base/codec/changes.h).
  * cache_take_descriptions moves the commands since its last call to `out`. */

@@ -230,6 +230,17 @@ bool waiters_is_empty(const struct waiters *waiters)
     return waiters->by_key.count == 0;
 }
 
+bool waiters_await_key(const struct waiters *waiters, int database, struct bytes key)
+{
+    uint64_t hash = hash_of_key(waiters, database, key);
+    for (struct hash_node *at = hash_index_find(&waiters->by_key, hash); at != NULL;
+         at = hash_index_find_next(&waiters->by_key, at)) {
+        if (queue_is_for_key(CONTAINER_OF(at, struct queue, by_key), database, key))
+            return true;
+    }
+    return false;
+}
+
 /* ---- waking ---- */
 
 void waiters_wake_key(struct waiters *waiters, int database, struct bytes key)

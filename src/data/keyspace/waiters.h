@@ -53,6 +53,7 @@ void waiters_pass_on(struct waiters *waiters, const struct waiter *waiter);
 bool waiter_is_first(const struct waiter *waiter);
 
 bool waiters_is_empty(const struct waiters *waiters);
+bool waiters_await_key(const struct waiters *waiters, int database, struct bytes key);
 
 /* Wakes the waiters of a changed key. */
 void waiters_wake_key(struct waiters *waiters, int database, struct bytes key);

@@ -42,27 +42,35 @@ static void declare_contended_locks(struct txn *txn)
     }
 }
 
-void txn_begin_attempt(struct txn *txn)
+void txn_enter_attempt(struct txn *txn)
 {
     struct coordinators *coordinators = txn->coordinators;
     ASSERT(txn->stage == TXN_IDLE && !txn_task(txn)->is_aborted);
-    exec_activate(txn->first);
-    txn->id = (struct txn_id){.shard = txn->first->id,
-                              .term = txn->first->leadership.term,
-                              .number = ++coordinators->last_number};
     hash_index_add(&coordinators->running, &txn->by_id, txn_id_hash(txn->id));
     txn->stage = TXN_EXECUTING;
     if (txn->end == TXN_END_NONE) /* The time in which the request was blocked does not count. */
         txn->began_us = coordinators->exec->now.boot_us;
-    txn->clock = (struct txn_clock){0};
     txn_set_time(txn);
-    txn->count = txn->awaited_count = 0;
-    txn->lacks_changes = txn->waiters.is_woken = false;
+    txn->awaited_count = 0;
+    txn->waiters.is_woken = txn->has_committed = false;
     txn->undeclared = NULL;
-    buf_clear(&txn->changes);
     txn_end_command(txn);
     declare_scope(txn);
     declare_contended_locks(txn);
+}
+
+void txn_begin_attempt(struct txn *txn)
+{
+    txn->id = (struct txn_id){.shard = txn->first->id,
+                              .term = txn->first->leadership.term,
+                              .number = ++txn->coordinators->last_number};
+    txn->attempt_age = txn->age;
+    txn->clock = (struct txn_clock){0};
+    txn->count = 0;
+    txn->sent_size = 0;
+    txn->lacks_changes = false;
+    buf_clear(&txn->changes);
+    txn_enter_attempt(txn);
 }
 
 bool txn_follows_conflict(const struct txn *txn)
@@ -72,21 +80,25 @@ bool txn_follows_conflict(const struct txn *txn)
 
 /* ---- votes and the decision ---- */
 
-static void count_success(struct txn *txn, uint64_t *counter)
+void txn_count_success(struct txn *txn, bool has_entry)
 {
+    struct txn_counters *counters = &txn->coordinators->counters;
     const struct exec *exec = txn_exec(txn);
     uint64_t now_us = exec_measure_us(exec);
     now_us = now_us > exec->now.boot_us ? now_us : exec->now.boot_us;
-    histogram_add(&txn->coordinators->counters.durations, now_us - txn->began_us);
-    (*counter)++;
+    histogram_add(&counters->durations, now_us - txn->began_us);
+    counters->committed += has_entry;
+    counters->read_only += !has_entry;
+    txn->has_committed = has_entry;
     txn->end = TXN_END_NONE;
-    txn_leave_attempt(txn);
 }
 
 bool txn_collect_votes(struct txn *txn, bool needs_entry)
 {
     if (txn->stage == TXN_IDLE)
         return false;
+    if (txn_pass_on_attempt(txn))
+        return txn->end == TXN_END_NONE;
     for (uint32_t i = 0; i < txn->count; i++)
         needs_entry |= txn->participants[i].has_changes;
     txn->stage = TXN_VOTING;
@@ -99,8 +111,10 @@ bool txn_collect_votes(struct txn *txn, bool needs_entry)
     }
     if (!txn_await_answers(txn))
         return false;
-    if (!needs_entry)
-        count_success(txn, &txn->coordinators->counters.read_only);
+    if (needs_entry)
+        return true;
+    txn_count_success(txn, false);
+    txn_leave_attempt(txn);
     return true;
 }
 
@@ -192,7 +206,8 @@ bool txn_decide(struct txn *txn)
     case PARTICIPANTS_COMMITTED:
         break;
     }
-    count_success(txn, &txn->coordinators->counters.committed);
+    txn_count_success(txn, true);
+    txn_leave_attempt(txn);
     if (open_entry_has_content(es, es->cache))
         task_note_decision(txn_task(txn));
     return true;
@@ -237,6 +252,8 @@ bool txn_restart(struct txn *txn)
 {
     struct task *task = txn_task(txn);
     txn_abort(txn); /* The task may have failed by itself. */
+    if (txn->end == TXN_END_FINAL && txn->group.is_following && task->lost_text == NULL)
+        txn->end = TXN_END_REPEAT; /* The changes of the others may have caused the error. */
     if (task->is_aborted || txn->end == TXN_END_FINAL)
         return false;
     if (task->lost_text != NULL) { /* The task was killed, or has changed another server. */

@@ -23,6 +23,16 @@ struct txn *txn_new(struct exec_shard *first, struct request *request, enum txn_
 /* Ends the attempt and the waiters, if there are any. REQUIRES: the request has no task. */
 void txn_free(struct txn *txn);
 
+/* Lets the transaction share attempts with others after a conflict (group.c). REQUIRES: its request
+ * has no token, no watches, no client cache, and cannot block. After txn_decide, its task ends
+ * without a wait, and without a command that might close the open entry. */
+void txn_allow_groups(struct txn *txn);
+
+/* Waits behind an older transaction with the same conflict, if there is one. Returns true if this
+ * has replaced txn_begin_attempt: the transaction then continues the attempt of the other one,
+ * unless its task has failed or is aborted. */
+MUST_USE bool txn_join_group(struct txn *txn);
+
 /* Begins an attempt. Sends nothing. */
 void txn_begin_attempt(struct txn *txn);
 
@@ -84,6 +94,11 @@ MUST_USE bool txn_collect_votes(struct txn *txn, bool needs_entry);
  * the call. Returns false if the attempt has ended, or if the fiber had to wait for the shard: the
  * call must then be repeated. */
 MUST_USE bool txn_decide(struct txn *txn);
+
+/* To be called after txn_decide has succeeded, until it returns NULL. Returns an earlier request of
+ * the same attempt. The caller must resume its task at once, so that its effect and its events are
+ * in the entry of the decision. */
+struct request *txn_next_decided_request(struct txn *txn);
 
 /* Ends the attempt without an effect and without a next attempt. The task does not fail. */
 void txn_abort(struct txn *txn);

@@ -42,6 +42,7 @@ static void handle_conflict(struct txn *txn, const struct txn_message *message)
     struct bytes rest = message->payload;
     struct txn_lock lock;
     txn->coordinators->counters.conflicts++;
+    txn->conflict_hash = hash_bytes(rest, txn_exec(txn)->hash_seed + txn->first->id);
     if (txn_lock_next(&rest, &lock)) {
         put_u32(&txn->contended, message->shard);
         txn_lock_append(&txn->contended, lock);
@@ -74,6 +75,7 @@ static void handle_result(struct txn *txn, struct participant_view *from,
     txn_note_times(txn, message);
     from->has_changes |= has_changes;
     from->is_described = (message->flags & TXN_DESCRIBED) != 0;
+    from->wakes = (message->flags & TXN_WAKES) != 0;
     txn->lacks_changes |= has_changes && !from->is_described;
     const struct exec_origin *origin = txn->request->origin;
     if (origin != NULL && !NODE_MUTANT(txn_reports_lack_positions_of_participants))
@@ -231,6 +233,9 @@ struct txn *txn_new(struct exec_shard *first, struct request *request, enum txn_
         txn = mem_zero(sizeof(*txn) + exec->shard_count * sizeof(*txn->positions));
         txn->coordinators = coordinators;
         list_init(&txn->delay_link);
+        list_init(&txn->group.waiting);
+        list_init(&txn->group.executed);
+        list_init(&txn->group.link);
     }
     list_push_back(&coordinators->all, &txn->link);
     txn->request = request;
@@ -240,7 +245,7 @@ struct txn *txn_new(struct exec_shard *first, struct request *request, enum txn_
                                 .tie = ++coordinators->last_number * EXEC_SHARDS_MAX + first->id};
     txn->leaderless_since_us = 0;
     txn->step_flags = 0;
-    txn->had_old_time = false;
+    txn->had_old_time = txn->group.may_join = txn->group.is_following = false;
     txn->end = TXN_END_NONE;
     return txn;
 }
@@ -277,6 +282,7 @@ void txn_free(struct txn *txn)
 {
     struct coordinators *coordinators = txn->coordinators;
     ASSERT(txn_task(txn) == NULL);
+    txn_forget_group(txn);
     if (txn->stage != TXN_IDLE) /* The task was abandoned, because the process ends. */
         txn_abort(txn);
     txn_end_waiters(txn);
@@ -372,6 +378,7 @@ void coordinators_free(struct coordinators *coordinators)
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &coordinators->all) {
         struct txn *txn = CONTAINER_OF(at, struct txn, link);
+        txn_forget_group(txn);
         if (txn->stage != TXN_IDLE)
             txn_leave_attempt(txn);
         txn_end_waiters(txn);
@@ -384,6 +391,7 @@ void coordinators_free(struct coordinators *coordinators)
     }
     hash_index_fini(&coordinators->running);
     hash_index_fini(&coordinators->blocked);
+    hash_index_fini(&coordinators->open_groups);
     buf_free(&coordinators->positions);
     mem_free(coordinators);
 }

@@ -73,7 +73,7 @@ bool txn_has_participant(const struct txn *txn, uint32_t shard)
 
 uint32_t txn_count_participants(const struct txn *txn)
 {
-    return txn->count;
+    return txn->count > 0 ? txn->count : txn->group.shard_count;
 }
 
 /* ---- messages ---- */
@@ -82,7 +82,7 @@ static bool send_message(const struct txn *txn, const struct participant_view *t
                          struct txn_message *message)
 {
     message->id = txn->id;
-    message->age = txn->age;
+    message->age = txn->attempt_age;
     message->shard = to->shard;
     message->term = to->term;
     return txn_wire_send(txn->coordinators->wire, to->leader.node, message);
@@ -104,6 +104,7 @@ void txn_send(struct txn *txn, struct participant_view *to, struct txn_message m
 void txn_report_slow_script(struct txn *txn, bool is_function)
 {
     uint64_t now_us = txn->coordinators->exec->now.boot_us;
+    txn_leave_slow_group(txn);
     if (txn->stage != TXN_EXECUTING || now_us < txn->next_busy_us)
         return;
     txn->next_busy_us = now_us + BUSY_PERIOD_US;
@@ -165,21 +166,22 @@ void txn_abort(struct txn *txn)
 {
     if (txn->stage == TXN_IDLE)
         return;
+    txn_dissolve_group(txn, false);
     txn->coordinators->counters.aborted++;
     txn->end = TXN_END_FINAL;
     txn_abort_participants(txn);
     txn_leave_attempt(txn);
 }
 
-/* txn_restart removes or replaces the error. */
 void txn_end_attempt(struct txn *txn, enum txn_end end, uint32_t shard)
 {
     if (txn->stage == TXN_IDLE)
         return;
+    txn_dissolve_group(txn, end == TXN_END_CONFLICT);
     txn_abort(txn);
     txn->end = task_has_failed(txn_task(txn)) ? TXN_END_FINAL : end;
     txn->troubled_shard = shard;
-    undo_fail_task(txn_task(txn), BYTES_LITERAL("ERR the transaction was ended"));
+    undo_fail_task(txn_task(txn), BYTES_LITERAL(TXN_ENDED));
     txn_wake(txn);
 }
 

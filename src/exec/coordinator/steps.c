@@ -91,6 +91,7 @@ static void send_step(struct txn *txn, struct participant_view *participant)
                                   .locks = buf_bytes(&participant->locks),
                                   .payload = buf_bytes(&participant->commands)},
              true);
+    txn->sent_size += participant->commands.size;
     participant->needs_step = false;
     buf_clear(&participant->locks);
     buf_clear(&participant->commands);
@@ -134,9 +135,12 @@ bool txn_lock_declared(struct txn *txn)
 
 bool txn_await_contended_locks(struct txn *txn)
 {
-    if (txn_follows_conflict(txn)) {
+    if (txn_follows_conflict(txn) && !txn->group.is_following) {
         (void)txn_use_participant(txn, txn->troubled_shard);
-        if (!run_round(txn, txn->troubled_shard))
+        txn_open_group(txn);
+        bool has_locks = run_round(txn, txn->troubled_shard);
+        txn_close_group(txn);
+        if (!has_locks)
             return false;
     }
     if (txn_locks_first(txn) && !txn_lock_declared(txn))

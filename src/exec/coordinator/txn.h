@@ -26,6 +26,7 @@ struct participant_view {
     bool is_awaited; /* A RESULT or a VOTE is missing. */
     bool has_changes;
     bool is_described; /* Its last RESULT had TXN_DESCRIBED. */
+    bool wakes;        /* Its last RESULT had TXN_WAKES. */
     bool has_voted;
     struct buf locks, commands;
     struct bytes results; /* of the last round, as far as they are not read yet */
@@ -67,6 +68,20 @@ struct txn_clock {
     bool is_late;       /* That round got its locks long after time_us. */
 };
 
+/* The place of a transaction among those that share an attempt (group.c). */
+struct txn_group {
+    /* Of the transaction that has the attempt: the others, by `link`, in their order. */
+    struct list waiting, executed;
+    uint32_t count;           /* of all that have joined */
+    struct hash_node by_lock; /* coordinators->open_groups, if is_open */
+    bool is_open;             /* The attempt waits for a lock, and others may join. */
+
+    struct list link;
+    uint32_t shard_count; /* of the attempt, when this transaction passed it on */
+    bool may_join;
+    bool is_following; /* The present attempt was begun by another transaction. */
+};
+
 /* Memory that is freed all at once. */
 struct txn_memory {
     struct txn_chunk *newest;
@@ -89,17 +104,22 @@ struct txn {
     uint16_t step_flags;   /* of each STEP */
     enum txn_scope scope;
     bool had_old_time; /* An earlier attempt of this task has ended because its time was too old. */
-    struct buf contended; /* (shard:le32 lock)*: the locks at which earlier attempts have died */
+    struct buf contended;   /* (shard:le32 lock)*: the locks at which earlier attempts have died */
+    uint64_t conflict_hash; /* of the last one of these, and of the first shard */
     struct txn_waiters waiters;
+    struct txn_group group;
 
     /* The present attempt. */
     struct txn_id id;
+    struct txn_age attempt_age; /* of the transaction that has begun it */
+    uint64_t sent_size;         /* bytes of the commands of its steps */
     enum txn_stage stage;
     enum txn_end end;
     uint32_t troubled_shard;
     struct txn_clock clock;
     bool is_suspended;  /* The fiber waits for txn_wake. */
     bool is_queued;     /* The only step of the attempt may wait for a lock, and holds none. */
+    bool has_committed; /* It has ended with a decision. */
     bool lacks_changes; /* A participant has changes, but has not described them. */
     const struct call *undeclared; /* see txn_declare_lazily */
     uint32_t awaited_count;
@@ -114,13 +134,16 @@ struct txn {
 
 enum { TXN_KNOWN_SCRIPTS = 1024 };
 
+/* The error of a task whose attempt has ended. txn_restart removes or replaces it. */
+#define TXN_ENDED "ERR the transaction was ended"
+
 struct coordinators {
     struct exec *exec;
     struct txn_wire *wire;
     struct list all, unused, delayed; /* struct txn; `delayed` is ordered by delay_end_us */
     uint32_t unused_count;
     uint32_t voting_count;
-    struct hash_index running, blocked;
+    struct hash_index running, blocked, open_groups;
     uint64_t last_number;
     struct buf positions; /* memory for a D row */
     struct txn_counters counters;
@@ -167,6 +190,32 @@ void txn_leave_attempt(struct txn *txn);
 void txn_abort_participants(struct txn *txn);
 
 void txn_free_memory(struct txn *txn);
+
+/* ---- attempts.c ---- */
+
+/* Prepares the transaction for its commands. REQUIRES: it has the id and the participants of an
+ * attempt. */
+void txn_enter_attempt(struct txn *txn);
+/* has_entry: the transaction has a decision, and has not only read. */
+void txn_count_success(struct txn *txn, bool has_entry);
+
+/* ---- group.c ---- */
+
+/* Between these calls, other transactions with the same conflict may join the attempt. */
+void txn_open_group(struct txn *txn);
+void txn_close_group(struct txn *txn);
+
+/* To be called after the last command. Returns false if the transaction must end the attempt
+ * itself. Otherwise another one has done so, and txn->end says how. */
+bool txn_pass_on_attempt(struct txn *txn);
+
+/* To be called before the attempt is aborted. All other transactions of the group start again, and
+ * those that have not executed anything may join another group if `may_join` is true. */
+void txn_dissolve_group(struct txn *txn, bool may_join);
+/* Ensures that no other transaction of the group waits for this one. May end the attempt. */
+void txn_leave_slow_group(struct txn *txn);
+/* The same as txn_dissolve_group when the process ends: it does not use their requests. */
+void txn_forget_group(struct txn *txn);
 
 /* ---- clock.c ---- */
 

@@ -277,7 +277,48 @@ static uint16_t find_step_flags(const struct request *request)
                       (request_adds_data(request) ? TXN_ADDS_DATA : 0));
 }
 
+/* A reader shares its locks anyway. A reply for a client cache must name the entries that it shows,
+ * and a watch would miss the changes of the earlier requests of the attempt. */
+static bool may_share_attempts(const struct task *task)
+{
+    const struct request *request = task->request;
+    const struct watch_set *watches = request->watches;
+    if (!request_may_write(request) || request->token != NULL || request->has_cache ||
+        (find_step_flags(request) & TXN_ANNOUNCES) != 0 || request_uses_services(request) ||
+        (request->command->flags & CMD_BLOCKING) != 0 ||
+        (request->command->runs & (RUN_INTERNAL | RUN_EXTERNAL)) != 0 ||
+        watched_keys_listed(request).size > 0 ||
+        (watches != NULL && !list_is_empty(&watches->watches)))
+        return false;
+    for (int i = 0; request->queue != NULL && i < request->queue_count; i++) {
+        if (local_commands_must_defer(task, request->queue[i].command))
+            return false;
+    }
+    return true;
+}
+
 /* ---- an attempt ---- */
+
+static void free_txn(struct request *request)
+{
+    txn_free(request->wait.txn);
+    request_set_txn(request, NULL);
+}
+
+/* Ends the tasks of the earlier requests of the attempt. No other request may run in between,
+ * because it could close the entry, and their receipts would then be in a later one (L8). */
+static void complete_earlier_requests(struct task *task)
+{
+    struct exec *exec = task->exec;
+    for (struct request *request; (request = txn_next_decided_request(task_txn(task))) != NULL;) {
+        exec->env.context = NULL;
+        enum exec_result result = task_resume(request->wait.task);
+        ASSERT(result == EXEC_DONE && task->shard->cache->is_open);
+        exec->env.context = task;
+        free_txn(request);
+        schedule_finished(exec, request);
+    }
+}
 
 /* Returns whether the token is new. Its lock is held, but admission has examined it before that. If
  * another request has used it meanwhile, this one is admitted again, and gets the stored reply.
@@ -323,6 +364,8 @@ static bool commit_attempt(struct task *task, const struct once_reply *once)
     while (!(stores_token && !is_token_new(task)) && !txn_decide(txn) && !task->is_aborted &&
            !task_has_failed(task))
         continue;
+    if (!task->is_aborted && !task_has_failed(task))
+        complete_earlier_requests(task);
     if (!task->has_decision && (task->has_published || task->request->result.unpublished.size > 0))
         return txn_await_first_shard(txn);
     return !task->is_aborted && !task_has_failed(task);
@@ -338,7 +381,10 @@ static bool run_attempt(struct task *task)
     struct txn *txn = task_txn(task);
     struct request *request = task->request;
     struct once_reply once;
-    txn_begin_attempt(txn);
+    if (!txn_join_group(txn))
+        txn_begin_attempt(txn);
+    else if (task->is_aborted || task_has_failed(task))
+        return false;
     declare_locks(task);
     if (!txn_await_contended_locks(txn))
         return false;
@@ -376,6 +422,8 @@ static void run_attempts(struct task *task)
     struct txn *txn = task_txn(task);
     const struct request *request = task->request;
     bool is_committed;
+    if (may_share_attempts(task))
+        txn_allow_groups(txn);
     while (!(is_committed = run_attempt(task))) {
         discard_attempt(task);
         if (!txn_restart(txn))
@@ -403,12 +451,6 @@ enum exec_result over_shards_begin(struct exec_shard *first, struct request *req
     struct task *task = task_new(first->exec, request, first, false, run_attempts);
     prepare_call_without_shard(first->exec, &task->call, request, first->now_us);
     return task_resume(task);
-}
-
-static void free_txn(struct request *request)
-{
-    txn_free(request->wait.txn);
-    request_set_txn(request, NULL);
 }
 
 void over_shards_continue(struct request *request, enum exec_result result)

@@ -85,7 +85,7 @@ void task_unlock_shards_and_wake_queues(struct task *task)
             continue;
         /* If the leadership was lost, cache_drop_unapplied_changes discards the open entry
          * instead. */
-        if (exec_leads(es))
+        if (exec_leads(es) && !task->keeps_entry_open)
             open_entry_close_if_full(es);
         schedule_wake_shard_queue(es);
     }

@@ -66,8 +66,9 @@ struct task {
     bool has_published; /* The task has published messages, which are sent when it is committed. */
     bool awaits_shards; /* The task coordinates, and waits for a participant or for a leader. */
     bool has_decision;  /* The task coordinates, and the open entry has its decision. */
-    bool has_ended;     /* The main function has returned. */
-    bool is_aborted;    /* The task changes nothing more, and its reply is discarded. */
+    bool keeps_entry_open; /* Further tasks have the same decision, and end after this one. */
+    bool has_ended;        /* The main function has returned. */
+    bool is_aborted;       /* The task changes nothing more, and its reply is discarded. */
     /* The task was aborted on a replica, and its request is redirected to the leader. */
     bool is_redirected;
     bool is_cancelled; /* The client has disconnected, so the request must end with this task. */

@@ -75,6 +75,8 @@ enum txn_flag {
     /* STEP: the origin node of the request waits until it has applied the index of the RESULT. So
      * the participant announces the commit at once. */
     TXN_ANNOUNCES = 1 << 11,
+    /* RESULT: the changes of the participant so far may give data to a blocked request. */
+    TXN_WAKES = 1 << 12,
 };
 
 /* Orders transactions for wait-die. It is the same for all attempts of a request. */
@@ -103,7 +105,7 @@ struct txn_message {
     /* STEP: the time of the transaction, for TTLs. RESULT: the time of the shard when the step took
      * its locks; 0: it needed no new one. */
     uint64_t time_us;
-    /* The earliest future expiry that the participant has read or set so far; 0: none. */
+    /* The earliest future expiry that the step has read or set; 0: none. */
     uint64_t expiry_ms;
     struct bytes locks; /* txn_lock_next; the participant adds the keys of the commands itself */
     struct bytes payload;
