@@ -16,6 +16,7 @@
 #include "exec/coordinator/steps.h"
 #include "exec/load/load.h"
 #include "exec/paging/paging.h"
+#include "exec/participant/chains.h"
 #include "exec/participant/participants.h"
 #include "exec/participant/remote_waiters.h"
 #include "exec/replica/freshness.h"
@@ -181,6 +182,7 @@ static void create_components(struct exec *exec, const struct exec_options *opti
     exec->warm = warm_new(exec, &options->warm);
     exec->txn_wire = txn_wire_new(&exec->causal_us);
     exec->remote_waiters = remote_waiters_new(exec->shard_count);
+    exec->chains = chains_new(exec);
     exec->coordinators = coordinators_new(exec, exec->txn_wire);
     struct participants_coordinators coordinators =
         coordinators_for_participants(exec->coordinators);
@@ -260,6 +262,7 @@ void exec_free(struct exec *exec)
     coordinators_free(exec->coordinators);
     txn_wire_free(exec->txn_wire);
     remote_waiters_free(exec->remote_waiters);
+    chains_free(exec->chains);
     freshness_free(exec->freshness);
     loader_free(exec);
     change_writer_fini(&exec->logged_messages.waiting);

@@ -11,6 +11,7 @@
 #include "exec/coordinator/coordinators.h"
 #include "exec/load/load.h"
 #include "exec/paging/paging.h"
+#include "exec/participant/chains.h"
 #include "exec/participant/participants.h"
 #include "exec/participant/remote_waiters.h"
 #include "exec/replica/freshness.h"
@@ -75,6 +76,7 @@ void exec_begin_turn(struct exec *exec, struct turn_time now)
     activity_count_turn(exec);
     loader_allow_reads_now(exec);
     remote_waiters_drop_late(exec);
+    chains_end_due(exec->chains, now.boot_us);
     block_wake_timed_out(exec);
     locking_wake_late_users(exec);
     schedule_begin_turn(exec);
@@ -308,6 +310,12 @@ bool exec_wants_flush(const struct exec *exec)
     return exec->tasks->wants_flush;
 }
 
+void exec_release_held_requests(struct exec *exec)
+{
+    chains_end_due(exec->chains, UINT64_MAX);
+    coordinators_end_chains(exec->coordinators, UINT64_MAX);
+}
+
 /* Called before the process ends. If it returns true, all accepted changes are in the row
  * buffer. */
 bool exec_is_idle(const struct exec *exec)
@@ -323,5 +331,5 @@ bool exec_is_idle(const struct exec *exec)
             return false;
     }
     return list_is_empty(&exec->queues.ready) && list_is_empty(&exec->queues.finished) &&
-           !coordinators_are_voting(exec->coordinators);
+           exec->queues.held_count == 0 && !coordinators_are_voting(exec->coordinators);
 }

@@ -31,3 +31,7 @@ bool exec_is_idle(const struct exec *exec);
 bool exec_resumes_task_next_turn(const struct exec *exec);
 /* Returns whether DEBUG RELOAD waits for a flush, which must start at once. */
 bool exec_wants_flush(const struct exec *exec);
+
+/* To be called when the process ends. Afterwards dispatch_cancel drops each request without a task.
+ */
+void exec_release_held_requests(struct exec *exec);

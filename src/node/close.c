@@ -51,8 +51,10 @@ static void close_workers(struct node *node)
     }
     workers_close(&node->workers);
     /* Until here, a job could use the memory of a suspended command. */
-    if (node->exec != NULL)
-        tasks_abandon(node->exec);
+    if (node->exec == NULL)
+        return;
+    tasks_abandon(node->exec);
+    exec_release_held_requests(node->exec);
 }
 
 /* If all rows are in LevelDB, the log is shortened as well, which makes the next start faster. */

@@ -211,8 +211,7 @@ class Stage:
         return {who for who in WAITERS if "b" in flags[self.ids[who]]}
 
     def released(self):
-        """A request over several shards is woken by a message, and needs rounds of its own, which
-        DBSIZE does not wait for."""
+        """The reply of a request over several shards may wait for a later commit than DBSIZE."""
         for who in self.expected & self.waiting if OPTIONS.several_shards else ():
             self.clients[who].has_input(10)
         done = sorted(self.waiting - self.blocked())

@@ -409,6 +409,30 @@ def test_clients_are_served_in_their_order_whatever_their_shards(server, r):
     finish(server, *clients)
 
 
+def test_a_chain_of_blocked_clients_ends_before_the_next_command(server, r):
+    def move(source, target):
+        return f"BLMOVE {source} {target} LEFT RIGHT 0"
+    pushes = (["RPUSH a x"], ["MULTI", "SET d 1", "RPUSH a x", "DEL d", "EXEC"],
+              ["RPUSH d x", "RENAME d a"], ["MULTI", "DBSIZE", "SET b 1", "DEL b", "RPUSH a x", "EXEC"])
+    for waits, end in (([move("a", "b"), move("b", "a")], "a"), ([move("a", "b")], "b"),
+                       ([move("a", "{a}2"), move("{a}2", "b"), move("b", "c")], "c"),
+                       ([move("a", "b"), move("b", "{b}2")], "{b}2")):
+        for push in pushes:
+            clients = park(server, *waits)
+            replies = r.pipeline(*map(str.split, push), ["LRANGE", end, 0, -1], ["KEYS", "*"])
+            assert replies[-2:] == [[b"x"], [end.encode()]], (waits, push)
+            same([client.read() for client in clients], [b"x"] * len(waits))
+            finish(server, *clients)
+            r("FLUSHALL")
+
+
+def test_each_push_of_a_pipeline_serves_its_own_clients(server, r):
+    clients = park(server, "BLPOP a b 0", "BLPOP c b 0", "BLMOVE b d LEFT LEFT 0")
+    same(r.pipeline(["RPUSH", "b", 1, 2, 3], ["LLEN", "d"], ["RPUSH", "a", 4]), [3, 1, 1])
+    same([client.read() for client in clients], [[b"b", b"1"], [b"b", b"2"], b"3"])
+    finish(server, *clients)
+
+
 def test_a_client_that_needs_more_elements_lets_the_next_one_pass(server, r):
     many, one = park(server, "BLMOVEM a b LEFT RIGHT 0 EXACTLY 2 BULK", "BLPOP c a 0")
     ask(r, "RPUSH a 1", 1)

@@ -207,6 +207,7 @@ bool txn_decide(struct txn *txn)
         break;
     }
     txn_count_success(txn, true);
+    txn_begin_chain(txn);
     txn_leave_attempt(txn);
     if (open_entry_has_content(es, es->cache))
         task_note_decision(txn_task(txn));

@@ -111,6 +111,9 @@ MUST_USE bool txn_restart(struct txn *txn);
 /* To be called after the last attempt of a task. is_blocked: it has left waiters. Ends the waiters
  * of an earlier task. */
 void txn_end_task(struct txn *txn, bool is_blocked);
+/* To be called when the request is complete. Returns EXEC_WAITING if it is held (schedule_hold)
+ * until the requests that it has woken are served. The transaction may be freed in both cases. */
+enum exec_result txn_hold_request(struct txn *txn);
 /* Returns whether the request must run again although it has just been blocked. */
 bool txn_is_woken(const struct txn *txn);
 

@@ -86,6 +86,10 @@ static void handle_result(struct txn *txn, struct participant_view *from,
 static bool handle_message(void *ctx, uint64_t node, const struct txn_message *message)
 {
     struct coordinators *coordinators = ctx;
+    if (message->kind == TXN_SERVED) {
+        coordinators_note_served(coordinators, message->id);
+        return true;
+    }
     struct txn *txn = find_running(coordinators, message->id);
     if (message->kind == TXN_WAKE) {
         txn = txn != NULL ? txn : find_blocked(coordinators, message->id);
@@ -190,6 +194,7 @@ static void end_poison_requests(struct coordinators *coordinators)
 
 void coordinators_begin_turn(struct coordinators *coordinators)
 {
+    coordinators_end_chains(coordinators, coordinators->exec->now.boot_us);
     if (list_is_empty(&coordinators->all))
         return;
     if (coordinators->exec->tasks->poison.is_stopping)
@@ -286,6 +291,7 @@ void txn_free(struct txn *txn)
     if (txn->stage != TXN_IDLE) /* The task was abandoned, because the process ends. */
         txn_abort(txn);
     txn_end_waiters(txn);
+    txn_leave_chain(txn);
     txn_end_command(txn);
     txn->is_suspended = false;
     buf_free(&txn->contended);
@@ -366,6 +372,7 @@ struct coordinators *coordinators_new(struct exec *exec, struct txn_wire *wire)
     list_init(&coordinators->all);
     list_init(&coordinators->unused);
     list_init(&coordinators->delayed);
+    list_init(&coordinators->chains);
     txn_wire_set_coordinators(wire, (struct txn_receiver){.on_message = handle_message,
                                                           .on_link_down = check_transactions,
                                                           .ctx = coordinators});
@@ -376,6 +383,7 @@ struct coordinators *coordinators_new(struct exec *exec, struct txn_wire *wire)
 void coordinators_free(struct coordinators *coordinators)
 {
     struct list *at, *after;
+    coordinators_free_chains(coordinators);
     LIST_FOR_EACH(at, after, &coordinators->all) {
         struct txn *txn = CONTAINER_OF(at, struct txn, link);
         txn_forget_group(txn);

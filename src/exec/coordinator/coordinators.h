@@ -19,6 +19,10 @@ struct participants_coordinators coordinators_for_participants(struct coordinato
  * called in each turn, before messages are delivered. O(1) without transactions. */
 void coordinators_begin_turn(struct coordinators *coordinators);
 
+/* Like chains_end_due, for the transactions. coordinators_begin_turn does this with the present
+ * time. */
+void coordinators_end_chains(struct coordinators *coordinators, uint64_t until_us);
+
 /* To be called after tasks were aborted. Ends their attempts. */
 void coordinators_end_aborted_attempts(struct coordinators *coordinators);
 

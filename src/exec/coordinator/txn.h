@@ -54,6 +54,22 @@ struct txn_waiters {
     bool is_woken;
 };
 
+/* A committed attempt whose participants have woken blocked requests (exec/participant/chains.h).
+ * It may outlive its transaction. */
+struct txn_chain {
+    struct list link; /* coordinators->chains */
+    struct hash_node by_id;
+    struct txn *txn; /* NULL: it has ended */
+    struct txn_id id;
+    uint32_t awaited_count; /* of SERVED messages */
+    uint64_t end_us;
+    struct list requests; /* its own, if that is held */
+    /* The wait of the request, if it was blocked. The chain that has woken it continues until the
+     * end of this wait is sent. */
+    struct txn_id wait_id;
+    struct buf places;
+};
+
 struct waiter_place {
     uint32_t shard;
     struct leader_view leader;
@@ -108,6 +124,7 @@ struct txn {
     uint64_t conflict_hash; /* of the last one of these, and of the first shard */
     struct txn_waiters waiters;
     struct txn_group group;
+    struct txn_chain *chain; /* NULL: none */
 
     /* The present attempt. */
     struct txn_id id;
@@ -141,9 +158,10 @@ struct coordinators {
     struct exec *exec;
     struct txn_wire *wire;
     struct list all, unused, delayed; /* struct txn; `delayed` is ordered by delay_end_us */
+    struct list chains;               /* struct txn_chain, the oldest first */
     uint32_t unused_count;
     uint32_t voting_count;
-    struct hash_index running, blocked, open_groups;
+    struct hash_index running, blocked, open_groups, chains_by_id;
     uint64_t last_number;
     struct buf positions; /* memory for a D row */
     struct txn_counters counters;
@@ -231,3 +249,9 @@ void txn_check_time(struct txn *txn);
 void txn_end_waiters(struct txn *txn);
 /* Makes the request run again if it is blocked, or as soon as it is. */
 void txn_wake_waiters(struct txn *txn);
+
+/* To be called after the decision, and before the transaction is freed. */
+void txn_begin_chain(struct txn *txn);
+void txn_leave_chain(struct txn *txn);
+void coordinators_note_served(struct coordinators *coordinators, struct txn_id id);
+void coordinators_free_chains(struct coordinators *coordinators); /* does not use held requests */

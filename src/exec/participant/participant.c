@@ -7,6 +7,7 @@
 #include "base/util/mutants.h"
 #include "data/keyspace/watch.h"
 #include "exec/load/load.h"
+#include "exec/participant/chains.h"
 #include "exec/participant/remote_waiters.h"
 #include "exec/participant/step.h"
 #include "exec/participant/upstream_position.h"
@@ -136,6 +137,13 @@ static void release_changes(struct participant *participant, size_t added_size)
         open_entry_for(es, participant->held.size + added_size);
     cache_release_held(es->cache, &participant->held);
     participant_release_position(participant);
+}
+
+/* To be called when the committed changes have woken the waiters of their keys. */
+static void begin_chain(const struct participant *participant)
+{
+    if (participant->wakes && participant->node != 0)
+        chains_report_to(shard_of_participant(participant), participant->node, participant->id);
 }
 
 /* ---- aborting ---- */
@@ -282,6 +290,7 @@ bool participant_commit(struct participant *participant, size_t added_size)
     remote_waiters_note_last_step(shard_of_participant(participant), participant->locks.owner.age);
     notify_watches(participant);
     release_changes(participant, added_size);
+    begin_chain(participant);
     locking_note_progress(&participant->locks);
     participant_free(participant);
     return true;
@@ -326,6 +335,7 @@ static void propose_finish(struct participant *participant)
         cache_add_prepared_participant(es->cache, &prepared);
     } else if (participant->commits) {
         release_changes(participant, 0);
+        begin_chain(participant);
     } else {
         if (!participant->is_only_row)
             drop_changes(participant);
@@ -447,6 +457,8 @@ void participant_apply_delete(struct participant *participant)
     if (is_committed_here && participant->is_only_row && !participant->held.is_whole)
         cache_drop_changed_keys(shard_of_participant(participant)->cache,
                                 decode_row(participant).rows);
+    if (is_committed_here && participant->is_only_row)
+        begin_chain(participant);
     if (is_committed_here)
         participant_send(participant, (struct txn_message){.kind = TXN_FINISHED});
     participant_free(participant);

@@ -43,6 +43,7 @@ struct participant {
     struct step *step;   /* that runs or waits; a whole participant keeps it between its messages */
     struct read_round confirmation; /* for the vote of a participant that has only read */
     bool has_changes;
+    bool wakes;      /* Its last RESULT had TXN_WAKES. */
     bool has_failed; /* A command has ended with fails_task, so the changes may be incomplete. */
     bool owes_vote;
 

@@ -6,6 +6,7 @@
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
 #include "exec/load/load.h"
+#include "exec/participant/chains.h"
 #include "exec/participant/decisions.h"
 #include "exec/participant/participant.h"
 #include "exec/participant/remote_waiters.h"
@@ -183,6 +184,7 @@ static bool handle_message(void *ctx, uint64_t node, const struct txn_message *m
     case TXN_RESULT:
     case TXN_VOTE:
     case TXN_WAKE:
+    case TXN_SERVED:
     case TXN_KINDS:
         break;
     }
@@ -400,6 +402,7 @@ void participants_handle_lost_leadership(struct participants *participants, stru
 {
     struct list *at, *after;
     remote_waiters_drop(es, 0);
+    chains_end_all(es);
     LIST_FOR_EACH(at, after, &participants->all) {
         if (shard_of_participant(participant_of_link(at)) == es)
             participant_forget_leadership(participant_of_link(at));

@@ -1,6 +1,7 @@
 #include "exec/participant/remote_waiters.h"
 
 #include "base/util/mem.h"
+#include "exec/participant/chains.h"
 #include "exec/state/block.h"
 #include "exec/state/locking.h"
 #include "exec/state/state.h"
@@ -72,6 +73,11 @@ static struct remote_waiter *find_waiter(const struct exec_shard *es, struct txn
             return remote;
     }
     return NULL;
+}
+
+bool remote_waiters_exist(const struct exec_shard *es)
+{
+    return waiters_of(es)->by_age.count > 0;
 }
 
 /* ---- reservations ---- */
@@ -154,6 +160,7 @@ void remote_waiter_wake(struct waiter *waiter, const struct awaited *awaited)
         remove_waiter(remote);
         return;
     }
+    chains_note_wake(es, remote->origin.id);
     reserve_key(remote, awaited);
 }
 
@@ -185,6 +192,7 @@ void remote_waiters_note_unlock(struct exec_shard *es, struct txn_age age)
 
 void remote_waiters_end(struct exec_shard *es, struct txn_id id)
 {
+    chains_note_served(es, id);
     const struct hash_index *index = &waiters_of(es)->by_id;
     struct hash_node *at = index->count == 0 ? NULL : hash_index_find(index, txn_id_hash(id));
     while (at != NULL &&

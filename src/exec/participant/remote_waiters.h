@@ -32,6 +32,8 @@ struct remote_origin {
 struct remote_waiters *remote_waiters_new(uint32_t shard_count);
 void remote_waiters_free(struct remote_waiters *all);
 
+bool remote_waiters_exist(const struct exec_shard *es);
+
 /* Adds a waiter for the keys of a command that has called call_block, or lets the waiter of this
  * age sleep again. REQUIRES: the participant of the attempt locks these keys. */
 void remote_waiters_add(struct exec_shard *es, struct remote_origin origin, const struct call *c);

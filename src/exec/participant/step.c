@@ -614,12 +614,12 @@ static void send_results(struct step *step)
     step->is_open = false;
     if ((step->input.flags & TXN_ANNOUNCES) != 0)
         shard_announce_new_commit(step->es->shard, participant->active_us);
-    bool wakes = cache_has_awaited_changes(cache, &participant->held);
+    participant->wakes = cache_has_awaited_changes(cache, &participant->held);
     participant_send(
         participant,
         (struct txn_message){.kind = TXN_RESULT,
                              .flags = (uint16_t)((participant->has_changes ? TXN_HAS_CHANGES : 0) |
-                                                 (wakes ? TXN_WAKES : 0) |
+                                                 (participant->wakes ? TXN_WAKES : 0) |
                                                  (is_described(step) ? TXN_DESCRIBED : 0)),
                              .term = participant->term,
                              .index = shard_applied_index(step->es->shard),

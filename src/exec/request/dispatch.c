@@ -14,6 +14,7 @@
 #include "exec/load/batch_preload.h"
 #include "exec/load/load.h"
 #include "exec/paging/paging.h"
+#include "exec/participant/chains.h"
 #include "exec/participant/participants.h"
 #include "exec/participant/remote_waiters.h"
 #include "exec/participant/step.h"
@@ -355,8 +356,6 @@ enum exec_result dispatch_start_or_resume(struct exec *exec, struct request *req
         locking_leave(request);
     if (result == EXEC_DONE && request->wait.batch_preload != NULL)
         batch_preload_free(request);
-    if (request->wait.txn != NULL)
-        over_shards_continue(request, result);
     /* The objects that the request has loaded may now be paged out, unless it waits for more loads.
      * A blocked request may wait for ever. */
     bool needs_no_loads =
@@ -364,6 +363,10 @@ enum exec_result dispatch_start_or_resume(struct exec *exec, struct request *req
         (request->wait.stage == STAGE_QUEUED && !batch_preload_keeps_objects(request));
     if (needs_no_loads && !list_is_empty(&request->wait.loads))
         loader_leave(request);
+    if (request->wait.txn != NULL)
+        return over_shards_continue(request, result);
+    if (result == EXEC_DONE && exec->shard_count > 1 && request->result.changes > 0)
+        return over_shards_await_woken(exec, request);
     return result;
 }
 
@@ -388,13 +391,14 @@ static struct request *next_finished_request(struct exec *exec)
         if (waiters_has_woken(es->waiters))
             run_woken_requests(es);
     }
+    chains_continue(exec->chains);
     if (list_is_empty(&exec->queues.finished))
         return NULL;
     struct request *request = CONTAINER_OF(exec->queues.finished.next, struct request, wait.link);
     ASSERT(request->wait.task == NULL && request->wait.stage == STAGE_NEW);
     list_remove(&request->wait.link);
     if (request->wait.txn != NULL) /* CLIENT UNBLOCK has ended the request. */
-        over_shards_continue(request, EXEC_DONE);
+        (void)over_shards_continue(request, EXEC_DONE);
     return request;
 }
 
@@ -470,6 +474,10 @@ void dispatch_service_jobs(struct exec *exec)
 bool dispatch_cancel(struct exec *exec, struct request *request)
 {
     ASSERT(request->wait.task == NULL || !request->wait.task->has_ended);
+    if (request->wait.is_held) { /* It has had its effect, so the caller needs its result. */
+        schedule_release(exec, request);
+        return false;
+    }
     if (request->wait.txn != NULL)
         over_shards_cancel(request);
     if (request->wait.task != NULL) {

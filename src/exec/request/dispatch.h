@@ -15,8 +15,8 @@ enum exec_result dispatch_request(struct exec *exec, struct request *request);
 struct request *dispatch_next_finished(struct exec *exec);
 
 /* Cancels a waiting request whose client has disconnected. Returns true if exec has dropped the
- * request. Returns false if the request runs on a fiber: a transaction is never stopped halfway.
- * The caller must then keep the request, its arguments and its reply buffer until
+ * request. Returns false if the request is held, or runs on a fiber: a transaction is never
+ * stopped halfway. The caller must then keep the request, its arguments and its reply buffer until
  * dispatch_next_finished returns the request. */
 MUST_USE bool dispatch_cancel(struct exec *exec, struct request *request);
 

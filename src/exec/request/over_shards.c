@@ -8,6 +8,8 @@
 #include "exec/coordinator/coordinators.h"
 #include "exec/multikey/multikey.h"
 #include "exec/multikey/services.h"
+#include "exec/participant/chains.h"
+#include "exec/participant/remote_waiters.h"
 #include "exec/participant/upstream_position.h"
 #include "exec/request/gather_plan.h"
 #include "exec/request/multi.h"
@@ -453,14 +455,26 @@ enum exec_result over_shards_begin(struct exec_shard *first, struct request *req
     return task_resume(task);
 }
 
-void over_shards_continue(struct request *request, enum exec_result result)
+enum exec_result over_shards_continue(struct request *request, enum exec_result result)
 {
     struct txn *txn = request->wait.txn;
+    enum exec_result outcome = result == EXEC_DONE ? txn_hold_request(txn) : result;
     /* The action of a service waits in the shard of its key, as a request of one shard. */
     if (result == EXEC_DONE || (block_is_waiting(request) && command_is_service(request->command)))
         free_txn(request);
     else if (block_is_waiting(request) && txn_is_woken(txn))
         schedule_ready(txn_exec(txn), request);
+    return outcome;
+}
+
+enum exec_result over_shards_await_woken(struct exec *exec, struct request *request)
+{
+    if (request->result.gate_count != 1 || request->session == NULL)
+        return EXEC_DONE;
+    struct exec_shard *es = &exec->shards[request->result.gates[0].shard];
+    bool may_wake = remote_waiters_exist(es) && waiters_has_woken(es->waiters);
+    /* A woken request belongs to the chain of its cause. */
+    return may_wake && !es->blocking.serves_woken ? chains_hold_request(es, request) : EXEC_DONE;
 }
 
 void over_shards_cancel(struct request *request)

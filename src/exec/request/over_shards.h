@@ -8,8 +8,12 @@
 enum exec_result over_shards_begin(struct exec_shard *first, struct request *request);
 
 /* To be called whenever exec has started or resumed a request with a transaction. Frees the
- * transaction if the request is complete. */
-void over_shards_continue(struct request *request, enum exec_result result);
+ * transaction if the request is complete. Returns `result`, or EXEC_WAITING if the request is held
+ * until the requests that it has woken are served (exec/participant/chains.h). */
+enum exec_result over_shards_continue(struct request *request, enum exec_result result);
+
+/* The same for a complete request of one shard that has changed keys. */
+enum exec_result over_shards_await_woken(struct exec *exec, struct request *request);
 
 /* Like dispatch_cancel, for a request with a transaction. */
 void over_shards_cancel(struct request *request);

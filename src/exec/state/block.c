@@ -230,6 +230,12 @@ void block_check_state(const struct exec_shard *es, struct request *request)
         drop_uncommitted_block_state(es->exec, request);
 }
 
+static void clear_woken(struct exec_shard *es, struct request_block *block)
+{
+    es->blocking.woken_count -= block->is_woken;
+    block->is_woken = false;
+}
+
 /* Blocks the request. If it was blocked before and was woken without finding data, it keeps its
  * positions in the queues of its keys, so that later requests do not overtake it. */
 enum exec_result block_request(struct exec_shard *es, struct request *request, const struct call *c)
@@ -257,6 +263,7 @@ enum exec_result block_request(struct exec_shard *es, struct request *request, c
     } else if (c->block.leaves_data) {
         waiters_pass_on(es->waiters, &block->waiter);
     }
+    clear_woken(es, block);
     if (c->block.has_new_state)
         note_block_state(es, request, c);
     ASSERT(block->shard == es->id && list_is_empty(&request->wait.link));
@@ -279,6 +286,7 @@ void block_leave_keys(struct exec *exec, struct request *request)
     if (!block->is_waiting)
         return;
     block->is_waiting = false;
+    clear_woken(shard_of_request(exec, request), block);
     waiters_remove(shard_of_request(exec, request)->waiters, &block->waiter);
     if (request->token != NULL)
         remove_blocked_token(shard_of_request(exec, request), request);
@@ -341,6 +349,8 @@ struct request *block_take_woken(struct exec_shard *es, struct waiter *waiter,
         return NULL; /* The request is running already, or would find no data. */
     ASSERT(!list_is_empty(&request->wait.link)); /* on exec->blocked.all */
     list_remove(&request->wait.link);
+    request->wait.block.is_woken = true;
+    es->blocking.woken_count++;
     return request;
 }
 

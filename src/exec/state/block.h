@@ -42,6 +42,7 @@ struct shard_blocking {
      * until the first one is complete. */
     struct hash_index tokens;
     struct buf postponed; /* the keys of block_postpone_wake */
+    uint64_t woken_count; /* requests with is_woken; they may wait for loads or locks */
     bool serves_woken;    /* between block_begin_serving_woken and block_end_serving_woken */
 };
 

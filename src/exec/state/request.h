@@ -57,6 +57,7 @@ struct request_block {
     /* The request is in the queues of its keys. It may be running again at the same time. */
     bool is_waiting;
     bool is_timed_out;
+    bool is_woken; /* A change has woken the request, which has not ended or blocked again yet. */
     /* The newest log entry that request->block_state depends on; index 0: all of them are applied,
      * or there is no new state. */
     struct exec_gate state_gate;
@@ -108,6 +109,7 @@ struct request_wait {
     /* When the request first waited for the deletion of expired elements; 0: never. */
     int64_t expiry_since_ms;
     bool has_load_failed;
+    bool is_held; /* The request is complete, but is not returned yet (schedule_hold). */
     /* The request was admitted as a replica read: another node leads its shard. */
     bool reads_replica;
     /* This replica cannot answer the request, so it is redirected to the leader. */

@@ -50,6 +50,30 @@ void schedule_finished(struct exec *exec, struct request *request)
     list_push_back(&exec->queues.finished, &request->wait.link);
 }
 
+enum exec_result schedule_hold(struct exec *exec, struct request *request, struct list *held)
+{
+    schedule_finished(exec, request);
+    list_remove(&request->wait.link);
+    list_push_back(held, &request->wait.link);
+    request->wait.is_held = true;
+    exec->queues.held_count++;
+    return EXEC_WAITING;
+}
+
+void schedule_release(struct exec *exec, struct request *request)
+{
+    ASSERT(request->wait.is_held);
+    request->wait.is_held = false;
+    exec->queues.held_count--;
+    schedule_finished(exec, request);
+}
+
+void schedule_release_all(struct exec *exec, struct list *held)
+{
+    while (!list_is_empty(held))
+        schedule_release(exec, CONTAINER_OF(held->next, struct request, wait.link));
+}
+
 enum exec_result schedule_after_loads(struct request *request)
 {
     ASSERT(request->wait.loads_left > 0);

@@ -9,6 +9,7 @@ struct request_queues {
     struct list ready;     /* requests that run or continue in this turn */
     struct list next_turn; /* suspended tasks and batch preloads that continue in the next turn */
     struct list finished;  /* complete requests that dispatch_next_finished has not returned */
+    uint64_t held_count;   /* see schedule_hold */
     bool wake_now;         /* The next turn starts at once (schedule_turn_now). */
 };
 
@@ -26,6 +27,12 @@ void schedule_wake_shard_queue(struct exec_shard *es);
 /* Stores a completed request until dispatch_next_finished returns it. Needed when the request
  * completes outside of dispatch_request and dispatch_next_finished. */
 void schedule_finished(struct exec *exec, struct request *request);
+
+/* Keeps a complete request on the list `held`, so that neither its reply nor the next request of
+ * its client follows yet. The other two functions end this, like schedule_finished. */
+enum exec_result schedule_hold(struct exec *exec, struct request *request, struct list *held);
+void schedule_release(struct exec *exec, struct request *request);
+void schedule_release_all(struct exec *exec, struct list *held);
 
 /* Makes a request without a task wait for the loads that it has joined (exec/load/load.h). */
 enum exec_result schedule_after_loads(struct request *request);

@@ -102,6 +102,7 @@ struct exec {
     struct txn_wire *txn_wire;             /* txn/wire.h */
     struct participants *participants;     /* participant/participants.h */
     struct remote_waiters *remote_waiters; /* participant/remote_waiters.h */
+    struct chains *chains;                 /* participant/chains.h */
     struct coordinators *coordinators;     /* coordinator/coordinators.h */
     struct script_engine *scripts;
 

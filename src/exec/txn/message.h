@@ -11,6 +11,7 @@
  *              <-----------------  FINISHED, when this entry is committed
  *              <-----------------  QUERY, if a prepared participant lacks the outcome
  *              <-----------------  WAKE, if an awaited key has data
+ *              <-----------------  SERVED, when the requests that its commit has woken are served
  *     BUSY     ----------------->  refuses the requests that wait for the locks of a slow script */
 #pragma once
 
@@ -33,8 +34,9 @@ enum txn_kind {
     TXN_FINISHED = 6, /* The shard has no P row of this committed transaction, and never will. */
     TXN_QUERY = 7,
     TXN_WAKE = 8,
-    TXN_BUSY = 9, /* term, flags; repeated while the script runs, and not answered */
-    TXN_KINDS = 10,
+    TXN_BUSY = 9,    /* term, flags; repeated while the script runs, and not answered */
+    TXN_SERVED = 10, /* follows the commit of a participant whose last RESULT had TXN_WAKES */
+    TXN_KINDS = 11,
 };
 
 enum txn_status {

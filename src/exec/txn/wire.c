@@ -171,8 +171,8 @@ static void deliver_message(struct txn_wire *wire, uint64_t node, struct bytes e
     struct txn_message message;
     bool is_valid = txn_message_decode(encoded, &message);
     ASSERT(is_valid); /* handle_request has checked the messages of other nodes. */
-    bool is_answer =
-        message.kind == TXN_RESULT || message.kind == TXN_VOTE || message.kind == TXN_WAKE;
+    bool is_answer = message.kind == TXN_RESULT || message.kind == TXN_VOTE ||
+                     message.kind == TXN_WAKE || message.kind == TXN_SERVED;
     const struct txn_receiver *receiver = is_answer ? &wire->coordinators : &wire->participants;
     if (receiver->on_message != NULL && !receiver->on_message(receiver->ctx, node, &message))
         txn_wire_note_malformed(wire, node);

@@ -23,7 +23,7 @@ struct txn_wire;
 struct txn_wire *txn_wire_new(uint64_t *causal_us);
 void txn_wire_free(struct txn_wire *wire); /* NULL is legal */
 
-/* The coordinators receive RESULT, VOTE and WAKE, and the participants all other kinds. */
+/* The coordinators receive RESULT, VOTE, WAKE and SERVED, and the participants all other kinds. */
 void txn_wire_set_participants(struct txn_wire *wire, struct txn_receiver participants);
 void txn_wire_set_coordinators(struct txn_wire *wire, struct txn_receiver coordinators);
 
