@@ -164,6 +164,13 @@ def test_replies_data_events_and_hits_are_those_of_one_shard():
             assert found == expected, f"{fill}\n{commands}\n{found}\n{expected}"
 
 
+def test_pfcount_caches_its_result_in_a_transaction_over_shards(r):
+    r.pipeline(["PFADD", "a", 1, 2], ["PFADD", "b", 1, 2], ["PFADD", "c", 1, 2], ["PFCOUNT", "c"])
+    same(r.pipeline(["MULTI"], ["GET", "d"], ["PFCOUNT", "a"], ["EXEC"])[3], [None, 2])
+    ask(r, ["EVAL_RO", "redis.call('GET', 'd') return redis.call('PFCOUNT', 'b')", 2, "d", "b"], 2)
+    same(r("MGET", "a", "b"), [r("GET", "c")] * 2)
+
+
 # --- Time -------------------------------------------------------------------------------------
 
 def now_ms(client):

@@ -126,7 +126,7 @@ static struct object *delete_expired_elements(struct call *c, struct object *obj
     while (object != NULL && has_expired_elements(c, object) && !follows_upstream(c) &&
            !c->is_aborted) {
         if (cache_keeps_expired(c->shard.cache)) {
-            cache_note_needed_expiry(c->shard.cache);
+            cache_note_needed_change(c->shard.cache);
             c->is_aborted = true;
             return NULL;
         }

@@ -364,7 +364,8 @@ bool call_check_gap_size(struct call *c, uint64_t size);
 
 /* Returns true if a read-only command may store its result in the value, as PFCOUNT does with the
  * count. Returns false while writes are refused, or if `size` more bytes do not fit into the log
- * entry. */
+ * entry. Under a shared lock, it also returns false, and the command runs again with an exclusive
+ * one. */
 bool call_may_store_result(const struct call *c, size_t size);
 
 enum { CALL_KEEP_EXPIRE = -1, CALL_NO_EXPIRE = 0 };

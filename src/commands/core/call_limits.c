@@ -71,13 +71,21 @@ void call_reserve_entry_size(struct call *c, uint64_t size)
     c->shard.entry_size_max -= size;
 }
 
-bool call_may_store_result(const struct call *c, size_t size)
+static bool has_room_for_result(const struct call *c, size_t size)
 {
     bool is_read_only =
         c->expired_ms != 0 && catalog_upstream_mode(c->shard.cache->catalog) != UPSTREAM_OFF;
     return !c->is_replica && !c->env->refuses_writes && !is_read_only &&
-           !cache_keeps_expired(c->shard.cache) &&
            c->shard.cache->open_size + size <= c->shard.entry_size_max;
+}
+
+bool call_may_store_result(const struct call *c, size_t size)
+{
+    if (!has_room_for_result(c, size))
+        return false;
+    if (cache_keeps_expired(c->shard.cache))
+        cache_note_needed_change(c->shard.cache);
+    return !cache_keeps_expired(c->shard.cache);
 }
 
 bool call_has_long_key(const struct command *command, const struct bytes *argv, int argc)

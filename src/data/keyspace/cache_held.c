@@ -97,12 +97,12 @@ struct held_changes *cache_end_holding(struct object_cache *cache)
 void cache_keep_expired(struct object_cache *cache, bool keeps_expired)
 {
     cache->held.active->keeps_expired = keeps_expired;
-    cache->held.active->needs_expiry = false;
+    cache->held.active->needs_change = false;
 }
 
-void cache_note_needed_expiry(struct object_cache *cache)
+void cache_note_needed_change(struct object_cache *cache)
 {
-    cache->held.active->needs_expiry = true;
+    cache->held.active->needs_change = true;
 }
 
 void cache_note_expiry(struct object_cache *cache, int64_t expire_ms)

@@ -28,7 +28,7 @@ struct held_counts {
 struct held_changes {
     bool is_whole;
     bool keeps_expired; /* see cache_keep_expired */
-    bool needs_expiry;
+    bool needs_change;
     int64_t first_expiry_ms; /* see cache_note_expiry; 0: none */
     struct buf slots;        /* uint32_t: positions in cache->held.slots */
     size_t unawaited_count;  /* No request waits for the keys of so many of the first slots. */
@@ -82,9 +82,10 @@ static inline bool cache_may_use_unapplied_object(const struct object_cache *cac
 /* ---- while the object cache is holding ---- */
 
 /* Sets whether the next command must change nothing, because it shares its locks. Expired keys are
- * then hidden from it. If it finds expired elements, it ends with cache_note_needed_expiry. */
+ * then hidden from it. If it finds expired elements, or has a result to cache, it calls
+ * cache_note_needed_change. It then runs again with exclusive locks. */
 void cache_keep_expired(struct object_cache *cache, bool keeps_expired);
-void cache_note_needed_expiry(struct object_cache *cache);
+void cache_note_needed_change(struct object_cache *cache);
 
 static inline bool cache_keeps_expired(const struct object_cache *cache)
 {

@@ -499,7 +499,8 @@ static bool lock_exclusively(struct participant *participant, const struct queue
     return is_granted;
 }
 
-/* A read that finds expired elements cannot hide them, so it runs again as a write. */
+/* A read that finds expired elements cannot hide them, so it runs again as a write. So does a
+ * PFCOUNT that caches its result. */
 static void run_command(struct task *task, int at)
 {
     struct step *step = step_of(task->request);
@@ -512,7 +513,7 @@ static void run_command(struct task *task, int at)
     }
     cache_keep_expired(task->shard->cache, only_reads);
     call_run(&task->call);
-    if (task->is_aborted || !step->is_open || !step->participant->held.needs_expiry ||
+    if (task->is_aborted || !step->is_open || !step->participant->held.needs_change ||
         !lock_exclusively(step->participant, queued))
         return;
     prepare_call(task, queued, step->input.encoded[at]);
