@@ -91,6 +91,10 @@ def draw_round(chance):
     return [request.split() for request in fill], commands
 
 
+def draw_keys(chance, template, keys):
+    return " ".join(chance.choice(keys) if word == "K" else word for word in template.split())
+
+
 class Observed:
     """Executes commands, and returns all that clients can see of them."""
 
@@ -167,7 +171,7 @@ def test_replies_data_events_and_hits_are_those_of_one_shard():
 def test_pfcount_caches_its_result_in_a_transaction_over_shards(r):
     r.pipeline(["PFADD", "a", 1, 2], ["PFADD", "b", 1, 2], ["PFADD", "c", 1, 2], ["PFCOUNT", "c"])
     same(r.pipeline(["MULTI"], ["GET", "d"], ["PFCOUNT", "a"], ["EXEC"])[3], [None, 2])
-    ask(r, ["EVAL_RO", "redis.call('GET', 'd') return redis.call('PFCOUNT', 'b')", 2, "d", "b"], 2)
+    ask(r, ["EVAL", "redis.call('GET', 'd') return redis.call('PFCOUNT', 'b')", 2, "d", "b"], 2)
     same(r("MGET", "a", "b"), [r("GET", "c")] * 2)
 
 
@@ -252,7 +256,8 @@ def test_a_value_that_is_too_large_for_one_command_can_be_renamed_to_another_sha
                 "string": "BITCOUNT"}[kind]
         before = r(size, "a")
         asks(r, ("SET c old", "OK"), ("RENAMENX a c", 0), (f"PEXPIREAT a {FAR_MS}", 1),
-             ("RENAME a c", "OK"), ([size, "c"], before), ("PEXPIRETIME c", FAR_MS), ("EXISTS a", 0))
+             ("RENAME a c", "OK"), ([size, "c"], before), ("PEXPIRETIME c", FAR_MS),
+             ("EXISTS a", 0))
 
 
 def test_commands_with_small_and_large_sources_have_the_results_of_one_shard():
@@ -278,7 +283,7 @@ def test_commands_with_small_and_large_sources_have_the_results_of_one_shard():
             for observed in pair:
                 observed.client.pipeline(["HELLO", 3], *fill)
             for template in chance.sample(templates, 8):
-                command = [chance.choice(KEYS) if word == "K" else word for word in template.split()]
+                command = draw_keys(chance, template, KEYS).split()
                 expected, found = (observed.run([command], True) for observed in pair)
                 assert found == expected, (number, command)
             assert pair[0].data() == pair[1].data(), number
@@ -420,7 +425,8 @@ def test_a_chain_of_blocked_clients_ends_before_the_next_command(server, r):
     def move(source, target):
         return f"BLMOVE {source} {target} LEFT RIGHT 0"
     pushes = (["RPUSH a x"], ["MULTI", "SET d 1", "RPUSH a x", "DEL d", "EXEC"],
-              ["RPUSH d x", "RENAME d a"], ["MULTI", "DBSIZE", "SET b 1", "DEL b", "RPUSH a x", "EXEC"])
+              ["RPUSH d x", "RENAME d a"],
+              ["MULTI", "DBSIZE", "SET b 1", "DEL b", "RPUSH a x", "EXEC"])
     for waits, end in (([move("a", "b"), move("b", "a")], "a"), ([move("a", "b")], "b"),
                        ([move("a", "{a}2"), move("{a}2", "b"), move("b", "c")], "c"),
                        ([move("a", "b"), move("b", "{b}2")], "{b}2")):
@@ -431,6 +437,32 @@ def test_a_chain_of_blocked_clients_ends_before_the_next_command(server, r):
             same([client.read() for client in clients], [b"x"] * len(waits))
             finish(server, *clients)
             r("FLUSHALL")
+
+
+def test_pipelines_that_wake_clients_have_the_results_of_one_shard():
+    """Each push has one element. Several ones would begin chains that run at the same time."""
+    keys = ["a", "{a}2", "b", "c"]
+    waits = ["BLMOVE K K LEFT RIGHT 0"] * 3 + ["BLPOP K K 0", "BLMPOP 0 2 K K RIGHT"]
+    actions = [["RPUSH K x"], ["LPUSH K y"], ["LMOVE K K LEFT LEFT"], ["LPOP K"],
+               ["MULTI", "INCR d", "RPUSH K z", "EXEC"]]
+
+    def play(server, blocked, pipeline):
+        clients = park(server, *blocked)
+        with server.client() as r:
+            replies = r.pipeline(*map(str.split, pipeline))
+            r.pipeline(*[["RPUSH", key, "end"] for key in keys for _ in clients])  # serves the rest
+            replies += [client.read() for client in clients]
+            finish(server, *clients)
+            r("FLUSHALL")
+        return replies
+    with Server(shards=1, appendfsync="no") as one, Server(shards=SHARDS, appendfsync="no") as many:
+        for number in range(ROUNDS // 2):
+            chance = random.Random(number)
+            blocked = [draw_keys(chance, chance.choice(waits), keys) for _ in range(4)]
+            pipeline = [draw_keys(chance, template, keys) for _ in range(4) for template in
+                        (*chance.choice(actions), "LRANGE K 0 -1", "LRANGE K 0 -1")]
+            expected, found = (play(server, blocked, pipeline) for server in (one, many))
+            assert found == expected, (blocked, pipeline)
 
 
 def test_each_push_of_a_pipeline_serves_its_own_clients(server, r):
