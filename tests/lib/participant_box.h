@@ -22,6 +22,7 @@ struct attempt {
     bool is_running;
     uint64_t terms[2];
     struct participant_answer answers[2]; /* the last one of each shard */
+    uint64_t time_us;                     /* of all its steps */
     struct buf replies;
 };
 
@@ -44,7 +45,7 @@ BOX_UNUSED static bool receive_answer(void *ctx, uint64_t node, const struct txn
 {
     struct attempt *attempt = find_attempt(ctx, message->id);
     assert_true(node == TXN_THIS_NODE);
-    if (attempt == NULL)
+    if (attempt == NULL || message->kind == TXN_SERVED)
         return true;
     struct participant_answer *answer = &attempt->answers[message->shard];
     assert_false(answer->has_arrived);
@@ -122,6 +123,7 @@ BOX_UNUSED static struct attempt *begin_attempt(struct participant_box *p, int p
     struct attempt *attempt = &p->attempts[place];
     attempt->id = (struct txn_id){FIRST, p->f->box.exec->shards[FIRST].leadership.term, ++p->count};
     attempt->age = (struct txn_age){p->f->box.now.wall_us, p->count};
+    attempt->time_us = p->f->box.now.wall_us;
     attempt->is_running = true;
     attempt->terms[FIRST] = attempt->terms[OTHER] = 0;
     return attempt;
@@ -133,6 +135,7 @@ BOX_UNUSED static void send_to_participant(struct participant_box *p, struct att
     message.id = attempt->id;
     message.age = attempt->age;
     message.shard = shard;
+    message.time_us = message.kind == TXN_STEP ? attempt->time_us : 0;
     message.term = attempt->terms[shard];
     attempt->answers[shard].has_arrived = false;
     assert_true(txn_wire_send(participants_of(p)->wire, TXN_THIS_NODE, &message));
