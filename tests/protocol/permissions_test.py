@@ -576,8 +576,10 @@ def test_a_leader_without_a_lease_trusts_its_users():
 
 @pytest.mark.quoin_only
 @pytest.mark.full
-def test_a_leader_that_lags_in_the_first_shard_does_not_use_old_permissions():
-    """The keys are in the second shard. Its leader is cut off from the leader of the first one."""
+@pytest.mark.parametrize("is_cut", [False, True])
+def test_a_leader_that_lags_in_the_first_shard_does_not_use_old_permissions(is_cut):
+    """The keys are in the second shard. The link to its leader from that of the first one is slow
+    or cut. A broken link makes both nodes sick, usually before the users are old."""
     with Cluster(3, has_links=True, shards=2, forward_timeout=60000) as cluster:
         first = cluster.leader()
         cluster.transfer(cluster.followers(first)[0], shard=1)
@@ -588,14 +590,18 @@ def test_a_leader_that_lags_in_the_first_shard_does_not_use_old_permissions():
                 cluster.client(lagging) as local:
             ask(admin, "SET {a}secret s", "OK")
             ask(anna, script, b"s")
-            cluster.links.cut(first, lagging)
+            if is_cut:
+                cluster.links.cut(first, lagging)
+            else:
+                cluster.links.slow(first, lagging, 0, bytes_per_s=100_000)
+                ask(admin, ["SET", "b", os.urandom(900_000)], "OK")
             set_user(admin, "anna", "resetkeys", "~a")
             wait_for(lambda: anna(*script) != b"s", 30, "the new permissions")
             ask(anna, script, E("ERR ACL failure in script: …"))
             with log_in(admin, cluster.client(third), "bob") as bob:
                 ask(bob, "GET {a}secret", b"s")
             ask(local, "GET {a}secret", b"s")
-            wait_for(lambda: cluster.info(lagging)["sick"] == "old-users", 60, "old users")
+            assert cluster.info(lagging)["sick"] in ["old-users", *["dead-connection"] * is_cut]
             cluster.links.heal()
             wait_for(lambda: cluster.info(lagging)["sick"] == "none", 60, "a healthy node")
 
