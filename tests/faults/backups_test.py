@@ -18,7 +18,7 @@ from admin import ADMIN, admin, admin_json, url
 from certificates import Certificates
 from cluster import Cluster, fields, shard_line
 from data_files import flip, is_refused
-from following import FakeMaster, wait_for_link
+from following import FakeMaster, full_sync, string_item, wait_for_link
 from options import OPTIONS, built
 from preload import rule
 from quoin import (E, Server, ask, asks, die_with_parent, free_port, parse_info, program, same,
@@ -356,6 +356,18 @@ def test_a_restore_neither_follows_the_old_master_nor_has_half_of_an_import():
         with restored(dest) as copy:
             asks(copy.client(), ("INCR a", 2))
             same(copy.info("replication")["role"], "master")
+
+
+def test_a_forgotten_directive_replicaof_keeps_restored_data():
+    with FakeMaster(full_sync(string_item(b"a", b"1"))) as master, Server(shards=2) as server, \
+            destination() as dest:
+        ask(server.client(), "SET a 10", "OK")
+        backup(server, dest)
+        with restored(dest, replicaof=("127.0.0.1", master.port)) as copy:
+            ask(copy.client(), "INCR a", 11)
+            assert "The directive replicaof is ignored" in copy.log()
+            ask(copy.client(), ("REPLICAOF", "127.0.0.1", master.port), "OK")
+            wait_for(lambda: copy.client()("GET", "a") == b"1", what="the copy of the master")
 
 
 def test_values_and_data_larger_than_maxmemory_are_restored():

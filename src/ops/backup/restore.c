@@ -43,6 +43,23 @@ static bool copy_catalog(const struct backup_restore *restore, struct dataset *w
     return step == ROW_STEP_END;
 }
 
+/* Gives the new cluster the state after REPLICAOF NO ONE. The directive replicaof has an effect in
+ * a cluster that has never had a target, so a forgotten line would delete the restored data. */
+static bool add_ended_import(struct bulk_loader *loader)
+{
+    struct buf target = {0}, position = {0};
+    struct bytes name = BYTES_LITERAL("");
+    upstream_target_append(&target, &(struct upstream_target){.epoch = 1, .kind = UPSTREAM_NONE});
+    upstream_position_append(&position, &(struct upstream_position){.epoch = 1});
+    bool is_added =
+        bulk_loader_add_catalog_entry(loader, CATALOG_UPSTREAM, name, buf_bytes(&target)) &&
+        bulk_loader_add_catalog_entry_to_all_shards(loader, CATALOG_UPSTREAM_POSITION, name,
+                                                    buf_bytes(&position));
+    buf_free(&target);
+    buf_free(&position);
+    return is_added;
+}
+
 static bool add_key(const struct backup_restore *restore, int database,
                     const struct dataset_key *key)
 {
@@ -118,7 +135,7 @@ bool backup_restore_copy(const struct backup_restore *restore, struct buf *error
 {
     struct dataset *walk =
         dataset_new(restore->sources, restore->shard_count, (int64_t)(restore->time_us / 1000));
-    bool is_done = copy_catalog(restore, walk) && copy_keys(restore, walk);
+    bool is_done = copy_catalog(restore, walk) && add_ended_import(restore->loader) && copy_keys(restore, walk);
     if (!is_done)
         buf_append_string(error, dataset_error(walk) != NULL ? dataset_error(walk)
                                                              : bulk_loader_error(restore->loader));

@@ -260,7 +260,7 @@ static bool check_directive(struct upstream *upstream, struct buf *error)
     following_get_target(upstream->cluster.exec, &stored);
     if (stored.epoch != 0 && (stored.port != target.port || !bytes_equal(stored.text, target.text)))
         log_write(upstream->cluster.log, LOG_LEVEL_WARNING,
-                  "The directive replicaof is ignored after an earlier import or REPLICAOF. To "
+                  "The directive replicaof is ignored after a restore, an import or REPLICAOF. To "
                   "follow this master, send the command REPLICAOF");
     upstream->awaits_directive = true;
     return true;
