@@ -508,6 +508,8 @@ static bool open_server(struct node *node, struct buf *error)
         .table = node->table,
         .exec = node->exec,
         .slot_rules = node->slot_map.rules,
+        .first_shard = node_shard(node, 0),
+        .node_id = node_id(node),
         .log = node->log,
         .rpc = peers_rpc(node->peers),
         .loop = node->options.has_sockets ? node->loop : NULL,

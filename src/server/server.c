@@ -78,6 +78,8 @@ static void connect_catalog(struct server *server, const struct server_options *
                                                 .log = options->log,
                                                 .owner = owner,
                                                 .catalog = exec_catalog(options->exec),
+                                                .first_shard = options->first_shard,
+                                                .node_id = options->node_id,
                                                 .changed = config_context_apply,
                                                 .context = &server->config_context});
     server->config_context = (struct config_context){.sessions = &server->sessions,
@@ -186,6 +188,7 @@ void server_set_origin(struct server *server, struct origin *origin)
 void server_add_metrics(struct server *server, struct metrics *metrics)
 {
     server_metrics_add(metrics, &server->connections);
+    settings_add_metrics(server->settings, metrics);
 }
 
 bool server_close_connections(struct server *server, bool may_wait)
@@ -219,8 +222,7 @@ void server_execute(struct server *server, struct turn_time now)
     exec_apply_catalog(server->sessions.exec);
     stale_users_update(&server->logins);
     requests_begin_turn(&server->requests);
-    if (settings_are_local(server->settings) && !leader_is_single_node(server->sessions.exec))
-        settings_share(server->settings, now.boot_us);
+    settings_update(server->settings, now.boot_us);
     handshakes_close_overdue(&server->acceptor);
     pauses_notice(&server->sessions);
     connections_maintain(&server->connections);

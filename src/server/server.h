@@ -33,6 +33,7 @@ struct catalog;
 struct requests;
 struct server;
 struct session;
+struct shard;
 struct side_port;
 
 enum {
@@ -46,6 +47,8 @@ struct server_options {
     const struct command_table *table;
     struct exec *exec;
     const struct slot_rules *slot_rules; /* of the cluster; may be NULL */
+    const struct shard *first_shard;     /* has the members; NULL: there are never other members */
+    uint64_t node_id;
     struct log *log;
     struct rpc *rpc;   /* NULL: there are no other nodes */
     struct loop *loop; /* NULL: without sockets (simulator, unit tests) */

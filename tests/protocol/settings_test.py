@@ -9,6 +9,8 @@ import time
 import pytest
 
 from cluster import Cluster, shard_line
+from following import FakeMaster, full_sync
+from observing import codes, wait_for_finding, wait_for_health
 from quoin import E, Server, ask, asks, same, wait_for, with_enough_time
 
 pytestmark = pytest.mark.quoin_only
@@ -201,6 +203,72 @@ def test_config_rewrite_saves_the_value_of_the_cluster():
             ask(two, "CONFIG REWRITE", "OK")
         with open(file.name) as rewritten:
             assert f"{POLICY} allkeys-lfu\n" in rewritten.read()
+
+
+# --- Configuration files -------------------------------------------------------------------------
+
+def restart_with(nodes, number, directives):
+    nodes[number].directives |= directives
+    nodes.restart(number, hard=False)
+    nodes.wait_for_leaders()
+
+
+def fill(server):
+    with server.client() as client:
+        same(set(client.pipeline(*[("SET", f"k{n}", "x" * 20_000) for n in range(400)])), {b"OK"})
+        return client("DBSIZE")
+
+
+def test_a_policy_evicts_keys_only_when_the_files_of_all_voters_have_it():
+    with plain(start=False, maxmemory="4mb") as nodes:
+        nodes[2].directives[POLICY] = "allkeys-lru"
+        nodes.start(1, 2, 3)
+        nodes.transfer(2)
+        wait_for(lambda: values(nodes, POLICY) == ["noeviction"] * 3, what="the common policy")
+        same(fill(nodes[2]), 400)
+        wait_for_finding(nodes[2], "files-differ", None)
+        for number in (1, 3):
+            same(nodes.on_leader("DBSIZE"), 400)
+            restart_with(nodes, number, {POLICY: "allkeys-lru"})
+        wait_for(lambda: nodes.on_leader("DBSIZE") < 400, what="evictions")
+        wait_for_health(nodes[2], lambda health: ("files-differ", None) not in codes(health),
+                        "equal files")
+
+
+@pytest.mark.full
+def test_the_file_of_one_node_deletes_and_hides_nothing():
+    wrong = {POLICY: "allkeys-lru", "maxdata": "1mb", "once-ttl": 1, "sqs-once-ttl": 1,
+             "archive-keep": 0, "databases": 1, "clock-skew-max": 3600000,
+             "import-skip-unsupported": "yes"}
+    with plain() as nodes, FakeMaster(full_sync()) as master:
+        before = {name: values(nodes, name) for name in wrong}
+        fill(nodes[1])
+        asks(nodes[1].client(), ("SELECT 5", "OK"), ("SET far away", "OK"))
+        restart_with(nodes, 2, wrong | {"replicaof": ("127.0.0.1", master.port)})
+        nodes.transfer(2)
+        asks(nodes[1].client(), ("SET k0 v", "OK"), ("DBSIZE", 400), ("SELECT 5", "OK"),
+             ("GET far", b"away"))
+        same({name: values(nodes, name) for name in wrong}, before)
+        assert "The directive replicaof is ignored" in nodes[2].log()
+        ask(nodes[1].client(), f"CONFIG SET {POLICY} allkeys-lfu maxdata 2mb", "OK")
+        wait_for(lambda: nodes.on_leader("DBSIZE") < 400, what="evictions")
+
+
+@pytest.mark.full
+def test_the_largest_maxmemory_of_the_files_limits_the_data():
+    with plain(start=False, maxmemory="64mb", maxmemory_policy="allkeys-lru") as nodes:
+        nodes[2].directives["maxmemory"] = "4mb"
+        nodes.start(1, 2, 3)
+        nodes.transfer(2)
+        wait_for(lambda: values(nodes, "maxdata") == [str(64 << 20)] * 3, what="the common limit")
+        same((fill(nodes[2]), values(nodes, "maxmemory")[1]), (400, str(4 << 20)))
+
+
+@pytest.mark.full
+def test_an_empty_cluster_follows_the_master_of_its_files():
+    with FakeMaster(full_sync()) as master, \
+            plain(shards=2, replicaof=("127.0.0.1", master.port)) as nodes:
+        wait_for(lambda: nodes[1].info().get("master_link_status") == "up", what="the link")
 
 
 # --- CLIENT PAUSE --------------------------------------------------------------------------------

@@ -451,7 +451,7 @@ static const struct config_directive table[] = {
            "largest size of the changes that one command, MULTI or script makes"),
     AMOUNT("disk-reserve", NODE, disk_reserve, "auto",
            "free disk space below which writes are refused"),
-    INT("clock-skew-max", NODE, clock_skew_max_ms, 0, 3600000, "500",
+    INT("clock-skew-max", CLUSTER, clock_skew_max_ms, 0, 3600000, "500",
         "ms that a leader's clock may differ from the nodes' median"),
     INT("reader-threads", FIXED, reader_threads, 1, 64, "2", "threads that read from LevelDB"),
     MEMORY("block-cache-size", FIXED, block_cache_size, 64 * KB, 1024 * GB, "8mb",

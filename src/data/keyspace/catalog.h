@@ -16,6 +16,9 @@
 #include "base/util/hash_index.h"
 #include "base/util/list.h"
 
+/* Begins the name of a CATALOG_SETTING that has values from the configuration file of a member. */
+#define CATALOG_FILE_SETTING "file:"
+
 enum catalog_kind {
     CATALOG_USER = 'u',    /* an ACL user */
     CATALOG_BACKUP = 'b',  /* the time of the last backup; the name is empty */

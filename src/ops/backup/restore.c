@@ -7,10 +7,12 @@
 /* A kind that is not listed describes what the old cluster was doing: a pause, the readers of its
  * archive, its last backup, or the master that it followed. A restored cluster that followed this
  * master would lose the restored data with its first full synchronization. */
-static bool is_inherited(enum catalog_kind kind)
+static bool is_inherited(enum catalog_kind kind, struct bytes name)
 {
+    if (kind == CATALOG_SETTING) /* The new members have configuration files of their own. */
+        return !bytes_start_with(name, BYTES_LITERAL(CATALOG_FILE_SETTING));
     return kind == CATALOG_USER || kind == CATALOG_LIBRARY || kind == CATALOG_SCRIPT ||
-           kind == CATALOG_SETTING || kind == CATALOG_ACCESS_KEY;
+           kind == CATALOG_ACCESS_KEY;
 }
 
 /* The catalog entry of a script has the log index at which it was stored, and the script of EVAL
@@ -29,7 +31,7 @@ static bool copy_catalog(const struct backup_restore *restore, struct dataset *w
     struct buf data = {0};
     enum row_step step;
     while ((step = dataset_next_catalog_entry(walk, &entry)) == ROW_STEP_ROW) {
-        if (!is_inherited(entry.kind))
+        if (!is_inherited(entry.kind, entry.name))
             continue;
         buf_clear(&data);
         buf_append(&data, entry.data);
@@ -135,7 +137,8 @@ bool backup_restore_copy(const struct backup_restore *restore, struct buf *error
 {
     struct dataset *walk =
         dataset_new(restore->sources, restore->shard_count, (int64_t)(restore->time_us / 1000));
-    bool is_done = copy_catalog(restore, walk) && add_ended_import(restore->loader) && copy_keys(restore, walk);
+    bool is_done = copy_catalog(restore, walk) && add_ended_import(restore->loader) &&
+                   copy_keys(restore, walk);
     if (!is_done)
         buf_append_string(error, dataset_error(walk) != NULL ? dataset_error(walk)
                                                              : bulk_loader_error(restore->loader));

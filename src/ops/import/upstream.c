@@ -10,6 +10,8 @@
 #include "exec/catalog/owner.h"
 #include "exec/catalog/upstream_entries.h"
 #include "exec/exec.h"
+#include "exec/state/counters.h"
+#include "exec/state/loan.h"
 #include "ops/import/follow.h"
 #include "ops/import/relay.h"
 #include "ops/import/replay.h"
@@ -220,6 +222,40 @@ static struct upstream_target target_of_directive(const struct config *config)
                                     .text = bytes_of_string(config->replicaof.items[0])};
 }
 
+static bool is_only_voter(const struct cluster_state *cluster)
+{
+    const struct members *members = cluster_members(cluster);
+    for (uint32_t i = 0; i < members->count; i++) {
+        if (members->at[i].is_voter != (members->at[i].node == cluster->identity->node_id))
+            return false;
+    }
+    return members->count > 0;
+}
+
+/* The file of one node must not delete the keys of a cluster. Returns false while this node has not
+ * caught up, so that it cannot count them. If there are keys, the directive is given up. */
+static bool may_replace_data(struct upstream *upstream)
+{
+    const struct cluster_state *cluster = &upstream->cluster;
+    int64_t key_count = 0;
+    if (is_only_voter(cluster))
+        return true;
+    for (uint32_t id = 0; id < cluster->replicas->shard_count; id++) {
+        const struct shard *shard = cluster_shard(cluster, id);
+        if (!shard_may_execute(shard) && !shard_is_readable(shard))
+            return false;
+        for (int database = 0; database < DATABASE_COUNT; database++)
+            key_count += loan_shard_database_counts(&cluster->exec->shards[id], database).keys;
+    }
+    if (key_count == 0)
+        return true;
+    log_write(cluster->log, LOG_LEVEL_WARNING,
+              "The directive replicaof is ignored, because it would delete the keys of a cluster "
+              "with several nodes. To follow this master, send the command REPLICAOF");
+    upstream->awaits_directive = false;
+    return false;
+}
+
 /* The directive has an effect only if the cluster has never had a target. So a forgotten line does
  * not delete the data at the first restart after REPLICAOF NO ONE. */
 static void apply_directive(struct upstream *upstream)
@@ -233,7 +269,7 @@ static void apply_directive(struct upstream *upstream)
     }
     struct catalog_writer *writer = catalog_owner_writer(exec_catalog_owner(cluster->exec));
     if (upstream->epoch != 0 || cluster->now->boot_us < upstream->directive_retry_us ||
-        catalog_writer_count(writer, CATALOG_CHANGE_UPSTREAM) > 0)
+        catalog_writer_count(writer, CATALOG_CHANGE_UPSTREAM) > 0 || !may_replace_data(upstream))
         return;
     struct upstream_target target = target_of_directive(cluster->config);
     struct buf argument = {0};

@@ -80,6 +80,10 @@ static const struct kind FOLLOWER_BEHIND = {
 static const struct kind IMPORT_INTERRUPTED = {
     "import-interrupted", SEVERITY_WARNING, "migration.md",
     "Remove the cause, or end the import with REPLICAOF NO ONE."};
+static const struct kind FILES_DIFFER = {
+    "files-differ", SEVERITY_WARNING, "clusters.md",
+    "The values that keep most data are used. Restart the nodes with equal files, or send CONFIG "
+    "SET."};
 static const struct kind SAVE_FAILED = {
     "save-failed", SEVERITY_WARNING, "saving.md",
     "Its RDB file is old. Its events have the reason; remove it, and run BGSAVE on this node."};
@@ -415,6 +419,9 @@ static void judge_cluster(struct judge *judge)
         add(judge, &WEAK_SYNC, NULL,
             "a voter has appendfsync %.*s, so a power failure can lose acknowledged writes",
             TEXT(info->weakest_appendfsync));
+    if (info->conflicting_directive.size > 0 && !bytes_is_word(info->conflicting_directive, "none"))
+        add(judge, &FILES_DIFFER, NULL, "the configuration files of the nodes differ in %.*s",
+            TEXT(info->conflicting_directive));
     judge_fault_tolerance(judge);
     judge_versions(judge);
 }

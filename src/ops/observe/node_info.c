@@ -38,6 +38,7 @@ static const struct field NODE_FIELDS[] = {
     FIELD(node_info, cluster_version),
     FIELD(node_info, upgrade_state),
     FIELD(node_info, users_state),
+    FIELD(node_info, conflicting_directive),
     FIELD(node_info, sick),
     FIELD(node_info, appendfsync),
     FIELD(node_info, weakest_appendfsync),

@@ -32,6 +32,7 @@ struct shard_info {
 struct node_info {
     struct bytes quoin_version, sick, appendfsync, weakest_appendfsync, maxmemory_policy;
     struct bytes rdb_last_bgsave_status, archive_state, cluster_version, upgrade_state, users_state;
+    struct bytes conflicting_directive;
     uint64_t uptime_in_seconds, connected_clients, instantaneous_ops_per_sec;
     uint64_t used_memory, maxmemory, data_size, maxdata, memory_only;
     uint64_t disk_free, disk_reserve, writes_refused, has_majority, loading;

@@ -1,14 +1,20 @@
 /* The name of a catalog entry is that of the directive, never an alias. The data are the value as
  * CONFIG GET returns it. The text of CONFIG SET is not stored, because it can have any size, and a
  * row that is larger than entry-max cannot be sent in a snapshot. Catalog entries of settings are
- * never deleted. */
+ * never deleted. The catalog entry for the file of a member has the name "file:" and its number. */
 #include "server/commands/settings.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "base/config/value.h"
+#include "base/metrics/metrics.h"
 #include "base/util/mem.h"
 #include "exec/catalog/changes.h"
+#include "raft/group/shard.h"
+#include "server/commands/retention.h"
 
-enum { SHARE_RETRY_US = 1000 * 1000 };
+enum { SHARE_RETRY_US = 1000 * 1000, FILE_NAME_SIZE = 32 };
 
 struct settings {
     struct settings_options options;
@@ -18,7 +24,15 @@ struct settings {
      * entry. */
     bool *is_local;
     size_t local_count;
-    uint64_t retry_us; /* when settings_share may submit the next write */
+    uint64_t retry_us; /* when the next write may be submitted */
+
+    /* The directives of retention.h. */
+    struct config own;            /* the values of CONFIG SET, or else those of the file */
+    bool is_set[RETENTION_COUNT]; /* CONFIG SET has replaced the values of all files */
+    bool is_first_start;
+    bool must_store_file;
+    uint64_t members_version; /* of the last combination; UINT64_MAX: there was none */
+    const char *conflict;     /* the name of a directive whose values differ, or "none" */
 };
 
 static const struct config_directive *find_cluster_directive(struct bytes name)
@@ -34,6 +48,100 @@ static void set_local(struct settings *settings, const struct config_directive *
     bool *flag = &settings->is_local[directive - config_directives(&count)];
     settings->local_count = settings->local_count - *flag + is_local;
     *flag = is_local;
+}
+
+/* ---- the files of the members ---- */
+
+static struct bytes name_file_entry(uint64_t node, char name[static FILE_NAME_SIZE])
+{
+    (void)snprintf(name, FILE_NAME_SIZE, CATALOG_FILE_SETTING "%" PRIu64, node);
+    return bytes_of_string(name);
+}
+
+static bool find_file_entry(const struct settings *settings, uint64_t node, struct bytes *data)
+{
+    char name[FILE_NAME_SIZE];
+    *data = (struct bytes){0};
+    return catalog_find_applied(settings->options.catalog, CATALOG_SETTING,
+                                name_file_entry(node, name), data);
+}
+
+/* A member without a catalog entry has the defaults. But in a new cluster, the member may not have
+ * written its entry yet, and the defaults would replace the values of equal files for a moment. */
+static void read_file_of_member(const struct settings *settings, uint64_t node, struct config *out)
+{
+    struct bytes data;
+    bool is_known = find_file_entry(settings, node, &data) || !settings->is_first_start;
+    retention_parse(data, out);
+    for (size_t i = 0; i < RETENTION_COUNT; i++) {
+        if (settings->is_set[i] || !is_known)
+            config_value_copy(retention_directive(i), out, &settings->own);
+    }
+}
+
+/* While all files have the defaults, nothing is written. As soon as one member has a catalog entry,
+ * the others write theirs, because that member may be in its first start. */
+static bool is_file_entry_outdated(const struct settings *settings, const struct members *members)
+{
+    struct bytes data;
+    struct config stored = {0};
+    bool exists = find_file_entry(settings, settings->options.node_id, &data);
+    retention_parse(data, &stored);
+    for (size_t i = 0; i < RETENTION_COUNT; i++) {
+        if (!config_value_is_equal(retention_directive(i), &stored, &settings->configured))
+            return true;
+    }
+    for (uint32_t i = 0; !exists && i < members->count; i++) {
+        if (find_file_entry(settings, members->at[i].node, &data))
+            return true;
+    }
+    return false;
+}
+
+static void note_conflict(struct settings *settings, const struct config_directive *directive)
+{
+    if (directive != NULL && directive->name != settings->conflict)
+        log_write(settings->options.log, LOG_LEVEL_WARNING,
+                  "Settings: the configuration files of the nodes differ in %s. The cluster uses "
+                  "the values that keep most data. Make the files equal, or send CONFIG SET",
+                  directive->name);
+    settings->conflict = directive == NULL ? "none" : directive->name;
+}
+
+static void combine_files(struct settings *settings)
+{
+    const struct shard *shard = settings->options.first_shard;
+    const struct members *members = shard_members(shard);
+    struct config *files = mem_zero((members->count + 1) * sizeof(*files)), combined = {0};
+    size_t count = 0;
+    files[count++] = settings->own;
+    for (uint32_t i = 0; i < members->count; i++) {
+        if (members->at[i].is_voter && members->at[i].node != settings->options.node_id)
+            read_file_of_member(settings, members->at[i].node, &files[count++]);
+    }
+    retention_combine(files, count, &combined);
+    for (size_t i = 0; i < RETENTION_COUNT; i++) {
+        const struct config_directive *directive = retention_directive(i);
+        if (config_value_is_equal(directive, settings->options.config, &combined))
+            continue;
+        config_value_copy(directive, settings->options.config, &combined);
+        settings->has_changes = true;
+    }
+    note_conflict(settings, retention_find_conflict(files, count));
+    settings->must_store_file = is_file_entry_outdated(settings, members);
+    settings->members_version = shard_members_version(shard);
+    mem_free(files);
+}
+
+static void replace_file_values(struct settings *settings, const struct config_directive *directive,
+                                const struct config *from)
+{
+    for (size_t i = 0; i < RETENTION_COUNT; i++) {
+        if (retention_directive(i) != directive)
+            continue;
+        config_value_copy(directive, &settings->own, from);
+        settings->is_set[i] = true;
+    }
 }
 
 /* ---- applied catalog entries ---- */
@@ -63,7 +171,7 @@ static void apply_setting(void *context, const struct catalog_entry *entry)
     const struct config_directive *directive = find_cluster_directive(name);
     struct config parsed = {0};
     struct config_fault fault;
-    if (!entry->exists)
+    if (!entry->exists || bytes_start_with(name, BYTES_LITERAL(CATALOG_FILE_SETTING)))
         return;
     if (directive == NULL || !config_value_parse(directive, &parsed, &value, 1, &fault)) {
         log_write(settings->options.log, LOG_LEVEL_WARNING,
@@ -73,6 +181,7 @@ static void apply_setting(void *context, const struct catalog_entry *entry)
         return;
     }
     set_local(settings, directive, false);
+    replace_file_values(settings, directive, &parsed);
     if (!config_value_is_equal(directive, config, &parsed)) {
         config_value_copy(directive, config, &parsed);
         settings->has_changes = true;
@@ -84,6 +193,8 @@ static void apply_setting(void *context, const struct catalog_entry *entry)
 static void finish_settings(void *context)
 {
     struct settings *settings = context;
+    if (settings->options.first_shard != NULL)
+        combine_files(settings);
     if (settings->has_changes)
         settings->options.changed(settings->options.context);
     settings->has_changes = false;
@@ -101,6 +212,14 @@ struct settings *settings_new(const struct settings_options *options)
         if (directives[i].is_of_cluster)
             config_value_copy(&directives[i], &settings->configured, options->config);
     }
+    for (size_t i = 0; i < RETENTION_COUNT; i++) {
+        config_value_copy(retention_directive(i), &settings->configured, options->config);
+        config_value_copy(retention_directive(i), &settings->own, options->config);
+    }
+    settings->is_first_start =
+        options->first_shard != NULL && shard_last_index(options->first_shard) == 0;
+    settings->members_version = UINT64_MAX;
+    settings->conflict = "none";
     catalog_owner_set_handler(options->owner, CATALOG_SETTING,
                               (struct catalog_handler){apply_setting, finish_settings, settings});
     return settings;
@@ -174,17 +293,26 @@ void settings_note_local_change(struct settings *settings, const struct bytes *p
 {
     for (size_t i = 0; i < pair_count; i++) {
         const struct config_directive *directive = find_cluster_directive(pairs[2 * i]);
-        if (directive != NULL)
-            set_local(settings, directive, true);
+        if (directive == NULL)
+            continue;
+        set_local(settings, directive, true);
+        replace_file_values(settings, directive, settings->options.config);
     }
 }
 
-bool settings_are_local(const struct settings *settings)
+/* ---- each turn ---- */
+
+static void append_own_file(const struct settings *settings, struct buf *argument)
 {
-    return settings->local_count > 0;
+    char name[FILE_NAME_SIZE];
+    struct buf data = {0};
+    retention_append(&data, &settings->configured);
+    catalog_change_append_setting(argument, name_file_entry(settings->options.node_id, name),
+                                  buf_bytes(&data));
+    buf_free(&data);
 }
 
-void settings_share(struct settings *settings, uint64_t now_us)
+static void store_values(struct settings *settings, uint64_t now_us)
 {
     /* A pending write may have a newer value, which the local one must not follow. */
     const struct catalog_writer *writer = catalog_owner_writer(settings->options.owner);
@@ -197,6 +325,32 @@ void settings_share(struct settings *settings, uint64_t now_us)
         if (settings->is_local[i])
             append_setting(&argument, &directives[i], settings->options.config);
     }
+    if (settings->must_store_file)
+        append_own_file(settings, &argument);
     catalog_write_release(submit_argument(settings, &argument, NULL));
     settings->retry_us = now_us + SHARE_RETRY_US;
+}
+
+void settings_update(struct settings *settings, uint64_t now_us)
+{
+    const struct shard *shard = settings->options.first_shard;
+    if (shard == NULL)
+        return;
+    if (settings->members_version != shard_members_version(shard))
+        finish_settings(settings);
+    if ((settings->local_count > 0 || settings->must_store_file) &&
+        shard_members(shard)->count > 1 &&
+        (shard_may_execute(shard) || (shard_leader(shard) != 0 && shard_is_readable(shard))))
+        store_values(settings, now_us);
+}
+
+void settings_add_metrics(struct settings *settings, struct metrics *metrics)
+{
+    static const struct metric rows[] = {
+        {"conflicting_directive", METRIC_TEXT, UNIT_NONE, METRIC_AT(struct settings, conflict),
+         "A directive that deletes data, and differs in the files of the voters; or none."},
+        {0},
+    };
+    static const struct metric_table table = {.section = SECTION_RAFT, .rows = rows};
+    metrics_add(metrics, &table, settings);
 }

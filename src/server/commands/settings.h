@@ -7,6 +7,11 @@
  * configuration. When a second member is added, it writes the catalog entries for the values that
  * CONFIG SET has changed.
  *
+ * A directive that deletes data (retention.h) is also common to the cluster if it only comes from
+ * the configuration files. Each member stores the values of its file as a catalog entry, and uses
+ * the combination of its own values and those of all voters. So an edited file has its effect
+ * when the last voter has been restarted with it.
+ *
  * In all functions, names and values alternate in `pairs`, as in CONFIG SET. */
 #pragma once
 
@@ -15,13 +20,17 @@
 #include "exec/catalog/owner.h"
 
 struct catalog_author;
+struct metrics;
 struct settings;
+struct shard;
 
 struct settings_options {
     struct config *config;
     struct log *log;
     struct catalog_owner *owner;
     const struct catalog *catalog;
+    const struct shard *first_shard; /* has the members; NULL: there are never other members */
+    uint64_t node_id;
     /* Called after catalog entries have changed the configuration. */
     void (*changed)(void *context);
     void *context;
@@ -47,8 +56,9 @@ MUST_USE struct catalog_write *settings_submit(struct settings *settings, const 
 void settings_note_local_change(struct settings *settings, const struct bytes *pairs,
                                 size_t pair_count);
 
-/* settings_are_local returns whether such changes have no catalog entries yet. If so, and the node
- * has other members, settings_share must be called in each turn: it writes the catalog entries, and
- * repeats a write that has failed. now_us is in microseconds since boot. */
-bool settings_are_local(const struct settings *settings);
-void settings_share(struct settings *settings, uint64_t now_us);
+/* To be called in each turn, after the catalog entries were applied. Follows changes of the
+ * members. If there are other members, writes the catalog entries for local changes and for the
+ * file of this node, and repeats a write that has failed. now_us is in microseconds since boot. */
+void settings_update(struct settings *settings, uint64_t now_us);
+
+void settings_add_metrics(struct settings *settings, struct metrics *metrics);
