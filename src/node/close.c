@@ -100,6 +100,7 @@ void node_close_components(struct node *node)
     if (node->wake.fd >= 0)
         (void)close(node->wake.fd);
     directory_close(&node->directory);
+    clock_guard_free(node->clock_guard);
     mem_free(node);
 }
 

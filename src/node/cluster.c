@@ -519,9 +519,9 @@ static void insert_sorted_clock(uint64_t *clocks, size_t *count, uint64_t clock)
     clocks[at] = clock;
 }
 
-/* Computes the median of the voters' clocks. Returns false while fewer clocks than a quorum are
- * known. */
-static bool compute_median_clock(const struct node *node, uint64_t *median)
+/* Computes the median of the voters' clocks, with own_us for this node. Returns false while fewer
+ * clocks than a quorum are known. */
+static bool compute_median_clock(const struct node *node, uint64_t own_us, uint64_t *median)
 {
     uint64_t clocks[CLOCKS_MAX];
     size_t count = 0, voters = 0;
@@ -538,10 +538,18 @@ static bool compute_median_clock(const struct node *node, uint64_t *median)
             insert_sorted_clock(clocks, &count,
                                 clock.wall_us + (node->now.boot_us - clock.boot_us));
     }
-    insert_sorted_clock(clocks, &count, node->now.wall_us);
+    insert_sorted_clock(clocks, &count, own_us);
     *median = clocks[(count - 1) / 2];
     ASSERT(clocks[0] <= *median && *median <= clocks[count - 1]);
     return count > voters / 2;
+}
+
+void node_ignore_clock_jump(struct node *node)
+{
+    uint64_t median, expected_us = clock_guard_expected_us(node->clock_guard, node->now.boot_us);
+    bool has_quorum = !node_is_alone(node) && compute_median_clock(node, expected_us, &median);
+    node->now.wall_us = clock_guard_check(node->clock_guard, node->now, has_quorum ? median : 0,
+                                          (uint64_t)node->config->clock_jump_max_s * 1000 * 1000);
 }
 
 bool node_limit_clock_skew(struct node *node)
@@ -552,7 +560,7 @@ bool node_limit_clock_skew(struct node *node)
     uint64_t wall = node->now.wall_us;
     if (NODE_MUTANT(clocks_are_not_compared))
         return true;
-    if (!compute_median_clock(node, &median))
+    if (!compute_median_clock(node, wall, &median))
         return false;
     /* A leader with a wrong clock would delete keys too early or too late on all nodes. */
     if (wall > median + skew)

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "exec/state/request.h"
+#include "node/clock_guard.h"
 #include "node/directory.h"
 #include "node/limits.h"
 #include "node/node.h"
@@ -112,6 +113,7 @@ struct node {
     struct shard_published *published; /* one for each shard */
 
     struct turn_time now;
+    struct clock_guard *clock_guard;
     struct node_timings timings;
     struct startup *startup;
     struct stopping *stopping;
@@ -176,6 +178,8 @@ void node_update_cluster(struct node *node);
 /* Raises the version of the cluster if it can. To be called after the catalog entries were
  * applied. */
 void node_continue_upgrade(struct node *node);
+/* Takes a jump out of now.wall_us (clock_guard.h), before the links send this time to others. */
+void node_ignore_clock_jump(struct node *node);
 /* Keeps now.wall_us near the median of a quorum's clocks (L10). Returns false while too few clocks
  * are known. A leader executes no commands during this time, which lasts about one heartbeat. */
 MUST_USE bool node_limit_clock_skew(struct node *node);

@@ -17,6 +17,7 @@
 #include "base/os/crash.h"
 #include "base/os/memory.h"
 #include "base/os/service.h"
+#include "base/util/hash.h"
 #include "node/node.h"
 
 enum { EARLY_ERROR_SIZE = 8192 }; /* enough for a path and an explanation */
@@ -49,6 +50,18 @@ static uint64_t random_seed(void)
     if (getrandom(&seed, sizeof(seed), 0) != sizeof(seed))
         seed = clock_wall_us() ^ (uint64_t)getpid() << 32;
     return seed;
+}
+
+/* Without the id of the kernel, each start counts as one after a reboot. */
+static uint64_t read_boot_id(void)
+{
+    char text[64];
+    FILE *file = fopen("/proc/sys/kernel/random/boot_id", "re");
+    if (file == NULL)
+        return random_seed() | 1;
+    size_t size = fread(text, 1, sizeof(text), file);
+    (void)fclose(file);
+    return (size == 0 ? random_seed() : hash_bytes(bytes_of(text, size), 0)) | 1;
 }
 
 /* Opens the descriptor from which SIGTERM and SIGINT are read. The signals are blocked before any
@@ -187,6 +200,7 @@ static int run_server(struct config *config, struct log *log, struct bytes notes
         .log_secret = random_seed(),
         .hash_secret = random_seed(),
         .read_clocks = read_clocks,
+        .boot_id = read_boot_id(),
         .measure_us = clock_boot_us,
         .measure_cpu_us = clock_cpu_us,
     };

@@ -36,6 +36,8 @@ struct node_options {
     size_t entry_part_size;
     struct turn_time (*read_clocks)(void *context);
     void *clock_context;
+    uint64_t
+        boot_id; /* identifies the run of the machine since its boot; 0: simulators have none */
     uint64_t (*measure_us)(void);     /* clock that measures durations; NULL: they count as 0 */
     uint64_t (*measure_cpu_us)(void); /* clock_cpu_us; NULL: processor time is not measured */
 };

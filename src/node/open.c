@@ -565,6 +565,20 @@ static void open_cuts(struct node *node)
     });
 }
 
+static void open_clock_guard(struct node *node)
+{
+    node->clock_guard = clock_guard_new(&(struct clock_guard_options){
+        .log = node->log,
+        .now = &node->now,
+        .watermarks = node->watermarks,
+        .disk = node->directory.disk,
+        .dir = node->config->dir,
+        .worker = node->workers.export,
+        .store_id = node->directory.identity.store_id,
+        .boot_id = node->config->memory_only ? 0 : node->options.boot_id,
+    });
+}
+
 static void open_archive(struct node *node)
 {
     node->archive = archive_open(&(struct archive_options){
@@ -664,6 +678,7 @@ static void add_metrics(struct node *node)
         metrics_add(node->metrics, &peers_metrics, node->peers);
     limits_add_metrics(&node->limits, node->metrics);
     resident_add_metrics(node->resident, node->metrics);
+    clock_guard_add_metrics(node->clock_guard, node->metrics);
     startup_add_metrics(node->startup, node->metrics);
     upstream_add_metrics(node->upstream, node->metrics);
 }
@@ -700,6 +715,7 @@ static bool open_components(struct node *node, struct buf *error)
     if (!open_exec(node, error))
         return false;
     open_cuts(node);
+    open_clock_guard(node);
     open_archive(node); /* before the server, which passes the catalog entries to their handlers */
     if (!open_server(node, error))
         return false;

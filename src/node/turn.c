@@ -274,6 +274,7 @@ static void receive_input(struct node *node, struct net_events events)
     uint64_t last_us = node->now.boot_us;
     node->now = node->options.read_clocks(node->options.clock_context);
     ASSERT(node->now.boot_us >= last_us); /* leases and timeouts rely on this */
+    node_ignore_clock_jump(node);
     node_handle_peer_input(node);
     exec_set_clock_confirmed(node->exec, node_limit_clock_skew(node));
 }

@@ -255,7 +255,7 @@ def lifetime_ms(cluster, setter, reader):
 
 
 def test_clocks_an_hour_off_neither_kill_keys_early_nor_keep_them():
-    with preloaded("skewed_clock.so", "SKEWED_CLOCK") as (cluster, rules):
+    with preloaded("skewed_clock.so", "SKEWED_CLOCK", clock_jump_max=0) as (cluster, rules):
         wrong, right = cluster.followers(cluster.leader())
         for skew in (HOUR, -HOUR):
             rule(rules[wrong], str(skew))

@@ -48,7 +48,7 @@ class Machine:
 
 @contextlib.contextmanager
 def new_machine(**directives):
-    with Server(start=False, **directives) as server:
+    with Server(start=False, clock_jump_max=0, **directives) as server:
         machine = Machine(server)
         yield machine
         machine.client.close()

@@ -1,9 +1,12 @@
 /* Loaded in front of the C library (LD_PRELOAD): the wall clock of this process is off by so many
  * seconds as the file named by SKEWED_CLOCK says, now and whenever it changes. Clocks that only
- * measure spans are left alone. */
+ * measure spans are left alone. With SKEWED_CLOCK_REBOOTS, the machine seems to have booted anew.
+ */
 #include <dlfcn.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 static long long skew_seconds(void)
@@ -29,4 +32,15 @@ int clock_gettime(clockid_t clock, struct timespec *now)
     if (result == 0 && clock == CLOCK_REALTIME)
         now->tv_sec += (time_t)skew_seconds();
     return result;
+}
+
+FILE *fopen(const char *restrict path, const char *restrict mode)
+{
+    union {
+        void *object;
+        FILE *(*function)(const char *, const char *);
+    } real = {.object = dlsym(RTLD_NEXT, "fopen")};
+    bool is_replaced =
+        getenv("SKEWED_CLOCK_REBOOTS") != NULL && strstr(path, "/random/boot_id") != NULL;
+    return real.function(is_replaced ? "/proc/sys/kernel/random/uuid" : path, mode);
 }

@@ -453,6 +453,8 @@ static const struct config_directive table[] = {
            "free disk space below which writes are refused"),
     INT("clock-skew-max", CLUSTER, clock_skew_max_ms, 0, 3600000, "500",
         "ms that a leader's clock may differ from the nodes' median"),
+    INT("clock-jump-max", NODE, clock_jump_max_s, 0, INT_MAX, "60",
+        "seconds of the largest step of the clock that is accepted at once; 0: any"),
     INT("reader-threads", FIXED, reader_threads, 1, 64, "2", "threads that read from LevelDB"),
     MEMORY("block-cache-size", FIXED, block_cache_size, 64 * KB, 1024 * GB, "8mb",
            "LevelDB's block cache, shared by all shards"),

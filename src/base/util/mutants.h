@@ -73,6 +73,8 @@
     X(lost_rows_are_acknowledged)                                                                  \
     /* L10: A leader does not compare its clock with the clocks of the other nodes. */             \
     X(clocks_are_not_compared)                                                                     \
+    /* L10: A node accepts each jump of its wall clock at once. */                                 \
+    X(clock_jumps_are_trusted)                                                                     \
     /* L10: Nodes that do not lead advance the log time, too. */                                   \
     X(time_moves_anywhere)                                                                         \
     /* L10: A new leader ignores the times of the entries that it has just applied. */             \

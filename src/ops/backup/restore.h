@@ -8,7 +8,7 @@
 struct backup_restore {
     struct row_source *const *sources; /* one for each shard of the backup */
     uint32_t shard_count;
-    uint64_t time_us; /* of the sources; keys that have expired at this time are left out */
+    uint64_t time_us; /* keys that have expired at this time are left out */
     struct bulk_loader *loader;
     bool changes_slots; /* The bulk loader has other slot rules than the sources. */
     /* Optional. Called after each key, with the bytes that were copied so far. */

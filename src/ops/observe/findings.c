@@ -84,6 +84,16 @@ static const struct kind FILES_DIFFER = {
     "files-differ", SEVERITY_WARNING, "clusters.md",
     "The values that keep most data are used. Restart the nodes with equal files, or send CONFIG "
     "SET."};
+static const struct kind CLOCK_JUMP = {
+    "clock-jump", SEVERITY_WARNING, "clocks.md",
+    "Correct its clock. If the clock is right, wait, or send it CONFIG SET clock-jump-max 0, and "
+    "then restore the value."};
+static const struct kind CLOCK_SKEW = {"clock-skew", SEVERITY_WARNING, "clocks.md",
+                                       "Correct its clock. It uses the time of the majority."};
+static const struct kind LOG_AHEAD = {
+    "log-time-ahead", SEVERITY_WARNING, "clocks.md",
+    "If the clock is wrong, correct it. Otherwise keys expire early for ten times this difference; "
+    "a backup and a restore end this at once."};
 static const struct kind SAVE_FAILED = {
     "save-failed", SEVERITY_WARNING, "saving.md",
     "Its RDB file is old. Its events have the reason; remove it, and run BGSAVE on this node."};
@@ -342,6 +352,18 @@ static void judge_users(struct judge *judge, const struct survey_node *node)
         finding->severity = SEVERITY_NOTE;
 }
 
+static void judge_clock(struct judge *judge, const struct survey_node *node)
+{
+    const struct node_info *info = &node->info;
+    if (info->clock_jump_ms > 0)
+        add(judge, &CLOCK_JUMP, node, "ignores a jump of its clock by %" PRIu64 " seconds",
+            info->clock_jump_ms / 1000);
+    else if (info->clock_skew_ms >= FINDINGS_CLOCK_MS)
+        add(judge, &CLOCK_SKEW, node,
+            "has a clock that differs from the others by %" PRIu64 " seconds",
+            info->clock_skew_ms / 1000);
+}
+
 static void judge_node(struct judge *judge, const struct survey_node *node)
 {
     bool is_self = node == judge->survey->self;
@@ -358,6 +380,7 @@ static void judge_node(struct judge *judge, const struct survey_node *node)
     judge_disk(judge, node);
     judge_health_level(judge, node, rows.count > 0);
     judge_files(judge, node);
+    judge_clock(judge, node);
 }
 
 /* ---- the cluster ---- */
@@ -422,6 +445,10 @@ static void judge_cluster(struct judge *judge)
     if (info->conflicting_directive.size > 0 && !bytes_is_word(info->conflicting_directive, "none"))
         add(judge, &FILES_DIFFER, NULL, "the configuration files of the nodes differ in %.*s",
             TEXT(info->conflicting_directive));
+    if (info->log_time_ahead_ms >= FINDINGS_CLOCK_MS)
+        add(judge, &LOG_AHEAD, NULL,
+            "the time of the log is %" PRIu64 " seconds ahead of the clock",
+            info->log_time_ahead_ms / 1000);
     judge_fault_tolerance(judge);
     judge_versions(judge);
 }

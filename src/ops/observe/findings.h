@@ -14,6 +14,7 @@ enum severity {
 enum {
     FINDING_TEXT_SIZE = 640,
     FINDINGS_BEHIND_MS = 5000, /* a follower that has lacked entries for so long is a problem */
+    FINDINGS_CLOCK_MS = 10000, /* so are clocks that differ by so much */
 };
 
 struct finding {

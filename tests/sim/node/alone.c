@@ -142,6 +142,8 @@ static void check_garbage(struct sim *sim)
     run_until_idle(sim, "FLUSHALL");
     world->config.flush_age_ms = 1;
     /* The T rows of expired keys are deleted, too. */
+    world->config.clock_jump_max_s = 0;
+    world->disturbed_readings = 0;
     world->now.wall_us += 20ULL * 365 * 86400 * MILLION;
     for (int i = 0; i < SWEEP_TURNS_MAX && world_rows(world) > rows_max; i++)
         one_turn(sim);

@@ -16,6 +16,7 @@
 enum {
     MILLION = 1000000,
     CLOCK_JUMP_US_HOURS = 1,
+    DISTURBED_READINGS = 40,
     OPEN_DEATHS_MAX = 20,
     WALL_START_S = 1700000000,
 };
@@ -320,10 +321,16 @@ void world_fini(struct world *world)
     log_fini(&world->log);
 }
 
+/* Soon after each ordinary jump, the wall clock is years ahead for some turns. The node must ignore
+ * this, so the checks do not know it. */
 static struct turn_time read_clocks(void *context)
 {
-    const struct world *world = context;
-    return world->now;
+    enum { WRONG_READINGS = 30, WRONG_DAYS = 10000 };
+    struct world *world = context;
+    struct turn_time now = world->now;
+    if (world->disturbed_readings > 0 && --world->disturbed_readings < WRONG_READINGS)
+        now.wall_us += WRONG_DAYS * 86400ULL * 1000000;
+    return now;
 }
 
 /* ---- opening ---- */
@@ -344,6 +351,8 @@ static bool try_open(struct world *world)
         .measure_us = measure_us,
     };
     struct buf error = {0};
+    world->disturbed_readings = 0; /* A start without the file of the clock accepts any time. */
+    world->config.clock_jump_max_s = 2 * 3600 * CLOCK_JUMP_US_HOURS; /* more than ordinary jumps */
     bool is_open = node_open(&world->node, &options, &error);
     if (!is_open)
         world_trace(world, "node_open: %.*s", (int)error.size, (const char *)error.data);
@@ -510,6 +519,7 @@ static void advance_clocks(struct world *world, uint64_t step)
     if (draws(world, world->options.clock_jump)) {
         uint64_t most = world->options.clock_jump_us_max;
         world->now.wall_us = world->now.wall_us - most + prng_below(&world->prng, 2 * most);
+        world->disturbed_readings = DISTURBED_READINGS;
         world_trace(world, "the clock jumps");
     }
     if ((int64_t)(world->now.wall_us / 1000) > world->latest_ms)

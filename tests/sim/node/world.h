@@ -56,7 +56,8 @@ struct world {
     struct node *node;
 
     struct turn_time now;
-    int64_t latest_ms; /* no entry may have a later time (L10) */
+    uint32_t disturbed_readings; /* the last ones of these readings of the clock are wrong */
+    int64_t latest_ms;           /* no entry may have a later time (L10) */
     uint64_t slow_until_us;
     uint64_t full_until_us;
     uint64_t dies_at_us;  /* time of the planned power cut; 0: none */

@@ -292,6 +292,14 @@ static bool report_writing(void *context, uint64_t done_size, uint64_t total_siz
     return true;
 }
 
+/* A wrong clock may have taken the time of the old log ahead, where it had to stay (L10). The log
+ * of the new cluster begins in the present at the latest. */
+static uint64_t choose_start_time_us(const struct restoration *work)
+{
+    uint64_t now_us = clock_wall_us();
+    return work->time_us < now_us ? work->time_us : now_us;
+}
+
 static enum tool_exit build(struct restoration *work)
 {
     struct bulk_loader_options options = {.disk = disk_real(),
@@ -300,7 +308,7 @@ static enum tool_exit build(struct restoration *work)
                                           .slot_rules = work->slot_rules,
                                           .version = work->manifest.cluster_version,
                                           .self = {.node = RESTORED_NODE},
-                                          .stamp_us = work->time_us,
+                                          .stamp_us = choose_start_time_us(work),
                                           .report_progress = report_writing,
                                           .context = work->tool};
     random_fill(&options.seed, sizeof(options.seed));
@@ -309,7 +317,7 @@ static enum tool_exit build(struct restoration *work)
     struct backup_restore copy = {
         .sources = backup_fold_sources(work->fold),
         .shard_count = (uint32_t)work->manifest.shard_count,
-        .time_us = work->time_us,
+        .time_us = options.stamp_us,
         .loader = work->loader,
         .changes_slots =
             memcmp(&work->slot_rules, &work->manifest.slot_rules, sizeof(work->slot_rules)) != 0,
