@@ -482,6 +482,15 @@ static void check_health(struct node *node)
     }
 }
 
+/* Neither of two clusters with the same past can know which one the operator wants, and each may
+ * have writes that the other lacks. So both refuse their clients. Raft continues, because a cluster
+ * without a leader would let the other one serve again. */
+static void refuse_clients_beside_rival(struct node *node)
+{
+    peers_set_has_leader(node->peers, shard_leader(node_shard(node, 0)) != 0);
+    server_set_rival(node->server, peers_find_rival(node->peers));
+}
+
 void node_update_cluster(struct node *node)
 {
     ACTIVE_SET_FOR_EACH(&node->replicas, id) {
@@ -493,6 +502,7 @@ void node_update_cluster(struct node *node)
     /* Without links there is no other member that could receive rows or take over a shard. */
     if (node->peers == NULL)
         return;
+    refuse_clients_beside_rival(node);
     membership_update_links(node->membership);
     snapshots_step(node->snapshots, node->now.boot_us, &node->limits.snapshots);
     membership_step(node->membership, node->now.boot_us);

@@ -427,6 +427,14 @@ static void collect_trust(void *context, struct metric_output *out)
 
 static const struct metric_table trust_table = {
     .section = SECTION_RAFT, .rows = trust_rows, .collect = collect_trust};
+
+static const struct metric rival_rows[] = {
+    {"rival_node", METRIC_GAUGE, UNIT_NONE, METRIC_AT(struct requests, rival_node),
+     "A node of a second cluster with the same data, for which clients are refused; 0: none."},
+    {0},
+};
+
+static const struct metric_table rival_table = {.section = SECTION_RAFT, .rows = rival_rows};
 static const struct metric_table pubsub_table = {.section = SECTION_STATS, .rows = pubsub_rows};
 static const struct metric_table denial_table = {.section = SECTION_STATS, .rows = denial_rows};
 static const struct metric_table tracking_table = {.section = SECTION_STATS, .rows = tracking_rows};
@@ -439,6 +447,7 @@ void server_metrics_add(struct metrics *metrics, struct connections *connections
     metrics_add(metrics, &pubsub_table, connections->requests->pubsub);
     metrics_add(metrics, &hotkeys_table, &connections->requests->hot_keys);
     metrics_add(metrics, &trust_table, &connections->requests->logins->stale_users);
+    metrics_add(metrics, &rival_table, connections->requests);
     metrics_add(metrics, &denial_table, &sessions->users);
     metrics_add(metrics, &tracking_table, connections->requests->tracking);
 }

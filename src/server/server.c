@@ -185,6 +185,18 @@ void server_set_origin(struct server *server, struct origin *origin)
     tracking_set_origin(&server->tracking, origin);
 }
 
+void server_set_rival(struct server *server, uint64_t node)
+{
+    if (node != 0 && server->requests.rival_node == 0)
+        log_write(server->sessions.log, LOG_LEVEL_WARNING,
+                  "Membership: refusing clients, because node %llu " RIVAL_TEXT,
+                  (unsigned long long)node);
+    else if (node == 0 && server->requests.rival_node != 0)
+        log_write(server->sessions.log, LOG_LEVEL_NOTICE,
+                  "Membership: the second cluster is gone, so clients are served again");
+    server->requests.rival_node = node;
+}
+
 void server_add_metrics(struct server *server, struct metrics *metrics)
 {
     server_metrics_add(metrics, &server->connections);

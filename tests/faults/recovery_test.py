@@ -14,7 +14,7 @@ from admin import admin, admin_json, url
 from certificates import Certificates
 from cluster import SECRET, Cluster, fields, shard_line
 from data_files import batches, flip, is_refused, last_segment
-from quoin import Server, free_ports, same, wait_for
+from quoin import E, Server, ask, free_ports, same, wait_for
 from resp import Client
 from workloads import Writer
 
@@ -119,6 +119,67 @@ def test_the_last_node_keeps_every_acknowledged_write_and_grows_again():
         check(nodes[2], "new")
         with nodes[2].client() as client:
             same(client("AUTH", "ann", "word"), b"OK")
+
+
+def is_stopped_by_rival(server):
+    wait_for(lambda: server.info("raft").get("rival_node", "0") != "0", what="the rival")
+    with server.client() as client:
+        for request in ("SET lock mine NX", "GET k0", "FLUSHALL"):
+            ask(client, request, E("CLUSTERDOWN Node …"))
+    assert "two-clusters" in admin("status", "-u", url(server), "--json", code=1).stdout
+    admin("status", "-u", url(server), "--ready", code=1)
+
+
+def restore_into(nodes, source, target):
+    dest = os.path.join(nodes.directory, "backup")
+    admin("backup", "-u", url(source), dest, code=0)
+    if target.process is not None:
+        target.kill()
+    admin("restore", dest, "--dir", target.data, "--force", code=0)
+
+
+def test_a_restore_beside_the_old_majority_serves_only_when_the_old_directories_are_gone():
+    with Cluster(3) as nodes:
+        fill(nodes[1])
+        restore_into(nodes, nodes[2], nodes[1])
+        nodes.start(1)
+        for number in (1, 2, 3):
+            is_stopped_by_rival(nodes[number])
+        wipe(nodes, 2, 3)
+        wait_until_healthy(nodes, 3, through=1)
+        check(nodes[2])
+
+
+def test_two_recovered_directories_do_not_both_serve():
+    with Cluster(3) as nodes:
+        nodes.wait_until_stored()
+        nodes.stop()
+        for number in (2, 3):
+            admin("recover", "--dir", nodes[number].data, "--force", code=0)
+        nodes.start(2, 3)
+        for number in (2, 3):
+            is_stopped_by_rival(nodes[number])
+
+
+@pytest.mark.parametrize("kind", ["unrelated", "without the secret", "beside the member"])
+def test_a_foreign_node_does_not_stop_a_cluster(kind):
+    with Cluster(3) as nodes, Cluster(1, start=False) as other:
+        stranger = other[1]
+        if kind == "unrelated":
+            same(stranger.start().stop(), 0)
+        else:
+            restore_into(nodes, nodes[2], stranger)
+        if kind == "without the secret":
+            stranger.directives["cluster-secret"] = "another-secret"
+        if kind != "beside the member":
+            nodes.stop(1)
+        stranger.directives["cluster"] = other.listed([1]) + "," + nodes.listed([2, 3])
+        stranger.start()
+        wait_for(lambda: int(nodes[2].info()["links_connections_refused"]) > 20, 30, "handshakes")
+        fill(nodes[2])
+        assert "refusing clients" not in nodes[2].log()
+        if kind == "beside the member":
+            is_stopped_by_rival(stranger)
 
 
 def test_a_damaged_log_needs_consent_and_keeps_the_writes_before_the_damage():

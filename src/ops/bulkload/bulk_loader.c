@@ -2,6 +2,7 @@
  * the log, quoin.id, and the deletion of BUILDING. */
 #include "ops/bulkload/bulk_loader.h"
 
+#include "base/codec/cluster_id.h"
 #include "base/os/path.h"
 #include "base/os/random.h"
 #include "base/util/mem.h"
@@ -26,6 +27,8 @@ static struct identity draw_identity(const struct bulk_loader_options *options)
                                 .slot_rules = options->slot_rules,
                                 .has_log = 1,
                                 .members = {.count = 1, .at = {options->self}}};
+    if (options->former_cluster_id != 0)
+        identity.cluster_id = cluster_id_derive(options->former_cluster_id, identity.cluster_id);
     struct member *self = &identity.members.at[0];
     identity.seed = prng_next(&prng) ^ options->hash_secret;
     identity.node_id = self->node = self->node != 0 ? self->node : 1;

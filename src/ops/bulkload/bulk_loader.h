@@ -33,8 +33,9 @@ struct bulk_loader_options {
     /* The cluster version whose formats the rows and the catalog have; 0: VERSION_OLDEST. Programs
      * that do not know it refuse the directory. At most VERSION_NEWEST. */
     uint16_t version;
-    uint64_t seed;        /* a random number, from which the ids of the cluster are drawn */
-    uint64_t hash_secret; /* another one for the hash seed, because these ids are public */
+    uint64_t seed;              /* a random number, from which the ids of the cluster are drawn */
+    uint64_t hash_secret;       /* another one for the hash seed, because these ids are public */
+    uint64_t former_cluster_id; /* whose data these are (base/codec/cluster_id.h); 0: none */
     /* The only member. node 0: the number is 1. store_id 0: a new one is drawn. The address may be
      * empty. */
     struct member self;

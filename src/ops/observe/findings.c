@@ -21,6 +21,10 @@ static const struct kind NO_MAJORITY = {
     "no-majority", SEVERITY_CRITICAL, "recovery.md",
     "Start the other nodes, or repair the network. Only if their disks are lost, use quoin-admin "
     "recover."};
+static const struct kind TWO_CLUSTERS = {
+    "two-clusters", SEVERITY_CRITICAL, "recovery.md",
+    "A restore or a recovery has made a second cluster. Stop the nodes of the cluster that you do "
+    "not want, and start them with empty directories."};
 static const struct kind NO_LEADER = {
     "no-leader", SEVERITY_CRITICAL, "failures.md",
     "An election takes about a second. If this lasts, check that a majority of the voters runs, "
@@ -369,6 +373,12 @@ static void judge_node(struct judge *judge, const struct survey_node *node)
     bool is_self = node == judge->survey->self;
     struct shard_list stalled = list_shards(judge->survey, node, is_stalled);
     struct shard_list rows = list_shards(judge->survey, node, lacks_rows);
+    if (node->info.rival_node != 0)
+        add(judge, &TWO_CLUSTERS, node,
+            "refuses clients, because node %" PRIu64
+            " belongs to a second cluster with the same data",
+            node->info.rival_node)
+            ->prevents_ready = is_self;
     if (node->info.has_majority == 0)
         add(judge, &NO_MAJORITY, node, "has no majority")->prevents_ready = is_self;
     if (stalled.count > 0)

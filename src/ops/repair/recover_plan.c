@@ -1,6 +1,7 @@
 /* Reads a data directory, and finds out what a recovery keeps. */
 #include <stdio.h>
 
+#include "base/codec/cluster_id.h"
 #include "base/codec/row_key.h"
 #include "base/os/path.h"
 #include "base/util/mem.h"
@@ -23,7 +24,7 @@ static void draw_next_identity(const struct recover_options *options, struct rec
     plan->next = (struct identity){
         .version = plan->old.version,
         .store_id = store_id,
-        .cluster_id = prng_next(&prng) | 1,
+        .cluster_id = cluster_id_derive(plan->old.cluster_id, prng_next(&prng)),
         .seed = plan->old.seed, /* Row keys contain hashes with this seed. */
         .node_id = node,
         .shards = plan->old.shards,

@@ -7,9 +7,14 @@
  * only dialled at its address in the log. Failed dials rotate over up to three addresses: the one
  * that the peer has announced, the one in the log, and the one in the directive `cluster`. A wrong
  * address is harmless, because the handshake proves the number, the store id and the cluster. */
+#include "base/codec/cluster_id.h"
 #include "raft/peers/internal.h"
 
-enum { ADDRESSES_MAX = 3 };
+enum {
+    ADDRESSES_MAX = 3,
+    /* A rival that runs is met again within this time, even if only one of the addresses is its. */
+    RIVAL_US = 2 * ADDRESSES_MAX * DIAL_MAX_US,
+};
 
 static bool is_of_peer(const struct peer *peer, uint64_t store_id)
 {
@@ -64,6 +69,32 @@ void claims_record(struct peers *peers, const struct hello *greeting, const stru
         return;
     claims->dial_choice = 0;
     peers_update_address(peers, peer);
+}
+
+/* ---- rivals ---- */
+
+void claims_record_rival(struct peers *peers, const struct hello *greeting)
+{
+    struct peer *peer = peers_find(peers, greeting->from_node);
+    if (peer != NULL && greeting->has_leader &&
+        cluster_ids_are_related(greeting->cluster_id, peers->self.cluster_id))
+        peer->claims.rival_until_us = peers->now.boot_us + RIVAL_US;
+}
+
+void peers_set_has_leader(struct peers *peers, bool has_leader)
+{
+    peers->has_leader = has_leader;
+}
+
+uint64_t peers_find_rival(const struct peers *peers)
+{
+    for (size_t i = 0; i < peers->peer_count; i++) {
+        const struct peer *peer = peers->peers[i];
+        if (peers->now.boot_us < peer->claims.rival_until_us &&
+            peer_active_link(peer, PEERS_CONTROL) == NULL)
+            return peer->member.node;
+    }
+    return 0;
 }
 
 /* ---- which address is dialled ---- */

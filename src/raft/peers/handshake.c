@@ -14,10 +14,14 @@
  * the new link, the unread copy on the old link is therefore never executed (L8).
  *
  * The acceptor checks whether the dialler is a member after it has received the proof, because the
- * frame with the proof contains a view that may be newer than the acceptor's own view. */
+ * frame with the proof contains a view that may be newer than the acceptor's own view.
+ *
+ * Nodes of related clusters get no link, but they exchange their proofs before the refusal. Only
+ * then may one of them stop the other (peers_find_rival). */
 #include <errno.h>
 #include <string.h>
 
+#include "base/codec/cluster_id.h"
 #include "base/net/dial.h"
 #include "base/os/random.h"
 #include "raft/peers/internal.h"
@@ -67,6 +71,7 @@ static struct hello new_greeting(const struct peers *peers, const struct link *l
     struct hello hello = {
         .protocol = HELLO_PROTOCOL,
         .channel = (uint8_t)link->channel,
+        .has_leader = peers->has_leader,
         .versions = peers->self.versions,
         .cluster_id = peers->self.cluster_id,
         .from_node = peers->self.node,
@@ -121,12 +126,20 @@ static enum hello_verdict verdict_of_invalid(struct bytes greeting)
     return hello_has_other_protocol(greeting) ? HELLO_PROTOCOL_DIFFERS : HELLO_INVALID;
 }
 
+static enum hello_verdict check_before_proof(const struct peers *peers, const struct hello *hello)
+{
+    enum hello_verdict verdict = hello_check(hello, &peers->self);
+    bool is_related = verdict == HELLO_CLUSTER_DIFFERS &&
+                      cluster_ids_are_related(hello->cluster_id, peers->self.cluster_id);
+    return is_related ? HELLO_WELCOME : verdict;
+}
+
 static void on_hello(struct peers *peers, struct link *link, struct bytes payload)
 {
     struct hello hello;
     bool is_valid = hello_decode(payload, &hello) && hello.from_node != peers->self.node;
     enum hello_verdict verdict =
-        is_valid ? hello_check(&hello, &peers->self) : verdict_of_invalid(payload);
+        is_valid ? check_before_proof(peers, &hello) : verdict_of_invalid(payload);
     const struct peer *peer = is_valid ? peers_find(peers, hello.from_node) : NULL;
     if (peer != NULL && has_newer_link(peers, peer, &hello))
         verdict = HELLO_STALE;
@@ -206,7 +219,7 @@ static void on_challenge(struct peers *peers, struct link *link, struct bytes pa
     bool is_valid = hello_decode(payload, &hello) && hello.from_node == link->node &&
                     hello.channel == link->channel && hello.dial == link->dial;
     enum hello_verdict verdict =
-        is_valid ? hello_check(&hello, &peers->self) : verdict_of_invalid(payload);
+        is_valid ? check_before_proof(peers, &hello) : verdict_of_invalid(payload);
     if (verdict != HELLO_WELCOME) {
         refuse_greeting(peers, link, &hello, verdict);
         return;
@@ -297,6 +310,7 @@ static void on_proof(struct peers *peers, struct link *link, struct bytes payloa
     }
     struct hello hello = decode_greeting(link, true);
     claims_record(peers, &hello, &address, true);
+    claims_record_rival(peers, &hello);
     enum hello_verdict verdict = handshake_check_dialler(peers, &hello, &view);
     if (verdict == HELLO_WELCOME && challenge_is_outdated(peers, link))
         verdict = HELLO_RETRY;
@@ -318,7 +332,8 @@ void handshake_store_view(struct peers *peers, const struct hello *challenge,
 {
     bool is_member =
         verdict == HELLO_WELCOME || verdict == HELLO_DIAL_REQUEST || verdict == HELLO_STALE;
-    if (peers->self.cluster_id != 0 || is_member)
+    if (hello_check(challenge, &peers->self) != HELLO_CLUSTER_DIFFERS &&
+        (peers->self.cluster_id != 0 || is_member))
         (void)peers_store_view(peers, challenge->from_node, challenge->from_store, view);
 }
 
@@ -343,6 +358,7 @@ static void on_verdict(struct peers *peers, struct link *link, struct bytes payl
     struct peer *peer = peers_find(peers, link->node);
     enum hello_verdict verdict = (enum hello_verdict)content.data[0];
     claims_record(peers, &hello, &address, false);
+    claims_record_rival(peers, &hello);
     handshake_store_view(peers, &hello, verdict, &view);
     if (verdict != HELLO_WELCOME) {
         fail_with_verdict(link, LINK_REFUSED_BY_PEER, verdict);

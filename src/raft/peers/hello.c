@@ -16,7 +16,7 @@ void hello_append(struct buf *out, const struct hello *hello)
     buf_append(out, bytes_of(HELLO_MAGIC, MAGIC_SIZE));
     put_u16(out, hello->protocol);
     put_u8(out, hello->channel);
-    put_u8(out, 0);
+    put_u8(out, hello->has_leader);
     put_u16(out, hello->versions.required);
     put_u16(out, hello->versions.newest);
     put_u64(out, hello->cluster_id);
@@ -42,7 +42,8 @@ bool hello_decode(struct bytes in, struct hello *out)
     struct fields fields = fields_of(in);
     struct bytes magic = read_bytes(&fields, MAGIC_SIZE);
     *out = (struct hello){.protocol = read_u16(&fields), .channel = read_u8(&fields)};
-    uint8_t reserved = read_u8(&fields);
+    uint8_t has_leader = read_u8(&fields);
+    out->has_leader = has_leader == 1;
     out->versions.required = read_u16(&fields);
     out->versions.newest = read_u16(&fields);
     out->cluster_id = read_u64(&fields);
@@ -56,7 +57,7 @@ bool hello_decode(struct bytes in, struct hello *out)
     if (!fields_are_complete(&fields) || !bytes_equal(magic, bytes_of(HELLO_MAGIC, MAGIC_SIZE)))
         return false;
     memcpy(out->nonce, nonce.data, HELLO_NONCE_SIZE);
-    return reserved == 0 && out->channel < PEERS_CHANNELS && out->from_node != 0 &&
+    return has_leader <= 1 && out->channel < PEERS_CHANNELS && out->from_node != 0 &&
            out->from_store != 0 && out->incarnation != 0 && out->dial != 0;
 }
 

@@ -22,6 +22,7 @@ enum {
 struct hello {
     uint16_t protocol;
     uint8_t channel; /* enum peers_channel */
+    bool has_leader; /* The cluster of the sender can serve clients. */
     struct version_range versions;
     uint64_t cluster_id;
     uint64_t from_node, from_store;

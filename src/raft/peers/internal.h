@@ -143,7 +143,8 @@ struct peer_streams {
 /* The state of claims.c. A claim with store id 0 does not exist. */
 struct peer_claims {
     struct peers_claim own, rejoining;
-    uint32_t dial_choice; /* which of the known addresses is dialled, modulo their number */
+    uint32_t dial_choice;    /* which of the known addresses is dialled, modulo their number */
+    uint64_t rival_until_us; /* see peers_find_rival */
 };
 
 /* The identity of the peer in the last peers_wire_handshake. */
@@ -213,6 +214,7 @@ struct peers {
     struct loop *loop;
     struct prng prng;
     struct hello_self self;
+    bool has_leader; /* see peers_set_has_leader */
     struct turn_time now;
     struct peers_view view; /* the membership view of this node's own log */
     struct received_view *views[VIEWS_MAX];
@@ -284,6 +286,8 @@ static inline bool peers_is_dialler(const struct peers *peers, const struct peer
 /* Records the greeting and the announced address of a node whose proof was valid. */
 void claims_record(struct peers *peers, const struct hello *greeting, const struct member *address,
                    bool is_dialler);
+/* REQUIRES: the sender of the greeting has proved that it has the secret. */
+void claims_record_rival(struct peers *peers, const struct hello *greeting);
 /* Replaces the address in peer->member by the one that is dialled next. */
 void claims_choose_address(const struct peers *peers, struct peer *peer);
 /* Continues with the next known address of the peer, because a dial has failed. */

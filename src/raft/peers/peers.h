@@ -391,6 +391,16 @@ void peers_flush_new_requests(struct peers *peers);
 /* Does the work of the keepalive thread for one tick. For tests without this thread. */
 void peers_send_due_keepalives(struct peers *peers, uint64_t boot_us);
 
+/* ---- rivals ---- */
+
+/* Sets what the greetings of this node state: whether its cluster can serve clients. */
+void peers_set_has_leader(struct peers *peers, bool has_leader);
+
+/* Returns the number of a peer without a link, in whose place a *rival* has been met in the last
+ * seconds; 0: there is none. A rival has the secret, and belongs to a related cluster
+ * (base/codec/cluster_id.h) that has a leader. So two clusters could continue the same data. */
+uint64_t peers_find_rival(const struct peers *peers);
+
 /* ---- status ---- */
 
 /* The time of the peer's clock, and when this node received it, in microseconds since boot (L10).

@@ -172,6 +172,12 @@ static bool is_permitted_while_loading(const struct command *command)
            command_flushes(command);
 }
 
+static bool is_permitted_beside_rival(const struct command *command)
+{
+    return is_permitted_while_loading(command) && !command_flushes(command) &&
+           (command->runs & RUN_QUEUE) == 0;
+}
+
 static bool is_refused_while_subscribed(const struct session *session,
                                         const struct command *command)
 {
@@ -211,6 +217,8 @@ static enum refusal_reason find_refusal_reason(struct refusal *refusal,
         return REFUSAL_NO_MULTI;
     if (is_denied_by_acl(refusal, session))
         return REFUSAL_ACL;
+    if (requests_of(session)->rival_node != 0 && !is_permitted_beside_rival(command))
+        return REFUSAL_RIVAL;
     if (requests_of(session)->loading_error != NULL && !is_permitted_while_loading(command))
         return REFUSAL_LOADING;
     if (session->transaction != NULL && (command->flags & CMD_DENYOOM) != 0 &&
@@ -370,6 +378,11 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
         break;
     case REFUSAL_ACL:
         append_denial(out, refusal, session, code);
+        break;
+    case REFUSAL_RIVAL:
+        *code = "CLUSTERDOWN ";
+        buf_printf(out, "Node %llu " RIVAL_TEXT,
+                   (unsigned long long)requests_of(session)->rival_node);
         break;
     case REFUSAL_LOADING:
         append_error_with_code(out, requests_of(session)->loading_error, code);

@@ -18,6 +18,7 @@ enum refusal_reason {
     REFUSAL_NO_MULTI,    /* the command is not allowed in a transaction */
     REFUSAL_LONG_KEY,    /* a key is longer than OBJECT_KEY_MAX */
     REFUSAL_ACL,         /* the user lacks a permission */
+    REFUSAL_RIVAL,
     REFUSAL_LOADING,     /* an import is incomplete */
     REFUSAL_MEMORY,      /* the data have reached their limit (only in MULTI) */
     REFUSAL_REPLICAS,    /* min-replicas-to-write is not met (only in MULTI) */

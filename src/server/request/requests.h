@@ -37,6 +37,11 @@ struct requests_options {
     uint64_t seed;
 };
 
+/* Follows the number of a node. */
+#define RIVAL_TEXT                                                                                 \
+    "belongs to a second cluster with the same data, after a restore or a recovery. Stop the "     \
+    "nodes of the cluster that you do not want, and start them with empty directories"
+
 struct requests {
     struct sessions *sessions;
     struct logins *logins;
@@ -55,6 +60,7 @@ struct requests {
     struct script_kills script_kills;
     /* The static error for the commands that need complete data; NULL: the data are complete. */
     const char *loading_error;
+    uint64_t rival_node;    /* see server_set_rival */
     struct buf denial_text; /* the last error that permissions.h has passed to exec */
     /* The last time when waiting for the disk would have delayed other work: a request whose reply
      * waits for no gate, or a turn with many requests. In microseconds since boot. */

@@ -307,6 +307,7 @@ static enum tool_exit build(struct restoration *work)
                                           .shards = (uint32_t)work->shard_count,
                                           .slot_rules = work->slot_rules,
                                           .version = work->manifest.cluster_version,
+                                          .former_cluster_id = work->manifest.cluster_id,
                                           .self = {.node = RESTORED_NODE},
                                           .stamp_us = choose_start_time_us(work),
                                           .report_progress = report_writing,
