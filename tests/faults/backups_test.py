@@ -424,6 +424,37 @@ def test_a_server_that_was_set_back_does_not_continue_the_backup():
         restores_to(dest, expected)
 
 
+def compact_logs(nodes):
+    nodes.wait_until_equal()
+    for number in nodes.running():
+        goals = [int(nodes.shard(number, shard)["applied"]) for shard in range(nodes.shard_count)]
+        ask(nodes[number].client(), "RAFT SNAPSHOT", "OK")
+        wait_for(lambda: all(int(nodes.shard(number, shard)["base"]) >= goal
+                             for shard, goal in enumerate(goals)), 30, "the compaction")
+
+
+def test_a_rolling_restart_with_snapshots_leaves_each_moment_restorable():
+    with Cluster(3, shards=2, log_tail=0) as nodes, destination() as dest:
+        backup(nodes[1], dest)
+        moments = []
+        for number in (1, 2, 3):
+            other = nodes[number % 3 + 1]
+            nodes.stop(number)
+            write(other, number, count=5)
+            moments.append((seconds(time.time_ns() // 1000), content(other)))
+            compact_logs(nodes)
+            nodes.start(number)
+            nodes.wait_until_equal()
+            assert int(nodes.raft(number)["snapshots_received"]) > 0
+            write(other, 10 + number, count=5)
+            nodes.wait_until_equal()
+        same(backup(nodes[1], dest)["is_full"], False)
+        same(len(admin_json("verify", dest)["restorable"]), 1)
+        for moment, expected in moments:
+            restores_to(dest, expected, "--time", moment)
+        restores_to(dest, content(nodes[1]))
+
+
 def test_another_node_is_used_if_one_has_a_gap():
     """With TLS, so that the tool needs the TLS ports of the other members."""
     with Certificates() as files, Cluster(3, start=False) as nodes, \

@@ -189,7 +189,8 @@ static enum backup_export_state produce_log(struct backup_export *export)
             export->shard++;
         }
     }
-    if (status == ARCHIVE_GAP)
+    /* The client receives the entries before a gap, and may continue at another node. */
+    if (status == ARCHIVE_GAP && export->out.size == 0)
         return report_gap(export);
     return status == ARCHIVE_OK || export->out.size > 0 ? BACKUP_EXPORT_READY
                                                         : BACKUP_EXPORT_WAITING;

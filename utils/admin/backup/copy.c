@@ -1,5 +1,6 @@
 /* A round takes one cut, and uses it for the log and for the base. So a new chain begins exactly
- * where the previous one ends. */
+ * where the previous one ends. A node that has received a snapshot lacks the entries before it, so
+ * the log of a round may come from several nodes. The cut is then that of the last node. */
 #include "copy.h"
 
 #include <inttypes.h>
@@ -116,31 +117,45 @@ static enum copy_result report_other_history(const struct copy *copy, uint32_t s
 static enum copy_result add_entry(struct copy *copy, const struct backup_frame *frame,
                                   struct bytes rows, struct buf *error)
 {
-    const struct backup_position *known = &copy->manifest.positions[frame->shard];
     struct backup_position last = copy->positions[frame->shard];
-    (void)note_position(copy, frame, rows, error);
-    if (last.index == 0)
-        return frame->index == known->index && frame->term == known->term &&
-                       frame->stamp_us == known->stamp_us
+    if (!copy->has_overlap[frame->shard]) {
+        copy->has_overlap[frame->shard] = true;
+        return frame->index == last.index && frame->term == last.term &&
+                       frame->stamp_us == last.stamp_us
                    ? COPY_DONE
                    : report_other_history(copy, frame->shard, error);
+    }
     if (frame->index != last.index + 1)
         return report_other_history(copy, frame->shard, error);
+    (void)note_position(copy, frame, rows, error);
+    copy->progress += frame->index <= copy->first_indexes[frame->shard];
     struct backup_section section = {frame->shard, frame->stamp_us, rows};
     return result_of_files(backup_writer_add(&copy->writer, &section, error));
 }
 
+static void begin_log(struct copy *copy)
+{
+    size_t count = copy->manifest.shard_count;
+    memcpy(copy->positions, copy->manifest.positions, count * sizeof(*copy->positions));
+    memcpy(copy->first_indexes, copy->source.cut.indexes, count * sizeof(*copy->first_indexes));
+    backup_writer_continue_chain(&copy->writer);
+    copy->has_partial_log = true;
+}
+
 static enum copy_result copy_log(struct copy *copy, struct buf *error)
 {
-    memset(copy->positions, 0, sizeof(copy->positions));
-    backup_writer_continue_chain(&copy->writer);
+    if (!copy->has_partial_log)
+        begin_log(copy);
+    memset(copy->has_overlap, 0, sizeof(copy->has_overlap));
     enum copy_result result =
-        result_of_source(source_open_log(&copy->source, copy->manifest.positions, error));
+        result_of_source(source_open_log(&copy->source, copy->positions, error));
     if (result == COPY_DONE)
         result = read_stream(copy, "copying the log", add_entry, error);
     for (uint32_t shard = 0; result == COPY_DONE && shard < copy->manifest.shard_count; shard++)
-        if (copy->positions[shard].index != copy->source.cut.indexes[shard])
+        if (!copy->has_overlap[shard] ||
+            copy->positions[shard].index != copy->source.cut.indexes[shard])
             result = report_other_history(copy, shard, error);
+    copy->has_partial_log = result != COPY_DONE;
     return result == COPY_DONE ? commit(copy, error) : result;
 }
 
@@ -211,15 +226,23 @@ static enum copy_result copy_from_node(struct copy *copy, bool continues, struct
     return result;
 }
 
-/* Returns COPY_GAP if a node had a gap, and all others had one too or were not available. */
+/* Tries the nodes in turn, until none of them has brought the log further. Entries after the first
+ * cut do not count, because there are always new ones. Returns COPY_GAP if a node had a gap, and
+ * all others had one too or were not available. */
 static enum copy_result copy_from_any_node(struct copy *copy, bool continues, struct buf *error)
 {
     struct buf gap = {0};
     enum copy_result result = COPY_AWAY;
-    for (size_t i = 0; i < source_node_count(&copy->source); i++) {
+    copy->has_partial_log = false;
+    for (size_t failures = 0; failures < source_node_count(&copy->source); failures++) {
+        uint64_t progress = copy->progress;
         result = copy_from_node(copy, continues, error);
         if (result != COPY_AWAY && result != COPY_GAP)
             break;
+        if (copy->has_partial_log && copy->progress != progress) {
+            failures = 0;
+            buf_clear(&gap);
+        }
         if (result == COPY_GAP && gap.size == 0)
             buf_append(&gap, buf_bytes(error));
         source_use_next_node(&copy->source);

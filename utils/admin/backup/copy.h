@@ -22,6 +22,11 @@ struct copy {
     uint64_t keep_us; /* An older base is followed by a new one. 0: no limit. */
     /* The entries that were received last, for the next commit. */
     struct backup_position positions[BACKUP_SHARDS_MAX];
+    /* The writer has log entries up to `positions`, which another node may continue. */
+    bool has_partial_log;
+    bool has_overlap[BACKUP_SHARDS_MAX]; /* This node has sent the entry at the position again. */
+    uint64_t first_indexes[BACKUP_SHARDS_MAX]; /* of the cut with which the partial log began */
+    uint64_t progress;                         /* counts the received entries up to these indexes */
     uint64_t received_size;
     /* The totals of all rounds. */
     uint64_t base_count, file_count, written_size;
