@@ -75,7 +75,7 @@ static void end_job(struct job *job)
     ((struct clock_guard *)job->owner)->has_job = false;
 }
 
-/* The file is written at the start, after each step, and once a day for the case of a reboot. */
+/* The file is written again after each step, and once a day for the case of a reboot. */
 static void store_if_due(struct clock_guard *guard)
 {
     struct turn_time accepted = guard->accepted, stored = guard->stored;
@@ -128,7 +128,10 @@ struct clock_guard *clock_guard_new(const struct clock_guard_options *options)
 {
     struct clock_guard *guard = mem_zero(sizeof(*guard));
     guard->options = *options;
-    guard->accepted = find_time_at_start(options);
+    guard->stored = guard->accepted = find_time_at_start(options);
+    guard->job = (struct job){.run = write_file, .done = end_job, .owner = guard};
+    if (options->boot_id != 0)
+        write_file(&guard->job);
     return guard;
 }
 

@@ -41,7 +41,7 @@ struct clock_guard_options {
     uint64_t boot_id; /* differs after each reboot; 0: there is no file */
 };
 
-/* Reads the file, and so blocks. */
+/* Reads and writes the file, and so blocks. */
 struct clock_guard *clock_guard_new(const struct clock_guard_options *options);
 /* NULL is legal. REQUIRES: the worker has ended. */
 void clock_guard_free(struct clock_guard *guard);

@@ -1,7 +1,6 @@
 """A jump of the wall clock does not reach the log, and an honest step does not last unaccepted."""
 
 import contextlib
-import os
 import tempfile
 import time
 
@@ -31,7 +30,6 @@ def days_ahead(server):
 
 
 def restart(server, path, seconds, reboots=False):
-    wait_for(lambda: os.path.exists(f"{server.data}/clock"), what="the file of the clock")
     same(server.stop(), 0)
     rule(path, str(seconds))
     with in_front(*CLOCK, path), pytest.MonkeyPatch.context() as patch:

@@ -141,22 +141,19 @@ TAGS = ("{b}", "{c}", "{a}")  # of the shards 0, 1 and 2 of three
 
 
 @contextlib.contextmanager
-def three_leaders(limited_nodes):
-    """Yields a client of node 1, a tag of the shard that it leads, and a tag of another shard."""
-    with Cluster(3, start=False, shards=3, maxmemory_policy="volatile-lru",
+def three_leaders():
+    """Yields the cluster, a client of node 1, a tag of the shard that it leads, and a tag of
+    another shard. That is not shard 0, which has the users."""
+    with Cluster(3, shards=3, maxmemory_policy="volatile-lru", maxdata="200kb",
                  appendfsync="no") as nodes:
-        for number in limited_nodes:
-            nodes.make(number, nodes.formed, maxdata="200kb")
-        nodes.start(*nodes.formed)
-        nodes.wait_for_leaders()
         with nodes.stable_leaders(), nodes[1].client() as r:
             own = next(shard for shard in range(3) if nodes.leader(shard) == 1)
-            yield r, TAGS[own], TAGS[own - 1]
+            yield nodes, r, TAGS[own], TAGS[2 if own == 1 else 1]
 
 
 @pytest.mark.quoin_only
 def test_a_shard_without_victims_gets_room_from_the_shards_of_other_nodes():
-    with three_leaders([1, 2, 3]) as (r, own, other):
+    with three_leaders() as (_, r, own, other):
         same(fill(r, 150, other, "EX", "1000"), 0)
         same(fill(r, 100, own), 0)
         for number in range(10):
@@ -173,10 +170,14 @@ def test_a_shard_without_victims_gets_room_from_the_shards_of_other_nodes():
 @pytest.mark.quoin_only
 @pytest.mark.full
 def test_writes_do_not_wait_for_ever_for_a_shard_that_evicts_nothing():
-    with three_leaders([1]) as (r, own, other):
+    with three_leaders() as (nodes, r, own, other):
         same(fill(r, 150, other, "EX", "1000"), 0)
+        nodes.wait_until_equal()
+        frozen = nodes.leader(TAGS.index(other))
+        nodes.pause(frozen)
         assert fill(r, 300, own) > 0
         ask(r, f"SET {own}last v", OOM)
+        nodes.resume(frozen)
 
 
 def hits_in_a_hot_shard(r, hot, unused):
@@ -194,7 +195,7 @@ def test_a_hot_shard_gets_fewer_hits_if_other_nodes_lead_the_unused_keys():
     with Cluster(1, shards=3, maxdata="200kb", maxmemory_policy="volatile-lru",
                  appendfsync="no") as single, single[1].client() as r:
         with_one_leader = hits_in_a_hot_shard(r, *TAGS[:2])
-    with three_leaders([1, 2, 3]) as (r, own, other):
+    with three_leaders() as (_, r, own, other):
         with_three = hits_in_a_hot_shard(r, own, other)
         print(f"of 150 keys, one leader has kept {with_one_leader}, and three {with_three}")
         assert 0 < with_three < with_one_leader
@@ -206,7 +207,7 @@ def test_a_node_that_leads_a_full_shard_refuses_to_queue_writes_for_all_shards()
         asks(r, ("MULTI", "OK"), (write % own, error), (write % other, error),
              (f"GET {other}x", "QUEUED"),
              ("EXEC", E("EXECABORT Transaction discarded because of previous errors.")))
-    with three_leaders([1]) as (r, own, other):
+    with three_leaders() as (_, r, own, other):
         assert fill(r, 300, own) > 0
         refuses_to_queue("SET %sx y", OOM)
         ask(r, "CONFIG SET min-replicas-to-write 3", "OK")

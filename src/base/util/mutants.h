@@ -44,6 +44,8 @@
     X(stamps_start_at_flushed)                                                                     \
     /* When a script yields to other commands, the changes made so far become an entry. */         \
     X(scripts_propose_halves)                                                                      \
+    /* L10: A node accepts each jump of its wall clock at once. */                                 \
+    X(clock_jumps_are_trusted)                                                                     \
     /* ---- bugs that only a cluster can show ---- */                                              \
     /* L9: After a lost leadership, memory keeps changes that are not committed. */                \
     X(step_down_keeps_unapplied)                                                                   \
@@ -73,8 +75,6 @@
     X(lost_rows_are_acknowledged)                                                                  \
     /* L10: A leader does not compare its clock with the clocks of the other nodes. */             \
     X(clocks_are_not_compared)                                                                     \
-    /* L10: A node accepts each jump of its wall clock at once. */                                 \
-    X(clock_jumps_are_trusted)                                                                     \
     /* L10: Nodes that do not lead advance the log time, too. */                                   \
     X(time_moves_anywhere)                                                                         \
     /* L10: A new leader ignores the times of the entries that it has just applied. */             \

@@ -30,6 +30,7 @@ struct settings {
     struct config own;            /* the values of CONFIG SET, or else those of the file */
     bool is_set[RETENTION_COUNT]; /* CONFIG SET has replaced the values of all files */
     bool is_first_start;
+    bool has_caught_up; /* Until then, the catalog may lack the entries of the other members. */
     bool must_store_file;
     uint64_t members_version; /* of the last combination; UINT64_MAX: there was none */
     const char *conflict;     /* the name of a directive whose values differ, or "none" */
@@ -127,7 +128,8 @@ static void combine_files(struct settings *settings)
         config_value_copy(directive, settings->options.config, &combined);
         settings->has_changes = true;
     }
-    note_conflict(settings, retention_find_conflict(files, count));
+    if (settings->has_caught_up)
+        note_conflict(settings, retention_find_conflict(files, count));
     settings->must_store_file = is_file_entry_outdated(settings, members);
     settings->members_version = shard_members_version(shard);
     mem_free(files);
@@ -331,16 +333,22 @@ static void store_values(struct settings *settings, uint64_t now_us)
     settings->retry_us = now_us + SHARE_RETRY_US;
 }
 
+static bool is_up_to_date(const struct shard *shard)
+{
+    return shard_may_execute(shard) || (shard_leader(shard) != 0 && shard_is_readable(shard));
+}
+
 void settings_update(struct settings *settings, uint64_t now_us)
 {
     const struct shard *shard = settings->options.first_shard;
     if (shard == NULL)
         return;
-    if (settings->members_version != shard_members_version(shard))
+    bool catches_up = !settings->has_caught_up && is_up_to_date(shard);
+    settings->has_caught_up |= catches_up;
+    if (catches_up || settings->members_version != shard_members_version(shard))
         finish_settings(settings);
     if ((settings->local_count > 0 || settings->must_store_file) &&
-        shard_members(shard)->count > 1 &&
-        (shard_may_execute(shard) || (shard_leader(shard) != 0 && shard_is_readable(shard))))
+        shard_members(shard)->count > 1 && is_up_to_date(shard))
         store_values(settings, now_us);
 }
 

@@ -12,6 +12,7 @@
 #include "raft/group/internal.h"
 #include "fsm/blob/kv_values.h"
 #include "fsm/store/store_state.h"
+#include "server/commands/retention.h"
 
 enum {
     MILLION = 1000000,
@@ -231,7 +232,8 @@ static void free_databases(struct world *world)
 static void make_machine(struct world *world, bool is_traced)
 {
     set_config(world);
-    bool is_logging = log_init(&world->log, is_traced ? LOG_LEVEL_NOTICE : LOG_LEVEL_NOTHING, NULL);
+    world->config.loglevel = is_traced ? LOG_LEVEL_NOTICE : LOG_LEVEL_NOTHING;
+    bool is_logging = log_init(&world->log, (enum log_level)world->config.loglevel, NULL);
     ASSERT(is_logging);
     make_databases(world);
     world->now = (struct turn_time){.boot_us = 5000000, .wall_us = WALL_START_S * 1000000ULL};
@@ -318,6 +320,7 @@ void world_fini(struct world *world)
     }
     free_databases(world);
     config_fini(&world->config);
+    buf_free(&world->file_values);
     log_fini(&world->log);
 }
 
@@ -335,8 +338,17 @@ static struct turn_time read_clocks(void *context)
 
 /* ---- opening ---- */
 
+/* The node changes some values of its configuration, but each start reads the same file. */
+static void read_configuration_file(struct world *world)
+{
+    if (world->file_values.size == 0)
+        retention_append(&world->file_values, &world->config);
+    retention_parse(buf_bytes(&world->file_values), &world->config);
+}
+
 static bool try_open(struct world *world)
 {
+    read_configuration_file(world);
     struct node_options options = {
         .config = &world->config,
         .log = &world->log,

@@ -52,6 +52,7 @@ struct world {
     struct kv_env *values; /* puts blob files over `kv`, and opens the databases of the node */
     struct kv_env *kv;
     struct config config;
+    struct buf file_values; /* see read_configuration_file */
     struct log log;
     struct node *node;
 

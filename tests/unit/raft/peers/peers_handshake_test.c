@@ -541,13 +541,15 @@ static void a_greeting_decodes_to_what_was_encoded(void **state)
     buf_append_u8(&bytes, 0);
     assert_false(hello_decode(buf_bytes(&bytes), &back));
     bytes.size--;
-    for (size_t i = 0; i < 12; i++) {
-        if (i == 8 || i == 9 || i == 10) /* the next bytes are the protocol and the channel */
-            continue;
+    for (size_t i = 0; i < 8; i++) {
         bytes.data[i] ^= 1;
         assert_false(hello_decode(buf_bytes(&bytes), &back));
         bytes.data[i] ^= 1;
     }
+    bytes.data[11] = 2;
+    assert_false(hello_decode(buf_bytes(&bytes), &back));
+    bytes.data[11] = 1;
+    assert_true(hello_decode(buf_bytes(&bytes), &back) && back.has_leader);
     bytes.data[10] = PEERS_CHANNELS;
     assert_false(hello_decode(buf_bytes(&bytes), &back));
     buf_free(&bytes);
