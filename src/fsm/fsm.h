@@ -55,7 +55,8 @@ struct fsm_flush_policy {
     uint64_t age_ms; /* a flush also starts when the oldest entry is this old */
     bool is_wanted;  /* start a flush now if any row is buffered */
     bool lacks_room; /* start no flush: the disk has no room for it (store_disk_space_needed) */
-    bool is_last;    /* the process ends after this flush, so it frees no more disk space */
+    enum store_pace pace;
+    bool is_last; /* the process ends after this flush, so it frees no more disk space */
 };
 
 /* Starts a flush when the policy requires one, submits the flush once the WAL has synced its

@@ -10,6 +10,9 @@ enum {
      * maxmemory: the log entries for slow followers, and the unflushed rows. */
     LOG_TAIL_SHARE = 16,
     BACKLOG_SHARE = 8,
+    /* LevelDB may merge twelve flushes at once, which needs their size as free space. So the
+     * unflushed rows also have at most this part of the disk. */
+    BACKLOG_DISK_SHARE = 96,
     /* Writes wait when the unflushed bytes exceed the flush size by this factor. */
     BACKLOG_FLUSHES = 3,
     BACKLOG_MIN = 64 << 20,
@@ -54,6 +57,8 @@ static uint64_t backlog_max_of(const struct limits *limits)
 {
     uint64_t flushes = limits->flush_bytes * BACKLOG_FLUSHES / limits->shard_count;
     uint64_t part = limits->memory_max / BACKLOG_SHARE / limits->shard_count;
+    uint64_t disk_part = limits->disk_size / BACKLOG_DISK_SHARE / limits->shard_count;
+    part = limits->disk_size != 0 && disk_part < part ? disk_part : part;
     uint64_t flush = limits->shard_flush_bytes, least = max(part, 2 * flush);
     return max(max(flushes, flush + flush / 2), least < BACKLOG_MIN ? least : BACKLOG_MIN);
 }

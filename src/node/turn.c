@@ -180,6 +180,13 @@ static void submit_log_batch(struct node *node)
     (void)wal_submit(node->wal, node->workers.wal);
 }
 
+static enum store_pace find_store_pace(const struct node *node)
+{
+    if (health_refusal_text(node->health) != NULL)
+        return STORE_PACE_SCARCE;
+    return wal_is_idle(node->wal) ? STORE_PACE_IDLE : STORE_PACE_BUSY;
+}
+
 /* Decides for each shard whether its rows must be flushed to LevelDB now. */
 static void flush_shards(struct node *node)
 {
@@ -195,8 +202,8 @@ static void flush_shards(struct node *node)
                    wal_find_pinning_group(node->wal, &pinning, &first, &last);
     ASSERT(!is_long || pinning < node->shard_count);
     /* On a full disk a flush frees space, because the log of flushed entries can be deleted. */
-    bool is_wanted =
-        is_last || exec_wants_flush(node->exec) || health_refusal_text(node->health) != NULL;
+    enum store_pace pace = find_store_pace(node);
+    bool is_wanted = is_last || exec_wants_flush(node->exec) || pace == STORE_PACE_SCARCE;
     if (is_wanted || is_long)
         active_set_request_turn_of_all(node->replicas.active_set);
     ACTIVE_SET_FOR_EACH(&node->replicas, id) {
@@ -210,7 +217,8 @@ static void flush_shards(struct node *node)
                 admin_needs_flush(node->admin, id) || cuts_need_flush(node->cuts, id) ||
                 snapshots_need_flush(node->snapshots, id) ||
                 shard_log_is_full(node_shard(node, id)),
-            .lacks_room = health_lacks_flush_space(node->health),
+            .lacks_room = health_lacks_flush_space(node->health, id),
+            .pace = pace,
             .is_last = is_last,
         };
         shard_flush(node_shard(node, id), &policy, node->now.boot_us / 1000, node->workers.store);

@@ -7,8 +7,6 @@ namespace that ends with this process.
 
 import os
 import random
-import subprocess
-import tempfile
 import time
 
 import pytest
@@ -16,59 +14,16 @@ import pytest
 from following import (Traffic, check_copy, follow, full_syncs, master_of, replication,
                        wait_for_link, wait_for_problem)
 from managing_queues import create, drain, send
-from power_cut import folder_for
 from quoin import E, Server, ask, asks, same, wait_for
 from references import debian_redis
 from resp import Error, Map
+from small_disk import MIB, SmallDisk
 from writers import Writers
 
 pytestmark = pytest.mark.namespaces("mount")
 
-MIB = 1 << 20
-SIZE = 160 * MIB
 DIRECTIVES = {"wal_segment_size": "4mb", "flush_bytes": "1mb", "disk_reserve": "24mb",
               "maxmemory": "32mb"}
-
-
-class SmallDisk:
-    """A mounted filesystem of SIZE bytes, and a file that takes room away."""
-
-    def __enter__(self):
-        self.folder = tempfile.TemporaryDirectory(prefix="quoin-disk-", dir=folder_for(SIZE))
-        self.root = os.path.join(self.folder.name, "mount")
-        image = os.path.join(self.folder.name, "image")
-        os.mkdir(self.root)
-        with open(image, "wb") as file:
-            file.truncate(SIZE)
-        environment = dict(os.environ, PATH=os.environ["PATH"] + ":/usr/sbin:/sbin")
-        made = subprocess.run(
-            f"mkfs.ext4 -q -m 0 {image} && mount -o loop {image} {self.root} || "
-            f"mount -t tmpfs -o size={SIZE} tmpfs {self.root}",
-            shell=True, env=environment, capture_output=True, text=True)
-        assert made.returncode == 0, f"no small disk could be made: {made.stderr}"
-        return self
-
-    def __exit__(self, *_):
-        subprocess.run(["umount", "-l", self.root], check=False)
-        self.folder.cleanup()
-
-    def free(self):
-        found = os.statvfs(self.root)
-        return found.f_bavail * found.f_frsize
-
-    def take(self, leave):
-        """Another program fills the disk until only `leave` bytes are free."""
-        size = 16 * MIB
-        with open(os.path.join(self.root, "other"), "ab") as file:
-            while size >= 4096 and self.free() > leave:
-                end = file.seek(0, os.SEEK_END)
-                try:
-                    os.posix_fallocate(file.fileno(), end, min(size, self.free() - leave))
-                except OSError:
-                    size //= 2
-
-    def give_back(self):
-        os.remove(os.path.join(self.root, "other"))
 
 
 def write_until_refused(client, most):
@@ -105,7 +60,7 @@ def test_writes_are_refused_before_the_disk_is_full_and_resume_by_themselves():
             assert disk.free() > 4 * MIB, "refused only when the disk was full"
             assert count > 500, f"refused after {count} values of 10 kB with 70 MiB free"
             for request in ("SET a 1", "INCR n", "APPEND k0 x", "EXPIRE k0 100", "MSET a 1 b 2",
-                            "RENAME k0 z", "GETDEL k0"):
+                            "RENAME k0 z", "GETSET k0 x"):
                 reply = client(*request.split())
                 assert isinstance(reply, Error) and reply.startswith(b"MISCONF "), (request, reply)
             ask(client, "MULTI", "OK")

@@ -197,14 +197,14 @@ static void expire_objects(struct expiry_scan *scan)
 /* ---- reading T rows ---- */
 
 /* Starts the next read of T rows if it is due. No key is deleted while clients are paused (CLIENT
- * PAUSE), writes are refused, or the shard follows an upstream. */
+ * PAUSE), deletes are refused, or the shard follows an upstream. */
 void expiry_start_reading(struct exec_shard *es)
 {
     ASSERT(es->holder == NULL);
     struct exec *exec = es->exec;
     struct expiry_scan *scan = get_expiry_scan(es);
     if (scan->rows.is_running || !exec->background->expires_actively || exec->env.keeps_expired ||
-        exec->refusal.error != NULL || following_is_on(es))
+        !exec_accepts_deletes(exec) || following_is_on(es))
         return;
     if (scan->due_rows.size > 0)
         delete_due_rows(scan);

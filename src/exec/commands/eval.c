@@ -135,7 +135,14 @@ static const char *get_forbidden_command_error(const struct evaluation *evaluati
         return "ERR Write commands are not allowed from read-only scripts.";
     if (evaluation->lacks_room && !evaluation->has_written && (command->flags & CMD_DENYOOM) != 0)
         return EXEC_NO_ROOM;
-    return (command->flags & CMD_WRITE) != 0 ? task_script_write_error(evaluation->task) : NULL;
+    if ((command->flags & CMD_WRITE) == 0)
+        return NULL;
+    bool deletes = (command->runs & RUN_MAKES_ROOM) != 0;
+    const char *error = task_script_write_error(evaluation->task,
+                                                deletes ? exec_log_size_of_deletes(argv, argc) : 0);
+    if (error != NULL && evaluation->task->only_deletes)
+        undo_fail_task(evaluation->task, bytes_of_string(error));
+    return error;
 }
 
 /* Runs the command like a queued command of EXEC. It uses the struct call of the EVAL, whose fields

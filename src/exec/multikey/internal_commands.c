@@ -89,6 +89,7 @@ static const struct command COMMANDS[] = {
     {.name = EXCERPT_FOR_CHANGE_COMMAND,
      .arity = -3,
      .flags = CMD_WRITE,
+     .runs = RUN_MAKES_ROOM, /* It only locks the key, possibly for a pop. */
      .function = excerpt_reply,
      .needs_values = excerpt_needs_values,
      .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS)}},

@@ -139,50 +139,24 @@ static struct exec_shard *find_first_unready_shard(struct exec *exec, struct req
 
 /* ---- refusing and delaying writes ---- */
 
-/* Returns an upper bound for the log bytes of a deleting command. For each key, the entry contains
- * deletes of its rows and of a limited number of string chunks. A background sweep deletes all
- * other chunks. */
-static size_t log_size_of_deletes(const struct bytes *argv, int argc)
-{
-    enum { KEY_MAX = 2048 };
-    size_t size = 0;
-    for (int i = 0; i < argc; i++)
-        size += 2 * argv[i].size + KEY_MAX;
-    return size;
-}
-
-/* The deletes of a step are logged twice: in the P row, and by the finish. */
-static bool is_write_of_step_refused(struct exec *exec, const struct request *request)
-{
-    size_t size = log_size_of_deletes(request->argv, request->argc);
-    for (int i = 0; i < request->queue_count; i++) {
-        const struct queued *queued = &request->queue[i];
-        if (!request_command_writes(queued->command))
-            continue;
-        if ((queued->command->runs & RUN_MAKES_ROOM) == 0)
-            return true;
-        size += 2 * log_size_of_deletes(queued->argv, queued->argc);
-    }
-    return !exec_take_room_for_deletes(exec, size);
-}
-
 /* Returns whether the request gets the error for refused writes, for instance on a full disk.
- * Commands that only delete are still admitted, up to a limit of log bytes. So is the end of an
- * import, because no client can delete keys before it. The port of a service adds a token to each
- * request. */
+ * Requests whose writes only delete are still admitted, up to a limit of log bytes. So is the end
+ * of an import, because no client can delete keys before it. The deletes of a step are logged
+ * twice: in the P row, and by the finish. */
 static bool is_write_refused(struct exec *exec, const struct request *request)
 {
     if (!request_has_write_command(request))
         return false;
-    if (request->step != NULL)
-        return is_write_of_step_refused(exec, request);
-    if (following_is_end_of_import(exec, request))
+    if (request->step == NULL && following_is_end_of_import(exec, request))
         return !exec_take_room_for_deletes(exec, request->argv[2].size);
-    bool makes_room = request->queue == NULL &&
-                      (request->token == NULL || command_is_service(request->command)) &&
-                      (request->command->runs & RUN_MAKES_ROOM) != 0;
-    return !makes_room ||
-           !exec_take_room_for_deletes(exec, log_size_of_deletes(request->argv, request->argc));
+    /* A token alone frees nothing. A step without writes may only lock the keys of a delete. */
+    if (request_may_do_more_than_delete(request) ||
+        (request->step == NULL && !request_has_deletes(request)))
+        return true;
+    size_t size = exec_log_size_of_deletes(request->argv, request->argc);
+    for (int i = 0; request->queue != NULL && i < request->queue_count; i++)
+        size += exec_log_size_of_deletes(request->queue[i].argv, request->queue[i].argc);
+    return !exec_take_room_for_deletes(exec, request->step != NULL ? 2 * size : size);
 }
 
 /* Returns whether min-replicas-to-write forbids the request on one of the shards from `first` to

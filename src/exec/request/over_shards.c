@@ -272,7 +272,7 @@ static enum txn_scope find_scope(const struct request *request)
 /* A participant with a full disk accepts a command that only deletes, as it would from a client. */
 static uint16_t find_step_flags(const struct request *request)
 {
-    bool makes_room = request->queue == NULL && (request->command->runs & RUN_MAKES_ROOM) != 0;
+    bool makes_room = !request_may_do_more_than_delete(request);
     bool announces = request->origin != NULL && report_needs_positions(request->origin->report);
     return (uint16_t)((request_has_flagged_write(request) && !makes_room ? TXN_WRITES : 0) |
                       (announces ? TXN_ANNOUNCES : 0) |

@@ -69,6 +69,26 @@ bool request_adds_data(const struct request *request)
            (request->step == NULL || request->step->adds_data);
 }
 
+static bool makes_room(const struct command *command)
+{
+    return (command->runs & RUN_MAKES_ROOM) != 0;
+}
+
+bool request_has_deletes(const struct request *request)
+{
+    return has_matching_command(request, makes_room);
+}
+
+static bool may_do_more_than_delete(const struct command *command)
+{
+    return may_command_write(command) && !makes_room(command);
+}
+
+bool request_may_do_more_than_delete(const struct request *request)
+{
+    return has_matching_command(request, may_do_more_than_delete);
+}
+
 bool request_lists_keys(const struct request *request)
 {
     return has_matching_command(request, spans_shards);

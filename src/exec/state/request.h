@@ -324,6 +324,11 @@ bool request_may_write(const struct request *request);
 /* Returns whether a command of the request may need more memory. Scripts do not count. */
 bool request_adds_data(const struct request *request);
 
+/* These functions return whether a command of the request has RUN_MAKES_ROOM, and whether a command
+ * or a script without this flag may write. */
+bool request_has_deletes(const struct request *request);
+bool request_may_do_more_than_delete(const struct request *request);
+
 /* Returns whether a command of the request uses all keys, like KEYS. */
 bool request_lists_keys(const struct request *request);
 

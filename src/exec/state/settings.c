@@ -110,6 +110,21 @@ struct catalog *exec_catalog(const struct exec *exec)
     return exec->shards[0].catalog;
 }
 
+bool exec_accepts_deletes(const struct exec *exec)
+{
+    return exec->refusal.error == NULL || exec->refusal.deletes_left > 0;
+}
+
+/* A key has a K row and may have a T row. */
+size_t exec_log_size_of_deletes(const struct bytes *argv, int argc)
+{
+    enum { ROWS_OVERHEAD = 64 };
+    size_t size = 0;
+    for (int i = 0; i < argc; i++)
+        size += 2 * argv[i].size + ROWS_OVERHEAD;
+    return size;
+}
+
 bool exec_take_room_for_deletes(struct exec *exec, size_t size)
 {
     if (size > exec->refusal.deletes_left)

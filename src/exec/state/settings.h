@@ -97,7 +97,7 @@ struct exec_options {
 void exec_set_limits(struct exec *exec, struct exec_limits limits);
 
 /* Refuses writes with this error ("MISCONF …") until the function is called with NULL. Borrows the
- * error. Commands that only delete (RUN_MAKES_ROOM) are still admitted outside of MULTI, until they
+ * error. Commands that only delete (RUN_MAKES_ROOM) are still admitted, until they
  * have used deletes_max bytes of log. */
 void exec_refuse_writes(struct exec *exec, const char *error, size_t deletes_max);
 
@@ -127,3 +127,8 @@ void exec_set_time(struct exec *exec, struct turn_time now);
 /* While writes are refused: returns whether a command may use this many bytes of log for deletes,
  * and counts them. */
 MUST_USE bool exec_take_room_for_deletes(struct exec *exec, size_t size);
+/* Estimates the log bytes of a deleting command from its arguments. */
+size_t exec_log_size_of_deletes(const struct bytes *argv, int argc);
+/* Returns whether the log has room for expiry and eviction, which go on while writes are
+ * refused. */
+bool exec_accepts_deletes(const struct exec *exec);

@@ -304,18 +304,25 @@ void task_note_decision(struct task *task)
 
 /* Returns the error for a write of a script, or NULL if the script may write. The result is the
  * same for all writes of a task. Disk space may run out, or become free, while the task is
- * suspended, but a log entry must not contain only half of a script's writes. */
-const char *task_script_write_error(struct task *task)
+ * suspended, but a log entry must not contain only half of a script's writes. Deletes are the
+ * exception, if the task can be undone. */
+const char *task_script_write_error(struct task *task, size_t delete_size)
 {
     ASSERT(task->has_scripts && !task->is_aborted);
     if (following_is_on(task->shard))
         return command_is_upstream_batch(task->request->command) ? NULL : EXEC_READ_ONLY;
     const char *refusal = task->exec->refusal.error;
+    if (!task->write_check_done && refusal != NULL && delete_size > 0)
+        task->only_deletes = (task->undo.has_savepoint || task_txn(task) != NULL) &&
+                             !leader_lacks_replicas(task->shard);
     if (!task->write_check_done && refusal == NULL && leader_lacks_replicas(task->shard))
         refusal = EXEC_NO_REPLICAS;
     if (!task->write_check_done && refusal != NULL)
         (void)snprintf(task->refusal, sizeof(task->refusal), "%s", refusal);
     task->write_check_done = true;
+    if (task->only_deletes && delete_size > 0 &&
+        (refusal == NULL || exec_take_room_for_deletes(task->exec, delete_size)))
+        return NULL;
     return task->refusal[0] != 0 ? task->refusal : NULL;
 }
 

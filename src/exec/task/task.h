@@ -51,6 +51,7 @@ struct task {
     bool covers_replicas;
 
     bool write_check_done; /* `refusal` has the final decision about writes of scripts. */
+    bool only_deletes;     /* Scripts may delete in spite of `refusal`. */
     /* The error for writes of the scripts; "": the scripts may write. */
     char refusal[EXEC_REFUSAL_SIZE];
     struct evaluation *evaluation; /* the script that is running; NULL: none */
@@ -141,8 +142,9 @@ static inline bool task_has_failed(const struct task *task)
 /* ---- scripts ---- */
 
 /* Returns the error for a write command of a script, or NULL if the script may write. The first
- * write of the task decides for all later ones. */
-const char *task_script_write_error(struct task *task);
+ * write of the task decides for all later ones. delete_size: the log bytes of a command that only
+ * deletes, otherwise 0. After an error with only_deletes, the caller must make the task fail. */
+const char *task_script_write_error(struct task *task, size_t delete_size);
 
 /* From now on, other requests for the shard of the task get this error instead of waiting. */
 void task_refuse_waiting_requests(struct task *task, const char *busy_error);

@@ -22,6 +22,9 @@ struct blob_file {
     uint64_t deleted_at;
     /* The file would be rewritten if there were less free disk space (value_reclaim.c). */
     bool is_spared;
+    /* A vacuum waits for the examination of the file, which is rewritten if this percentage of it
+     * is dead. 0: no vacuum waits. */
+    uint8_t vacuum_percent;
     uint64_t retired_at; /* the epoch in which the file was retired; 0: in use */
 };
 

@@ -138,13 +138,15 @@ static void create_file(struct values_batch *batch)
     batch->file->deleted_at = self->reclaim.deleted;
 }
 
-/* Chooses the file for the values of the batch: the newest one, unless it is full. */
+/* Chooses the file for the values of the batch: the newest one, unless it is full or its values
+ * are being moved. */
 static void begin_values(struct values_batch *batch)
 {
     ASSERT(batch->file == NULL && batch->err == KV_OK);
     struct blob_files *files = &batch->owner->files;
     batch->file = blob_files_last(files);
-    if (batch->file == NULL || batch->file->size >= file_size_limit(batch->owner))
+    if (batch->file == NULL || batch->file->size >= file_size_limit(batch->owner) ||
+        batch->file->number == batch->owner->reclaim.file)
         create_file(batch);
     if (batch->err != KV_OK)
         return;
@@ -333,6 +335,12 @@ static enum kv_err write_batch(struct values_kv *self, struct values_batch *batc
     return KV_OK;
 }
 
+static enum kv_err report_earlier_failure(const struct values_kv *self, struct buf *error)
+{
+    buf_printf(error, "%s: an earlier write has failed", self->files.dir);
+    return self->write_err;
+}
+
 /* After a failed write, LevelDB would accept further batches, but could lose them (L2). A flush
  * that was already in the queue when values were moved would not notice this. So all later writes
  * fail until the database is opened again. */
@@ -341,12 +349,11 @@ static enum kv_err op_write(struct kv *kv, struct kv_batch *base, struct buf *er
     struct values_kv *self = kv_of(kv);
     struct values_batch *batch = batch_of(base);
     ASSERT(batch->owner == self);
-    if (self->write_err == KV_OK) {
-        self->version++;
-        self->write_err = write_batch(self, batch, error);
-        self->version += self->write_err == KV_OK;
-    } else
-        buf_printf(error, "%s: an earlier write has failed", self->files.dir);
+    if (self->write_err != KV_OK)
+        return report_earlier_failure(self, error);
+    self->version++;
+    self->write_err = write_batch(self, batch, error);
+    self->version += self->write_err == KV_OK;
     return self->write_err;
 }
 
@@ -610,6 +617,24 @@ static enum kv_err op_reclaim_values(struct kv *kv, bool *more, struct buf *erro
     return value_reclaim_slice(kv_of(kv), more, error);
 }
 
+/* A vacuum may write, so its error has the consequences of that of op_write. */
+static enum kv_err op_vacuum(struct kv *kv, struct kv_vacuum *vacuum, struct buf *error)
+{
+    struct values_kv *self = kv_of(kv);
+    if (self->write_err != KV_OK)
+        return report_earlier_failure(self, error);
+    if (!kv_vacuum_is_running(vacuum))
+        value_reclaim_begin_vacuum(self, vacuum->is_thorough);
+    if (self->inner->ops->vacuum != NULL)
+        self->write_err = self->inner->ops->vacuum(self->inner, vacuum, error);
+    return self->write_err;
+}
+
+static uint64_t op_merge_size(struct kv *kv)
+{
+    return kv_merge_size(kv_of(kv)->inner);
+}
+
 static uint64_t op_size(struct kv *kv)
 {
     struct values_kv *self = kv_of(kv);
@@ -651,7 +676,9 @@ static const struct kv_ops values_kv_ops = {
     .open_tables = op_open_tables,
     .reclaim = op_reclaim,
     .reclaim_values = op_reclaim_values,
+    .vacuum = op_vacuum,
     .size = op_size,
+    .merge_size = op_merge_size,
 };
 
 /* ---- opening ---- */

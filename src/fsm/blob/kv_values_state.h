@@ -14,6 +14,7 @@ struct value_reclaim {
     /* Estimates of the number of values that puts and deletes have replaced, in eighths. */
     uint64_t replaced;
     uint64_t deleted;
+    uint64_t vacuumed_at; /* their sum when the last vacuum began */
 };
 
 struct values_kv {
@@ -52,4 +53,6 @@ enum kv_now values_get_now(struct kv *kv, struct bytes key, struct buf *out);
 bool values_head_now(struct kv *kv, struct bytes key, struct bytes *head, uint64_t *value_size);
 void values_prefetch(struct kv *kv, struct bytes key);
 
+/* Makes the next slices examine each file, unless too few rows have changed since the last time. */
+void value_reclaim_begin_vacuum(struct values_kv *self, bool is_thorough);
 enum kv_err value_reclaim_slice(struct values_kv *self, bool *more, struct buf *error);

@@ -21,6 +21,11 @@ enum {
     DEAD_WHEN_WRITING = 80,
     DEAD_WHEN_DELETING = 50,
     DEAD_WHEN_SMALL = 95,
+    /* A vacuum runs when the disk has nothing else to do, or is full. It examines the files if a
+     * sixteenth of the values may have died. */
+    DEAD_IN_VACUUM = 25,
+    DEAD_IN_THOROUGH_VACUUM = 5,
+    VACUUM_CHANGED_SHARE = 16,
     SMALL_SIZE_MAX = 1 << 30, /* of all blob files of a database */
     SMALL_SHARE = 8, /* the free disk space is at least so many times as large, for all databases */
     /* A slice ends when it has read and copied about this many bytes. While flushes follow each
@@ -119,14 +124,41 @@ static struct blob_file *find_spared_file(struct values_kv *self)
     return NULL;
 }
 
+void value_reclaim_begin_vacuum(struct values_kv *self, bool is_thorough)
+{
+    struct blob_files *files = &self->files;
+    uint64_t changes = self->reclaim.replaced + self->reclaim.deleted;
+    uint64_t row_count_max = changes - self->reclaim.vacuumed_at; /* A small put counts 1. */
+    if (!is_thorough && row_count_max < blob_files_total_count(files) / VACUUM_CHANGED_SHARE)
+        return;
+    self->reclaim.vacuumed_at = changes;
+    for (size_t i = 0; i < files->count; i++)
+        files->files[i].vacuum_percent = is_thorough ? DEAD_IN_THOROUGH_VACUUM : DEAD_IN_VACUUM;
+}
+
+/* Returns a file for which a vacuum waits. This may be the newest one, which has all values of a
+ * small database. */
+static struct blob_file *find_vacuumed_file(struct blob_files *files)
+{
+    for (size_t i = 0; i < files->count; i++) {
+        struct blob_file *file = &files->files[i];
+        if (file->vacuum_percent != 0 && file->retired_at == 0 && file->size > 0 &&
+            file->checked_at != UINT64_MAX)
+            return file;
+    }
+    return NULL;
+}
+
 /* Returns the file that was not examined for the longest time, if enough values were replaced since
  * then. The newest file still grows. */
 static struct blob_file *choose_file(struct values_kv *self)
 {
     struct blob_files *files = &self->files;
-    struct blob_file *spared = find_spared_file(self);
-    if (spared != NULL)
-        return spared;
+    struct blob_file *urgent = find_vacuumed_file(files);
+    if (urgent == NULL)
+        urgent = find_spared_file(self);
+    if (urgent != NULL)
+        return urgent;
     const struct blob_file *newest = blob_files_last(files);
     struct blob_file *oldest = NULL;
     uint64_t changes = self->reclaim.replaced + self->reclaim.deleted;
@@ -200,6 +232,8 @@ static enum kv_err take_sample(struct values_kv *self, const struct blob_file *f
 /* Decides whether the file must be rewritten now. */
 static bool judge_file(struct values_kv *self, struct blob_file *file, const struct sample *sample)
 {
+    if (file->vacuum_percent != 0)
+        return sample->dead * 100 >= sample->size * file->vacuum_percent;
     const struct value_reclaim *reclaim = &self->reclaim;
     uint64_t changes = reclaim->replaced + reclaim->deleted - file->checked_at;
     uint64_t deleted = reclaim->deleted - file->deleted_at;
@@ -227,6 +261,7 @@ static enum kv_err examine_next_file(struct values_kv *self, bool *more, struct 
     /* A damaged file is not examined again, until the database is opened again. */
     file->checked_at = err == KV_OK ? self->reclaim.replaced + self->reclaim.deleted : UINT64_MAX;
     file->deleted_at = self->reclaim.deleted;
+    file->vacuum_percent = 0;
     return err;
 }
 
@@ -329,7 +364,7 @@ static enum kv_err move_values(struct values_kv *self, struct buf *error)
 {
     struct value_reclaim *reclaim = &self->reclaim;
     struct blob_file *file = blob_files_find(&self->files, reclaim->file);
-    ASSERT(file != NULL && file->retired_at == 0 && file != blob_files_last(&self->files));
+    ASSERT(file != NULL && file->retired_at == 0);
     uint64_t replaced = reclaim->replaced;
     uint64_t deleted = reclaim->deleted;
     enum kv_err err = write_slice(self, file, error);

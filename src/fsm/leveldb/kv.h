@@ -44,6 +44,32 @@ struct kv_options {
  * not a string, or has an object id, kv_ops.head returns the complete value. */
 enum { KV_HEAD_SIZE = 10 };
 
+/* What a vacuum has found in the key range at which it has stopped. */
+enum kv_found {
+    KV_FOUND_NOTHING = 0,
+    KV_FOUND_LITTLE, /* Only a thorough vacuum compacts such a range. */
+    KV_FOUND_MUCH,
+};
+
+/* A pass over a database that frees the disk space of deleted and replaced rows. All zero is valid.
+ * The caller frees the buffers, and may empty `bounds` and `found` to end the pass early. */
+struct kv_vacuum {
+    /* The caller sets these fields before a step. */
+    bool is_thorough;       /* Space is freed even if that needs many more writes than it frees. */
+    uint64_t changed_rows;  /* since the last pass; a step that begins a pass sets it to 0 */
+    uint64_t memtable_size; /* estimated bytes; a step that writes the memtable sets it to 0 */
+
+    enum kv_found found; /* Unless nothing was found, the next step needs disk space. */
+    struct buf bounds;   /* the key ranges that are left */
+    struct buf last;
+    uint64_t sample_size;
+};
+
+static inline bool kv_vacuum_is_running(const struct kv_vacuum *vacuum)
+{
+    return vacuum->bounds.size > 0;
+}
+
 /* Opens databases. Each implementation has its own struct, which begins with this one. */
 struct kv_env;
 struct kv; /* an open database */
@@ -128,7 +154,14 @@ struct kv_ops {
      * writing a batch. Sets *more if there is more to do. REQUIRES: no other thread writes, and no
      * batch exists. */
     enum kv_err (*reclaim_values)(struct kv *kv, bool *more, struct buf *error);
+    /* Does one step of a vacuum, which can include writing a batch that changes no row. If no pass
+     * is running, the step begins one, unless too few rows have changed; and the following calls of
+     * reclaim_values examine all values. May be NULL. REQUIRES: as for reclaim_values. */
+    enum kv_err (*vacuum)(struct kv *kv, struct kv_vacuum *vacuum, struct buf *error);
     uint64_t (*size)(struct kv *kv); /* approximate bytes on disk */
+    /* Returns the free disk space that the next merge of the newest sorted files may need. May be
+     * NULL; call kv_merge_size. */
+    uint64_t (*merge_size)(struct kv *kv);
 };
 
 struct kv_env {
@@ -142,6 +175,11 @@ struct kv {
 static inline bool kv_open_tables(struct kv *kv)
 {
     return kv->ops->open_tables != NULL && kv->ops->open_tables(kv);
+}
+
+static inline uint64_t kv_merge_size(struct kv *kv)
+{
+    return kv->ops->merge_size == NULL ? 0 : kv->ops->merge_size(kv);
 }
 
 static inline struct kv_iterator *kv_new_uncached_iterator(struct kv *kv,

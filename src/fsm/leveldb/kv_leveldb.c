@@ -17,6 +17,7 @@
 #include "base/util/mem.h"
 #include "fsm/leveldb/kv_overlay.h"
 #include "fsm/leveldb/leveldb_log.h"
+#include "fsm/leveldb/leveldb_vacuum.h"
 #include "fsm/leveldb/leveldb_tables.h"
 
 enum {
@@ -332,6 +333,17 @@ static uint64_t op_size(struct kv *kv)
     return disk_size_of_range(kv, bytes_of(NULL, 0), BYTES_LITERAL("\xff"));
 }
 
+/* One compaction merges all tables of level 0 with those of level 1, and deletes them only at its
+ * end. Each table of level 0 may be as large as a flush. The compactions of the other levels are
+ * small. */
+static uint64_t op_merge_size(struct kv *kv)
+{
+    char *stats = leveldb_property_value(kv_of(kv)->db, "leveldb.stats");
+    uint64_t size = leveldb_tables_level_size(stats, 0) + leveldb_tables_level_size(stats, 1);
+    leveldb_free(stats);
+    return size;
+}
+
 /* The size of a range is found in the index of each table that contains its beginning. So LevelDB
  * opens this table, but reads no rows, and ignores errors. */
 static bool op_open_tables(struct kv *kv)
@@ -350,6 +362,12 @@ static bool op_open_tables(struct kv *kv)
     return count == TABLES_AT_ONCE;
 }
 
+static void compact_range(struct kv *kv, struct bytes first, struct bytes last)
+{
+    leveldb_compact_range(kv_of(kv)->db, data_or_empty(first), first.size, data_or_empty(last),
+                          last.size);
+}
+
 /* Frees the disk space of deleted rows. By itself, LevelDB merges deletes with the deleted rows
  * only after enough other writes to the same range. On a full disk, where writes are refused, a
  * FLUSHALL would then never free space. A range with many other rows is not compacted here, because
@@ -358,8 +376,22 @@ static void op_reclaim(struct kv *kv, struct bytes first, struct bytes last)
 {
     ASSERT(bytes_compare(first, last) <= 0);
     if (disk_size_of_range(kv, first, last) <= RECLAIM_SIZE_MAX)
-        leveldb_compact_range(kv_of(kv)->db, data_or_empty(first), first.size, data_or_empty(last),
-                              last.size);
+        compact_range(kv, first, last);
+}
+
+static void list_tables(struct kv *kv, struct buf *out)
+{
+    char *list = leveldb_property_value(kv_of(kv)->db, "leveldb.sstables");
+    buf_append_string(out, list);
+    buf_append_u8(out, 0);
+    leveldb_free(list);
+}
+
+static enum kv_err op_vacuum(struct kv *kv, struct kv_vacuum *vacuum, struct buf *error)
+{
+    static const struct leveldb_tables_ops tables = {
+        .list = list_tables, .size = disk_size_of_range, .compact = compact_range};
+    return leveldb_vacuum_step(kv, &tables, vacuum, error);
 }
 
 /* LevelDB itself frees the space of replaced rows. */
@@ -394,7 +426,9 @@ static const struct kv_ops leveldb_kv_ops = {
     .open_tables = op_open_tables,
     .reclaim = op_reclaim,
     .reclaim_values = op_reclaim_values,
+    .vacuum = op_vacuum,
     .size = op_size,
+    .merge_size = op_merge_size,
 };
 
 struct opening {

@@ -234,6 +234,17 @@ static enum kv_err op_reclaim_values(struct kv *kv, bool *more, struct buf *erro
     return kv_of(kv)->overlay->ops->reclaim_values(kv_of(kv)->overlay, more, error);
 }
 
+static enum kv_err op_vacuum(struct kv *kv, struct kv_vacuum *vacuum, struct buf *error)
+{
+    struct kv *overlay = kv_of(kv)->overlay;
+    return overlay->ops->vacuum == NULL ? KV_OK : overlay->ops->vacuum(overlay, vacuum, error);
+}
+
+static uint64_t op_merge_size(struct kv *kv)
+{
+    return kv_merge_size(kv_of(kv)->overlay);
+}
+
 static uint64_t op_size(struct kv *kv)
 {
     struct overlay_kv *self = kv_of(kv);
@@ -261,7 +272,9 @@ static const struct kv_ops overlay_kv_ops = {
     .write_memtable = op_write_memtable,
     .reclaim = op_reclaim,
     .reclaim_values = op_reclaim_values,
+    .vacuum = op_vacuum,
     .size = op_size,
+    .merge_size = op_merge_size,
 };
 
 struct kv *kv_overlay_new(struct kv *base, struct kv *overlay)

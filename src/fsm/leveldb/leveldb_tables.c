@@ -1,5 +1,6 @@
 #include "fsm/leveldb/leveldb_tables.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/codec/hex.h"
@@ -26,4 +27,16 @@ bool leveldb_tables_next(const char **text, struct buf *key)
     }
     *text = end + strcspn(end, "\n");
     return true;
+}
+
+uint64_t leveldb_tables_level_size(const char *stats, unsigned level)
+{
+    for (const char *line = strchr(stats, '\n'); line != NULL; line = strchr(line + 1, '\n')) {
+        char *end;
+        if (strtoull(line, &end, 10) != level || end == line)
+            continue;
+        (void)strtoull(end, &end, 10);
+        return (uint64_t)strtoull(end, NULL, 10) << 20;
+    }
+    return 0;
 }

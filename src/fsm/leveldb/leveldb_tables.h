@@ -11,3 +11,8 @@
 /* Sets `key` to the first key of the next table, and advances *text behind it. Returns false if no
  * table is left. *text ends with a zero. */
 bool leveldb_tables_next(const char **text, struct buf *key);
+
+/* Returns the bytes of the tables of a level, rounded to MiB. `stats` is the property
+ * "leveldb.stats", in which each used level has a line that begins with the level, its number of
+ * tables and their MiB. */
+uint64_t leveldb_tables_level_size(const char *stats, unsigned level);

@@ -373,6 +373,8 @@ enum store_err store_import_end_job(struct store *store, struct store_import *im
 {
     struct store_import_target *target = import->target;
     ASSERT(import->is_busy && store->import == import && target->store == store);
+    /* The snapshot may be much smaller than the rows that it replaces. */
+    store->counters.deletions += import->err == STORE_FULL;
     import->is_busy = false;
     target->chunk = (struct bytes){0};
     if (!target->was_run) {

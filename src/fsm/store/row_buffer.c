@@ -60,6 +60,8 @@ static bool count_row(struct row_counts *counts, const struct row *row)
         is_naming_row(row))
         return false; /* These rows are for the receipts, and for the readers of the log. */
     counts->rows++;
+    if (row->op == ROW_DELETE && (kind == ROW_KIND_KEY || kind == ROW_KIND_ELEMENT))
+        counts->deletes_data = true;
     if (kind == ROW_KIND_KEY) {
         counts->key_rows++;
     } else if (meta_is_reserved_key(row->key)) {

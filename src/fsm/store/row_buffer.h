@@ -38,6 +38,7 @@ struct row_counts {
     size_t key_rows;
     size_t ignored; /* rows whose keys only the store may write (FORMAT.md) */
     bool names_garbage;
+    bool deletes_data;  /* The entry deletes a K row or an E row. */
     uint64_t expiry_ms; /* the earliest time of a new T row; 0: there is none */
 };
 

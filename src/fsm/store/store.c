@@ -66,6 +66,7 @@ static struct store *store_new(const struct store_options *options)
     list_init(&store->exports);
     store->sweep.due_ms = options->due_ms;
     sweep_restart(&store->sweep);
+    store_vacuum_reset(store);
     return store;
 }
 
@@ -258,6 +259,8 @@ void store_free(struct store *store)
     buf_free(&store->damage);
     buf_free(&store->path);
     sweep_free(&store->sweep);
+    buf_free(&store->vacuum.kv.bounds);
+    buf_free(&store->vacuum.kv.last);
     mem_free((char *)store->dir.path);
     mem_free(store);
 }
@@ -321,6 +324,8 @@ static void apply_rows(struct store *store, struct entry *entry)
 {
     struct row_counts counts = store_add_rows(store, entry);
     store->counters.refused_rows += counts.ignored;
+    if (counts.deletes_data || counts.names_garbage)
+        store_note_deletes(store);
     if (counts.key_rows > 0)
         store->counters.changes += counts.key_rows;
     else if (counts.rows > 0 && !has_only_protocol_rows(entry))
@@ -388,10 +393,20 @@ size_t store_buffered_bytes(const struct store *store)
 
 /* LevelDB writes each small row twice: first to its log, and later to a table, while the log still
  * exists. A large value is written once to a blob file, and the rest of its share is left for
- * moving living values. */
+ * moving living values.
+ *
+ * Opening writes LevelDB's log to a table. Then it deletes the files of a failed compaction, so it
+ * must not wait for the space of the buffered rows. */
 uint64_t store_disk_space_needed(const struct store *store)
 {
+    if (store->phase != STORE_PHASE_OPEN && store->err == STORE_FULL)
+        return store->memtable.size;
     return 2 * (uint64_t)store_buffered_bytes(store) + store->memtable.size;
+}
+
+uint64_t store_merge_space_needed(const struct store *store)
+{
+    return store->phase == STORE_PHASE_OPEN ? kv_merge_size(store->kv) : 0;
 }
 
 void store_set_lacks_room(struct store *store, bool lacks_room)
@@ -447,6 +462,7 @@ void store_reset_after_import(struct store *store, const struct meta *meta)
     buf_clear(&frozen->edits);
     buf_free(&frozen->receipt_rows);
     sweep_discard(&store->sweep);
+    store_vacuum_reset(store);
     store->sweep_pending = true;
     store->sweep_again = false;
     meta_copy(&store->applied, meta);

@@ -168,15 +168,26 @@ struct store_flush {
     struct kv *kv;
 };
 
-/* Returns the free disk space that the next flush needs, in bytes. Opening LevelDB again after a
- * failed flush needs as much. LevelDB writes each row to its log and later to a table. */
+/* Returns the free disk space that the next flush needs, in bytes. After an error on a full disk,
+ * returns the space that LevelDB needs to be opened again. */
 uint64_t store_disk_space_needed(const struct store *store);
+/* Returns the free disk space that LevelDB's next large compaction needs; 0 while it is not open.
+ * Takes a short lock of LevelDB. */
+uint64_t store_merge_space_needed(const struct store *store);
 
 /* Sets whether the disk has less space than store_disk_space_needed. While space is lacking, the
  * store writes nothing to LevelDB, and LevelDB stays open for reads even if it has failed on the
  * full disk. When there is space again, a flush is due even without new rows, because only a write
  * shows whether LevelDB has failed in the meantime. */
 void store_set_lacks_room(struct store *store, bool lacks_room);
+
+/* How much work the store spends on freeing disk space (vacuum.c). */
+enum store_pace {
+    STORE_PACE_BUSY = 0, /* Clients write. */
+    STORE_PACE_IDLE,     /* The node has written almost nothing for some time. */
+    STORE_PACE_SCARCE,   /* The node refuses writes for lack of disk space. */
+};
+void store_set_pace(struct store *store, enum store_pace pace);
 
 /* From now on, store_maintenance_begin returns no jobs that only free disk space. They can take
  * minutes. The next process does this work. */
@@ -322,6 +333,8 @@ struct store_counters {
     uint64_t swept_rows, refused_rows;
     /* Applied K rows. An entry that has only other rows, such as that of FLUSHALL, counts once. */
     uint64_t changes;
+    /* Increases whenever the store receives or finds work that would free disk space. */
+    uint64_t deletions;
     /* Number of exports that have begun, and of imports that have replaced the rows. */
     uint64_t exports, imports;
 };

@@ -64,6 +64,7 @@ enum work_kind {
     WORK_SWEEP,
     WORK_RECLAIM,
     WORK_RECLAIM_VALUES,
+    WORK_VACUUM,
 };
 
 /* The maintenance job. A store has only one at a time. Until it ends, the event loop must not
@@ -98,6 +99,18 @@ struct memtable_estimate {
     size_t size;
     size_t values_size;   /* bytes in blob files to which these rows point */
     size_t busy_size_max; /* store_options.busy_memtable_size_max */
+};
+
+/* See vacuum.c. */
+struct store_vacuum {
+    struct kv_vacuum kv; /* A job of kind WORK_VACUUM owns this field. */
+    enum store_pace pace;
+    uint64_t changed_rows;  /* flushed since the last vacuum began */
+    uint64_t memtable_size; /* kv.memtable_size before the current step */
+    bool has_deletes;       /* since the last thorough vacuum began, while space was scarce */
+    bool follows_deletes;   /* has_deletes was set when the last vacuum began */
+    uint64_t ended_ms;      /* when the last vacuum ended; 0: there was none */
+    uint32_t failures;      /* consecutive vacuums that ended with an error */
 };
 
 struct store {
@@ -148,6 +161,7 @@ struct store {
     struct sweep sweep;
     bool values_pending;   /* blob files may have dead values */
     uint64_t values_at_ms; /* earliest time of the next slice that moves values */
+    struct store_vacuum vacuum;
     struct work work;
     struct store_counters counters;
 };
@@ -207,3 +221,14 @@ static inline void store_reset_memtable_size(struct store *store)
 
 /* Schedules a sweep, because G rows have become durable. */
 void store_schedule_sweep(struct store *store);
+
+/* ---- vacuum.c ---- */
+
+void store_note_deletes(struct store *store); /* of an applied entry, or of the sweep */
+void store_vacuum_note_changes(struct store *store, uint64_t row_count); /* of a flush */
+/* Ends the vacuum in progress, and makes a new one due. REQUIRES: no step is running. */
+void store_vacuum_reset(struct store *store);
+/* Returns true if a job should call kv_ops.vacuum now. store_vacuum_finish_step takes its
+ * result. */
+MUST_USE bool store_vacuum_prepare_step(struct store *store);
+void store_vacuum_finish_step(struct store *store, enum store_err err, const struct buf *error);

@@ -5,7 +5,7 @@
  * because each attempt is a heavy load for a failing disk.
  *
  * The other jobs write LevelDB's memory to a table, open its tables after a start, read slices of
- * garbage, and free the disk space of deleted ranges. At most one job runs at a time. */
+ * garbage, and free the disk space of dead rows and values. At most one job runs at a time. */
 #include <inttypes.h>
 
 #include "base/util/steps.h"
@@ -216,6 +216,13 @@ static void run_reclaim_values_job(struct job *job)
     work->err = store_err_from_kv(err);
 }
 
+static void run_vacuum_job(struct job *job)
+{
+    struct work *work = CONTAINER_OF(job, struct work, job);
+    enum kv_err err = work->kv->ops->vacuum(work->kv, &work->store->vacuum.kv, &work->error);
+    work->err = store_err_from_kv(err);
+}
+
 /* True while LevelDB, which has failed on a full disk, stays open for reads. When there is space
  * again, new reads are refused, so that LevelDB can be closed and opened again. */
 static bool is_readable_on_full_disk(const struct store *store)
@@ -299,6 +306,35 @@ static bool values_are_due(const struct store *store)
     return store->now_ms >= store->values_at_ms + wait_ms;
 }
 
+/* Disk space is normally freed only after a complete pass of the sweep. Before that, a compaction
+ * would copy rows that are deleted soon afterwards. But a full disk may have no room for the
+ * deletes of a complete pass. */
+static bool range_is_due(struct store *store)
+{
+    bool may_reclaim = !store->sweep_pending ||
+                       (store->vacuum.pace == STORE_PACE_SCARCE && store->sweep.pieces.size > 0);
+    return may_reclaim && sweep_next_range(&store->sweep, &store->work.first, &store->work.last);
+}
+
+/* Returns a job that frees disk space, or NULL. Without room, only the jobs that read can run. If
+ * they find work, store_counters.deletions increases, and the node makes room for it. */
+static struct job *prepare_freeing_job(struct store *store)
+{
+    bool may_write = !store->lacks_room;
+    if (may_write && range_is_due(store))
+        return prepare_job(store, WORK_RECLAIM, run_reclaim_job);
+    if (store->sweep_pending && (may_write || store->vacuum.pace == STORE_PACE_SCARCE)) {
+        store->sweep.kv = store->kv;
+        return prepare_job(store, WORK_SWEEP, run_sweep_job);
+    }
+    if (may_write && values_are_due(store)) {
+        store->values_pending = false;
+        return prepare_job(store, WORK_RECLAIM_VALUES, run_reclaim_values_job);
+    }
+    return store_vacuum_prepare_step(store) ? prepare_job(store, WORK_VACUUM, run_vacuum_job)
+                                            : NULL;
+}
+
 struct job *store_maintenance_begin(struct store *store, uint64_t now_ms)
 {
     store->now_ms = now_ms;
@@ -312,29 +348,18 @@ struct job *store_maintenance_begin(struct store *store, uint64_t now_ms)
     buf_clear(&work->error);
     if (open_is_due(store))
         return prepare_open_job(store);
-    if (store->phase != STORE_PHASE_OPEN || store->lacks_room)
+    if (store->phase != STORE_PHASE_OPEN)
         return NULL;
-    if (memtable_is_due(store)) {
+    if (!store->lacks_room && memtable_is_due(store)) {
         store_reset_memtable_size(store);
         store->counters.memtable_writes++;
         return prepare_job(store, WORK_WRITE_MEMTABLE, run_memtable_job);
     }
     if (store->is_closing || !sweep_edits_are_flushed(store))
         return NULL;
-    if (store->has_closed_tables)
+    if (store->has_closed_tables && !store->lacks_room)
         return prepare_job(store, WORK_OPEN_TABLES, run_open_tables_job);
-    if (store->sweep_pending) {
-        store->sweep.kv = store->kv;
-        return prepare_job(store, WORK_SWEEP, run_sweep_job);
-    }
-    /* Disk space is freed only after a complete pass. Before that, a compaction would copy rows
-     * that are deleted soon afterwards. */
-    if (sweep_next_range(&store->sweep, &work->first, &work->last))
-        return prepare_job(store, WORK_RECLAIM, run_reclaim_job);
-    if (!values_are_due(store))
-        return NULL;
-    store->values_pending = false;
-    return prepare_job(store, WORK_RECLAIM_VALUES, run_reclaim_values_job);
+    return prepare_freeing_job(store);
 }
 
 /* Checks the applied index after LevelDB was opened again. LevelDB must contain either nothing of
@@ -403,6 +428,8 @@ static void finish_sweep_job(struct store *store)
     ASSERT(store->sweep.kv != NULL && store->sweep_pending);
     struct sweep *sweep = &store->sweep;
     sweep->kv = NULL;
+    if (sweep->edit_count > 0)
+        store_note_deletes(store);
     if (sweep->err != STORE_OK)
         store_handle_read_error(store, sweep->err, &sweep->error);
     /* After damage the sweep stops until new G rows are written. Otherwise every turn would read
@@ -446,5 +473,7 @@ void store_maintenance_end(struct store *store, struct job *job)
         sweep_remove_range(&store->sweep);
     if (kind == WORK_RECLAIM_VALUES)
         finish_reclaim_values_job(store);
+    if (kind == WORK_VACUUM)
+        store_vacuum_finish_step(store, work->err, &work->error);
     work->kv = NULL;
 }

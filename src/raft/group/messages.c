@@ -100,10 +100,12 @@ static bool needs_noop(const struct shard *shard, const struct raft_message *mes
 
 /* True if this follower must refuse the entries because its log is full (L12): LevelDB is too slow,
  * or the entries are not committed yet. The leader tries again later. Uncommitted entries free
- * their space only when they are replaced or committed, so what this needs is never refused. */
+ * their space only when they are replaced or committed, so what this needs is never refused.
+ *
+ * On a full disk, waiting entries would need their space before a snapshot could free any. */
 static bool must_refuse_entries(const struct shard *shard, const struct raft_message *message)
 {
-    return message->append.count > 0 && shard_log_is_full(shard) &&
+    return message->append.count > 0 && (shard_log_is_full(shard) || wal_is_full(shard->wal)) &&
            !replaces_entries(shard, message) && !needs_noop(shard, message);
 }
 

@@ -115,6 +115,11 @@ const char *shard_damage_text(const struct shard *shard)
     return store_damage_text(shard->fsm.store);
 }
 
+uint64_t shard_merge_space_needed(const struct shard *shard)
+{
+    return store_merge_space_needed(shard->fsm.store);
+}
+
 uint64_t shard_disk_space_needed(const struct shard *shard)
 {
     return store_disk_space_needed(shard->fsm.store);

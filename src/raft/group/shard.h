@@ -364,6 +364,7 @@ enum store_err shard_store_error(const struct shard *shard, const char **text);
 
 /* Returns how many bytes of free disk space the next flush needs. */
 uint64_t shard_disk_space_needed(const struct shard *shard);
+uint64_t shard_merge_space_needed(const struct shard *shard); /* see store_merge_space_needed */
 
 /* ---- damaged and lost rows (L4) ---- */
 

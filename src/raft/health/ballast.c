@@ -1,9 +1,9 @@
 /* The ballast is a file that reserves disk space. It is deleted when the disk is full.
  *
  * LevelDB cannot be opened without writing. So on a full disk the ballast is deleted when the node
- * starts, when LevelDB has to be opened again, and when clients delete keys and LevelDB needs space
- * to merge the deletes. The server also works without the file, but then an operator must free disk
- * space in these cases. */
+ * starts, when LevelDB has to be opened again, and when keys are deleted and the log or LevelDB
+ * needs space for the deletes. The server also works without the file, but then an operator must
+ * free disk space in these cases. */
 #include "base/os/ballast.h"
 #include "raft/health/internal.h"
 
@@ -14,6 +14,7 @@ enum {
     /* When LevelDB is opened, it may have to replay two memtables. Each may exceed its size limit
      * by one flush. */
     TARGET_MAX = 24 << 20,
+    LAST_PART_SHARE = 3,    /* this part of the ballast is kept for opening LevelDB */
     USEFUL_MIN = 256 << 10, /* a smaller ballast would not help LevelDB */
     /* After this many failures in a row the node works without a ballast, because some file systems
      * cannot reserve space (EOPNOTSUPP). */
@@ -31,6 +32,11 @@ uint64_t ballast_target_size(uint64_t disk_size, uint64_t disk_reserve)
 static uint64_t ballast_target_now(const struct health *health)
 {
     return ballast_target_size(health->options.disk_size, health->limits.disk_reserve);
+}
+
+static uint64_t last_part_size(const struct health *health)
+{
+    return ballast_target_now(health) / LAST_PART_SHARE;
 }
 
 static bool read_free_bytes(const struct health *health, uint64_t *free_bytes)
@@ -99,17 +105,39 @@ void ballast_release_half(struct health *health)
 {
     static const char *const WHY = "so that LevelDB can merge deletes";
     struct ballast *ballast = &health->ballast;
-    uint64_t half = ballast->size / 2;
-    if (ballast->is_busy || half < USEFUL_MIN || !ballast_create(ballast->path, half)) {
+    if (ballast->is_busy)
+        return;
+    uint64_t half = ballast->size / 2, last = last_part_size(health);
+    half = ballast->size > last && half < last ? last : half;
+    if (half < USEFUL_MIN || !ballast_create(ballast->path, half)) {
         ballast_release(health, WHY);
         return;
     }
-    log_ballast_release(health, half, WHY);
+    log_ballast_release(health, ballast->size - half, WHY);
     ballast->size = half;
     health->checked_us = 0;
 }
 
+bool ballast_exceeds_last_part(const struct health *health)
+{
+    return !health->ballast.is_busy && health->ballast.size > last_part_size(health);
+}
+
 /* ---- reserving the ballast again ---- */
+
+/* A compaction that finds too little space leaves the disk full, and only opening LevelDB deletes
+ * its files. Without a ballast, the node could never do that. The event loop reserves the space
+ * itself, because the next job of the store worker may be such a compaction. */
+void ballast_restore_last_part(struct health *health, uint64_t spare_bytes)
+{
+    struct ballast *ballast = &health->ballast;
+    uint64_t size = last_part_size(health);
+    if (ballast->is_busy || ballast->size >= size || ballast->failures >= FAILURES_MAX ||
+        spare_bytes < 2 * (size - ballast->size))
+        return;
+    ballast->size = ballast_create(ballast->path, size) ? size : 0;
+    ballast->failures = ballast->size > 0 ? 0 : ballast->failures + 1;
+}
 
 /* Reserves the ballast file again. The store worker runs this job. */
 static void run_reserve_job(struct job *job)

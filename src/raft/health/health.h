@@ -121,8 +121,9 @@ struct health_stall health_find_stall(const struct health *health, uint32_t shar
 
 /* ---- disk space ---- */
 
-/* Checks the free disk space a few times per second. Call this once per turn. took_deletes: since
- * the last call, a delete was executed while other writes were refused. Returns true if the space
+/* Checks the free disk space a few times per second, and more often while it is running out. Call
+ * this once per turn. took_deletes: since the last call, a client has deleted data while other
+ * writes were refused. Returns true if the space
  * was checked in this call. The caller then passes health_write_error and health_deletes_max to
  * exec/. */
 bool health_check_disk_space(struct health *health, uint64_t boot_us,
@@ -136,8 +137,9 @@ const char *health_refusal_text(const struct health *health);
  * refused. */
 size_t health_deletes_max(const struct health *health);
 
-/* True if the disk has no space for the next flush. Then nothing may be written to LevelDB. */
-bool health_lacks_flush_space(const struct health *health);
+/* True if the disk has no space for the next flush. Then nothing may be written to the LevelDB of
+ * the shard. */
+bool health_lacks_flush_space(const struct health *health, uint32_t shard);
 /* Returns how many bytes must be freed so that `wanted` bytes are free, as of the last check. The
  * result is at least 1 while the log or LevelDB has no space, and 0 if the free space is
  * unknown. */

@@ -91,11 +91,19 @@ struct health {
     bool lacks_quorum_space;             /* the voters that have disk space are no majority */
     char quorum_error[HEALTH_TEXT_SIZE]; /* the error for writes in this case */
 
-    uint64_t checked_us; /* when disk space was last checked; 0: the next turn checks it */
+    uint64_t checked_us;        /* when disk space was last checked; 0: the next turn checks it */
+    uint64_t checked_log_bytes; /* wal_written_bytes at that time */
     uint64_t free_bytes;
     bool has_measured_space; /* free_bytes is known */
     bool started_full;
-    bool took_deletes; /* a delete was executed while writes were refused */
+    bool took_deletes; /* a client has deleted data while writes were refused */
+    /* The stores have received or found deletes while writes were refused; and the sum of their
+     * store_counters.deletions at the last check. */
+    bool found_deletes;
+    uint64_t deletions;
+    uint64_t sufficed_us;  /* when deletes last did not need the ballast */
+    uint64_t needed_bytes; /* for the next flush */
+    bool had_full_store;   /* at the last check */
     bool lacks_room;
     enum health_level space_level;
     char refusal[256]; /* "": writes are accepted */
@@ -117,6 +125,7 @@ void level_step(struct health *health);
 /* The input of the decision whether writes are accepted. */
 struct space_state {
     uint64_t free_bytes;
+    uint64_t pending_size; /* bytes that the accepted writes may still need */
     struct health_limits limits;
     bool log_is_full;     /* the log cannot create its next segment */
     bool stores_are_full; /* LevelDB failed on a full disk, or the next flush would fail */
@@ -141,6 +150,11 @@ void ballast_reserve(struct health *health);
  * which is written at the end of the log line. */
 void ballast_release(struct health *health, const char *why);
 void ballast_release_half(struct health *health);
+
+/* Returns whether the ballast is larger than the part that is kept for opening LevelDB. */
+bool ballast_exceeds_last_part(const struct health *health);
+/* Reserves this part again if it is missing, and `spare_bytes` are enough for it. */
+void ballast_restore_last_part(struct health *health, uint64_t spare_bytes);
 
 /* Reserves the ballast file again as soon as the disk has enough space for it and for writes. */
 void ballast_reserve_again(struct health *health);

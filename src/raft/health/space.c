@@ -11,11 +11,16 @@
 
 enum {
     CHECK_PERIOD_US = 100000,
+    LAST_PART_DELAY_US = 1000000,
+    CHECKS_UNTIL_FULL_MIN = 32, /* The log receives this part of the free space between checks. */
     /* Free bytes that must remain for LevelDB's manifest and for other writes until the next
      * check. */
     ROOM_SPARE = 1 << 20,
-    /* Deletes are accepted while the existing log segments have this many free bytes. */
+    DELETES_SPARE_MAX = 3 << 20, /* Writes leave some space for deletes, even without a reserve. */
+    /* Deletes are accepted while the log can get this many bytes. */
     DELETES_LOG_ROOM = 256 << 10,
+    /* While no flush is possible, deletes are accepted until the flush needs this many bytes. */
+    STUCK_FLUSH_SIZE_MAX = 2 * ROOM_SPARE,
 };
 
 const char *space_find_problem(const struct space_state *state)
@@ -30,7 +35,10 @@ const char *space_find_problem(const struct space_state *state)
         return "the disk is full";
     if (state->stores_are_full)
         return "the disk is full; rows wait in memory and in the write-ahead log";
-    return state->free_bytes < needed ? "less than disk-reserve is free" : NULL;
+    if (state->free_bytes < needed)
+        return "less than disk-reserve is free";
+    return state->free_bytes < state->pending_size ? "the accepted writes need the free space"
+                                                   : NULL;
 }
 
 /* ---- what is refused ---- */
@@ -57,7 +65,6 @@ static void accept_writes(struct health *health)
               "Disk space: writes are accepted again; %llu MB are free",
               (unsigned long long)(health->free_bytes >> 20));
     health->refusal[0] = 0;
-    health->took_deletes = false;
 }
 
 const char *health_refusal_text(const struct health *health)
@@ -65,15 +72,26 @@ const char *health_refusal_text(const struct health *health)
     return health->refusal[0] == 0 ? NULL : health->refusal;
 }
 
+/* The ballast does not help if the log fails although much space is free, as with a quota. */
+static bool log_needs_ballast(const struct health *health)
+{
+    return wal_is_full(health->subjects.wal) && health->free_bytes < health->limits.disk_reserve;
+}
+
 /* Deletes are accepted while other writes are refused, because they are the only commands that free
- * disk space. They need space in existing log segments, and some space for LevelDB. */
+ * disk space. They are written three times: to the log, to LevelDB's log, and to a table. */
 size_t health_deletes_max(const struct health *health)
 {
     const struct wal *wal = health->subjects.wal;
-    bool are_accepted = health_write_error(health) != NULL && !wal_is_full(wal) &&
-                        wal_room_bytes(wal) >= DELETES_LOG_ROOM &&
-                        (!health->lacks_room || health->ballast.size > 0);
-    return are_accepted ? (size_t)wal_room_bytes(wal) / 2 : 0;
+    if (health_write_error(health) == NULL)
+        return 0;
+    uint64_t ballast = health->ballast.is_busy ? 0 : health->ballast.size;
+    uint64_t usable = health->free_bytes + ballast;
+    uint64_t room = wal_room_bytes(wal) + wal_spares_size(wal) + usable / 3;
+    bool is_stuck = (wal_is_full(wal) && (ballast == 0 || !log_needs_ballast(health))) ||
+                    (health->needed_bytes > usable && health->needed_bytes > STUCK_FLUSH_SIZE_MAX &&
+                     !health->had_full_store);
+    return is_stuck || room < DELETES_LOG_ROOM ? 0 : (size_t)(room / 2);
 }
 
 /* ---- checking ---- */
@@ -83,6 +101,9 @@ struct stores {
     bool are_full;
     bool need_reopen; /* at least one store cannot be read until it is opened again */
     uint64_t needed;  /* free bytes that the next flush needs; only one shard flushes at a time */
+    uint64_t needed_sum; /* of the flushes of all shards */
+    uint64_t deletions;  /* the sum of store_counters.deletions */
+    bool cannot_reopen;  /* a store has failed on the full disk, and lacks the space to open */
 };
 
 static struct stores summarize_stores(const struct health *health)
@@ -94,9 +115,12 @@ static struct stores summarize_stores(const struct health *health)
         uint64_t needed = shard_disk_space_needed(shard);
         if (needed > stores.needed)
             stores.needed = needed;
+        stores.needed_sum += needed;
+        stores.deletions += shard_store_counters(shard).deletions;
         if (shard_store_error(shard, &text) != STORE_FULL)
             continue;
         stores.are_full = true;
+        stores.cannot_reopen |= health->free_bytes < needed + ROOM_SPARE;
         stores.need_reopen |= !shard_can_read(shard);
     }
     stores.needed += ROOM_SPARE;
@@ -114,12 +138,41 @@ static bool is_active_store_full(const struct health *health)
     return false;
 }
 
+/* LevelDB runs one compaction at a time for all shards. On a disk with much free space, its locks
+ * are not taken, because the limit of the unflushed rows keeps a compaction small enough. */
+static uint64_t find_merge_size(const struct health *health)
+{
+    uint64_t size_max = 0;
+    if (health->free_bytes > health->options.disk_size / 2)
+        return 0;
+    REPLICAS_FOR_EACH(health->subjects.replicas, id) {
+        uint64_t size = shard_merge_space_needed(replicas_get(health->subjects.replicas, id));
+        size_max = size > size_max ? size : size_max;
+    }
+    return size_max;
+}
+
+/* Returns the space that the accepted writes may still need: for the flushes of all shards, for
+ * their compaction, and for the next log segment. Without it, LevelDB would accept no deletes. It
+ * exceeds the automatic reserve only while the compactions lag. */
+static uint64_t find_pending_size(const struct health *health, const struct stores *stores)
+{
+    const struct wal *wal = health->subjects.wal;
+    uint64_t segment_size = health->limits.segment_size;
+    bool needs_segment = wal_room_bytes(wal) + wal_spares_size(wal) < segment_size;
+    uint64_t spare = 2 * segment_size < DELETES_SPARE_MAX ? 2 * segment_size : DELETES_SPARE_MAX;
+    /* Half of what a flush needs is free again when its rows are in a table. */
+    return (stores->needed_sum + stores->needed) / 2 + find_merge_size(health) + spare +
+           (needs_segment ? segment_size : 0);
+}
+
 static void update_refusal(struct health *health, bool log_is_full, const struct stores *stores)
 {
     struct space_state state = {
         .free_bytes = health->free_bytes,
         .limits = health->limits,
         .log_is_full = log_is_full,
+        .pending_size = find_pending_size(health, stores),
         .stores_are_full = stores->are_full || health->lacks_room,
         .is_refusing = health->refusal[0] != 0,
     };
@@ -128,6 +181,8 @@ static void update_refusal(struct health *health, bool log_is_full, const struct
         refuse_writes(health, problem);
     else
         accept_writes(health);
+    health->took_deletes &= problem != NULL;
+    health->found_deletes &= problem != NULL;
     bool is_full = state.log_is_full || state.stores_are_full;
     enum health_level level = is_full ? HEALTH_FULL : problem != NULL ? HEALTH_RESERVE : HEALTH_OK;
     /* The transfer of leadership must begin before the next write would be refused. */
@@ -145,6 +200,38 @@ static bool is_space_low(const struct health *health, const struct stores *store
            health->free_bytes < stores->needed + wal_size_bytes(health->subjects.wal);
 }
 
+/* Gives deletes the space that they need. The last part of the ballast is released only for
+ * LevelDB to open, or for a client: other deletes, such as those of a leader that still accepts
+ * writes, may only feed a program that fills the disk. A running compaction would use up this part,
+ * too, so it gets the time to end or to fail. */
+static void adjust_ballast(struct health *health, const struct stores *stores)
+{
+    bool is_needed =
+        stores->are_full ? stores->cannot_reopen : health->lacks_room || log_needs_ballast(health);
+    is_needed &= health->took_deletes || health->found_deletes;
+    if (!is_needed)
+        health->sufficed_us = health->boot_us;
+    bool may_take_last_part = (stores->are_full || health->took_deletes) &&
+                              health->boot_us - health->sufficed_us >= LAST_PART_DELAY_US;
+    if (stores->need_reopen)
+        ballast_release(health, "so that LevelDB can be opened again");
+    else if (is_needed && (may_take_last_part || ballast_exceeds_last_part(health)))
+        ballast_release_half(health);
+    else if (!stores->are_full && !wal_is_full(health->subjects.wal) && !health->lacks_room)
+        ballast_restore_last_part(health, health->free_bytes - stores->needed);
+}
+
+/* A period is too long while deletes use up their allowance, while writes could fill the disk
+ * within it, and while the disk is full or has just ceased to be. */
+static bool is_check_due(const struct health *health, uint64_t boot_us, bool took_deletes)
+{
+    const struct wal *wal = health->subjects.wal;
+    uint64_t written = wal_written_bytes(wal) - health->checked_log_bytes;
+    return health->checked_us == 0 || boot_us - health->checked_us >= CHECK_PERIOD_US ||
+           took_deletes || written > health->free_bytes / CHECKS_UNTIL_FULL_MIN ||
+           health->had_full_store || wal_is_full(wal) || is_active_store_full(health);
+}
+
 bool health_check_disk_space(struct health *health, uint64_t boot_us,
                              const struct health_limits *limits, bool took_deletes)
 {
@@ -152,33 +239,47 @@ bool health_check_disk_space(struct health *health, uint64_t boot_us,
     struct disk *disk = health->options.disk;
     bool log_is_full = wal_is_full(health->subjects.wal);
     health->took_deletes |= took_deletes;
-    if (!log_is_full && !is_active_store_full(health) && health->checked_us != 0 &&
-        boot_us - health->checked_us < CHECK_PERIOD_US)
+    if (!is_check_due(health, boot_us, took_deletes))
         return false;
-    struct stores stores = summarize_stores(health);
     health->checked_us = boot_us;
+    health->checked_log_bytes = wal_written_bytes(health->subjects.wal);
     health->limits = *limits;
     uint64_t free_bytes;
     if (disk->ops->free_space(disk, health->options.dir, &free_bytes) != DISK_OK)
         /* The free space is unknown; the log and LevelDB report a full disk themselves. */
         return true;
     health->free_bytes = free_bytes;
+    struct stores stores = summarize_stores(health);
+    /* The deletes of normal operation do not count, but those that a start finds do. */
+    if (health->refusal[0] != 0 || stores.are_full || !health->has_measured_space)
+        health->found_deletes |= stores.deletions != health->deletions;
+    /* A follower must store all earlier entries before it can receive any deletes. */
+    health->found_deletes |= log_needs_ballast(health);
     health->has_measured_space = true;
+    health->deletions = stores.deletions;
+    health->needed_bytes = stores.needed;
+    health->had_full_store = stores.are_full;
     health->lacks_room = free_bytes < stores.needed;
+    wal_use_short_segments(health->subjects.wal,
+                           health->refusal[0] != 0 && free_bytes < 4 * limits->segment_size);
     wal_set_disk_is_low(health->subjects.wal, log_is_full || is_space_low(health, &stores));
     if (log_is_full && free_bytes > 0)
         wal_retry_batch(health->subjects.wal);
-    if (stores.need_reopen)
-        ballast_release(health, "so that LevelDB can be opened again");
-    else if (health->took_deletes && health->lacks_room)
-        ballast_release_half(health);
+    adjust_ballast(health, &stores);
     update_refusal(health, log_is_full, &stores);
     return true;
 }
 
-bool health_lacks_flush_space(const struct health *health)
+/* A store that has failed on the full disk needs only its own space to open, which may free the
+ * space that the others lack. */
+bool health_lacks_flush_space(const struct health *health, uint32_t id)
 {
-    return health->lacks_room;
+    if (!health->lacks_room)
+        return false;
+    const char *text;
+    const struct shard *shard = replicas_get(health->subjects.replicas, id);
+    return shard_store_error(shard, &text) != STORE_FULL ||
+           health->free_bytes < shard_disk_space_needed(shard) + ROOM_SPARE;
 }
 
 uint64_t health_disk_shortage(const struct health *health, uint64_t wanted)

@@ -113,6 +113,13 @@ struct wal {
     size_t peak_before;
     uint64_t peak_since_us;
     bool disk_is_low;
+    bool has_short_segments;
+
+    /* The period in which the written bytes decide about is_idle: its beginning (0: there is none
+     * yet), and counters.bytes at that time. */
+    uint64_t period_us;
+    uint64_t period_bytes;
+    bool is_idle;
 
     uint64_t size_bytes;          /* as of the last completed task */
     uint64_t spares_size;         /* as of the last completed task */
@@ -143,6 +150,19 @@ static inline struct wal_segment *wal_segment_at(const struct wal *wal, size_t a
 bool wal_submit_task(struct wal *wal, struct worker *worker);
 
 /* ---- maintenance.c ---- */
+
+/* Updates is_idle after now_us has changed. */
+void wal_update_idleness(struct wal *wal);
+
+/* True if the log should keep no more files than it needs. On a low disk it keeps them, because it
+ * might not get their space again, and needs it for deletes. */
+static inline bool wal_should_shrink(const struct wal *wal)
+{
+    return wal->is_idle && !wal->disk_is_low;
+}
+
+/* Updates oldest_tail_segment. */
+void wal_update_oldest_tail_segment(struct wal *wal);
 
 /* Returns how many of the oldest segments can be deleted. The current segment is never included. */
 size_t wal_dead_segment_count(const struct wal *wal);

@@ -7,7 +7,37 @@ enum {
     MAINTENANCE_DELAY_MAX = 32,
     DEAD_SEGMENTS_MAX = 6, /* with this many dead segments, one is deleted after each batch */
     PEAK_PERIOD_US = 60 * 1000 * 1000,
+    /* The log is idle if it has received at most IDLE_SIZE_MAX bytes in IDLE_PERIOD_US. */
+    IDLE_PERIOD_US = 10 * 1000 * 1000,
+    IDLE_SIZE_MAX = 256 << 10,
 };
+
+/* Finds the newest segments that may contain the log tail for slow followers. A shrinking log still
+ * has room for the short segment that a restart leaves. segment_size never changes, so the loop may
+ * read it during a job. */
+void wal_update_oldest_tail_segment(struct wal *wal)
+{
+    ASSERT(wal_segment_count(wal) > 0);
+    uint64_t size_max = wal->writer.segment_size / 2 * (wal_should_shrink(wal) ? 3 : 4);
+    size_t at = wal_segment_count(wal) - 1;
+    uint64_t size = wal_segment_at(wal, at)->size;
+    while (at > 0 && size + wal_segment_at(wal, at - 1)->size <= size_max)
+        size += wal_segment_at(wal, --at)->size;
+    wal->oldest_tail_segment = wal_segment_at(wal, at)->number;
+}
+
+void wal_update_idleness(struct wal *wal)
+{
+    uint64_t size_max = wal->writer.segment_size / 4;
+    size_max = size_max < IDLE_SIZE_MAX ? size_max : IDLE_SIZE_MAX;
+    bool is_busy = wal->period_us == 0 || wal->counters.bytes - wal->period_bytes > size_max;
+    if (!is_busy && wal->now_us - wal->period_us < IDLE_PERIOD_US)
+        return;
+    wal->period_us = wal->now_us;
+    wal->period_bytes = wal->counters.bytes;
+    wal->is_idle = !is_busy;
+    wal_update_oldest_tail_segment(wal);
+}
 
 /* Returns the number of segments that can be deleted. The current segment is never included,
  * because the next batch is written there. */
@@ -35,7 +65,8 @@ static bool submit_segment_removal(struct wal *wal, struct worker *worker)
 /* Decides how many spare files the log keeps. Writing to a new file costs the kernel several times
  * as much processor time as overwriting one that is still in the page cache. So the log keeps as
  * many files as it has needed at some time in the last minute or two. Under constant load this is
- * the number of segments between two flushes, and no new file is created. */
+ * the number of segments between two flushes, and no new file is created. An idle log keeps
+ * none. */
 static void update_spare_max(struct wal *wal)
 {
     ASSERT(!wal->busy); /* while busy is set, the writer belongs to the WAL thread */
@@ -49,6 +80,7 @@ static void update_spare_max(struct wal *wal)
     size_t peak = wal->peak > wal->peak_before ? wal->peak : wal->peak_before;
     size_t max = wal->disk_is_low ? 0 : peak - count + 1;
     max = max < WAL_SPARES_MIN ? WAL_SPARES_MIN : max;
+    max = wal_should_shrink(wal) ? 0 : max;
     wal->writer.spare_max = max > WAL_SPARES_MAX ? WAL_SPARES_MAX : max;
 }
 
@@ -78,13 +110,17 @@ static bool should_prepare_segment(const struct wal *wal)
 
 /* Returns whether the log should switch to a new segment before the current one is full. It should
  * if the current segment was made for one large batch and has no live entries any more. Otherwise
- * this segment would keep its disk space, and the next start would have to read it. */
+ * this segment would keep its disk space, and the next start would have to read it. A shrinking
+ * log also switches if the next segment is prepared, so that one file with enough room is left. */
 static bool should_leave_segment(const struct wal *wal)
 {
     ASSERT(!wal->busy); /* While a job runs, the writer belongs to the WAL thread. */
     const struct wal_writer *writer = &wal->writer;
-    return writer->size > writer->segment_size && wal->needed > writer->segment &&
-           wal->in_flight == NULL && !wal->prepare_refused;
+    bool is_oversized = writer->size > writer->segment_size && wal->needed > writer->segment;
+    /* With many groups, the opening alone may fill half of a small segment. */
+    bool has_two_files = wal_should_shrink(wal) && writer->next != NULL &&
+                         writer->offset > 2 * wal_batch_size(&wal->task.opening);
+    return (is_oversized || has_two_files) && wal->in_flight == NULL && !wal->prepare_refused;
 }
 
 static bool submit_segment_switch(struct wal *wal, struct worker *worker)

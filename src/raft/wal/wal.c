@@ -258,6 +258,7 @@ static void init_job(struct wal *wal)
     wal->task.job = (struct job){.run = run_task, .done = end_task};
     wal->task.writer = &wal->writer;
     wal->task.is_inline = false;
+    wal->writer.makes_short_segments = wal->has_short_segments;
 }
 
 bool wal_submit_task(struct wal *wal, struct worker *worker)
@@ -406,18 +407,6 @@ static void update_oldest_needed_segment(struct wal *wal)
     wal->needed = needed;
 }
 
-/* Finds the newest segments that together are no larger than two full ones. Only these segments may
- * contain the log tail for slow followers. */
-static void update_oldest_tail_segment(struct wal *wal)
-{
-    ASSERT(wal_segment_count(wal) > 0);
-    size_t at = wal_segment_count(wal) - 1;
-    uint64_t size = wal_segment_at(wal, at)->size;
-    while (at > 0 && size + wal_segment_at(wal, at - 1)->size <= 2 * wal->writer.segment_size)
-        size += wal_segment_at(wal, --at)->size;
-    wal->oldest_tail_segment = wal_segment_at(wal, at)->number;
-}
-
 /* Updates the list of segments, because the writer may have started a new one during the task. */
 void wal_update_segments(struct wal *wal)
 {
@@ -431,7 +420,7 @@ void wal_update_segments(struct wal *wal)
     }
     update_oldest_needed_segment(wal);
     wal->room = writer->size - writer->offset + writer->next_size;
-    update_oldest_tail_segment(wal);
+    wal_update_oldest_tail_segment(wal);
     wal->spares_size = writer->spare_count * writer->segment_size;
     wal->size_bytes = writer->next_size + wal->spares_size;
     for (size_t i = 0; i < wal_segment_count(wal); i++)
@@ -605,6 +594,7 @@ void wal_request_sync(struct wal *wal)
 void wal_request_due_sync(struct wal *wal, uint64_t now_us)
 {
     wal->now_us = now_us;
+    wal_update_idleness(wal);
     if (wal->sync == WAL_SYNC_EVERYSEC && wal->synced < wal->written &&
         now_us - wal->last_sync_us >= SYNC_EVERY_US)
         wal->sync_wanted = true;
@@ -636,6 +626,11 @@ void wal_retry_batch(struct wal *wal)
 
 /* ---- size and counters ---- */
 
+uint64_t wal_written_bytes(const struct wal *wal)
+{
+    return wal->counters.bytes;
+}
+
 uint64_t wal_size_bytes(const struct wal *wal)
 {
     return wal->size_bytes;
@@ -650,6 +645,16 @@ uint64_t wal_spares_size(const struct wal *wal)
 void wal_set_disk_is_low(struct wal *wal, bool is_low)
 {
     wal->disk_is_low = is_low;
+}
+
+void wal_use_short_segments(struct wal *wal, bool are_short)
+{
+    wal->has_short_segments = are_short;
+}
+
+bool wal_is_idle(const struct wal *wal)
+{
+    return wal->is_idle;
 }
 
 uint64_t wal_room_bytes(const struct wal *wal)

@@ -213,11 +213,17 @@ void wal_retry_batch(struct wal *wal);
 
 /* ---- size and counters ---- */
 
-uint64_t wal_size_bytes(const struct wal *wal); /* all segments, including spare files */
+uint64_t wal_written_bytes(const struct wal *wal); /* wal_counters.bytes */
+uint64_t wal_size_bytes(const struct wal *wal);    /* all segments, including spare files */
 /* Returns the size of the spare files. The log keeps as many as it will probably need soon. */
 uint64_t wal_spares_size(const struct wal *wal);
 /* While little disk space is free, the log keeps almost no spare files. */
 void wal_set_disk_is_low(struct wal *wal, bool is_low);
+/* While the disk is almost full, new segments are short, so that they leave room for LevelDB. */
+void wal_use_short_segments(struct wal *wal, bool are_short);
+/* True if almost nothing was written for ten seconds. Unless the disk is low, the log then shrinks
+ * to about one segment. */
+bool wal_is_idle(const struct wal *wal);
 /* Returns how many bytes can still be written to existing segments without more disk space. */
 uint64_t wal_room_bytes(const struct wal *wal);
 
@@ -236,8 +242,8 @@ MUST_USE bool wal_find_pinning_group(const struct wal *wal, uint32_t *group, uin
 
 /* Returns the lowest log start with which this group needs only the newest segments; 0: any log
  * start will do. The newest segments are the current one, and earlier ones as long as all of them
- * together are no larger than two full segments. The log keeps these segments anyway. A log tail
- * for slow followers therefore survives a restart, but does not prevent the deletion of older
+ * together are no larger than two full segments, or one and a half while the log is idle. A log
+ * tail for slow followers therefore survives a restart, but does not prevent the deletion of older
  * segments. */
 uint64_t wal_log_start_for_newest_segments(const struct wal *wal, uint32_t group);
 

@@ -12,6 +12,8 @@
 #include "base/os/clock.h"
 #include "base/util/steps.h"
 
+enum { SHORT_SEGMENT_SIZE = 1 << 20 };
+
 void wal_writer_init(struct wal_writer *writer, struct disk *disk, const char *dir,
                      uint64_t segment_size)
 {
@@ -308,8 +310,10 @@ enum wal_result wal_writer_prepare_segment(struct wal_writer *writer, uint64_t s
     if (writer->next != NULL && writer->next_size >= size)
         return WAL_RESULT_OK;
     uint64_t number = writer->segment + 1;
-    uint64_t next_size =
-        wal_round_up(size < writer->segment_size ? writer->segment_size : size, WAL_PAGE);
+    uint64_t size_min = writer->segment_size;
+    if (writer->makes_short_segments && writer->spare_count == 0 && size_min > SHORT_SEGMENT_SIZE)
+        size_min = SHORT_SEGMENT_SIZE;
+    uint64_t next_size = wal_round_up(size < size_min ? size_min : size, WAL_PAGE);
     /* The size of a spare file is durable already. */
     bool is_sized =
         writer->next == NULL && writer->spare_count > 0 && next_size == writer->segment_size;

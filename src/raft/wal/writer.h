@@ -41,7 +41,8 @@ struct wal_writer {
 
     uint64_t spares[WAL_SPARES_MAX]; /* numbers of the spare files, each of segment_size bytes */
     size_t spare_count;
-    size_t spare_max; /* how many spare files to keep; set by the loop between two tasks */
+    size_t spare_max;          /* how many spare files to keep; set by the loop between two tasks */
+    bool makes_short_segments; /* applies to new files; set by the loop between two tasks */
 
     uint64_t number; /* number of the last written batch; openings count as batches */
     uint64_t synced; /* all batches up to this number are synced */

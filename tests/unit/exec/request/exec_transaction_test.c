@@ -290,7 +290,7 @@ static void refused_writes_leave_deletes_for_as_long_as_the_log_has_room(void **
 {
     (void)state;
     /* The bytes that are counted for each argument, and the number of arguments. */
-    enum { KEY_SIZE = 2048, ARGUMENTS = 2 };
+    enum { KEY_SIZE = 64, ARGUMENTS = 2 };
     size_t one_delete = ARGUMENTS * KEY_SIZE + 2 * strlen("DELa");
     struct fixture *f = fixture_new(1);
     call(f, &f->a, "MSET a 1 b 1 c 1 d 1");
@@ -300,7 +300,7 @@ static void refused_writes_leave_deletes_for_as_long_as_the_log_has_room(void **
     assert_true(exec_has_admitted_deletes(f->box.exec));
     /* Needs more than the remaining log space. */
     assert_string_equal(call(f, &f->a, "DEL b c"), "-MISCONF no\r\n");
-    assert_string_equal(box_transact(&f->box, &f->a, "DEL b"),
+    assert_string_equal(box_transact(&f->box, &f->a, "DEL b\nSET b 2"),
                         "-EXECABORT Transaction discarded because of: MISCONF no\r\n");
     assert_string_equal(call(f, &f->a, "SET b 2"), "-MISCONF no\r\n");
     assert_string_equal(call(f, &f->a, "DEL b"), ":1\r\n");

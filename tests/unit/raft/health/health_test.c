@@ -195,10 +195,10 @@ static void writes_are_refused_on_a_full_disk_and_accepted_when_there_is_space(v
     assert_true(health_check_disk_space(world->health[0], now_us + 100000, &limits, false));
     assert_memory_equal(health_refusal_text(world->health[0]), "MISCONF ", 8);
     assert_int_equal(health_disk_free(world->health[0]), 4 * MIB);
-    assert_false(health_lacks_flush_space(world->health[0]));
+    assert_false(health_lacks_flush_space(world->health[0], 0));
     sim_disk_set_capacity(disk, sim_disk_used(disk) + 100);
     assert_true(health_check_disk_space(world->health[0], now_us + 200000, &limits, false));
-    assert_true(health_lacks_flush_space(world->health[0]));
+    assert_true(health_lacks_flush_space(world->health[0], 0));
     sim_disk_set_capacity(disk, UINT64_MAX);
     assert_true(health_check_disk_space(world->health[0], now_us + 300000, &limits, false));
     assert_null(health_refusal_text(world->health[0]));
@@ -237,7 +237,7 @@ static void the_log_gives_its_spare_files_back_when_a_flush_needs_the_space(void
     /* A flush needs more than 1 MiB. */
     sim_disk_set_capacity(side->disk, sim_disk_used(side->disk) + MIB - 4096);
     assert_true(health_check_disk_space(world->health[0], world->trio.boot_us, &NO_RESERVE, false));
-    assert_true(health_lacks_flush_space(world->health[0]));
+    assert_true(health_lacks_flush_space(world->health[0], 0));
     turns(world, 100);
     assert_int_equal(wal_spares_size(side->wal), 2 * TRIO_SEGMENT_SIZE);
     assert_true(health_check_disk_space(world->health[0], world->trio.boot_us, &NO_RESERVE, false));

@@ -524,16 +524,16 @@ static void the_log_keeps_the_files_that_it_needs_between_two_flushes(void **sta
     uint64_t made = wal_counters(box->wal).segments_made;
     assert_true(made >= 10);
     for (int i = 0; i < 5; i++) {
-        let_seconds_pass(box, &now_us, 50);
+        let_seconds_pass(box, &now_us, 9);
         fill_and_compact(box, 40);
         assert_true(wal_counters(box->wal).segments_made <= made + 1);
         assert_true(wal_size_bytes(box->wal) <= (made + 1) * SEGMENT);
     }
-    /* Without load, the spare files are deleted. */
-    for (int i = 0; i < 3; i++)
-        let_seconds_pass(box, &now_us, 61);
-    assert_true(wal_spares_size(box->wal) == 2 * SEGMENT);
-    assert_int_equal(count_files(box, ".spare"), 2);
+    /* Without load, one segment is left. */
+    for (int i = 0; i < 2; i++)
+        let_seconds_pass(box, &now_us, 10);
+    assert_true(wal_size_bytes(box->wal) == SEGMENT);
+    assert_int_equal(count_files(box, ".spare"), 0);
     box_append_each(box, 0, wal_last_index(box->wal, 0) + 1, wal_last_index(box->wal, 0) + 1, 60);
     box_open(box);
     assert_int_equal(box_group(box, 0)->entry_count, 1);

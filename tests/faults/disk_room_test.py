@@ -1,0 +1,323 @@
+"""Deleted data returns its disk space, and a full disk accepts whatever frees space."""
+
+import contextlib
+import os
+import random
+
+import pytest
+
+from cluster import Cluster
+from data_files import examine_files
+from managing_queues import create, drain, send
+from options import OPTIONS
+from quoin import E, Server, ask, asks, same, wait_for
+from resp import Error
+from small_disk import MIB, SmallDisk
+
+pytestmark = pytest.mark.namespaces("mount")
+
+PATIENCE = 60
+VALUE = 400
+SEGMENT = MIB
+
+
+def run(client, requests):
+    requests = list(requests)
+    for at in range(0, len(requests), 500):
+        errors = [reply for reply in client.pipeline(*requests[at:at + 500])
+                  if isinstance(reply, Error)]
+        same(errors[:1], [])
+
+
+def batches(numbers, size=100):
+    numbers = list(numbers)
+    return [numbers[at:at + size] for at in range(0, len(numbers), size)]
+
+
+def size_of(server, pattern):
+    return sum(examine_files(lambda path: os.stat(path).st_blocks * 512,
+                             os.path.join(server.data, pattern)).values())
+
+
+def rows_size(server):
+    return size_of(server, "shard-*/gen-*/*")
+
+
+def wait_until_flushed(server):
+    wait_for(lambda: server.info()["unflushed_bytes"] == "0", PATIENCE, "the flush")
+
+
+# --- An idle node ---------------------------------------------------------------------------------
+
+COUNT = 40000 if OPTIONS.soak else 4000
+MOST = [number for number in range(COUNT) if number % 10]
+
+
+def noise(number, size=VALUE):
+    return random.Random(number).randbytes(size)
+
+
+def adding(*head, words, count=COUNT):
+    """Fills a server with requests that have `words(number)` for a hundred numbers each."""
+    return lambda client: run(client, [(*head, *(word for n in batch for word in words(n)))
+                                       for batch in batches(range(count))])
+
+
+def each(request, numbers=MOST):
+    return lambda client: run(client, map(request, numbers))
+
+
+def once(*request):
+    return lambda client: run(client, [request])
+
+
+def fill_queue(client):
+    create(client, "q")
+    send(client, "q", [noise(n, 2000).hex() for n in range(COUNT // 10)])
+
+
+STRINGS = adding("MSET", words=lambda n: (n, noise(n)))
+TEXTS = adding("MSET", words=lambda n: (n, noise(n, 60) * 8), count=4 * COUNT)
+BLOBS = adding("MSET", words=lambda n: (n, noise(n, 2000)), count=COUNT // 4)
+LONG = adding("MSET", words=lambda n: (n, noise(n, 20000)), count=COUNT // 40)
+LIST = adding("RPUSH", "k", words=lambda n: [noise(n)])
+HASH = adding("HSET", "k", words=lambda n: (n, noise(n)))
+SET = adding("SADD", "k", words=lambda n: [noise(n)])
+ZSET = adding("ZADD", "k", words=lambda n: (n, noise(n)))
+STREAM = each(lambda n: ("XADD", "k", f"{n + 1}-0", "f", noise(n)), range(COUNT))
+DELETE = each(lambda batch: ("DEL", *batch), batches(MOST))
+
+
+def evict(client):
+    run(client, [("CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxdata", COUNT * 40)])
+
+
+CASES = {  # name: (fill, delete at least nine tenths, directives)
+    "DEL": (STRINGS, DELETE),
+    "DEL with shards": (STRINGS, DELETE, {"shards": 16}),
+    "DEL of compressible values":
+        (TEXTS, each(lambda batch: ("UNLINK", *batch),
+                     batches(n for n in range(4 * COUNT) if n % 10))),
+    "DEL of values in blob files": (BLOBS, DELETE),
+    "DEL of long strings": (LONG, DELETE, {"shards": 4}),
+    "DEL of a list": (LIST, once("DEL", "k")),
+    "FLUSHALL with shards": (STRINGS, once("FLUSHALL"), {"shards": 16}),
+    "shorter values": (STRINGS, adding("MSET", words=lambda n: (n, "x"))),
+    "shorter values after blob files":
+        (BLOBS, adding("MSET", words=lambda n: (n, "x"), count=COUNT // 4)),
+    "expiry": (STRINGS, each(lambda n: ("PEXPIRE", n, 50))),
+    "eviction": (STRINGS, evict),
+    "LTRIM": (LIST, once("LTRIM", "k", 0, COUNT // 10)),
+    "HDEL": (HASH, each(lambda batch: ("HDEL", "k", *batch), batches(MOST))),
+    "HPEXPIRE": (HASH, each(lambda batch: ("HPEXPIRE", "k", 50, "FIELDS", len(batch), *batch),
+                            batches(MOST))),
+    "SPOP": (SET, once("SPOP", "k", len(MOST))),
+    "ZREMRANGEBYSCORE": (ZSET, once("ZREMRANGEBYSCORE", "k", 0, len(MOST))),
+    "XTRIM": (STREAM, once("XTRIM", "k", "MAXLEN", COUNT // 10)),
+    "DeleteMessage": (fill_queue, lambda client: drain(client, "q")),
+    "PurgeQueue": (fill_queue, once("SQS", "PurgeQueue", "q")),
+}
+
+
+def fill_and_delete(nodes, fill, delete):
+    """Returns the size of the rows of each node before the deletes."""
+    with nodes[0].client(protocol=3) as client:
+        fill(client)
+        for node in nodes:
+            wait_for(lambda: rows_size(node) > COUNT * 300, PATIENCE, "the rows")
+            wait_until_flushed(node)
+        sizes = [rows_size(node) for node in nodes]
+        delete(client)
+    return sizes
+
+
+def test_an_idle_node_returns_the_space_of_each_type_after_each_way_to_delete():
+    """All servers wait together. An empty shard has files of about 20 kB."""
+    common = {"flush_age_ms": 100, "wal_segment_size": SEGMENT, "appendfsync": "no",
+              "disk_reserve": 0}
+    watched = []
+    with contextlib.ExitStack() as stack:
+        cluster = stack.enter_context(Cluster(3, shards=2, **common))
+        nodes = list(cluster.servers.values())
+        watched += zip(["node 1", "node 2", "node 3"], nodes,
+                       fill_and_delete(nodes, STRINGS, DELETE))
+        wait_until_flushed(cluster[3])
+        cluster.kill(3)
+        cluster.start(3)
+        for name, is_hard in (("a kill", True), ("a stop", False)):
+            server = stack.enter_context(Server(**common))
+            watched.append((name, server, *fill_and_delete([server], BLOBS, DELETE)))
+            server.restart(hard=is_hard)
+        for name, (fill, delete, *directives) in CASES.items():
+            server = stack.enter_context(Server(**common, **dict(*directives)))
+            watched.append((name, server, *fill_and_delete([server], fill, delete)))
+
+        def too_large():
+            sizes = [(name, before, rows_size(server) - 20000 * server.directives.get("shards", 1),
+                      size_of(server, "wal/*")) for name, server, before in watched]
+            return [(name, before, rows, log) for name, before, rows, log in sizes
+                    if rows > before / 3 or log > 1.5 * SEGMENT]
+        with contextlib.suppress(AssertionError):
+            wait_for(lambda: not too_large(), PATIENCE)
+        same(too_large(), [])
+        for name, server, _ in watched:
+            if name.startswith("node") or name in ("DEL", "DEL with shards"):
+                with server.client() as client:
+                    same(client("MGET", *range(0, COUNT, 10)),
+                         [noise(n) for n in range(0, COUNT, 10)])
+
+
+# --- A full disk ----------------------------------------------------------------------------------
+
+DELETES = [
+    "DEL s1 s2", "UNLINK s3 s4", "GETDEL s5", "DELEX s6", "DELIFEQ s7 v", "ONCE token DEL s8",
+    "LPOP l", "RPOP l", "BLPOP none l 1", "BRPOP none l 1", "LMPOP 2 none l LEFT",
+    "BLMPOP 1 2 none l LEFT", "LREM l 1 15", "LTRIM l 1 -1", "HDEL h 1", "HGETDEL h FIELDS 1 2",
+    "SREM s 1", "SPOP s", "ZREM z 15", "ZPOPMIN z", "ZPOPMAX z", "BZPOPMIN none z 1",
+    "BZPOPMAX none z 1", "ZMPOP 2 none z MIN", "BZMPOP 1 2 none z MIN", "ZREMRANGEBYRANK z 0 0",
+    "ZREMRANGEBYSCORE z 10 10", "ZREMRANGEBYLEX z - +", "XACK x g 1-0", "XACKDEL x g IDS 1 2-0",
+    "XDEL x 3-0", "XDELEX x IDS 1 4-0", "XTRIM x MAXLEN 5", "XGROUP DELCONSUMER x g c",
+    "XGROUP DESTROY x g", "FLUSHDB", "FLUSHALL"]
+# The other commands that Redis accepts without free memory. They add or move data.
+NO_DELETES = """expire expireat pexpire pexpireat persist getex hexpire hexpireat hpexpire
+    hpexpireat hpersist hgetex move rename renamenx smove swapdb migrate xreadgroup xclaim
+    xautoclaim xnack xcfgset once""".split()
+
+
+def test_each_command_that_may_free_space_is_known():
+    with Server() as server, server.client() as client:
+        names = {row[0].decode() for row in client("COMMAND")
+                 if b"write" in row[2] and b"denyoom" not in row[2]}
+    same(names - {request.split()[0].lower() for request in DELETES} - set(NO_DELETES), set())
+
+
+def is_refused(client):
+    reply = client("SET", "probe", "x")
+    return isinstance(reply, Error) and reply.startswith(b"MISCONF ")
+
+
+def resumes(client):
+    wait_for(lambda: client("SET", "probe", "x") == b"OK", PATIENCE, "a write after the deletes")
+
+
+@pytest.mark.first
+@pytest.mark.parametrize("shards", [1, 4])
+def test_each_way_to_delete_works_on_a_full_disk(shards):
+    with SmallDisk() as disk, Server(directory=disk.root, shards=shards) as server, \
+            server.client() as client:
+        run(client, [request for n in range(1, 30) for request in (
+            ("SET", f"s{n}", "v"), ("RPUSH", "l", n), ("HSET", "h", n, n), ("SADD", "s", n),
+            ("ZADD", "z", n, n), ("XADD", "x", f"{n}-0", "f", "v"))])
+        run(client, map(str.split, ["XGROUP CREATE x g 0", "XREADGROUP GROUP g c STREAMS x >",
+                                    "DEBUG SET-ACTIVE-EXPIRE 0", "PEXPIRE s20 1",
+                                    "HPEXPIRE h 1 FIELDS 1 20"]))
+        disk.take(leave=0)
+        wait_for(lambda: is_refused(client), PATIENCE, "a refusal")
+        ask(client, "DEBUG SET-ACTIVE-EXPIRE 1", "OK")
+        wait_for(lambda: server.info()["expired_keys"] == server.info()["expired_subkeys"] == "1",
+                 PATIENCE, "the expiry")
+        same(client.pipeline(["MULTI"], ["GET", "s9"], ["DEL", "s9"], ["DEL", "s10"], ["EXEC"])[-1],
+             [b"v", 1, 1])
+        unlock = "return redis.call('GET', KEYS[1]) and redis.call('DEL', unpack(KEYS))"
+        move = "redis.call('DEL', KEYS[1]) return redis.pcall('SET', KEYS[2], 'w') and 1"
+        asks(client, (("EVAL", unlock, 2, "s11", "s12"), 2),
+             (("EVAL", move, 2, "s13", "s13"), E("MISCONF …")),
+             (("EVAL", move, 2, "s13", "s14"), E("MISCONF …")), ("MGET s13 s14", [b"v", b"v"]),
+             (("DEL", "s15", *range(5000)), 1))
+        for request in DELETES:
+            reply = client(*request.split())
+            assert reply and not isinstance(reply, Error), (request, reply)
+
+
+def fill_until_refused(client, size):
+    """Returns the keys that exist."""
+    keys = []
+    while True:
+        batch = range(len(keys), len(keys) + 100)
+        reply = client("MSET", *(word for n in batch for word in (f"{{{batch[0]}}}{n}",
+                                                                  os.urandom(size))))
+        if isinstance(reply, Error):
+            assert reply.startswith(b"MISCONF "), reply
+            return keys
+        keys += [f"{{{batch[0]}}}{n}" for n in batch]
+
+
+def delete_most(client, keys):
+    """Each delete must be accepted."""
+    for requests in batches([("DEL", *batch) for batch in batches(keys[::4] + keys[1::4] +
+                                                                  keys[2::4], 500)], 10):
+        run(client, requests)
+
+
+def disk_for_filling(stack):
+    """The automatic reserve of the short form is 34 MB, and its ballast 13 MB."""
+    disk = stack.enter_context(SmallDisk(300 * MIB if OPTIONS.soak else 160 * MIB))
+    if not OPTIONS.soak:
+        disk.take(leave=85 * MIB)
+    return disk
+
+
+@pytest.mark.parametrize("shards, size, restarts", [(1, VALUE, False), (4, VALUE, True),
+                                                    (2, 2000, True)])
+def test_writes_resume_after_deletes_on_a_disk_that_the_data_has_filled(shards, size, restarts):
+    with contextlib.ExitStack() as stack:
+        disk = disk_for_filling(stack)
+        server = stack.enter_context(Server(directory=disk.root, shards=shards, appendfsync="no"))
+        with server.client() as client:
+            keys = fill_until_refused(client, size)
+        wait_until_flushed(server)
+        disk.take(leave=int(server.info()["disk_reserve"]) - MIB)
+        if restarts:
+            server.restart(hard=True)
+        with server.client() as client:
+            delete_most(client, keys)
+            resumes(client)
+            same(client("EXISTS", *keys[3::4]), len(keys[3::4]))
+
+
+def test_a_cluster_whose_disks_are_full_to_the_last_byte_frees_space_on_each_node():
+    with contextlib.ExitStack() as stack:
+        disks = [stack.enter_context(SmallDisk(96 * MIB)) for _ in range(3)]
+        cluster = stack.enter_context(Cluster(3, start=False, shards=2, appendfsync="no",
+                                              disk_reserve="8mb", wal_segment_size=SEGMENT))
+        for number, disk in enumerate(disks, 1):
+            cluster.make(number, cluster.formed, directory=disk.root)
+        cluster.start_all()
+        with cluster[1].client() as client:
+            adding("MSET", words=lambda n: (f"{{{n // 100}}}{n}", noise(n)), count=40000)(client)
+        for number, disk in enumerate(disks, 1):
+            wait_until_flushed(cluster[number])
+            disk.take(leave=0)
+        follower = cluster.followers(cluster.leader())[0]
+        cluster.kill(follower)
+        cluster.start(follower)
+        with cluster[follower].client() as client:
+            wait_for(lambda: is_refused(client), PATIENCE, "a refusal")
+            run(client, [("DEL", *(f"{{{n // 100}}}{n}" for n in batch if n % 10))
+                         for batch in batches(range(40000))])
+            resumes(client)
+        for node in cluster.servers.values():
+            wait_for(lambda: node.info()["writes_refused"] == "0", PATIENCE, "space on each node")
+
+
+def test_a_follower_with_a_full_disk_returns_when_the_others_have_deleted_the_data():
+    with SmallDisk(64 * MIB) as disk, \
+            Cluster(3, start=False, appendfsync="no", flush_age_ms=100, log_tail=0) as cluster:
+        cluster.make(3, cluster.formed, directory=disk.root)
+        cluster.start_all()
+        disk.take(leave=24 * MIB)
+        with cluster[1].client() as client:
+            adding("MSET", words=lambda n: (n, noise(n, 4000)), count=10000)(client)
+            ask(client, "FLUSHALL", "OK")
+        cluster.wait_until_caught_up(3)
+        wait_for(lambda: cluster[3].info()["writes_refused"] == "0", PATIENCE, "space")
+
+
+def test_without_a_reserve_writes_are_refused_instead_of_waiting():
+    with SmallDisk() as disk, Server(directory=disk.root, shards=4, disk_reserve=0) as server, \
+            server.client() as client:
+        disk.take(leave=14 * MIB)
+        keys = fill_until_refused(client, VALUE)
+        ask(client, ("DEL", keys[0]), 1)
+        ask(client, "FLUSHALL", "OK")
+        resumes(client)
