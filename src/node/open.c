@@ -540,6 +540,7 @@ static void open_read_index(struct node *node)
         .config = node->config,
         .now = &node->now,
         .replicas = &node->replicas,
+        .health = node->health,
         .exec = node->exec,
         .node_id = node_id(node),
     };

@@ -4,12 +4,14 @@
 #include "base/util/mem.h"
 #include "exec/replica/freshness_rounds.h"
 #include "raft/group/active_set.h"
+#include "raft/health/health.h"
 
 enum { REQUESTS_MAX = 4096 }; /* Further requests get no useful answer. */
 
 struct read_index {
     struct read_index_options options;
-    struct buf requests; /* struct read_index_request */
+    struct buf requests;      /* struct read_index_request */
+    struct shard_set cut_off; /* the shards to whose leader this node has no contact */
 };
 
 /* A request that waits for a heartbeat round. */
@@ -85,11 +87,24 @@ static void answer_requests(struct read_index *reads)
     all->size = kept;
 }
 
+/* The pause between unanswered rounds grows to seconds. It must end with the partition, because
+ * this node distrusts its users until a round has succeeded. */
+static void watch_contact(struct read_index *reads, uint32_t id, uint64_t leader)
+{
+    if (!health_is_in_contact(reads->options.health, leader)) {
+        shard_set_add(&reads->cut_off, id);
+    } else if (shard_set_has(&reads->cut_off, id)) {
+        shard_set_remove(&reads->cut_off, id);
+        freshness_restart_rounds(reads->options.exec, id);
+    }
+}
+
 static void send_request(struct read_index *reads, uint32_t id)
 {
     uint64_t leader = shard_leader(replicas_get(reads->options.replicas, id));
     if (leader == 0 || leader == reads->options.node_id)
         return;
+    watch_contact(reads, id, leader);
     uint64_t round = freshness_begin_round(reads->options.exec, id, leader);
     if (round == 0)
         return;

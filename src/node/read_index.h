@@ -15,6 +15,7 @@
 #include "raft/rpc/rpc.h"
 
 struct exec;
+struct health;
 
 struct read_index_options { /* all pointers are borrowed */
     struct rpc *rpc;
@@ -22,6 +23,7 @@ struct read_index_options { /* all pointers are borrowed */
     const struct turn_time *now; /* the time of the current turn */
     const struct replicas *replicas;
     struct exec *exec;
+    const struct health *health;
     uint64_t node_id;
 };
 

@@ -112,7 +112,7 @@ def test_requests_for_all_shards_wait_while_no_node_can_lead_the_shard_of_the_us
             cluster[number].start(wait=False)
         cluster.leader(shard=1)
         cluster.wait_for_answers(1)
-        wait_for(lambda: b"that its users are up to date" in get(), 60, "the error")
+        wait_for(lambda: b"finds no leader of shard 0" in get(), 60, "the error")
         cluster.start_all()
         wait_for(lambda: get() is None, 60, "an answer")
 

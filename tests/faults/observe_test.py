@@ -197,6 +197,25 @@ def test_any_node_shows_a_full_disk_a_frozen_node_and_the_loss_of_the_majority()
         check_lost_majority(nodes)
 
 
+def test_a_removed_node_and_a_dead_leader_are_shown_as_what_they_are():
+    with Cluster(4) as nodes:
+        for number in range(200):
+            nodes.on_leader("SET", "k", number)
+        removed = nodes.followers(nodes.leader())[0]
+        same(nodes.on_leader("RAFT", "REMOVE", removed), b"OK")
+        wait_for(lambda: nodes.raft(removed)["has_majority"] == "0", PATIENCE, "the last contact")
+        same({finding["code"] for finding in observe(nodes[removed], "HEALTH")["findings"]
+              if finding["severity"] != "note"}, {"not-member"})
+        assert "the majority is lost" not in nodes[removed].log()
+        nodes.kill(removed)
+        dead = nodes.leader()
+        nodes.kill(dead)
+        follower, = [follower for follower in
+                     observe(nodes[nodes.leader()], "HEALTH")["shards"][0]["followers"]
+                     if follower["node"] == dead]
+        assert follower["lag"] < 100, follower
+
+
 def test_health_shows_the_progress_of_a_snapshot():
     size = 16 << 20
     with Cluster(3, **{"log-tail": 0}) as nodes:

@@ -22,6 +22,8 @@ NO_KEY = E("NOPERM No permissions to access a key")
 NO_LOGIN = E("NOAUTH Authentication required.")
 WRONG = E("WRONGPASS …")
 STALE = E("CLUSTERDOWN This node cannot confirm with a leader that its users are up to date")
+NO_LEADER = E("CLUSTERDOWN This node finds no leader of shard 0; check that a majority of the "
+              "nodes is running and reachable")
 ALL = ("+@all", "~*", "&*")
 
 
@@ -412,9 +414,9 @@ def test_a_node_that_starts_alone_can_be_examined_but_trusts_no_stored_user():
                  ("SET k v", E("CLUSTERDOWN …")))
             for requests in (["PUBLISH c m"], ["AUTH anna pw", "SET k v"]):
                 queue(nobody, *requests)
-                ask(nobody, "EXEC", E("EXECABORT Transaction discarded because of: " + STALE))
+                ask(nobody, "EXEC", E("EXECABORT Transaction discarded because of: " + NO_LEADER))
             asks(operator, ("AUTH operator no", WRONG), ("AUTH operator pw", "OK"),
-                 ("GET k", STALE), ("CONFIG SET forward-timeout 60000", "OK"))
+                 ("GET k", NO_LEADER), ("CONFIG SET forward-timeout 60000", "OK"))
             assert b"raft_role" in operator("INFO", "raft")
             assert not isinstance(operator("RAFT", "MEMBERS"), Error)
             assert "its users may be stale" in cluster[alone].log()

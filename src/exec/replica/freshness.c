@@ -175,6 +175,12 @@ uint64_t freshness_begin_round(struct exec *exec, uint32_t shard, uint64_t leade
     return now_us;
 }
 
+void freshness_restart_rounds(struct exec *exec, uint32_t shard)
+{
+    ASSERT(shard < exec->shard_count);
+    freshness_of(&exec->shards[shard])->leader = 0;
+}
+
 void freshness_end_round(struct exec *exec, uint32_t shard, uint64_t round_us, uint64_t commit)
 {
     ASSERT(shard < exec->shard_count);

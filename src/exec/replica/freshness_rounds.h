@@ -14,6 +14,8 @@ struct exec;
  * is repeated. */
 uint64_t freshness_begin_round(struct exec *exec, uint32_t shard, uint64_t leader);
 void freshness_end_round(struct exec *exec, uint32_t shard, uint64_t round_us, uint64_t commit);
+/* Makes the next round begin at once, because the leader can be reached again. */
+void freshness_restart_rounds(struct exec *exec, uint32_t shard);
 
 /* Returns a time, in microseconds since boot, before which all committed entries of the shard are
  * applied, as ReadIndex rounds have shown; 0: none is known. At a leader, it is the time at which a

@@ -344,6 +344,14 @@ static const char *peer_state_name(enum raft_peer_state state)
     UNREACHABLE();
 }
 
+/* Until a member has acknowledged entries to a new leader, `match` is 0, although the member may
+ * have nearly the whole log. The entries from `next` on are those that it is known to lack. */
+static uint64_t count_lacking_entries(const struct raft_peer_status *peer, uint64_t last)
+{
+    bool is_known = peer->match > 0 || peer->state == RAFT_REPLICATE;
+    return last - (is_known ? peer->match : peer->next - 1);
+}
+
 /* Only the leader knows the progress of the other members. */
 static void collect_followers(void *context, struct metric_output *out)
 {
@@ -359,7 +367,7 @@ static void collect_followers(void *context, struct metric_output *out)
                 .state = peer_state_name(peer->state),
                 .role = peer->is_voter ? "voter" : "learner",
                 .health_level = health_level_name(peer->health_level),
-                .lag = last - peer->match,
+                .lag = count_lacking_entries(peer, last),
                 .behind_ms = peer->behind_us / 1000,
                 .silent_ms = ms_ago(cluster, peer->contact_us),
             };

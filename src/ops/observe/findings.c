@@ -45,9 +45,9 @@ static const struct kind DATA_FULL = {
 static const struct kind LOADING = {
     "loading", SEVERITY_CRITICAL, "migration.md",
     "Wait for the import. If it was ended, start it again, or delete the data with FLUSHALL."};
-static const struct kind NOT_MEMBER = {
-    "not-member", SEVERITY_WARNING, "clusters.md",
-    "Wait until the node has joined. If it was removed, stop it."};
+static const struct kind NOT_MEMBER = {"not-member", SEVERITY_WARNING, "clusters.md",
+                                       "Wait until the node has joined. If it was removed, stop "
+                                       "it. RAFT MEMBERS on another node shows this."};
 static const struct kind NODE_DOWN = {"node-down", SEVERITY_WARNING, "recovery.md",
                                       "Start the node, or repair its network. If its disk is lost, "
                                       "start it with an empty directory."};
@@ -153,6 +153,15 @@ static struct finding *add(struct judge *judge, const struct kind *kind,
     va_end(arguments);
     (void)snprintf(finding->advice, FINDING_TEXT_SIZE, "%s", kind->advice);
     return finding;
+}
+
+/* A node is made a learner before it is removed, and may never receive the removal itself. That it
+ * reaches no majority and no leader shows no problem of the cluster, and the advice for such a
+ * problem would do harm. */
+static bool is_outside(const struct survey *survey)
+{
+    return !survey->is_member ||
+           (survey->self->info.has_majority == 0 && !survey->self->view.member.is_voter);
 }
 
 /* ---- shards ---- */
@@ -265,13 +274,18 @@ static void judge_member(struct judge *judge, const struct survey_node *node)
 {
     bool is_self = node == judge->survey->self;
     if (node->state == SURVEY_DOWN) {
-        judge_unreachable(judge, node);
+        if (!is_outside(judge->survey))
+            judge_unreachable(judge, node);
         return;
     }
     if (node->state == SURVEY_SILENT)
         add(judge, &NODE_SILENT, node, "has not answered within a second");
     if (is_self && !judge->survey->is_member)
         add(judge, &NOT_MEMBER, node, "is not in its member list: it is joining, or was removed")
+            ->prevents_ready = true;
+    else if (is_self && is_outside(judge->survey))
+        add(judge, &NOT_MEMBER, node,
+            "has no vote, and no contact to the voters: it was removed, or is cut off")
             ->prevents_ready = true;
     else if (strcmp(node->view.role, "voter") != 0)
         add(judge, &NOT_VOTER, node, "is not a voter: %s", node->view.role)->prevents_ready =
@@ -370,7 +384,7 @@ static void judge_clock(struct judge *judge, const struct survey_node *node)
 
 static void judge_node(struct judge *judge, const struct survey_node *node)
 {
-    bool is_self = node == judge->survey->self;
+    bool is_self = node == judge->survey->self, is_outsider = is_self && is_outside(judge->survey);
     struct shard_list stalled = list_shards(judge->survey, node, is_stalled);
     struct shard_list rows = list_shards(judge->survey, node, lacks_rows);
     if (node->info.rival_node != 0)
@@ -379,14 +393,15 @@ static void judge_node(struct judge *judge, const struct survey_node *node)
             " belongs to a second cluster with the same data",
             node->info.rival_node)
             ->prevents_ready = is_self;
-    if (node->info.has_majority == 0)
+    if (node->info.has_majority == 0 && !is_outsider)
         add(judge, &NO_MAJORITY, node, "has no majority")->prevents_ready = is_self;
     if (stalled.count > 0)
         add(judge, &WRITES_STALLED, node, "makes no progress with the writes of %s", stalled.text)
             ->prevents_ready = is_self;
     if (rows.count > 0)
         add(judge, &ROWS_LOST, node, "has damaged or lost rows of %s", rows.text);
-    judge_users(judge, node);
+    if (!is_outsider)
+        judge_users(judge, node);
     judge_disk(judge, node);
     judge_health_level(judge, node, rows.count > 0);
     judge_files(judge, node);
@@ -434,7 +449,7 @@ static void judge_cluster(struct judge *judge)
     const struct survey *survey = judge->survey;
     const struct node_info *info = &survey->self->info;
     struct shard_list leaderless = list_shards(survey, survey->self, lacks_leader);
-    if (leaderless.count > 0)
+    if (leaderless.count > 0 && !is_outside(survey))
         add(judge, &NO_LEADER, NULL, "%s %s no leader", leaderless.text,
             leaderless.count == 1 ? "has" : "have")
             ->prevents_ready = true;
@@ -459,7 +474,8 @@ static void judge_cluster(struct judge *judge)
         add(judge, &LOG_AHEAD, NULL,
             "the time of the log is %" PRIu64 " seconds ahead of the clock",
             info->log_time_ahead_ms / 1000);
-    judge_fault_tolerance(judge);
+    if (!is_outside(survey))
+        judge_fault_tolerance(judge);
     judge_versions(judge);
 }
 

@@ -19,7 +19,7 @@ static enum rpc_outcome answer_query(void *ctx, const struct rpc_message *query,
 {
     if (query->payload.size != sizeof(uint64_t) || get_le64(query->payload.data) == 0)
         return RPC_MALFORMED;
-    if (contact_is_recent(ctx, get_le64(query->payload.data)))
+    if (health_is_in_contact(ctx, get_le64(query->payload.data)))
         buf_append(answer, query->payload);
     return RPC_ANSWERED;
 }
@@ -29,7 +29,7 @@ static void receive_answer(void *ctx, const struct rpc_message *answer)
     struct health *health = ctx;
     struct broken_link *link = &health->broken_link;
     uint64_t node = answer->payload.size == sizeof(uint64_t) ? get_le64(answer->payload.data) : 0;
-    if (node == 0 || contact_is_recent(health, node))
+    if (node == 0 || health_is_in_contact(health, node))
         return;
     if (link->node == 0)
         *link = (struct broken_link){
@@ -52,7 +52,7 @@ static void query_others(const struct health *health, uint64_t silent_node)
     uint8_t query[sizeof(uint64_t)];
     put_le64(query, silent_node);
     for (size_t i = 0; i < rpc_node_count(rpc); i++) {
-        if (contact_is_recent(health, rpc_node_at(rpc, i)))
+        if (health_is_in_contact(health, rpc_node_at(rpc, i)))
             (void)rpc_send(rpc, rpc_node_at(rpc, i), RPC_CONTACT, bytes_of(query, sizeof(query)));
     }
 }
@@ -62,7 +62,7 @@ static void query_about_silent_voters(struct health *health)
     const struct members *members = shard_members(replicas_get(health->subjects.replicas, 0));
     health->broken_link.queried_us = health->now_us;
     for (uint32_t i = 0; i < members->count; i++) {
-        if (members->at[i].is_voter && !contact_is_recent(health, members->at[i].node))
+        if (members->at[i].is_voter && !health_is_in_contact(health, members->at[i].node))
             query_others(health, members->at[i].node);
     }
 }
@@ -74,8 +74,8 @@ bool broken_link_check(struct health *health)
         return false;
     if (health->now_us - link->queried_us >= QUERY_US)
         query_about_silent_voters(health);
-    if (link->node != 0 &&
-        (contact_is_recent(health, link->node) || health->now_us - link->witnessed_us > WITNESS_US))
+    if (link->node != 0 && (health_is_in_contact(health, link->node) ||
+                            health->now_us - link->witnessed_us > WITNESS_US))
         link->node = 0;
     bool is_broken = link->node != 0 && link->witnessed_us - link->since_us >= CONFIRM_US;
     if (is_broken && !link->is_logged)

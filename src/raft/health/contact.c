@@ -15,11 +15,12 @@ enum {
 /* The voters, including this node. */
 struct census {
     uint32_t voters, in_contact, cut_off;
+    bool is_voter; /* of this node */
     uint64_t dead_node;
     enum peers_channel dead_channel;
 };
 
-bool contact_is_recent(const struct health *health, uint64_t node)
+bool health_is_in_contact(const struct health *health, uint64_t node)
 {
     struct peers_status status;
     return node == health_node_id(health) ||
@@ -37,9 +38,10 @@ static void count_member(const struct health *health, const struct member *membe
         census->dead_node = member->node;
         census->dead_channel = (enum peers_channel)channel;
     }
+    census->is_voter |= member->is_voter && member->node == health_node_id(health);
     if (!member->is_voter)
         return;
-    bool has_contact = contact_is_recent(health, member->node);
+    bool has_contact = health_is_in_contact(health, member->node);
     census->voters++;
     census->in_contact += has_contact;
     census->cut_off += has_contact && peers_dead_since_us(peers, member->node, PEERS_APPEND) != 0;
@@ -74,6 +76,12 @@ static void update_majority(struct health *health, const struct census *census)
     if (is_lost == contact->has_lost_majority)
         return;
     contact->has_lost_majority = is_lost;
+    if (is_lost && !census->is_voter) {
+        log_write(health->options.log, LOG_LEVEL_WARNING,
+                  "Cluster: this node has no vote, and no contact to a majority. If it was "
+                  "removed, stop it. Otherwise check the network");
+        return;
+    }
     log_write(health->options.log, LOG_LEVEL_WARNING,
               is_lost ? "Cluster: the majority is lost: this node has contact to only %u of %u "
                         "voters, including itself, and can commit no writes. Start the other "

@@ -98,6 +98,10 @@ void health_set_users_old(struct health *health, bool are_old);
 enum health_level health_level_of_shard(const struct health *health, uint32_t shard);
 enum health_level health_level_of_node(const struct health *health); /* the worst of all shards */
 
+/* True if the other node is linked, and has sent something within the last second, or is this
+ * node. REQUIRES: this
+ * node has links. */
+bool health_is_in_contact(const struct health *health, uint64_t node);
 /* False if this node has had no contact to a majority of the voters for some seconds. */
 bool health_has_majority(const struct health *health);
 /* Returns for how long this contact has been missing; 0 while health_has_majority is true. */

@@ -176,9 +176,6 @@ void damage_step(struct health *health);
 void contact_step(struct health *health);
 void commits_step(struct health *health);
 
-/* Returns whether the node has sent anything within the last second, or is this node. */
-bool contact_is_recent(const struct health *health, uint64_t node);
-
 /* ---- broken_link.c ---- */
 
 void broken_link_register(struct health *health);

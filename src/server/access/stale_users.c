@@ -313,6 +313,15 @@ bool stale_users_delay_request(const struct logins *logins, struct session *sess
     return true;
 }
 
+/* A client that only wants its keys gets the cause, because it may not even use users. */
+const char *stale_users_find_error(const struct logins *logins, const struct command *command)
+{
+    if (logins->stale_users.has_leader || (command->runs & RUN_LOCAL) != 0)
+        return STALE_USERS_ERROR;
+    return "CLUSTERDOWN This node finds no leader of shard 0; check that a majority of the nodes "
+           "is running and reachable";
+}
+
 bool stale_users_prevent_login(const struct logins *logins, struct bytes name)
 {
     const struct user *user = users_find(&logins->sessions->users, name);

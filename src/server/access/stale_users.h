@@ -69,5 +69,8 @@ bool stale_users_prevent_report(const struct logins *logins, const struct sessio
 /* Lets a prevented request wait. Returns false if it must be refused instead. */
 bool stale_users_delay_request(const struct logins *logins, struct session *session);
 
+/* Returns the error for a prevented request that cannot wait any longer. */
+const char *stale_users_find_error(const struct logins *logins, const struct command *command);
+
 /* Returns whether AUTH for this user must be refused, whatever the password is. */
 bool stale_users_prevent_login(const struct logins *logins, struct bytes name);

@@ -356,7 +356,8 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
         buf_append_string(out, NO_DEBUG);
         break;
     case REFUSAL_STALE_USERS:
-        append_error_with_code(out, STALE_USERS_ERROR, code);
+        append_error_with_code(
+            out, stale_users_find_error(requests_of(session)->logins, refusal->command), code);
         break;
     case REFUSAL_AUTH:
         append_error_with_code(out, "NOAUTH Authentication required.", code);

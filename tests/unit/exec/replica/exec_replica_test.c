@@ -455,7 +455,7 @@ static void late_messages_of_the_leader_do_not_make_rows_new(void **state)
     pair_free(p);
 }
 
-/* After a partition, the users of a follower stay stale until its next round. */
+/* The users of a follower stay stale until its next round. */
 static void unanswered_rounds_are_at_most_four_seconds_apart(void **state)
 {
     (void)state;
@@ -470,6 +470,10 @@ static void unanswered_rounds_are_at_most_four_seconds_apart(void **state)
             last_us = p->replica.now.boot_us;
     }
     assert_in_range(longest_us, 3 * SECOND_US, 4 * SECOND_US + SECOND_US / 10);
+    assert_int_equal(freshness_begin_round(p->replica.exec, 0, PUPPET_RIVAL), 0);
+    freshness_restart_rounds(p->replica.exec, 0);
+    assert_int_equal(freshness_begin_round(p->replica.exec, 0, PUPPET_RIVAL),
+                     p->replica.now.boot_us);
     pair_free(p);
 }
 
