@@ -308,7 +308,7 @@ def test_a_transaction_above_entry_max_stops_the_import_without_an_effect():
             assert "shard by shard" not in server.log()
 
 
-def test_copies_count_for_entry_max_if_a_transaction_is_applied_shard_by_shard():
+def test_a_transaction_that_fails_while_it_is_applied_shard_by_shard_causes_a_new_copy():
     """The long keys fit into a log entry, but not together with their locks. The result of BITOP
     fits, too, but not together with the copy of its source."""
     long_keys = (f"SET {{a}}{number}{'k' * 60000} 1 PXAT {FAR_MS}" for number in range(7))
@@ -316,11 +316,12 @@ def test_copies_count_for_entry_max_if_a_transaction_is_applied_shard_by_shard()
     with FakeMaster(full_sync()) as master, quoin(shards=4, entry_max="1mb") as server:
         follow(server, master)
         play(server, master, "SETRANGE b 600000 x", "MULTI", "BITOP NOT c b", "DEL c", "EXEC")
-        master.offer = b"+CONTINUE\r\n" + large
+        master.offer = lambda offset: b"+CONTINUE\r\n" + large if offset > 0 else \
+            full_sync(string_item(b"c", b"copied"))
         master.send(large)
-        wait_for(lambda: "Import stopped: BITOP" in server.log(), 60, "the end of the import")
-        wait_for_problem(server, "entry-max")
-        asks(server.client(), ("DBSIZE", 8), ("EXISTS c", 0))
+        wait_for(lambda: server.client()("GET", "c") == b"copied", 60, "the new copy")
+        ask(server.client(), "DBSIZE", 1)
+        assert "a part of a transaction has failed: BITOP" in server.log()
 
 
 @pytest.mark.soak

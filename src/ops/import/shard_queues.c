@@ -341,11 +341,25 @@ static bool send_smaller_batches(struct shard_queues *queues, struct shard_queue
     return queue->sent_marks > 1;
 }
 
+/* If a transaction is applied shard by shard, other shards may have their parts already. The data
+ * then belong to no history, so they are marked as incomplete, and the next attempt copies
+ * everything. */
 static void handle_failed_command(struct shard_queues *queues, struct shard_queue *queue,
                                   struct bytes error)
 {
-    if (!send_smaller_batches(queues, queue))
+    uint64_t divided_end = queues->mailbox->divided_end;
+    if (send_smaller_batches(queues, queue))
+        return;
+    if (queue->sent_marks == 0 || divided_end == 0 ||
+        mark_at(queue, 0)->place.offset > divided_end) {
         (void)attempt_stop(queues->attempt, "%.*s", (int)error.size, (const char *)error.data);
+        return;
+    }
+    queues->wanted.mode = UPSTREAM_LOADING;
+    queues->wanted.history[0] = 0;
+    (void)attempt_fail(queues->attempt,
+                       "a new copy follows, because a part of a transaction has failed: %.*s",
+                       (int)error.size, (const char *)error.data);
 }
 
 /* Returns whether a transaction has failed for a reason that a repetition would not remove, such as
