@@ -74,6 +74,7 @@ void exec_begin_turn(struct exec *exec, struct turn_time now)
     ASSERT(exec->env.context == NULL);
     exec_set_time(exec, now);
     activity_count_turn(exec);
+    exec_update_request_budget(exec);
     loader_allow_reads_now(exec);
     remote_waiters_drop_late(exec);
     chains_end_due(exec->chains, now.boot_us);

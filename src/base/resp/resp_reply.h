@@ -15,7 +15,8 @@
 struct reply_bound {
     /* Limit of the size of `out`, and of any buffer that temporarily replaces it. */
     size_t size_max;
-    bool is_exceeded; /* The buffer has an incomplete reply. */
+    bool is_exceeded;     /* The buffer has an incomplete reply. */
+    bool is_server_limit; /* size_max comes from reply_limit_size, and not from the client. */
 };
 
 /* A value of reply.protocol. The reply is written in a form that resp_convert can translate to
@@ -32,6 +33,15 @@ struct reply {
 static inline bool reply_is_truncated(const struct reply *reply)
 {
     return reply->bound != NULL && reply->bound->is_exceeded;
+}
+
+/* Lowers the bound, if there is one, so that at most `size` further bytes fit. */
+static inline void reply_limit_size(const struct reply *reply, size_t size)
+{
+    if (reply->bound == NULL || reply->bound->size_max <= reply->out->size + size)
+        return;
+    reply->bound->size_max = reply->out->size + size;
+    reply->bound->is_server_limit = true;
 }
 
 void reply_ok(struct reply *reply);                       /* +OK */

@@ -107,6 +107,7 @@ static struct object *delete_if_expired(struct call *c, struct object *object)
         name_data = long_name.data;
     }
     cache_delete_expired_key(c->shard.cache, c->shard.keyspace, object);
+    (void)cache_take_change_cost(c->shard.cache); /* A request must not fail by an expiry. */
     object = table_find(&c->shard.keyspace->table, order, bytes_of(name_data, name_size));
     buf_free(&long_name);
     call_clear_lookups(c);
@@ -137,6 +138,7 @@ static struct object *delete_expired_elements(struct call *c, struct object *obj
         buf_append(&name, key);
         uint32_t count =
             cache_expire_elements(c->shard.cache, c->shard.keyspace, object, c->now_ms);
+        (void)cache_take_change_cost(c->shard.cache); /* as for an expired key */
         c->counts.expired_subkeys += keyspace_is_internal(c->shard.keyspace) ? 0 : count;
         c->changes += c->is_aborted; /* A page fault has failed, so the task must be undone. */
         object = table_find(&c->shard.keyspace->table, order, buf_bytes(&name));
@@ -465,6 +467,16 @@ bool call_find_value(struct call *c, struct bytes key, enum object_type type,
 
 /* ---- changing keys ---- */
 
+/* The command continues, because it may be in the middle of its changes. call_run fails it. */
+static void charge_change(struct call *c)
+{
+    uint64_t cost = cache_take_change_cost(c->shard.cache);
+    uint64_t max = c->env->limits.request_memory_max;
+    c->budget.used += c->shard.cache->is_only_copy ? 0 : cost;
+    if (c->budget.used > max && max != 0 && c->env->context != NULL)
+        c->budget.is_exceeded = true;
+}
+
 /* Called after each change of a key. Clears the cache of lookups, counts the change, and makes the
  * reply wait for the open entry. */
 static void finish_change(struct call *c)
@@ -472,6 +484,7 @@ static void finish_change(struct call *c)
     ASSERT(!c->is_replica);
     call_clear_lookups(c);
     c->changes++;
+    charge_change(c);
     make_reply_wait_for(c, c->shard.cache->open_index);
 }
 

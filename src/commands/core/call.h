@@ -97,6 +97,13 @@ struct call_pages {
     uint64_t memory_before;
 };
 
+/* The memory that a request has used (call_budget.c). */
+struct call_budget {
+    uint64_t used;    /* the cost of its changes (data/keyspace/change_cost.h) */
+    uint64_t loaded;  /* bytes of the cold keys that its commands have waited for */
+    bool is_exceeded; /* The command fails with CALL_NO_MEMORY, and so does its task. */
+};
+
 /* Where a command continues that has announced long work. */
 enum call_thread {
     CALL_SAME_THREAD,
@@ -110,6 +117,8 @@ struct call_limits {
     uint64_t hll_sparse_max;    /* hll-sparse-max-bytes */
     uint64_t sqs_in_flight_max; /* sqs-in-flight-max; 0: no limit */
     bool dumps_for_valkey;      /* rdb-format */
+    /* The budget of a request in bytes; 0: no limit. It follows from maxmemory and the data. */
+    uint64_t request_memory_max;
 };
 
 /* Functions and settings that exec/ provides to commands. exec/ fills it in, and
@@ -172,7 +181,8 @@ struct call {
     bool is_aborted;
     bool wrong_shard; /* the task was aborted because a key belongs to another shard */
     /* The command has failed for a reason that Redis does not have: a key of another shard,
-     * entry-max, or unreadable rows. A transaction or script must not continue without it. */
+     * entry-max, the budget, or unreadable rows. A transaction or script must not continue without
+     * it. */
     bool fails_task;
     uint64_t changes;  /* number of keys changed so far */
     uint64_t gap_size; /* bytes of zeros that the run has added to strings without logging them */
@@ -192,6 +202,7 @@ struct call {
     bool has_moved; /* call_expect_work has moved the command to a helper thread */
     struct call_counts counts;
     struct call_pages pages;
+    struct call_budget budget;
     struct call_lookups lookups; /* the last field, because call_init does not clear its array */
 };
 
@@ -208,6 +219,9 @@ static inline bool call_is_from_upstream(const struct call *c)
 }
 
 #define CALL_CROSS_SLOT "CROSSSLOT Keys in request don't hash to the same slot"
+#define CALL_NO_MEMORY                                                                             \
+    "OOM the request needs more memory than maxmemory allows for one request; nothing was "        \
+    "changed; send it in parts"
 
 /* Each of these functions writes an error reply and sets has_failed. Clients compare the texts, so
  * they must not change. */
@@ -277,6 +291,28 @@ static inline bool call_expect_bytes(struct call *c, uint64_t size)
 {
     return call_expect_work(c, size / CALL_BYTES_PER_WORK);
 }
+
+/* A command that needs memory for its work, which may be much more than its arguments, calls this
+ * with the total size before it allocates, or while this memory grows. If the budget of the request
+ * has no room, aborts the call and returns false. call_check_result does the same for a value that
+ * the command is building. call_memory_left returns the largest size that is accepted. */
+bool call_check_memory(struct call *c, uint64_t size);
+bool call_check_result(struct call *c, const struct value *result);
+uint64_t call_memory_left(const struct call *c);
+
+/* Aborts the call with CALL_NO_MEMORY. REQUIRES: it has changed nothing, or runs as a task. */
+void call_exceed_budget(struct call *c);
+
+/* Like call_check_memory, before `count` of the `total` elements of a value are removed. Each of
+ * them needs a row, which may be much larger than the element. Removing all of them needs none
+ * (collection_delete_if_emptied). call_removals_max returns the largest count that is accepted. */
+bool call_check_removals(struct call *c, uint64_t count, uint64_t total);
+uint64_t call_removals_max(const struct call *c);
+
+/* For a command that may change up to count_max elements, but does not call call_expect_work. If
+ * this might exceed the budget, the command must run as a task, which can be undone. The result has
+ * the same meaning as that of call_expect_work. */
+bool call_expect_changes(struct call *c, uint64_t count_max);
 
 /* Returns true if the argument at `position` exists and equals `word`, ignoring case. */
 bool call_is_word(const struct call *c, int position, const char *word);
@@ -351,15 +387,16 @@ void call_set_value(struct call *c, struct bytes key, struct value *value, int64
 bool call_check_value_size(struct call *c, const struct value *value);
 
 /* Call this before a change, with the size of the value that will be written. Replies an error and
- * returns false if the log entry would exceed entry-max. */
+ * returns false if the log entry would exceed entry-max, or the change the budget of the request.
+ */
 bool call_check_entry_size(struct call *c, size_t size);
 
 /* Replies an error and returns false if a string of this size would exceed proto-max-bulk-len. Call
  * this before changing a part of a string, with the size after the change. */
 bool call_check_string_size(struct call *c, uint64_t size);
 
-/* Counts `size` bytes of zeros that a string gains. They need memory but no room in the log entry.
- * Replies an error and returns false if the run has added too many. */
+/* Counts `size` bytes of zeros that the string argv[1] gains. They need memory but no room in the
+ * log entry. Replies an error and returns false if the run has added too many. */
 bool call_check_gap_size(struct call *c, uint64_t size);
 
 /* Returns true if a read-only command may store its result in the value, as PFCOUNT does with the

@@ -3,6 +3,7 @@
 #include "commands/core/call_run.h"
 #include "data/keyspace/cache_held.h"
 #include "data/keyspace/catalog.h"
+#include "data/keyspace/change_cost.h"
 #include "data/registry/types.h"
 
 #define ENTRY_TOO_LARGE "ERR the change does not fit into one log entry (entry-max)"
@@ -15,6 +16,16 @@ bool call_check_string_size(struct call *c, uint64_t size)
     return false;
 }
 
+/* In the memory-only mode, a change has no rows, and is never undone. */
+static bool check_cost(struct call *c, uint64_t cost)
+{
+    uint64_t max = c->env->limits.request_memory_max;
+    if (c->budget.used + cost <= max || max == 0 || c->shard.cache->is_only_copy)
+        return true;
+    call_error_and_fail_task(c, CALL_NO_MEMORY);
+    return false;
+}
+
 bool call_check_entry_size(struct call *c, size_t size)
 {
     /* Each chunk of a string is a row of its own: 64 bytes are added for its header and its key.
@@ -23,7 +34,7 @@ bool call_check_entry_size(struct call *c, size_t size)
     uint64_t rows = (uint64_t)size + (size / STRING_CHUNK_SIZE + 4) * 64;
     bool counts_twice = cache_has_change_stream(c->shard.cache);
     if (c->shard.cache->open_size + (rows << counts_twice) <= c->shard.entry_size_max)
-        return true;
+        return check_cost(c, CHANGE_COST_OF_BYTE * (uint64_t)size);
     call_error_and_fail_task(c, counts_twice ? ENTRY_TOO_LARGE
                                     "; it counts twice while the change stream is on"
                                              : ENTRY_TOO_LARGE);
@@ -59,7 +70,9 @@ bool call_check_gap_size(struct call *c, uint64_t size)
     enum { GAPS_SIZE_MAX = 1 << 30 };
     if (c->gap_size + size <= GAPS_SIZE_MAX) {
         c->gap_size += size;
-        return true;
+        const struct object *string = size == 0 ? NULL : call_peek(c, c->argv[1]);
+        bool is_paged = string != NULL && string->state == OBJECT_HEAD;
+        return is_paged || check_cost(c, size);
     }
     call_error_and_fail_task(
         c, "ERR a script or transaction may fill at most 1 GB of strings with zeros");

@@ -30,6 +30,8 @@ static const char *choose_abort_error(const struct call *c)
 {
     if (c->wrong_shard)
         return CALL_CROSS_SLOT;
+    if (c->budget.is_exceeded)
+        return CALL_NO_MEMORY;
     if (c->pages.result == CALL_PAGES_TOO_MANY)
         return "OOM the command needs more of a large value at once than maxmemory allows; use the "
                "value in parts, or a hash tag if the keys of the command are in several shards";
@@ -42,6 +44,7 @@ static void end_aborted_command(struct call *c, size_t reply_begin)
     c->is_aborted = false;
     c->reply.out->size = reply_begin;
     if (c->needs_fiber || call_awaits_pages(c)) {
+        c->budget.is_exceeded = false;
         c->counts.hits = c->counts.misses = 0; /* The next start repeats the lookups. */
         return;
     }
@@ -63,6 +66,24 @@ static inline void run_function(struct call *c)
         call_end_page_use(c);
 }
 
+/* In the memory-only mode, no change can be undone. */
+static bool can_end_without_effect(const struct call *c)
+{
+    return c->changes == 0 ||
+           (c->env->context != NULL && (c->shard.cache == NULL || !c->shard.cache->is_only_copy));
+}
+
+void call_check_reply(struct call *c, size_t reply_begin)
+{
+    struct reply_bound *bound = c->reply.bound;
+    if (!reply_is_truncated(&c->reply) || !bound->is_server_limit || !can_end_without_effect(c))
+        return;
+    bound->is_exceeded = false;
+    bound->size_max += REPLY_ERROR_MAX; /* Earlier replies of a transaction may fill the rest. */
+    c->budget.is_exceeded = true;
+    end_aborted_command(c, reply_begin);
+}
+
 void call_run(struct call *c)
 {
     ASSERT(!c->is_aborted);
@@ -71,8 +92,10 @@ void call_run(struct call *c)
     size_t begin = c->reply.out->size;
     fetch_keys(c);
     run_function(c);
-    if (c->is_aborted)
+    if (c->is_aborted || c->budget.is_exceeded)
         end_aborted_command(c, begin);
+    if (reply_is_truncated(&c->reply))
+        call_check_reply(c, begin);
 }
 
 /* ---- while a command runs ---- */
@@ -99,6 +122,7 @@ void call_discard_result(struct call *c, int database)
     c->is_error_counted = false;
     c->database = database;
     c->changes = 0;
+    c->budget = (struct call_budget){0};
 }
 
 /* ---- the commands inside a transaction or script ---- */
@@ -155,7 +179,7 @@ void call_begin_inner(struct call *c, uint64_t random)
 bool call_end_inner(struct call *c)
 {
     bool may_continue = !c->fails_task;
-    c->fails_task = false;
+    c->fails_task = c->budget.is_exceeded = false;
     return may_continue;
 }
 

@@ -79,12 +79,16 @@ static inline void call_use_shard(struct call *c, struct object_cache *cache)
 {
     c->types = &cache->env;
     c->shard.cache = cache;
+    (void)cache_take_change_cost(cache); /* of the background work */
     c->shard.keyspace = call_choose_keyspace(c, cache);
 }
 
 /* Returns true if the command has failed at call_setup.entry_size_max. REQUIRES: the buffer of the
  * reply was empty before the command. */
 bool call_has_exceeded_entry_size(const struct call *c);
+
+/* Returns true if the reply that begins at this offset is the error CALL_NO_MEMORY. */
+bool call_has_exceeded_budget(const struct call *c, size_t reply_begin);
 
 /* Returns true if a key among the arguments is longer than OBJECT_KEY_MAX. data/keyspace/ asserts
  * this limit, so requests of clients must be checked before they run (L11). O(argc). */
@@ -108,6 +112,12 @@ bool call_find_in_memory(struct call *c, struct bytes key, bool needs_value, uin
 
 /* Runs the command function. If the task was aborted, its reply is replaced by an error. */
 void call_run(struct call *c);
+
+/* If the reply has exceeded the limit of the server (reply_limit_size), replaces it from this
+ * offset on by CALL_NO_MEMORY, and sets fails_task. If the changes cannot be undone, the reply
+ * stays truncated, and the client is disconnected as at its own limit. call_run calls this
+ * function. */
+void call_check_reply(struct call *c, size_t reply_begin);
 
 /* Makes the reply wait until all present changes of the shard are committed and applied. Needed for
  * replies that depend on the whole shard, such as that of DBSIZE. Also needed when EXEC fails

@@ -42,12 +42,23 @@ static void command_count(struct call *c)
     reply_int(&c->reply, (int64_t)command_table_count(c->table));
 }
 
+/* Each name may get a reply of several kilobytes. A client needs no name twice. */
+static bool check_name_count(struct call *c)
+{
+    enum { NAMES_MAX = 2048 };
+    if (c->argc - 2 > NAMES_MAX)
+        call_error(c, CALL_NO_MEMORY);
+    return c->argc - 2 <= NAMES_MAX;
+}
+
 static void command_info(struct call *c)
 {
     if (c->argc == 2) {
         command_all(c);
         return;
     }
+    if (!check_name_count(c))
+        return;
     reply_array(&c->reply, (size_t)(c->argc - 2));
     for (int i = 2; i < c->argc; i++) {
         const struct command *container;
@@ -61,6 +72,8 @@ static void command_info(struct call *c)
 
 static void command_docs(struct call *c)
 {
+    if (!check_name_count(c))
+        return;
     size_t mark = reply_defer(&c->reply), count = 0;
     if (c->argc == 2) {
         reply_all_commands(c, command_reply_docs);

@@ -108,10 +108,14 @@ static bool parse_restore(struct call *c, struct restore *restore)
 static void store_payload(struct call *c, int64_t expire_ms)
 {
     struct rdb_result result;
-    enum rdb_err err = rdb_read_payload(c->argv[3], c->types, &result);
+    /* The value is copied at least once more. */
+    uint64_t size_max = call_memory_left(c) / 2 + 1;
+    enum rdb_err err = rdb_read_limited_payload(c->argv[3], c->types, size_max, &result);
     struct bytes key = c->argv[1], text = buf_bytes(&result.text);
     if (err == RDB_BAD_FOOTER) {
         call_error(c, "ERR DUMP payload version or checksum are wrong");
+    } else if (err == RDB_TOO_LARGE) {
+        call_error_and_fail_task(c, CALL_NO_MEMORY);
     } else if (err != RDB_OK) {
         call_error(c, "ERR Bad data format");
     } else if (result.value == NULL) {

@@ -10,6 +10,7 @@
 #include "commands/core/collection.h"
 #include "commands/generic/generic_commands.h"
 #include "data/hash/hash.h"
+#include "data/keyspace/change_cost.h"
 #include "data/list/list.h"
 #include "data/registry/types.h"
 #include "data/set/set.h"
@@ -130,22 +131,30 @@ static void add_item(struct items *items, struct bytes element)
     items->list[items->count++] = (struct item){.element = add_text(items, element)};
 }
 
-static void collect_list_elements(const struct value *list, size_t from, size_t to,
+/* Aborts the call and returns false if the items and `more` bytes exceed its budget. Growing
+ * and sorting need a second copy of each array. */
+static bool check_memory(struct call *c, const struct items *items, size_t more)
+{
+    return call_check_memory(c,
+                             2 * (items->texts.size + items->count * sizeof(struct item) + more));
+}
+
+static void collect_list_elements(struct call *c, const struct value *list, size_t from, size_t to,
                                   bool is_backwards, struct items *items)
 {
     struct list_walk walk =
         list_walk_begin(list, is_backwards ? list->count - 1 - from : from, is_backwards);
     struct list_item item;
-    for (; from < to && list_next(&walk, &item); from++)
+    for (; from < to && check_memory(c, items, 0) && list_next(&walk, &item); from++)
         add_item(items, item.element);
 }
 
-static void collect_zset_elements(const struct value *zset, size_t from, size_t to,
+static void collect_zset_elements(struct call *c, const struct value *zset, size_t from, size_t to,
                                   bool is_descending, struct items *items)
 {
     struct zset_walk walk = zset_walk_begin(zset, from, to - from, is_descending);
     struct zset_item item;
-    while (zset_next(&walk, &item))
+    while (check_memory(c, items, 0) && zset_next(&walk, &item))
         add_item(items, item.member);
 }
 
@@ -169,14 +178,14 @@ static bool collect_elements(struct call *c, const struct sort *sort, size_t fro
      * reverse of this order. */
     bool is_backwards = sort->is_unsorted && sort->is_descending;
     if (object->type == TYPE_LIST) {
-        collect_list_elements(object_tail_pointer(object), from, to, is_backwards, items);
+        collect_list_elements(c, object_tail_pointer(object), from, to, is_backwards, items);
     } else if (object->type == TYPE_SET) {
         struct set_item item;
         for (struct set_walk walk = set_walk_begin(object_tail_pointer(object));
-             set_next(&walk, &item);)
+             check_memory(c, items, 0) && set_next(&walk, &item);)
             add_item(items, item.member);
     } else if (object->type == TYPE_ZSET) {
-        collect_zset_elements(object_tail_pointer(object), from, to, is_backwards, items);
+        collect_zset_elements(c, object_tail_pointer(object), from, to, is_backwards, items);
     } else {
         call_error_wrong_type(c);
         return false;
@@ -258,6 +267,8 @@ static bool compute_sort_keys(struct call *c, const struct sort *sort, struct it
         if (sort->by_at != 0)
             by = find_value_by_pattern(c, items, c->argv[sort->by_at], by);
         items->list[i].by = by;
+        if (!check_memory(c, items, 0))
+            return false;
         if (sort->is_alpha || !by.exists)
             continue;
         if (!parse_weight(text_of(items, by), &items->list[i].score)) {
@@ -299,8 +310,9 @@ static void reply_results(struct call *c, const struct sort *sort, struct items 
                           size_t to)
 {
     size_t each = sort->get_count == 0 ? 1 : (size_t)sort->get_count;
+    size_t texts_size = items->texts.size;
     reply_array(&c->reply, (to - from) * each);
-    for (size_t i = from; i < to; i++) {
+    for (size_t i = from; i < to && !reply_is_truncated(&c->reply); i++) {
         if (sort->get_count == 0)
             reply_bulk(&c->reply, text_of(items, items->list[i].element));
         for (int g = 0; g < sort->get_count; g++) {
@@ -310,8 +322,15 @@ static void reply_results(struct call *c, const struct sort *sort, struct items 
                 reply_bulk(&c->reply, text_of(items, text));
             else
                 reply_null(&c->reply);
+            items->texts.size = texts_size;
         }
     }
+}
+
+/* With GET, the result may have many more elements than the key. */
+static bool check_stored_size(struct call *c, const struct value *result)
+{
+    return call_check_memory(c, change_cost_of_elements(value_memory(result), result->count));
 }
 
 static void store_results(struct call *c, const struct sort *sort, struct items *items, size_t from,
@@ -319,14 +338,16 @@ static void store_results(struct call *c, const struct sort *sort, struct items 
 {
     struct edit result = edit_begin_detached(TYPE_LIST, c->types);
     struct bytes key = c->argv[sort->store_at];
-    for (size_t i = from; i < to; i++) {
+    size_t texts_size = items->texts.size;
+    for (size_t i = from; i < to && check_memory(c, items, value_memory(result.value)); i++) {
         if (sort->get_count == 0)
             list_push(&result, text_of(items, items->list[i].element), false);
-        for (int g = 0; g < sort->get_count; g++) {
+        for (int g = 0; g < sort->get_count && check_stored_size(c, result.value); g++) {
             struct text text =
                 find_value_by_pattern(c, items, c->argv[sort->get_at[g]], items->list[i].element);
             list_push(&result, text_of(items, text),
                       false); /* a missing value is stored as an empty element */
+            items->texts.size = texts_size;
         }
     }
     collection_store_result(c, key, result.value, 'l', "sortstore");

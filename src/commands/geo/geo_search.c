@@ -263,7 +263,7 @@ static void add_hit(struct hits *hits, struct hit hit)
     hits->items[hits->count++] = hit;
 }
 
-static void search_hash_range(const struct value *zset, const struct search *search,
+static void search_hash_range(struct call *c, const struct value *zset, const struct search *search,
                               struct geo_range range, struct hits *hits, struct buf *names)
 {
     struct zset_bound lower = {.score = (double)range.from, .which = ZSET_BEFORE_ALL};
@@ -272,7 +272,8 @@ static void search_hash_range(const struct value *zset, const struct search *sea
     struct zset_walk walk =
         zset_walk_begin(zset, to > from ? from : 0, to > from ? to - from : 0, false);
     struct zset_item item;
-    while (zset_next(&walk, &item)) {
+    while (call_check_memory(c, 2 * (hits->count * sizeof(struct hit) + names->size)) &&
+           zset_next(&walk, &item)) {
         struct hit hit = {.score = item.score, .point = geo_decode_score(item.score)};
         if (!geo_contains(&search->shape, hit.point, &hit.distance_m))
             continue;
@@ -297,7 +298,7 @@ static int compare_distance_reversed(const void *a, const void *b)
     return compare_distance(b, a);
 }
 
-static void search_all_ranges(const struct value *zset, const struct search *search,
+static void search_all_ranges(struct call *c, const struct value *zset, const struct search *search,
                               struct hits *hits, struct buf *names)
 {
     struct geo_range ranges[GEO_RANGES_MAX];
@@ -305,7 +306,7 @@ static void search_all_ranges(const struct value *zset, const struct search *sea
     for (int i = 0; i < count; i++) {
         if (search->is_any && hits->count == (size_t)search->count)
             break;
-        search_hash_range(zset, search, ranges[i], hits, names);
+        search_hash_range(c, zset, search, ranges[i], hits, names);
     }
     if (search->order != UNORDERED && hits->count > 0)
         qsort(hits->items, hits->count, sizeof(*hits->items),
@@ -371,7 +372,7 @@ static void store_hits(struct call *c, const struct search *search, const struct
                        const struct hits *hits, const struct buf *names)
 {
     struct edit result = edit_begin_detached(TYPE_ZSET, c->types);
-    for (size_t i = 0; i < hits->count; i++) {
+    for (size_t i = 0; i < hits->count && call_check_result(c, result.value); i++) {
         const struct hit *hit = &hits->items[i];
         double score = search->stores_distance ? hit->distance_m / search->metres : hit->score;
         (void)zset_put(&result, name_of_hit(hit, names), score);
@@ -399,7 +400,7 @@ static void run_parsed_search(struct call *c, const struct form *form, const str
             load_range_ends(zset, search);
         if (!expect_search_work(c, zset, search))
             return;
-        search_all_ranges(zset, search, &hits, &names);
+        search_all_ranges(c, zset, search, &hits, &names);
     }
     if (search->store_at != 0)
         store_hits(c, search, form, &hits, &names);

@@ -138,13 +138,29 @@ static int expire_field(struct call *c, struct edit *edit, struct bytes field, u
     return DONE;
 }
 
+/* Like call_edit_begin, for a change of the expiry of fields. The row of a field is written again
+ * with its value, and as often as the command names the field. */
+static bool begin_expiry_edit(struct call *c, const struct fields *fields, struct edit *edit)
+{
+    if (!call_check_edit_size(c))
+        return false;
+    const struct object *hash = call_find_again(c, c->argv[1]);
+    struct hash_item item;
+    size_t size = 0;
+    for (int i = 0; hash != NULL && i < fields->count; i++) {
+        if (hash_get(object_tail_pointer(hash), c->argv[fields->first + i], &item))
+            size += item.value.size;
+    }
+    return call_check_entry_size(c, size) && call_edit_begin(c, c->argv[1], TYPE_HASH, edit);
+}
+
 static void expire_fields(struct call *c, const struct fields *fields, unsigned conditions,
                           int64_t expire_ms)
 {
     struct edit edit;
     int done = 0, deleted = 0;
     collection_load_names(c, c->argv[1], TYPE_HASH, fields->first, 1, COLLECTION_CHANGE);
-    if (!call_edit_begin(c, c->argv[1], TYPE_HASH, &edit))
+    if (!begin_expiry_edit(c, fields, &edit))
         return;
     reply_array(&c->reply, (size_t)fields->count);
     for (int i = 0; i < fields->count; i++) {
@@ -275,7 +291,7 @@ void hash_hpersist(struct call *c)
         return;
     }
     collection_load_names(c, c->argv[1], TYPE_HASH, fields.first, 1, COLLECTION_CHANGE);
-    if (!call_edit_begin(c, c->argv[1], TYPE_HASH, &edit))
+    if (!begin_expiry_edit(c, &fields, &edit))
         return;
     reply_array(&c->reply, (size_t)fields.count);
     for (int i = 0; i < fields.count; i++) {
@@ -369,7 +385,7 @@ void hash_hgetex(struct call *c)
         return;
     }
     collection_load_names(c, c->argv[1], TYPE_HASH, fields.first, 1, COLLECTION_CHANGE);
-    if (!call_edit_begin(c, c->argv[1], TYPE_HASH, &edit))
+    if (!begin_expiry_edit(c, &fields, &edit))
         return;
     reply_values(c, edit.value, &fields);
     bool has_changed = change_expiries(c, &edit, &fields, &ttl, &deleted);

@@ -151,11 +151,16 @@ void list_lrem(struct call *c)
     if (!call_expect_work(c, size / CALL_READS_PER_WORK + removed_max) ||
         !call_edit_begin(c, c->argv[1], TYPE_LIST, &edit))
         return;
-    uint64_t removed = list_remove_equal(&edit, c->argv[3], most, count < 0);
+    /* The number of equal elements is not known before. The budget limits it afterwards. */
+    uint64_t allowed = removed_max < c->env->long_work_min ? most : call_removals_max(c);
+    uint64_t removed =
+        list_remove_equal(&edit, c->argv[3], most <= allowed ? most : allowed + 1, count < 0);
     if (removed > 0)
         call_notify(c, 'l', "lrem", c->argv[1]);
     call_edit_end(c, c->argv[1], &edit, removed > 0);
     reply_int(&c->reply, (int64_t)removed);
+    if (removed > allowed)
+        call_exceed_budget(c);
 }
 
 void list_ltrim(struct call *c)
@@ -171,7 +176,8 @@ void list_ltrim(struct call *c)
         collection_load_end(c, c->argv[1], true, from);
         collection_load_end(c, c->argv[1], false, size - from - kept);
     }
-    if (!call_expect_work(c, size - kept) || !call_edit_begin(c, c->argv[1], TYPE_LIST, &edit))
+    if (!call_expect_work(c, size - kept) || !call_check_removals(c, size - kept, size) ||
+        !call_edit_begin(c, c->argv[1], TYPE_LIST, &edit))
         return;
     ASSERT(size == edit.value->count);
     uint64_t front = kept == 0 ? size : from;

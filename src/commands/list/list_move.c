@@ -103,7 +103,9 @@ static void run_pop(struct call *c, bool from_head)
     }
     if ((uint64_t)count > list->count)
         count = list->count;
-    if (count > 0 && (!call_expect_work(c, (uint64_t)count) || !call_check_edit_size(c)))
+    if (count > 0 &&
+        (!call_expect_work(c, (uint64_t)count) ||
+         !call_check_removals(c, (uint64_t)count, list->count) || !call_check_edit_size(c)))
         return;
     if (has_count)
         reply_array(&c->reply, (size_t)count);
@@ -164,7 +166,8 @@ static bool pop_from_first(struct call *c, const struct collection_mpop *mpop, b
     uint64_t count = (uint64_t)mpop->elements;
     if (count > list->count)
         count = list->count;
-    if (!call_expect_work(c, count) || !call_check_edit_size(c))
+    if (!call_expect_work(c, count) || !call_check_removals(c, count, list->count) ||
+        !call_check_edit_size(c))
         return true;
     reply_array(&c->reply, 2);
     reply_bulk(&c->reply, c->argv[at]);

@@ -155,8 +155,8 @@ static bool try_move(struct call *c, struct move move)
     collection_load_end(c, c->argv[2], move.to_head, 1);
     /* The second check is made here, because it may not fail between the changes of the two
      * lists. */
-    if (!call_expect_work(c, move.count) || !check_size(c, source, &move) ||
-        !call_check_edit_size(c))
+    if (!call_expect_work(c, move.count) || !call_expect_changes(c, move.count) ||
+        !check_size(c, source, &move) || !call_check_edit_size(c))
         return true;
     struct value *elements = copy_moved_elements(c, source, &move);
     if (bytes_equal(c->argv[1], c->argv[2]))

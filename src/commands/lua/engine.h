@@ -78,6 +78,7 @@ struct script_run {
     int key_count;
     const struct bytes *args;
     int arg_count;
+    size_t memory_max;     /* a lower limit than SCRIPT_MEMORY_MAX; 0: none */
     uint32_t seed;         /* initial seed of math.random */
     struct reply out;      /* receives the script's reply */
     bool is_error_counted; /* set by script_run: INFO has already counted the error */

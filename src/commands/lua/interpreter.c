@@ -19,6 +19,9 @@ static bool has_room(const struct interpreter *interpreter, size_t more)
     if (interpreter->memory + more <= interpreter->memory_before)
         return true;
     size_t taken = interpreter->memory + more - interpreter->memory_before;
+    const struct script_run *run = interpreter->run;
+    if (run != NULL && run->memory_max != 0 && taken > run->memory_max)
+        return false;
     return taken <= SCRIPT_MEMORY_MAX && (set->memory + more <= SCRIPT_SHARED_MEMORY ||
                                           taken <= SCRIPT_SHARED_MEMORY / set->busy_count);
 }

@@ -73,7 +73,14 @@ static void load_searched_pages(const struct inputs *inputs, const struct value 
         collection_load_members(inputs->sets[i], members);
 }
 
-static void compute_intersection(const struct inputs *inputs, struct edit *result)
+/* Returns false if the result has become too large, which aborts the call. */
+static bool add_to_result(struct call *c, struct edit *result, struct bytes member)
+{
+    (void)set_add(result, member);
+    return call_check_result(c, result->value);
+}
+
+static void compute_intersection(struct call *c, const struct inputs *inputs, struct edit *result)
 {
     struct set_item item;
     if (inputs->has_missing)
@@ -81,27 +88,29 @@ static void compute_intersection(const struct inputs *inputs, struct edit *resul
     const struct value *least = smallest_set(inputs);
     load_searched_pages(inputs, least);
     for (struct set_walk walk = set_walk_begin(least); set_next(&walk, &item);) {
-        if (is_in_all_sets(inputs, item.member))
-            (void)set_add(result, item.member);
+        if (is_in_all_sets(inputs, item.member) && !add_to_result(c, result, item.member))
+            return;
     }
 }
 
-static void compute_union(const struct inputs *inputs, struct edit *result)
+static void compute_union(struct call *c, const struct inputs *inputs, struct edit *result)
 {
     struct set_item item;
     for (int i = 0; i < inputs->count; i++) {
-        for (struct set_walk walk = set_walk_begin(inputs->sets[i]); set_next(&walk, &item);)
-            (void)set_add(result, item.member);
+        for (struct set_walk walk = set_walk_begin(inputs->sets[i]); set_next(&walk, &item);) {
+            if (!add_to_result(c, result, item.member))
+                return;
+        }
     }
 }
 
-static void compute_difference(const struct inputs *inputs, struct edit *result)
+static void compute_difference(struct call *c, const struct inputs *inputs, struct edit *result)
 {
     struct set_item item;
     load_searched_pages(inputs, inputs->sets[0]);
     for (struct set_walk walk = set_walk_begin(inputs->sets[0]); set_next(&walk, &item);) {
-        if (!is_in_later_set(inputs, item.member))
-            (void)set_add(result, item.member);
+        if (!is_in_later_set(inputs, item.member) && !add_to_result(c, result, item.member))
+            return;
     }
 }
 
@@ -123,7 +132,7 @@ static uint64_t estimate_work(const struct inputs *inputs, enum algebra algebra)
  * or if the command must return at once (call_expect_work). */
 static struct value *compute_set(struct call *c, enum algebra algebra, int first)
 {
-    static void (*const DO[])(const struct inputs *, struct edit *) = {
+    static void (*const DO[])(struct call *, const struct inputs *, struct edit *) = {
         compute_intersection, compute_union, compute_difference};
     struct inputs inputs;
     if (!find_input_sets(c, first, c->argc - first, &inputs))
@@ -133,7 +142,7 @@ static struct value *compute_set(struct call *c, enum algebra algebra, int first
         return NULL;
     }
     struct edit result = edit_begin_detached(TYPE_SET, c->types);
-    DO[algebra](&inputs, &result);
+    DO[algebra](c, &inputs, &result);
     mem_free(inputs.sets);
     return result.value;
 }
@@ -256,8 +265,8 @@ static int64_t count_union(struct call *c, const struct inputs *inputs, int64_t 
     for (int i = 0; i < inputs->count && !is_complete; i++) {
         const struct value *set = inputs->sets[i];
         for (struct set_walk walk = set_walk_begin(set); !is_complete && set_next(&walk, &item);) {
-            (void)set_add(&result, item.member);
-            is_complete = limit != 0 && result.value->count == (uint64_t)limit;
+            is_complete = !add_to_result(c, &result, item.member) ||
+                          (limit != 0 && result.value->count == (uint64_t)limit);
         }
     }
     int64_t count = (int64_t)result.value->count;

@@ -176,6 +176,8 @@ void stream_xadd(struct call *c)
         stream_message_digest(c->argv + at + 1, (uint32_t)(c->argc - at - 1) / 2, digest);
         options.message = bytes_of(digest, sizeof(digest));
     }
+    if (options.has_trim && !call_expect_changes(c, estimate_trimmed(stream, &options)))
+        return;
     if (stream != NULL && value_is_paged(stream))
         load_ends_in_advance(stream, &options);
     if (stream == NULL && options.no_create)

@@ -2,6 +2,7 @@
 #include "commands/core/help.h"
 #include "commands/stream/stream_arguments.h"
 #include "commands/stream/stream_commands.h"
+#include "data/registry/types.h"
 
 /* ---- XGROUP ---- */
 
@@ -124,11 +125,19 @@ void stream_xgroup_setid(struct call *c)
     reply_ok(&c->reply);
 }
 
+/* Each pending entry of the group has a row. They may be many more than the stream has entries. */
+static bool expect_removal_of_pending(struct call *c, const struct value *stream)
+{
+    enum { PENDING_MEMORY_MIN = 32 };
+    return call_expect_changes(c, value_memory(stream) / PENDING_MEMORY_MIN);
+}
+
 void stream_xgroup_destroy(struct call *c)
 {
     const struct value *stream;
     struct edit edit;
     if (!call_find_value(c, c->argv[2], TYPE_STREAM, &stream) || !check_stream_exists(c, stream) ||
+        !expect_removal_of_pending(c, stream) ||
         !call_edit_begin(c, c->argv[2], TYPE_STREAM, &edit))
         return;
     struct stream_group *group = stream_group_find(edit.value, c->argv[3]);
@@ -163,7 +172,8 @@ void stream_xgroup_delconsumer(struct call *c)
 {
     const struct value *stream;
     struct edit edit;
-    if (!find_stream_with_group(c, &stream) || !call_edit_begin(c, c->argv[2], TYPE_STREAM, &edit))
+    if (!find_stream_with_group(c, &stream) || !expect_removal_of_pending(c, stream) ||
+        !call_edit_begin(c, c->argv[2], TYPE_STREAM, &edit))
         return;
     struct stream_group *group = stream_group_find(edit.value, c->argv[3]);
     struct stream_consumer *consumer = stream_consumer_find(group, c->argv[4]);

@@ -523,6 +523,17 @@ static bool update_consumers(struct call *c, const struct read *read, const bool
     return true;
 }
 
+/* Each delivery writes the row of a pending entry. */
+static bool expect_deliveries(struct call *c, const struct read *read)
+{
+    uint64_t total = 0;
+    for (int i = 0; i < read->stream_count; i++) {
+        uint64_t count = call_count_elements(c, c->argv[read->first + i]);
+        total += read->count > 0 && (uint64_t)read->count < count ? (uint64_t)read->count : count;
+    }
+    return call_expect_changes(c, total);
+}
+
 /* Blocks the request, unless it must not wait. */
 static bool block(struct call *c, const struct read *read)
 {
@@ -548,7 +559,8 @@ static void reply_or_block(struct call *c, struct read *read, bool *is_ready)
         if (c->has_failed)
             return;
         count = find_ready_streams(c, read, is_ready);
-        if (read->is_group && count > 0 && !call_check_edit_size(c))
+        if (read->is_group && count > 0 &&
+            (!expect_deliveries(c, read) || !call_check_edit_size(c)))
             return;
         if (read->is_group && (count > 0 || !c->block.was_blocked) &&
             !update_consumers(c, read, is_ready))

@@ -1,15 +1,19 @@
 /* LCS: the longest common subsequence of two strings, computed with the textbook table of lengths
  * for all pairs of prefixes. The result is found by going backwards through the table. If there are
  * several longest subsequences, the result is the same as in Redis: a byte of the first string is
- * skipped only if this leaves a longer subsequence than skipping a byte of the second string. */
+ * skipped only if this leaves a longer subsequence than skipping a byte of the second string.
+ * The way back needs only this decision, so the table has a bit for each cell instead of its
+ * length. */
+#include <limits.h>
+
 #include "base/util/mem.h"
 #include "commands/core/call.h"
 #include "commands/string/string_commands.h"
 
-/* Maximum size of the table. The event loop waits while the table is computed, so this also limits
- * the delay to about a third of a second. Redis has the same limit, because its table must not
- * exceed proto-max-bulk-len. */
-enum { LCS_TABLE_MAX = STRING_SIZE_MAX };
+/* Maximum size of the table, which then has 16 MiB. The event loop waits while the table is
+ * computed, so this also limits the delay to about a third of a second. Redis has the same limit,
+ * because it needs four bytes for each cell, and they must not exceed proto-max-bulk-len. */
+enum { LCS_CELLS_MAX = STRING_SIZE_MAX / 4 };
 
 struct lcs_options {
     bool wants_length;
@@ -20,7 +24,8 @@ struct lcs_options {
 
 struct lcs {
     struct bytes a, b;
-    uint32_t *lengths; /* the table: a.size + 1 rows with b.size + 1 lengths each */
+    uint8_t *skips_first; /* the table: one bit for each pair of prefixes that are not empty */
+    uint32_t length;      /* of the result */
 };
 
 /* A match: `size` bytes from offset `a` of the first string equal those from offset `b` of the
@@ -54,43 +59,52 @@ static bool parse_options(struct call *c, struct lcs_options *options)
     return true;
 }
 
-static uint32_t *table_row(const struct lcs *lcs, size_t i)
+/* The rows of the table belong to the longer string, so that one row of lengths is short. */
+static bool is_first_outer(const struct lcs *lcs)
 {
-    return lcs->lengths + i * (lcs->b.size + 1);
+    return lcs->a.size >= lcs->b.size;
 }
 
-static void compute_table_row(const struct lcs *lcs, size_t i)
+/* The cell of the first i bytes of the first string and the first j bytes of the second one. */
+static size_t cell_of(const struct lcs *lcs, size_t i, size_t j)
 {
-    uint32_t *now = table_row(lcs, i);
-    const uint32_t *above = table_row(lcs, i - 1);
-    uint8_t byte = lcs->a.data[i - 1];
-    now[0] = 0;
-    for (size_t j = 1; j <= lcs->b.size; j++) {
-        if (lcs->b.data[j - 1] == byte)
-            now[j] = above[j - 1] + 1;
-        else
-            now[j] = above[j] > now[j - 1] ? above[j] : now[j - 1];
+    return is_first_outer(lcs) ? (i - 1) * lcs->b.size + (j - 1) : (j - 1) * lcs->a.size + (i - 1);
+}
+
+/* Replaces the lengths for the first `row` bytes of the longer string by those for one more. */
+static void compute_row(struct lcs *lcs, size_t row, uint32_t *lengths)
+{
+    bool is_first = is_first_outer(lcs);
+    struct bytes inner = is_first ? lcs->b : lcs->a;
+    uint8_t byte = (is_first ? lcs->a : lcs->b).data[row];
+    uint32_t diagonal = 0, left = 0;
+    for (size_t at = 0, cell = row * inner.size; at < inner.size; at++, cell++) {
+        uint32_t above = lengths[at];
+        bool skips_first = is_first ? above > left : left > above;
+        lcs->skips_first[cell / CHAR_BIT] |= (uint8_t)(skips_first << cell % CHAR_BIT);
+        left = inner.data[at] == byte ? diagonal + 1 : above > left ? above : left;
+        diagonal = above;
+        lengths[at] = left;
     }
+    lcs->length = left;
 }
 
-static bool compute_lengths(struct call *c, struct lcs *lcs)
+static bool compute_table(struct call *c, struct lcs *lcs)
 {
-    uint64_t size = (uint64_t)(lcs->a.size + 1) * (lcs->b.size + 1) * sizeof(uint32_t);
-    if (size > LCS_TABLE_MAX) {
+    if ((uint64_t)(lcs->a.size + 1) * (lcs->b.size + 1) > LCS_CELLS_MAX) {
         call_error(c, "ERR Insufficient memory, transient memory for LCS exceeds "
                       "proto-max-bulk-len");
         return false;
     }
-    lcs->lengths = mem_alloc((size_t)size);
-    memset(lcs->lengths, 0, (lcs->b.size + 1) * sizeof(uint32_t));
-    for (size_t i = 1; i <= lcs->a.size; i++)
-        compute_table_row(lcs, i);
+    size_t shorter = is_first_outer(lcs) ? lcs->b.size : lcs->a.size;
+    size_t longer = is_first_outer(lcs) ? lcs->a.size : lcs->b.size;
+    uint32_t *lengths = mem_zero((shorter + 1) * sizeof(uint32_t));
+    lcs->skips_first = mem_zero(shorter * longer / CHAR_BIT + 1);
+    lcs->length = 0;
+    for (size_t row = 0; row < longer && shorter > 0; row++)
+        compute_row(lcs, row, lengths);
+    mem_free(lengths);
     return true;
-}
-
-static uint32_t lcs_length(const struct lcs *lcs)
-{
-    return table_row(lcs, lcs->a.size)[lcs->b.size];
 }
 
 /* Finds the last match before offset *i of the first string and offset *j of the second, and moves
@@ -105,7 +119,8 @@ static bool previous_match(const struct lcs *lcs, size_t *i, size_t *j, struct m
         }
         if (size > 0)
             break;
-        if (table_row(lcs, *i - 1)[*j] > table_row(lcs, *i)[*j - 1])
+        size_t cell = cell_of(lcs, *i, *j);
+        if ((lcs->skips_first[cell / CHAR_BIT] >> cell % CHAR_BIT & 1) != 0)
             (*i)--;
         else
             (*j)--;
@@ -116,7 +131,7 @@ static bool previous_match(const struct lcs *lcs, size_t *i, size_t *j, struct m
 
 static void reply_subsequence(struct call *c, const struct lcs *lcs)
 {
-    size_t left = lcs_length(lcs), i = lcs->a.size, j = lcs->b.size;
+    size_t left = lcs->length, i = lcs->a.size, j = lcs->b.size;
     uint8_t *out = reply_reserve_bulk(&c->reply, left);
     struct match match;
     while (previous_match(lcs, &i, &j, &match)) {
@@ -153,7 +168,7 @@ static void reply_ranges(struct call *c, const struct lcs *lcs, const struct lcs
     }
     reply_defer_array(&c->reply, mark, count);
     reply_bulk_string(&c->reply, "len");
-    reply_int(&c->reply, lcs_length(lcs));
+    reply_int(&c->reply, lcs->length);
 }
 
 /* Returns the text of a key that may be missing. If it has another type, replies the error that
@@ -182,13 +197,13 @@ void string_lcs(struct call *c)
     const struct object *b = call_find(c, c->argv[2]);
     if (!read_input(c, a, scratch_a, &lcs.a) || !read_input(c, b, scratch_b, &lcs.b))
         return;
-    if (!parse_options(c, &options) || !compute_lengths(c, &lcs))
+    if (!parse_options(c, &options) || !compute_table(c, &lcs))
         return;
     if (options.wants_length)
-        reply_int(&c->reply, lcs_length(&lcs));
+        reply_int(&c->reply, lcs.length);
     else if (options.wants_ranges)
         reply_ranges(c, &lcs, &options);
     else
         reply_subsequence(c, &lcs);
-    mem_free(lcs.lengths);
+    mem_free(lcs.skips_first);
 }

@@ -128,14 +128,14 @@ static double combine_scores(enum aggregate aggregate, double a, double b)
 
 /* ---- the algebra ---- */
 
-static void compute_union(const struct algebra_call *call, struct edit *result)
+static void compute_union(struct call *c, const struct algebra_call *call, struct edit *result)
 {
     for (int i = 0; i < call->count; i++) {
         struct source_walk walk;
         struct bytes member;
         double score, old;
         begin_source_walk(&walk, &call->sources[i], false);
-        while (next_source_member(&walk, &member, &score)) {
+        while (call_check_result(c, result->value) && next_source_member(&walk, &member, &score)) {
             score = apply_weight(call, &call->sources[i], score);
             if (zset_score(result->value, member, &old))
                 score = combine_scores(call->aggregate, old, score);
@@ -175,25 +175,26 @@ static bool combine_source_scores(const struct algebra_call *call, struct bytes 
     return true;
 }
 
-static void compute_intersection(const struct algebra_call *call, struct edit *result)
+static void compute_intersection(struct call *c, const struct algebra_call *call,
+                                 struct edit *result)
 {
     struct source_walk walk;
     struct bytes member;
     double score, sum = 0;
     begin_first_source(&walk, call, false);
-    while (next_source_member(&walk, &member, &score)) {
+    while (call_check_result(c, result->value) && next_source_member(&walk, &member, &score)) {
         if (combine_source_scores(call, member, &sum))
             (void)zset_put(result, member, sum);
     }
 }
 
-static void compute_difference(const struct algebra_call *call, struct edit *result)
+static void compute_difference(struct call *c, const struct algebra_call *call, struct edit *result)
 {
     struct source_walk walk;
     struct bytes member;
     double score, ignored;
     begin_first_source(&walk, call, false);
-    while (next_source_member(&walk, &member, &score)) {
+    while (call_check_result(c, result->value) && next_source_member(&walk, &member, &score)) {
         bool is_in_other = false;
         for (int i = 1; i < call->count && !is_in_other; i++)
             is_in_other = find_source_score(&call->sources[i], member, &ignored);
@@ -202,18 +203,19 @@ static void compute_difference(const struct algebra_call *call, struct edit *res
     }
 }
 
-static struct value *compute_result(const struct algebra_call *call, const struct type_env *env)
+static struct value *compute_result(struct call *c, const struct algebra_call *call,
+                                    const struct type_env *env)
 {
     struct edit result = edit_begin_detached(TYPE_ZSET, env);
     switch (call->algebra) {
     case UNION:
-        compute_union(call, &result);
+        compute_union(c, call, &result);
         break;
     case INTERSECTION:
-        compute_intersection(call, &result);
+        compute_intersection(c, call, &result);
         break;
     case DIFFERENCE:
-        compute_difference(call, &result);
+        compute_difference(c, call, &result);
         break;
     }
     return result.value;
@@ -347,7 +349,7 @@ static void reply_result(struct call *c, enum algebra algebra)
         return;
     struct type_env env = *c->types;
     env.zset_max_listpack_entries = 0; /* not packed, because a packed score cannot be -0 */
-    struct value *result = compute_result(&call, &env);
+    struct value *result = compute_result(c, &call, &env);
     mem_free(call.sources);
     struct zset_walk walk = zset_walk_begin(result, 0, result->count, false);
     zset_reply_begin(c, result->count, call.with_scores);
@@ -362,7 +364,7 @@ static void store_result(struct call *c, enum algebra algebra, const char *event
     struct options takes = {.takes_weights = algebra != DIFFERENCE};
     if (!parse_algebra_call(c, 2, takes, &call))
         return;
-    struct value *result = compute_result(&call, c->types);
+    struct value *result = compute_result(c, &call, c->types);
     mem_free(call.sources);
     collection_store_result(c, c->argv[1], result, 'z', event);
 }

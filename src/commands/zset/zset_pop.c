@@ -146,7 +146,7 @@ static bool pop_from_first(struct call *c, const struct zmpop *zmpop)
     uint64_t count = (uint64_t)zmpop->keys.elements;
     if (count > zset->count)
         count = zset->count;
-    if (!call_expect_work(c, count) || !call_check_edit_size(c))
+    if (!call_expect_work(c, count) || !call_expect_changes(c, count) || !call_check_edit_size(c))
         return true;
     reply_array(&c->reply, 2);
     reply_bulk(&c->reply, c->argv[at]);

@@ -408,7 +408,7 @@ void zset_zrangestore(struct call *c)
     if (!call_expect_work(c, walk.left))
         return;
     struct edit result = edit_begin_detached(TYPE_ZSET, c->types);
-    while (zset_next(&walk, &item))
+    while (call_check_result(c, result.value) && zset_next(&walk, &item))
         (void)zset_put(&result, item.member, item.score);
     collection_store_result(c, c->argv[1], result.value, 'z', "zrangestore");
 }

@@ -196,6 +196,7 @@ struct object_cache {
     uint64_t open_index;  /* index of the open entry, or of the newest entry if none is open */
     size_t open_size;     /* approximate size of the open entry in bytes */
     struct buf open_rows; /* element rows and G rows of the open entry */
+    uint64_t change_cost; /* of the changes since cache_take_change_cost (change_cost.h) */
     struct cache_changes *changes; /* its commands for the C row; NULL: the change stream is off */
     struct cache_savepoint savepoint;
     struct held_objects held;
@@ -365,6 +366,14 @@ void cache_describe_loaded_library(struct object_cache *cache, struct bytes code
 void cache_describe_deleted_library(struct object_cache *cache, struct bytes name);
 
 bool cache_has_changes(const struct object_cache *cache); /* true if the open entry has changes */
+
+/* Returns the cost of the changes since the last call, in bytes of memory. */
+static inline uint64_t cache_take_change_cost(struct object_cache *cache)
+{
+    uint64_t cost = cache->change_cost;
+    cache->change_cost = 0;
+    return cost;
+}
 
 /* Adds the deletion of a row that belongs to no object, such as an outdated T row. */
 void cache_delete_row(struct object_cache *cache, struct bytes row_key);

@@ -11,6 +11,7 @@
 #include "data/keyspace/cache_held.h"
 #include "data/keyspace/cache_internal.h"
 #include "data/keyspace/catalog.h"
+#include "data/keyspace/change_cost.h"
 #include "data/keyspace/waiters.h"
 #include "data/registry/types.h"
 
@@ -96,7 +97,12 @@ static size_t inline_size(const struct object *object)
 static inline struct cache_slot begin_slot(struct object_cache *cache, struct keyspace *keyspace,
                                            struct object *object, int64_t due_ms)
 {
-    cache->open_size += 2 * object_key_size(object) + 64 + inline_size(object);
+    size_t key_size = object_key_size(object), value_size = inline_size(object);
+    cache->open_size += 2 * key_size + 64 + value_size;
+    /* A key with an expiry also has a T row. */
+    cache->change_cost +=
+        sizeof(struct cache_slot) + CHANGE_COST_OF_BYTE * value_size +
+        (change_cost_of_rows(CHANGE_SHORT_ROW_SIZE + key_size, 1) << (due_ms != 0));
     return (struct cache_slot){
         .object = object,
         .keyspace = keyspace,
@@ -258,6 +264,21 @@ static bool overwrite_string(struct object *object, const struct string_layout *
     return true;
 }
 
+static uint64_t cost_of_new_expiry(const struct object *object, int64_t expire_ms)
+{
+    return expire_ms == 0 || object->has_expire
+               ? 0
+               : change_cost_of_rows(CHANGE_SHORT_ROW_SIZE + object_key_size(object), 1);
+}
+
+/* The short string that the object has is already counted, and an entry has only the last one. */
+static uint64_t cost_of_replacement(const struct object *object, size_t size, int64_t expire_ms)
+{
+    size_t old_size = inline_size(object), growth = size > old_size ? size - old_size : 0;
+    return change_cost_of_rows(growth, 1) - CHANGE_COST_OF_ROW +
+           cost_of_new_expiry(object, expire_ms);
+}
+
 struct object *cache_set_string(struct object_cache *cache, struct keyspace *keyspace,
                                 uint64_t order, struct bytes key, struct object *object,
                                 struct bytes value, int64_t expire_ms)
@@ -271,8 +292,10 @@ struct object *cache_set_string(struct object_cache *cache, struct keyspace *key
                                   cache_object_size(key.size, expire_ms != 0, layout.tail_size));
     object = cache_get_or_create_object(cache, keyspace, order, key, object);
     bool is_complete = overwrite_string(object, &layout, value, expire_ms);
-    if (!is_complete)
+    if (!is_complete) {
+        cache->change_cost += cost_of_replacement(object, value.size, expire_ms);
         cache_discard_value(cache, keyspace, object);
+    }
     cache->open_size += value.size + (value.size / STRING_CHUNK_SIZE + 1) * 24;
     if (is_complete)
         return object;
@@ -343,6 +366,10 @@ struct object *cache_write_string(struct object_cache *cache, struct keyspace *k
     size_t old_memory = string_raw_memory(raw);
     ASSERT(old_memory <= keyspace->memory);
     keyspace->memory -= old_memory;
+    /* The zeros of a gap have no rows. They need memory unless the string is paged. */
+    cache->change_cost += string_raw_count_unchanged_chunks(raw, offset, bytes.size) *
+                              (STRING_CHUNK_SIZE + change_cost_of_elements(0, 1)) +
+                          (string_raw_pages(raw) == NULL ? size - old_size : 0);
     string_raw_write(raw, offset, bytes);
     ASSERT(raw->size == size);
     keyspace->memory += string_raw_memory(raw);
@@ -358,6 +385,7 @@ struct object *cache_set_expire(struct object_cache *cache, struct keyspace *key
     if (cache_describes(cache, keyspace))
         cache_describe_expiry(cache, keyspace, object, expire_ms);
     object = cache_prepare_change(cache, keyspace, object);
+    cache->change_cost += cost_of_new_expiry(object, expire_ms);
     update_expiring_count(keyspace, object->has_expire, expire_ms != 0);
     size_t tail = object_tail_size(object);
     return cache_change_layout(cache, keyspace, object, expire_ms, tail, tail);

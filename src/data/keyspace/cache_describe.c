@@ -60,6 +60,7 @@ static void count_in_entry(struct object_cache *cache)
 {
     const struct change_writer *writer = &cache->changes->writer;
     cache->open_size += writer->bytes.size - writer->selected_at;
+    cache->change_cost += writer->bytes.size - writer->selected_at;
 }
 
 /* ---- keys ---- */

@@ -188,6 +188,13 @@ void cache_record_size(const struct cache_slot *slot, uint64_t size)
     keyspace->counts_changed = true;
 }
 
+static void clear_open_rows(struct object_cache *cache)
+{
+    if (cache->open_rows.capacity > CACHE_GARBAGE_SIZE)
+        buf_free(&cache->open_rows);
+    buf_clear(&cache->open_rows);
+}
+
 void cache_close_entry(struct object_cache *cache, struct buf *rows)
 {
     ASSERT(cache->is_open && cache->open_index > cache->released && cache->held.active == NULL);
@@ -212,9 +219,7 @@ void cache_close_entry(struct object_cache *cache, struct buf *rows)
             append_key_counts(database->keyspace, rows);
     }
     buf_append(rows, buf_bytes(&cache->open_rows));
-    if (cache->open_rows.capacity > CACHE_GARBAGE_SIZE)
-        buf_free(&cache->open_rows);
-    buf_clear(&cache->open_rows);
+    clear_open_rows(cache);
     for (uint64_t at = cache->open_from; at < cache->tail; at++) {
         struct cache_slot *slot = &cache->ring[at & cache->ring_mask];
         if (slot->object == NULL)
@@ -669,7 +674,7 @@ static void return_to_applied_state(struct object_cache *cache)
     cache->is_open = false;
     cache->map_changed = false;
     cache->map_index = 0;
-    buf_clear(&cache->open_rows);
+    clear_open_rows(cache);
     cache_drop_descriptions(cache);
     catalog_drop_unapplied_changes(cache->catalog);
     assign_applied_keyspaces(cache);

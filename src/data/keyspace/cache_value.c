@@ -3,6 +3,7 @@
  * directly to the open entry. */
 #include "data/keyspace/cache_describe.h"
 #include "data/keyspace/cache_internal.h"
+#include "data/keyspace/change_cost.h"
 #include "data/registry/types.h"
 
 int64_t cache_earliest_expiry_ms(const struct object *object)
@@ -39,6 +40,7 @@ void cache_edit_begin(struct object_cache *cache, struct keyspace *keyspace, uin
         .rows_before = cache->open_rows.size,
         .memory_before = value_memory(value),
         .rows_size_before = value_rows_size(value),
+        .count_before = value->count,
         .due_before_ms = is_new ? 0 : cache_earliest_expiry_ms(object),
         .order = order,
     };
@@ -59,6 +61,25 @@ static size_t estimate_change_size(const struct object_cache *cache, const struc
     return growth > inline_size ? growth : inline_size;
 }
 
+/* A value without element rows counts by its growth, because all its elements may get rows. */
+static uint64_t cost_of_edit(const struct object_cache *cache, const struct edit *edit)
+{
+    if (edit->rows != NULL)
+        return change_cost_of_rows(cache->open_rows.size - edit->rows_before, edit->row_count);
+    uint64_t memory = value_memory(edit->value), count = edit->value->count;
+    if (memory <= VALUE_INLINE_MAX)
+        return 0;
+    return change_cost_of_elements(memory > edit->memory_before ? memory - edit->memory_before : 0,
+                                   count > edit->count_before ? count - edit->count_before : 0);
+}
+
+static uint64_t cost_of_value(const struct value *value)
+{
+    uint64_t memory = value_memory(value);
+    return memory <= VALUE_INLINE_MAX ? change_cost_of_rows(memory, 1)
+                                      : change_cost_of_elements(memory, value->count);
+}
+
 static struct object *set_value(struct object_cache *cache, struct keyspace *keyspace,
                                 uint64_t order, struct bytes key, struct object *object,
                                 struct value *value, int64_t expire_ms)
@@ -69,6 +90,7 @@ static struct object *set_value(struct object_cache *cache, struct keyspace *key
     object = cache_get_or_create_object(cache, keyspace, order, key, object);
     cache_discard_value(cache, keyspace, object);
     cache->open_size += value_rows_size(value);
+    cache->change_cost += cost_of_value(value);
     keyspace->memory += value_memory(value);
     if (value_is_paged(value))
         cache_add_paged_value(cache, keyspace, value);
@@ -125,6 +147,7 @@ struct object *cache_edit_end(struct object_cache *cache, struct keyspace *keysp
         cache_freeze_value(cache, 0);
     object = cache_record_change(cache, keyspace, object, edit->due_before_ms, edit->signals);
     cache->open_size += estimate_change_size(cache, edit);
+    cache->change_cost += cost_of_edit(cache, edit);
     if (!value_must_be_deleted(value) || has_failed)
         return object;
     cache_delete_key(cache, keyspace, object);

@@ -11,16 +11,17 @@ struct follow_up {
     struct buf moves; /* for the directory (page_tree.h) */
 };
 
-static void write_index_row(const struct paged *paged, const struct edit *edit, enum row_op op,
-                            int order, struct paged_row row)
+static void write_index_row(const struct paged *paged, struct edit *edit, enum row_op op, int order,
+                            struct paged_row row)
 {
-    if (edit->rows != NULL)
-        index_write_row(paged, op, order, row, edit->rows);
+    if (edit->rows == NULL)
+        return;
+    index_write_row(paged, op, order, row, edit->rows);
+    edit->row_count++;
 }
 
 /* Returns true if the row is new. */
-static bool put_index_row(struct paged *paged, const struct edit *edit, int order,
-                          struct paged_row row)
+static bool put_index_row(struct paged *paged, struct edit *edit, int order, struct paged_row row)
 {
     struct descent path;
     if (!page_tree_find(paged, order, row.key, &path))
@@ -31,8 +32,7 @@ static bool put_index_row(struct paged *paged, const struct edit *edit, int orde
     return is_new;
 }
 
-static void delete_index_row(struct paged *paged, const struct edit *edit, int order,
-                             struct bytes key)
+static void delete_index_row(struct paged *paged, struct edit *edit, int order, struct bytes key)
 {
     struct descent path;
     if (!page_tree_find(paged, order, key, &path) || !path.is_found) {
@@ -43,7 +43,7 @@ static void delete_index_row(struct paged *paged, const struct edit *edit, int o
     page_tree_remove(paged, &path, NULL);
 }
 
-static void update_order(struct paged *paged, const struct edit *edit, int order,
+static void update_order(struct paged *paged, struct edit *edit, int order,
                          const struct follow_up *follow_up)
 {
     struct paged_row before, after;
@@ -58,7 +58,7 @@ static void update_order(struct paged *paged, const struct edit *edit, int order
         paged_report_damage(paged);
 }
 
-static void update_directory(struct paged *paged, const struct edit *edit, struct bytes moves)
+static void update_directory(struct paged *paged, struct edit *edit, struct bytes moves)
 {
     struct row row;
     while (moves.size > 0 && rows_next(&moves, &row) == ROWS_OK) {

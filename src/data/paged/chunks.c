@@ -265,6 +265,12 @@ void chunks_write(struct paged *paged, size_t offset, struct bytes bytes)
     }
 }
 
+bool chunks_is_unwritten(const struct paged *paged, uint32_t number)
+{
+    const struct chunk *chunk = find_chunk(paged->chunks, number);
+    return chunk != NULL && !list_is_empty(&chunk->unwritten);
+}
+
 void chunks_write_changes(struct paged *paged, const struct page_log *log)
 {
     ASSERT(log->index > 0);

@@ -28,6 +28,9 @@ MUST_USE bool chunks_prepare_write(struct paged *paged, size_t offset, size_t si
  * writes the rows. REQUIRES: chunks_prepare_write has succeeded in this command. */
 void chunks_write(struct paged *paged, size_t offset, struct bytes bytes);
 
+/* Returns whether the chunk has a change that paged_write_changes has not written. */
+bool chunks_is_unwritten(const struct paged *paged, uint32_t number);
+
 /* Visits each page in memory that has changed since it was loaded. The applied rows may not show
  * these changes yet. is_unwritten: paged_write_changes has not written the last change. */
 void chunks_visit_changed(const struct paged *paged,

@@ -34,12 +34,28 @@ void rdb_reader_free(struct rdb_reader *reader)
     buf_free(&reader->packed_text);
 }
 
+bool rdb_reader_has_room(struct rdb_reader *reader, uint64_t more)
+{
+    reader->is_too_large = reader->text_max != 0 && reader->text_size + more > reader->text_max;
+    return !reader->is_too_large && reader->text_size <= RDB_TEXT_MAX;
+}
+
+bool rdb_reader_read_string(struct rdb_reader *reader, struct buf *text)
+{
+    struct bytes rest = reader->rest;
+    struct rdb_string_head head;
+    if (reader->text_max != 0 && rdb_read_string_head(&rest, &head) && head.is_compressed &&
+        !rdb_reader_has_room(reader, head.size))
+        return false;
+    return rdb_read_string(&reader->rest, text);
+}
+
 bool rdb_read_part_into(struct rdb_reader *reader, struct buf *part)
 {
-    if (reader->text_size > RDB_TEXT_MAX)
+    if (!rdb_reader_has_room(reader, 0))
         return false;
     if (reader->is_packed ? !packed_next(&reader->packed, part)
-                          : !rdb_read_string(&reader->rest, part))
+                          : !rdb_reader_read_string(reader, part))
         return false;
     reader->text_size += part->size + RDB_PART_SIZE;
     return true;
@@ -79,7 +95,7 @@ enum rdb_step rdb_step_items(struct rdb_reader *reader, struct edit *edit, rdb_i
 bool rdb_read_packed(struct rdb_reader *reader, struct edit *edit, enum packed_form form,
                      rdb_item_fn *read_item)
 {
-    bool is_valid = rdb_read_string(&reader->rest, &reader->packed_text) &&
+    bool is_valid = rdb_reader_read_string(reader, &reader->packed_text) &&
                     packed_open(&reader->packed, form, buf_bytes(&reader->packed_text));
     reader->is_packed = true;
     while (is_valid && reader->packed.rest.size > 0)

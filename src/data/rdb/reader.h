@@ -30,6 +30,8 @@ struct rdb_reader {
     const struct rdb_codec *codec;
     uint8_t format;       /* enum rdb_type */
     uint64_t reserve_max; /* room is made for at most this many elements before they are read */
+    uint64_t text_max;    /* a lower limit than RDB_TEXT_MAX; 0: none */
+    bool is_too_large;    /* A step has failed at text_max. */
     uint64_t text_size;   /* total size of the parts that were read into the current piece */
 
     /* The position in the value. */
@@ -57,6 +59,12 @@ void rdb_reader_end_value(struct rdb_reader *reader); /* forgets the position in
 void rdb_reader_free(struct rdb_reader *reader);
 
 /* ---- for codecs ---- */
+
+/* Returns false if the piece would exceed its limit with `more` bytes. */
+MUST_USE bool rdb_reader_has_room(struct rdb_reader *reader, uint64_t more);
+
+/* Like rdb_read_string for reader->rest, but a compressed string must fit into the limit. */
+MUST_USE bool rdb_reader_read_string(struct rdb_reader *reader, struct buf *text);
 
 /* Reads the next part into reader->part, or into another buffer. Returns false if the input is
  * damaged or has ended, or if the piece exceeds RDB_TEXT_MAX. */

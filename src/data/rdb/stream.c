@@ -91,7 +91,7 @@ static bool append_entry(struct rdb_reader *reader, struct edit *edit, struct st
          * has counted all other texts. */
         reader->text_size += has_master_fields ? pairs[2 * i].size : 0;
     }
-    bool is_valid = reader->text_size <= RDB_TEXT_MAX && stream_id_compare(id, state->last_id) > 0;
+    bool is_valid = rdb_reader_has_room(reader, 0) && stream_id_compare(id, state->last_id) > 0;
     if (is_valid) {
         stream_append(edit, id, pairs, (uint32_t)pair_count);
         state->last_id = id;
@@ -142,7 +142,7 @@ static bool read_entries(struct rdb_reader *reader, struct edit *edit)
 static bool read_node(struct rdb_reader *reader, struct edit *edit)
 {
     struct stream_state *state = reader->state;
-    if (!rdb_read_string(&reader->rest, &reader->name) || reader->name.size != ID_SIZE)
+    if (!rdb_reader_read_string(reader, &reader->name) || reader->name.size != ID_SIZE)
         return false;
     struct bytes id = buf_bytes(&reader->name);
     return rdb_read_id(&id, &state->first_id) &&

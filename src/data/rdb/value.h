@@ -34,8 +34,14 @@ enum rdb_err {
     RDB_OK = 0,
     RDB_BAD_FOOTER, /* the checksum is wrong, or the version is unknown */
     RDB_BAD_VALUE,
+    RDB_TOO_LARGE, /* only from rdb_read_limited_payload */
 };
 
 /* Reads a payload. After an error, *result is empty. */
 MUST_USE enum rdb_err rdb_read_payload(struct bytes payload, const struct type_env *env,
                                        struct rdb_result *result);
+
+/* The same for a value that may need about size_max bytes of memory; 0: no limit. A short payload
+ * can contain a very large value. */
+MUST_USE enum rdb_err rdb_read_limited_payload(struct bytes payload, const struct type_env *env,
+                                               uint64_t size_max, struct rdb_result *result);

@@ -273,6 +273,29 @@ static bool is_dirty(const struct string_raw *raw, uint32_t chunk)
            (raw->dirty[chunk / WORD_BITS] >> (chunk % WORD_BITS) & 1) != 0;
 }
 
+/* The chunks of a gap are marked, but get their rows only by a later write. */
+static bool is_changed(const struct string_raw *raw, uint32_t chunk)
+{
+    if (raw->data == NULL)
+        return chunks_is_unwritten(raw->pages, chunk);
+    size_t from = (size_t)chunk * STRING_CHUNK_SIZE;
+    return is_dirty(raw, chunk) &&
+           !has_only_zeros(raw, from,
+                           raw->size - from < STRING_CHUNK_SIZE ? raw->size - from
+                                                                : STRING_CHUNK_SIZE);
+}
+
+uint64_t string_raw_count_unchanged_chunks(const struct string_raw *raw, size_t offset, size_t size)
+{
+    uint64_t count = 0;
+    size_t end = offset + size;
+    if (raw->size <= STRING_INLINE_MAX && end <= STRING_INLINE_MAX)
+        return 0;
+    for (size_t at = offset; at < end; at += STRING_CHUNK_SIZE - at % STRING_CHUNK_SIZE)
+        count += !is_changed(raw, (uint32_t)(at / STRING_CHUNK_SIZE));
+    return count;
+}
+
 bool string_raw_load_chunk(struct string_raw *raw, struct bytes element, struct bytes value)
 {
     if (element.size != sizeof(uint32_t))

@@ -92,6 +92,11 @@ void string_raw_set_moved_data(struct string_raw *raw, uint8_t *data);
  * value, fills the gap with zeros. A paged string needs chunks_prepare_write before. */
 void string_raw_write(struct string_raw *raw, size_t offset, struct bytes bytes);
 
+/* Returns how many further chunk rows the open entry gets by a write of `size` bytes at `offset`.
+ * O(size). */
+uint64_t string_raw_count_unchanged_chunks(const struct string_raw *raw, size_t offset,
+                                           size_t size);
+
 /* Marks the chunks that contain the bytes from `from` to `to` - 1 as changed. */
 void string_raw_mark_dirty(struct string_raw *raw, size_t from, size_t to);
 

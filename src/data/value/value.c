@@ -62,14 +62,18 @@ void value_put_row(struct buf *rows, uint64_t object_id, struct bytes element, s
 
 void edit_put_row(struct edit *edit, struct bytes element, struct bytes value)
 {
-    if (edit->rows != NULL)
-        append_row(edit->rows, ROW_PUT, edit->value->object_id, element, value);
+    if (edit->rows == NULL)
+        return;
+    append_row(edit->rows, ROW_PUT, edit->value->object_id, element, value);
+    edit->row_count++;
 }
 
 void edit_delete_row(struct edit *edit, struct bytes element)
 {
-    if (edit->rows != NULL)
-        append_row(edit->rows, ROW_DELETE, edit->value->object_id, element, bytes_of(NULL, 0));
+    if (edit->rows == NULL)
+        return;
+    append_row(edit->rows, ROW_DELETE, edit->value->object_id, element, bytes_of(NULL, 0));
+    edit->row_count++;
 }
 
 void edit_describe_element(struct edit *edit, const char *name, struct bytes argument)

@@ -87,13 +87,14 @@ struct edit {
     const struct type_env *env;
     /* Who is notified when the edit ends. The creation of a key always notifies everybody. */
     enum edit_signals signals;
-    bool was_empty; /* edit_describe_element has found the value without elements */
+    uint64_t row_count; /* of the rows that the edit has appended to `rows` */
+    bool was_empty;     /* edit_describe_element has found the value without elements */
 
     /* Only data/keyspace/ sets the fields below. */
     struct object *object; /* NULL if the key is new */
     size_t rows_before;
     size_t memory_before;
-    uint64_t rows_size_before;
+    uint64_t rows_size_before, count_before;
     int64_t due_before_ms;
     uint64_t order;
 };

@@ -137,6 +137,12 @@ void budget_page_out_postponed(struct exec_shard *es)
         page_out_of_shard(es, bytes);
 }
 
+void budget_page_out_between_commands(struct task *task)
+{
+    if (task->is_exclusive && task->shard != NULL && !task->is_aborted)
+        budget_page_out_postponed(task->shard);
+}
+
 static uint64_t memory_if_followed(const struct exec_shard *es)
 {
     return exec_leads(es) ? 0 : loan_shard_memory(es).all;
@@ -187,6 +193,9 @@ static void page_out_objects(struct exec *exec)
     exec->loader->is_memory_full = memory > memory_max - memory_max / FULL_SHARE;
     if (memory > memory_max)
         page_out_share(exec, (double)(memory - memory_max) / (double)memory, false);
+    uint64_t exceeded_from = exec->limits.memory_max + loader_excess_max(exec);
+    exec->loader->is_memory_exceeded =
+        memory > exceeded_from && evict_remaining_memory(exec) > exceeded_from;
 }
 
 /* ---- memory for keys that no client waits for ---- */

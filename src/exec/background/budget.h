@@ -4,6 +4,7 @@
 #include "exec/state/request.h"
 
 struct entry;
+struct task;
 
 /* Returns whether the data need more than half of the memory for objects. They may then soon exceed
  * this memory, so that reads find cold keys. False if keys are evicted instead. */
@@ -46,3 +47,7 @@ struct cache_mirror *budget_get_mirror(struct exec_shard *es, const struct entry
 /* Pages out what had to stay at the end of the last turn, because a suspended task used the objects
  * of the shard. REQUIRES: no task holds the shard. */
 void budget_page_out_postponed(struct exec_shard *es);
+
+/* The same for the task that holds the shard, before the next command of its transaction or script.
+ * So these commands together may read more than fits into memory. */
+void budget_page_out_between_commands(struct task *task);

@@ -506,6 +506,11 @@ void evict_in_background(struct exec *exec)
     }
 }
 
+bool evict_has_progressed(const struct exec *exec, uint64_t since_us)
+{
+    return exec->background->eviction_progress.last_us > since_us;
+}
+
 bool evict_is_shard_full(const struct exec_shard *es)
 {
     return background_of(es)->is_full;

@@ -18,6 +18,10 @@
 /* Returns whether the data have reached their limit and no key can be evicted. Commands that add
  * data then get the error EXEC_NO_ROOM. */
 bool evict_is_full(const struct exec *exec);
+/* Returns whether the data of all shards have shrunk, or were within their limits, after this time
+ * (microseconds since boot). */
+bool evict_has_progressed(const struct exec *exec, uint64_t since_us);
+
 #define EXEC_NO_ROOM "OOM command not allowed when used memory > 'maxmemory'."
 
 /* ---- for exec/ ---- */

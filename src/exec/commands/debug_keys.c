@@ -151,6 +151,9 @@ static bool load_keys_of_slice(struct task *task, struct exec_shard *es, int dat
         struct load *load = loader_load_key(es, keyspace, key->order, key->key, object, true);
         if (load != NULL)
             loader_join(load, task->request);
+        if (!loader_has_room(task->exec) &&
+            task_wait_for_loads(task, TASK_KEEPS_NOTHING) == TASK_ABORTED)
+            return false;
     }
     return task_wait_for_loads(task, TASK_KEEPS_NOTHING) != TASK_ABORTED;
 }

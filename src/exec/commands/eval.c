@@ -88,7 +88,8 @@ static const char *get_other_shard_error(const struct task *task, const struct c
  * part of the log entry, so entry-max does not limit them. */
 static const char *get_unpublished_error(const struct task *task)
 {
-    return task->request->result.unpublished.size > UNPUBLISHED_MAX
+    size_t size = task->request->result.unpublished.size;
+    return size > UNPUBLISHED_MAX || size > task->exec->env.limits.request_memory_max / 2
                ? "ERR The script has caused too many messages and keyspace events"
                : NULL;
 }
@@ -226,7 +227,7 @@ static bool call_command_for_script(struct script_run *script, const struct byte
     const struct command *command =
         command_table_resolve(evaluation->call->table, argv, argc, &container);
     /* A larger reply would not fit into the memory of the script. */
-    struct reply_bound bound = {.size_max = SCRIPT_MEMORY_MAX};
+    struct reply_bound bound = {.size_max = script->memory_max};
     struct reply reply = {.out = &script->reply, .protocol = script->protocol, .bound = &bound};
     const char *refusal = get_forbidden_command_error(evaluation, command, container, argv, argc);
     if (refusal == NULL) {
@@ -314,6 +315,7 @@ static void execute_callable(struct call *c, const struct callable *callable, in
                    .key_count = key_count,
                    .args = c->argv + 3 + key_count,
                    .arg_count = c->argc - 3 - key_count,
+                   .memory_max = exec_script_memory_max(exec),
                    .seed = (uint32_t)c->random,
                    .out = c->reply},
         .call = c,

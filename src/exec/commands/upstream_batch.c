@@ -189,7 +189,7 @@ static void begin_loads(struct application *application, const struct upstream_i
         struct object *object;
         uint64_t order;
         call_use_database(c, (int)item->database);
-        if ((keys[i].flags & KEY_NOT_KEY) != 0 ||
+        if ((keys[i].flags & KEY_NOT_KEY) != 0 || !loader_has_room(application->task->exec) ||
             call_find_in_memory(c, key, needs_value, &order, &object))
             continue;
         struct load *load = loader_load_key(application->task->shard, c->shard.keyspace, order, key,

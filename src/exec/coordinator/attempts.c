@@ -67,7 +67,7 @@ void txn_begin_attempt(struct txn *txn)
     txn->attempt_age = txn->age;
     txn->clock = (struct txn_clock){0};
     txn->count = 0;
-    txn->sent_size = 0;
+    txn->sent_size = txn->cost = 0;
     txn->lacks_changes = false;
     buf_clear(&txn->changes);
     txn_enter_attempt(txn);

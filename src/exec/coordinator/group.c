@@ -117,6 +117,7 @@ static void move_attempt(struct txn *from, struct txn *to)
     to->id = from->id;
     to->attempt_age = from->attempt_age;
     to->sent_size = from->sent_size;
+    to->cost = from->cost;
     to->lacks_changes = from->lacks_changes;
     to->clock = (struct txn_clock){.locked_us = from->clock.time_us};
     to->group.is_following = true;

@@ -173,10 +173,13 @@ static void read_result(struct txn *txn, struct txn_call *call)
     txn_task(txn)->call.changes += result->changed_keys;
     txn->request->result.busy_us += result->busy_us;
     txn_count_lookups(txn, result->hits, result->misses);
-    if ((result->flags & TXN_RESULT_FAILS_TASK) == 0)
-        return;
-    struct bytes error = resp_error_text(result->reply);
-    txn_fail(txn, error.size > 0 ? error : BYTES_LITERAL("ERR the request was ended"));
+    txn->cost += result->cost;
+    if ((result->flags & TXN_RESULT_FAILS_TASK) != 0) {
+        struct bytes error = resp_error_text(result->reply);
+        txn_fail(txn, error.size > 0 ? error : BYTES_LITERAL("ERR the request was ended"));
+    } else if (txn->cost > txn_exec(txn)->env.limits.request_memory_max) {
+        txn_fail(txn, BYTES_LITERAL(CALL_NO_MEMORY));
+    }
 }
 
 bool txn_execute(struct txn *txn, struct txn_call *calls, size_t count)

@@ -130,6 +130,7 @@ struct txn {
     struct txn_id id;
     struct txn_age attempt_age; /* of the transaction that has begun it */
     uint64_t sent_size;         /* bytes of the commands of its steps */
+    uint64_t cost; /* of the changes in all shards, because one node may have to apply them all */
     enum txn_stage stage;
     enum txn_end end;
     uint32_t troubled_shard;

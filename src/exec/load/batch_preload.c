@@ -90,6 +90,7 @@ static void begin_next_command(struct batch_preload *bulk)
 
 static void examine_next_key(struct batch_preload *bulk, struct request *request)
 {
+    bool needs_value = bulk->needs_value && !bulk->has_ended;
     struct exec_shard *es = bulk->es;
     const struct command_key *found = &bulk->list.keys[bulk->key_at++];
     struct keyspace *keyspace = cache_keyspace(es->cache, bulk->command.database);
@@ -97,22 +98,35 @@ static void examine_next_key(struct batch_preload *bulk, struct request *request
     uint64_t order;
     struct object *object;
     if (((found->flags & KEY_NOT_KEY) != 0 && !keyspace_is_of_service(bulk->command.database)) ||
-        !batch_preload_needs_key(es, keyspace, key, bulk->needs_value, &order, &object))
+        !batch_preload_needs_key(es, keyspace, key, needs_value, &order, &object))
         return;
     struct load *load = object == NULL
-                            ? loader_load_key_later(es, keyspace, order, key, bulk->needs_value)
-                            : loader_load_key(es, keyspace, order, key, object, bulk->needs_value);
+                            ? loader_load_key_later(es, keyspace, order, key, needs_value)
+                            : loader_load_key(es, keyspace, order, key, object, needs_value);
     if (load == NULL)
         return;
     loader_join(load, request);
     bulk->has_loaded = true;
 }
 
+/* Returns false after the last key. */
+static bool continue_pass(struct batch_preload *bulk, struct request *request)
+{
+    if (bulk->key_at < bulk->key_count)
+        examine_next_key(bulk, request);
+    else if (bulk->next_at < bulk->commands.size)
+        begin_next_command(bulk);
+    else
+        return false;
+    return true;
+}
+
 static void end_pass(struct batch_preload *bulk)
 {
     bulk->has_ended = !bulk->has_loaded || ++bulk->pass_count == LOAD_ROUNDS_MAX;
     bulk->has_loaded = false;
-    bulk->next_at = 0;
+    if (!bulk->has_ended)
+        bulk->next_at = 0;
 }
 
 bool batch_preload_continue(struct request *request)
@@ -120,14 +134,15 @@ bool batch_preload_continue(struct request *request)
     struct batch_preload *bulk = request->wait.batch_preload;
     ASSERT(request->wait.task == NULL);
     for (int work = 0; work < LOAD_SLICE_KEYS && !bulk->has_ended; work++) {
-        if (bulk->key_at < bulk->key_count)
-            examine_next_key(bulk, request);
-        else if (bulk->next_at < bulk->commands.size)
-            begin_next_command(bulk);
-        else if (request->wait.loads_left == 0)
+        bool has_room = loader_has_room(bulk->es->exec);
+        if (has_room && continue_pass(bulk, request))
+            continue;
+        if (request->wait.loads_left > 0)
+            break;
+        if (has_room)
             end_pass(bulk);
         else
-            break;
+            bulk->has_ended = true;
     }
     if (bulk->has_ended)
         return false;
@@ -135,12 +150,20 @@ bool batch_preload_continue(struct request *request)
     return true;
 }
 
+void batch_preload_read_ahead(struct request *request)
+{
+    enum { KEYS_AHEAD = 512 };
+    struct batch_preload *bulk = request->wait.batch_preload;
+    for (int work = 0; work < KEYS_AHEAD && bulk->has_ended && continue_pass(bulk, request); work++)
+        continue;
+}
+
 bool batch_preload_may_continue(const struct request *request)
 {
     const struct batch_preload *bulk = request->wait.batch_preload;
     const struct exec_shard *es = bulk->es;
-    if (bulk->has_ended || request->wait.has_load_failed || request->wait.task != NULL ||
-        request->wait.txn != NULL)
+    if (bulk->has_ended || request->wait.has_load_failed || request->wait.is_conversion_late ||
+        request->wait.task != NULL || request->wait.txn != NULL)
         return false;
     if (es->holder != NULL || cache_has_frozen_value(es->cache) ||
         locking_is_whole_shard_locked(es))

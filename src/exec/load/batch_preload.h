@@ -5,7 +5,10 @@
  * block the loop. The request holds no shard meanwhile. It joins each load, so the loaded objects
  * stay in memory. Other keys may leave memory in the meantime, so a pass that has loaded a key is
  * followed by another one. No pass sees all keys at one moment. The request must therefore run on a
- * fiber afterwards, where it can wait for a key that is still cold. */
+ * fiber afterwards, where it can wait for a key that is still cold.
+ *
+ * The preload also ends when the loader has no room. Whenever the task then meets a cold key, it
+ * loads the next keys, too, so that it does not wait for each of them. */
 #pragma once
 
 #include "exec/load/load.h"
@@ -25,6 +28,10 @@ void batch_preload_free(struct request *request); /* legal without a batch prelo
 /* Examines the next slice of keys. Returns true if the request waits, and false if the batch
  * preload has ended. REQUIRES: the request was admitted, or batch_preload_may_continue. */
 MUST_USE bool batch_preload_continue(struct request *request);
+
+/* For the task of the request: joins the loads of the heads of some keys that the batch preload has
+ * not reached. REQUIRES: the task holds the shard. */
+void batch_preload_read_ahead(struct request *request);
 
 /* Returns whether the batch preload of a ready request can continue without a new admission.
  * Admitting the request for each slice would examine all of its keys each time. */

@@ -31,6 +31,7 @@ enum {
     READS_MAX = 1000,
     /* Of the objects that the loop has read itself, one of this many stays in memory. */
     KEPT_SHARE = 8,
+    LOAD_SIZE = sizeof(struct load) + 192, /* with its waiter and its buffers for a short key */
 };
 
 /* Connects one request with one load that it has joined. */
@@ -67,6 +68,12 @@ void loader_free(struct exec *exec)
     mem_free(loader);
 }
 
+static void set_load_size(struct load *load, uint64_t size)
+{
+    load->es->exec->loader->size += size - load->size;
+    load->size = size;
+}
+
 /* ---- requests that wait for a load ---- */
 
 void loader_join(struct load *load, struct request *request)
@@ -79,6 +86,29 @@ void loader_join(struct load *load, struct request *request)
     list_push_back(&load->waiters, &waiter->in_load);
     list_push_back(&request->wait.loads, &waiter->in_request);
     request->wait.loads_left++;
+    struct shard_loads *loads = loads_of(load->es);
+    if (load != loads->conversion)
+        return;
+    if (request->wait.conversion_since_us == 0)
+        request->wait.conversion_since_us = load->es->exec->now.boot_us;
+    if (request->wait.conversion_since_us < loads->conversion_since_us)
+        loads->conversion_since_us = request->wait.conversion_since_us;
+}
+
+/* The other requests are admitted again, too, and continue to wait. */
+void loader_limit_conversion_wait(struct exec_shard *es)
+{
+    const struct shard_loads *loads = loads_of(es);
+    uint64_t now_us = es->exec->now.boot_us;
+    struct list *at, *after;
+    if (loads->conversion == NULL || now_us - loads->conversion_since_us < CONVERSION_WAIT_US)
+        return;
+    LIST_FOR_EACH(at, after, &loads->conversion->waiters) {
+        struct request *request = CONTAINER_OF(at, struct load_waiter, in_load)->request;
+        request->wait.is_conversion_late =
+            now_us - request->wait.conversion_since_us >= CONVERSION_WAIT_US;
+    }
+    loader_end_conversion_wait(es);
 }
 
 /* Ends the connection between the load and its object or page. Called when it is loaded or has left
@@ -98,6 +128,7 @@ static void load_free(struct load *load)
     ASSERT(load->object == NULL && !load->is_pinned);
     list_remove(&load->link);
     list_remove(&load->deferred);
+    set_load_size(load, 0);
     store_read_fini(&load->read);
     string_raw_free(load->body.raw);
     /* A stale, failed or abandoned load may have so many elements that the turn would be long. */
@@ -223,6 +254,8 @@ void load_end(struct load *load, bool has_failed)
     record_load_delay(load);
     list_remove(&load->deferred); /* An abandoned load may still wait for its read to start. */
     detach_object(load);
+    buf_free(&load->read.rows); /* The load may exist much longer than these copies are needed. */
+    buf_free(&load->value);
     LIST_FOR_EACH(at, after, &load->waiters) {
         struct load_waiter *waiter = CONTAINER_OF(at, struct load_waiter, in_load);
         struct request *request = waiter->request;
@@ -281,6 +314,7 @@ static void store_loaded_value(struct load *load)
         return;
     }
     ASSERT(object->state != OBJECT_LOADING && object->state != OBJECT_LOADING_BODY);
+    set_load_size(load, LOAD_SIZE + cache_object_memory(object));
     load->is_pinned = !list_is_empty(&load->waiters) && cache_pin_object(object);
     load_end(load, false);
 }
@@ -395,6 +429,12 @@ static void start_element_read(struct load *load, uint64_t object_id)
     load_start_read(load);
 }
 
+/* Counts a value whose element rows will be read, and a slice of these rows. */
+static void count_body(struct load *load, uint64_t size)
+{
+    set_load_size(load, load->size + size + (size < BODY_SLICE_SIZE ? size : BODY_SLICE_SIZE));
+}
+
 /* Starts to read all chunks of a string. Takes `raw`. */
 static void start_string_read(struct load *load, uint64_t object_id, struct string_raw *raw)
 {
@@ -422,6 +462,7 @@ static bool start_value_read(struct load *load, uint8_t type, uint64_t object_id
 static void start_read_of_known_head(struct load *load, const struct object *object)
 {
     ASSERT(object->state != OBJECT_LOADED);
+    count_body(load, cache_recorded_size(object));
     if (object->type == TYPE_STRING) {
         const struct string_raw *head = object_tail_pointer(object);
         start_string_read(load, head->object_id, string_raw_begin_load(head));
@@ -446,7 +487,7 @@ static bool must_read_elements(const struct load *load, const struct head *head)
     if (head->type == TYPE_STRING &&
         cache_pages_string(load->es->cache, load->keyspace, head->size))
         return false;
-    return load->needs_value;
+    return load->needs_value && loader_has_room(load->es->exec);
 }
 
 /* Processes the K row in load->value. If the value is needed and has element rows, starts to read
@@ -462,6 +503,7 @@ static bool process_key_row(struct load *load, bool has_row)
         store_loaded_value(load);
         return true;
     }
+    count_body(load, head.size);
     if (head.type == TYPE_STRING) {
         start_string_read(load, head.object_id, string_raw_new_zeros(head.size));
         return false;
@@ -658,6 +700,7 @@ static struct load *load_new_for_key(struct exec_shard *es, struct keyspace *key
     ASSERT(key.size <= OBJECT_KEY_MAX && keyspace != NULL);
     struct load *load = load_new(es, keyspace);
     load->needs_value = needs_value;
+    set_load_size(load, LOAD_SIZE + 2 * key.size);
     (void)make_key_row(&load->key_row, keyspace, order, key);
     load->object = cache_begin_load(es->cache, keyspace, order, key, object);
     ASSERT(load->object->state == OBJECT_LOADING || load->object->state == OBJECT_LOADING_BODY);

@@ -10,7 +10,9 @@
  * A value that is too large to load gets a page index first, and the requests wait for that.
  *
  * A load of a long string first ends with its head, because many commands need only some of its
- * pages. The next load of this head reads the whole string. */
+ * pages. The next load of this head reads the whole string. Without loader_has_room, this holds for
+ * each value with element rows: a request cannot know the sizes of its keys when it starts their
+ * loads. */
 #pragma once
 
 #include "base/util/hash_index.h"
@@ -31,8 +33,9 @@ enum { LOAD_SLICE_KEYS = 2048 };
 struct shard_loads {
     struct list all;
     struct hash_index by_object;
-    struct hash_index by_ticket; /* the active loads of pages */
-    struct load *conversion;     /* see loader_await_conversion; NULL: nobody waits */
+    struct hash_index by_ticket;  /* the active loads of pages */
+    struct load *conversion;      /* see loader_await_conversion; NULL: nobody waits */
+    uint64_t conversion_since_us; /* the earliest wait.conversion_since_us of its requests */
 };
 
 /* The loads of all shards, and the limits of their reads. */
@@ -40,6 +43,7 @@ struct loader {
     /* Loads that wait until LevelDB is open, or until fewer reads are in progress. */
     struct list deferred;
     struct list left; /* struct load_waiter: see loader_free_left */
+    uint64_t size;    /* bytes of all loads of keys, with the values that they keep in memory */
     size_t reads_in_progress;
     size_t disk_reads;       /* reads in progress that the kernel has already passed to the disk */
     struct buf key_row;      /* the LevelDB key of the last key that was used without a load */
@@ -50,6 +54,8 @@ struct loader {
     uint64_t replaced_order;
     bool has_read_now;   /* The loop has read a key since loader_begin_command. */
     bool is_memory_full; /* In the last turn, the objects needed more memory than they may use. */
+    /* In the last turn, paging out has left more than loader_excess_max beyond maxmemory. */
+    bool is_memory_exceeded;
     struct shard_loads shards[];
 };
 
@@ -66,6 +72,20 @@ static inline struct shard_loads *loads_of(const struct exec_shard *es)
 static inline bool loader_has_loads(const struct exec_shard *es)
 {
     return !list_is_empty(&loads_of(es)->all);
+}
+
+/* Returns by how many bytes the keys that requests use may exceed maxmemory. */
+static inline uint64_t loader_excess_max(const struct exec *exec)
+{
+    return (24 << 20) + exec->limits.memory_max / 8;
+}
+
+/* Returns whether a request may load further keys before it begins. If not, its task loads them one
+ * after the other, and fails if they do not fit into memory (exec/task/suspend.h). */
+static inline bool loader_has_room(const struct exec *exec)
+{
+    return !exec->loader->is_memory_exceeded &&
+           exec->loader->size < (16 << 20) + exec->limits.memory_max / 4;
 }
 
 static inline void loader_begin_command(struct loader *loader, struct request *request)
@@ -124,6 +144,13 @@ bool loader_request_index(struct exec_shard *es, const struct keyspace *keyspace
  * has ended or none is possible. The task that holds the shard must not wait for this load. */
 struct load *loader_await_conversion(struct exec_shard *es);
 void loader_end_conversion_wait(struct exec_shard *es);
+
+/* Ends the wait of the requests that have waited for conversions for CONVERSION_WAIT_US, and sets
+ * their wait.is_conversion_late. To be called in each turn. */
+void loader_limit_conversion_wait(struct exec_shard *es);
+
+enum { CONVERSION_WAIT_US = 60 * 1000 * 1000 };
+#define EXEC_CONVERSION_LATE "TRYAGAIN A large value is still being converted for paging"
 
 /* Makes the request wait for an unfinished load. The loaded object stays in memory until
  * loader_leave is called. This happens when the request has run, waits for something else, or

@@ -24,6 +24,7 @@ struct load {
     bool needs_value;
     struct page_load page;
     struct list waiters;
+    uint64_t size;     /* its part of loader.size */
     uint64_t begin_us; /* when the load was requested (clock measure_us) */
 
     struct store_read read;

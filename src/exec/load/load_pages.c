@@ -77,6 +77,7 @@ struct load *loader_await_conversion(struct exec_shard *es)
 {
     if (loads_of(es)->conversion == NULL) {
         loads_of(es)->conversion = load_new(es, NULL);
+        loads_of(es)->conversion_since_us = es->exec->now.boot_us;
         list_remove(&loads_of(es)->conversion->link);
     }
     return loads_of(es)->conversion;

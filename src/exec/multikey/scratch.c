@@ -318,7 +318,11 @@ bool scratch_report(struct scratch *scratch)
     const struct multikey *multikey = scratch->multikey;
     const struct call *c = &scratch->call;
     struct bytes rest = buf_bytes(&scratch->events), key;
-    ASSERT(!c->fails_task);
+    if (c->fails_task) {
+        ASSERT(call_has_exceeded_budget(c, 0) || scratch->bound.is_exceeded);
+        txn_fail(multikey->txn, BYTES_LITERAL(CALL_NO_MEMORY));
+        return false;
+    }
     for (struct scratch_event event; next_event(&rest, &event, &key);) {
         struct bytes name = bytes_of(event.name, strlen(event.name));
         txn_add_event(multikey->txn, event.event_class,

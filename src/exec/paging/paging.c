@@ -4,6 +4,7 @@
 #include "commands/core/call_run.h"
 #include "data/keyspace/cache_pages.h"
 #include "exec/catalog/following.h"
+#include "exec/load/load.h"
 #include "exec/paging/conversion.h"
 #include "exec/paging/search.h"
 
@@ -118,6 +119,7 @@ void paging_continue(struct exec *exec, bool is_stopping)
         policy.refused_id = conversion_refused_id(&paging_of(es)->conversion);
         cache_set_paging_policy(es->cache, &policy);
         conversion_continue(&paging_of(es)->conversion);
+        loader_limit_conversion_wait(es);
         paging_search_continue(&paging_of(es)->search);
     }
 }

@@ -35,8 +35,10 @@ struct participant {
     enum participant_state state;
     uint64_t node; /* of the coordinator, or of the last OUTCOME; 0: unknown */
     uint64_t term; /* in which this node has created the participant; 0: it comes from a P row */
-    uint64_t active_us; /* its last message or result, since boot */
-    uint64_t gap_size;  /* call.gap_size */
+    uint64_t active_us;        /* its last message or result, since boot */
+    uint64_t gap_size;         /* call.gap_size */
+    struct call_budget budget; /* of its commands */
+    uint64_t lock_count;       /* of the keys that its steps have locked */
     struct lock_user locks;
     struct held_changes held;
     struct buf position; /* of an upstream (upstream_position.h); empty: none */

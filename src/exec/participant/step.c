@@ -7,6 +7,7 @@
 #include "commands/lua/engine.h"
 #include "data/keyspace/cache_pages.h"
 #include "data/keyspace/watch.h"
+#include "exec/background/budget.h"
 #include "exec/load/batch_preload.h"
 #include "exec/load/load.h"
 #include "exec/paging/paging.h"
@@ -22,6 +23,9 @@
 enum {
     PARTICIPANT_SIZE_MAX = 128 << 20,
     LOCKS_MAX = 1000000, /* on a node; further transactions wait before their first lock */
+    /* The memory of a lock without its key, with the message and the arguments that name it. */
+    LOCK_SIZE = 256,
+    LOCK_KEY_COPIES = 4,
     /* The results of one step; the rest of a message is left for the events of its last command. */
     RESULTS_SIZE_MAX = TXN_MESSAGE_MAX - (64 << 20),
 };
@@ -380,6 +384,27 @@ static enum lock_verdict acquire_locks(struct step *step, struct txn_lock *confl
     return request.may_wait ? LOCK_WAITS : LOCK_DIES;
 }
 
+/* Returns whether the locks that the transaction has on this node fit into the budget of a request,
+ * together with those of the step. Usually the locks of all transactions fit. */
+static bool has_memory_for_locks(const struct step *step)
+{
+    const struct participants *participants = step->participant->participants;
+    const struct exec *exec = participants->exec;
+    uint64_t max = exec->env.limits.request_memory_max;
+    uint64_t size = step->input.locks.size * LOCK_KEY_COPIES;
+    struct txn_lock lock;
+    for (struct bytes rest = buf_bytes(&step->input.locks); txn_lock_next(&rest, &lock);)
+        size += LOCK_SIZE;
+    if (step->participant->held.is_whole || size + exec->locking.lock_count * LOCK_SIZE <= max)
+        return true;
+    for (uint32_t shard = 0; shard < exec->shard_count; shard++) {
+        const struct participant *other =
+            participant_find(participants, step->participant->id, shard);
+        size += other == NULL ? 0 : other->lock_count * LOCK_SIZE;
+    }
+    return size <= max;
+}
+
 bool step_take_locks(struct request *request, enum exec_result *result)
 {
     struct step *step = step_of(request);
@@ -394,12 +419,17 @@ bool step_take_locks(struct request *request, enum exec_result *result)
         return false;
     }
     struct txn_lock conflict;
+    if (step->is_open && !has_memory_for_locks(step))
+        refuse_step(step, CALL_NO_MEMORY);
     if (step->is_open)
         remote_waiters_note_step(es, step->participant->locks.owner.age);
     uint64_t count = locks_count(es->locks.table);
     enum lock_verdict verdict = step->is_open ? acquire_locks(step, &conflict) : LOCK_DIES;
     step->input.has_locks = verdict == LOCK_GRANTED;
-    if (verdict == LOCK_GRANTED && (step->traits.is_whole || locks_count(es->locks.table) > count))
+    uint64_t added = step->is_open ? locks_count(es->locks.table) - count : 0;
+    if (added > 0)
+        step->participant->lock_count += added;
+    if (verdict == LOCK_GRANTED && (step->traits.is_whole || added > 0))
         step->input.locked_us = es->now_us;
     if (verdict == LOCK_GRANTED)
         return true;
@@ -455,8 +485,8 @@ static void prepare_call(struct task *task, const struct queued *queued, struct 
     buf_clear(&step->request.block_state);
     events_drop_held(&step->request);
     bool in_script = (encoded.flags & TXN_COMMAND_IN_SCRIPT) != 0;
-    step->bound =
-        (struct reply_bound){.size_max = in_script ? SCRIPT_MEMORY_MAX : RESULTS_SIZE_MAX};
+    step->bound = (struct reply_bound){.size_max = in_script ? exec_script_memory_max(exec)
+                                                             : RESULTS_SIZE_MAX};
     const struct call_setup setup = {
         .argv = queued->argv,
         .argc = queued->argc,
@@ -479,6 +509,8 @@ static void prepare_call(struct task *task, const struct queued *queued, struct 
     };
     call_init(&task->call, &setup);
     call_use_shard(&task->call, task->shard->cache);
+    task->call.budget = step->participant->budget;
+    reply_limit_size(&task->call.reply, exec_reply_size_max(exec));
     if ((step->input.flags & TXN_IMPORTED) != 0)
         call_ignore_expiry(&task->call);
 }
@@ -506,6 +538,7 @@ static void run_command(struct task *task, int at)
     struct step *step = step_of(task->request);
     const struct queued *queued = &step->input.commands[at];
     bool only_reads = !may_write(&step->input, queued) && !command_is_service(queued->command);
+    budget_page_out_between_commands(task);
     prepare_call(task, queued, step->input.encoded[at]);
     if ((queued->command->runs & RUN_CHANGES_CATALOG) != 0 && task->call.session == NULL) {
         refuse_step(step, "ERR only the leader of the first shard can change records");
@@ -585,10 +618,16 @@ static void append_result(struct task *task, uint8_t flags)
         refuse_step(step, TXN_TOO_LARGE "the reply of one shard exceeds 936 MiB");
         return;
     }
+    if (step->results.size + step->reply.size > exec_reply_size_max(task->exec)) {
+        refuse_step(step, CALL_NO_MEMORY);
+        return;
+    }
+    uint64_t cost = c->budget.used - step->participant->budget.used;
     txn_result_append(&step->results, &(struct txn_result){.flags = result_flags_of(c),
                                                            .hits = is_quiet ? 0 : counts.hits,
                                                            .misses = is_quiet ? 0 : counts.misses,
                                                            .changed_keys = c->changes,
+                                                           .cost = cost,
                                                            .busy_us = take_busy_us(task),
                                                            .reply = buf_bytes(&step->reply),
                                                            .events = buf_bytes(&step->events),
@@ -596,6 +635,7 @@ static void append_result(struct task *task, uint8_t flags)
     if (c->block.is_blocked)
         leave_waiter(step->participant, c);
     step->participant->gap_size = c->gap_size;
+    step->participant->budget = (struct call_budget){c->budget.used, c->budget.loaded, false};
     step->participant->has_failed = c->fails_task;
 }
 
@@ -801,7 +841,8 @@ static void load_keys(struct exec_shard *es, struct step *step, int at)
         struct bytes key = queued->argv[list.keys[i].position];
         uint64_t order;
         struct object *object;
-        if (!batch_preload_needs_key(es, keyspace, key, needs_value, &order, &object))
+        if (!loader_has_room(es->exec) ||
+            !batch_preload_needs_key(es, keyspace, key, needs_value, &order, &object))
             continue;
         struct load *load = loader_load_key(es, keyspace, order, key, object, needs_value);
         if (load != NULL)

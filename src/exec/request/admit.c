@@ -224,16 +224,30 @@ static bool may_wait_for_evictions(const struct exec *exec, const struct request
            (request->step == NULL || exec->now.boot_us - request->step->arrival_us < STEP_WAIT_US);
 }
 
+/* Limits the wait for evictions to forward-timeout. If the data have shrunk meanwhile, the request
+ * then runs, as in Redis, where a large excess is also removed while writes continue. */
+static enum exec_room limit_wait_for_evictions(const struct exec *exec, struct request *request)
+{
+    if (request->wait.eviction_since_us == 0)
+        request->wait.eviction_since_us = exec->now.boot_us;
+    uint64_t wait_us = exec->limits.outcome_wait_us;
+    if (wait_us == 0 || exec->now.boot_us - request->wait.eviction_since_us < wait_us)
+        return ROOM_AWAITED;
+    return evict_has_progressed(exec, request->wait.eviction_since_us) ? ROOM_FREE : ROOM_NONE;
+}
+
 /* Decides what happens to a request if the data of the shard have a limit. Scripts are admitted
  * even if there is no room, because they may only read or delete. While writes are refused, only
  * requests that write nothing arrive here. */
-static struct admission admit_if_there_is_room(struct exec_shard *es, const struct request *request)
+static struct admission admit_if_there_is_room(struct exec_shard *es, struct request *request)
 {
     bool adds_data = request_adds_data(request);
     if (es->exec->refusal.error != NULL ||
         (!adds_data && !(request_runs_scripts(request) && request_may_write(request))))
         return admit_to_run(es);
     enum exec_room room = evict_make_room(es);
+    if (room == ROOM_AWAITED)
+        room = limit_wait_for_evictions(es->exec, request);
     if (room == ROOM_AWAITED && may_wait_for_evictions(es->exec, request))
         return admit_to_queue(es);
     return room == ROOM_NONE && adds_data ? refuse_write(es, request, EXEC_NO_ROOM)
@@ -529,6 +543,8 @@ struct admission admit_request(struct exec *exec, struct request *request, struc
         return (struct admission){.verdict = ADMIT_REFUSE,
                                   .error = "IOERR a value could not be read from disk; see the log",
                                   .error_prefix = ""};
+    if (request->wait.is_conversion_late)
+        return refuse_request(request, EXEC_CONVERSION_LATE);
     if (needs_origin(exec, request, route))
         return redirect_request(request, (struct exec_redirect){.reason = EXEC_REDIRECT_LEADER,
                                                                 .shard = route.shard,

@@ -89,7 +89,7 @@ static enum exec_result wait_for_keys(struct exec *exec, struct request *request
 {
     if (request->wait.loads_left > 0)
         return schedule_after_loads(request);
-    ASSERT(request->wait.has_load_failed);
+    ASSERT(request->wait.has_load_failed || request->wait.loads_in_task);
     schedule_ready(exec, request);
     return EXEC_WAITING;
 }
@@ -361,6 +361,10 @@ enum exec_result dispatch_start_or_resume(struct exec *exec, struct request *req
     bool needs_no_loads =
         result == EXEC_DONE || request->wait.stage == STAGE_BLOCKED ||
         (request->wait.stage == STAGE_QUEUED && !batch_preload_keeps_objects(request));
+    if (request->wait.stage == STAGE_BLOCKED) {
+        request->wait.eviction_since_us = request->wait.conversion_since_us = 0;
+        request->wait.loads_in_task = false;
+    }
     if (needs_no_loads && !list_is_empty(&request->wait.loads))
         loader_leave(request);
     if (request->wait.txn != NULL)

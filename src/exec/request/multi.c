@@ -2,6 +2,7 @@
 
 #include "base/resp/resp_reader.h"
 #include "commands/core/call_run.h"
+#include "exec/background/budget.h"
 #include "exec/request/over_shards.h"
 #include "exec/request/watched_keys.h"
 #include "exec/state/open_entry.h"
@@ -65,8 +66,10 @@ void multi_report_script(struct task *task)
 bool multi_execute_inner_command(struct task *task)
 {
     uint64_t random = prng_next(&task->exec->prng);
-    if (task_txn(task) == NULL)
+    if (task_txn(task) == NULL) {
+        budget_page_out_between_commands(task);
         return call_run_inner(&task->call, random);
+    }
     call_begin_inner(&task->call, random);
     over_shards_run_command(task);
     return call_end_inner(&task->call);
@@ -92,7 +95,8 @@ void multi_run_inner_command(struct task *task, const struct command *container)
     multi_report_script(task);
     bool may_continue = multi_execute_inner_command(task);
     ASSERT(task_of(c) == task); /* task_suspend restores the current task. */
-    if (!may_continue && (request_may_write(task->request) || c->changes > 0))
+    if (!may_continue && (request_may_write(task->request) || c->changes > 0 ||
+                          call_has_exceeded_budget(c, reply_begin)))
         undo_fail_task_with_reply(task, reply_begin);
     if (command_publishes(c->command))
         task->has_published = true;

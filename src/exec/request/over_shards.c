@@ -351,6 +351,8 @@ static void execute_request(struct task *task, struct deferred_commands *deferre
         multi_run(task, deferred);
     else
         over_shards_run_command(task);
+    if (!task->is_aborted && !task_has_failed(task) && !task->exec->is_memory_only)
+        call_check_reply(c, reply_begin);
     if (c->fails_task)
         undo_fail_task_with_reply(task, reply_begin);
 }

@@ -50,6 +50,7 @@ void prepare_call_without_shard(struct exec *exec, struct call *c, struct reques
         .hashed_order = request->hashed.order,
     };
     call_init(c, &setup);
+    reply_limit_size(&c->reply, exec_reply_size_max(exec));
 }
 
 /* ---- commands that run without a fiber ---- */
@@ -73,6 +74,14 @@ static struct load *load_if_cold(struct exec_shard *es, struct call *c, struct b
     return load;
 }
 
+static bool lacks_room_for_key(struct exec_shard *es, struct call *c, struct bytes key,
+                               bool needs_value)
+{
+    uint64_t order;
+    struct object *object;
+    return !loader_has_room(es->exec) && !call_find_in_memory(c, key, needs_value, &order, &object);
+}
+
 static bool load_cold_keys(struct exec_shard *es, struct call *c, struct request *request,
                            const struct command_key *keys, int count)
 {
@@ -82,6 +91,10 @@ static bool load_cold_keys(struct exec_shard *es, struct call *c, struct request
         load_replaces_key(keys, count, needs_value) && !request->wait.has_load_failed;
     bool is_loaded = true;
     for (int i = 0; i < count; i++) {
+        if (count > 1 && lacks_room_for_key(es, c, c->argv[keys[i].position], needs_value)) {
+            request->wait.loads_in_task = true;
+            break;
+        }
         struct load *load =
             load_if_cold(es, c, c->argv[keys[i].position], needs_value, is_replaced);
         if (load != NULL) {
@@ -107,7 +120,7 @@ bool prepare_keys_of_call(struct exec_shard *es, struct call *c, struct request 
     /* A row in memory may be damaged, too. The command would stop after some of its keys. */
     if (es->exec->counters.load_errors != errors)
         request->wait.has_load_failed = true;
-    return is_loaded && !request->wait.has_load_failed;
+    return is_loaded && !request->wait.has_load_failed && !request->wait.loads_in_task;
 }
 
 /* ---- requests on fibers ---- */
@@ -144,7 +157,8 @@ static void preload_key(struct preload *preload, struct bytes key, bool needs_va
     uint64_t order;
     struct object *object;
     call_clear_lookups(c);
-    if (c->shard.keyspace->is_complete || call_find_in_memory(c, key, needs_value, &order, &object))
+    if (c->shard.keyspace->is_complete || !loader_has_room(preload->es->exec) ||
+        call_find_in_memory(c, key, needs_value, &order, &object))
         return;
     struct load *load =
         loader_load_key(preload->es, c->shard.keyspace, order, key, object, needs_value);
@@ -193,7 +207,7 @@ bool prepare_keys_of_request(struct exec_shard *es, struct request *request)
     open_entry_begin(es);
     if (request->watches != NULL)
         watch_visit_keys(&request->watches->watches, preload_watched_key, &preload);
-    if (request->wait.batch_preload != NULL)
+    if (request->wait.batch_preload != NULL || request->wait.loads_in_task)
         return preload.is_loaded;
     if (request->queue == NULL) {
         struct queued self = {request->command, request->argv, request->argc};

@@ -11,7 +11,7 @@ void prepare_call_without_shard(struct exec *exec, struct call *c, struct reques
 
 /* Loads the cold keys of a command that runs without a fiber. Returns true if all its keys are in
  * memory or known to be absent. Otherwise returns false: the request waits for loads, or
- * request->wait.has_load_failed is set. */
+ * has_load_failed or loads_in_task is set in request->wait. */
 MUST_USE bool prepare_keys_of_call(struct exec_shard *es, struct call *c, struct request *request);
 
 /* Begins or continues the batch preload of a request, if it needs one. Returns false if the request
@@ -35,5 +35,6 @@ static inline bool prepare_read_needs_fiber(const struct request *request)
 static inline bool prepare_needs_fiber(const struct request *request)
 {
     return request->queue != NULL || (request->command->runs & RUN_SUSPENDS) != 0 ||
-           prepare_read_needs_fiber(request) || request->wait.batch_preload != NULL;
+           prepare_read_needs_fiber(request) || request->wait.batch_preload != NULL ||
+           request->wait.loads_in_task;
 }

@@ -108,8 +108,13 @@ struct request_wait {
     uint64_t kept_random;
     /* When the request first waited for the deletion of expired elements; 0: never. */
     int64_t expiry_since_ms;
+    /* When the request first waited for evictions and for a conversion, in microseconds since boot;
+     * 0: not since it was last blocked. */
+    uint64_t eviction_since_us, conversion_since_us;
+    bool is_conversion_late; /* Admission refuses the request. */
     bool has_load_failed;
     bool is_held; /* The request is complete, but is not returned yet (schedule_hold). */
+    bool loads_in_task; /* The loader has had no room for all its keys, so it needs a fiber. */
     /* The request was admitted as a replica read: another node leads its shard. */
     bool reads_replica;
     /* This replica cannot answer the request, so it is redirected to the leader. */

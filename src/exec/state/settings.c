@@ -1,5 +1,6 @@
 #include "exec/state/settings.h"
 
+#include "commands/lua/engine.h"
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
 #include "router/forward/origin.h"
@@ -38,6 +39,22 @@ const char *exec_get_write_refusal(const struct exec *exec)
     return exec->refusal.error;
 }
 
+/* The guide allows the process a quarter of maxmemory and 96 MB beyond its objects. Some of this
+ * memory is always in use. No node has more objects than there are data, so the room that the data
+ * leave is free on all nodes; half of it remains for the requests of other shards. */
+void exec_update_request_budget(struct exec *exec)
+{
+    uint64_t memory_max = exec->limits.memory_max, data_size = counters_data_size(exec);
+    uint64_t unused = memory_max > data_size ? memory_max - data_size : 0;
+    exec->env.limits.request_memory_max = EXEC_REQUEST_MEMORY_MIN + memory_max / 8 + unused / 2;
+}
+
+size_t exec_script_memory_max(const struct exec *exec)
+{
+    uint64_t max = exec->env.limits.request_memory_max / 2;
+    return max < SCRIPT_MEMORY_MAX ? (size_t)max : SCRIPT_MEMORY_MAX;
+}
+
 void exec_set_limits(struct exec *exec, struct exec_limits limits)
 {
     ASSERT(limits.entry_size_max > 0 && limits.commands.string_size_max > 0);
@@ -53,6 +70,7 @@ void exec_set_limits(struct exec *exec, struct exec_limits limits)
         cache_set_encoding_limits(exec->shards[id].cache, &limits.types);
         cache_set_policy(exec->shards[id].cache, &limits.policy);
     }
+    exec_update_request_budget(exec);
     active_set_request_turn_of_all(exec->replicas->active_set);
 }
 

@@ -25,6 +25,14 @@ const char *exec_get_write_refusal(const struct exec *exec);
 /* Returns the exec that runs the command. REQUIRES: c->env is not NULL. */
 struct exec *exec_of_call(const struct call *c);
 
+enum { EXEC_REQUEST_MEMORY_MIN = 64 << 20 }; /* the budget of a request with a tiny maxmemory */
+
+/* Computes env.limits.request_memory_max. To be called in each turn. O(active shards). */
+void exec_update_request_budget(struct exec *exec);
+
+/* Returns the bytes that the interpreter of a script may use, and also the reply of its command. */
+size_t exec_script_memory_max(const struct exec *exec);
+
 struct exec_limits {
     uint64_t entry_size_max; /* the directive entry-max */
     struct call_limits commands;

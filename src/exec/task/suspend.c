@@ -4,6 +4,7 @@
 #include "commands/core/call_run.h"
 #include "data/keyspace/cache_held.h"
 #include "data/keyspace/cache_pages.h"
+#include "exec/load/batch_preload.h"
 #include "exec/load/load.h"
 #include "exec/state/open_entry.h"
 #include "exec/state/schedule.h"
@@ -140,6 +141,8 @@ enum task_wake task_load_key_and_wait(struct task *task, struct exec_shard *es,
     if (load == NULL) /* The key was in the row buffer. */
         return task->exec->counters.load_errors == errors ? TASK_WOKEN : TASK_FAILED;
     loader_join(load, task->request);
+    if (task->request->wait.batch_preload != NULL && task->is_exclusive && es == task->shard)
+        batch_preload_read_ahead(task->request);
     return task_wait_for_loads(task, TASK_KEEPS_OBJECTS);
 }
 
@@ -187,6 +190,16 @@ enum task_wake task_wait_until_flushed(struct task *task)
     return wake;
 }
 
+/* Nothing is paged out of the shard during a command, and changed keys stay until the task ends. A
+ * request that has loaded little is not the cause of an excess. The commands of an upstream are
+ * exempt, as for pages (faults.c). */
+static bool has_loaded_too_much(const struct task *task)
+{
+    return task->exec->loader->is_memory_exceeded &&
+           task->call.budget.loaded > loader_excess_max(task->exec) &&
+           !call_is_from_upstream(&task->call);
+}
+
 bool task_load_cold_key(struct call *c, uint64_t order, struct bytes key, bool needs_value)
 {
     struct task *task = task_of(c);
@@ -207,8 +220,15 @@ bool task_load_cold_key(struct call *c, uint64_t order, struct bytes key, bool n
         call_fail_pages(c, CALL_PAGES_AWAITED);
         return false;
     }
+    if (has_loaded_too_much(task)) {
+        call_exceed_budget(c);
+        return false;
+    }
+    uint64_t before = cache_memory(c->shard.cache);
     enum task_wake wake = task_load_key_and_wait(task, task->shard, c->shard.keyspace, order, key,
                                                  object, needs_value);
+    uint64_t after = wake == TASK_WOKEN && task->is_exclusive ? cache_memory(c->shard.cache) : 0;
+    c->budget.loaded += after > before ? after - before : 0;
     if (wake == TASK_FAILED && task->is_replica)
         task_redirect(task); /* The leader may be able to read the key. */
     return wake == TASK_WOKEN;

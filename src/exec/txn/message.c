@@ -97,6 +97,7 @@ void txn_result_append(struct buf *out, const struct txn_result *result)
     put_u32(out, result->hits);
     put_u32(out, result->misses);
     put_u64(out, result->changed_keys);
+    put_u64(out, result->cost);
     put_u32(out, result->busy_us);
     put_sized(out, result->reply);
     put_sized(out, result->events);
@@ -110,6 +111,7 @@ bool txn_result_next(struct bytes *rest, struct txn_result *result)
     result->hits = read_u32(&fields);
     result->misses = read_u32(&fields);
     result->changed_keys = read_u64(&fields);
+    result->cost = read_u64(&fields);
     result->busy_us = read_u32(&fields);
     result->reply = read_sized(&fields);
     result->events = read_sized(&fields);

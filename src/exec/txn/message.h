@@ -158,6 +158,7 @@ struct txn_result {
     uint8_t flags; /* enum txn_result_flag */
     uint32_t hits, misses;
     uint64_t changed_keys; /* call.changes */
+    uint64_t cost;         /* of its changes, as in call.budget.used */
     uint32_t busy_us;      /* the duration of the command, without its waits */
     struct bytes reply;
     struct bytes events;  /* txn_event_next */

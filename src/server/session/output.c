@@ -67,6 +67,7 @@ struct reply output_begin_reply(struct output *output, uint8_t protocol, uint64_
     uint64_t in_front = unsent_size_of_front(output);
     uint64_t room = unsent_max > in_front ? unsent_max - in_front : 0;
     output->bound.size_max = is_bound ? output->head + (size_t)room : SIZE_MAX;
+    output->bound.is_server_limit = false;
     return (struct reply){.out = out, .protocol = protocol, .bound = &output->bound};
 }
 

@@ -364,6 +364,33 @@ static void nothing_is_evicted_while_the_backlog_is_full(void **state)
     fixture_free(f);
 }
 
+/* The search for victims on disk does not end. */
+static void the_wait_for_evictions_has_a_limit(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(1);
+    f->box.limits.memory_max = LIMIT / 8;
+    f->box.limits.outcome_wait_us = 3 * SECOND_US;
+    limit_data(f, CACHE_ORDER_RECENCY, false);
+    set_all(f, "k", 0, 100, "");
+    f->box.wants_flush = true;
+    box_turns(&f->box, 10);
+    f->box.holds_readers = true;
+    f->box.limits.data_max = LIMIT / 4;
+    exec_set_limits(f->box.exec, f->box.limits);
+    box_turns(&f->box, 10);
+    send(f, &f->a, "SET waiting 1");
+    for (int second = 0; second < 3; second++) {
+        assert_false(f->a.is_done);
+        box_turns(&f->box, 1010); /* of a millisecond each */
+    }
+    assert_true(f->a.is_done);
+    assert_string_equal((const char *)f->a.out.data, OOM);
+    f->box.holds_readers = false;
+    assert_string_equal(call(f, &f->a, "SET waiting 2 GET"), "$-1\r\n");
+    fixture_free(f);
+}
+
 /* CLIENT PAUSE promises that no key changes. */
 static void nothing_is_evicted_while_clients_are_paused(void **state)
 {
@@ -532,6 +559,7 @@ int main(void)
         cmocka_unit_test(keys_that_lose_their_expiry_are_kept),
         cmocka_unit_test(nothing_is_evicted_while_writes_are_refused),
         cmocka_unit_test(nothing_is_evicted_while_the_backlog_is_full),
+        cmocka_unit_test(the_wait_for_evictions_has_a_limit),
         cmocka_unit_test(nothing_is_evicted_while_clients_are_paused),
         cmocka_unit_test(damaged_rows_do_not_delay_writes),
         cmocka_unit_test(a_repeated_request_uses_its_token),

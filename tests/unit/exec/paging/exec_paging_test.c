@@ -5,6 +5,7 @@
 
 #include "base/util/prng.h"
 #include "base/codec/row_key.h"
+#include "exec/load/load.h"
 #include "exec/state/open_entry.h"
 #include "data/keyspace/cache_pages.h"
 #include "soak.h"
@@ -456,6 +457,30 @@ static void only_changes_of_its_elements_wait_for_a_conversion(void **state)
     fixture_free(f);
 }
 
+static void the_wait_for_a_conversion_has_a_limit(void **state)
+{
+    (void)state;
+    struct fixture *f = new_fixture_with_conversion();
+    send(f, &f->a, "ZADD z 100 early");
+    for (int half = 0; half < 2; half++) {
+        assert_false(f->a.is_done);
+        for (int step = 0; step < 300; step++) {
+            f->box.now.boot_us += CONVERSION_WAIT_US / 600;
+            f->box.now.wall_us += CONVERSION_WAIT_US / 600;
+            box_turn(&f->box);
+        }
+        if (half == 0)
+            send(f, &f->b, "ZADD z 100 late");
+    }
+    assert_true(f->a.is_done);
+    assert_string_equal((const char *)f->a.out.data, "-" EXEC_CONVERSION_LATE "\r\n");
+    assert_false(f->b.is_done);
+    f->box.holds_readers = false;
+    box_wait(&f->box, &f->b);
+    assert_string_equal(call(f, &f->b, "ZRANGE z 60 -1"), "*1\r\n$4\r\nlate\r\n");
+    fixture_free(f);
+}
+
 /* The conversion is interrupted after each number of turns. */
 static void an_interrupted_conversion_leaves_no_rows(void **state)
 {
@@ -539,6 +564,7 @@ int main(void)
         cmocka_unit_test(expired_fields_of_a_paged_hash_are_deleted_without_a_request),
         cmocka_unit_test(a_replica_reads_pages_and_hides_expired_fields),
         cmocka_unit_test(only_changes_of_its_elements_wait_for_a_conversion),
+        cmocka_unit_test(the_wait_for_a_conversion_has_a_limit),
         cmocka_unit_test(an_interrupted_conversion_leaves_no_rows),
         cmocka_unit_test(values_are_converted_in_the_background_when_the_limit_has_fallen),
         cmocka_unit_test(a_large_value_gets_its_index_instead_of_being_loaded),

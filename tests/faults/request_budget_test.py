@@ -1,0 +1,148 @@
+"""A request gets an error instead of more memory than the guide allows, on any node."""
+
+import contextlib
+import random
+
+import pytest
+
+import rdb
+from cluster import Cluster
+from following import FakeMaster, encoded, follow, full_sync, wait_for_problem
+from options import OPTIONS
+from peak_memory import PeakMemory
+from quoin import E, Server, ask, asks, flush, same
+from resp import Error
+
+MIB = 1 << 20
+NO_MEMORY = "OOM the request needs more memory than maxmemory allows for one request"
+PUSH = """local words = {}
+for i = 1, 5000 do words[i] = ARGV[2] end
+for i = 1, ARGV[1] / 5000 do redis.call('RPUSH', KEYS[1], unpack(words)) end
+return redis.call('LLEN', KEYS[1])"""
+
+
+def bound(maxmemory_mib):
+    return (maxmemory_mib * 5 // 4 + 96) * MIB  # conf/guide/memory.md
+
+
+def is_refused(reply):
+    assert isinstance(reply, Error) and NO_MEMORY.encode() in reply, repr(reply)[:200]
+
+
+def transact(client, *requests):
+    return client.pipeline(("MULTI",), *requests, ("EXEC",))[-1]
+
+
+@contextlib.contextmanager
+def stays_below(size, *servers):
+    """The allocator of a sanitizer needs much more."""
+    with contextlib.ExitStack() as stack:
+        peaks = [stack.enter_context(PeakMemory(server)) for server in servers]
+        yield
+    print("MiB:", [peak.size // MIB for peak in peaks], "of", size // MIB)
+    assert OPTIONS.is_sanitized or max(peak.size for peak in peaks) < size
+
+
+@pytest.mark.first
+def test_a_leader_accepts_only_what_its_followers_can_apply_and_flush():
+    with Cluster(3, maxmemory="64mb") as cluster, cluster.stable_leaders():
+        leader = cluster.leader()
+        with stays_below(bound(64), *cluster.servers.values()), \
+                cluster.client(leader, timeout=120) as r:
+            is_refused(r("EVAL", PUSH, 1, "list", 900000, "0123456789"))
+            ask(r, "EXISTS list", 0)
+            same(r("EVAL", PUSH, 1, "list", 450000, "0123456789"), 450000)
+            cluster.wait_until_equal()
+            for node in cluster.servers:
+                with cluster.client(node, timeout=120) as client:
+                    flush(client)
+
+
+def test_each_way_into_the_log_has_the_budget():
+    count = 450000
+    words, part = ["x"] * count, ["x"] * (count // 6)
+    with Server(maxmemory="4mb", shards=4, appendfsync="no") as server, \
+            server.client(timeout=120) as r, stays_below(bound(4) + 32 * MIB, server):
+        ask(r, "RPUSH a old", 1)
+        is_refused(r("RPUSH", "a", *words))
+        is_refused(r("ONCE", "token", "RPUSH", "a", *words))
+        is_refused(transact(r, *[("RPUSH", "a", *part)] * 6))
+        is_refused(transact(r, *[("RPUSH", key, *part) for key in "abcdef"]))
+        is_refused(r("MSET", *[word for key in range(count * 2 // 3) for word in (key, 1)]))
+        is_refused(r("EXISTS", *range(count)))
+        is_refused(r("SETBIT", "bits", 4000000000, 1))
+        is_refused(r("EVAL", "for i = 1, 40 do redis.call('SET', '{a}' .. i, "
+                     "string.rep('x', 2^20)) end", 1, "a"))
+        asks(r, ("DBSIZE", 1), ("LRANGE a 0 -1", [b"old"]))
+
+
+def test_a_short_payload_of_restore_cannot_fill_the_memory():
+    runs = 140000  # of 264 bytes each
+    packed = b"\0x" + b"\xe0\xff\0" * runs
+    text = b"\xc3" + rdb.size(len(packed)) + rdb.size(1 + 264 * runs) + packed
+    with Server(maxmemory="4mb") as server, server.client(timeout=120) as r, \
+            stays_below(bound(4), server):
+        is_refused(r("RESTORE", "string", 0, rdb.payload(0, text, 9)))
+        is_refused(r("RESTORE", "list", 0, rdb.payload(1, rdb.size(1) + text, 9)))
+        ask(r, "DBSIZE", 0)
+
+
+def test_an_import_stops_without_an_effect_at_a_transaction_above_the_budget():
+    with FakeMaster(full_sync()) as master, Server(maxmemory="4mb", shards=2) as server:
+        follow(server, master)
+        master.send(encoded("MULTI", "SET a 1", f"SETRANGE b {20 * MIB} x", "BITOP NOT {b}1 b",
+                            "BITOP NOT {b}2 b", "EXEC"))
+        wait_for_problem(server, NO_MEMORY)
+        ask(server.client(), "DBSIZE", 0)
+
+
+def test_the_rows_of_removed_elements_count_for_the_budget():
+    with Server(maxmemory="4mb", paged_value_min="1gb", appendfsync="no") as server, \
+            server.client(timeout=120) as r:
+        for _ in range(2):
+            r("EVAL", PUSH, 1, "list", 250000, "x")
+        ask(r, "RPUSH list last", 500001)
+        for request in ("LTRIM list -1 -1", "LPOP list 500000", "LREM list 0 x",
+                        "BLMPOP 0 1 list LEFT COUNT 500000"):
+            is_refused(r(*request.split()))
+        asks(r, ("LLEN list", 500001), ("LREM list 0 last", 1), ("LTRIM list 1 0", "OK"),
+             ("EXISTS list", 0))
+
+
+@pytest.mark.parametrize("shards", [1, 2])
+def test_many_cold_values_in_one_request_stay_in_the_bound(shards):
+    keys = [f"{{t}}{number}" for number in range(2000)]
+    each = "for _, key in ipairs(KEYS) do redis.call(ARGV[1], key, unpack(ARGV, 2)) end return 1"
+    with Server(maxmemory="16mb", shards=shards, appendfsync="no") as server, \
+            server.client(timeout=120) as r:
+        for first in range(0, len(keys), 100):
+            r.pipeline(*[("SETRANGE", key, 99999, "\1") for key in keys[first:first + 100]])
+        flush(r)
+        other = [("GET", "a"), ("GET", "b")] if shards > 1 else []
+        with stays_below(bound(16), server):
+            is_refused(r("BITOP", "OR", "{t}result", *keys))
+            same(transact(r, *[("BITCOUNT", key) for key in keys], *other)[:2000], [1] * 2000)
+            same(r("EVAL", each, len(keys), *keys, "BITCOUNT"), 1)
+            is_refused(transact(r, *[("APPEND", key, "x") for key in keys], *other))
+            is_refused(r("EVAL", "redis.call('GET', 'a') redis.call('GET', 'b') " + each,
+                         len(keys), *keys, "APPEND", "x"))
+            asks(r, ("STRLEN {t}0", 100000), (("BITOP", "OR", "{t}result", *keys[:200]), 100000))
+
+
+@pytest.mark.first
+def test_commands_whose_work_is_a_product_of_their_inputs_stay_in_the_bound():
+    text = random.Random(1).randbytes(11000)
+    with Server(maxmemory="4mb", shards=2) as server, server.client(timeout=120) as r:
+        r.pipeline(("SET", "text", text), ("SET", "{l}x", "v" * 100000),
+                   ("RPUSH", "{l}", *["x"] * 3000))
+        with stays_below(bound(4), server):
+            same(transact(r, ("GET", "a"), ("GET", "b"), ("LCS", "text", "text")),
+                 [None, None, text])
+            is_refused(r("SORT", "{l}", "BY", "{l}*", "ALPHA"))
+            is_refused(r("SORT", "{l}", "ALPHA", "GET", "{l}*", "STORE", "{l}result"))
+            ask(r, ("EVAL", "return #string.rep('x', 2^27)", 0), E("ERR not enough memory…"))
+        with stays_below(bound(4) + 3 * 68 * MIB, server):  # The guide excludes replies.
+            is_refused(r("MGET", *["{l}x"] * 3000))
+            is_refused(r("MGET", "a", "b", *["{l}x"] * 3000))
+            is_refused(transact(r, ("SET", "{l}new", 1), *[("GET", "{l}x")] * 3000))
+        ask(r, "DBSIZE", 3)
