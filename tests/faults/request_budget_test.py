@@ -71,7 +71,7 @@ def test_each_way_into_the_log_has_the_budget():
         is_refused(r("MSET", *[word for key in range(count * 2 // 3) for word in (key, 1)]))
         is_refused(r("EXISTS", *range(count)))
         is_refused(r("SETBIT", "bits", 4000000000, 1))
-        is_refused(r("EVAL", "for i = 1, 40 do redis.call('SET', '{a}' .. i, "
+        is_refused(r("EVAL", "for i = 1, 50 do redis.call('SET', '{a}' .. i, "
                      "string.rep('x', 2^20)) end", 1, "a"))
         asks(r, ("DBSIZE", 1), ("LRANGE a 0 -1", [b"old"]))
 
@@ -146,3 +146,16 @@ def test_commands_whose_work_is_a_product_of_their_inputs_stay_in_the_bound():
             is_refused(r("MGET", "a", "b", *["{l}x"] * 3000))
             is_refused(transact(r, ("SET", "{l}new", 1), *[("GET", "{l}x")] * 3000))
         ask(r, "DBSIZE", 3)
+
+
+@pytest.mark.parametrize("shards", [1, 2])
+def test_a_request_may_have_more_cold_keys_than_can_be_loaded_in_advance(shards):
+    count = 60000
+    keys = [f"key:{number}" for number in range(count)]
+    with Server(maxmemory="1mb", shards=shards, appendfsync="no") as server:
+        with server.client(timeout=120) as r:
+            ask(r, f"DEBUG POPULATE {count}", "OK")
+        with server.restart().client(timeout=120) as r, stays_below(bound(1), server):
+            same(r("MGET", *keys), [b"value:%d" % number for number in range(count)])
+            same(r("DEL", *keys[1:]), count - 1)
+            ask(r, "DBSIZE", 1)

@@ -26,7 +26,7 @@ static bool check_cost(struct call *c, uint64_t cost)
     return false;
 }
 
-bool call_check_entry_size(struct call *c, size_t size)
+static inline bool fits_into_entry(struct call *c, size_t size)
 {
     /* Each chunk of a string is a row of its own: 64 bytes are added for its header and its key.
      * open_size is the size of the earlier changes in the open entry, for example those of the same
@@ -34,11 +34,16 @@ bool call_check_entry_size(struct call *c, size_t size)
     uint64_t rows = (uint64_t)size + (size / STRING_CHUNK_SIZE + 4) * 64;
     bool counts_twice = cache_has_change_stream(c->shard.cache);
     if (c->shard.cache->open_size + (rows << counts_twice) <= c->shard.entry_size_max)
-        return check_cost(c, CHANGE_COST_OF_BYTE * (uint64_t)size);
+        return true;
     call_error_and_fail_task(c, counts_twice ? ENTRY_TOO_LARGE
                                     "; it counts twice while the change stream is on"
                                              : ENTRY_TOO_LARGE);
     return false;
+}
+
+bool call_check_entry_size(struct call *c, size_t size)
+{
+    return fits_into_entry(c, size) && check_cost(c, change_cost_of_string(size));
 }
 
 bool call_has_exceeded_entry_size(const struct call *c)
@@ -47,9 +52,11 @@ bool call_has_exceeded_entry_size(const struct call *c)
            bytes_start_with(buf_bytes(c->reply.out), BYTES_LITERAL("-" ENTRY_TOO_LARGE));
 }
 
+/* The limit of pages ends the copy of a paged value early, with an error that says more. */
 bool call_check_value_size(struct call *c, const struct value *value)
 {
-    return call_check_entry_size(c, value_rows_size(value));
+    return value_is_paged(value) ? fits_into_entry(c, value_rows_size(value))
+                                 : call_check_entry_size(c, value_rows_size(value));
 }
 
 bool call_check_edit_size(struct call *c)

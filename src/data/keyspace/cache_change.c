@@ -275,8 +275,7 @@ static uint64_t cost_of_new_expiry(const struct object *object, int64_t expire_m
 static uint64_t cost_of_replacement(const struct object *object, size_t size, int64_t expire_ms)
 {
     size_t old_size = inline_size(object), growth = size > old_size ? size - old_size : 0;
-    return change_cost_of_rows(growth, 1) - CHANGE_COST_OF_ROW +
-           cost_of_new_expiry(object, expire_ms);
+    return change_cost_of_string(growth) + cost_of_new_expiry(object, expire_ms);
 }
 
 struct object *cache_set_string(struct object_cache *cache, struct keyspace *keyspace,

@@ -32,3 +32,11 @@ static inline uint64_t change_cost_of_elements(uint64_t memory, uint64_t count)
     uint64_t least = count * CHANGE_SHORT_ROW_SIZE;
     return change_cost_of_rows(memory > least ? memory : least, count);
 }
+
+/* The same for the bytes of a string. Its chunks need no large block of a blob file, and its object
+ * displaces other objects. No other change of this size costs less. */
+static inline uint64_t change_cost_of_string(uint64_t size)
+{
+    uint64_t small = size < CHANGE_SMALL_ROW_MAX ? size : CHANGE_SMALL_ROW_MAX;
+    return size + size / 2 + small * CHANGE_COST_OF_SMALL_BYTE;
+}
