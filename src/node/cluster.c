@@ -6,6 +6,7 @@
 #include "exec/state/counters.h"
 #include "exec/state/gate.h"
 #include "exec/state/leader.h"
+#include "exec/task/lend.h"
 #include "exec/task/poison.h"
 #include "node/address.h"
 #include "node/internal.h"
@@ -277,7 +278,9 @@ static void send_append(struct node *node, uint32_t id, const struct raft_messag
     ASSERT(message->append.prev_index + count <= shard_last_index(shard));
     struct entry *const *entries =
         shard_get_entries(shard, message->append.prev_index + 1, count, scratch);
-    uint32_t sent = peers_send_append(node->peers, id, message, entries, count);
+    struct raft_message stamped = *message;
+    stamped.append.prev_stamp_us = shard_stamp_at_us(shard, message->append.prev_index);
+    uint32_t sent = peers_send_append(node->peers, id, &stamped, entries, count);
     ASSERT(sent <= count);
     shard_note_append_sent(shard, message, sent);
 }
@@ -356,6 +359,14 @@ static void log_lost_entries(const struct node *node, uint32_t id, const struct 
                   "has lost writes",
                   id, (unsigned long long)ready->entries_lost[i], is_own ? " (this node)" : "");
     }
+    if (ready->has_diverged)
+        log_write(node->log, LOG_LEVEL_WARNING,
+                  "Shard %u: the history of this node has diverged from that of the leader, node "
+                  "%llu: nodes have lost acknowledged writes, by a power failure without "
+                  "appendfsync always, or by an older copy of a data directory. This node serves "
+                  "none of its data of the shard until a snapshot has replaced it "
+                  "(conf/guide/failures.md)",
+                  id, (unsigned long long)ready->leader);
 }
 
 /* Handles all output of the Raft core of one shard. Messages are queued first, because they use
@@ -470,6 +481,13 @@ static void step_down_if_ids_run_out(struct node *node)
     }
 }
 
+/* An open entry has taken the next index. Then a later turn tries again. */
+static void pad_log(struct node *node, uint32_t id)
+{
+    if (shard_needs_padding(node_shard(node, id)) && !lend_has_open_entry(node->exec, id))
+        shard_pad_log(node_shard(node, id));
+}
+
 /* Lets raft/health/ look for problems, and tells exec/ which requests must not wait any longer. */
 static void check_health(struct node *node)
 {
@@ -496,6 +514,7 @@ void node_update_cluster(struct node *node)
     ACTIVE_SET_FOR_EACH(&node->replicas, id) {
         report_leader_to_exec(node, id);
         report_lead_term_to_links(node, id);
+        pad_log(node, id);
     }
     check_health(node);
     step_down_if_ids_run_out(node);

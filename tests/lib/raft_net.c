@@ -154,6 +154,7 @@ static void send(struct raft_net *net, uint32_t n, const struct raft_message *me
     if (message->kind != RAFT_APPEND)
         return;
     ASSERT(message->append.count <= RAFT_NET_ENTRIES_MAX);
+    slot->message.append.prev_stamp_us = raft_net_value_at(node, message->append.prev_index);
     for (uint32_t i = 0; i < message->append.count; i++)
         slot->entries[i] = node->log[message->append.prev_index + 1 + i];
 }
@@ -166,6 +167,7 @@ static struct raft_net_base place_at(const struct raft_net_node *node, raft_inde
         return place;
     place.index = index;
     place.term = node->log[index].term;
+    place.value = node->log[index].value;
     for (raft_index i = index; i > node->base.index; i--) {
         if (node->log[i].config == 0)
             continue;
@@ -260,13 +262,17 @@ static void put_batch(struct raft_net *net, uint32_t n, const struct raft_ready 
     memcpy(batch->entries, &node->log[batch->first], size);
 }
 
-static void put_noop(struct raft_net *net, uint32_t n, raft_index index)
+/* Appends a new entry of a leader; config is 0 unless it changes the members. */
+static void put_entry(struct raft_net *net, uint32_t n, raft_index index, uint32_t config)
 {
     struct raft_net_node *node = &net->nodes[n];
     ASSERT(index == node->last + 1 && index <= RAFT_NET_LOG_MAX);
+    ASSERT(net->next_value < RAFT_NET_VALUES_MAX);
+    net->parents[net->next_value] = raft_net_value_at(node, node->last);
     node->log[index] = (struct raft_net_entry){
         .term = (uint32_t)raft_term_now(node->raft),
         .value = net->next_value++,
+        .config = config,
     };
     node->last = index;
     raft_net_check_entry(net, n, index);
@@ -308,7 +314,7 @@ static void take_ready(struct raft_net *net, uint32_t n)
     raft_ready(node->raft, raft_net_clock(net, n), &ready);
     trace_role(net, n, &ready);
     if (ready.noop != 0)
-        put_noop(net, n, ready.noop);
+        put_entry(net, n, ready.noop, 0);
     if (ready.must_store)
         put_batch(net, n, &ready);
     for (size_t i = 0; i < ready.message_count; i++) {
@@ -324,6 +330,8 @@ static void take_ready(struct raft_net *net, uint32_t n)
     confirm_reads(net, n, &ready);
     for (size_t i = 0; i < ready.install_count; i++)
         begin_install(net, n, ready.installs[i]);
+    for (uint32_t left = raft_padding_count(node->raft); left > 0; left--)
+        put_entry(net, n, raft_reserve_next_index(node->raft), 0);
     if (net->options.applies_at_once)
         raft_net_apply(net, n);
     if (net->options.stores_at_once)
@@ -498,6 +506,34 @@ void raft_net_lose_entries(struct raft_net *net, uint32_t n, raft_index count)
         node->disk_last--;
 }
 
+void raft_net_allow_losses(struct raft_net *net, enum raft_net_losses losses)
+{
+    net->losses = losses;
+    net->kept_value = 0;
+    net->cut_value = net->next_value - 1;
+}
+
+void raft_net_copy_disk(const struct raft_net *net, uint32_t n, struct raft_net_copy *copy)
+{
+    const struct raft_net_node *node = &net->nodes[n];
+    copy->hard = node->disk_hard;
+    copy->base = node->disk_base;
+    copy->rows = node->rows;
+    copy->last = node->disk_last;
+    memcpy(copy->entries, node->disk, sizeof(copy->entries));
+}
+
+void raft_net_restore_disk(struct raft_net *net, uint32_t n, const struct raft_net_copy *copy)
+{
+    struct raft_net_node *node = &net->nodes[n];
+    ASSERT(node->raft == NULL && net->losses == RAFT_NET_OLD_COPIES);
+    node->disk_hard = copy->hard;
+    node->disk_base = copy->base;
+    node->rows = copy->rows;
+    node->disk_last = copy->last;
+    memcpy(node->disk, copy->entries, sizeof(copy->entries));
+}
+
 void raft_net_replace(struct raft_net *net, uint32_t n)
 {
     struct raft_net_node *node = &net->nodes[n];
@@ -517,13 +553,7 @@ raft_index raft_net_propose(struct raft_net *net, uint32_t n)
     raft_index index = raft_reserve_next_index(raft_net_raft(net, n));
     if (index == 0)
         return 0;
-    ASSERT(index == node->last + 1);
-    node->log[index] = (struct raft_net_entry){
-        .term = (uint32_t)raft_term_now(node->raft),
-        .value = net->next_value++,
-    };
-    node->last = index;
-    raft_net_check_entry(net, n, index);
+    put_entry(net, n, index, 0);
     raft_net_collect(net, n);
     return index;
 }
@@ -539,19 +569,12 @@ enum raft_err raft_net_change(struct raft_net *net, uint32_t n, enum raft_change
                                             (struct raft_change){kind, id}, &index);
     if (err != RAFT_OK)
         return err;
-    ASSERT(index == node->last + 1);
     net->configs[net->config_count] = raft_membership(node->raft)->members;
-    node->log[index] = (struct raft_net_entry){
-        .term = (uint32_t)raft_term_now(node->raft),
-        .value = net->next_value++,
-        .config = net->config_count++,
-    };
-    node->last = index;
     if (net->options.is_traced)
         printf("# %9llu node %u proposes change %d of %llu at %llu\n",
                (unsigned long long)net->now_us, n + 1, (int)kind, (unsigned long long)id,
                (unsigned long long)index);
-    raft_net_check_entry(net, n, index);
+    put_entry(net, n, index, net->config_count++);
     raft_net_collect(net, n);
     return RAFT_OK;
 }
@@ -611,6 +634,31 @@ static void keep_accepted(struct raft_net *net, uint32_t n, const struct raft_ne
     }
 }
 
+/* Does what shard_contradicts_stamp does. Values rise in a log, like stamps. */
+static bool contradicts_value(const struct raft_net_node *node, raft_index index, raft_term term,
+                              uint64_t value)
+{
+    raft_index applied = raft_applied_index(node->raft);
+    if (index >= node->base.index && index <= node->last && raft_term_at(node->raft, index) == term)
+        return raft_net_value_at(node, index) != value;
+    if (node->rows_lost)
+        return false;
+    uint32_t applied_value = raft_net_value_at(node, applied);
+    return index > applied ? value < applied_value : value > applied_value;
+}
+
+static bool contradicts_values(const struct raft_net_node *node,
+                               const struct raft_net_message *carried)
+{
+    const struct raft_append *append = &carried->message.append;
+    bool does =
+        contradicts_value(node, append->prev_index, append->prev_term, append->prev_stamp_us);
+    for (uint32_t i = 0; i < append->count && append->prev_index + i < node->last; i++)
+        does |= contradicts_value(node, append->prev_index + 1 + i, carried->entries[i].term,
+                                  carried->entries[i].value);
+    return does;
+}
+
 static void step(struct raft_net *net, uint32_t n, struct raft_net_message *carried)
 {
     struct raft_net_node *node = &net->nodes[n];
@@ -628,6 +676,8 @@ static void step(struct raft_net *net, uint32_t n, struct raft_net_message *carr
         message->append.terms = terms;
         message->append.changes = changes;
         message->append.change_count = change_count;
+        message->append.contradicts_stamps =
+            net->losses == RAFT_NET_OLD_COPIES && contradicts_values(node, carried);
     }
     struct raft_accepted accepted = raft_step(node->raft, raft_net_clock(net, n), message);
     keep_accepted(net, n, carried, accepted);
@@ -641,6 +691,9 @@ static void install(struct raft_net *net, uint32_t n, const struct raft_net_mess
     const struct raft_install *mark = &carried->message.install;
     struct raft_membership membership = {carried->rows.config_index,
                                          net->configs[carried->rows.config]};
+    if (net->losses == RAFT_NET_OLD_COPIES && raft_role(node->raft) == RAFT_FOLLOWER &&
+        contradicts_value(node, mark->index, mark->index_term, carried->rows.value))
+        raft_note_divergence(node->raft);
     if (node->promises_lost ||
         !raft_note_snapshot_installed(node->raft, mark->index, mark->index_term, &membership))
         return;

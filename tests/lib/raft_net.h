@@ -12,6 +12,11 @@
  *   - A read that a heartbeat round confirms sees everything that was committed when it arrived.
  *   - A node that has lost its vote or its log sends no messages.
  *   - raft_check() holds for every Raft core.
+ * After raft_net_allow_losses, the rules about terms, commits, leases and reads no longer hold.
+ * These do (raft/core/DIVERGENCE.md):
+ *   - The log of each node is one history: each entry follows the one after which it was proposed.
+ *   - A node counts as verified only if the leader of its term has its committed entries.
+ *   - With power cuts only: what was committed since the last cut stays committed until the next.
  * A violation is written to standard error, and the process aborts. */
 #pragma once
 
@@ -28,6 +33,7 @@ enum {
     RAFT_NET_BATCHES_MAX = 64,
     RAFT_NET_READS_MAX = 8,
     RAFT_NET_TERMS_MAX = 2048,
+    RAFT_NET_VALUES_MAX = 1 << 15, /* proposals and no-ops of one run */
     RAFT_NET_WRITERS_MAX = 6, /* how many entries of different terms are recorded for each index */
 };
 
@@ -44,6 +50,7 @@ struct raft_net_base {
     raft_term term;
     uint32_t config;
     raft_index config_index;
+    uint32_t value; /* of the entry at `index` */
 };
 
 /* What one raft_ready has listed to be stored, and the disk has not stored yet. */
@@ -100,6 +107,21 @@ struct raft_net_message {
     bool was_open;   /* used by sim_raft: the link was open when the message was sent */
 };
 
+/* A copy of all that a node has on its disk. */
+struct raft_net_copy {
+    struct raft_hard_state hard;
+    struct raft_net_entry entries[RAFT_NET_LOG_MAX + 1];
+    struct raft_net_base base, rows;
+    raft_index last;
+};
+
+/* How nodes may lose what they have acknowledged. */
+enum raft_net_losses {
+    RAFT_NET_NO_LOSSES,
+    RAFT_NET_POWER_CUTS, /* appendfsync everysec: entries are lost, but no term and no vote */
+    RAFT_NET_OLD_COPIES, /* terms are used twice, so appends have stamps: the values */
+};
+
 struct raft_net_options {
     uint32_t node_count;       /* 1..RAFT_NET_NODES_MAX */
     uint32_t voter_count;      /* the first voter_count nodes are the voters of the new group */
@@ -141,6 +163,10 @@ struct raft_net {
     /* The term of the node that committed the entry first. */
     raft_term committed_in[RAFT_NET_LOG_MAX + 1];
     raft_index committed_last;
+    enum raft_net_losses losses;
+    uint32_t parents[RAFT_NET_VALUES_MAX]; /* by value: the value of the entry before it */
+    uint32_t kept_value; /* the newest entry that all later commits must follow; 0: none */
+    uint32_t cut_value;  /* the newest entry before the last loss */
 };
 
 /* Good timeouts for tests: election 100..200 ms, heartbeat 30 ms, drift 1 %. */
@@ -159,6 +185,12 @@ int32_t raft_net_leader(const struct raft_net *net); /* the leader of the highes
 raft_index raft_net_committed(const struct raft_net *net);
 /* Returns RAFT_NET_NODES_MAX if the id was replaced. */
 uint32_t raft_net_position(const struct raft_net *net, raft_node id);
+
+/* Returns the value of an entry from the log start to the end of the log. */
+static inline uint32_t raft_net_value_at(const struct raft_net_node *node, raft_index index)
+{
+    return index == node->base.index ? node->base.value : node->log[index].value;
+}
 
 void raft_net_tick(struct raft_net *net, uint32_t n);
 void raft_net_collect(struct raft_net *net, uint32_t n);
@@ -180,6 +212,11 @@ void raft_net_lose_log(struct raft_net *net, uint32_t n);
 /* The node loses up to `count` entries from the end of its log, although it has acknowledged them.
  * It keeps flushed entries and members entries. REQUIRES: the node is not running. */
 void raft_net_lose_entries(struct raft_net *net, uint32_t n, raft_index count);
+/* From now on, any nodes may lose acknowledged entries. Call it again at each loss. */
+void raft_net_allow_losses(struct raft_net *net, enum raft_net_losses losses);
+/* Copies the disk of a node, and puts it back. REQUIRES for the latter: the node is not running. */
+void raft_net_copy_disk(const struct raft_net *net, uint32_t n, struct raft_net_copy *copy);
+void raft_net_restore_disk(struct raft_net *net, uint32_t n, const struct raft_net_copy *copy);
 /* Restarts the node without data and with a new id. */
 void raft_net_replace(struct raft_net *net, uint32_t n);
 

@@ -24,6 +24,7 @@ void raft_net_check_begin(struct raft_net *net)
     memset(net->leader_of_term, 0, sizeof(net->leader_of_term));
     memset(net->writer_count, 0, sizeof(net->writer_count));
     net->committed_last = 0;
+    net->losses = RAFT_NET_NO_LOSSES;
     net->committed[0] = (struct raft_net_entry){0};
 }
 
@@ -33,6 +34,11 @@ void raft_net_check_entry(struct raft_net *net, uint32_t n, raft_index index)
 {
     struct raft_net_node *node = &net->nodes[n];
     const struct raft_net_entry *entry = &node->log[index];
+    if (net->losses != RAFT_NET_NO_LOSSES)
+        require(net, n, net->parents[entry->value] == raft_net_value_at(node, index - 1),
+                "entry %llu follows another history", (unsigned long long)index);
+    if (net->losses == RAFT_NET_OLD_COPIES)
+        return;
     uint32_t previous =
         index - 1 == node->base.index ? (uint32_t)node->base.term : node->log[index - 1].term;
     for (uint32_t i = 0; i < net->writer_count[index]; i++) {
@@ -110,9 +116,55 @@ static void check_new_leader(struct raft_net *net, uint32_t n)
     }
 }
 
+/* Returns whether the history up to the entry `value` contains the entry `earlier`. */
+static bool follows(const struct raft_net *net, uint32_t value, uint32_t earlier)
+{
+    while (value > earlier)
+        value = net->parents[value];
+    return value == earlier;
+}
+
+static uint32_t committed_value(const struct raft_net_node *node)
+{
+    return raft_net_value_at(node, raft_commit_index(node->raft));
+}
+
+/* Power cuts lose no term, so a term still has one leader. A leader commits the entries of its term
+ * only, so other commits may precede the last cut. */
+static void check_history_after_cuts(struct raft_net *net, uint32_t n)
+{
+    struct raft_net_node *node = &net->nodes[n];
+    uint32_t value = committed_value(node);
+    raft_index commit = raft_commit_index(node->raft);
+    if (raft_role(node->raft) == RAFT_LEADER && commit > node->commit_seen &&
+        raft_term_at(node->raft, commit) == raft_term_now(node->raft) && value > net->cut_value) {
+        require(net, n,
+                follows(net, value, net->kept_value) || follows(net, net->kept_value, value),
+                "commits %llu without what was committed since the last power cut",
+                (unsigned long long)commit);
+        net->kept_value = value > net->kept_value ? value : net->kept_value;
+    }
+    uint32_t at = raft_net_position(net, raft_leader(node->raft));
+    if (at == RAFT_NET_NODES_MAX || !raft_is_verified(node->raft))
+        return;
+    const struct raft_net_node *leader = &net->nodes[at];
+    if (leader->raft != NULL && raft_role(leader->raft) == RAFT_LEADER &&
+        raft_term_now(leader->raft) == raft_term_now(node->raft))
+        require(net, n, follows(net, raft_net_value_at(leader, leader->last), value),
+                "counts as verified, but its leader lacks entry %llu", (unsigned long long)commit);
+}
+
 void raft_net_check_commit(struct raft_net *net, uint32_t n, const struct raft_ready *ready)
 {
     struct raft_net_node *node = &net->nodes[n];
+    require(net, n, !ready->has_diverged || net->losses != RAFT_NET_NO_LOSSES,
+            "has diverged, although nothing was lost");
+    if (net->losses != RAFT_NET_NO_LOSSES) {
+        if (net->losses == RAFT_NET_POWER_CUTS)
+            check_history_after_cuts(net, n);
+        node->commit_seen = ready->commit;
+        return;
+    }
     if (ready->role == RAFT_LEADER && node->role_term != ready->term)
         check_new_leader(net, n);
     if (ready->role == RAFT_LEADER)
@@ -160,7 +212,8 @@ void raft_net_check_message(struct raft_net *net, uint32_t n, const struct raft_
 void raft_net_check_read(struct raft_net *net, uint32_t n, raft_index must_see)
 {
     raft_index commit = raft_commit_index(net->nodes[n].raft);
-    require(net, n, commit >= must_see, "stale read: sees %llu of %llu", (unsigned long long)commit,
+    require(net, n, commit >= must_see || net->losses != RAFT_NET_NO_LOSSES,
+            "stale read: sees %llu of %llu", (unsigned long long)commit,
             (unsigned long long)must_see);
 }
 
@@ -192,7 +245,8 @@ void raft_net_check(struct raft_net *net, uint32_t n)
                     raft_term_at(node->raft, node->last) == node->log[node->last].term,
                 "core and caller disagree about the last term");
     }
-    check_leases(net);
+    if (net->losses == RAFT_NET_NO_LOSSES)
+        check_leases(net);
 }
 
 /* ---- an election is always possible ---- */

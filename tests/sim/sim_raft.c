@@ -7,9 +7,11 @@
  * Each seed draws a cluster and the rate of each fault. Many rates are 0 (swarm testing, Groce et
  * al. 2012), because some bugs need one fault often and another one never. In the safety phase
  * anything may fail. In the liveness phase there are no faults: the group must commit a new entry,
- * and all members must apply it in bounded time. The checks are in raft_net_check.h. The program is
- * compiled with -DRAFT_MUTANTS, which changes nothing without --mutant. Only `make coverage`
- * compiles it without that option, because it counts the lines of the Raft core. */
+ * and all members must apply it in bounded time. Then any nodes lose acknowledged entries, by power
+ * cuts or by old copies of their disks, and all must agree on one history again. The checks are in
+ * raft_net_check.h. The program is compiled with -DRAFT_MUTANTS, which changes nothing without
+ * --mutant. Only `make coverage` compiles it without that option, because it counts the lines of
+ * the Raft core. */
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -18,6 +20,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/util/mem.h"
 #include "raft/core/mutants.h"
 #include "raft_net.h"
 #include "raft_net_check.h"
@@ -28,7 +31,10 @@ enum {
     LIVENESS_ELECTIONS_MAX = 80, /* the longest liveness phase, in election timeouts */
     TIMEOUT_DOUBLINGS_MAX = 2,
     ENTRIES_MAX = 600,
-    TAIL_ENTRIES = 5, /* kept for slow followers in the liveness phase */
+    GIVE_UP_CHANCE = 20000,
+    LOSSES_MAX = 3,
+    LOSS_ACTIONS_MAX = 60, /* between two losses */
+    TAIL_ENTRIES = 5,      /* kept for slow followers in the liveness phase */
     NEVER = -1,
 };
 
@@ -44,6 +50,7 @@ struct sim {
     uint64_t ambush_due_us;                              /* UINT64_MAX: none */
     bool is_cut[RAFT_NET_NODES_MAX][RAFT_NET_NODES_MAX]; /* from, to */
     bool is_healthy;                                     /* true in the liveness phase */
+    uint64_t loss_count;                                 /* see run_loss_of_past */
     uint64_t events;
 };
 
@@ -397,12 +404,12 @@ static void act_as_operator(struct sim *sim)
 
 /* Aborts snapshot transfers at random, because the leader cannot see that a message with rows was
  * lost. */
-static void give_up_installs(struct sim *sim)
+static void give_up_installs(struct sim *sim, uint32_t chance)
 {
     struct raft_net *net = sim->net;
     for (uint32_t n = 0; n < net->node_count; n++)
         for (uint32_t m = 0; m < net->node_count; m++)
-            if (is_up(sim, n) && prng_chance(&sim->prng, 20000))
+            if (is_up(sim, n) && prng_chance(&sim->prng, chance))
                 raft_note_install_abandoned(net->nodes[n].raft, raft_net_clock(net, n),
                                             net->nodes[m].id);
 }
@@ -428,7 +435,7 @@ static void act(struct sim *sim)
     act_as_client(sim);
     act_as_operator(sim);
     change_timeouts(sim);
-    give_up_installs(sim);
+    give_up_installs(sim, GIVE_UP_CHANCE);
 }
 
 /* Plans a fault for a new leader, soon after its election. At that time its log is on few disks,
@@ -518,7 +525,7 @@ static void run_event(struct sim *sim, void (*do_act)(struct sim *sim))
         return;
     case EVENT_STORE:
         (void)raft_net_store(sim->net, event.which);
-        if (!sim->is_healthy)
+        if (!sim->is_healthy && sim->net->losses == RAFT_NET_NO_LOSSES)
             raft_net_check_elections(sim->net);
         return;
     case EVENT_WAKE:
@@ -554,16 +561,17 @@ static void act_in_health(struct sim *sim)
         raft_net_compact(net, n, TAIL_ENTRIES);
         raft_net_collect(net, n);
     }
-    give_up_installs(sim);
+    give_up_installs(sim, GIVE_UP_CHANCE);
 }
 
-static bool knows(const struct sim *sim, raft_node id, raft_index index)
+static bool knows(const struct sim *sim, raft_node id, raft_index index, uint32_t value)
 {
     uint32_t n = raft_net_position(sim->net, id);
     if (n == RAFT_NET_NODES_MAX || sim->net->nodes[n].promises_lost)
         return true; /* the node has lost its data, so it need not have the entry */
     const struct raft_net_node *node = &sim->net->nodes[n];
-    return !node->rows_lost && raft_applied_index(node->raft) >= index;
+    return !node->rows_lost && raft_applied_index(node->raft) == index &&
+           raft_net_value_at(node, index) == value;
 }
 
 /* Returns whether the group has recovered: there is a leader with a lease, it has committed a new
@@ -575,14 +583,33 @@ static bool has_converged(const struct sim *sim, raft_index through)
         return false;
     const struct raft *raft = sim->net->nodes[leader].raft;
     const struct raft_members *members = &raft_membership(raft)->members;
+    uint32_t value = raft_net_value_at(&sim->net->nodes[leader], raft_commit_index(raft));
     if (raft_commit_index(raft) <= through || raft_last_index(raft) != raft_commit_index(raft))
         return false;
     if (!raft_has_lease(raft, raft_net_clock(sim->net, (uint32_t)leader)))
         return false;
     for (uint32_t i = 0; i < members->count; i++)
-        if (!knows(sim, members->at[i].id, raft_commit_index(raft)))
+        if (!knows(sim, members->at[i].id, raft_commit_index(raft), value))
             return false;
     return true;
+}
+
+/* After several losses, each possible leader may lack what half of the voters have committed. The
+ * group then stops, and these voters report why (raft/core/DIVERGENCE.md). */
+static bool is_undecidable(const struct sim *sim)
+{
+    int32_t leader = raft_net_leader(sim->net);
+    if (sim->loss_count < 2 || leader < 0)
+        return false;
+    const struct raft_members *members = &raft_membership(sim->net->nodes[leader].raft)->members;
+    uint32_t voters = 0, missing = 0;
+    for (uint32_t i = 0; i < members->count; i++) {
+        uint32_t n = raft_net_position(sim->net, members->at[i].id);
+        voters += members->at[i].is_voter;
+        missing += members->at[i].is_voter &&
+                   (!is_well(sim, members->at[i].id) || raft_has_diverged(sim->net->nodes[n].raft));
+    }
+    return missing * 2 >= voters;
 }
 
 static void dump(const struct sim *sim)
@@ -594,12 +621,13 @@ static void dump(const struct sim *sim)
         fprintf(stderr,
                 "#  node %" PRIu64 " role %d term %" PRIu64 " leader %" PRIu64 " base %" PRIu64
                 " stored %" PRIu64 " last %" PRIu64 " commit %" PRIu64 " applied %" PRIu64
-                "%s%s members:",
+                "%s%s%s members:",
                 node->id, (int)raft_role(node->raft), raft_term_now(node->raft),
                 raft_leader(node->raft), raft_base_index(node->raft), raft_stored_index(node->raft),
                 raft_last_index(node->raft), raft_commit_index(node->raft),
                 raft_applied_index(node->raft), node->rows_lost ? " rows lost" : "",
-                node->promises_lost ? " promises lost" : "");
+                node->promises_lost ? " promises lost" : "",
+                raft_has_diverged(node->raft) ? " diverged" : "");
         const struct raft_members *members = &raft_membership(node->raft)->members;
         for (uint32_t i = 0; i < members->count; i++)
             fprintf(stderr, " %" PRIu64 "%s", members->at[i].id,
@@ -618,6 +646,8 @@ static void run_liveness(struct sim *sim)
                           << (sim->varies_timeouts ? TIMEOUT_DOUBLINGS_MAX : 0);
     uint64_t end_us = net->now_us + LIVENESS_ELECTIONS_MAX * timeout_us;
     while (!has_proposed || !has_converged(sim, through)) {
+        if (net->now_us > end_us - LIVENESS_ELECTIONS_MAX / 2 * timeout_us && is_undecidable(sim))
+            return;
         if (net->now_us > end_us) {
             fprintf(stderr, "# no progress in health after %" PRIu64 " us, committed %" PRIu64 "\n",
                     net->now_us, net->committed_last);
@@ -642,6 +672,89 @@ static void run_loss_of_entries(struct sim *sim)
         return;
     raft_net_crash(net, n, UINT32_MAX);
     raft_net_lose_entries(net, n, 1 + prng_below(&sim->prng, 20));
+    run_liveness(sim);
+}
+
+/* ---- nodes that lose their past ---- */
+
+static void act_between_losses(struct sim *sim)
+{
+    sim->action_due_us =
+        sim->net->now_us + 1 + prng_below(&sim->prng, 2 * sim->net->options.config.heartbeat_us);
+    sim->actions_left--;
+    act_on_links(sim);
+    act_on_crashes(sim);
+    act_as_client(sim);
+    give_up_installs(sim, GIVE_UP_CHANCE);
+}
+
+static void run_between_losses(struct sim *sim)
+{
+    sim->actions_left = 1 + (uint32_t)prng_below(&sim->prng, LOSS_ACTIONS_MAX);
+    while (sim->actions_left > 0)
+        run_event(sim, act_between_losses);
+}
+
+/* Stops the nodes in `victims` (one bit for each position). Their messages end with their links. */
+static void stop_nodes(struct sim *sim, uint32_t victims)
+{
+    struct raft_net *net = sim->net;
+    for (uint32_t n = 0; n < net->node_count; n++) {
+        if ((victims >> n & 1) == 0)
+            continue;
+        if (is_up(sim, n))
+            raft_net_crash(net, n, (uint32_t)prng_below(&sim->prng, 3));
+        for (int32_t at; (at = raft_net_find(net, 0, net->nodes[n].id, 0)) >= 0 ||
+                         (at = raft_net_find(net, 0, 0, net->nodes[n].id)) >= 0;)
+            raft_net_drop(net, (uint32_t)at);
+    }
+}
+
+/* With appendfsync everysec, a power cut takes any entries that are not flushed. Often it affects
+ * all nodes. An old copy also takes rows, terms and votes. The nodes that lose nothing are often
+ * isolated, so that the others continue without them. */
+static void lose_past(struct sim *sim, const struct raft_net_copy *copies)
+{
+    struct raft_net *net = sim->net;
+    uint32_t victims = (uint32_t)prng_next(&sim->prng) | (uint32_t)prng_next(&sim->prng);
+    stop_nodes(sim, prng_chance(&sim->prng, 500000) ? UINT32_MAX : victims);
+    raft_net_allow_losses(net, net->losses);
+    memset(sim->is_cut, 0, sizeof(sim->is_cut));
+    for (uint32_t n = 0; n < net->node_count; n++) {
+        bool is_victim = (victims >> n & 1) != 0 && is_well(sim, net->nodes[n].id);
+        if (is_victim && net->losses == RAFT_NET_OLD_COPIES)
+            raft_net_restore_disk(net, n, &copies[n]);
+        else if (is_victim && net->nodes[n].disk_last > copies[n].last)
+            raft_net_lose_entries(net, n, net->nodes[n].disk_last - copies[n].last);
+        else if (prng_chance(&sim->prng, 700000))
+            isolate(sim, n, true, true);
+    }
+    for (uint32_t n = 0; n < net->node_count; n++) {
+        if (!is_up(sim, n))
+            raft_net_start(net, n);
+    }
+}
+
+/* The members do not change here: their entries are synced in every mode. */
+static void run_loss_of_past(struct sim *sim)
+{
+    struct raft_net *net = sim->net;
+    struct raft_net_copy *copies = mem_alloc(net->node_count * sizeof(*copies));
+    for (uint32_t n = 0; n < net->node_count; n++)
+        raft_net_copy_disk(net, n, &copies[n]);
+    bool has_copies = prng_chance(&sim->prng, 500000);
+    raft_net_allow_losses(net, has_copies ? RAFT_NET_OLD_COPIES : RAFT_NET_POWER_CUTS);
+    sim->is_healthy = false;
+    sim->options.propose = 500000;
+    sim->options.compact = prng_chance(&sim->prng, 500000) ? 20000 : 200000;
+    run_between_losses(sim);
+    sim->loss_count = has_copies ? 1 : 1 + prng_below(&sim->prng, LOSSES_MAX);
+    for (uint64_t i = 0; i < sim->loss_count; i++) {
+        lose_past(sim, copies);
+        run_between_losses(sim);
+    }
+    mem_free(copies);
+    give_up_installs(sim, MILLION);
     run_liveness(sim);
 }
 
@@ -673,6 +786,7 @@ static uint64_t run_seed(struct raft_net *net, uint64_t seed, int mutant, bool i
     }
     run_liveness(&sim);
     run_loss_of_entries(&sim);
+    run_loss_of_past(&sim);
     return sim.events;
 }
 

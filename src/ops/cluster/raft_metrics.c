@@ -325,6 +325,9 @@ static const struct metric follower_rows[] = {
      "For how long the member has lacked entries."},
     {"lost_entries", METRIC_GAUGE, UNIT_FLAG, AT(peer.has_lost_entries),
      "Whether the member has lost entries that it had acknowledged."},
+    {"repair_index", METRIC_GAUGE, UNIT_NONE, AT(peer.repair_index),
+     "If the history of the member has diverged: the index that the log must reach before a "
+     "snapshot can replace it. Otherwise 0."},
     {"sick", METRIC_TEXT, UNIT_NONE, AT(health_level),
      "The worst problem that makes the member a bad leader."},
     {0},

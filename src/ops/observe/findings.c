@@ -74,6 +74,10 @@ static const struct kind ROWS_LOST = {
 static const struct kind ENTRIES_LOST = {
     "entries-lost", SEVERITY_WARNING, "failures.md",
     "Stop no other node until it has caught up. Check whether its disk was restored from a copy."};
+static const struct kind DIVERGED = {
+    "diverged", SEVERITY_WARNING, "failures.md",
+    "Stop no other node until a snapshot has replaced its data. If none begins, start it with an "
+    "empty directory."};
 static const struct kind NEEDS_SNAPSHOT = {
     "needs-snapshot", SEVERITY_WARNING, "clusters.md",
     "Stop no other node until it has caught up. If the snapshot begins again and again, raise "
@@ -231,6 +235,12 @@ static bool has_lost_entries(const struct survey *survey, const struct survey_no
     return find_follower(survey, node, shard).lost_entries != 0;
 }
 
+static bool has_diverged(const struct survey *survey, const struct survey_node *node,
+                         uint32_t shard)
+{
+    return find_follower(survey, node, shard).repair_index != 0;
+}
+
 static bool needs_snapshot(const struct survey *survey, const struct survey_node *node,
                            uint32_t shard)
 {
@@ -257,10 +267,13 @@ static void judge_unreachable(struct judge *judge, const struct survey_node *nod
 static void judge_follower(struct judge *judge, const struct survey_node *node)
 {
     struct shard_list lost = list_shards(judge->survey, node, has_lost_entries);
+    struct shard_list diverged = list_shards(judge->survey, node, has_diverged);
     struct shard_list snapshots = list_shards(judge->survey, node, needs_snapshot);
     struct shard_list behind = list_shards(judge->survey, node, is_behind);
     if (lost.count > 0)
         add(judge, &ENTRIES_LOST, node, "has lost acknowledged log entries of %s", lost.text);
+    if (diverged.count > 0)
+        add(judge, &DIVERGED, node, "has another history than the leader of %s", diverged.text);
     if (snapshots.count > 0)
         add(judge, &NEEDS_SNAPSHOT, node, "needs a snapshot of %s", snapshots.text);
     if (behind.count > 0)

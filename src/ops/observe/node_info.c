@@ -78,11 +78,9 @@ static const struct field SHARD_FIELDS[] = {
 };
 
 static const struct field FOLLOWER_FIELDS[] = {
-    FIELD(follower_info, lag),
-    FIELD(follower_info, behind_ms),
-    FIELD(follower_info, lost_entries),
-    FIELD(follower_info, state),
-    {0},
+    FIELD(follower_info, lag),          FIELD(follower_info, behind_ms),
+    FIELD(follower_info, lost_entries), FIELD(follower_info, repair_index),
+    FIELD(follower_info, state),        {0},
 };
 
 static const struct field SNAPSHOT_FIELDS[] = {

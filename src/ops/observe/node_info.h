@@ -12,7 +12,7 @@ struct metrics;
 /* The fields of these structs have the meaning of the metrics with the same names. A missing or
  * malformed field is 0 or empty. */
 struct follower_info {
-    uint64_t node, lag, behind_ms, lost_entries;
+    uint64_t node, lag, behind_ms, lost_entries, repair_index;
     struct bytes state;
 };
 

@@ -262,8 +262,9 @@ void raft_on_vote_answer(struct raft *raft, const struct raft_message *message)
     raft_count_votes(raft);
 }
 
-static uint64_t vote_is_granted(const struct raft_peer *peer)
+static uint64_t vote_is_granted(const struct raft *raft, const struct raft_peer *peer)
 {
+    (void)raft;
     return peer->has_granted;
 }
 

@@ -8,6 +8,7 @@
  * election.c   timeouts, pre-vote, vote, leadership transfer
  * replicate.c  append and heartbeat on both sides, commit, snapshots
  * lease.c      heartbeat rounds, lease, reads
+ * divergence.c members whose committed entries the leader lacks
  * members.c    configurations
  * progress.c   the leader's state for each peer
  * outbox.c     messages, and answers that wait for the disk
@@ -108,6 +109,8 @@ struct raft_peer {
     uint64_t ack_round_min; /* acknowledgements with an older round were sent before the loss */
     raft_index lost_match;  /* `match` before the loss; the peer has recovered at this index */
     bool loss_report_due;   /* no raft_ready has reported the loss yet */
+    raft_index diverged_last; /* the end of the peer's log if the peer has diverged; otherwise 0 */
+    raft_index excess_commit; /* see struct raft_heartbeat */
     /* The next fields describe the transfer of a snapshot to this peer. */
     bool rows_lost;          /* the peer's last answer reported that its rows are lost */
     bool install_wanted;     /* the peer needs a snapshot that the caller has not begun to send */
@@ -152,9 +155,11 @@ void raft_continue_transfer(struct raft *raft, struct raft_peer *peer);
 /* Begins a catch-up round unless one is running. */
 void raft_peer_begin_catch_up(const struct raft *raft, struct raft_peer *peer);
 bool raft_peer_is_caught_up(const struct raft *raft, const struct raft_peer *peer);
+/* Returns the lowest index of a snapshot that repairs the peer; 0: the peer has not diverged. */
+raft_index raft_peer_repair_index(const struct raft *raft, const struct raft_peer *peer);
 
 /* Returns a number that describes the peer, such as the last index that it has stored. */
-typedef uint64_t raft_peer_value_fn(const struct raft_peer *peer);
+typedef uint64_t raft_peer_value_fn(const struct raft *raft, const struct raft_peer *peer);
 
 /* Returns the largest value that a quorum of the voters has reached. `value` returns the value of
  * another node, and `own` is the value of this node. */
@@ -177,15 +182,19 @@ struct raft_outbox {
 
 /* What a follower has received from its leader, and what it has yet to report. */
 struct raft_follower {
-    raft_index matched; /* up to here, this log equals the leader's log; >= commit */
-    raft_index acked;   /* the newest index acknowledged to this leader */
+    /* Up to here, messages of the leader have matched this log. Below the commit index, this node
+     * has not verified yet that the leader has all its committed entries. */
+    raft_index matched;
+    raft_index acked; /* the newest index acknowledged to this leader */
     bool ack_due;
     bool health_level_report_due; /* a heartbeat has arrived; see raft_report_health_level */
-    uint64_t leader_round; /* the newest heartbeat round that was received from this leader */
-    bool entries_lost;     /* the field of the same name in the heartbeat of this round */
-    bool loss_report_due;  /* no raft_ready has reported yet that entries_lost was set */
+    uint64_t leader_round;      /* the newest heartbeat round that was received from this leader */
+    bool entries_lost;          /* the field of the same name in the heartbeat of this round */
+    bool loss_report_due;       /* no raft_ready has reported yet that entries_lost was set */
+    bool has_diverged;          /* see raft_has_diverged */
+    bool divergence_report_due; /* no raft_ready has reported yet that has_diverged was set */
     raft_node offer_from;
-    struct raft_install offer;
+    struct raft_install offer; /* the last offer of this leader that was needed */
 };
 
 /* The beginning and the end of a term in which this node leads. */
@@ -314,6 +323,14 @@ void raft_confirm_rounds(struct raft *raft);
 bool raft_quorum_is_in_contact(const struct raft *raft, uint64_t within_us);
 void raft_give_up_lease(struct raft *raft);
 bool raft_has_given_up_lease(const struct raft *raft);
+
+/* functions of divergence.c */
+/* Returns whether a log with the entry (index, term) lacks a committed entry of this node. */
+bool raft_contradicts_committed(const struct raft *raft, raft_index index, raft_term term);
+bool raft_append_contradicts(const struct raft *raft, const struct raft_append *append);
+/* Sets or clears peer->diverged_last. */
+void raft_peer_note_history(struct raft *raft, struct raft_peer *peer,
+                            const struct raft_heartbeat_answer *answer);
 
 /* functions of members.c */
 bool raft_members_are_valid(const struct raft_members *members);

@@ -11,8 +11,9 @@
  * hence lease_us = election_min_us * (1 - drift) / (1 + drift). */
 #include "raft/core/internal.h"
 
-static uint64_t newest_answered_round(const struct raft_peer *peer)
+static uint64_t newest_answered_round(const struct raft *raft, const struct raft_peer *peer)
 {
+    (void)raft;
     return peer->round_acked;
 }
 
@@ -43,10 +44,10 @@ void raft_send_heartbeat_round(struct raft *raft)
         if (peer->id == raft->config.id)
             continue;
         struct raft_message *message = raft_add_message(raft, RAFT_HEARTBEAT, peer->id);
-        message->heartbeat =
-            (struct raft_heartbeat){.round = raft->rounds.newest,
-                                    .commit = raft->commit,
-                                    .entries_lost = peer->match < peer->lost_match};
+        message->heartbeat = (struct raft_heartbeat){.round = raft->rounds.newest,
+                                                     .commit = raft->commit,
+                                                     .entries_lost = peer->match < peer->lost_match,
+                                                     .excess_commit = peer->excess_commit};
         /* Repeat TIMEOUT_NOW: the first one may have been lost. */
         raft_continue_transfer(raft, peer);
     }
@@ -66,9 +67,11 @@ void raft_confirm_rounds(struct raft *raft)
         raft->rounds.sent_us[reached % RAFT_ROUND_TIMES] = raft->now_us;
 }
 
-static uint64_t last_contact_us(const struct raft_peer *peer)
+/* A diverged peer that this leader cannot repair yet helps with no commit. If the leader needs it
+ * for a quorum, the leader must step down, so that a node with another history can be elected. */
+static uint64_t last_contact_us(const struct raft *raft, const struct raft_peer *peer)
 {
-    return peer->contact_us;
+    return raft->commit >= raft_peer_repair_index(raft, peer) ? peer->contact_us : 0;
 }
 
 /* Returns whether a quorum has answered within the last `within_us`. A leader without such contact

@@ -29,6 +29,10 @@
     X(change_before_noop)                                                                          \
     X(learners_get_entries_early)                                                                  \
     X(lost_entries_stay_acknowledged)                                                              \
+    X(compacted_entries_are_trusted)                                                               \
+    X(committed_entries_count_as_matched)                                                          \
+    X(terms_are_never_reused)                                                                      \
+    X(short_logs_are_not_padded)                                                                   \
     X(amnesiac_votes)                                                                              \
     X(amnesiac_acknowledges)
 

@@ -226,6 +226,16 @@ bool raft_peer_is_caught_up(const struct raft *raft, const struct raft_peer *pee
     return !peer->is_catching_up || raft->now_us - peer->catch_up_since_us <= span;
 }
 
+/* The snapshot must contain the no-op of this leader. So a leader replaces the history of a member
+ * only after a quorum has accepted its own. */
+raft_index raft_peer_repair_index(const struct raft *raft, const struct raft_peer *peer)
+{
+    if (peer->diverged_last == 0)
+        return 0;
+    return peer->diverged_last < raft->leadership.noop ? raft->leadership.noop
+                                                       : peer->diverged_last + 1;
+}
+
 /* `sorted` has the values of the voters in descending order. Insertion sort is fast enough for at
  * most nine values. */
 uint64_t raft_find_quorum_value(const struct raft *raft, raft_peer_value_fn *value, uint64_t own)
@@ -237,7 +247,7 @@ uint64_t raft_find_quorum_value(const struct raft *raft, raft_peer_value_fn *val
         const struct raft_peer *peer = &raft->peers[i];
         if (!peer->is_voter)
             continue;
-        uint64_t reached = peer->id == raft->config.id ? own : value(peer);
+        uint64_t reached = peer->id == raft->config.id ? own : value(raft, peer);
         uint32_t at = count++;
         for (; at > 0 && sorted[at - 1] < reached; at--)
             sorted[at] = sorted[at - 1];
@@ -264,6 +274,7 @@ size_t raft_peers(const struct raft *raft, struct raft_peer_status *out)
             .is_installing = peer->is_installing,
             .has_lost_rows = peer->rows_lost,
             .has_lost_entries = peer->match < peer->lost_match,
+            .repair_index = raft_peer_repair_index(raft, peer),
             .health_level = peer->health_level,
             .behind_us = peer->is_catching_up ? raft->now_us - peer->catch_up_since_us : 0,
             .is_caught_up = raft_peer_is_caught_up(raft, peer),

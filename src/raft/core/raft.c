@@ -58,9 +58,6 @@ static void restore_state(struct raft *raft, const struct raft_restored *restore
         raft->commit = raft->applied;
     if (raft->commit < raft->log.base_index)
         raft->commit = raft->log.base_index;
-    /* No leader has confirmed anything yet. Only committed entries are certain to equal the log of
-     * the next leader. */
-    raft->follower.matched = raft->commit;
     restore_members(raft, restored);
 }
 
@@ -402,7 +399,7 @@ void raft_check(const struct raft *raft)
     ASSERT(raft->hard_submitted <= raft->hard_generation);
     ASSERT(raft->has_contact ? raft->contact_us <= raft->now_us : true);
     if (raft->role == RAFT_FOLLOWER) {
-        ASSERT(raft->follower.matched >= raft->commit && raft->follower.matched <= raft->log.last);
+        ASSERT(raft->follower.matched <= (raft->follower.has_diverged ? 0 : raft->log.last));
         ASSERT(raft->follower.acked <= raft->follower.matched);
     }
     if (raft->role == RAFT_LEADER)

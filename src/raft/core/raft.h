@@ -49,6 +49,7 @@ enum {
     /* The maximum number of messages in one raft_ready. */
     RAFT_MESSAGES_MAX = 80,
     RAFT_HEALTH_LEVEL_MAX = 15, /* see raft_set_health_level */
+    RAFT_PADDING_MAX = 1 << 18, /* see raft_padding_count */
 };
 
 /* The last term. The upper 24 bits of an object id contain the term in which a leader created the
@@ -192,6 +193,12 @@ struct raft_append {
      * Sent: NULL. */
     const struct raft_membership *changes;
     uint32_t change_count;
+    /* Identifies the history up to prev_index even if a term was used twice; 0: unknown. The
+     * callers set and compare it, and the core never reads it. */
+    uint64_t prev_stamp_us;
+    /* Received: the caller has found that the message belongs to another history than its log,
+     * although the terms may be equal (DIVERGENCE.md). */
+    bool contradicts_stamps;
 };
 
 /* The content of APPEND_ANSWER.
@@ -216,14 +223,18 @@ struct raft_heartbeat {
     raft_index commit;
     /* The receiver has lost entries that it had acknowledged, and does not have them again yet. */
     bool entries_lost;
+    /* The receiver has reported this index, which was after the end of the leader's log; 0: none.
+     * So it has diverged, unless a snapshot has taken it further since. */
+    raft_index excess_commit;
 };
 
 /* The content of HEARTBEAT_ANSWER. */
 struct raft_heartbeat_answer {
     uint64_t round; /* 0: the answer only reports a health problem, and promises nothing */
-    /* Up to this index, the log of the follower equals the log of the leader. The end of this part
-     * may not be durable yet. */
+    /* Up to this index, the log of the follower is committed or equals the log of the leader. The
+     * end of this part may not be durable yet. With has_diverged: the end of the log. */
     raft_index received;
+    bool has_diverged; /* see raft_has_diverged */
     bool rows_lost;
     uint8_t health_level; /* see raft_set_health_level */
 };
@@ -310,6 +321,7 @@ struct raft_ready {
      * once. A follower lists itself when the leader has reported the loss. */
     raft_node entries_lost[RAFT_MEMBERS_MAX];
     size_t entries_lost_count;
+    bool has_diverged; /* set once when raft_has_diverged has become true */
 
     /* Leader: peers that need a snapshot because the log no longer has their next entry, or because
      * they lost their rows. A peer is listed until raft_note_install_begun. */
@@ -406,6 +418,21 @@ void raft_note_compacted(struct raft *raft, raft_index index);
  * raft_term_now(), to its log at once. */
 MUST_USE raft_index raft_reserve_next_index(struct raft *raft);
 
+/* Returns how many no-ops the caller must append now, by raft_reserve_next_index. They extend the
+ * log beyond that of a diverged member, so that this member can install a snapshot. A member that
+ * is more than RAFT_PADDING_MAX entries ahead gets no padding (L12). 0 on other nodes than the
+ * leader. O(members). */
+uint32_t raft_padding_count(const struct raft *raft);
+
+/* True if this node has found that its history contradicts the log of the leader of this term
+ * (DIVERGENCE.md). It accepts no entries until it has installed a snapshot, or the term ends. */
+bool raft_has_diverged(const struct raft *raft);
+/* Call when a snapshot of the leader belongs to another history than the log, although the terms
+ * may be equal. REQUIRES: this node is a follower. */
+void raft_note_divergence(struct raft *raft);
+/* True if this node leads, or its committed entries are known to be in the log of its leader. */
+bool raft_is_verified(const struct raft *raft);
+
 enum raft_change_kind {
     RAFT_ADD_LEARNER, /* not a member -> learner */
     RAFT_PROMOTE,     /* learner that has caught up -> voter */
@@ -477,12 +504,16 @@ bool raft_is_ready_leader(const struct raft *raft);
 void raft_note_install_begun(struct raft *raft, uint64_t now_us, raft_node peer, raft_index index);
 void raft_note_install_abandoned(struct raft *raft, uint64_t now_us, raft_node peer);
 
+/* Returns whether this node needs a snapshot whose last entry is (index, term): whether its index
+ * is above the commit index. A node that lost its rows also needs one that ends with an entry of
+ * its log, and not before the applied index. A diverged node needs only one that ends after its
+ * log, and in the current term. */
+bool raft_needs_snapshot(const struct raft *raft, raft_index index, raft_term term);
+
 /* Tells the core that a received snapshot has replaced the rows of this node (L5). (index, term) is
  * the last entry in the snapshot, and `membership` is the configuration at this index.
  *
- * Returns false and changes nothing if this node is the leader or does not need the snapshot. A
- * snapshot is needed if its index is above the commit index. A node that lost its rows also needs
- * one whose index is neither before the log start nor before the applied index.
+ * Returns false and changes nothing if this node is the leader or does not need the snapshot.
  *
  * On success, `index` becomes the applied index. If the log contains the entry (index, term), the
  * log does not change. Otherwise the log is emptied, and the next raft_ready sets log_was_reset.
@@ -548,6 +579,8 @@ struct raft_peer_status {
     bool has_lost_rows;
     /* The peer has lost entries that it had acknowledged, and does not have them again yet. */
     bool has_lost_entries;
+    /* The peer has diverged, and needs a snapshot with at least this index; 0: it has not. */
+    raft_index repair_index;
     uint8_t health_level; /* from the last answer of the peer; see raft_set_health_level */
     /* For how long the peer has lacked the oldest entry that it lacks, at least; 0: it has all. */
     uint64_t behind_us;

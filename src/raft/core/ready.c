@@ -97,7 +97,8 @@ static void report_snapshots(struct raft *raft, struct raft_ready *out)
     for (uint32_t i = 0; i < raft->membership.members.count; i++) {
         const struct raft_peer *peer = &raft->peers[i];
         bool is_due = peer->install_wanted && !peer->is_installing &&
-                      raft->now_us >= peer->install_not_before_us;
+                      raft->now_us >= peer->install_not_before_us &&
+                      raft->commit >= raft_peer_repair_index(raft, peer);
         bool is_reachable = raft->now_us - peer->contact_us < raft->config.election_max_us;
         if (is_due && is_reachable)
             out->installs[out->install_count++] = peer->id;
@@ -109,7 +110,8 @@ static void report_lost_entries(struct raft *raft, struct raft_ready *out)
     ASSERT(raft->in_ready && out->entries_lost_count == 0);
     if (raft->follower.loss_report_due)
         out->entries_lost[out->entries_lost_count++] = raft->config.id;
-    raft->follower.loss_report_due = false;
+    out->has_diverged = raft->follower.divergence_report_due;
+    raft->follower.loss_report_due = raft->follower.divergence_report_due = false;
     for (uint32_t i = 0; raft->role == RAFT_LEADER && i < raft->membership.members.count; i++) {
         if (raft->peers[i].loss_report_due && out->entries_lost_count < RAFT_MEMBERS_MAX)
             out->entries_lost[out->entries_lost_count++] = raft->peers[i].id;

@@ -152,7 +152,8 @@ void raft_note_slow_append(struct raft *raft, raft_node to)
 static bool append_is_sane(const struct raft_message *message)
 {
     const struct raft_append *append = &message->append;
-    if (!is_valid_index(append->prev_index) || append->prev_term > message->term)
+    if (!is_valid_index(append->prev_index) || append->prev_term > message->term ||
+        (append->prev_index == 0 && append->prev_term != 0))
         return false;
     raft_term term = append->prev_term;
     for (uint32_t i = 0; i < append->count; i++) {
@@ -173,15 +174,13 @@ static bool append_is_sane(const struct raft_message *message)
 }
 
 /* Refuses an append. The answer contains a hint: the last index at which the two logs can match
- * (end of thesis 3.5). The hint is never below the commit index: committed entries are in every
- * later leader's log, so the logs match there. */
+ * (end of thesis 3.5). The hint is never below the commit index, because the message does not
+ * contradict the committed entries. */
 static void refuse_append(struct raft *raft, const struct raft_message *message)
 {
     const struct raft_append *append = &message->append;
     raft_index hint = raft_log_find_match(&raft->log, append->prev_index - 1, append->prev_term);
-    if (hint < raft->commit)
-        hint = raft->commit;
-    ASSERT(hint < append->prev_index);
+    ASSERT(hint >= raft->commit && hint < append->prev_index);
     struct raft_message answer = {
         .kind = RAFT_APPEND_ANSWER,
         .to = message->from,
@@ -211,7 +210,7 @@ static raft_index find_first_new_entry(const struct raft *raft, const struct raf
     if (RAFT_MUTANT(raft, truncate_without_conflict))
         return index <= raft->log.base_index ? end : index;
     if (index <= raft->log.base_index)
-        /* compacted entries are committed, so both logs have the same ones */
+        /* raft_on_append has compared the entry at the log start, if the message has it */
         index = raft->log.base_index + 1;
     while (index < end && index <= raft->log.last &&
            raft_log_term(&raft->log, index) == append->terms[index - append->prev_index - 1])
@@ -255,7 +254,7 @@ static bool previous_entry_matches(const struct raft *raft, const struct raft_ap
 {
     const struct raft_log *log = &raft->log;
     if (append->prev_index <= log->base_index)
-        return true; /* committed entries are in every leader's log */
+        return true; /* raft_on_append has compared it with the committed entries */
     if (append->prev_index > log->last)
         return false;
     return raft_log_term(log, append->prev_index) == append->prev_term ||
@@ -277,10 +276,10 @@ static void raise_commit(struct raft *raft, raft_index commit)
         raft->commit = commit;
 }
 
-/* Handles an append. An invalid message is ignored (L11). If the previous entry does not match, the
- * append is refused. Otherwise, the entries that this log does not contain yet are appended, and
- * entries that conflict with them are removed. The acknowledgement is sent when the log has stored
- * the entries. */
+/* Handles an append. An invalid message is ignored (L11). One that contradicts a committed entry
+ * shows that this node has diverged. If the previous entry does not match, the append is refused.
+ * Otherwise, the entries that this log does not contain yet are appended, and entries that conflict
+ * with them are removed. The acknowledgement is sent when the log has stored the entries. */
 struct raft_accepted raft_on_append(struct raft *raft, const struct raft_message *message)
 {
     ASSERT(raft->role == RAFT_FOLLOWER && raft->leader == message->from);
@@ -290,6 +289,10 @@ struct raft_accepted raft_on_append(struct raft *raft, const struct raft_message
         raft_count_refused_message(raft);
         return none;
     }
+    if (raft_append_contradicts(raft, append))
+        raft_note_divergence(raft);
+    if (raft->follower.has_diverged)
+        return none;
     if (!previous_entry_matches(raft, append)) {
         refuse_append(raft, message);
         return none;
@@ -297,12 +300,12 @@ struct raft_accepted raft_on_append(struct raft *raft, const struct raft_message
     raft_index first = find_first_new_entry(raft, append);
     raft_index last = append->prev_index + append->count;
     if (first <= raft->log.last && first <= last && !may_truncate(raft, first)) {
-        raft_count_refused_message(raft);
+        raft_note_divergence(raft);
         return none;
     }
     if (first <= last)
         append_received_entries(raft, append, first);
-    if (last > raft->log.base_index && last > raft->follower.matched)
+    if (last > raft->follower.matched)
         raft->follower.matched = last;
     ASSERT(raft->follower.matched <= raft->log.last);
     raise_commit(raft, append->commit);
@@ -348,8 +351,9 @@ void raft_answer_stale_leader(struct raft *raft, const struct raft_message *mess
 
 /* ---- answers, the leader's half ---- */
 
-static uint64_t acknowledged_index(const struct raft_peer *peer)
+static uint64_t acknowledged_index(const struct raft *raft, const struct raft_peer *peer)
 {
+    (void)raft;
     return peer->match;
 }
 
@@ -435,6 +439,7 @@ static void on_append_accepted(struct raft *raft, struct raft_peer *peer,
 {
     if (answer->round < peer->ack_round_min)
         return; /* the peer may have lost these entries since then */
+    peer->diverged_last = 0;
     bool has_advanced = raft_peer_note_match(raft, peer, answer->index);
     bool can_replicate = peer->state == RAFT_PROBE ||
                          (peer->state == RAFT_SNAPSHOT && peer->match >= raft->log.base_index);
@@ -474,6 +479,8 @@ void raft_on_append_answer(struct raft *raft, const struct raft_message *message
     }
     peer->contact_us = raft->now_us;
     note_condition(peer, answer->rows_lost, answer->health_level);
+    if (peer->diverged_last != 0 && answer->index <= peer->diverged_last)
+        return; /* the peer has not installed the snapshot yet */
     if (answer->is_accepted)
         on_append_accepted(raft, peer, answer);
     else
@@ -482,12 +489,22 @@ void raft_on_append_answer(struct raft *raft, const struct raft_message *message
 
 /* ---- heartbeat ---- */
 
+/* See struct raft_heartbeat_answer. The leader only chooses its next append by this index. */
+static raft_index find_received_index(const struct raft *raft)
+{
+    if (raft->follower.has_diverged)
+        return raft->log.last;
+    return raft->follower.matched > raft->commit ? raft->follower.matched : raft->commit;
+}
+
 /* Answers a heartbeat. The answer confirms the heartbeat round (lease.c). It does not acknowledge
  * entries, so it need not wait until they are stored. */
 void raft_on_heartbeat(struct raft *raft, const struct raft_message *message)
 {
     ASSERT(raft->role == RAFT_FOLLOWER && raft->leader == message->from);
     const struct raft_heartbeat *heartbeat = &message->heartbeat;
+    if (heartbeat->excess_commit != 0 && raft->commit <= heartbeat->excess_commit)
+        raft_note_divergence(raft);
     raise_commit(raft, heartbeat->commit);
     if (heartbeat->round > raft->follower.leader_round) {
         raft->follower.leader_round = heartbeat->round;
@@ -502,7 +519,8 @@ void raft_on_heartbeat(struct raft *raft, const struct raft_message *message)
             {
                 .round = heartbeat->round,
                 .health_level = raft->health_level,
-                .received = raft->follower.matched,
+                .received = find_received_index(raft),
+                .has_diverged = raft->follower.has_diverged,
                 .rows_lost = raft->rows_lost,
             },
     };
@@ -559,7 +577,8 @@ void raft_on_heartbeat_answer(struct raft *raft, const struct raft_message *mess
     struct raft_peer *peer = raft_peer_find(raft, message->from);
     if (raft->role != RAFT_LEADER || peer == NULL)
         return;
-    if (answer->round > raft->rounds.newest || answer->received > raft->log.last) {
+    if (answer->round > raft->rounds.newest || !is_valid_index(answer->received) ||
+        (answer->round == 0 && answer->received != 0)) {
         raft_count_refused_message(raft);
         return;
     }
@@ -575,6 +594,9 @@ void raft_on_heartbeat_answer(struct raft *raft, const struct raft_message *mess
         peer->round_acked = answer->round;
     raft_confirm_rounds(raft);
     note_condition(peer, answer->rows_lost, answer->health_level);
+    raft_peer_note_history(raft, peer, answer);
+    if (peer->diverged_last != 0 || answer->has_diverged || peer->excess_commit != 0)
+        return;
     switch (peer->state) {
     case RAFT_PROBE:
         peer->is_waiting = peer->is_waiting && is_slow;
@@ -621,14 +643,14 @@ void raft_note_install_abandoned(struct raft *raft, uint64_t now_us, raft_node p
         peer->install_failures++;
 }
 
-/* Returns whether this node needs a snapshot whose last entry is `index`. It needs one that
- * contains entries which are not committed here. A node that lost its rows also needs one that does
- * not move the applied index backwards (L3). */
-static bool needs_snapshot(const struct raft *raft, raft_index index)
+/* No snapshot moves the applied index or the commit index backwards (L3). */
+bool raft_needs_snapshot(const struct raft *raft, raft_index index, raft_term term)
 {
-    ASSERT(raft->applied <= raft->commit);
+    ASSERT(raft->applied <= raft->commit && term > 0);
+    if (raft->follower.has_diverged)
+        return index > raft->log.last && term == raft->hard.term;
     return index > raft->commit ||
-           (raft->rows_lost && index >= raft->log.base_index && index >= raft->applied);
+           (raft->rows_lost && index >= raft->applied && raft_log_term(&raft->log, index) == term);
 }
 
 void raft_set_rows_lost(struct raft *raft)
@@ -639,8 +661,8 @@ void raft_set_rows_lost(struct raft *raft)
     raft->rows_lost = raft->is_dirty = true;
 }
 
-/* Handles the offer of a snapshot. If this node does not need it, it acknowledges its own log
- * instead, and the leader continues with appends. */
+/* Handles the offer of a snapshot. If this node does not need it, it acknowledges the last entry
+ * of the snapshot as it would an append, and the leader continues with appends. */
 void raft_on_install(struct raft *raft, const struct raft_message *message)
 {
     ASSERT(raft->role == RAFT_FOLLOWER && raft->leader == message->from);
@@ -651,10 +673,14 @@ void raft_on_install(struct raft *raft, const struct raft_message *message)
         raft_count_refused_message(raft);
         return;
     }
-    if (needs_snapshot(raft, install->index)) {
+    if (raft_contradicts_committed(raft, install->index, install->index_term))
+        raft_note_divergence(raft);
+    if (raft_needs_snapshot(raft, install->index, install->index_term)) {
         raft->follower.offer_from = message->from;
         raft->follower.offer = *install;
-    } else {
+    } else if (!raft->follower.has_diverged) {
+        if (raft->follower.matched < install->index)
+            raft->follower.matched = install->index;
         raft->follower.ack_due = true;
     }
 }
@@ -670,6 +696,7 @@ static void update_log_after_snapshot(struct raft *raft, raft_index index, raft_
                     raft_log_term(&raft->log, index) == term;
     if (!contains) {
         raft_log_reset(&raft->log, index, term);
+        raft->follower.matched = raft->follower.acked = 0;
         raft->membership = raft->membership_before = *membership;
         raft_update_peers(raft);
         raft->members_changed = true;
@@ -684,19 +711,24 @@ bool raft_note_snapshot_installed(struct raft *raft, raft_index index, raft_term
                                   const struct raft_membership *membership)
 {
     ASSERT(!raft->in_ready && index > 0 && term > 0 && membership->index <= index);
-    if (raft->role == RAFT_LEADER || !needs_snapshot(raft, index))
+    if (raft->role == RAFT_LEADER || !raft_needs_snapshot(raft, index, term))
         return false;
     /* A campaign would be based on the log that the snapshot replaces. */
     if (raft->role != RAFT_FOLLOWER)
         raft_become_follower(raft, raft->hard.term, 0);
     update_log_after_snapshot(raft, index, term, membership);
-    raft->rows_lost = false;
+    raft->rows_lost = raft->follower.has_diverged = raft->follower.divergence_report_due = false;
     if (raft->commit < index)
         raft->commit = index;
     if (raft->applied < index)
         raft->applied = index;
-    if (raft->follower.matched < raft->commit)
-        raft->follower.matched = raft->commit; /* committed entries are in the leader's log */
-    raft->follower.ack_due = raft->is_dirty = true;
+    /* The snapshot of an earlier leader may have entries that the present one lacks. */
+    const struct raft_install *offer = &raft->follower.offer;
+    bool is_leaders =
+        term == raft->hard.term || (offer->index == index && offer->index_term == term);
+    if (is_leaders && raft->follower.matched < index)
+        raft->follower.matched = index;
+    raft->follower.ack_due = raft->follower.matched > 0;
+    raft->is_dirty = true;
     return true;
 }

@@ -35,8 +35,11 @@ void raft_restart_election_timer(struct raft *raft)
 void raft_set_hard_state(struct raft *raft, raft_term term, raft_node vote)
 {
     ASSERT(term >= raft->hard.term && term <= RAFT_TERM_MAX);
-    if (term > raft->hard.term)
+    if (term > raft->hard.term) {
         raft->role_changed = true;
+        /* The leader of the new term may have the history of this node. */
+        raft->follower.has_diverged = raft->follower.divergence_report_due = false;
+    }
     raft->hard = (struct raft_hard_state){term, vote};
     raft->hard_generation++;
     raft->is_dirty = true;
@@ -78,14 +81,13 @@ void raft_become_follower(struct raft *raft, raft_term term, raft_node leader)
         raft_set_hard_state(raft, term, 0);
     raft_set_role(raft, RAFT_FOLLOWER);
     raft->leader = leader;
-    /* Only committed entries are certain to equal the new leader's log. */
-    raft->follower.matched = raft->commit;
-    /* The follower sends no acknowledgement until the new leader's first append. An acknowledgement
-     * of the commit index would end the leader's probing there, and the leader would send all later
-     * entries again. */
+    /* Not even the committed entries are certain to be in the new leader's log (divergence.c). */
+    raft->follower.matched =
+        RAFT_MUTANT(raft, committed_entries_count_as_matched) ? raft->commit : 0;
     raft->follower.acked = raft->follower.matched;
     raft->follower.ack_due = false;
     raft->follower.leader_round = 0;
     raft->follower.entries_lost = false;
     raft->follower.offer_from = 0;
+    raft->follower.offer = (struct raft_install){0};
 }

@@ -22,6 +22,19 @@ void entry_log_fini(struct entry_log *log)
     *log = (struct entry_log){0};
 }
 
+void entry_log_set_base_stamp(struct entry_log *log, uint64_t stamp_us)
+{
+    ASSERT(log->last == log->base);
+    log->base_us = stamp_us;
+    log->base_stamp_us = stamp_us > 0 ? stamp_us : 1;
+}
+
+uint64_t entry_log_stamp_us(const struct entry_log *log, uint64_t index)
+{
+    ASSERT(index >= log->base && index <= log->last);
+    return index == log->base ? log->base_stamp_us : log->ring[index & log->mask].stamp_us;
+}
+
 static void grow_ring(struct entry_log *log)
 {
     uint64_t capacity = (log->mask + 1) * 2;
@@ -38,9 +51,12 @@ void entry_log_append(struct entry_log *log, struct entry *entry)
     ASSERT(entry->index == log->last + 1);
     if (log->last - log->base > log->mask)
         grow_ring(log);
+    uint64_t stamp_us =
+        entry->kind == ENTRY_ROWS ? entry_stamp_us(entry) : entry_log_stamp_us(log, log->last);
     log->last++;
     log->bytes += entry->size;
-    log->ring[log->last & log->mask] = (struct entry_slot){entry, log->start + log->bytes};
+    log->ring[log->last & log->mask] =
+        (struct entry_slot){entry, log->start + log->bytes, stamp_us};
 }
 
 struct entry *entry_log_at(const struct entry_log *log, uint64_t index)
@@ -87,21 +103,12 @@ static void release_entry(struct entry_log *log, uint64_t index)
     *slot = (struct entry_slot){0};
 }
 
-/* Only one payload is read, because those of old entries are not in the processor's cache. */
-static uint64_t find_newest_stamp_us(const struct entry_log *log, uint64_t through)
-{
-    for (uint64_t index = through; index > log->base; index--) {
-        const struct entry *entry = entry_log_at(log, index);
-        if (entry->kind == ENTRY_ROWS)
-            return entry_stamp_us(entry);
-    }
-    return log->base_us;
-}
-
 void entry_log_compact(struct entry_log *log, uint64_t through)
 {
     ASSERT(through <= log->last);
-    log->base_us = find_newest_stamp_us(log, through);
+    uint64_t stamp_us = entry_log_stamp_us(log, through > log->base ? through : log->base);
+    if (stamp_us != log->base_stamp_us)
+        log->base_us = log->base_stamp_us = stamp_us;
     while (log->base < through) {
         uint64_t index = log->base + 1;
         log->start = total_bytes_up_to(log, index);

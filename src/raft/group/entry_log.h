@@ -7,7 +7,8 @@
 
 struct entry_slot {
     struct entry *entry;
-    uint64_t end; /* payload bytes of all entries up to this one, since the log was created */
+    uint64_t end;      /* payload bytes of all entries up to this one, since the log was created */
+    uint64_t stamp_us; /* see entry_log_stamp_us */
 };
 
 struct entry_log {
@@ -18,10 +19,19 @@ struct entry_log {
     uint64_t start;   /* payload bytes of all entries up to base, since the log was created */
     uint64_t bytes;   /* payload bytes of all entries in the log */
     uint64_t base_us; /* no entry up to base has a later stamp; the owner sets the first value */
+    uint64_t base_stamp_us; /* entry_log_stamp_us of base */
 };
 
 void entry_log_init(struct entry_log *log, uint64_t base);
 void entry_log_fini(struct entry_log *log);
+
+/* Sets the stamp of the newest ROWS entry up to the base; 0: there is none. Without this call, the
+ * stamp is unknown. REQUIRES: the log is empty. */
+void entry_log_set_base_stamp(struct entry_log *log, uint64_t stamp_us);
+
+/* Returns the stamp of the newest ROWS entry up to `index`, 1 if there is none, or 0 if this is
+ * unknown. REQUIRES: base <= index <= last. */
+uint64_t entry_log_stamp_us(const struct entry_log *log, uint64_t index);
 
 /* Adds an entry and takes over the caller's reference. REQUIRES: entry->index is last + 1. */
 void entry_log_append(struct entry_log *log, struct entry *entry);

@@ -1,6 +1,7 @@
 /* Messages from other members, and the state of the links to them. The Raft core decides which
  * entries of an append message are accepted; this file copies them into the log. */
 #include "base/util/assert.h"
+#include "base/util/endian.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
 #include "raft/group/internal.h"
@@ -128,6 +129,22 @@ static bool needs_acknowledgement(const struct shard *shard, const struct raft_m
            message->append.prev_index <= raft_last_index(shard->raft);
 }
 
+/* Compares the entry before the message, and the entries at whose indexes this log is not empty. */
+static bool contradicts_stamps(const struct shard *shard, const struct raft_append *append,
+                               const struct entry_view *entries)
+{
+    uint64_t index = append->prev_index, stamp_us = append->prev_stamp_us;
+    if (shard_contradicts_stamp(shard, index, append->prev_term, stamp_us))
+        return true;
+    for (uint32_t i = 0; i < append->count && ++index <= entry_log_last(&shard->log); i++) {
+        if (entries[i].kind == ENTRY_ROWS)
+            stamp_us = get_le64(entries[i].payload.data);
+        if (shard_contradicts_stamp(shard, index, entries[i].term, stamp_us))
+            return true;
+    }
+    return false;
+}
+
 /* Handles an append message. The Raft core receives only the terms and the configurations of the
  * entries. If it accepts the entries, their payloads are copied into the log. */
 static void handle_append(struct shard *shard, uint64_t boot_us, struct raft_message *message,
@@ -149,6 +166,7 @@ static void handle_append(struct shard *shard, uint64_t boot_us, struct raft_mes
     if (!is_full_now && decode_configurations(shard, message, entries, changes, &count)) {
         message->append.changes = changes;
         message->append.change_count = count;
+        message->append.contradicts_stamps = contradicts_stamps(shard, &message->append, entries);
         struct raft_accepted accepted = raft_step(shard->raft, boot_us, message);
         if (accepted.first <= accepted.last)
             store_accepted_entries(shard, message, entries, accepted);

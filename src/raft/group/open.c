@@ -182,7 +182,7 @@ static struct raft *new_raft(const struct shard *shard, const struct shard_optio
         .base_index = group->base.index,
         .base_term = group->base.term,
         .applied = applied.applied_index,
-        .commit = applied.applied_index,
+        .commit = group->flushed.index, /* It is above the applied index if rows are lost. */
         .terms = terms,
         .term_count = group->entry_count,
         .membership = shard_membership_of(shard, members, 0),
@@ -196,28 +196,35 @@ static struct raft *new_raft(const struct shard *shard, const struct shard_optio
     return raft;
 }
 
-static void load_entries(struct shard *shard, const struct wal_group_state *group)
+/* The stamp at the log start is not stored. It is that of the rows, unless a ROWS entry was applied
+ * after the log start. Then it is only known to be lower than the stamp of that entry. */
+static void find_log_start_time(struct entry_log *log, const struct wal_group_state *group,
+                                struct store_meta applied)
+{
+    for (size_t i = 0; log->base + i < applied.applied_index; i++) {
+        const struct entry *entry = group->entries[i];
+        if (entry->kind == ENTRY_ROWS && entry_stamp_us(entry) > 0) {
+            log->base_us = entry_stamp_us(entry) - 1;
+            return;
+        }
+    }
+    if (applied.applied_index >= log->base)
+        entry_log_set_base_stamp(log, applied.stamp_us);
+}
+
+static void load_entries(struct shard *shard, const struct wal_group_state *group,
+                         struct store_meta applied)
 {
     ASSERT(shard->log.ring == NULL);
     ASSERT(group->base.index <= group->flushed.index); /* wal_open has checked this */
     entry_log_init(&shard->log, group->base.index);
+    find_log_start_time(&shard->log, group, applied);
     for (size_t i = 0; i < group->entry_count; i++)
         entry_log_append(&shard->log, entry_retain(group->entries[i]));
     shard->synced_index = last_index(group);
     shard->compaction.logged_flushed = group->flushed;
     shard->compaction.base = group->base;
     shard->compaction.compact_to = group->base.index;
-}
-
-/* The stamp at the log start is not stored. It is lower than that of the next ROWS entry. */
-static uint64_t find_log_start_time_us(const struct entry_log *log, struct store_meta applied)
-{
-    for (uint64_t index = log->base + 1; index <= applied.applied_index; index++) {
-        const struct entry *entry = entry_log_at(log, index);
-        if (entry->kind == ENTRY_ROWS && entry_stamp_us(entry) > 0)
-            return entry_stamp_us(entry) - 1;
-    }
-    return applied.stamp_us;
 }
 
 /* Returns the log with which the shard starts. After FIT_INSTALLED all recovered entries precede
@@ -290,9 +297,8 @@ static bool start_shard(struct shard *shard, const struct shard_options *options
     if (!read_members(options, fit, applied, &members))
         return add_error(error, options->id, "the members cannot be read (applied index)",
                          applied.applied_index, 0);
-    load_entries(shard, &group);
     ASSERT(applied.applied_index <= last_index(&group)); /* compare_with_log has checked this */
-    shard->log.base_us = find_log_start_time_us(&shard->log, applied);
+    load_entries(shard, &group, applied);
     shard->recovery.replayed = last_index(&group) - applied.applied_index;
     shard->recovery.kind = classify_start(shard, options, fit);
     shard->has_lost_rows = fit == FIT_ROWS_LOST; /* shard_reload_members depends on it */

@@ -5,7 +5,8 @@
  * follower has caught up when two conditions are met: it has applied all entries up to the commit
  * index in the first message of a leader, and it has applied an entry of that leader's term. The
  * second condition is needed because the commit index of a new leader may lag behind that of its
- * predecessor until its own first entry is committed. */
+ * predecessor until its own first entry is committed. The follower must also have verified that the
+ * leader has its history (raft/core/DIVERGENCE.md). */
 #include "base/util/mutants.h"
 #include "raft/group/internal.h"
 
@@ -15,7 +16,7 @@ void shard_update_caught_up(struct shard *shard)
         return;
     struct store_meta applied = store_applied(shard->fsm.store);
     bool leads = shard->lead_term != 0 && applied.applied_term == shard->lead_term;
-    bool follows = shard->catch_up.leader_term != 0 &&
+    bool follows = shard->catch_up.leader_term != 0 && raft_is_verified(shard->raft) &&
                    applied.applied_term >= shard->catch_up.leader_term &&
                    applied.applied_index >= shard->catch_up.leader_commit;
     ASSERT(applied.applied_index <= raft_commit_index(shard->raft));
@@ -25,16 +26,37 @@ void shard_update_caught_up(struct shard *shard)
 void shard_note_leader_message(struct shard *shard, const struct raft_message *message)
 {
     ASSERT(!shard->is_frozen); /* a frozen shard drops all messages */
+    if (raft_has_diverged(shard->raft))
+        shard->catch_up = (struct shard_catch_up){0};
     bool is_leaders = message->kind == RAFT_APPEND || message->kind == RAFT_HEARTBEAT;
     if (!is_leaders || message->term != raft_term_now(shard->raft))
         return;
     uint64_t commit =
         message->kind == RAFT_APPEND ? message->append.commit : message->heartbeat.commit;
-    if (shard->catch_up.has_caught_up || message->term == shard->catch_up.leader_term)
-        return;
-    shard->catch_up.leader_term = message->term;
-    shard->catch_up.leader_commit = commit;
+    if (message->term != shard->catch_up.leader_term) {
+        shard->catch_up.leader_term = message->term;
+        shard->catch_up.leader_commit = commit;
+    }
     shard_update_caught_up(shard);
+}
+
+/* True if the entry (index, term) of the leader, up to which the newest stamp is stamp_us, belongs
+ * to another history. Two leaders of one term have hardly written in the same microsecond, and
+ * stamps never decrease in a log (L10). */
+bool shard_contradicts_stamp(const struct shard *shard, uint64_t index, uint64_t term,
+                             uint64_t stamp_us)
+{
+    const struct entry_log *log = &shard->log;
+    if (stamp_us == 0)
+        return false;
+    if (index >= log->base && index <= log->last && raft_term_at(shard->raft, index) == term &&
+        entry_log_stamp_us(log, index) != 0)
+        return entry_log_stamp_us(log, index) != stamp_us;
+    if (shard->has_lost_rows)
+        return false;
+    uint64_t applied_us = shard_watermark_us(shard);
+    return index > shard_applied_index(shard) ? stamp_us < applied_us
+                                              : stamp_us > applied_us && stamp_us > 1;
 }
 
 bool shard_is_readable(const struct shard *shard)

@@ -57,14 +57,13 @@ static void record_wal_batch(struct shard *shard, uint64_t index, struct raft_ma
         .batch = batch, .index = index, .mark = mark, .is_log_reset = is_log_reset};
 }
 
-/* Creates the entry for the no-op of a new leader, which the Raft core has proposed by itself. */
-static void add_noop(struct shard *shard, const struct raft_ready *ready)
+/* Creates the entry for a no-op that the Raft core has in its log already. */
+static void add_noop(struct shard *shard, uint64_t index)
 {
-    ASSERT(ready->role == RAFT_LEADER && ready->term == shard->lead_term);
+    ASSERT(raft_role(shard->raft) == RAFT_LEADER && raft_term_now(shard->raft) == shard->lead_term);
     struct entry *entry = entry_new(ENTRY_NOOP, NULL, 0);
-    entry->index = ready->noop;
-    entry->term = ready->term;
-    ASSERT(entry_log_last(&shard->log) + 1 == ready->noop);
+    entry->index = index;
+    entry->term = shard->lead_term;
     entry_log_append(&shard->log, entry);
 }
 
@@ -78,7 +77,7 @@ static void reset_log(struct shard *shard)
     entry_log_fini(&shard->replaced);
     shard->replaced = shard->log;
     entry_log_init(&shard->log, applied.applied_index);
-    shard->log.base_us = applied.stamp_us;
+    entry_log_set_base_stamp(&shard->log, applied.stamp_us);
     shard->compaction.logged_flushed =
         (struct wal_position){applied.applied_index, applied.applied_term};
     shard->compaction.base = shard->compaction.logged_flushed;
@@ -142,12 +141,13 @@ bool shard_next_raft_output(struct shard *shard, uint64_t boot_us, struct raft_r
     if (out->role_changed)
         shard->lead_term = out->role == RAFT_LEADER ? out->term : 0;
     ASSERT(out->role != RAFT_LEADER || shard->lead_term == out->term);
-    if (out->role_changed || out->hard_state_changed || out->install_count > 0)
+    if (out->role_changed || out->hard_state_changed || out->install_count > 0 ||
+        shard_needs_padding(shard))
         shard_request_turn(shard);
     if (out->must_store)
         active_set_activate(shard->active_set, shard->id);
     if (out->noop != 0)
-        add_noop(shard, out);
+        add_noop(shard, out->noop);
     return true;
 }
 
@@ -165,6 +165,11 @@ struct entry *const *shard_get_entries(struct shard *shard, uint64_t first, uint
     for (uint32_t i = 0; i < count; i++)
         scratch[i] = entry_log_at(&shard->log, first + i);
     return scratch;
+}
+
+uint64_t shard_stamp_at_us(const struct shard *shard, uint64_t index)
+{
+    return entry_log_stamp_us(&shard->log, index);
 }
 
 /* ---- acknowledging ---- */
@@ -345,6 +350,18 @@ uint64_t shard_propose(struct shard *shard, struct buf *payload)
     entry_log_append(&shard->log, entry);
     active_set_activate(shard->active_set, shard->id);
     return entry->index;
+}
+
+bool shard_needs_padding(const struct shard *shard)
+{
+    return raft_padding_count(shard->raft) > 0;
+}
+
+void shard_pad_log(struct shard *shard)
+{
+    for (uint32_t left = raft_padding_count(shard->raft); left > 0; left--)
+        add_noop(shard, raft_reserve_next_index(shard->raft));
+    shard_request_turn(shard);
 }
 
 /* ---- positions ---- */

@@ -131,6 +131,9 @@ void shard_write_raft_output(struct shard *shard, const struct raft_ready *ready
 struct entry *const *shard_get_entries(struct shard *shard, uint64_t first, uint32_t count,
                                        struct entry **scratch);
 
+/* Returns the field prev_stamp_us for an append message whose prev_index is `index`. */
+uint64_t shard_stamp_at_us(const struct shard *shard, uint64_t index);
+
 /* Reports that the link accepted only the first `sent` entries of this append message. The Raft
  * core sends the others later. If the link accepted none, the Raft core waits for
  * shard_resume_append. Call this between shard_next_raft_output and shard_write_raft_output. */
@@ -327,7 +330,8 @@ bool shard_store_is_lost(const struct shard *shard);
 
 /* True if clients may read the applied rows of this follower. False while its rows are lost and
  * while this node is not a member. After a start, false until the follower has caught up, because
- * clients must not read an older state than before the restart. O(members). */
+ * clients must not read an older state than before the restart. The same holds after it has
+ * diverged. O(members). */
 bool shard_is_readable(const struct shard *shard);
 
 /* Lets a leader send its commit index to the followers now, once for each commit index. */
@@ -400,6 +404,11 @@ uint64_t shard_members_version(const struct shard *shard);
  * to be committed. */
 bool shard_members_are_committed(const struct shard *shard);
 
+/* shard_pad_log appends the no-ops that a diverged member needs (raft_padding_count). REQUIRES: the
+ * shard needs padding, and has no open entry. */
+bool shard_needs_padding(const struct shard *shard);
+void shard_pad_log(struct shard *shard);
+
 /* Leader only: proposes a change of one member. `info` is the new record of an added, replaced or
  * restated member. `self` has the current address of this node. The entry contains it too, because
  * it may have changed since the last configuration. */
@@ -431,14 +440,13 @@ void shard_report_snapshot_aborted(struct shard *shard, uint64_t boot_us, uint64
 
 /* ---- receiving a snapshot ---- */
 
-/* True if this member needs a snapshot whose last entry is `index`, because its index is above the
- * commit index. If the rows are lost, it is enough that the snapshot is not behind the logged
- * flushed index and the applied index, which never decrease (L3). */
-bool shard_needs_snapshot(const struct shard *shard, uint64_t index);
+/* True if this member needs a snapshot whose last entry is (index, term) (raft_needs_snapshot), and
+ * the snapshot is not behind the logged flushed index, which never decreases (L3). */
+bool shard_needs_snapshot(const struct shard *shard, uint64_t index, uint64_t term);
 
-/* True if `from` is the leader of this shard and the snapshot that it offers is needed. */
-bool shard_accepts_snapshot(const struct shard *shard, uint64_t from,
-                            const struct store_meta *meta);
+/* True if `from` is the leader of this shard and the snapshot that it offers is needed. The
+ * offer may show that this member has diverged. */
+bool shard_accepts_snapshot(struct shard *shard, uint64_t from, const struct store_meta *meta);
 
 /* These functions call the store_import_ functions for the store of this shard and submit their
  * jobs to the store worker. shard_import_finish and shard_import_abandon return false if there is

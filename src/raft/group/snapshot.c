@@ -62,18 +62,22 @@ void shard_set_frozen(struct shard *shard, bool is_frozen)
     shard_request_turn(shard);
 }
 
-bool shard_needs_snapshot(const struct shard *shard, uint64_t index)
+bool shard_needs_snapshot(const struct shard *shard, uint64_t index, uint64_t term)
 {
     return index >= shard->compaction.logged_flushed.index &&
-           (index > raft_commit_index(shard->raft) ||
-            (shard->has_lost_rows && index >= shard_applied_index(shard)));
+           raft_needs_snapshot(shard->raft, index, term);
 }
 
-bool shard_accepts_snapshot(const struct shard *shard, uint64_t from, const struct store_meta *meta)
+bool shard_accepts_snapshot(struct shard *shard, uint64_t from, const struct store_meta *meta)
 {
-    return raft_role(shard->raft) != RAFT_LEADER && raft_leader(shard->raft) == from &&
-           meta->applied_term <= raft_term_now(shard->raft) &&
-           shard_needs_snapshot(shard, meta->applied_index);
+    if (raft_role(shard->raft) != RAFT_FOLLOWER || raft_leader(shard->raft) != from ||
+        meta->applied_term > raft_term_now(shard->raft) || shard->is_frozen)
+        return false;
+    /* Otherwise a log with other entries of the same term would be kept. */
+    uint64_t stamp_us = meta->stamp_us > 0 ? meta->stamp_us : 1;
+    if (shard_contradicts_stamp(shard, meta->applied_index, meta->applied_term, stamp_us))
+        raft_note_divergence(shard->raft);
+    return shard_needs_snapshot(shard, meta->applied_index, meta->applied_term);
 }
 
 static void submit_import_job(struct shard *shard, struct store_import *import,
@@ -103,7 +107,7 @@ bool shard_import_finish(struct shard *shard, struct store_import *import,
                          const struct store_meta *meta, struct worker *worker)
 {
     ASSERT(meta->applied_index > 0 && !shard->is_frozen);
-    if (!shard_needs_snapshot(shard, meta->applied_index) ||
+    if (!shard_needs_snapshot(shard, meta->applied_index, meta->applied_term) ||
         raft_role(shard->raft) == RAFT_LEADER ||
         !store_import_finish(shard->fsm.store, import, meta))
         return false;

@@ -3,7 +3,7 @@
 #include "raft/peers/message.h"
 
 enum {
-    /* a granted vote, accepted entries, a transfer of leadership, or lost entries */
+    /* a granted vote, accepted entries, a transfer of leadership, lost entries, or divergence */
     FLAG_YES = 1 << 0,
     FLAG_ROWS_LOST = 1 << 1,
     /* The upper bits of the flags of an answer are the sender's health level. */
@@ -30,7 +30,8 @@ static uint8_t message_flags(const struct raft_message *message)
                          (append->rows_lost ? FLAG_ROWS_LOST : 0) |
                          append->health_level << HEALTH_LEVEL_SHIFT);
     case RAFT_HEARTBEAT_ANSWER:
-        return (uint8_t)((message->heartbeat_answer.rows_lost ? FLAG_ROWS_LOST : 0) |
+        return (uint8_t)((message->heartbeat_answer.has_diverged ? FLAG_YES : 0) |
+                         (message->heartbeat_answer.rows_lost ? FLAG_ROWS_LOST : 0) |
                          message->heartbeat_answer.health_level << HEALTH_LEVEL_SHIFT);
     case RAFT_HEARTBEAT:
         return message->heartbeat.entries_lost ? FLAG_YES : 0;
@@ -63,6 +64,7 @@ static void encode_append(struct buf *out, const struct raft_append *append, uin
 {
     put_u64(out, append->prev_index);
     put_u64(out, append->prev_term);
+    put_u64(out, append->prev_stamp_us);
     put_u64(out, append->commit);
     put_u32(out, count);
 }
@@ -85,6 +87,7 @@ void message_append(struct buf *out, uint32_t group, const struct raft_message *
     case RAFT_HEARTBEAT:
         put_u64(out, message->heartbeat.round);
         put_u64(out, message->heartbeat.commit);
+        put_u64(out, message->heartbeat.excess_commit);
         return;
     case RAFT_HEARTBEAT_ANSWER:
         put_u64(out, message->heartbeat_answer.round);
@@ -157,6 +160,7 @@ static bool decode_append_head(struct fields *in, struct raft_append *append)
 {
     append->prev_index = read_u64(in);
     append->prev_term = read_u64(in);
+    append->prev_stamp_us = read_u64(in);
     append->commit = read_u64(in);
     append->count = read_u32(in);
     return append->count <= MESSAGE_ENTRIES_MAX && append->prev_index <= MESSAGE_INDEX_MAX;
@@ -216,8 +220,10 @@ static bool decode_body(struct fields *in, uint8_t flags, struct message_scratch
         message->heartbeat.entries_lost = (flags & FLAG_YES) != 0;
         message->heartbeat.round = read_u64(in);
         message->heartbeat.commit = read_u64(in);
+        message->heartbeat.excess_commit = read_u64(in);
         return true;
     case RAFT_HEARTBEAT_ANSWER:
+        message->heartbeat_answer.has_diverged = (flags & FLAG_YES) != 0;
         message->heartbeat_answer.rows_lost = (flags & FLAG_ROWS_LOST) != 0;
         message->heartbeat_answer.health_level = flags >> HEALTH_LEVEL_SHIFT;
         message->heartbeat_answer.round = read_u64(in);

@@ -9,7 +9,7 @@
 #include "raft/peers/peers.h"
 
 enum {
-    MESSAGE_SIZE_MAX = 46,       /* largest message without entries */
+    MESSAGE_SIZE_MAX = 50,       /* largest message without entries */
     MESSAGE_ENTRIES_MAX = 65536, /* maximum number of entries in one append message */
     MESSAGE_ENTRY_SIZE = 13,     /* the fixed part of an entry */
     /* Maximum payload of an entry; the directive entry-max has a lower maximum. */

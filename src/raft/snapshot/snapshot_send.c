@@ -100,13 +100,16 @@ static bool find_receiver_progress(const struct snapshots *snapshots, const stru
 
 /* Returns the lowest log index that a snapshot for this member may have. A member that lost only
  * its rows still has its log, and refuses a snapshot that is older than the entries which it has
- * acknowledged. */
+ * acknowledged. A diverged member refuses one that ends within its log. */
 static uint64_t lowest_accepted_index(const struct snapshots *snapshots,
                                       const struct sending *sending)
 {
     struct raft_peer_status member;
     uint64_t applied = shard_applied_index(shard_at(snapshots, sending->shard));
-    if (find_receiver_progress(snapshots, sending, &member) && member.state != RAFT_SNAPSHOT)
+    bool is_member = find_receiver_progress(snapshots, sending, &member);
+    if (is_member && member.repair_index != 0)
+        return member.repair_index < applied ? member.repair_index : applied;
+    if (is_member && member.state != RAFT_SNAPSHOT)
         return member.match < applied ? member.match : applied;
     return 1; /* any index except 0, because a shard that has never flushed has no rows to send */
 }

@@ -548,7 +548,7 @@ static void step_node(struct cluster *cluster, int at)
         turn(cluster, at);
 }
 
-static void step(struct cluster *cluster)
+void cluster_step(struct cluster *cluster)
 {
     cluster->steps++;
     cluster->now_us += prng_below(&cluster->prng, cluster->options.step_us_max) + 1;
@@ -566,6 +566,8 @@ static void step(struct cluster *cluster)
         cluster_wipe(cluster);
     for (int i = 0; i < cluster->node_count; i++)
         step_node(cluster, i);
+    if (cluster->loses_writes)
+        return; /* These clients would miss their writes. */
     for (int i = 0; i < cluster->caller_count; i++)
         caller_step(&cluster->callers[i]);
     modes_step(cluster);
@@ -679,7 +681,7 @@ static void wait_for(struct cluster *cluster, cluster_test_fn *test, const char 
     while (!test(cluster)) {
         keep_majorities(cluster);
         if (cluster->now_us <= until_us) {
-            step(cluster);
+            cluster_step(cluster);
             continue;
         }
         trace_shards(cluster);
@@ -769,6 +771,26 @@ static void end_well(struct cluster *cluster)
     cutters_check(cluster);
 }
 
+/* Planted bugs keep the seeds that find them. */
+static bool draws_lost_writes(const struct cluster *cluster)
+{
+#ifdef NODE_MUTANTS
+    if (node_mutant_planted != NODE_MUTANT_none)
+        return false;
+#endif
+    return cluster->founders >= 3 && cluster->options.replace == 0 && cluster->seed % 2 == 0;
+}
+
+static void lose_writes(struct cluster *cluster)
+{
+    cluster_cut_power_without_syncs(cluster);
+    wait_for(cluster, cluster_has_converged, "to agree after lost writes");
+    for (int i = 0; i < cluster->node_count; i++)
+        cluster->nodes[i].world.config.flush_age_ms = 1;
+    wait_for(cluster, cluster_is_flushed, "a flush after lost writes");
+    cluster_compare_rows(cluster);
+}
+
 static void fini(struct cluster *cluster)
 {
     for (int i = 0; i < cluster->caller_count; i++) {
@@ -796,8 +818,10 @@ void cluster_run(uint64_t seed, bool is_traced, bool is_storm, enum mode mode)
     begin(cluster, seed, is_traced, is_storm, mode);
     uint64_t steps = prng_between(&cluster->prng, 500, 3000);
     while (cluster->steps < steps)
-        step(cluster);
+        cluster_step(cluster);
     end_well(cluster);
+    if (draws_lost_writes(cluster))
+        lose_writes(cluster);
     const struct history *history = &cluster->history;
     cluster_trace(cluster,
                   "done: %llu acts known, %llu unknown, %llu indeterminate, %llu refused, "

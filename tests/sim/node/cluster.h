@@ -74,6 +74,7 @@ struct cluster {
     /* A run for transactions in which all shards work most of the time: it has three nodes, three
      * shards, and only the faults of a gentle aimer. */
     bool is_gentle;
+    bool loses_writes; /* the nodes may apply different entries at an index (power_cuts.c) */
     struct prng prng;
     struct cluster_options options;
     int node_count; /* number of machines: the first members, and spares for new members */
@@ -123,6 +124,14 @@ void cluster_crash(struct cluster *cluster, int node, bool loses);
 void cluster_freeze(struct cluster *cluster, int node, uint64_t us);
 /* Asks the leader of the shard to transfer its leadership to a random node. */
 void cluster_transfer(struct cluster *cluster, uint32_t id);
+
+/* Lets time pass: one step of the network, and of each node and client. */
+void cluster_step(struct cluster *cluster);
+
+/* ---- power_cuts.c ---- */
+
+/* Lets the nodes lose acknowledged writes. Afterwards all run. REQUIRES: the cluster is quiet. */
+void cluster_cut_power_without_syncs(struct cluster *cluster);
 
 /* ---- replace.c ---- */
 

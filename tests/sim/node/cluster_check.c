@@ -158,6 +158,14 @@ static void check_applied_index(struct cluster *cluster, int node, uint32_t id)
                           "%llu",
                           id, node + 1, (unsigned long long)n->applied[id],
                           (unsigned long long)applied);
+    if (cluster->loses_writes) {
+        n->applied[id] = applied;
+        if (raft_has_diverged(shard->raft))
+            n->world.stamps[id] = 0; /* The other history may end at an earlier time. */
+        return;
+    }
+    if (raft_has_diverged(shard->raft))
+        cluster_violation(cluster, "L4: shard %u: node %d says that it has diverged", id, node + 1);
     cluster->installs += shard->log.base > n->applied[id] && applied > n->applied[id];
     for (uint64_t index = n->applied[id] + 1; index <= applied; index++) {
         if (index > shard->log.base)

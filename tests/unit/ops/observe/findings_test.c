@@ -130,6 +130,7 @@ static void each_field_of_info_leads_to_its_finding(void **state)
         {1, "shard0_peer2:state=probe,lag=9,behind_ms=5000", "W:follower-behind@2"},
         {1, "shard0_peer3:state=snapshot,behind_ms=9000", "W:needs-snapshot@3"},
         {1, "shard0_peer3:lost_entries=1", "W:entries-lost@3"},
+        {1, "shard0_peer3:repair_index=9", "W:diverged@3"},
         {1, "maxdata:100\r\ndata_size:99", ""},
         {1, "maxdata:100\r\ndata_size:100", "C:data-full@0"},
         {1, "maxdata:100\r\ndata_size:100\r\nmaxmemory_policy:allkeys-lru", ""},

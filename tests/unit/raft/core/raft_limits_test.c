@@ -165,7 +165,7 @@ static void raft_refusals_point_at_or_above_the_commit_index(void **state)
     raft_ready(raft, now_us, &ready);
     raft_advance(raft);
     append.append =
-        (struct raft_append){.prev_index = 9, .prev_term = 1, .terms = next, .count = 1};
+        (struct raft_append){.prev_index = 9, .prev_term = 2, .terms = next, .count = 1};
     step(raft, now_us, &append);
     raft_ready(raft, now_us, &ready);
     assert_int_equal(ready.message_count, 1);

@@ -188,8 +188,8 @@ static void raft_follower_keeps_what_a_late_append_does_not_mention(void **state
     raft_free(raft);
 }
 
-/* A correct leader never sends such a message. It is refused and counted, and no assertion fails
- * (L11). */
+/* Only a leader that has lost acknowledged entries sends such a message. The follower accepts no
+ * further entry from it, and no assertion fails (L11). */
 static void raft_follower_refuses_to_cut_committed_entries(void **state)
 {
     (void)state;
@@ -203,10 +203,50 @@ static void raft_follower_refuses_to_cut_committed_entries(void **state)
     struct raft_accepted accepted = step(raft, append_of(3, 2, 1, 1, other, 1));
     assert_true(accepted.last < accepted.first);
     assert_int_equal(raft_term_at(raft, 2), 1);
-    assert_int_equal(raft_counters(raft).messages_refused, 1);
+    assert_true(raft_has_diverged(raft));
     accepted = step(raft, append_of(3, 2, 2, 1, other, 1));
+    assert_true(accepted.last < accepted.first);
+    accepted = step(raft, append_of(2, 3, 2, 1, other, 1));
     assert_int_equal(accepted.first, 3);
+    assert_true(raft_is_verified(raft));
     raft_free(raft);
+}
+
+/* The follower has the terms 2 2 | 3 3 | 3: compacted, committed, and uncommitted. */
+static void a_follower_compares_each_position_with_its_committed_entries(void **state)
+{
+    (void)state;
+    static const struct {
+        raft_index index;
+        raft_term term;
+        bool contradicts;
+    } cases[] = {{1, 2, false}, {1, 3, true},  {2, 1, true},  {2, 2, false},
+                 {2, 3, true},  {4, 2, true},  {4, 3, false}, {4, 4, true},
+                 {5, 2, true},  {5, 4, false}, {9, 2, true},  {9, 3, false}};
+    struct raft_config config = raft_net_config();
+    config.id = 1;
+    const struct raft_restored restored = {
+        .hard = {3, 0},
+        .base_index = 2,
+        .base_term = 2,
+        .applied = 4,
+        .terms = (const raft_term[]){3, 3, 3},
+        .term_count = 3,
+        .membership = {0, {3, {{1, true}, {2, true}, {3, true}}}},
+    };
+    for (size_t i = 0; i < 2 * COUNT_OF(cases); i++) {
+        raft_index index = cases[i / 2].index;
+        struct raft *raft = raft_new(&config, &restored, 0);
+        struct raft_message install = {
+            .kind = RAFT_INSTALL, .from = 2, .term = 4, .install = {index, cases[i / 2].term}};
+        (void)step(raft, i % 2 ? install : append_of(2, 4, index, cases[i / 2].term, NULL, 0));
+        raft_check(raft);
+        assert_int_equal(raft_has_diverged(raft), cases[i / 2].contradicts);
+        assert_int_equal(raft_needs_snapshot(raft, 5, 4), !cases[i / 2].contradicts);
+        assert_int_equal(raft_needs_snapshot(raft, 6, 3), !cases[i / 2].contradicts);
+        assert_true(raft_needs_snapshot(raft, 6, 4));
+        raft_free(raft);
+    }
 }
 
 /* L9: the completion of a disk write does not acknowledge an entry that was replaced in the
@@ -803,9 +843,33 @@ static void only_a_refusal_that_is_newer_than_an_acknowledgement_withdraws_it(vo
     assert_true(commit(net, 0) < index); /* Only two of five voters have the entry. */
 }
 
+static void a_leader_pads_its_log_for_a_diverged_follower_up_to_a_limit(void **state)
+{
+    struct raft_net *net = form_led(state, 3, 3);
+    const raft_index aheads[] = {0, 5, RAFT_PADDING_MAX - 1, RAFT_PADDING_MAX};
+    const uint32_t counts[] = {1, 6, 1024, 0};
+    uint64_t round = send_heartbeat(net);
+    for (size_t i = 0; i < COUNT_OF(aheads); i++) {
+        struct raft_message answer = {
+            .kind = RAFT_HEARTBEAT_ANSWER,
+            .from = 2,
+            .to = 1,
+            .term = term(net, 0),
+            .heartbeat_answer = {round, last(net, 0) + aheads[i], .has_diverged = true}};
+        struct raft_accepted none =
+            raft_step(raft_net_raft(net, 0), raft_net_clock(net, 0), &answer);
+        assert_true(none.last < none.first);
+        assert_int_equal(raft_padding_count(raft_net_raft(net, 0)), counts[i]);
+        assert_int_equal(status_of_node_2(net).repair_index, last(net, 0) + aheads[i] + 1);
+        assert_int_equal(status_of_node_2(net).match, 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(a_follower_compares_each_position_with_its_committed_entries),
+        TEST(a_leader_pads_its_log_for_a_diverged_follower_up_to_a_limit),
         TEST(a_follower_that_has_lost_acknowledged_entries_receives_them_again),
         TEST(only_a_refusal_that_is_newer_than_an_acknowledgement_withdraws_it),
         TEST(raft_entry_commits_with_a_majority_and_not_before),

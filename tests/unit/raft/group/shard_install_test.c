@@ -373,8 +373,8 @@ static void discarded_rows_are_restored_at_the_applied_index_or_later(void **sta
     assert_int_equal(leader->wanted, side->node);
     struct store_meta meta = store_flushed(leader->shard->fsm.store);
     assert_true(meta.applied_index < applied);
-    assert_false(shard_needs_snapshot(side->shard, meta.applied_index));
-    assert_true(shard_needs_snapshot(side->shard, applied));
+    assert_false(shard_needs_snapshot(side->shard, meta.applied_index, meta.applied_term));
+    assert_true(shard_needs_snapshot(side->shard, applied, shard_term(side->shard)));
     shard_set_frozen(side->shard, true);
     assert_false(shard_report_snapshot_installed(side->shard, &meta));
     shard_set_frozen(side->shard, false);

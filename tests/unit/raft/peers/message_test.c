@@ -25,6 +25,7 @@ static void draw(struct prng *prng, enum raft_message_kind kind, struct raft_mes
     case RAFT_APPEND:
         out->append.prev_index = prng_next(prng) >> 2;
         out->append.prev_term = prng_next(prng);
+        out->append.prev_stamp_us = prng_next(prng);
         out->append.commit = prng_next(prng);
         return;
     case RAFT_APPEND_ANSWER:
@@ -39,13 +40,14 @@ static void draw(struct prng *prng, enum raft_message_kind kind, struct raft_mes
         };
         return;
     case RAFT_HEARTBEAT:
-        out->heartbeat =
-            (struct raft_heartbeat){prng_next(prng), prng_next(prng), prng_chance(prng, 500000)};
+        out->heartbeat = (struct raft_heartbeat){prng_next(prng), prng_next(prng),
+                                                 prng_chance(prng, 500000), prng_next(prng)};
         return;
     case RAFT_HEARTBEAT_ANSWER:
         out->heartbeat_answer = (struct raft_heartbeat_answer){
             .round = prng_next(prng),
             .received = prng_next(prng),
+            .has_diverged = prng_chance(prng, 500000),
             .health_level = (uint8_t)prng_below(prng, RAFT_HEALTH_LEVEL_MAX + 1),
             .rows_lost = prng_chance(prng, 500000),
         };
@@ -220,11 +222,11 @@ static void counts_and_indexes_beyond_their_limits_are_refused(void **state)
         struct fields fields = fields_of(buf_bytes(&bytes));
         assert_true(message_decode(&fields, &scratch, &in));
         assert_int_equal(in.message.append.count, MESSAGE_ENTRIES_MAX - less);
-        put_le32(bytes.data + 14 + 24, MESSAGE_ENTRIES_MAX + 1);
+        put_le32(bytes.data + 14 + 32, MESSAGE_ENTRIES_MAX + 1);
         buf_append(&bytes, bytes_of((uint8_t[2 *MESSAGE_ENTRY_SIZE]){0}, 2 * MESSAGE_ENTRY_SIZE));
         fields = fields_of(buf_bytes(&bytes));
         assert_false(message_decode(&fields, &scratch, &in));
-        put_le32(bytes.data + 14 + 24, 0);
+        put_le32(bytes.data + 14 + 32, 0);
         put_le64(bytes.data + 14, ((uint64_t)1 << 62) + 1);
         fields = fields_of(buf_bytes(&bytes));
         assert_false(message_decode(&fields, &scratch, &in));

@@ -1,0 +1,150 @@
+"""A node has applied writes that the majority has lost (raft/core/DIVERGENCE.md). It takes the
+state of the cluster, or serves nothing and says why."""
+
+import contextlib
+import os
+import shutil
+
+import pytest
+
+from cluster import Cluster
+from power_cut import PowerDisk
+from quoin import same, wait_for
+from resp import Error
+
+AHEAD, OTHERS = 2, (1, 3)
+WARNING = "the history of this node has diverged"
+LOST = [f"lost{number}" for number in range(6)]
+DIRECTIVES = {"balance_leaders": "no", "flush_age_ms": 3_600_000}
+
+
+def write(cluster, keys):
+    for key in keys:
+        same(cluster.on_leader("SET", key, key), b"OK")
+
+
+def write_and_flush(cluster, keys):
+    write(cluster, keys)
+    cluster.wait_until_caught_up(AHEAD)
+    with cluster.client(AHEAD) as client:
+        same(client("RAFT", "SNAPSHOT"), b"OK")
+
+
+def own_keys(cluster, number):
+    """What this node has itself, or None if it serves none of its data."""
+    keys = ["kept", *LOST, *(f"new{number}" for number in range(9))]
+    with cluster.client(number) as client:
+        same(client("READONLY"), b"OK")
+        values = client("MGET", *keys)
+    return None if isinstance(values, Error) else [value.decode() for value in values if value]
+
+
+def copy_directories(cluster):
+    for number in OTHERS:
+        shutil.copytree(cluster[number].data, os.path.join(cluster.directory, str(number)))
+
+
+def restore_directories(cluster):
+    for number in OTHERS:
+        shutil.rmtree(cluster[number].data)
+        shutil.copytree(os.path.join(cluster.directory, str(number)), cluster[number].data)
+
+
+def check_repair(cluster, new):
+    """The node has the data of the others, also as the leader and after a restart."""
+    cluster.wait_until_equal(20)
+    same(own_keys(cluster, AHEAD), ["kept", *new])
+    assert WARNING in cluster[AHEAD].log()
+    cluster.restart(AHEAD)
+    cluster.transfer(AHEAD)
+    same(sorted(cluster.on_leader("KEYS", "*")), [key.encode() for key in ["kept", *new]])
+
+
+@pytest.mark.parametrize("log_tail, new_count", [
+    pytest.param("64mb", 2, marks=pytest.mark.first), (0, 9)])
+def test_a_node_that_has_flushed_what_a_power_cut_took_from_the_others(log_tail, new_count):
+    with PowerDisk() as disk, \
+            Cluster(3, start=False, log_tail=log_tail, **DIRECTIVES) as cluster:
+        for number in OTHERS:
+            os.mkdir(directory := os.path.join(disk.root, str(number)))
+            cluster.make(number, cluster.formed, directory=directory)
+        cluster.start_all()
+        cluster.transfer(1)
+        write(cluster, ["kept"])
+        cluster.wait_until_equal()
+        cluster.wait_until_stored()
+        for number in cluster.servers:
+            with cluster.client(number) as client:  # With everysec, a sync might come at any time.
+                same(client("CONFIG", "SET", "appendfsync", "no"), b"OK")
+        write_and_flush(cluster, LOST)
+        for number in (*OTHERS, AHEAD):
+            cluster.kill(number)
+        disk.cut()
+        cluster.start(*OTHERS)
+        write(cluster, new := [f"new{number}" for number in range(new_count)])
+        cluster.start(AHEAD)
+        check_repair(cluster, new)
+
+
+@contextlib.contextmanager
+def majority_with_old_copies(**directives):
+    """The copies are from before a restart, so the next leader uses the same term once more."""
+    with Cluster(3, **DIRECTIVES, **directives) as cluster:
+        write(cluster, ["kept"])
+        cluster.wait_until_equal()
+        for number in cluster.servers:
+            cluster.kill(number)
+        copy_directories(cluster)
+        cluster.start(*OTHERS)
+        cluster.leader()
+        cluster.start(AHEAD)
+        write_and_flush(cluster, LOST)
+        yield cluster
+
+
+def go_back_without(cluster):
+    for number in OTHERS:
+        cluster.kill(number)
+    restore_directories(cluster)
+    cluster.start(*OTHERS)
+
+
+@pytest.mark.parametrize("log_tail, new_count", [("64mb", 9), (0, 0)])
+def test_a_node_whose_entries_have_the_same_indexes_and_terms_as_other_ones(log_tail, new_count):
+    with majority_with_old_copies(log_tail=log_tail) as cluster:
+        term = cluster.term()
+        cluster.kill(AHEAD)
+        go_back_without(cluster)
+        write(cluster, new := [f"new{number}" for number in range(new_count)])
+        cluster.leader()
+        if cluster.term() < term:
+            pytest.skip("a split vote has given the lost writes a later term")
+        cluster.start(AHEAD)
+        check_repair(cluster, new)
+
+
+def test_a_running_node_that_cannot_be_repaired_yet_serves_nothing_and_says_why():
+    with Cluster(3, forward_timeout=300, **DIRECTIVES) as cluster:
+        cluster.transfer(1)
+        write(cluster, ["kept"])
+        cluster.wait_until_equal()
+        cluster.wait_until_stored()
+        for number in OTHERS:
+            cluster.pause(number)
+        copy_directories(cluster)
+        cluster.mend()
+        write(cluster, LOST)
+        cluster.wait_until_caught_up(AHEAD)  # It has applied the writes, and not flushed them.
+        term = cluster.term()
+        cluster.pause(AHEAD)
+        go_back_without(cluster)
+        while cluster.leader() and cluster.term() <= term:
+            cluster.restart(cluster.leader())
+        write(cluster, ["new0"])
+        absent = 4 - cluster.leader()
+        cluster.kill(absent)
+        cluster.resume(AHEAD)
+        wait_for(lambda: cluster.raise_if_died() or WARNING in cluster[AHEAD].log(), 30, "the line")
+        assert own_keys(cluster, AHEAD) in (None, ["kept", "new0"])
+        cluster.start(absent)
+        check_repair(cluster, ["new0"])
