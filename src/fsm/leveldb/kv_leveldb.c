@@ -4,8 +4,8 @@
  *   words.
  * - It syncs the data of a log file, but not the directory entry of a new one, so op_write syncs
  *   the directory.
- * - It refuses a log with a torn tail like a damaged one, so open_and_cut_torn_log lets
- *   leveldb_log.c distinguish them.
+ * - It refuses what a power cut leaves of a log or a MANIFEST like damage, so open_and_cut_torn_log
+ *   lets leveldb_log.c and leveldb_manifest.c distinguish them.
  * - It accepts no writes after it has failed to merge a damaged table, so create_overlay begins a
  *   second database for them (kv_overlay.h). */
 #include "fsm/leveldb/kv_leveldb.h"
@@ -13,12 +13,17 @@
 #include <leveldb/c.h>
 
 #include "base/os/disk.h"
+#include "base/os/path.h"
+#include "base/os/random.h"
 #include "base/os/worker.h"
 #include "base/util/mem.h"
 #include "fsm/leveldb/kv_overlay.h"
 #include "fsm/leveldb/leveldb_log.h"
 #include "fsm/leveldb/leveldb_vacuum.h"
+#include "fsm/leveldb/leveldb_manifest.h"
 #include "fsm/leveldb/leveldb_tables.h"
+
+#define SECRET_FILE "SECRET"
 
 enum {
     BLOOM_BITS_PER_KEY = 10,
@@ -54,15 +59,21 @@ struct leveldb_kv {
     leveldb_options_t *options;
     leveldb_writeoptions_t *synced;
     struct table_opening tables;
+    struct leveldb_secret secret; /* for the mark of each batch (leveldb_log.h) */
 };
 
-/* The pointers to kv_batch and kv_snapshot point to LevelDB's own objects. This file only casts
- * them and passes them back to LevelDB. */
-static leveldb_writebatch_t *library_batch(const struct kv_batch *batch)
+struct leveldb_batch {
+    leveldb_writebatch_t *library;
+    struct leveldb_secret secret;
+    bool has_mark;
+};
+
+static struct leveldb_batch *batch_of(struct kv_batch *batch)
 {
-    return (leveldb_writebatch_t *)(size_t)batch;
+    return (struct leveldb_batch *)(void *)batch;
 }
 
+/* A pointer to kv_snapshot points to LevelDB's own object. */
 static const leveldb_snapshot_t *library_snapshot(const struct kv_snapshot *snapshot)
 {
     return (const leveldb_snapshot_t *)(const void *)snapshot;
@@ -170,26 +181,41 @@ static void op_close(struct kv *kv)
 
 static struct kv_batch *op_batch_new(struct kv *kv)
 {
-    (void)kv;
-    return (struct kv_batch *)(void *)leveldb_writebatch_create();
+    struct leveldb_batch *batch = mem_alloc(sizeof(*batch));
+    *batch =
+        (struct leveldb_batch){.library = leveldb_writebatch_create(), .secret = kv_of(kv)->secret};
+    return (struct kv_batch *)(void *)batch;
 }
 
 static void op_batch_free(struct kv_batch *batch)
 {
-    leveldb_writebatch_destroy(library_batch(batch));
+    leveldb_writebatch_destroy(batch_of(batch)->library);
+    mem_free(batch);
+}
+
+/* Returns LevelDB's batch, to which a change of this key may now be added. */
+static leveldb_writebatch_t *marked_batch(struct leveldb_batch *batch, struct bytes key)
+{
+    if (!batch->has_mark) {
+        uint8_t mark[LEVELDB_MARK_SIZE];
+        leveldb_log_make_mark(&batch->secret, key, mark);
+        leveldb_writebatch_delete(batch->library, (const char *)mark, sizeof(mark));
+        batch->has_mark = true;
+    }
+    return batch->library;
 }
 
 static void op_batch_put(struct kv_batch *batch, struct bytes key, struct bytes value)
 {
     ASSERT(batch != NULL && key.size > 0);
-    leveldb_writebatch_put(library_batch(batch), data_or_empty(key), key.size, data_or_empty(value),
-                           value.size);
+    leveldb_writebatch_put(marked_batch(batch_of(batch), key), data_or_empty(key), key.size,
+                           data_or_empty(value), value.size);
 }
 
 static void op_batch_delete(struct kv_batch *batch, struct bytes key)
 {
     ASSERT(batch != NULL && key.size > 0);
-    leveldb_writebatch_delete(library_batch(batch), data_or_empty(key), key.size);
+    leveldb_writebatch_delete(marked_batch(batch_of(batch), key), data_or_empty(key), key.size);
 }
 
 static void create_overlay(const struct leveldb_kv *base, struct buf *error);
@@ -201,7 +227,7 @@ static enum kv_err op_write(struct kv *kv, struct kv_batch *batch, struct buf *e
 {
     struct leveldb_kv *self = kv_of(kv);
     char *text = NULL;
-    leveldb_write(self->db, self->synced, library_batch(batch), &text);
+    leveldb_write(self->db, self->synced, batch_of(batch)->library, &text);
     enum kv_err err = convert_error(text, self->path, error);
     if (err == KV_DAMAGED && self->depth < OVERLAYS_MAX)
         create_overlay(self, error);
@@ -454,9 +480,37 @@ static enum kv_err open_in_background(struct leveldb_kv *kv, struct buf *error)
     return convert_error(opening.text, kv->path, error);
 }
 
-/* Opens the database. If LevelDB refuses its log as damaged, the log may only have a torn tail.
- * Then the tail is cut off, and LevelDB opens a second time. LevelDB takes its lock before it reads
- * a log, so no other process writes the log meanwhile. */
+static bool read_secret(struct leveldb_kv *kv)
+{
+    struct buf path = {0}, content = {0};
+    bool is_read =
+        disk_read_file(kv->disk, path_join(&path, kv->path, SECRET_FILE), &content) == DISK_OK &&
+        content.size == sizeof(kv->secret.bytes);
+    if (is_read)
+        memcpy(kv->secret.bytes, content.data, content.size);
+    buf_free(&path);
+    buf_free(&content);
+    return is_read;
+}
+
+/* A new secret is valid at once, because LevelDB has begun an empty log when it opened. */
+static enum kv_err read_or_make_secret(struct leveldb_kv *kv, struct buf *error)
+{
+    if (read_secret(kv))
+        return KV_OK;
+    random_fill(kv->secret.bytes, sizeof(kv->secret.bytes));
+    char *path = path_new(kv->path, SECRET_FILE);
+    enum disk_err err = disk_replace_file(kv->disk, kv->path, path,
+                                          bytes_of(kv->secret.bytes, sizeof(kv->secret.bytes)));
+    if (err != DISK_OK)
+        buf_printf(error, "%s: %s", path, disk_err_text(err));
+    mem_free(path);
+    return err == DISK_OK ? KV_OK : err == DISK_FULL ? KV_FULL : KV_IO;
+}
+
+/* Opens the database. If LevelDB refuses it as damaged, its log or MANIFEST may only have a torn
+ * tail. Then the tail is cut off, and LevelDB opens a second time. LevelDB takes its lock before it
+ * reads a log, so no other process writes the log meanwhile. */
 static enum kv_err open_and_cut_torn_log(struct leveldb_kv *kv, struct buf *error)
 {
     size_t before = error->size;
@@ -464,7 +518,9 @@ static enum kv_err open_and_cut_torn_log(struct leveldb_kv *kv, struct buf *erro
     if (err != KV_DAMAGED)
         return err;
     struct buf note = {0};
-    if (leveldb_log_cut_torn_ends(kv->disk, kv->path, &note)) {
+    bool is_cut = leveldb_manifest_cut_unusable_end(kv->disk, kv->path, &note);
+    is_cut |= read_secret(kv) && leveldb_log_cut_torn_end(kv->disk, kv->path, &kv->secret, &note);
+    if (is_cut) {
         error->size = before;
         err = open_in_background(kv, error);
     }
@@ -492,8 +548,12 @@ static enum kv_err open_one_database(struct kv_env *env, const char *path,
         kv_free(kv);
         return err;
     }
-    *out = &kv->kv;
-    return KV_OK;
+    err = read_or_make_secret(kv, error);
+    if (err == KV_OK)
+        *out = &kv->kv;
+    else
+        op_close(&kv->kv);
+    return err;
 }
 
 /* ---- overlays ---- */
@@ -585,6 +645,13 @@ static enum kv_err env_open_database(struct kv_env *env, const char *path,
 static enum kv_err destroy_one_database(struct kv_env *env, const char *path, struct buf *error)
 {
     ASSERT(path[0] != 0);
+    /* LevelDB deletes only its own files. One that remains keeps the directory, but does no harm.
+     */
+    struct disk *disk = env_of(env)->disk;
+    struct buf name = {0};
+    (void)disk->ops->remove(disk, path_join(&name, path, SECRET_FILE));
+    (void)disk->ops->remove(disk, path_join(&name, path, SECRET_FILE ".tmp"));
+    buf_free(&name);
     const struct kv_options none = {0};
     leveldb_options_t *options = options_new(env_of(env), &none);
     char *text = NULL;

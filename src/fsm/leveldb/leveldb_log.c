@@ -1,11 +1,18 @@
-/* Reads the records of a LevelDB log as its format describes them, to find out whether a complete
+/* Reads the records of a LevelDB log as its format describes them, to find out whether another
  * batch follows an invalid record. Nothing in the file can be trusted (L11): a size that is invalid
- * must not hide a later batch, so after an invalid record every offset of its block is tried. */
+ * must not hide a later batch, so after an invalid record every offset is searched for a mark. */
 #include "fsm/leveldb/leveldb_log.h"
 
 #include "base/util/endian.h"
 
-enum { BLOCK_SIZE = 32768, HEADER_SIZE = 7 };
+enum {
+    BLOCK_SIZE = 32768,
+    HEADER_SIZE = 7,
+    /* The secret of a batch begins at most 50 bytes after the end of the batch before it: the
+     * trailer of a block, two headers, 14 bytes of LevelDB's, and the beginning of the mark. That
+     * of the next batch begins after at least 85 bytes. */
+    OWN_SECRET_OFFSET_MAX = 64,
+};
 
 enum record_type {
     RECORD_BAD = 0,
@@ -16,33 +23,24 @@ enum record_type {
     RECORD_CUT = 5, /* the file ends inside the record */
 };
 
-struct crc_table {
-    uint32_t of[256];
-};
-
-struct log {
-    struct bytes content;
-    struct crc_table crc;
-};
-
 /* Fills the table for CRC-32C (Castagnoli's polynomial, reflected). */
-static void crc_init(struct crc_table *table)
+static void crc_init(uint32_t table[static 256])
 {
-    for (uint32_t i = 0; i < COUNT_OF(table->of); i++) {
+    for (uint32_t i = 0; i < 256; i++) {
         uint32_t value = i;
         for (int bit = 0; bit < 8; bit++)
             value = (value & 1) != 0 ? value >> 1 ^ UINT32_C(0x82f63b78) : value >> 1;
-        table->of[i] = value;
+        table[i] = value;
     }
 }
 
 /* Computes the CRC as LevelDB stores it: rotated and with an offset, because the CRC of data that
  * contains CRCs is weak. */
-static uint32_t masked_crc(const struct crc_table *table, struct bytes bytes)
+static uint32_t masked_crc(const uint32_t *table, struct bytes bytes)
 {
     uint32_t crc = UINT32_MAX;
     for (size_t i = 0; i < bytes.size; i++)
-        crc = table->of[(crc ^ bytes.data[i]) & 0xff] ^ crc >> 8;
+        crc = table[(crc ^ bytes.data[i]) & 0xff] ^ crc >> 8;
     crc = ~crc;
     return (crc >> 15 | crc << 17) + UINT32_C(0xa282ead8);
 }
@@ -55,7 +53,7 @@ static size_t bytes_left_in_block(size_t at)
 
 /* Reads the record at `at` and sets *end to its end. *end is unchanged if the record is invalid or
  * cut short. */
-static enum record_type read_record(const struct log *log, size_t at, size_t *end)
+static enum record_type read_record(const struct leveldb_log_reader *log, size_t at, size_t *end)
 {
     ASSERT(at <= log->content.size);
     size_t left = log->content.size - at;
@@ -68,7 +66,7 @@ static enum record_type read_record(const struct log *log, size_t at, size_t *en
         return RECORD_BAD;
     if (HEADER_SIZE + size > left)
         return RECORD_CUT;
-    if (masked_crc(&log->crc, bytes_of(header + 6, 1 + size)) != get_le32(header))
+    if (masked_crc(log->crc_table, bytes_of(header + 6, 1 + size)) != get_le32(header))
         return RECORD_BAD;
     *end = at + HEADER_SIZE + size;
     ASSERT(*end <= log->content.size);
@@ -80,78 +78,79 @@ static bool begins_batch(enum record_type type)
     return type == RECORD_WHOLE || type == RECORD_FIRST;
 }
 
-/* The record at `bad` is invalid. Returns whether another batch begins after `bad` in the same
- * block. Tries every offset, because the size in the header of the invalid record may be wrong. */
-static bool batch_begins_in_rest_of_block(const struct log *log, size_t bad)
+void leveldb_log_reader_init(struct leveldb_log_reader *reader, struct bytes content)
 {
-    ASSERT(bad < log->content.size);
-    size_t stop = bad + bytes_left_in_block(bad);
-    if (stop > log->content.size)
-        stop = log->content.size;
-    for (size_t at = bad + 1; at < stop; at++) {
-        size_t end;
-        if (begins_batch(read_record(log, at, &end)))
-            return true;
-    }
-    return false;
+    *reader = (struct leveldb_log_reader){.content = content, .bad = SIZE_MAX};
+    crc_init(reader->crc_table);
 }
 
-/* Returns whether a batch begins in the block at `at`, before any invalid record. Records with the
- * middle or the last part of a batch do not count, because they belong to the invalid batch. */
-static bool batch_begins_in_block(const struct log *log, size_t at)
+bool leveldb_log_read(struct leveldb_log_reader *reader, struct buf *batch)
 {
-    ASSERT(at % BLOCK_SIZE == 0);
-    size_t stop = at + BLOCK_SIZE;
-    while (at < log->content.size && stop - at >= HEADER_SIZE) {
-        enum record_type type = read_record(log, at, &at);
-        if (begins_batch(type))
-            return true;
-        if (type == RECORD_BAD || type == RECORD_CUT)
-            return false;
-    }
-    return false;
-}
-
-/* Decides whether the invalid record at `bad` is in the last batch (a torn tail) or a later batch
- * follows it (damage). */
-static enum leveldb_log_end classify_invalid_record(const struct log *log, size_t bad)
-{
-    ASSERT(bad < log->content.size);
-    if (batch_begins_in_rest_of_block(log, bad))
-        return LEVELDB_LOG_DAMAGED;
-    size_t size = log->content.size;
-    for (size_t at = bad + bytes_left_in_block(bad); at < size; at += BLOCK_SIZE) {
-        if (batch_begins_in_block(log, at))
-            return LEVELDB_LOG_DAMAGED;
-    }
-    return LEVELDB_LOG_TORN;
-}
-
-enum leveldb_log_end leveldb_log_check(struct bytes content, size_t *end)
-{
-    struct log log = {.content = content};
-    crc_init(&log.crc);
+    if (batch != NULL)
+        buf_clear(batch);
     bool in_batch = false;
-    size_t at = 0;
-    *end = 0;
-    while (at < content.size) {
+    for (size_t at = reader->end; at < reader->content.size;) {
         if (bytes_left_in_block(at) < HEADER_SIZE) {
             at += bytes_left_in_block(at);
             continue;
         }
         size_t start = at;
-        enum record_type type = read_record(&log, start, &at);
-        ASSERT(*end <= start);
+        enum record_type type = read_record(reader, start, &at);
         if (type == RECORD_CUT)
-            return LEVELDB_LOG_WHOLE;
+            return false;
         /* A batch that begins before the previous one has ended is as invalid as a bad checksum. */
-        if (type == RECORD_BAD || begins_batch(type) == in_batch)
-            return classify_invalid_record(&log, start);
+        if (type == RECORD_BAD || begins_batch(type) == in_batch) {
+            reader->bad = start;
+            return false;
+        }
+        start += HEADER_SIZE;
+        if (batch != NULL)
+            buf_append(batch, bytes_of(reader->content.data + start, at - start));
         in_batch = type == RECORD_FIRST || type == RECORD_MIDDLE;
-        if (!in_batch)
-            *end = at;
+        if (!in_batch) {
+            reader->end = at;
+            return true;
+        }
     }
-    return LEVELDB_LOG_WHOLE;
+    return false;
+}
+
+void leveldb_log_make_mark(const struct leveldb_secret *secret, struct bytes first,
+                           uint8_t mark[static LEVELDB_MARK_SIZE])
+{
+    enum { PREFIX_SIZE = LEVELDB_MARK_SIZE - LEVELDB_SECRET_SIZE };
+    memset(mark, 0, PREFIX_SIZE);
+    memcpy(mark, first.data, first.size < PREFIX_SIZE ? first.size : PREFIX_SIZE);
+    memcpy(mark + PREFIX_SIZE, secret->bytes, LEVELDB_SECRET_SIZE);
+}
+
+/* The header of the record that continues a batch in the next block may interrupt the secret. */
+static bool has_secret_at(struct bytes content, size_t at, const struct leveldb_secret *secret)
+{
+    for (size_t i = 0; i < LEVELDB_SECRET_SIZE; i++, at++) {
+        if (at % BLOCK_SIZE == 0)
+            at += HEADER_SIZE;
+        if (at >= content.size || content.data[at] != secret->bytes[i])
+            return false;
+    }
+    return true;
+}
+
+enum leveldb_log_end leveldb_log_check(struct bytes content, const struct leveldb_secret *secret,
+                                       size_t *end)
+{
+    struct leveldb_log_reader reader;
+    leveldb_log_reader_init(&reader, content);
+    while (leveldb_log_read(&reader, NULL))
+        continue;
+    *end = reader.end;
+    if (reader.bad == SIZE_MAX)
+        return LEVELDB_LOG_WHOLE;
+    for (size_t at = reader.end + OWN_SECRET_OFFSET_MAX; at < content.size; at++) {
+        if (has_secret_at(content, at, secret))
+            return LEVELDB_LOG_DAMAGED;
+    }
+    return LEVELDB_LOG_TORN;
 }
 
 static bool is_log_name(struct bytes name)
@@ -173,7 +172,7 @@ static bool read_nonempty_file(struct disk *disk, const char *dir, struct bytes 
 
 /* Truncates a file: disk_file.allocate with a smaller size does this (base/os/disk.h). The file is
  * synced before LevelDB appends to the database. */
-static bool cut_file(struct disk *disk, const char *path, size_t size)
+bool leveldb_log_cut_file(struct disk *disk, const char *path, size_t size)
 {
     struct disk_file *file = NULL;
     if (disk->ops->open(disk, path, false, &file) != DISK_OK)
@@ -186,13 +185,13 @@ static bool cut_file(struct disk *disk, const char *path, size_t size)
 /* Cuts a torn batch off the end of the file. The note is written to the server log, so that an
  * operator knows which file was changed. */
 static bool cut_torn_batch(struct disk *disk, const char *path, struct bytes content,
-                           struct buf *note)
+                           const struct leveldb_secret *secret, struct buf *note)
 {
     size_t end;
-    enum leveldb_log_end judged = leveldb_log_check(content, &end);
+    enum leveldb_log_end judged = leveldb_log_check(content, secret, &end);
     ASSERT(end <= content.size);
     ASSERT(judged != LEVELDB_LOG_TORN || end < content.size); /* a torn batch has bytes to cut */
-    bool cut = judged == LEVELDB_LOG_TORN && cut_file(disk, path, end);
+    bool cut = judged == LEVELDB_LOG_TORN && leveldb_log_cut_file(disk, path, end);
     if (cut)
         buf_printf(note, "%s%s: cut a torn batch of %zu bytes at offset %zu",
                    note->size > 0 ? "; " : "", path, content.size - end, end);
@@ -205,7 +204,8 @@ static bool cut_torn_batch(struct disk *disk, const char *path, struct bytes con
 /* Cuts a torn batch off the newest log that is not empty. The newest log has the highest number.
  * Numbers have leading zeros, so a longer name is a higher number. An empty log was created by a
  * start that a power cut interrupted, and the torn log is the one before it. */
-static bool cut_torn_log(struct disk *disk, const char *dir, struct buf *note)
+bool leveldb_log_cut_torn_end(struct disk *disk, const char *dir,
+                              const struct leveldb_secret *secret, struct buf *note)
 {
     struct buf names = {0}, path = {0}, content = {0};
     struct bytes newest = {0};
@@ -220,33 +220,9 @@ static bool cut_torn_log(struct disk *disk, const char *dir, struct buf *note)
             newest = name;
     }
     bool cut = newest.size > 0 && read_nonempty_file(disk, dir, newest, &path, &content) &&
-               cut_torn_batch(disk, (const char *)path.data, buf_bytes(&content), note);
+               cut_torn_batch(disk, (const char *)path.data, buf_bytes(&content), secret, note);
     buf_free(&names);
     buf_free(&path);
     buf_free(&content);
     return cut;
-}
-
-/* Cuts a torn change off the MANIFEST, which has the same format as a log. No data is lost: LevelDB
- * deletes the files that a change replaces only after the change is synced. */
-static bool cut_torn_manifest(struct disk *disk, const char *dir, struct buf *note)
-{
-    struct buf current = {0}, path = {0}, content = {0};
-    bool cut = false;
-    if (read_nonempty_file(disk, dir, BYTES_LITERAL("CURRENT"), &path, &current)) {
-        ASSERT(current.size > 0);
-        struct bytes name = bytes_of(current.data, current.size - 1); /* without the line feed */
-        cut = read_nonempty_file(disk, dir, name, &path, &content) &&
-              cut_torn_batch(disk, (const char *)path.data, buf_bytes(&content), note);
-    }
-    buf_free(&current);
-    buf_free(&path);
-    buf_free(&content);
-    return cut;
-}
-
-bool leveldb_log_cut_torn_ends(struct disk *disk, const char *dir, struct buf *note)
-{
-    bool has_cut_manifest = cut_torn_manifest(disk, dir, note);
-    return cut_torn_log(disk, dir, note) || has_cut_manifest;
 }

@@ -22,6 +22,7 @@ struct made_log {
     char db[PATH_SIZE + 8];
     char path[PATH_SIZE + 32];
     struct kv_env *env;
+    struct leveldb_secret secret;
     struct buf content;
     size_t ends[BATCHES_MAX + 1]; /* ends[0] is 0 */
     size_t batches;
@@ -45,6 +46,15 @@ static void read_log(struct made_log *log)
     assert_int_equal(disk_read_file(disk_real(), log->path, &log->content), DISK_OK);
 }
 
+static void read_secret(struct made_log *log)
+{
+    char path[PATH_SIZE + 32];
+    (void)snprintf(path, sizeof(path), "%s/SECRET", log->db);
+    assert_int_equal(disk_read_file(disk_real(), path, &log->content), DISK_OK);
+    assert_int_equal(log->content.size, sizeof(log->secret.bytes));
+    memcpy(log->secret.bytes, log->content.data, log->content.size);
+}
+
 /* Creates a log with batches of a few bytes up to several blocks. So some batches share a block,
  * and others span several. */
 static void make_log(struct made_log *log, uint64_t seed)
@@ -59,6 +69,7 @@ static void make_log(struct made_log *log, uint64_t seed)
     struct kv *kv = NULL;
     struct buf error = {0};
     assert_int_equal(log->env->ops->open(log->env, log->db, &options, &kv, &error), KV_OK);
+    read_secret(log);
     log->batches = prng_between(&prng, 1, BATCHES_MAX);
     for (size_t i = 1; i <= log->batches; i++) {
         size_t max = prng_below(&prng, 2) == 0 ? 300 : 100000;
@@ -101,12 +112,13 @@ static void log_that_leveldb_wrote_is_complete_at_any_length(void **state)
         struct made_log log;
         make_log(&log, seed);
         size_t end;
-        assert_int_equal(leveldb_log_check(buf_bytes(&log.content), &end), LEVELDB_LOG_WHOLE);
+        assert_int_equal(leveldb_log_check(buf_bytes(&log.content), &log.secret, &end),
+                         LEVELDB_LOG_WHOLE);
         assert_end_is(&log, end, log.batches);
         size_t step = 1 + log.content.size / 100;
         for (size_t size = 0; size < log.content.size; size += step) {
             struct bytes cut = bytes_of(log.content.data, size);
-            assert_int_equal(leveldb_log_check(cut, &end), LEVELDB_LOG_WHOLE);
+            assert_int_equal(leveldb_log_check(cut, &log.secret, &end), LEVELDB_LOG_WHOLE);
             assert_end_is(&log, end, batch_of(&log, size) - 1);
         }
         free_log(&log);
@@ -128,7 +140,8 @@ static void log_with_one_bad_byte_is_torn_in_the_last_batch_and_damaged_before(v
             log.content.data[at] ^= (uint8_t)prng_between(&prng, 1, 255);
             size_t batch = batch_of(&log, at);
             size_t end;
-            enum leveldb_log_end judged = leveldb_log_check(buf_bytes(&log.content), &end);
+            enum leveldb_log_end judged =
+                leveldb_log_check(buf_bytes(&log.content), &log.secret, &end);
             if (judged == LEVELDB_LOG_WHOLE) {
                 /* The changed byte was in a trailer, or it was a size that now points behind the
                  * end of the file. */
@@ -260,12 +273,12 @@ static void a_manifest_whose_last_change_is_torn_opens_without_it(void **state)
     buf_free(&error);
 }
 
-/* If fewer bytes remain in a block than the header of a record needs, they are filled with
- * zeros. */
+/* If fewer bytes remain in a block than the header of a record needs, they are filled with zeros.
+ * If a few more remain, the end of the block divides the mark. */
 static void a_batch_after_the_trailer_of_a_block_is_found(void **state)
 {
     (void)state;
-    enum { BLOCK_SIZE = 32768, OVERHEAD = 25, TRAILER_MAX = 6 }; /* for record, batch and row */
+    enum { BLOCK_SIZE = 32768, OVERHEAD = 51, TRAILER_MAX = 48 }; /* record, batch, mark and row */
     for (size_t trailer = 0; trailer <= TRAILER_MAX; trailer++) {
         struct prng prng = prng_init(trailer);
         struct made_log log;
@@ -276,6 +289,7 @@ static void a_batch_after_the_trailer_of_a_block_is_found(void **state)
         (void)snprintf(log.db, sizeof(log.db), "%s/tr", log.dir);
         (void)snprintf(log.path, sizeof(log.path), "%s/000003.log", log.db);
         assert_int_equal(log.env->ops->open(log.env, log.db, &options, &kv, &error), KV_OK);
+        read_secret(&log);
         write_batch(kv, &prng, BLOCK_SIZE - OVERHEAD - trailer);
         read_log(&log);
         assert_int_equal(log.content.size, BLOCK_SIZE - trailer);
@@ -283,11 +297,16 @@ static void a_batch_after_the_trailer_of_a_block_is_found(void **state)
         kv->ops->close(kv);
         read_log(&log);
         size_t end;
-        assert_int_equal(leveldb_log_check(buf_bytes(&log.content), &end), LEVELDB_LOG_WHOLE);
+        assert_int_equal(leveldb_log_check(buf_bytes(&log.content), &log.secret, &end),
+                         LEVELDB_LOG_WHOLE);
         assert_int_equal(end, log.content.size);
         log.content.data[log.content.size - 1] ^= 1;
-        assert_int_equal(leveldb_log_check(buf_bytes(&log.content), &end), LEVELDB_LOG_TORN);
+        assert_int_equal(leveldb_log_check(buf_bytes(&log.content), &log.secret, &end),
+                         LEVELDB_LOG_TORN);
         assert_int_equal(end, BLOCK_SIZE - trailer);
+        log.content.data[100] ^= 1;
+        assert_int_equal(leveldb_log_check(buf_bytes(&log.content), &log.secret, &end),
+                         LEVELDB_LOG_DAMAGED);
         buf_free(&error);
         free_log(&log);
     }
@@ -297,17 +316,18 @@ static void a_torn_log_that_cannot_be_opened_is_not_changed(void **state)
 {
     (void)state;
     static const uint8_t TORN[] = {1, 2, 3, 4, 3, 0, 1, 'a', 'b', 'c'};
+    const struct leveldb_secret secret = {{1}};
     struct disk *disk = sim_disk_new();
     struct buf note = {0};
-    assert_false(leveldb_log_cut_torn_ends(disk, "missing", &note));
+    assert_false(leveldb_log_cut_torn_end(disk, "missing", &secret, &note));
     assert_int_equal(disk->ops->make_dir(disk, "db"), DISK_OK);
     assert_int_equal(disk_replace_file(disk, "db", "db/000003.log", bytes_of(TORN, sizeof(TORN))),
                      DISK_OK);
     sim_disk_fail_later(disk, SIM_FAULT_OPEN_IO, 2); /* The file is read twice before. */
-    assert_false(leveldb_log_cut_torn_ends(disk, "db", &note));
+    assert_false(leveldb_log_cut_torn_end(disk, "db", &secret, &note));
     assert_int_equal(note.size, 0);
     assert_int_equal(sim_disk_content(disk, "db/000003.log").size, sizeof(TORN));
-    assert_true(leveldb_log_cut_torn_ends(disk, "db", &note));
+    assert_true(leveldb_log_cut_torn_end(disk, "db", &secret, &note));
     assert_int_equal(sim_disk_content(disk, "db/000003.log").size, 0);
     buf_free(&note);
     sim_disk_free(disk);

@@ -1,0 +1,29 @@
+/* Takes back a change of LevelDB's MANIFEST that a power cut has interrupted.
+ *
+ * The MANIFEST has the format of a log (leveldb_log.h). Each batch is a change: it adds tables,
+ * removes tables, or names the oldest log that is still needed. LevelDB appends a change, syncs the
+ * directory and the MANIFEST, and only then deletes the files that the change replaces. After a
+ * power cut in between, the change may be torn. Or it is complete, but the name of a new table is
+ * lost. LevelDB refuses to open in both cases.
+ *
+ * An earlier state is as good as the newest one if all its tables and its log still exist: then no
+ * row is lost. If a synced change is damaged, or its table is lost, the replaced files are deleted
+ * already, and no such state exists. So the files decide, and not bytes that follow an invalid
+ * record, which a client could forge in a key.
+ *
+ *   change := field*                                          all numbers are varints
+ *   field  := 1 text | 2 log_number | 3 number | 4 number | 9 number
+ *           | 5 level text | 6 level removed_table | 7 level added_table size text text
+ *   text   := size byte{size} */
+#pragma once
+
+#include "base/os/disk.h"
+
+/* Returns the size of the longest beginning of the MANIFEST for which all files exist, or 0 if
+ * there is none. `names` lists the directory, as disk_ops.list_dir does. O(size * log(names)). */
+size_t leveldb_manifest_find_usable_size(struct bytes content, const struct buf *names);
+
+/* Cuts the MANIFEST in dir to that size, and syncs it. Returns true if it has cut the file, and
+ * appends this to note. Blocks. REQUIRES: no other process has the database open. */
+MUST_USE bool leveldb_manifest_cut_unusable_end(struct disk *disk, const char *dir,
+                                                struct buf *note);

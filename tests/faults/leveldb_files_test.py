@@ -1,0 +1,76 @@
+"""What a power cut can leave of LevelDB's files does not keep a single node from starting. Damage
+that looks similar is still refused (fsm/leveldb/leveldb_log.h and leveldb_manifest.h)."""
+
+import glob
+import os
+import shutil
+import struct
+
+import pytest
+
+from data_files import is_refused
+from quoin import Server, ask, same, wait_for
+
+pytestmark = pytest.mark.first
+
+PAGE = 4096
+
+
+def record(data):
+    """A valid record of LevelDB's log with a whole batch."""
+    crc = 0xffffffff
+    for byte in b"\x01" + data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x82f63b78 if crc & 1 else 0)
+    crc ^= 0xffffffff
+    return struct.pack("<IHB", ((crc >> 15 | crc << 17) + 0xa282ead8) & 0xffffffff, len(data), 1) \
+        + data
+
+
+def files(server, pattern):
+    return sorted(glob.glob(f"{server.data}/shard-0000/gen-*/{pattern}"))
+
+
+def test_a_torn_batch_is_cut_although_a_value_in_it_looks_like_a_later_batch(tmp_path):
+    values = [word for number in range(100) for word in (f"k{number}", record(b"x" * 20) * 8)]
+    with Server(flush_age_ms=3_600_000) as server:
+        with server.client() as client:
+            ask(client, ("MSET", *values), "OK")
+        server.kill()
+        shutil.copytree(f"{server.data}/wal", tmp_path / "wal")  # It has no flushed index yet.
+        server.directives["flush-age-ms"] = 1
+        server.start()
+        wait_for(lambda: any(os.path.getsize(log) > 4 * PAGE for log in files(server, "*.log")),
+                 what="a flush")
+        server.kill()
+        (log,) = files(server, "*.log")
+        with open(log, "r+b") as file:
+            file.seek(PAGE)
+            file.write(bytes(PAGE))
+        shutil.rmtree(f"{server.data}/wal")
+        shutil.copytree(tmp_path / "wal", f"{server.data}/wal")
+        server.start()
+        with server.client() as client:
+            same(client("MGET", *values[::2]), values[1::2])
+
+
+@pytest.mark.parametrize("has_old_log", [True, False])
+def test_a_table_without_a_name_is_given_up_only_if_its_log_still_exists(has_old_log):
+    with Server(flush_age_ms=1) as server:
+        (log,) = files(server, "*.log")
+        os.link(log, kept := f"{server.directory}/kept.log")
+        values = [word for number in range(4000) for word in (f"k{number}", b"v" * 400)]
+        with server.client() as client:
+            ask(client, ("MSET", *values), "OK")
+        wait_for(lambda: not os.path.exists(log), what="a table in place of the log")
+        server.kill()
+        os.unlink(files(server, "*.ldb")[-1])
+        if not has_old_log:
+            is_refused(server, "missing files")
+            return
+        os.link(kept, log)
+        server.start()
+        with server.client() as client:
+            same(client("MGET", *values[::2]), values[1::2])
+        assert "cut an unfinished change" in server.log()
