@@ -26,8 +26,10 @@ def write(cluster, keys):
 def write_and_flush(cluster, keys):
     write(cluster, keys)
     cluster.wait_until_caught_up(AHEAD)
+    applied = int(cluster.shard(AHEAD)["applied"])
     with cluster.client(AHEAD) as client:
         same(client("RAFT", "SNAPSHOT"), b"OK")
+    wait_for(lambda: int(cluster.shard(AHEAD)["mark"]) >= applied, what="the flush")
 
 
 def own_keys(cluster, number):
