@@ -28,7 +28,7 @@ SEGMENTS_MAX = 2
 SPARES_MAX = 64
 SPARES_AFTER_START_MAX = 2
 # What deleted keys leave in memory: the table of a database keeps the smallest size of each of its
-# TABLE_PARTS parts, a header and seven slots, in each of DATABASE_COUNT databases
+# TABLE_PARTS parts, a header and seven slots, in each of the 16 databases of the default
 # (src/data/keyspace/table.c). Any other remainder was counted wrongly.
 PARTS_MAX = 512 * 16
 PART_MEMORY = 8 + 7 * 8

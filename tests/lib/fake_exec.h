@@ -29,6 +29,7 @@
 #include "exec/state/counters.h"
 #include "exec/state/events.h"
 #include "exec/state/gate.h"
+#include "exec/state/logged_messages.h"
 #include "exec/state/outbox.h"
 #include "exec/state/sessions.h"
 #include "exec/turn.h"
@@ -585,6 +586,35 @@ const char *following_loading_error(const struct exec *exec)
 {
     (void)exec;
     return NULL;
+}
+
+bool logged_messages_are_wanted(const struct exec *exec)
+{
+    (void)exec;
+    return false;
+}
+
+uint64_t logged_messages_find_leader(const struct exec *exec)
+{
+    (void)exec;
+    return 0;
+}
+
+void logged_messages_add(struct exec *exec, bool is_shard_channel, struct bytes channel,
+                         struct bytes text)
+{
+    (void)exec, (void)is_shard_channel, (void)channel, (void)text;
+}
+
+uint64_t exec_causal_time_us(const struct exec *exec)
+{
+    (void)exec;
+    return 0;
+}
+
+void exec_advance_causal_time(struct exec *exec, uint64_t time_us)
+{
+    (void)exec, (void)time_us;
 }
 
 bool exec_propose_time(struct exec *exec, uint32_t shard)

@@ -138,7 +138,7 @@ void stream_add_entry_of_row(struct stream *stream, struct stream_entry entry,
 {
     uint32_t pair_count = entry.pair_count;
     struct stream_text few_texts[2 * PAIRS_ON_STACK], *texts = few_texts;
-    struct bytes few_pairs[2 * PAIRS_ON_STACK], *pairs = few_pairs;
+    struct bytes few_pairs[2 * PAIRS_ON_STACK] = {0}, *pairs = few_pairs;
     if (pair_count > PAIRS_ON_STACK) {
         texts = mem_alloc(2 * pair_count * sizeof(*texts));
         pairs = mem_alloc(2 * pair_count * sizeof(*pairs));

@@ -244,8 +244,10 @@ static bool may_replace_data(struct upstream *upstream)
         const struct shard *shard = cluster_shard(cluster, id);
         if (!shard_may_execute(shard) && !shard_is_readable(shard))
             return false;
-        for (int database = 0; database < DATABASE_COUNT; database++)
-            key_count += loan_shard_database_counts(&cluster->exec->shards[id], database).keys;
+        const struct exec_shard *es = &cluster->exec->shards[id];
+        for (int database = loan_shard_next_database(es, 0); database < DATABASE_MAX;
+             database = loan_shard_next_database(es, database + 1))
+            key_count += loan_shard_database_counts(es, database).keys;
     }
     if (key_count == 0)
         return true;
