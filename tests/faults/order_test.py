@@ -339,7 +339,8 @@ class WebCluster(SqsCluster):
 
 def test_a_thawed_node_drops_the_http_requests_of_closed_connections():
     def post(*words):
-        connection = http.client.HTTPConnection("127.0.0.1", cluster[frozen].directives["http-port"])
+        port = cluster[frozen].directives["http-port"]
+        connection = http.client.HTTPConnection("127.0.0.1", port)
         connection.request("POST", "/resp", encode(*words), {"Content-Type": RESP_TYPE})
         return connection
 

@@ -22,7 +22,7 @@ static const char valid_form[] =
           "MessageAttribute.1.Value.DataType=Binary&x=+&QueueUrl=q&Action=SendMessageBatch";
 
 static const char valid_arguments[] =
-    "once|t|sqs|SendMessageBatch|q|SenderId|s|Entries|Id|a|MessageBody|"
+    "once|t|sqs|SendMessageBatch|q|TraceHeader|r|SenderId|s|Entries|Id|a|MessageBody|"
     "\xc3\xa9\xf0\x9f\x98\x80\n|DelaySeconds|5|MessageAttributes|n|Binary||\x03\xff|";
 
 static const char valid_reply[] =

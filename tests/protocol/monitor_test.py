@@ -110,6 +110,13 @@ def test_a_client_that_monitors_cannot_write_by_a_function_that_was_replaced(r, 
     asks(s, ("GET k", None), ("FUNCTION DELETE replaced", "OK"))
 
 
+def test_exec_of_a_client_that_monitors_reports_a_refused_command(r):
+    asks(r, ("MONITOR", "OK"), ("MULTI", "OK"))
+    same(shown(r, 1), [("0", "client", '"MULTI"')])
+    ask(r, "SET k v", E("ERR Replica can't interact with the keyspace"))
+    ask(r, "EXEC", E("EXECABORT Transaction discarded because of previous errors."))
+
+
 def test_monitor_is_refused_in_a_transaction(r):
     asks(r, ("MULTI", "OK"), ("MONITOR", "QUEUED"),
          ("EXEC", [E("ERR MONITOR isn't allowed for DENY BLOCKING client")]))

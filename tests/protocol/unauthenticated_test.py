@@ -43,7 +43,8 @@ def use_sqs(server, port):
 UNREAD_REPLIES = b"GET a\r\n" * 300000
 ENDLESS_REQUEST = encode(*["x" * 16000] * 10)[:-1]
 
-# use: what a client with a login does. floods: what clients without one send, without reading anything.
+# use: what a client with a login does. floods: what clients without one send,
+# without reading anything.
 Port = collections.namedtuple("Port", "use floods counts_as_client")
 PORTS = {
     "port": Port(use_resp, [UNREAD_REPLIES, ENDLESS_REQUEST], True),
@@ -115,8 +116,8 @@ def test_a_new_client_replaces_the_oldest_one_without_a_login(name):
 
 def test_clients_of_a_sentinel_port_without_a_password_give_way_but_do_not_time_out():
     port = free_port()
-    with Server(requirepass=PASSWORD, sentinel_port=port, maxclients=4, login_timeout=1) as server, \
-            contextlib.ExitStack() as stack:
+    with Server(requirepass=PASSWORD, sentinel_port=port, maxclients=4,
+                login_timeout=1) as server, contextlib.ExitStack() as stack:
         operator = stack.enter_context(server.client())
         ask(operator, f"AUTH {PASSWORD}", "OK")
         wait_for(lambda: number(operator, "connected_clients") == 1)

@@ -42,7 +42,8 @@ static void declare_contended_locks(struct txn *txn)
     }
 }
 
-void txn_enter_attempt(struct txn *txn)
+/* REQUIRES: the transaction has the id and the participants of an attempt. */
+static void enter_attempt(struct txn *txn)
 {
     struct coordinators *coordinators = txn->coordinators;
     ASSERT(txn->stage == TXN_IDLE && !txn_task(txn)->is_aborted);
@@ -70,35 +71,22 @@ void txn_begin_attempt(struct txn *txn)
     txn->sent_size = txn->cost = 0;
     txn->lacks_changes = false;
     buf_clear(&txn->changes);
-    txn_enter_attempt(txn);
-}
-
-bool txn_follows_conflict(const struct txn *txn)
-{
-    return txn->end == TXN_END_CONFLICT;
+    enter_attempt(txn);
 }
 
 /* ---- votes and the decision ---- */
-
-void txn_count_success(struct txn *txn, bool has_entry)
-{
-    struct txn_counters *counters = &txn->coordinators->counters;
-    const struct exec *exec = txn_exec(txn);
-    uint64_t now_us = exec_measure_us(exec);
-    now_us = now_us > exec->now.boot_us ? now_us : exec->now.boot_us;
-    histogram_add(&counters->durations, now_us - txn->began_us);
-    counters->committed += has_entry;
-    counters->read_only += !has_entry;
-    txn->has_committed = has_entry;
-    txn->end = TXN_END_NONE;
-}
 
 bool txn_collect_votes(struct txn *txn, bool needs_entry)
 {
     if (txn->stage == TXN_IDLE)
         return false;
-    if (txn_pass_on_attempt(txn))
+    struct txn *successor = txn_pass_on_attempt(txn);
+    if (successor != NULL) {
+        enter_attempt(successor);
+        txn_wake(successor);
+        txn_suspend(txn);
         return txn->end == TXN_END_NONE;
+    }
     for (uint32_t i = 0; i < txn->count; i++)
         needs_entry |= txn->participants[i].has_changes;
     txn->stage = TXN_VOTING;

@@ -122,7 +122,6 @@ static void move_attempt(struct txn *from, struct txn *to)
     to->clock = (struct txn_clock){.locked_us = from->clock.time_us};
     to->group.is_following = true;
     txn_leave_attempt(from);
-    txn_enter_attempt(to);
 }
 
 /* A blocked request must get its data before the next transaction can take it. */
@@ -135,18 +134,16 @@ static bool may_add_transaction(const struct txn *txn)
     return txn->sent_size < EXEC_ENTRY_CLOSE_SIZE && txn_task(txn)->lost_text == NULL;
 }
 
-bool txn_pass_on_attempt(struct txn *txn)
+struct txn *txn_pass_on_attempt(struct txn *txn)
 {
     ASSERT(txn->stage == TXN_EXECUTING && txn->awaited_count == 0 && !txn->group.is_open);
     if (list_is_empty(&txn->group.waiting) || !may_add_transaction(txn)) {
         release_waiting(txn, true);
-        return false;
+        return NULL;
     }
     struct txn *next = take_first(&txn->group.waiting);
     move_attempt(txn, next);
-    txn_wake(next);
-    txn_suspend(txn);
-    return true;
+    return next;
 }
 
 /* ---- the end of the attempt ---- */

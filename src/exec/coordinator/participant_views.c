@@ -143,6 +143,24 @@ bool txn_await_answers(struct txn *txn)
 
 /* ---- the end of an attempt ---- */
 
+bool txn_follows_conflict(const struct txn *txn)
+{
+    return txn->end == TXN_END_CONFLICT;
+}
+
+void txn_count_success(struct txn *txn, bool has_entry)
+{
+    struct txn_counters *counters = &txn->coordinators->counters;
+    const struct exec *exec = txn->coordinators->exec;
+    uint64_t now_us = exec_measure_us(exec);
+    now_us = now_us > exec->now.boot_us ? now_us : exec->now.boot_us;
+    histogram_add(&counters->durations, now_us - txn->began_us);
+    counters->committed += has_entry;
+    counters->read_only += !has_entry;
+    txn->has_committed = has_entry;
+    txn->end = TXN_END_NONE;
+}
+
 void txn_leave_attempt(struct txn *txn)
 {
     ASSERT(txn->stage != TXN_IDLE);

@@ -209,12 +209,6 @@ void txn_leave_attempt(struct txn *txn);
 void txn_abort_participants(struct txn *txn);
 
 void txn_free_memory(struct txn *txn);
-
-/* ---- attempts.c ---- */
-
-/* Prepares the transaction for its commands. REQUIRES: it has the id and the participants of an
- * attempt. */
-void txn_enter_attempt(struct txn *txn);
 /* has_entry: the transaction has a decision, and has not only read. */
 void txn_count_success(struct txn *txn, bool has_entry);
 
@@ -224,9 +218,9 @@ void txn_count_success(struct txn *txn, bool has_entry);
 void txn_open_group(struct txn *txn);
 void txn_close_group(struct txn *txn);
 
-/* To be called after the last command. Returns false if the transaction must end the attempt
- * itself. Otherwise another one has done so, and txn->end says how. */
-bool txn_pass_on_attempt(struct txn *txn);
+/* To be called after the last command. Returns the transaction that has taken over the attempt,
+ * or NULL if this one must end it. */
+struct txn *txn_pass_on_attempt(struct txn *txn);
 
 /* To be called before the attempt is aborted. All other transactions of the group start again, and
  * those that have not executed anything may join another group if `may_join` is true. */

@@ -113,7 +113,7 @@ struct request_wait {
     uint64_t eviction_since_us, conversion_since_us;
     bool is_conversion_late; /* Admission refuses the request. */
     bool has_load_failed;
-    bool is_held; /* The request is complete, but is not returned yet (schedule_hold). */
+    bool is_held;       /* The request is complete, but is not returned yet (schedule_hold). */
     bool loads_in_task; /* The loader has had no room for all its keys, so it needs a fiber. */
     /* The request was admitted as a replica read: another node leads its shard. */
     bool reads_replica;

@@ -231,4 +231,4 @@ void store_vacuum_reset(struct store *store);
 /* Returns true if a job should call kv_ops.vacuum now. store_vacuum_finish_step takes its
  * result. */
 MUST_USE bool store_vacuum_prepare_step(struct store *store);
-void store_vacuum_finish_step(struct store *store, enum store_err err, const struct buf *error);
+void store_vacuum_finish_step(struct store *store, enum store_err err);

@@ -80,7 +80,7 @@ bool store_vacuum_prepare_step(struct store *store)
     return vacuum->kv.found == KV_FOUND_NOTHING || !store->lacks_room;
 }
 
-void store_vacuum_finish_step(struct store *store, enum store_err err, const struct buf *error)
+void store_vacuum_finish_step(struct store *store, enum store_err err)
 {
     struct store_vacuum *vacuum = &store->vacuum;
     if (vacuum->kv.memtable_size < vacuum->memtable_size)
@@ -88,7 +88,6 @@ void store_vacuum_finish_step(struct store *store, enum store_err err, const str
     store->values_pending = true;
     store->counters.deletions += vacuum->kv.found == KV_FOUND_MUCH || err == STORE_FULL;
     if (err != STORE_OK) {
-        store_handle_read_error(store, err, error);
         store_vacuum_reset(store);
         vacuum->has_deletes |= vacuum->kv.is_thorough;
     }

@@ -473,7 +473,9 @@ void store_maintenance_end(struct store *store, struct job *job)
         sweep_remove_range(&store->sweep);
     if (kind == WORK_RECLAIM_VALUES)
         finish_reclaim_values_job(store);
+    if (kind == WORK_VACUUM && work->err != STORE_OK)
+        store_handle_read_error(store, work->err, &work->error);
     if (kind == WORK_VACUUM)
-        store_vacuum_finish_step(store, work->err, &work->error);
+        store_vacuum_finish_step(store, work->err);
     work->kv = NULL;
 }

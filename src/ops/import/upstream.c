@@ -10,7 +10,6 @@
 #include "exec/catalog/owner.h"
 #include "exec/catalog/upstream_entries.h"
 #include "exec/exec.h"
-#include "exec/state/counters.h"
 #include "exec/state/loan.h"
 #include "ops/import/follow.h"
 #include "ops/import/relay.h"

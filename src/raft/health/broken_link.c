@@ -77,12 +77,12 @@ bool broken_link_check(struct health *health)
     if (link->node != 0 && (health_is_in_contact(health, link->node) ||
                             health->now_us - link->witnessed_us > WITNESS_US))
         link->node = 0;
-    bool is_broken = link->node != 0 && link->witnessed_us - link->since_us >= CONFIRM_US;
-    if (is_broken && !link->is_logged)
+    bool has_failed = link->node != 0 && link->witnessed_us - link->since_us >= CONFIRM_US;
+    if (has_failed && !link->is_logged)
         log_write_limited(health->options.log, health->boot_us, LOG_LEVEL_WARNING,
                           "Node %llu: it is silent here, but other nodes reach it. Check the "
                           "network and the firewalls between the nodes",
                           (unsigned long long)link->node);
-    link->is_logged = is_broken;
-    return is_broken;
+    link->is_logged = has_failed;
+    return has_failed;
 }

@@ -127,6 +127,8 @@ static bool is_refused_to_monitor(const struct session *session, const struct co
     struct transaction *transaction = session->transaction;
     if (transaction == NULL || (command->runs & RUN_QUEUE) == 0)
         return uses_keyspace(exec, command, session->request->argv);
+    if (!session_can_run_transaction(session))
+        return false;
     const struct queued *queue = transaction_finish_queue(transaction);
     for (int i = 0; i < transaction->count; i++) {
         if (uses_keyspace(exec, queue[i].command, queue[i].argv))

@@ -142,8 +142,8 @@ static void locks_of_the_shard_conflict_with_those_of_keys(void **state)
     assert_int_equal(acquire(f.locks, &f.young, "aA", false), LOCK_GRANTED);
     struct buf held = {0};
     locks_append_held(&f.young, &held);
-    assert_int_equal(held.size, 7);
-    assert_memory_equal(held.data, "\0\1\1\0\0\0a", 7);
+    assert_int_equal(held.size, 8);
+    assert_memory_equal(held.data, "\0\0\1\1\0\0\0a", 8);
     buf_free(&held);
     assert_false(pass(f.locks, &f.old, "?"));
     locks_release(f.locks, &f.old);
