@@ -387,7 +387,8 @@ void proxies_execute_requests(struct proxies *proxies)
 static void handle_block(struct session *session, const struct exec_gate *gate)
 {
     struct proxy *proxy = session->owner;
-    ASSERT(session->request_state == REQUEST_WAITING && session->request->block_state.size > 0);
+    /* The state may be deleted already, if the request was woken before the outbox was read. */
+    ASSERT(session->request_state == REQUEST_WAITING);
     proxy->block_gate = *gate;
     list_remove(&proxy->blocked_link);
     list_push_back(&proxy->proxies->blocked, &proxy->blocked_link);
