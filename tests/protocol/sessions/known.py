@@ -166,13 +166,6 @@ def stores_its_count(found):
     return False
 
 
-def shows_old_count(found):
-    if "PFCOUNT" in names(found) and (found.has_script or len(found.step) > 1) and \
-            len(found.left) >= len(found.right) > 0 and "HYLL" in repr(found.right):
-        raise families.Undefined
-    return False
-
-
 def waits_for_value(found):
     """The reference reports changes of a key from the moment when the request begins to wait."""
     is_earlier = len(found.left) > 1 and found.left == found.right[-1:] + found.right[:-1]
@@ -353,8 +346,6 @@ def rows_of(via_follower, several_shards):
         rows.append(("0 HELLO 3; 0 CLIENT TRACKING ON; 0 EVAL return~redis.call('GET','b') 0",
                      "the reply of a script over shards cannot be cached",
                      invalidates_reads_of_script))
-        rows.append(("0 PFADD a 1; 0 MULTI; 0 PFCOUNT a; 0 MGET a b c d; 0 EXEC",
-                     "PFCOUNT has no lock for storing its result", shows_old_count))
         rows.append(("0 HELLO 3; 0 CLIENT TRACKING ON BCAST; 1 MSET a 1 b 2 c 3 d 4",
                      "each shard reports its keys when they are prepared, and when they are "
                      "committed", repeats_invalidations))
