@@ -184,14 +184,23 @@ static void make_spare_files(struct box *box)
     idle_for(box, 5, BOX_TICK_US);
 }
 
+/* Otherwise each batch is written before the client can read a reply that was sent too early. */
+static void crash_while_log_is_stalled(struct box *box)
+{
+    box->machines[0].holds_wal = true;
+    write_for(box, 3);
+    box->machines[0].holds_wal = false;
+    box_crash(box, 0, SIM_CRASH_KEEP);
+}
+
 static void run_alone(struct box *box)
 {
     write_for(box, 20);
     fail_next_value(box);
     write_for(box, 20);
     change(box, RAFT_ADD_LEARNER, NEW_NODE);
-    write_for(box, 20);
-    box_crash(box, 0, SIM_CRASH_KEEP);
+    write_for(box, 17);
+    crash_while_log_is_stalled(box);
     write_for(box, 20);
     if (box->machines[0].node != NULL) /* the next flush fails */
         kv_memory_fail(box->machines[0].kv, KV_MEMORY_FAULT_WRITE_IO_CACHED, false);
