@@ -224,8 +224,6 @@
     X(forwarded_requests_overtake_messages)                                                        \
     /* A leader answers before the messages of the request have reached all nodes. */              \
     X(results_overtake_messages)                                                                   \
-    /* An origin node uses the reply in a receipt before these messages have reached all nodes. */ \
-    X(logged_replies_overtake_messages)                                                            \
     /* A write does not wait for an earlier write of its connection to another shard. */           \
     X(shards_reorder_writes)                                                                       \
     /* A muted write is not executed again if its entry is lost. */                                \

@@ -99,8 +99,7 @@ void effects_add(struct exec_shard *es, struct request *request, uint64_t index,
         .reply =
             bytes_of(out->data + request->wait.reply_from, out->size - request->wait.reply_from),
     };
-    if ((facts.has_published || exec_publishes_events(es->exec)) &&
-        !NODE_MUTANT(logged_replies_overtake_messages))
+    if (facts.has_published || exec_publishes_events(es->exec))
         effect.flags |= EFFECT_AWAITS_ENTRY;
     if (is_requested(request, REPORT_FLAG_OWN_ENTRY) && !owns_entry(es, request))
         effect.flags |= EFFECT_SHARES_ENTRY;

@@ -250,6 +250,16 @@ static void differ_in_time(struct cluster *cluster)
     cluster->nodes[0].world.now.wall_us += 400000; /* less than clock-skew-max */
 }
 
+/* The bug effects_of_blocked_requests_are_not_recorded needs a BLPOP that is woken, and whose
+ * result is lost. */
+static void lose_results_of_pops(struct cluster *cluster)
+{
+    cluster->history.has_only_queues = true;
+    cluster->options.transfer = 10000;
+    cluster->wires.options.reset = 20000;
+    cluster->wires.options.redial_us_max = 20000;
+}
+
 /* With a short forward-timeout, slow disks make commits overdue while the leader stays. The callers
  * keep their connections, so that a reply that never arrives is noticed. In a storm the callers
  * accept no error, and planted bugs keep the seeds that find them. */
@@ -336,6 +346,8 @@ static void begin(struct cluster *cluster, uint64_t seed, bool is_traced, bool i
         draw_replacements(cluster);
     begin_nodes(cluster);
     begin_wires(cluster);
+    if (NODE_MUTANT(effects_of_blocked_requests_are_not_recorded) && !is_storm)
+        lose_results_of_pops(cluster);
     cluster->active_count = (int)prng_between(prng, 1, CLUSTER_THINGS_MAX);
     for (int i = 0; i < cluster->active_count; i++)
         cluster->active[i] = history_new_thing(&cluster->history, prng);

@@ -34,6 +34,8 @@ size_t history_new_thing(struct history *history, struct prng *prng)
     /* Only pairs have transactions and WATCH, so they are frequent. */
     if (prng_chance(prng, MILLION / 4))
         history->things[history->count].thing.kind = THING_PAIR;
+    if (history->has_only_queues)
+        history->things[history->count].thing.kind = THING_QUEUE;
     return history->count++;
 }
 

@@ -38,6 +38,7 @@ struct history {
     uint64_t repeated;  /* requests that were sent again with the same token */
     uint64_t undecided; /* things whose search was aborted because it took too long */
     bool has_evictions; /* any key may be deleted between two operations */
+    bool has_only_queues;
 };
 
 void history_fini(struct history *history);

@@ -151,6 +151,27 @@ static void requests_without_an_effect_are_not_in_the_log(void **state)
     }
 }
 
+static bool reply_awaits_entry(struct fixture *f, const char *line)
+{
+    struct buf receipts = {0};
+    struct effect effect = {0};
+    uint64_t number = next_number(f);
+    execute(f, number, line);
+    assert_true(find_receipt(f, number, &receipts, &effect));
+    buf_free(&receipts);
+    return (effect.flags & EFFECT_AWAITS_ENTRY) != 0;
+}
+
+/* Otherwise the next PUBLISH of the client could overtake the messages of the entry. */
+static void a_logged_reply_waits_for_the_messages_of_its_request(void **state)
+{
+    struct fixture *f = *state;
+    assert_false(reply_awaits_entry(f, "SET a 1"));
+    assert_true(reply_awaits_entry(f, "EVAL return(redis.call('publish','channel','message')) 0"));
+    f->box.exec->limits.events[0] = 'K';
+    assert_true(reply_awaits_entry(f, "SET a 2"));
+}
+
 static void the_entry_also_has_earlier_results(void **state)
 {
     struct fixture *f = *state;
@@ -275,6 +296,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_command_for_all_shards_is_in_the_log_of_its_shard,
                                         begin_with_two_shards, end),
         TEST(requests_without_an_effect_are_not_in_the_log),
+        TEST(a_logged_reply_waits_for_the_messages_of_its_request),
         TEST(the_entry_also_has_earlier_results),
         TEST(transactions_have_one_reply_in_the_log),
         TEST(a_reply_that_exceeds_the_entry_is_left_out),
