@@ -113,11 +113,11 @@ def test_a_delivery_loads_the_entry_and_the_pending_orders_at_the_same_time():
         assert delivery <= 2 * levels, (delivery, levels)
 
 
-def test_an_approximate_trim_of_a_paged_stream_goes_by_the_size_of_the_first_entry():
+def test_an_approximate_trim_of_a_paged_stream_deletes_the_same_nodes():
     """In nodes, as in Redis, the large entry begins a second node, so the first can be deleted."""
-    for paged_value_min, deleted in (("1gb", 1), (1, 0)):
+    for paged_value_min, paged in (("1gb", 0), (1, 1)):
         with Server(paged_value_min=paged_value_min) as server, server.client() as client:
             ask(client, "XADD s 1-1 f v", b"1-1")
             ask(client, ("XADD", "s", "2-1", "f", "x" * 9000), b"2-1")
-            wait_for(lambda: counter(client, "paged_values") == 1 - deleted, 120, "the page index")
-            ask(client, "XTRIM s MAXLEN ~ 1", deleted)
+            wait_for(lambda: counter(client, "paged_values") == paged, 120, "the page index")
+            ask(client, "XTRIM s MAXLEN ~ 1", 1)
