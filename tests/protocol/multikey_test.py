@@ -241,7 +241,8 @@ BIG = {"list": ["RPUSH", "a", "M"], "hash": ["HSET", "a", "N", "M"], "set": ["SA
 @pytest.mark.parametrize("kind", [
     pytest.param(kind, marks=pytest.mark.full if kind in ("set", "string") else pytest.mark.soak)
     for kind in BIG])
-def test_a_value_that_is_too_large_for_one_command_can_be_renamed_to_another_shard(kind):
+def test_a_large_value_is_renamed_to_another_shard_if_its_copy_fits_into_the_budget(kind):
+    """The value is too large for one command. Elements count more for the budget than a string."""
     too_much = E("OOM the command needs more of a large value at once than maxmemory allows; …")
     with Server(shards=SHARDS, appendfsync="no", maxmemory="1mb") as server, \
             server.client(timeout=120) as r:
@@ -255,9 +256,14 @@ def test_a_value_that_is_too_large_for_one_command_can_be_renamed_to_another_sha
         size = {"list": "LLEN", "hash": "HLEN", "set": "SCARD", "zset": "ZCARD", "stream": "XLEN",
                 "string": "BITCOUNT"}[kind]
         before = r(size, "a")
-        asks(r, ("SET c old", "OK"), ("RENAMENX a c", 0), (f"PEXPIREAT a {FAR_MS}", 1),
-             ("RENAME a c", "OK"), ([size, "c"], before), ("PEXPIRETIME c", FAR_MS),
-             ("EXISTS a", 0))
+        asks(r, ("SET c old", "OK"), ("RENAMENX a c", 0), (f"PEXPIREAT a {FAR_MS}", 1))
+        if kind == "string":
+            asks(r, ("RENAME a c", "OK"), ("EXISTS a", 0))
+        else:
+            asks(r, ("RENAME a c", E("OOM the request needs more memory than maxmemory allows …")),
+                 ("GET c", b"old"), ("CONFIG SET maxmemory 1gb", "OK"), ("RENAME a c", "OK"),
+                 ("EXISTS a", 0))
+        asks(r, ([size, "c"], before), ("PEXPIRETIME c", FAR_MS))
 
 
 def test_commands_with_small_and_large_sources_have_the_results_of_one_shard():
