@@ -420,6 +420,6 @@ int main(int argc, char **argv)
         return 2;
     }
     setvbuf(stdout, NULL, _IOLBF, 0);
-    cluster_run(seed, false, false, MODE_NONE);
+    cluster_run(seed, false, false, false, MODE_NONE);
     return 0;
 }

@@ -92,11 +92,11 @@ static enum mode draw_mode(uint64_t seed)
 static void run_seed(uint64_t seed, bool is_traced, bool has_transactions)
 {
     if (has_transactions)
-        cluster_run(seed, is_traced, seed % 4 == 0, MODE_TRANSACTIONS);
+        cluster_run(seed, is_traced, seed % 4 == 0, true, MODE_TRANSACTIONS);
     else if (draws_one_node(seed))
         alone_run(seed, is_traced);
     else
-        cluster_run(seed, is_traced, draws_storm(seed), draw_mode(seed));
+        cluster_run(seed, is_traced, draws_storm(seed), true, draw_mode(seed));
 }
 
 /* ---- the program ---- */

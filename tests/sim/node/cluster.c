@@ -824,7 +824,7 @@ static void fini(struct cluster *cluster)
     history_fini(&cluster->history);
 }
 
-void cluster_run(uint64_t seed, bool is_traced, bool is_storm, enum mode mode)
+void cluster_run(uint64_t seed, bool is_traced, bool is_storm, bool may_lose_writes, enum mode mode)
 {
     struct cluster *cluster = mem_zero(sizeof(*cluster));
     begin(cluster, seed, is_traced, is_storm, mode);
@@ -832,7 +832,7 @@ void cluster_run(uint64_t seed, bool is_traced, bool is_storm, enum mode mode)
     while (cluster->steps < steps)
         cluster_step(cluster);
     end_well(cluster);
-    if (draws_lost_writes(cluster))
+    if (may_lose_writes && draws_lost_writes(cluster))
         lose_writes(cluster);
     const struct history *history = &cluster->history;
     cluster_trace(cluster,

@@ -107,8 +107,10 @@ struct cluster {
     bool had_full, had_read_fault;
 };
 
-/* Runs one seed, as a storm (storm.h) or with random faults. */
-void cluster_run(uint64_t seed, bool is_traced, bool is_storm, enum mode mode);
+/* Runs one seed, as a storm (storm.h) or with random faults. With may_lose_writes, the run can
+ * end with power cuts that lose committed entries. */
+void cluster_run(uint64_t seed, bool is_traced, bool is_storm, bool may_lose_writes,
+                 enum mode mode);
 
 void cluster_violation(struct cluster *cluster, const char *format, ...)
     __attribute__((format(printf, 2, 3), noreturn));

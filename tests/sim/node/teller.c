@@ -26,6 +26,7 @@ struct teller_request {
     struct buf reply;
     uint64_t called, returned;
     uint64_t called_us, returned_us;
+    uint64_t stopwatch_us;              /* at the call */
     const struct teller_request *after; /* must take effect before; NULL: none */
     const struct teller_request *guard; /* the MGET after WATCH, whose reply must still be right */
     int missing_replies;
@@ -107,6 +108,7 @@ static struct teller_request *add_request(struct tellers *tellers, struct teller
                                        .database = teller->database,
                                        .called = ++tellers->moment,
                                        .called_us = cluster->now_us,
+                                       .stopwatch_us = world_stopwatch_us(),
                                        .returned = UINT64_MAX};
     return request;
 }
@@ -203,6 +205,16 @@ static bool contains(struct bytes reply, const char *text)
     return memmem(reply.data, reply.size, text, strlen(text)) != NULL;
 }
 
+static bool may_be_slow_script(const struct cluster *cluster, const struct teller_request *request)
+{
+    uint64_t threshold_us = (uint64_t)cluster->nodes[0].world.config.busy_reply_threshold_ms * 1000;
+    bool has_script = request->op->kind == OP_SCRIPT;
+    struct bytes argv[OP_ARGS_MAX];
+    for (int i = 0; i < request->op->command_count; i++)
+        has_script |= op_argv(request->op, i, argv) > 0 && bytes_is_word(argv[0], "eval");
+    return has_script && world_stopwatch_us() - request->stopwatch_us >= threshold_us;
+}
+
 static enum teller_fate find_fate(struct cluster *cluster, const struct teller_request *request)
 {
     struct bytes reply = buf_bytes(&request->reply);
@@ -215,7 +227,8 @@ static enum teller_fate find_fate(struct cluster *cluster, const struct teller_r
         reply_starts(reply, "-ERR no such key"))
         return TELLER_ANSWERED;
     bool was_slow = reply_starts(reply, "-ABORTED ") &&
-                    cluster->nodes[0].world.config.busy_reply_threshold_ms < 1000;
+                    (cluster->nodes[0].world.config.busy_reply_threshold_ms < 1000 ||
+                     may_be_slow_script(cluster, request));
     if (cluster->storm.is_drawn && !reply_is_busy(reply) && !was_slow)
         report(cluster, request, "an error in a storm");
     if (reply_starts(reply, "-INDETERMINATE "))

@@ -65,6 +65,11 @@ static uint64_t measure_us(void)
     return stopwatch.now_us += stopwatch.step_us;
 }
 
+uint64_t world_stopwatch_us(void)
+{
+    return stopwatch.now_us;
+}
+
 static void reset_stopwatch(uint64_t seed)
 {
     static const uint64_t STEPS_US[] = {1, 500, 5000, 5000};

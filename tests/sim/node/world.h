@@ -121,6 +121,9 @@ void world_calm(struct world *world);
 /* Returns whether everything that was written is synced. */
 bool world_is_synced(const struct world *world);
 
+/* Returns the time by which all nodes measure durations. It may run faster than their clocks. */
+uint64_t world_stopwatch_us(void);
+
 /* Returns the number of rows in the stores of all shards. */
 size_t world_rows(const struct world *world);
 
