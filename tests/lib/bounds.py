@@ -33,9 +33,10 @@ SPARES_AFTER_START_MAX = 2
 PARTS_MAX = 512 * 16
 PART_MEMORY = 8 + 7 * 8
 # By kind, of a shard without keys (src/fsm/store/FORMAT.md): identity, applied index, databases,
-# members and the number of SCRIPT FLUSH commands; the counts of 16 databases. A generation that was
-# received has one more: where it began.
-ROWS_WITHOUT_KEYS = {"M": 5, "N": 16}
+# members and the number of SCRIPT FLUSH commands. A generation that was received has one more:
+# where it began.
+ROWS_WITHOUT_KEYS = {"M": 5}
+COUNT_ROWS_MAX = 16  # Each database that has had keys may have its counts.
 FIRST_GENERATION = "gen-00000001"
 ZERO = """filters_incomplete unflushed_bytes unflushed_changes row_buffer_memory sweeps_pending
 lazyfree_pending_objects blocked_clients blocked_requests watching_clients total_blocking_keys
@@ -136,4 +137,5 @@ class Bounds:
             rows = {kind: count for kind, count in generation["rows"].items() if count}
             rows["M"] -= generation["name"] != FIRST_GENERATION
             assert rows.pop("S", 0) <= (origins + 1 if origins else 0), generation["rows"]
+            assert rows.pop("N", 0) <= COUNT_ROWS_MAX, generation["rows"]
             same(rows, ROWS_WITHOUT_KEYS)
