@@ -137,5 +137,7 @@ class Bounds:
             rows = {kind: count for kind, count in generation["rows"].items() if count}
             rows["M"] -= generation["name"] != FIRST_GENERATION
             assert rows.pop("S", 0) <= (origins + 1 if origins else 0), generation["rows"]
+            # Each node may have stored some values of its configuration file.
+            rows["M"] -= max(0, min(rows["M"] - ROWS_WITHOUT_KEYS["M"], origins))
             assert rows.pop("N", 0) <= COUNT_ROWS_MAX, generation["rows"]
             same(rows, ROWS_WITHOUT_KEYS)
