@@ -199,8 +199,8 @@ static void run_alone(struct box *box)
     fail_next_value(box);
     write_for(box, 20);
     change(box, RAFT_ADD_LEARNER, NEW_NODE);
-    write_for(box, 17);
-    crash_while_log_is_stalled(box);
+    write_for(box, 20);
+    box_crash(box, 0, SIM_CRASH_KEEP);
     write_for(box, 20);
     if (box->machines[0].node != NULL) /* the next flush fails */
         kv_memory_fail(box->machines[0].kv, KV_MEMORY_FAULT_WRITE_IO_CACHED, false);
@@ -215,6 +215,7 @@ static void run_alone(struct box *box)
     make_spare_files(box);
     stop_in_order(box);
     write_for(box, 20);
+    crash_while_log_is_stalled(box);
     end_run(box);
 }
 
