@@ -477,6 +477,11 @@ static bool create_command_table(struct node *node, struct buf *error)
     return rename_commands(node, error);
 }
 
+static struct tls *new_tls_for_migrate(const void *config, struct buf *error)
+{
+    return tls_settings_new_for_dialling(config, error);
+}
+
 /* Creates exec/. The hash seed comes from quoin.id, because row keys contain hashes. */
 static bool open_exec(struct node *node, struct buf *error)
 {
@@ -488,7 +493,7 @@ static bool open_exec(struct node *node, struct buf *error)
         .seed = node->options.seed,
         .readers = node->workers.readers,
         .freer = node->workers.freer,
-        .migrate_workers = node->workers.migrate,
+        .migrate = {node->workers.migrate, node->config->tls_cluster ? new_tls_for_migrate : NULL, node->config},
         .warm = {peers_rpc(node->peers), node->directory.disk, node->config->dir,
                  node->workers.export},
         .log = node->log,

@@ -8,6 +8,7 @@
 
 enum {
     CHECK_PERIOD_US = 100000,
+    LONG_TURN_US = 5000,     /* enough to fill about 10 MB */
     GAPS_PERIOD_US = 250000, /* reading the statistics of the allocator takes longer */
     /* Minimum time between two passes of defragmentation, unless there are new places between
      * objects. A pass leaves those between objects that cannot move. */
@@ -28,6 +29,7 @@ struct resident {
     struct kv_env *values;
     struct job purge; /* returns unused pages to the kernel */
     bool is_purging;
+    uint64_t long_commands;   /* counters_long_commands in the last turn */
     uint64_t checked_us;      /* last check of the resident memory, in microseconds since boot */
     uint64_t gaps_checked_us; /* last check of the memory between objects */
     uint64_t gaps_left;       /* bytes between objects after the last pass of defragmentation */
@@ -58,15 +60,32 @@ static void end_purge(struct job *job)
     CONTAINER_OF(job, struct resident, purge)->is_purging = false;
 }
 
-static void check_unused_pages(struct resident *resident, uint64_t memory_max)
+static bool is_too_large(const struct resident *resident, uint64_t memory_max)
 {
-    if (resident->is_purging)
-        return;
     /* The key filters grow with the data on disk, and not with maxmemory. They are measured only if
      * they matter, because that visits all shards. */
     uint64_t size = memory_anonymous_bytes();
     uint64_t size_max = memory_max + memory_max / RESIDENT_SHARE + RESIDENT_SPARE;
-    if (size < size_max || size < size_max + counters_key_filters(resident->exec).memory)
+    return size >= size_max && size >= size_max + counters_key_filters(resident->exec).memory;
+}
+
+/* A long request may free as much as its budget, and the next one may need as much again in other
+ * pages. So the loop returns these pages itself, before it executes further requests. */
+static void check_after_long_work(struct resident *resident, uint64_t turn_us, uint64_t memory_max)
+{
+    uint64_t long_commands = counters_long_commands(resident->exec);
+    bool was_long = turn_us >= LONG_TURN_US || long_commands != resident->long_commands;
+    resident->long_commands = long_commands;
+    struct memory_allocator usage;
+    if (!was_long || !is_too_large(resident, memory_max) || !memory_read_allocator_usage(&usage))
+        return;
+    if (usage.resident >= usage.active + usage.metadata + RESIDENT_SPARE / 2)
+        (void)memory_purge();
+}
+
+static void check_unused_pages(struct resident *resident, uint64_t memory_max)
+{
+    if (resident->is_purging || !is_too_large(resident, memory_max))
         return;
     resident->purge = (struct job){.run = return_unused_pages, .done = end_purge};
     resident->is_purging = worker_submit(resident->freer, &resident->purge);
@@ -111,8 +130,10 @@ static void limit_positions(struct resident *resident, uint64_t memory_max)
     budget_reserve(resident->exec, positions_memory(resident));
 }
 
-void resident_limit(struct resident *resident, uint64_t now_us, uint64_t memory_max)
+void resident_limit(struct resident *resident, uint64_t now_us, uint64_t turn_us,
+                    uint64_t memory_max)
 {
+    check_after_long_work(resident, turn_us, memory_max);
     if (now_us - resident->checked_us < CHECK_PERIOD_US)
         return;
     resident->checked_us = now_us;

@@ -22,7 +22,9 @@ struct resident;
 struct resident *resident_new(struct exec *exec, struct worker *freer, struct kv_env *values);
 void resident_free(struct resident *resident); /* after the worker has ended; NULL is legal */
 
-/* Call this in each turn. It checks ten times per second. memory_max: the limit of the objects. */
-void resident_limit(struct resident *resident, uint64_t now_us, uint64_t memory_max);
+/* Call this at the end of each turn, which has taken turn_us. It checks ten times per second, and
+ * after long work. memory_max: the limit of the objects. */
+void resident_limit(struct resident *resident, uint64_t now_us, uint64_t turn_us,
+                    uint64_t memory_max);
 
 void resident_add_metrics(struct resident *resident, struct metrics *metrics);

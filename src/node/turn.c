@@ -364,7 +364,8 @@ enum node_state node_turn(struct node *node, struct net_events events)
     server_write(node->server);
     exec_end_turn(node->exec);
     if (node->options.has_threads)
-        resident_limit(node->resident, node->now.boot_us, node->limits.memory_max);
+        resident_limit(node->resident, node->now.boot_us,
+                       node_read_duration_clock_us(node) - begin_us, node->limits.memory_max);
     deactivate_shards(node);
 
     startup_check_ready(node->startup, node->now.boot_us);

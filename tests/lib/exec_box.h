@@ -174,7 +174,7 @@ BOX_UNUSED static void box_open(struct exec_box *box)
         .seed = 4,
         .readers = box->readers,
         .freer = box->freer,
-        .migrate_workers = box->freer,
+        .migrate.workers = box->freer,
         .log = &box->log,
         .limits = box->limits,
     };

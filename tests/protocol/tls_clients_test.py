@@ -508,3 +508,18 @@ def test_silent_handshakes_do_not_keep_clients_out():
             stack.enter_context(Client(server.directives["tls-port"]))
         wait_for(lambda: parse_info(r("INFO", "stats"))["rejected_connections"] != "0")
         wait_for(is_served, what="a place for a client")
+
+
+def test_migrate_is_encrypted_with_tls_cluster():
+    large = os.urandom(8 << 20)  # more than the buffers of the sockets
+    strange = directives(tls_cert_file=FILES["stranger.crt"], tls_key_file=FILES["stranger.key"])
+    with Server(**directives(tls_cluster="yes")) as source, source.client() as r, \
+            Server(**directives()) as target, Server(**strange) as stranger:
+        def migrate(port):
+            return r("MIGRATE", "127.0.0.1", port, "", 0, 60000, "KEYS", "{k}small", "{k}large")
+        r("MSET", "{k}small", 1, "{k}large", large)
+        is_error(migrate(stranger.directives["tls-port"]), "IOERR…")
+        ask(r, "DBSIZE", 2)
+        same(migrate(target.directives["tls-port"]), "OK")
+        ask(r, "DBSIZE", 0)
+        assert target.client()("MGET", "{k}small", "{k}large") == [b"1", large]

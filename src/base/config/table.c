@@ -378,7 +378,7 @@ static const struct config_directive table[] = {
         "ms that a request waits at most for a leader before the client gets an error"),
     CHOICE("pipeline-order", NODE, pipeline_order, pipeline_order_choices, "all",
            "which requests of a pipeline take effect in their order: all, or those of each shard"),
-    BOOL("tls-cluster", FIXED, tls_cluster, "no", "encrypt links between nodes"),
+    BOOL("tls-cluster", FIXED, tls_cluster, "no", "encrypt links between nodes, and MIGRATE"),
     BOOL("tls-replication", FIXED, tls_replication, "no",
          "tls-cluster, and encrypt the connection to the master of REPLICAOF"),
 

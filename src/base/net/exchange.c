@@ -2,8 +2,6 @@
 
 #include <errno.h>
 #include <poll.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "base/net/dial.h"
 #include "base/os/clock.h"
@@ -28,7 +26,7 @@ static short wait_for_socket(struct exchange *exchange, short events)
         if (is_cancelled(exchange) || now_us >= until_us)
             return 0;
         uint64_t left_ms = (until_us - now_us + 999) / 1000;
-        struct pollfd watched = {.fd = exchange->fd, .events = events};
+        struct pollfd watched = {.fd = exchange->conn.source.fd, .events = events};
         int count = poll(&watched, 1, left_ms < SLICE_MS ? (int)left_ms : SLICE_MS);
         if (count > 0)
             return watched.revents;
@@ -40,71 +38,97 @@ static short wait_for_socket(struct exchange *exchange, short events)
 static enum exchange_err connect_to_address(struct exchange *exchange,
                                             const struct sockaddr_storage *address)
 {
-    exchange->fd = dial_begin(address);
-    if (exchange->fd < 0)
+    int fd = dial_begin(address);
+    if (fd < 0)
         return EXCHANGE_REFUSED;
+    conn_init(&exchange->conn, fd, 0, 0);
     if (wait_for_socket(exchange, POLLOUT) == 0)
         return EXCHANGE_UNREACHABLE;
-    return dial_result(exchange->fd) == 0 ? EXCHANGE_OK : EXCHANGE_REFUSED;
+    return dial_result(fd) == 0 ? EXCHANGE_OK : EXCHANGE_REFUSED;
+}
+
+static enum exchange_err begin_tls(struct exchange *exchange, struct tls *tls)
+{
+    tls_begin(tls, &exchange->conn, true);
+    for (enum tls_err err; (err = tls_handshake(&exchange->conn)) != TLS_OK;) {
+        if (err == TLS_ENDED || err == TLS_FAILED ||
+            wait_for_socket(exchange, err == TLS_WANTS_READ ? POLLIN : POLLOUT) == 0)
+            return EXCHANGE_UNREACHABLE;
+    }
+    return EXCHANGE_OK;
 }
 
 enum exchange_err exchange_open(struct exchange *exchange, const char *host, uint16_t port,
-                                uint32_t patience_ms, const atomic_bool *is_given_up)
+                                struct tls *tls, uint32_t patience_ms, const atomic_bool *is_given_up)
 {
-    *exchange = (struct exchange){.fd = -1, .patience_ms = patience_ms, .is_given_up = is_given_up};
+    *exchange = (struct exchange){.patience_ms = patience_ms, .is_given_up = is_given_up};
+    conn_init_closed(&exchange->conn);
     struct sockaddr_storage address;
     if (!dial_parse_address(host, port, &address) && !dial_resolve_host(host, port, &address))
         return EXCHANGE_UNREACHABLE;
-    return connect_to_address(exchange, &address);
+    enum exchange_err err = connect_to_address(exchange, &address);
+    return err == EXCHANGE_OK && tls != NULL ? begin_tls(exchange, tls) : err;
 }
 
 void exchange_close(struct exchange *exchange)
 {
-    if (exchange->fd >= 0)
-        (void)close(exchange->fd);
-    exchange->fd = -1;
+    conn_close(&exchange->conn);
     buf_free(&exchange->unread);
 }
 
-static bool is_connection_usable_after(ssize_t result)
+static short poll_event_of(uint32_t event)
 {
-    return result > 0 || (result < 0 && (errno == EAGAIN || errno == EINTR));
+    return event == NET_READABLE ? POLLIN : POLLOUT;
 }
 
-static bool receive_input(struct exchange *exchange)
+static enum conn_err receive_input(struct exchange *exchange)
 {
     struct buf *unread = &exchange->unread;
+    size_t got;
     if (exchange->taken > 0) {
         buf_consume(unread, exchange->taken);
         exchange->taken = 0;
     }
-    uint8_t *room = buf_reserve(unread, READ_SIZE);
-    ssize_t got = recv(exchange->fd, room, READ_SIZE, 0);
-    if (got > 0)
-        unread->size += (size_t)got;
-    return is_connection_usable_after(got);
+    enum conn_err err = conn_read(&exchange->conn, buf_reserve(unread, READ_SIZE), READ_SIZE, &got);
+    if (err == CONN_OK)
+        unread->size += got;
+    return err;
 }
 
-/* Sends the bytes, and reads responses in the meantime. Otherwise both sides could block for ever
- * with full buffers. */
+/* Waits until the connection may take more bytes, and reads responses in the meantime. Otherwise
+ * both sides could block for ever with full buffers. */
+static bool wait_for_room(struct exchange *exchange)
+{
+    short events = poll_event_of(conn_write_event(&exchange->conn));
+    if (exchange->unread.size - exchange->taken < EXCHANGE_UNREAD_MAX) {
+        enum conn_err err = receive_input(exchange);
+        if (err != CONN_AGAIN)
+            return err == CONN_OK;
+        events = (short)(events | poll_event_of(conn_read_event(&exchange->conn)));
+    }
+    return wait_for_socket(exchange, events) != 0;
+}
+
 enum exchange_err exchange_send(struct exchange *exchange, struct bytes bytes)
 {
-    size_t sent = 0;
-    while (sent < bytes.size) {
-        bool has_room = exchange->unread.size - exchange->taken < EXCHANGE_UNREAD_MAX;
-        short revents = wait_for_socket(exchange, (short)(has_room ? POLLIN | POLLOUT : POLLOUT));
-        if (revents == 0)
+    for (size_t sent = 0, put; sent < bytes.size;) {
+        enum conn_err err = conn_write(&exchange->conn, bytes.data + sent, bytes.size - sent, &put);
+        if (err == CONN_OK)
+            sent += put;
+        else if (err != CONN_AGAIN || !wait_for_room(exchange))
             return EXCHANGE_BROKEN;
-        if ((revents & POLLIN) != 0 && !receive_input(exchange))
+        if (is_cancelled(exchange))
             return EXCHANGE_BROKEN;
-        if ((revents & ~POLLIN) == 0)
-            continue;
-        ssize_t put = send(exchange->fd, bytes.data + sent, bytes.size - sent, MSG_NOSIGNAL);
-        if (!is_connection_usable_after(put))
-            return EXCHANGE_BROKEN;
-        sent += put > 0 ? (size_t)put : 0;
     }
     return EXCHANGE_OK;
+}
+
+static bool wait_for_input(struct exchange *exchange)
+{
+    enum conn_err err = receive_input(exchange);
+    if (err != CONN_AGAIN)
+        return err == CONN_OK && !is_cancelled(exchange);
+    return wait_for_socket(exchange, poll_event_of(conn_read_event(&exchange->conn))) != 0;
 }
 
 /* Removes the first complete line from the unread input and sets *line to it. Returns false if no
@@ -129,7 +153,7 @@ enum exchange_err exchange_read_line(struct exchange *exchange, struct bytes *li
 {
     while (!remove_line(exchange, line)) {
         bool is_long = exchange->unread.size - exchange->taken > EXCHANGE_LINE_MAX;
-        if (is_long || wait_for_socket(exchange, POLLIN) == 0 || !receive_input(exchange))
+        if (is_long || !wait_for_input(exchange))
             return EXCHANGE_BROKEN;
     }
     return EXCHANGE_OK;

@@ -7,6 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/net/tls.h"
 #include "base/util/assert.h"
 #include "base/util/buf.h"
 
@@ -19,22 +20,23 @@ enum {
 
 enum exchange_err {
     EXCHANGE_OK = 0,
-    EXCHANGE_UNREACHABLE, /* unknown host, or no response in time */
+    EXCHANGE_UNREACHABLE, /* unknown host, no response in time, or a failed handshake of TLS */
     EXCHANGE_REFUSED,     /* the connection was refused */
     /* The connection ended, made no progress in time, or delivered an overlong line. */
     EXCHANGE_BROKEN,
 };
 
 struct exchange {
-    int fd; /* -1: not connected */
+    struct conn conn;
     uint32_t patience_ms;
     const atomic_bool *is_given_up; /* borrowed; NULL: the exchange cannot be cancelled */
     struct buf unread;
     size_t taken; /* bytes of `unread` that were returned as lines */
 };
 
-/* Resolves the host and connects. Resolving a name may take longer than patience_ms. */
-MUST_USE enum exchange_err exchange_open(struct exchange *exchange, const char *host, uint16_t port,
+/* Resolves the host and connects, with TLS unless `tls` is NULL. Resolving a name may take longer
+ * than patience_ms. */
+MUST_USE enum exchange_err exchange_open(struct exchange *exchange, const char *host, uint16_t port, struct tls *tls,
                                          uint32_t patience_ms, const atomic_bool *is_given_up);
 /* Closes the connection and frees the buffer. Call it also after a failed exchange_open. */
 void exchange_close(struct exchange *exchange);

@@ -61,7 +61,7 @@ struct tls; /* the certificates and settings of future sessions */
  * reports. */
 MUST_USE struct tls *tls_new_for_nodes(const struct tls_files *files, struct buf *error);
 MUST_USE struct tls *tls_new_for_clients(const struct tls_options *options, struct buf *error);
-/* For connections to a Redis master, whose certificate must be signed by the authority. Uses only
+/* For connections to a Redis server, whose certificate must be signed by the authority. Uses only
  * the files, protocols and ciphers of the options. An own certificate is optional. */
 MUST_USE struct tls *tls_new_for_dialling(const struct tls_options *options, struct buf *error);
 void tls_free(struct tls *tls); /* NULL is legal; existing sessions are not affected */

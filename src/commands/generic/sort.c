@@ -131,12 +131,13 @@ static void add_item(struct items *items, struct bytes element)
     items->list[items->count++] = (struct item){.element = add_text(items, element)};
 }
 
-/* Aborts the call and returns false if the items and `more` bytes exceed its budget. Growing
- * and sorting need a second copy of each array. */
+/* Aborts the call and returns false if the items and `more` bytes exceed its budget. Sorting
+ * needs a second copy of the list. The pages of the buffers that the texts have outgrown stay in
+ * the process for a while, and may be twice their size. */
 static bool check_memory(struct call *c, const struct items *items, size_t more)
 {
-    return call_check_memory(c,
-                             2 * (items->texts.size + items->count * sizeof(struct item) + more));
+    return call_check_memory(c, 3 * items->texts.size +
+                                    2 * (items->count * sizeof(struct item) + more));
 }
 
 static void collect_list_elements(struct call *c, const struct value *list, size_t from, size_t to,

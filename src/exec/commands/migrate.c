@@ -43,6 +43,7 @@ struct migration {
     /* Arguments of the command. */
     char host[256];
     uint16_t port;
+    struct tls *tls; /* NULL: the connection is not encrypted */
     int64_t database;
     uint32_t timeout_ms;
     bool copies, replaces;
@@ -75,6 +76,7 @@ static void migration_free(struct offload_work *work)
         buf_free(&migration->payloads[i].bytes);
     }
     mem_free(migration->payloads);
+    tls_free(migration->tls);
     buf_free(&migration->user);
     buf_free(&migration->password);
     mem_free(migration);
@@ -187,7 +189,7 @@ static void run_migration(struct offload_work *work)
     struct migration *migration = (struct migration *)work;
     ASSERT(migration->count > 0 && migration->io_error == NULL);
     struct exchange exchange;
-    switch (exchange_open(&exchange, migration->host, migration->port, migration->timeout_ms,
+    switch (exchange_open(&exchange, migration->host, migration->port, migration->tls, migration->timeout_ms,
                           &work->is_given_up)) {
     case EXCHANGE_OK:
         if (send_all_keys(migration, &exchange))
@@ -342,6 +344,19 @@ static void finish_migration(struct call *c, const struct migration *migration)
         reply_ok(&c->reply);
 }
 
+static bool load_certificates(struct call *c, struct migration *migration)
+{
+    const struct exec_migrate_options *options = &task_of(c)->exec->migrate;
+    struct buf error = {0};
+    if (options->new_tls == NULL)
+        return true;
+    migration->tls = options->new_tls(options->context, &error);
+    if (migration->tls == NULL)
+        call_error(c, "IOERR %.*s", (int)error.size, (const char *)error.data);
+    buf_free(&error);
+    return migration->tls != NULL;
+}
+
 /* Executes MIGRATE. Returns false if the task was aborted during the offload. exec then frees the
  * migration. */
 static bool migrate_keys(struct call *c, struct migration *migration)
@@ -357,13 +372,15 @@ static bool migrate_keys(struct call *c, struct migration *migration)
         reply_simple(&c->reply, "NOKEY");
         return true;
     }
+    if (!load_certificates(c, migration))
+        return true;
     struct task *task = task_of(c);
     /* A redirect would mean that the command had no effect. */
     task->lost_text =
         "IOERR this node lost the leadership during MIGRATE. It deleted no key, but the target "
         "server may have stored some";
     ASSERT(task->call.changes == 0); /* The error says that this node deleted no key. */
-    if (!offload_run(task, task->exec->migrate_workers, &migration->work))
+    if (!offload_run(task, task->exec->migrate.workers, &migration->work))
         return false;
     finish_migration(c, migration);
     return true;

@@ -139,3 +139,8 @@ struct exec_database_counts counters_of_database(const struct exec *exec, int da
     counts.ttl_ms = average_ms < (double)INT64_MAX ? (int64_t)average_ms : INT64_MAX;
     return counts;
 }
+
+uint64_t counters_long_commands(const struct exec *exec)
+{
+    return exec->ended_loans;
+}

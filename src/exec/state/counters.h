@@ -65,6 +65,9 @@ struct exec_delays {
 /* Returns the delays since the last call. */
 struct exec_delays counters_take_delays(struct exec *exec);
 
+/* Returns how often a helper thread has returned a shard after a long command; never reset. */
+uint64_t counters_long_commands(const struct exec *exec);
+
 /* Returns the memory and the state of the key filters, for all shards together. */
 struct cache_filters counters_key_filters(const struct exec *exec);
 /* Returns whether the shard needs a new Raft term, because half of the object ids of this term are

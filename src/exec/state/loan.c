@@ -83,6 +83,7 @@ static struct buf return_cache(struct exec_shard *es)
 void loan_end(struct exec_shard *es)
 {
     struct request *request = es->loan->request;
+    es->exec->ended_loans++;
     struct buf held_jobs = return_cache(es);
     for (size_t at = 0; at < held_jobs.size; at += sizeof(struct held_job)) {
         struct held_job held;

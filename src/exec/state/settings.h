@@ -8,6 +8,7 @@
 
 struct origin;
 struct replicas;
+struct tls;
 
 /* Returns whether there are several shards, and a request may use the keys of any of them (L13).
  * Otherwise such a request gets CROSSSLOT: with `cluster-enabled yes` or `memory-only yes`. */
@@ -84,6 +85,14 @@ struct exec_warm_options {
     struct worker *worker; /* reads and writes a file in `dir`; has a low priority */
 };
 
+/* What MIGRATE needs. */
+struct exec_migrate_options {
+    struct worker *workers; /* threads that connect to other servers */
+    /* NULL: connections are not encrypted. The function behaves like tls_new_for_dialling. */
+    struct tls *(*new_tls)(const void *context, struct buf *error);
+    const void *context;
+};
+
 struct exec_options {
     const struct replicas *replicas; /* All pointers of this struct are borrowed. */
     /* The commands that scripts can call and that COMMAND shows. */
@@ -93,7 +102,7 @@ struct exec_options {
     uint64_t seed;      /* seed of random choices */
     struct worker *readers;
     struct worker *freer;
-    struct worker *migrate_workers; /* threads that connect to other servers (MIGRATE) */
+    struct exec_migrate_options migrate;
     struct exec_warm_options warm;
     struct log *log;
     struct exec_limits limits;

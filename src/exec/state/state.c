@@ -39,7 +39,7 @@ struct exec *exec_state_new(const struct exec_options *options, struct call_env 
     exec->table = options->table;
     exec->readers = options->readers;
     exec->freer = options->freer;
-    exec->migrate_workers = options->migrate_workers;
+    exec->migrate = options->migrate;
     exec->log = options->log;
     exec->slot_map = options->slot_map;
     exec->hash_seed = options->hash_seed;

@@ -79,6 +79,7 @@ struct exec {
     uint32_t shard_count;
     const struct command_table *table;
     struct worker *readers, *freer, *migrate_workers;
+    uint64_t ended_loans; /* exec/state/loan.h */
     struct log *log;
     uint64_t hash_seed; /* hash seed of the cluster */
     const struct slot_map *slot_map;

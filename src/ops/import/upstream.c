@@ -92,15 +92,6 @@ static void end_attempt(struct job *job)
     free_settings(&attempt->settings);
 }
 
-static struct tls *create_tls(const struct config *config, struct buf *error)
-{
-    struct tls_options options = {.files = tls_settings_files(config),
-                                  .protocols = config->tls_protocols,
-                                  .ciphers = config->tls_ciphers,
-                                  .ciphersuites = config->tls_ciphersuites};
-    return tls_new_for_dialling(&options, error);
-}
-
 /* Copies what the thread needs of the configuration, which CONFIG SET may change meanwhile. */
 static void copy_settings(struct attempt *attempt, const struct config *config,
                           const struct upstream_target *target)
@@ -120,7 +111,7 @@ static void copy_settings(struct attempt *attempt, const struct config *config,
     if (target->kind != UPSTREAM_SERVER || !config->tls_replication)
         return;
     struct buf error = {0};
-    settings->tls = create_tls(config, &error);
+    settings->tls = tls_settings_new_for_dialling(config, &error);
     if (settings->tls == NULL)
         (void)attempt_fail(attempt, "%.*s", (int)error.size, (const char *)error.data);
     buf_free(&error);

@@ -43,6 +43,12 @@ struct tls_options tls_settings_for_clients(const struct config *config)
     };
 }
 
+struct tls *tls_settings_new_for_dialling(const struct config *config, struct buf *error)
+{
+    struct tls_options options = tls_settings_for_clients(config);
+    return tls_new_for_dialling(&options, error);
+}
+
 bool tls_settings_load(struct acceptor *acceptor, bool with_links, struct buf *error)
 {
     struct tls *tls = NULL;

@@ -11,6 +11,9 @@ struct acceptor;
 struct tls_files tls_settings_files(const struct config *config);
 struct tls_options tls_settings_for_clients(const struct config *config);
 
+/* tls_new_for_dialling with the files, protocols and ciphers of the configuration. */
+MUST_USE struct tls *tls_settings_new_for_dialling(const struct config *config, struct buf *error);
+
 /* Loads all certificates again, also if the names of their files are the same as before. New
  * connections of clients, and new links to other nodes if with_links is true, use the new
  * certificates and settings. On failure returns false with the reason in error, and the old ones

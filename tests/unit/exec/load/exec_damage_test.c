@@ -185,7 +185,7 @@ static bool start_another(struct fixture *f, struct exec **exec, struct buf *err
         .table = f->box.table,
         .readers = f->box.readers,
         .freer = f->box.freer,
-        .migrate_workers = f->box.freer,
+        .migrate.workers = f->box.freer,
         .log = &f->box.log,
         .limits = f->box.limits,
     };
