@@ -520,6 +520,6 @@ def test_migrate_is_encrypted_with_tls_cluster():
         r("MSET", "{k}small", 1, "{k}large", large)
         is_error(migrate(stranger.directives["tls-port"]), "IOERR…")
         ask(r, "DBSIZE", 2)
-        same(migrate(target.directives["tls-port"]), "OK")
+        same(migrate(target.directives["tls-port"]), b"OK")
         ask(r, "DBSIZE", 0)
         assert target.client()("MGET", "{k}small", "{k}large") == [b"1", large]

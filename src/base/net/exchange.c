@@ -59,7 +59,8 @@ static enum exchange_err begin_tls(struct exchange *exchange, struct tls *tls)
 }
 
 enum exchange_err exchange_open(struct exchange *exchange, const char *host, uint16_t port,
-                                struct tls *tls, uint32_t patience_ms, const atomic_bool *is_given_up)
+                                struct tls *tls, uint32_t patience_ms,
+                                const atomic_bool *is_given_up)
 {
     *exchange = (struct exchange){.patience_ms = patience_ms, .is_given_up = is_given_up};
     conn_init_closed(&exchange->conn);

@@ -36,8 +36,9 @@ struct exchange {
 
 /* Resolves the host and connects, with TLS unless `tls` is NULL. Resolving a name may take longer
  * than patience_ms. */
-MUST_USE enum exchange_err exchange_open(struct exchange *exchange, const char *host, uint16_t port, struct tls *tls,
-                                         uint32_t patience_ms, const atomic_bool *is_given_up);
+MUST_USE enum exchange_err exchange_open(struct exchange *exchange, const char *host, uint16_t port,
+                                         struct tls *tls, uint32_t patience_ms,
+                                         const atomic_bool *is_given_up);
 /* Closes the connection and frees the buffer. Call it also after a failed exchange_open. */
 void exchange_close(struct exchange *exchange);
 

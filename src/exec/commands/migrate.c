@@ -189,8 +189,8 @@ static void run_migration(struct offload_work *work)
     struct migration *migration = (struct migration *)work;
     ASSERT(migration->count > 0 && migration->io_error == NULL);
     struct exchange exchange;
-    switch (exchange_open(&exchange, migration->host, migration->port, migration->tls, migration->timeout_ms,
-                          &work->is_given_up)) {
+    switch (exchange_open(&exchange, migration->host, migration->port, migration->tls,
+                          migration->timeout_ms, &work->is_given_up)) {
     case EXCHANGE_OK:
         if (send_all_keys(migration, &exchange))
             read_all_answers(migration, &exchange);

@@ -78,7 +78,8 @@ struct exec {
     struct exec_shard *shards; /* by id */
     uint32_t shard_count;
     const struct command_table *table;
-    struct worker *readers, *freer, *migrate_workers;
+    struct worker *readers, *freer;
+    struct exec_migrate_options migrate;
     uint64_t ended_loans; /* exec/state/loan.h */
     struct log *log;
     uint64_t hash_seed; /* hash seed of the cluster */
