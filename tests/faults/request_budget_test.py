@@ -159,3 +159,30 @@ def test_a_request_may_have_more_cold_keys_than_can_be_loaded_in_advance(shards)
             same(r("MGET", *keys), [b"value:%d" % number for number in range(count)])
             same(r("DEL", *keys[1:]), count - 1)
             ask(r, "DBSIZE", 1)
+
+
+def test_the_results_of_all_shards_share_one_limit():
+    keys = [f"key:{number}" for number in range(48)]
+    with Server(maxmemory="16mb", shards=16, appendfsync="no") as server, \
+            server.client(timeout=120) as r:
+        r.pipeline(*[("SETRANGE", key, 99999, "\1") for key in keys])
+        with stays_below(bound(16) + 80 * MIB, server):  # The guide excludes replies.
+            is_refused(r("MGET", *keys * 100))
+        value = r("GET", keys[0])
+        assert r("MGET", *keys, *[keys[0]] * 200) == [value] * 248, "one shard may have most of it"
+
+
+def test_the_sources_of_all_shards_share_one_budget():
+    keys, sets = [f"key:{number}" for number in range(1500)], list(range(100))
+    with Server(maxmemory="16mb", shards=16, appendfsync="no") as server, \
+            server.client(timeout=120) as r:
+        for first in range(0, len(keys), 100):
+            r.pipeline(*[("SETRANGE", key, 99999, "\1") for key in keys[first:first + 100]])
+        r.pipeline(("SADD", "driver", "a" * MIB, "b" * 4000),
+                   *[("SADD", key, *[letter * 4000 for letter in "bcdefg"]) for key in sets])
+        flush(r)
+        with stays_below(bound(16), server):
+            is_refused(r("BITOP", "OR", "result", *keys))
+            is_refused(r("BITOP", "OR", "result", *keys[:600]))
+            same(r("BITOP", "OR", "result", *keys[:200]), 100000)
+            same(r("SINTER", "driver", *sets), [b"b" * 4000])

@@ -58,7 +58,7 @@ static void handle_failure(struct txn *txn, const struct txn_message *message)
     if (message->status == TXN_CONFLICT)
         handle_conflict(txn, message);
     else if (message->status == TXN_REFUSED && message->payload.size > 0)
-        txn_fail(txn, message->payload);
+        txn_fail_step(txn, message->payload);
     else
         txn_end_attempt(txn, TXN_END_NO_LEADER, message->shard);
 }
@@ -71,6 +71,7 @@ static void handle_result(struct txn *txn, struct participant_view *from,
     if (message->payload.size > 0)
         memcpy(copy, message->payload.data, message->payload.size);
     from->results = bytes_of(copy, message->payload.size);
+    txn->results_size += message->payload.size;
     from->term = message->term;
     txn_note_times(txn, message);
     from->has_changes |= has_changes;
@@ -246,6 +247,7 @@ struct txn *txn_new(struct exec_shard *first, struct request *request, enum txn_
     txn->request = request;
     txn->first = first;
     txn->scope = scope;
+    txn->is_serial = false;
     txn->age = (struct txn_age){.time_us = exec->now.wall_us,
                                 .tie = ++coordinators->last_number * EXEC_SHARDS_MAX + first->id};
     txn->leaderless_since_us = 0;

@@ -211,6 +211,17 @@ void txn_fail(struct txn *txn, struct bytes error)
     txn_end_attempt(txn, TXN_END_FINAL, txn->first->id);
 }
 
+void txn_fail_step(struct txn *txn, struct bytes error)
+{
+    if (!txn->has_shares || txn_task(txn)->lost_text != NULL ||
+        !bytes_equal(error, BYTES_LITERAL(CALL_NO_MEMORY))) {
+        txn_fail(txn, error);
+        return;
+    }
+    txn->is_serial = true;
+    txn_end_attempt(txn, TXN_END_REPEAT, txn->first->id);
+}
+
 /* ---- memory ---- */
 
 void *txn_allocate(struct txn *txn, size_t size)
@@ -238,6 +249,7 @@ void txn_end_command(struct txn *txn)
         chunk = older;
     }
     txn->memory = (struct txn_memory){.newest = chunk};
+    txn->results_size = 0;
 }
 
 void txn_free_memory(struct txn *txn)

@@ -78,7 +78,8 @@ static bool check_step(struct txn *txn, struct participant_view *participant)
     return participant->leader.node != 0;
 }
 
-static void send_step(struct txn *txn, struct participant_view *participant)
+static void send_step(struct txn *txn, struct participant_view *participant,
+                      uint64_t results_size_max)
 {
     uint16_t flags =
         (uint16_t)(txn->step_flags | (txn->is_queued ? TXN_MAY_WAIT : 0) |
@@ -87,6 +88,7 @@ static void send_step(struct txn *txn, struct participant_view *participant)
     txn_send(txn, participant,
              (struct txn_message){.kind = TXN_STEP,
                                   .flags = flags,
+                                  .results_size_max = results_size_max,
                                   .time_us = txn->clock.time_us,
                                   .locks = buf_bytes(&participant->locks),
                                   .payload = buf_bytes(&participant->commands)},
@@ -95,6 +97,16 @@ static void send_step(struct txn *txn, struct participant_view *participant)
     participant->needs_step = false;
     buf_clear(&participant->locks);
     buf_clear(&participant->commands);
+}
+
+/* The results of a command in all shards together have the limit of one reply, because this node
+ * keeps them all. */
+static uint64_t divide_results_limit(struct txn *txn, uint32_t steps)
+{
+    uint64_t max = exec_reply_size_max(txn_exec(txn));
+    uint64_t left = max > txn->results_size ? max - txn->results_size : 0;
+    txn->has_shares = steps > 1 && !txn->is_serial;
+    return left / (steps > 0 ? steps : 1) + 1;
 }
 
 /* `only` is the one shard that takes part in the round, or SHARD_ALL. All leaders are checked
@@ -115,10 +127,11 @@ static bool run_round(struct txn *txn, uint32_t only)
         steps++;
     }
     txn->is_queued = steps == 1 && !has_locks;
+    uint64_t share = divide_results_limit(txn, steps);
     for (uint32_t i = 0; i < txn->count && txn->stage != TXN_IDLE; i++) {
         struct participant_view *participant = &txn->participants[i];
         if (participant->needs_step && (only == SHARD_ALL || participant->shard == only))
-            send_step(txn, participant);
+            send_step(txn, participant, share);
     }
     return txn_await_answers(txn);
 }
@@ -176,7 +189,7 @@ static void read_result(struct txn *txn, struct txn_call *call)
     txn->cost += result->cost;
     if ((result->flags & TXN_RESULT_FAILS_TASK) != 0) {
         struct bytes error = resp_error_text(result->reply);
-        txn_fail(txn, error.size > 0 ? error : BYTES_LITERAL("ERR the request was ended"));
+        txn_fail_step(txn, error);
     } else if (txn->cost > txn_exec(txn)->env.limits.request_memory_max) {
         txn_fail(txn, BYTES_LITERAL(CALL_NO_MEMORY));
     }
@@ -195,6 +208,8 @@ bool txn_execute(struct txn *txn, struct txn_call *calls, size_t count)
     }
     if (txn_find_participant(txn, txn->first->id) == NULL)
         (void)txn_use_participant(txn, txn->first->id); /* The decision needs a participant. */
+    for (uint32_t i = 0; txn->is_serial && i < txn->count; i++)
+        (void)run_round(txn, txn->participants[i].shard);
     if (!run_round(txn, SHARD_ALL))
         return false;
     txn_check_time(txn);

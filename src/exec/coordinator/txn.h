@@ -120,6 +120,8 @@ struct txn {
     uint16_t step_flags;   /* of each STEP */
     enum txn_scope scope;
     bool had_old_time; /* An earlier attempt of this task has ended because its time was too old. */
+    bool is_serial;    /* Each round of commands has one step, which may use the whole limit of
+                          results. */
     struct buf contended;   /* (shard:le32 lock)*: the locks at which earlier attempts have died */
     uint64_t conflict_hash; /* of the last one of these, and of the first shard */
     struct txn_waiters waiters;
@@ -130,6 +132,7 @@ struct txn {
     struct txn_id id;
     struct txn_age attempt_age; /* of the transaction that has begun it */
     uint64_t sent_size;         /* bytes of the commands of its steps */
+    uint64_t results_size; /* bytes that the present command has received, and keeps in `memory` */
     uint64_t cost; /* of the changes in all shards, because one node may have to apply them all */
     enum txn_stage stage;
     enum txn_end end;
@@ -137,6 +140,7 @@ struct txn {
     struct txn_clock clock;
     bool is_suspended;  /* The fiber waits for txn_wake. */
     bool is_queued;     /* The only step of the attempt may wait for a lock, and holds none. */
+    bool has_shares;    /* The steps of the last round have divided the limit of results. */
     bool has_committed; /* It has ended with a decision. */
     bool lacks_changes; /* A participant has changes, but has not described them. */
     const struct call *undeclared; /* see txn_declare_lazily */
@@ -181,6 +185,10 @@ static inline struct task *txn_task(const struct txn *txn)
 /* ---- participant_views.c ---- */
 
 struct leader_view coordinators_find_leader(struct coordinators *coordinators, uint32_t shard);
+
+/* txn_fail for the error of a step. But if the step may only have exceeded its share of the limit
+ * of results, the next attempt sends its steps one after the other. */
+void txn_fail_step(struct txn *txn, struct bytes error);
 
 /* NULL: none. */
 struct participant_view *txn_find_participant(const struct txn *txn, uint32_t shard);

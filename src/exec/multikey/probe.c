@@ -10,6 +10,8 @@
 #include "exec/multikey/rules.h"
 #include "exec/multikey/scratch.h"
 
+enum { ROUND_SIZE_MAX = 1 << 20 }; /* of the copies of the driver, one for each probe */
+
 /* In the memory of the transaction. */
 struct sources {
     struct scratch_key **keys; /* A key may occur twice. */
@@ -82,10 +84,12 @@ static uint64_t request_whole_sources(const struct sources *sources)
 
 /* A command visits its sources in the order of their counts, which affects sums of scores. So the
  * excerpts are filled up to counts with the same order, above `count`. */
-static void request_common_members(const struct multikey *multikey, const struct sources *sources,
-                                   uint64_t count)
+static bool fetch_common_members(struct scratch *scratch, const struct sources *sources,
+                                 uint64_t count)
 {
+    const struct multikey *multikey = scratch->multikey;
     uint32_t previous = 0;
+    size_t round_size = 0;
     for (size_t i = 0; i < sources->count; i++) {
         struct scratch_key *key = sources->keys[i];
         if (!is_incomplete(key))
@@ -97,7 +101,14 @@ static void request_common_members(const struct multikey *multikey, const struct
             sources->driver == NULL ? bytes_of(NULL, 0) : sources->driver->excerpt.payload;
         arguments[1] = multikey_format_number(multikey, (int64_t)count);
         scratch_request_again(key, EXCERPT_COMMON, arguments, 2);
+        round_size += arguments[0].size;
+        if (round_size < ROUND_SIZE_MAX)
+            continue;
+        if (!scratch_fetch(scratch))
+            return false;
+        round_size = 0;
     }
+    return scratch_fetch(scratch);
 }
 
 static bool fetch_sources(struct scratch *scratch, bool is_intersection)
@@ -107,10 +118,7 @@ static bool fetch_sources(struct scratch *scratch, bool is_intersection)
         return false;
     choose_driver(&sources, is_intersection);
     uint64_t largest = request_whole_sources(&sources);
-    if (!scratch_fetch(scratch))
-        return false;
-    request_common_members(scratch->multikey, &sources, largest);
-    return scratch_fetch(scratch);
+    return scratch_fetch(scratch) && fetch_common_members(scratch, &sources, largest);
 }
 
 static bool run_with_probes(struct multikey *multikey, bool is_intersection)
@@ -118,7 +126,6 @@ static bool run_with_probes(struct multikey *multikey, bool is_intersection)
     struct scratch scratch;
     scratch_init(&scratch, multikey);
     scratch.keeps_changes = true;
-    scratch.types.zset_max_listpack_entries = 0; /* A packed score cannot be -0. */
     bool continues = fetch_sources(&scratch, is_intersection) && scratch_run(&scratch) &&
                      scratch_report(&scratch) && scratch_write_back(&scratch);
     scratch_fini(&scratch);

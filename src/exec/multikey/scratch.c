@@ -187,15 +187,25 @@ static enum call_thread begin_long_work(struct call *c)
                                                                  : CALL_SAME_THREAD;
 }
 
-static bool load_key(struct object_cache *cache, const struct scratch_key *key)
+/* The values must fit into the budget, together with their payloads. */
+static enum rdb_err load_key(const struct scratch *scratch, struct object_cache *cache,
+                             const struct scratch_key *key)
 {
     struct keyspace *keyspace = cache_keyspace(cache, key->need.database);
     struct bytes name = key->need.key;
     struct rdb_result result;
+    struct type_env types = cache->env;
+    uint64_t max = scratch->env.limits.request_memory_max;
+    uint64_t used = scratch->fetched_size + cache_memory(cache);
     if (key->excerpt.type == TYPE_NONE)
-        return true;
-    if (rdb_read_payload(key->excerpt.payload, &cache->env, &result) != RDB_OK)
-        return false;
+        return RDB_OK;
+    if (max != 0 && used >= max)
+        return RDB_TOO_LARGE;
+    types.zset_max_listpack_entries = 0; /* A packed score cannot be -0. */
+    enum rdb_err err =
+        rdb_read_limited_payload(key->excerpt.payload, &types, max == 0 ? 0 : max - used, &result);
+    if (err != RDB_OK)
+        return err;
     uint64_t order = cache_order_of_key(cache, name);
     if (result.value == NULL)
         (void)cache_set_string(cache, keyspace, order, name, NULL, buf_bytes(&result.text),
@@ -204,7 +214,7 @@ static bool load_key(struct object_cache *cache, const struct scratch_key *key)
         (void)cache_set_value(cache, keyspace, order, name, NULL, rdb_result_take_value(&result),
                               key->excerpt.expire_ms);
     rdb_result_free(&result);
-    return true;
+    return RDB_OK;
 }
 
 static void save_key(struct object_cache *cache, struct scratch_key *key)
@@ -262,15 +272,17 @@ static void run_in_new_memory(void *context)
     cache_set_encoding_limits(cache, &scratch->types);
     cache_set_term(cache, 1);
     cache_open_entry(cache, 1);
-    for (struct scratch_key *key = scratch->first; key != NULL; key = key->next) {
+    for (struct scratch_key *key = scratch->first; key != NULL && scratch->load_err == RDB_OK;
+         key = key->next) {
         ASSERT(key->is_fetched);
         key->is_changed = false;
         key->type = key->excerpt.type;
         buf_clear(&key->payload);
-        scratch->has_bad_excerpt |= !load_key(cache, key);
+        scratch->load_err = load_key(scratch, cache, key);
     }
     prepare_call(scratch, cache);
-    call_run(&scratch->call);
+    if (scratch->load_err == RDB_OK)
+        call_run(&scratch->call);
     for (struct scratch_key *key = scratch->first; key != NULL; key = key->next) {
         if (key->is_changed && scratch->keeps_changes)
             save_key(cache, key);
@@ -292,7 +304,11 @@ bool scratch_run(struct scratch *scratch)
     }
     if (bound != NULL && scratch->bound.is_exceeded)
         bound->is_exceeded = true;
-    return !scratch->has_bad_excerpt || multikey_fail_bad_reply(scratch->multikey);
+    if (scratch->load_err == RDB_TOO_LARGE) {
+        txn_fail(scratch->multikey->txn, BYTES_LITERAL(CALL_NO_MEMORY));
+        return false;
+    }
+    return scratch->load_err == RDB_OK || multikey_fail_bad_reply(scratch->multikey);
 }
 
 /* ---- the result ---- */

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "base/util/hash_index.h"
+#include "data/rdb/value.h"
 #include "exec/multikey/excerpt.h"
 #include "exec/multikey/rules.h"
 
@@ -35,7 +36,7 @@ struct scratch_key {
     int64_t expire_ms;
 };
 
-/* The rules only read the fields, except for keeps_changes, copied_type and types. */
+/* The rules only read the fields, except for keeps_changes and copied_type. */
 struct scratch {
     const struct multikey *multikey;
     bool keeps_changes; /* scratch_run serializes the changed keys for scratch_write_back */
@@ -54,7 +55,7 @@ struct scratch {
     /* The result of the last run. */
     struct call call; /* has_failed, changes, block and counts are valid */
     struct buf reply, block_state, events;
-    bool has_bad_excerpt;
+    enum rdb_err load_err; /* of the excerpts; after an error, the command has not run */
 };
 
 /* The struct must not move. */

@@ -26,6 +26,7 @@ enum {
     /* The memory of a lock without its key, with the message and the arguments that name it. */
     LOCK_SIZE = 256,
     LOCK_KEY_COPIES = 4,
+    REPLY_KEPT_MAX = 1 << 20, /* A larger buffer is freed when the results have its copy. */
     /* The results of one step; the rest of a message is left for the events of its last command. */
     RESULTS_SIZE_MAX = TXN_MESSAGE_MAX - (64 << 20),
 };
@@ -34,6 +35,7 @@ enum {
 struct step_input {
     uint16_t flags; /* enum txn_flag */
     uint64_t time_us;
+    uint64_t results_size_max;
     struct buf payload;
     struct buf locks; /* those of the message, and those of the commands */
     int count;
@@ -172,6 +174,7 @@ static bool read_input(const struct participant *participant, const struct txn_m
     struct txn_lock lock;
     input->flags = message->flags;
     input->time_us = message->time_us;
+    input->results_size_max = message->results_size_max;
     buf_append(&input->payload, message->payload);
     for (struct bytes rest = message->locks; txn_lock_next(&rest, &lock);) {
         if (lock.keyspace >= KEYSPACE_MAX || lock.key.size > OBJECT_KEY_MAX)
@@ -476,6 +479,14 @@ static uint64_t find_entry_size_max(const struct exec *exec, const struct step_i
     return (input->flags & TXN_IMPORTED) != 0 ? exec->limits.entry_size_max : step_size_max(exec);
 }
 
+/* Returns the bytes that further replies of the step may have. */
+static size_t find_reply_size_left(const struct step *step)
+{
+    uint64_t max = exec_reply_size_max(step->es->exec), share = step->input.results_size_max;
+    max = share != 0 && share < max ? share : max;
+    return max > step->results.size ? max - step->results.size : 0;
+}
+
 static void prepare_call(struct task *task, const struct queued *queued, struct txn_command encoded)
 {
     struct step *step = step_of(task->request);
@@ -510,7 +521,7 @@ static void prepare_call(struct task *task, const struct queued *queued, struct 
     call_init(&task->call, &setup);
     call_use_shard(&task->call, task->shard->cache);
     task->call.budget = step->participant->budget;
-    reply_limit_size(&task->call.reply, exec_reply_size_max(exec));
+    reply_limit_size(&task->call.reply, find_reply_size_left(step));
     if ((step->input.flags & TXN_IMPORTED) != 0)
         call_ignore_expiry(&task->call);
 }
@@ -607,18 +618,19 @@ static void append_result(struct task *task, uint8_t flags)
     events_drop_held(&step->request);
     cache_take_descriptions(task->shard->cache, &step->changes);
     name_limit_of_participant(task);
-    if (step->bound.is_exceeded && (flags & TXN_COMMAND_IN_SCRIPT) != 0) {
+    if (step->bound.is_exceeded && !step->bound.is_server_limit &&
+        (flags & TXN_COMMAND_IN_SCRIPT) != 0) {
         buf_free(&step->reply);
         buf_append(&step->reply, BYTES_LITERAL("-" SCRIPT_REPLY_TOO_BIG "\r\n"));
         step->bound.is_exceeded = false;
     }
-    if (step->bound.is_exceeded ||
+    if ((step->bound.is_exceeded && !step->bound.is_server_limit) ||
         step->results.size + step->reply.size + step->events.size + step->changes.size >
             RESULTS_SIZE_MAX) {
         refuse_step(step, TXN_TOO_LARGE "the reply of one shard exceeds 936 MiB");
         return;
     }
-    if (step->results.size + step->reply.size > exec_reply_size_max(task->exec)) {
+    if (step->bound.is_exceeded || step->reply.size > find_reply_size_left(step)) {
         refuse_step(step, CALL_NO_MEMORY);
         return;
     }
@@ -632,6 +644,8 @@ static void append_result(struct task *task, uint8_t flags)
                                                            .reply = buf_bytes(&step->reply),
                                                            .events = buf_bytes(&step->events),
                                                            .changes = buf_bytes(&step->changes)});
+    if (step->reply.capacity > REPLY_KEPT_MAX)
+        buf_free(&step->reply);
     if (c->block.is_blocked)
         leave_waiter(step->participant, c);
     step->participant->gap_size = c->gap_size;

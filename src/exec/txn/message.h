@@ -21,7 +21,7 @@ enum { TXN_MESSAGE_MAX = 1000 << 20 }; /* maximum bytes of the locks and the pay
 #define TXN_TIME_MAX_US (UINT64_C(1) << 62) /* calculations with a later time could overflow */
 
 enum txn_kind {
-    TXN_STEP = 1, /* flags, age, term, time_us, locks, payload: commands */
+    TXN_STEP = 1, /* flags, age, term, results_size_max, time_us, locks, payload: commands */
     /* status, flags, term, index: the results show no later entry; time_us, expiry_ms; payload:
      * results, or as the status says */
     TXN_RESULT = 2,
@@ -102,7 +102,10 @@ struct txn_message {
     /* The term of the leader that has the participant. 0 in the first STEP, which creates the
      * participant. A later STEP or a PREPARE never creates one. */
     uint64_t term;
-    uint64_t index;
+    union {
+        uint64_t index;
+        uint64_t results_size_max; /* STEP: the bytes that its results may have; 0: no limit */
+    };
     struct txn_age age;
     /* STEP: the time of the transaction, for TTLs. RESULT: the time of the shard when the step took
      * its locks; 0: it needed no new one. */
