@@ -51,6 +51,7 @@ enum {
     /* Runs of three nodes take four times as long, so only every 24th step is tested. */
     MEMBER_STRIDE = 24,
     REPAIR_STRIDE = 4,
+    LIVES_STRIDE = 6, /* of the short form */
     MINUTE_US = 60 * 1000 * 1000,
     NEW_NODE = 9, /* the id of a learner that never starts */
     FAILURES_SHOWN = 10,
@@ -497,12 +498,11 @@ static struct result run_plan(const struct run_kind *kind, const struct plan *pl
 }
 
 /* Chooses which occurrences of a step are tested: the first one, one in the middle, and the last
- * one. A run of three nodes takes four times as long, so its short form tests one of them. */
-static size_t passings_of(const struct run_kind *kind, enum durable_step step, uint32_t count,
-                          uint32_t *passings)
+ * one. The short form tests one of them, unless it searches for a planted bug. */
+static size_t passings_of(enum durable_step step, uint32_t count, uint32_t *passings)
 {
     const uint32_t candidates[] = {1, (count + 1) / 2, count};
-    if (kind->run == run_three && !is_soak()) {
+    if (!is_soak() && node_mutant_planted == NODE_MUTANT_none) {
         passings[0] = candidates[step % COUNT_OF(candidates)];
         return count > 0;
     }
@@ -565,7 +565,7 @@ static int try_step(const struct run_kind *kind, const struct result *first, enu
 {
     uint32_t passings[3];
     int failures = 0;
-    size_t passing_count = passings_of(kind, step, first->counts[step], passings);
+    size_t passing_count = passings_of(step, first->counts[step], passings);
     for (size_t i = 0; i < passing_count; i++)
         failures += try_passing(kind, first, step, passings[i], tried);
     return failures;
@@ -735,7 +735,7 @@ static void a_member_that_is_installed_survives_a_stop_at_every_step(void **stat
 static void a_power_cut_behind_any_kill_finds_nothing_built_on_the_page_cache(void **state)
 {
     (void)state;
-    try_all_lives("lives", 2);
+    try_all_lives("lives", is_soak() ? 2 : LIVES_STRIDE);
 }
 
 static void a_member_that_was_killed_keeps_its_promises_through_a_power_cut(void **state)
@@ -856,16 +856,16 @@ static void planted_bugs_of_durability_are_found(void **state)
 {
     (void)state;
     const enum node_mutant mutants[] = {
-        NODE_MUTANT_promise_before_sync,     NODE_MUTANT_flush_ahead_of_log,
-        NODE_MUTANT_failed_flush_counts,     NODE_MUTANT_mark_before_flush,
-        NODE_MUTANT_counts_are_not_restored, NODE_MUTANT_pointers_before_values,
-        NODE_MUTANT_moved_values_return,
+        NODE_MUTANT_flush_ahead_of_log,     NODE_MUTANT_failed_flush_counts,
+        NODE_MUTANT_mark_before_flush,      NODE_MUTANT_counts_are_not_restored,
+        NODE_MUTANT_pointers_before_values, NODE_MUTANT_moved_values_return,
     };
     for (size_t i = 0; i < COUNT_OF(mutants); i++) {
         if (!is_found("everysec", try_every_step, mutants[i]) &&
             !is_found("alone", try_every_step, mutants[i]))
             fail_msg("planted bug %d is not found", (int)mutants[i]);
     }
+    assert_true(is_found("alone", try_every_step, NODE_MUTANT_promise_before_sync));
     assert_false(is_found("lives", try_kill_in_a_flush, NODE_MUTANT_none));
     assert_true(is_found("lives", try_kill_in_a_flush, NODE_MUTANT_found_is_trusted));
 }

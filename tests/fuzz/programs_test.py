@@ -8,8 +8,8 @@ from options import OPTIONS, built
 
 @pytest.mark.parametrize("inputs", [
     pytest.param(2_000, marks=pytest.mark.repeats_others),
-    pytest.param(20_000, marks=pytest.mark.full)])
+    pytest.param(8_000, marks=pytest.mark.full)])
 @pytest.mark.parametrize("name", tap.programs("fuzz/*_fuzz.c"))
 def test_no_input_crashes(name, inputs):
     tap.check(built(f"fuzz/{name}"), "--seed", OPTIONS.seed,
-              "--inputs", inputs * (5 if OPTIONS.soak else 1), computes=True)
+              "--inputs", 100_000 if OPTIONS.soak else inputs, computes=True)
