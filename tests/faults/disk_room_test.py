@@ -100,6 +100,8 @@ CASES = {  # name: (fill, delete at least nine tenths, directives)
                      batches(n for n in range(4 * COUNT) if n % 10))),
     "DEL of values in blob files": (BLOBS, DELETE),
     "DEL of long strings": (LONG, DELETE, {"shards": 4}),
+    "DEL of long keys": (adding("MSET", words=lambda n: (noise(n, 10000), 1), count=COUNT // 8),
+                         each(lambda n: ("DEL", noise(n, 10000)), MOST[:COUNT // 8])),
     "DEL of a list": (LIST, once("DEL", "k")),
     "FLUSHALL with shards": (STRINGS, once("FLUSHALL"), {"shards": 16}),
     "shorter values": (STRINGS, adding("MSET", words=lambda n: (n, "x"))),
@@ -177,10 +179,11 @@ DELETES = [
     "BZPOPMAX none z 1", "ZMPOP 2 none z MIN", "BZMPOP 1 2 none z MIN", "ZREMRANGEBYRANK z 0 0",
     "ZREMRANGEBYSCORE z 10 10", "ZREMRANGEBYLEX z - +", "XACK x g 1-0", "XACKDEL x g IDS 1 2-0",
     "XDEL x 3-0", "XDELEX x IDS 1 4-0", "XTRIM x MAXLEN 5", "XGROUP DELCONSUMER x g c",
+    "EXPIRE s21 0", "PEXPIRE s22 -1", "EXPIREAT s23 1", "PEXPIREAT s24 1", "HEXPIRE h 0 FIELDS 1 3",
+    "HPEXPIRE h 0 FIELDS 1 4", "HEXPIREAT h 1 FIELDS 1 5", "HPEXPIREAT h 1 FIELDS 1 6",
     "XGROUP DESTROY x g", "FLUSHDB", "FLUSHALL"]
 # The other commands that Redis accepts without free memory. They add or move data.
-NO_DELETES = """expire expireat pexpire pexpireat persist getex hexpire hexpireat hpexpire
-    hpexpireat hpersist hgetex move rename renamenx smove swapdb migrate xreadgroup xclaim
+NO_DELETES = """persist getex hpersist hgetex move rename renamenx smove swapdb xreadgroup xclaim
     xautoclaim xnack xcfgset once""".split()
 
 
@@ -188,7 +191,8 @@ def test_each_command_that_may_free_space_is_known():
     with Server() as server, server.client() as client:
         names = {row[0].decode() for row in client("COMMAND")
                  if b"write" in row[2] and b"denyoom" not in row[2]}
-    same(names - {request.split()[0].lower() for request in DELETES} - set(NO_DELETES), set())
+    same(names - {request.split()[0].lower() for request in DELETES} - set(NO_DELETES),
+         {"migrate"})
 
 
 def is_refused(client):
@@ -223,7 +227,11 @@ def test_each_way_to_delete_works_on_a_full_disk(shards):
         asks(client, (("EVAL", unlock, 2, "s11", "s12"), 2),
              (("EVAL", move, 2, "s13", "s13"), E("MISCONF …")),
              (("EVAL", move, 2, "s13", "s14"), E("MISCONF …")), ("MGET s13 s14", [b"v", b"v"]),
-             (("DEL", "s15", *range(5000)), 1))
+             (("DEL", "s15", *range(5000)), 1), ("EXPIRE s16 100", E("MISCONF …")),
+             ("HEXPIRE h 100 FIELDS 1 7", E("MISCONF …")), ("TTL s16", -1))
+        with Server() as other:
+            asks(client, (("MIGRATE", "127.0.0.1", other.port, "s17", 0, 60000), "OK"),
+                 ("EXISTS s17", 0))
         for request in DELETES:
             reply = client(*request.split())
             assert reply and not isinstance(reply, Error), (request, reply)
@@ -273,6 +281,23 @@ def test_writes_resume_after_deletes_on_a_disk_that_the_data_has_filled(shards, 
             delete_most(client, keys)
             resumes(client)
             same(client("EXISTS", *keys[3::4]), len(keys[3::4]))
+
+
+@pytest.mark.parametrize("name, words, delete", [
+    ("ZADD", lambda n: (n, noise(n)), lambda count: ("ZREMRANGEBYRANK", "k", 0, count)),
+    ("SADD", lambda n: [noise(n)], lambda count: ("SPOP", "k", count))], ids=["zset", "set"])
+def test_no_delete_needs_more_space_than_a_full_disk_has(name, words, delete):
+    with SmallDisk(64 * MIB) as disk, Server(directory=disk.root, appendfsync="no") as server, \
+            server.client(timeout=120) as client:
+        count = 30000
+        adding(name, "k", words=words, count=count)(client)
+        wait_until_flushed(server)
+        disk.take(leave=int(server.info()["disk_reserve"]) - MIB)
+        wait_for(lambda: is_refused(client), PATIENCE, "a refusal")
+        ask(client, delete(count - 100), E("MISCONF The disk is too full to record…"))
+        assert not isinstance(client(*delete(500)), Error)
+        ask(client, "DEL k", 1)
+        resumes(client)
 
 
 def test_a_cluster_whose_disks_are_full_to_the_last_byte_frees_space_on_each_node():

@@ -6,6 +6,7 @@
 #include "data/keyspace/cache_held.h"
 #include "data/keyspace/cache_pages.h"
 #include "data/keyspace/catalog.h"
+#include "data/keyspace/change_cost.h"
 #include "data/paged/chunks.h"
 #include "data/registry/types.h"
 
@@ -467,14 +468,25 @@ bool call_find_value(struct call *c, struct bytes key, enum object_type type,
 
 /* ---- changing keys ---- */
 
+/* The delete of an element is a row with its name, which needs disk space until it meets the
+ * element. Both the cost and the open entry give an upper bound for the bytes of these rows. */
+static bool exceeds_disk_room(const struct call *c)
+{
+    size_t max = c->env->deletes_size_max;
+    return c->env->write_refusal != NULL && c->shard.cache->open_size > max &&
+           c->budget.used / (CHANGE_COST_OF_BYTE + CHANGE_COST_OF_SMALL_BYTE) > max;
+}
+
 /* The command continues, because it may be in the middle of its changes. call_run fails it. */
 static void charge_change(struct call *c)
 {
     uint64_t cost = cache_take_change_cost(c->shard.cache);
     uint64_t max = c->env->limits.request_memory_max;
     c->budget.used += c->shard.cache->is_only_copy ? 0 : cost;
-    if (c->budget.used > max && max != 0 && c->env->context != NULL)
-        c->budget.is_exceeded = true;
+    if (c->env->context == NULL)
+        return;
+    c->budget.lacks_disk_room = exceeds_disk_room(c);
+    c->budget.is_exceeded |= c->budget.lacks_disk_room || (c->budget.used > max && max != 0);
 }
 
 /* Called after each change of a key. Clears the cache of lookups, counts the change, and makes the

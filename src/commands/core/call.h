@@ -99,9 +99,10 @@ struct call_pages {
 
 /* The memory that a request has used (call_budget.c). */
 struct call_budget {
-    uint64_t used;    /* the cost of its changes (data/keyspace/change_cost.h) */
-    uint64_t loaded;  /* bytes of the cold keys that its commands have waited for */
-    bool is_exceeded; /* The command fails with CALL_NO_MEMORY, and so does its task. */
+    uint64_t used;        /* the cost of its changes (data/keyspace/change_cost.h) */
+    uint64_t loaded;      /* bytes of the cold keys that its commands have waited for */
+    bool is_exceeded;     /* The command fails with CALL_NO_MEMORY, and so does its task. */
+    bool lacks_disk_room; /* The error is CALL_NO_DISK_ROOM instead. */
 };
 
 /* Where a command continues that has announced long work. */
@@ -142,9 +143,12 @@ struct call_env {
     void *context;          /* the task, if it can be suspended; otherwise NULL */
     uint64_t long_work_min; /* see call_expect_work; usually CALL_LONG_WORK */
     int databases;          /* number of databases that clients can use */
-    bool refuses_writes;    /* writes are refused now; see call_may_store_result */
-    bool has_many_shards;   /* there are several shards; a run can use the keys of only one */
-    bool keeps_expired;     /* expired keys are not deleted now (CLIENT PAUSE) */
+    /* The error while writes are refused, as on a full disk, or NULL. The changes of a request that
+     * only deletes may then have deletes_size_max bytes. */
+    const char *write_refusal;
+    size_t deletes_size_max;
+    bool has_many_shards; /* there are several shards; a run can use the keys of only one */
+    bool keeps_expired;   /* expired keys are not deleted now (CLIENT PAUSE) */
     struct call_limits limits;
 };
 
@@ -222,6 +226,10 @@ static inline bool call_is_from_upstream(const struct call *c)
 #define CALL_NO_MEMORY                                                                             \
     "OOM the request needs more memory than maxmemory allows for one request; nothing was "        \
     "changed; send it in parts"
+
+#define CALL_NO_DISK_ROOM                                                                          \
+    "MISCONF The disk is too full to record so many deletes at once; nothing was changed; "        \
+    "delete fewer elements, or the whole key"
 
 /* Each of these functions writes an error reply and sets has_failed. Clients compare the texts, so
  * they must not change. */
@@ -308,6 +316,10 @@ void call_exceed_budget(struct call *c);
  * (collection_delete_if_emptied). call_removals_max returns the largest count that is accepted. */
 bool call_check_removals(struct call *c, uint64_t count, uint64_t total);
 uint64_t call_removals_max(const struct call *c);
+
+/* For a command with RUN_MAKES_ROOM that does not delete in each case. Unless `deletes` is true,
+ * fails the task and returns false while writes are refused. */
+bool call_check_disk_room(struct call *c, bool deletes);
 
 /* For a command that may change up to count_max elements, but does not call call_expect_work. If
  * this might exceed the budget, the command must run as a task, which can be undone. The result has

@@ -86,6 +86,14 @@ bool call_check_gap_size(struct call *c, uint64_t size)
     return false;
 }
 
+bool call_check_disk_room(struct call *c, bool deletes)
+{
+    if (deletes || c->env->write_refusal == NULL)
+        return true;
+    call_error_and_fail_task(c, c->env->write_refusal);
+    return false;
+}
+
 void call_reserve_entry_size(struct call *c, uint64_t size)
 {
     c->shard.entry_size_max -= size;
@@ -95,7 +103,7 @@ static bool has_room_for_result(const struct call *c, size_t size)
 {
     bool is_read_only =
         c->expired_ms != 0 && catalog_upstream_mode(c->shard.cache->catalog) != UPSTREAM_OFF;
-    return !c->is_replica && !c->env->refuses_writes && !is_read_only &&
+    return !c->is_replica && c->env->write_refusal == NULL && !is_read_only &&
            c->shard.cache->open_size + size <= c->shard.entry_size_max;
 }
 

@@ -31,7 +31,7 @@ static const char *choose_abort_error(const struct call *c)
     if (c->wrong_shard)
         return CALL_CROSS_SLOT;
     if (c->budget.is_exceeded)
-        return CALL_NO_MEMORY;
+        return c->budget.lacks_disk_room ? CALL_NO_DISK_ROOM : CALL_NO_MEMORY;
     if (c->pages.result == CALL_PAGES_TOO_MANY)
         return "OOM the command needs more of a large value at once than maxmemory allows; use the "
                "value in parts, or a hash tag if the keys of the command are in several shards";

@@ -57,9 +57,10 @@ enum command_run {
     RUN_HEAD_ONLY = 1 << 6,   /* needs only type, expiry and size of its keys, not their values */
     RUN_PARTS = 1 << 7,       /* uses a long string in pages (string/string_parts.h) */
     RUN_NO_TOUCH = 1 << 8,    /* does not update the access time of its keys */
-    RUN_MAKES_ROOM = 1 << 9,  /* only deletes data, so it is accepted while the disk is full */
-    RUN_UNQUEUED = 1 << 10,   /* executed immediately between MULTI and EXEC, not queued */
-    RUN_IN_CLUSTER = 1 << 11, /* refused if the directive cluster-enabled is no */
+    RUN_MAKES_ROOM =
+        1 << 9, /* is accepted on a full disk: it only deletes, or calls call_check_disk_room */
+    RUN_UNQUEUED = 1 << 10,        /* executed immediately between MULTI and EXEC, not queued */
+    RUN_IN_CLUSTER = 1 << 11,      /* refused if the directive cluster-enabled is no */
     RUN_CHANGES_CATALOG = 1 << 12, /* changes the catalog of the cluster, like ACL SETUSER */
     RUN_WRAPS = 1 << 13,           /* ONCE: another command begins after ONCE_ARGUMENTS arguments */
     RUN_FUNCTION = 1 << 14,        /* with RUN_SCRIPT: argv[1] is the name of a function (FCALL) */

@@ -84,7 +84,8 @@ static void set_expire(struct call *c, enum expire_unit unit, enum expire_base b
     struct bytes key = c->argv[1];
     struct conditions conditions;
     int64_t expire_ms;
-    if (!parse_conditions(c, &conditions) || !expire_parse_time(c, 2, unit, base, &expire_ms))
+    if (!parse_conditions(c, &conditions) || !expire_parse_time(c, 2, unit, base, &expire_ms) ||
+        !call_check_disk_room(c, expire_ms <= c->expired_ms))
         return;
     const struct object *object = call_find_head(c, key);
     if (object == NULL || !meets_conditions(&conditions, call_expire_ms(c, object), expire_ms)) {

@@ -183,7 +183,8 @@ static void run_expire(struct call *c, enum expire_unit unit, enum expire_base b
     const struct value *hash;
     unsigned conditions = 0;
     int at = 3;
-    if (!parse_time(c, 2, unit, base, &expire_ms))
+    if (!parse_time(c, 2, unit, base, &expire_ms) ||
+        !call_check_disk_room(c, expire_ms <= c->expired_ms))
         return;
     parse_conditions(c, &at, &conditions);
     if (!parse_fields_at(c, &at, NUM_FIELDS, &fields))

@@ -649,7 +649,8 @@ static void append_result(struct task *task, uint8_t flags)
     if (c->block.is_blocked)
         leave_waiter(step->participant, c);
     step->participant->gap_size = c->gap_size;
-    step->participant->budget = (struct call_budget){c->budget.used, c->budget.loaded, false};
+    step->participant->budget =
+        (struct call_budget){.used = c->budget.used, .loaded = c->budget.loaded};
     step->participant->has_failed = c->fails_task;
 }
 

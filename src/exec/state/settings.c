@@ -5,6 +5,8 @@
 #include "exec/state/state.h"
 #include "router/forward/origin.h"
 
+enum { DELETES_SIZE_MIN = 512 << 10 };
+
 /* ---- time ---- */
 
 void exec_set_time(struct exec *exec, struct turn_time now)
@@ -86,7 +88,9 @@ void exec_refuse_writes(struct exec *exec, const char *error, size_t deletes_max
         active_set_request_turn_of_all(exec->replicas->active_set);
     exec->refusal.error = error;
     exec->refusal.deletes_left = deletes_max;
-    exec->env.refuses_writes = error != NULL;
+    exec->env.write_refusal = error;
+    /* A request that has begun may still make a few deletes. */
+    exec->env.deletes_size_max = deletes_max > DELETES_SIZE_MIN ? deletes_max : DELETES_SIZE_MIN;
 }
 
 bool exec_has_admitted_deletes(struct exec *exec)

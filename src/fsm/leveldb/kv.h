@@ -51,6 +51,10 @@ enum kv_found {
     KV_FOUND_MUCH,
 };
 
+/* Large values are in blob files, so only a row with a long key is larger. It counts as several
+ * in kv_vacuum.changed_rows. */
+enum { KV_VACUUM_ROW_SIZE = 512 };
+
 /* A pass over a database that frees the disk space of deleted and replaced rows. All zero is valid.
  * The caller frees the buffers, and may empty `bounds` and `found` to end the pass early. */
 struct kv_vacuum {

@@ -13,10 +13,8 @@
 #include "fsm/leveldb/table_size.h"
 
 enum {
-    /* A vacuum begins only if the changed rows may have replaced this part of the tables. Few rows
-     * are larger than ROW_SIZE, because large values are in blob files. */
+    /* A vacuum begins only if the changed rows may have replaced this part of the tables. */
     CHANGED_SHARE = 16,
-    ROW_SIZE = 512,
     PIECE_SIZE_MIN = 1 << 20,
     /* A piece is compacted if this part of it is dead. So a compaction copies at most three bytes
      * of the piece for each byte that it frees. */
@@ -79,7 +77,7 @@ static void begin_vacuum(struct kv *kv, const struct leveldb_tables_ops *tables,
                          struct kv_vacuum *vacuum)
 {
     uint64_t size = kv->ops->size(kv);
-    if (!vacuum->is_thorough && vacuum->changed_rows < size / CHANGED_SHARE / ROW_SIZE)
+    if (!vacuum->is_thorough && vacuum->changed_rows < size / CHANGED_SHARE / KV_VACUUM_ROW_SIZE)
         return;
     vacuum->changed_rows = 0;
     if (vacuum->memtable_size >= DEAD_SIZE_MIN && vacuum->memtable_size >= size / DEAD_SHARE) {

@@ -202,7 +202,7 @@ static void release_flushed_rows(struct store *store, size_t row_count)
     if (frozen->buffer->names_garbage || frozen->edits_name_garbage)
         store_schedule_sweep(store);
     store->values_pending = true;
-    store_vacuum_note_changes(store, row_count + frozen->edit_count);
+    store_vacuum_note_changes(store, row_count + frozen->edit_count, size);
     store_release_buffer(store, frozen->buffer);
     frozen->buffer = NULL;
     frozen->edit_count = 0;

@@ -225,7 +225,8 @@ void store_schedule_sweep(struct store *store);
 /* ---- vacuum.c ---- */
 
 void store_note_deletes(struct store *store); /* of an applied entry, or of the sweep */
-void store_vacuum_note_changes(struct store *store, uint64_t row_count); /* of a flush */
+void store_vacuum_note_changes(struct store *store, uint64_t row_count,
+                               uint64_t size); /* of a flush */
 /* Ends the vacuum in progress, and makes a new one due. REQUIRES: no step is running. */
 void store_vacuum_reset(struct store *store);
 /* Returns true if a job should call kv_ops.vacuum now. store_vacuum_finish_step takes its

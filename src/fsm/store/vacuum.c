@@ -23,9 +23,9 @@ void store_note_deletes(struct store *store)
     store->vacuum.has_deletes = true;
 }
 
-void store_vacuum_note_changes(struct store *store, uint64_t row_count)
+void store_vacuum_note_changes(struct store *store, uint64_t row_count, uint64_t size)
 {
-    store->vacuum.changed_rows += row_count;
+    store->vacuum.changed_rows += row_count + size / KV_VACUUM_ROW_SIZE;
 }
 
 void store_vacuum_reset(struct store *store)
