@@ -142,6 +142,14 @@ void clock_guard_free(struct clock_guard *guard)
 
 /* ---- each turn ---- */
 
+/* A machine without a battery may boot with a clock that is far behind the log. */
+static bool corrects_clock(const struct clock_guard *guard, uint64_t expected_us, uint64_t wall_us)
+{
+    uint64_t log_us = watermarks_highest_us(guard->options.watermarks);
+    return distance(wall_us, log_us) < distance(expected_us, log_us) &&
+           wall_us <= log_us + CLOCK_DOWNTIME_MAX_DAYS * DAY_US;
+}
+
 static enum step find_step(const struct clock_guard *guard, struct turn_time clocks,
                            uint64_t quorum_us, uint64_t step_max_us)
 {
@@ -156,6 +164,7 @@ static enum step find_step(const struct clock_guard *guard, struct turn_time clo
     bool is_confirmed =
         step == STEP_FORWARDS &&
         (clocks.wall_us <= quorum_us + step_max_us ||
+         corrects_clock(guard, expected_us, clocks.wall_us) ||
          clocks.wall_us <= watermarks_highest_us(guard->options.watermarks) + step_max_us);
     return is_confirmed ? STEP_NONE : step;
 }

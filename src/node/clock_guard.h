@@ -6,7 +6,8 @@
  * expected time. An honest step must not last for ever in this state, so the guard accepts it
  *
  *   - when the clock has stayed there for a hundredth of the step, or
- *   - at once if the log or the clocks of a quorum have reached this time.
+ *   - at once if the log or the clocks of a quorum have reached this time, or if the step ends
+ *     nearer to the time of the log than it began.
  *
  * A clock that steps backwards is used at once, because it deletes nothing. But the expected time
  * follows only after the same delay, so that the correction of such a clock is no jump.

@@ -76,6 +76,16 @@ def test_the_correction_of_a_clock_that_was_behind_is_no_jump():
         assert "has jumped" not in server.log()
 
 
+def test_the_correction_after_a_reboot_with_an_old_clock_is_no_jump():
+    with skewed() as (server, path):
+        ask(server.client(), "SET session v EX 600", "OK")
+        restart(server, path, -YEAR, reboots=True)
+        wait_for_finding(server, "log-time-ahead", None)
+        rule(path, "3600")
+        wait_for(lambda: server.client()("EXISTS", "session") == 0, 30, "the expiry")
+        assert "has jumped" not in server.log()
+
+
 @pytest.mark.parametrize("days, accepted", [(29, 29), (31, 0)])
 def test_after_a_reboot_a_month_counts_as_downtime(days, accepted):
     with skewed() as (server, path):
