@@ -198,3 +198,16 @@ def test_the_peers_accept_what_quoin_sends_and_writes(shards):
                 check_equal(f"{peer}, file {number}", started_with(reader, server, "dump.rdb"),
                             server)
         same(server.info("stats")["sync_full_rdb"], "2")
+
+
+@pytest.mark.parametrize("family", FAMILIES)
+def test_a_peer_receives_databases_with_numbers_of_each_length(family):
+    numbers = [9, 10, 100, 1000, 16383]
+    with Server(databases=16384) as server, server.client() as r, \
+            peer_of(family).server(databases=16384) as follower, follower.client() as client:
+        following.follow(follower, server)
+        replica.catch_up(r, client)
+        r.pipeline(*[words for n in numbers for words in (("SELECT", n), ("SET", "k", n))])
+        replica.catch_up(r, client)
+        same([client.pipeline(("SELECT", n), ("GET", "k"))[1] for n in numbers],
+             [b"%d" % n for n in numbers])

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/codec/hex.h"
+#include "base/resp/resp_reply.h"
 #include "base/util/endian.h"
 #include "base/util/hash.h"
 
@@ -114,8 +115,10 @@ static enum archive_status begin_step(struct feed *feed, struct buf *out)
 
 static void select_database(struct feed *feed, int database, struct buf *out)
 {
-    if (database != feed->database)
-        buf_printf(out, "*2\r\n$6\r\nSELECT\r\n$%d\r\n%d\r\n", database < 10 ? 1 : 2, database);
+    if (database == feed->database)
+        return;
+    buf_append(out, BYTES_LITERAL("*2\r\n$6\r\nSELECT\r\n"));
+    reply_bulk_int(&(struct reply){.out = out, .protocol = 2}, database);
     feed->database = database;
 }
 
