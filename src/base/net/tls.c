@@ -210,6 +210,16 @@ void tls_append_reason(const struct conn *conn, struct buf *out)
     buf_append_string(out, conn->session->reason);
 }
 
+uint64_t tls_received_size(const struct conn *conn)
+{
+    return BIO_number_read(SSL_get_rbio(conn->session->ssl));
+}
+
+bool tls_has_sent(const struct conn *conn)
+{
+    return BIO_number_written(SSL_get_wbio(conn->session->ssl)) > 0;
+}
+
 bool tls_has_peer_certificate(const struct conn *conn)
 {
     return conn->session != NULL && SSL_get0_peer_certificate(conn->session->ssl) != NULL &&

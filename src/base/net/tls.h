@@ -74,6 +74,11 @@ MUST_USE enum tls_err tls_handshake(struct conn *conn);
 void tls_append_reason(const struct conn *conn,
                        struct buf *out); /* after TLS_ENDED or TLS_FAILED */
 
+/* Return the bytes that the session has read from its socket, and whether it has written any. A
+ * server first writes when it has the whole greeting of its client. */
+uint64_t tls_received_size(const struct conn *conn);
+bool tls_has_sent(const struct conn *conn);
+
 /* Returns whether the other end has presented a certificate, which the handshake has verified. */
 bool tls_has_peer_certificate(const struct conn *conn);
 

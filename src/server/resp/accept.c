@@ -249,6 +249,7 @@ void acceptor_init(struct acceptor *acceptor, struct connections *connections,
     listeners_init_empty(&acceptor->tls_listeners);
     listeners_init_empty(&acceptor->sentinel_listeners);
     list_init(&acceptor->handshakes.all);
+    list_init(&acceptor->handshakes.silent);
     list_init(&acceptor->handshakes.ready_to_begin);
     list_init(&acceptor->handshakes.ready_to_continue);
 }

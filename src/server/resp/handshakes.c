@@ -8,7 +8,8 @@ enum { LOG_EVERY_US = 10 * 1000 * 1000, SLOW_US = 1000 * 1000 };
 
 struct handshake {
     struct conn conn;
-    struct list link;       /* on acceptor->handshakes.all */
+    struct list link; /* on acceptor->handshakes.all */
+    struct list silent_link;
     struct list ready_link; /* on one of the lists of ready handshakes */
     bool has_begun;
     const struct side_port *side_port;
@@ -52,6 +53,7 @@ static void free_handshake(struct acceptor *acceptor, struct handshake *handshak
 {
     ASSERT(acceptor->handshakes.count > 0);
     list_remove(&handshake->link);
+    list_remove(&handshake->silent_link);
     list_remove(&handshake->ready_link);
     acceptor->handshakes.count--;
     mem_free(handshake);
@@ -101,6 +103,7 @@ void handshakes_begin(struct acceptor *acceptor, int fd, const struct side_port 
     }
     list_init(&handshake->ready_link);
     list_push_back(&acceptor->handshakes.all, &handshake->link);
+    list_push_back(&acceptor->handshakes.silent, &handshake->silent_link);
     acceptor->handshakes.count++;
 }
 
@@ -128,7 +131,14 @@ static void continue_handshake(struct acceptor *acceptor, struct handshake *hand
 {
     struct conn *conn = &handshake->conn;
     handshake->has_begun = true;
+    if (!tls_has_sent(conn) &&
+        tls_received_size(conn) + conn_unread_size(conn) > HANDSHAKE_GREETING_MAX) {
+        abort_handshake(acceptor, handshake, "its greeting is too long", false);
+        return;
+    }
     enum tls_err err = tls_handshake(conn);
+    if (tls_has_sent(conn))
+        list_remove(&handshake->silent_link);
     switch (err) {
     case TLS_OK:
         complete_handshake(acceptor, handshake);
@@ -195,8 +205,22 @@ static struct handshake *oldest_handshake(struct acceptor *acceptor)
     return list_is_empty(all) ? NULL : CONTAINER_OF(all->next, struct handshake, link);
 }
 
+/* A greeting that waits for its turn does not make its client silent. */
+static struct handshake *oldest_silent_handshake(struct acceptor *acceptor)
+{
+    struct list *silent = &acceptor->handshakes.silent;
+    struct handshake *oldest =
+        list_is_empty(silent) ? NULL : CONTAINER_OF(silent->next, struct handshake, silent_link);
+    return oldest != NULL && conn_unread_size(&oldest->conn) == 0 ? oldest : NULL;
+}
+
 bool handshakes_close_slowest(struct acceptor *acceptor)
 {
+    struct handshake *silent = oldest_silent_handshake(acceptor);
+    if (silent != NULL) {
+        abort_handshake(acceptor, silent, "it is silent, and maxclients is reached", false);
+        return true;
+    }
     struct handshake *oldest = oldest_handshake(acceptor);
     if (oldest == NULL || oldest->begun_us == 0 ||
         oldest->begun_us + SLOW_US > acceptor->sessions->now.boot_us)
@@ -226,6 +250,9 @@ void handshakes_close_overdue(struct acceptor *acceptor)
     while ((oldest = oldest_handshake(acceptor)) != NULL &&
            acceptor->sessions->now.boot_us - oldest->begun_us >= limit_us)
         abort_handshake(acceptor, oldest, "it took too long", false);
+    while ((oldest = oldest_silent_handshake(acceptor)) != NULL &&
+           acceptor->sessions->now.boot_us - oldest->begun_us >= limit_us / HANDSHAKE_SILENT_SHARE)
+        abort_handshake(acceptor, oldest, "it has sent no greeting", false);
 }
 
 void handshakes_close_all(struct acceptor *acceptor)

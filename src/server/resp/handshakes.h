@@ -4,7 +4,8 @@
  * Anyone who can connect can begin a handshake, so there are limits (L12). At most HANDSHAKES_MAX
  * handshakes are unfinished. At this limit, new connections wait in the queue of the listening
  * socket. A handshake that takes too long is closed. The limit of time is short while connections
- * are waiting, so that clients which send nothing cannot keep out the others. */
+ * are waiting. A client is *silent* until its whole greeting has arrived. That costs it nothing, so
+ * it has much less time, and gives way to any other client at maxclients. */
 #pragma once
 
 #include <stdbool.h>
@@ -22,6 +23,8 @@ enum {
     /* Long enough for hundreds of clients that connect at once from one slow machine. */
     HANDSHAKE_US = 60 * 1000 * 1000,
     HANDSHAKE_SHORT_US = 10 * 1000 * 1000, /* the limit of time while HANDSHAKES_MAX is reached */
+    HANDSHAKE_SILENT_SHARE = 10,           /* A silent client has this part of these times. */
+    HANDSHAKE_GREETING_MAX = 20 << 10,     /* bytes; usual ones have less than 2 KB */
     /* A step of a handshake can take many milliseconds of processor time, because of its signature.
      * After this time, the other handshakes continue in the next turns. */
     HANDSHAKE_US_PER_TURN = 1000,
@@ -32,7 +35,8 @@ enum {
 };
 
 struct handshakes {
-    struct list all; /* struct handshake; the oldest first */
+    struct list all;    /* struct handshake; the oldest first */
+    struct list silent; /* in the same order */
     size_t count;
     /* Handshakes whose socket had an event, in the order of the events: those that have not begun,
      * and those that have received a message before. */
@@ -64,5 +68,6 @@ void handshakes_continue(struct acceptor *acceptor);
 void handshakes_close_overdue(struct acceptor *acceptor);
 void handshakes_close_all(struct acceptor *acceptor);
 
-/* Closes the oldest handshake if it has taken a second. Otherwise returns false. */
+/* Closes the oldest silent handshake, or else the oldest one if it has taken a second. Otherwise
+ * returns false. */
 MUST_USE bool handshakes_close_slowest(struct acceptor *acceptor);

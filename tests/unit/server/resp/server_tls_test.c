@@ -128,7 +128,7 @@ static void a_silent_handshake_is_closed_after_its_timeout(void **state)
     char byte;
     for (int i = 0; i < 10; i++)
         turn(&f->net);
-    f->net.box.now.boot_us += HANDSHAKE_US - 20000;
+    f->net.box.now.boot_us += HANDSHAKE_US / HANDSHAKE_SILENT_SHARE - 20000;
     turn(&f->net);
     assert_true(recv(silent, &byte, 1, 0) < 0);
     f->net.box.now.boot_us += 20000;
@@ -154,7 +154,7 @@ static void silent_clients_delay_others_for_a_short_time_only(void **state)
     SSL *waiting = dial_tls(f);
     assert_false(finish_handshake(f, waiting, 50));
     assert_int_equal(net_poll(f->net.loop, 0).count, 0); /* the loop can sleep */
-    f->net.box.now.boot_us += HANDSHAKE_SHORT_US;
+    f->net.box.now.boot_us += HANDSHAKE_SHORT_US / HANDSHAKE_SILENT_SHARE;
     assert_true(finish_handshake(f, waiting, TURNS_MAX));
     ask_tls(f, waiting, "ping\r\n", "+PONG\r\n");
     hang_up(last);
@@ -167,7 +167,8 @@ static void an_unfinished_handshake_counts_for_maxclients(void **state)
 {
     struct fixture_tls *f = *state;
     f->net.box.config.maxclients = 3;
-    int silent = dial_port(f->port);
+    SSL *slow = dial_tls(f);
+    assert_true(SSL_do_handshake(slow) < 0);
     SSL *ssl = dial_tls(f);
     assert_true(finish_handshake(f, ssl, TURNS_MAX));
     int refused = dial_port(f->port);
@@ -176,9 +177,37 @@ static void an_unfinished_handshake_counts_for_maxclients(void **state)
     hear(&f->net, plain, "-ERR max number of clients reached\r\n");
     ask_tls(f, ssl, "ping\r\n", "+PONG\r\n");
     hang_up(ssl);
-    (void)close(silent);
+    hang_up(slow);
     (void)close(refused);
     (void)close(plain);
+}
+
+static void a_silent_client_gives_way_at_maxclients(void **state)
+{
+    struct fixture_tls *f = *state;
+    f->net.box.config.maxclients = 2;
+    int silent = dial_port(f->port);
+    SSL *ssl = dial_tls(f);
+    assert_true(finish_handshake(f, ssl, TURNS_MAX));
+    hear_end(&f->net, silent);
+    ask_tls(f, ssl, "ping\r\n", "+PONG\r\n");
+    hang_up(ssl);
+    (void)close(silent);
+}
+
+static void a_long_greeting_is_not_kept(void **state)
+{
+    struct fixture_tls *f = *state;
+    /* Two records of 16,000 bytes begin a ClientHello of 128 KiB. */
+    uint8_t record[5 + 16000] = {22, 3, 1, 16000 >> 8, 16000 & 0xff, 1, 2, 0, 0};
+    int stranger = dial_port(f->port);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(send(stranger, record, sizeof(record), 0), sizeof(record));
+        for (int k = 0; k < 10; k++)
+            turn(&f->net);
+    }
+    assert_true(recv(stranger, record, 1, 0) == 0 || errno == ECONNRESET);
+    (void)close(stranger);
 }
 
 /* ---- streams that are blocked in the other direction ---- */
@@ -259,6 +288,8 @@ int main(void)
         TLS_TEST(a_silent_handshake_is_closed_after_its_timeout),
         TLS_TEST(silent_clients_delay_others_for_a_short_time_only),
         TLS_TEST(an_unfinished_handshake_counts_for_maxclients),
+        TLS_TEST(a_silent_client_gives_way_at_maxclients),
+        TLS_TEST(a_long_greeting_is_not_kept),
         TLS_TEST(a_reader_that_needs_to_write_waits_until_it_can),
         TLS_TEST(a_writer_that_needs_to_read_waits_until_it_can),
     };
