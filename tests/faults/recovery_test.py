@@ -14,6 +14,7 @@ from admin import admin, admin_json, url
 from certificates import Certificates
 from cluster import SECRET, Cluster, fields, shard_line
 from data_files import batches, flip, is_refused, last_segment
+from following import FakeMaster, full_sync
 from quoin import E, Server, ask, free_ports, same, wait_for
 from resp import Client
 from workloads import Writer
@@ -159,6 +160,18 @@ def test_two_recovered_directories_do_not_both_serve():
         nodes.start(2, 3)
         for number in (2, 3):
             is_stopped_by_rival(nodes[number])
+
+
+def test_a_forgotten_directive_replicaof_keeps_recovered_data():
+    with Cluster(3) as nodes, FakeMaster(full_sync()) as master:
+        fill(nodes[1])
+        nodes.wait_until_stored()
+        nodes.stop()
+        admin("recover", "--dir", nodes[3].data, "--force", code=0)
+        nodes[3].directives["replicaof"] = ("127.0.0.1", master.port)
+        nodes.start(3)
+        wait_for(lambda: "The directive replicaof is ignored" in nodes[3].log(), what="the note")
+        check(nodes[3])
 
 
 @pytest.mark.parametrize("kind", ["unrelated", "without the secret", "beside the member"])

@@ -228,7 +228,8 @@ static bool may_replace_data(struct upstream *upstream)
 {
     const struct cluster_state *cluster = &upstream->cluster;
     int64_t key_count = 0;
-    if (is_only_voter(cluster))
+    /* After `quoin-admin recover`, the only voter has the last copy of the data. */
+    if (is_only_voter(cluster) && cluster->config->cluster[0] == 0)
         return true;
     for (uint32_t id = 0; id < cluster->replicas->shard_count; id++) {
         const struct shard *shard = cluster_shard(cluster, id);
@@ -242,8 +243,8 @@ static bool may_replace_data(struct upstream *upstream)
     if (key_count == 0)
         return true;
     log_write(cluster->log, LOG_LEVEL_WARNING,
-              "The directive replicaof is ignored, because it would delete the keys of a cluster "
-              "with several nodes. To follow this master, send the command REPLICAOF");
+              "The directive replicaof is ignored, because it would delete the keys of a cluster. "
+              "To follow this master, send the command REPLICAOF");
     upstream->awaits_directive = false;
     return false;
 }
