@@ -5,6 +5,8 @@
 
 #include "base/codec/slot_rules.h"
 #include "base/util/mem.h"
+#include "data/value/keyspaces.h"
+#include "exec/state/counters.h"
 
 struct startup {
     struct startup_options options;
@@ -123,7 +125,20 @@ bool startup_is_ready(const struct startup *startup)
     return startup->is_ready;
 }
 
-void startup_check_ready(struct startup *startup, uint64_t now_us)
+static void log_hidden_databases(const struct startup_options *options, const struct exec *exec)
+{
+    int hidden = 0;
+    for (int at = counters_next_database(exec, (int)options->config->databases); at < DATABASE_MAX;
+         at = counters_next_database(exec, at + 1))
+        hidden = counters_of_database(exec, at).keys > 0 ? at : hidden;
+    if (hidden != 0)
+        log_write(options->log, LOG_LEVEL_WARNING,
+                  "Start: database %d has keys, but no client can select it. Set databases to at "
+                  "least %d",
+                  hidden, hidden + 1);
+}
+
+void startup_check_ready(struct startup *startup, const struct exec *exec, uint64_t now_us)
 {
     if (startup->is_ready || !all_shards_have_leaders(startup))
         return;
@@ -133,6 +148,7 @@ void startup_check_ready(struct startup *startup, uint64_t now_us)
         log_recovery(startup);
     if (startup->options.slot_rules->group_count > 0)
         log_key_groups(&startup->options);
+    log_hidden_databases(&startup->options, exec);
     char tls[32] = "";
     if (startup->options.config->tls_port != 0)
         (void)snprintf(tls, sizeof(tls), " and TLS port %lld",

@@ -9,6 +9,7 @@
 #include "raft/group/replicas.h"
 #include "raft/group/shard.h"
 
+struct exec;
 struct slot_rules;
 
 struct startup_options { /* all pointers are borrowed */
@@ -33,4 +34,4 @@ void startup_add_metrics(struct startup *startup, struct metrics *metrics);
 bool startup_is_ready(const struct startup *startup);
 
 /* Call this at the end of each turn. */
-void startup_check_ready(struct startup *startup, uint64_t now_us);
+void startup_check_ready(struct startup *startup, const struct exec *exec, uint64_t now_us);

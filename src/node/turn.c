@@ -368,7 +368,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
                        node_read_duration_clock_us(node) - begin_us, node->limits.memory_max);
     deactivate_shards(node);
 
-    startup_check_ready(node->startup, node->now.boot_us);
+    startup_check_ready(node->startup, node->exec, node->now.boot_us);
     node_record_delays(node);
     record_turn_duration(node, begin_us);
     struct shutdown_request shutdown = admin_shutdown_request(node->admin);

@@ -206,6 +206,12 @@ def test_the_directive_save_writes_a_file_after_enough_changes():
         assert b"second" in read(server, "other.rdb")
 
 
+def test_save_is_counted_with_the_duration_of_its_work():
+    with Server(slowlog_log_slower_than=1000) as server, server.client() as client:
+        asks(client, ("DEBUG POPULATE 20000", "OK"), ("SLOWLOG RESET", "OK"), ("SAVE", "OK"))
+        assert [b"SAVE"] in [entry[3] for entry in client("SLOWLOG", "GET")]
+
+
 def test_the_file_of_another_server_is_kept():
     with debian_redis().server() as redis, redis.client() as theirs, Server() as server:
         asks(theirs, ("SET theirs 1", "OK"), ("SAVE", "OK"))

@@ -97,6 +97,15 @@ def test_the_number_of_databases_can_be_smaller():
              ("CONFIG GET databases", [b"databases", b"2"]))
 
 
+@pytest.mark.quoin_only
+@pytest.mark.modes(follower=None, shards=None)
+def test_a_start_warns_of_keys_beyond_the_number_of_databases():
+    with Server(databases=64) as server:
+        asks(server.client(), ("SELECT 40", "OK"), ("SET a 1", "OK"))
+        server.directives["databases"] = 16
+        assert "Set databases to at least 41" in server.restart().log()
+
+
 HIGH = (15, 16, 255, 256, 257, 16383)
 
 

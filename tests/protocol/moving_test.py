@@ -207,7 +207,8 @@ def test_a_peer_receives_databases_with_numbers_of_each_length(family):
             peer_of(family).server(databases=16384) as follower, follower.client() as client:
         following.follow(follower, server)
         replica.catch_up(r, client)
-        r.pipeline(*[words for n in numbers for words in (("SELECT", n), ("SET", "k", n))])
+        r.pipeline(*[words for n in numbers for words in (("SELECT", n), ("SET", "k", n))],
+                   ("SELECT", 0))
         replica.catch_up(r, client)
         same([client.pipeline(("SELECT", n), ("GET", "k"))[1] for n in numbers],
              [b"%d" % n for n in numbers])

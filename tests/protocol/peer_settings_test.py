@@ -40,7 +40,8 @@ def test_all_directives_users_and_commands_of_the_peers_are_accepted():
 def test_lines_of_newer_and_older_versions_are_accepted():
     with start_with("hz 1000", "notify-keyspace-events KEAoc", "bind localhost",
                     'rename-command RESTORE-ASKING ""', 'rename-command VADD ""',
-                    "list-max-ziplist-entries 512",
+                    "list-max-ziplist-entries 512", "hash-max-listpack-value 1mb",
+                    "zset-max-ziplist-value 1kb", "tcp-backlog 0",
                     "lua-replicate-commands yes", "tls-auth-clients-user off",
                     "user u on nopass alldbs +@all -restore-asking -module|load") as server, \
             server.client() as r:

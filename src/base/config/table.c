@@ -133,6 +133,9 @@ enum scope {
     ROW(name, NULL, CONFIG_KIND_OCTAL, scope, int64_t, field, 0, max, NULL, initial, help)
 #define MEMORY(name, scope, field, min, max, initial, help)                                        \
     ROW(name, NULL, CONFIG_KIND_MEMORY, scope, uint64_t, field, min, max, NULL, initial, help)
+/* The field is signed, as for INT. */
+#define MEMORY_ALIAS(name, alias, scope, field, initial, help)                                     \
+    ROW(name, alias, CONFIG_KIND_MEMORY, scope, int64_t, field, 0, INT64_MAX, NULL, initial, help)
 #define AMOUNT(name, scope, field, initial, help)                                                  \
     ROW(name, NULL, CONFIG_KIND_AMOUNT, scope, struct config_amount, field, 0, INT64_MAX, NULL,    \
         initial, help)
@@ -254,9 +257,9 @@ static const struct config_directive table[] = {
     LIST("bind", NODE, bind, "127.0.0.1 -::1",
          "addresses to listen on; with '-' before it, an address may be missing"),
     INT("port", NODE, port, 0, 65535, "6379", "TCP port for clients; 0: none"),
-    INT("tcp-backlog", FIXED, tcp_backlog, 1, INT_MAX, "511",
+    INT("tcp-backlog", FIXED, tcp_backlog, 0, INT_MAX, "511",
         "length of the queue of connections that are not accepted yet"),
-    INT("io-threads", FIXED, io_threads, 1, 128, "1",
+    INT("io-threads", FIXED, io_threads, 1, 256, "1",
         "number of threads for clients: one executes, the others read and write sockets"),
     STRING("unixsocket", FIXED, unixsocket, "", "path of a Unix socket; empty: none"),
     OCTAL("unixsocketperm", FIXED, unixsocketperm, 0777, "0",
@@ -486,8 +489,9 @@ static const struct config_directive table[] = {
     INT_ALIAS("hash-max-listpack-entries", "hash-max-ziplist-entries", CLUSTER,
               hash_max_listpack_entries, 0, INT64_MAX, "512",
               "OBJECT ENCODING: largest number of fields of a listpack hash"),
-    INT_ALIAS("hash-max-listpack-value", "hash-max-ziplist-value", CLUSTER, hash_max_listpack_value,
-              0, INT64_MAX, "64", "OBJECT ENCODING: longest field or value of a listpack hash"),
+    MEMORY_ALIAS("hash-max-listpack-value", "hash-max-ziplist-value", CLUSTER,
+                 hash_max_listpack_value, "64",
+                 "OBJECT ENCODING: longest field or value of a listpack hash"),
     INT_ALIAS("list-max-listpack-size", "list-max-ziplist-size", CLUSTER, list_max_listpack_size,
               INT_MIN, INT_MAX, "-2",
               "OBJECT ENCODING: largest listpack of a list, in elements; -1 to -5: 4 to 64 kb"),
@@ -502,8 +506,9 @@ static const struct config_directive table[] = {
     INT_ALIAS("zset-max-listpack-entries", "zset-max-ziplist-entries", CLUSTER,
               zset_max_listpack_entries, 0, INT64_MAX, "128",
               "OBJECT ENCODING: largest number of members of a listpack sorted set"),
-    INT_ALIAS("zset-max-listpack-value", "zset-max-ziplist-value", CLUSTER, zset_max_listpack_value,
-              0, INT64_MAX, "64", "OBJECT ENCODING: longest member of a listpack sorted set"),
+    MEMORY_ALIAS("zset-max-listpack-value", "zset-max-ziplist-value", CLUSTER,
+                 zset_max_listpack_value, "64",
+                 "OBJECT ENCODING: longest member of a listpack sorted set"),
     MEMORY("hll-sparse-max-bytes", CLUSTER, hll_sparse_max_bytes, 0, INT64_MAX, "3000",
            "largest HyperLogLog that is stored sparsely"),
     MEMORY("stream-node-max-bytes", CLUSTER, stream_node_max_bytes, 0, INT64_MAX, "4096",

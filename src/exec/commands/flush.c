@@ -87,14 +87,23 @@ static void flush_keyspace(struct call *c, struct exec_shard *es, int database)
     loader_abandon(es, old);
 }
 
+/* Reading a database gives it a keyspace, too. */
+static bool is_unused(const struct keyspace *keyspace)
+{
+    return keyspace->id == keyspace_initial_id(keyspace->database) && keyspace->keys == 0 &&
+           keyspace->keys_applied == 0 && keyspace->table.count == 0;
+}
+
 static void flush_shard(struct call *c, struct exec_shard *es, int database)
 {
     ASSERT(exec_leads(es) && task_of(c)->is_exclusive);
     open_entry_for_databases(task_of(c), es);
     cache_describe_flush(es->cache, database);
     if (database == EVERY_DATABASE) {
-        for (int at = 0; at < DATABASE_MAX; at = cache_keyspace_from(es->cache, at + 1)->database)
-            flush_keyspace(c, es, at);
+        for (int at = 0; at < DATABASE_MAX; at = cache_keyspace_from(es->cache, at + 1)->database) {
+            if (at == 0 || !is_unused(cache_keyspace(es->cache, at)))
+                flush_keyspace(c, es, at);
+        }
         following_forget_abandoned_import(es);
     } else {
         flush_keyspace(c, es, database);

@@ -9,7 +9,8 @@
 
 struct save_wait {
     const struct saves *saves;
-    uint64_t number; /* result of saves_request */
+    uint64_t number;   /* result of saves_request */
+    uint64_t begin_us; /* since boot; the wait counts as the duration of the command */
 };
 
 static bool is_save_over(struct session *session, void *state)
@@ -35,6 +36,7 @@ static void reply_to_save(struct session *session, void *state)
         reply_error(&reply, "ERR cannot save: %s", saves_last_error(wait->saves));
     else
         reply_ok(&reply);
+    session->request->result.busy_us += session->sessions->now.boot_us - wait->begin_us;
     mem_free(state);
     session_finish_delayed_reply(session);
 }
@@ -51,7 +53,8 @@ static void save(struct call *c)
 {
     const struct cluster_state *cluster = call_context(c);
     struct save_wait *wait = mem_alloc(sizeof(*wait));
-    *wait = (struct save_wait){cluster->saves, saves_request(cluster->saves)};
+    *wait =
+        (struct save_wait){cluster->saves, saves_request(cluster->saves), cluster->now->boot_us};
     session_wait(c->session, &save_kind, wait, WAIT_NO_DEADLINE);
 }
 

@@ -23,7 +23,7 @@ struct connection;
 struct io_link;
 struct io_threads;
 
-enum { IO_THREADS_MAX = 128 };
+enum { IO_THREADS_MAX = 256 };
 
 /* What has happened to a connection. */
 enum io_event {

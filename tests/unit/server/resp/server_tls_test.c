@@ -5,6 +5,7 @@
 #include "server/resp/connection.h"
 #include "server/resp/handshakes.h"
 
+#include <errno.h>
 #include <openssl/ssl.h>
 #include <signal.h>
 
@@ -145,7 +146,8 @@ static void silent_clients_delay_others_for_a_short_time_only(void **state)
     assert_true(descriptors_raise_limit(3 * HANDSHAKES_MAX) >= 3 * HANDSHAKES_MAX);
     for (int i = 0; i < HANDSHAKES_MAX - 1; i++) {
         silent[i] = dial_port(f->port);
-        turn(&f->net);
+        if (i % HANDSHAKE_ACCEPTS_PER_TURN == 0) /* Each turn advances the clock. */
+            turn(&f->net);
     }
     SSL *last = dial_tls(f);
     assert_true(finish_handshake(f, last, TURNS_MAX));
