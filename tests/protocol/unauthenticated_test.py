@@ -99,6 +99,28 @@ def test_a_client_without_a_login_holds_little_memory(name, io_threads):
                 PORTS[name].use(server, server.ports[name])
 
 
+def unsent_in_kernel(port):
+    with open("/proc/net/tcp") as file:
+        rows = [line.split() for line in file]
+    return sum(int(row[4].split(":")[0], 16) for row in rows if row[1].endswith(f":{port:04X}"))
+
+
+@pytest.mark.parametrize("io_threads", [1, 2])
+@pytest.mark.parametrize("name, flood", [
+    ("port", UNREAD_REPLIES), ("sentinel-port", UNREAD_REPLIES),
+    ("http-port", b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n" * 3000)],
+    ids=["port", "sentinel-port", "http-port"])
+def test_the_kernel_keeps_few_replies_for_a_client_without_a_login(name, flood, io_threads):
+    with guarded(io_threads=io_threads, login_timeout=0) as (server, operator), \
+            Client(server.ports[name], receive_buffer=4096) as guest:
+        guest.socket.setblocking(False)
+        guest.socket.send(flood)
+        wait_for(lambda: unsent_in_kernel(server.ports[name]) > 0)
+        for _ in range(500):
+            ask(operator, "PING", "PONG")
+        assert unsent_in_kernel(server.ports[name]) < 256 * 1024
+
+
 @pytest.mark.parametrize("name", CLIENT_PORTS)
 def test_a_new_client_replaces_the_oldest_one_without_a_login(name):
     with guarded(maxclients=10, login_timeout=0) as (server, operator):

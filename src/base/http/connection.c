@@ -535,10 +535,12 @@ static bool has_room(const struct http_connections *connections)
 
 void http_connections_add(struct http_connections *connections, int fd)
 {
-    enum { KEEPALIVE_S = 60 }; /* finds a dead client whose request waits for a handler */
+    enum { KEEPALIVE_S = 60 };      /* finds a dead client whose request waits for a handler */
+    enum { UNSENT_MAX = 64 << 10 }; /* Anyone may request a file, and not read it. */
     struct http_connection *connection = mem_zero(sizeof(*connection));
     connection->connections = connections;
     conn_init(&connection->conn, fd, HTTP_SOURCE_CONNECTION, KEEPALIVE_S);
+    conn_limit_unsent_size(&connection->conn, UNSENT_MAX);
     if (!(has_room(connections) || make_room(connections)) ||
         !conn_watch(&connection->conn, connections->loop, NET_READABLE | NET_HANGUP)) {
         connections->counters.dropped++;

@@ -167,6 +167,11 @@ void conn_open_receive_window(const struct conn *conn)
     (void)recv(conn->source.fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT);
 }
 
+void conn_limit_unsent_size(const struct conn *conn, int size)
+{
+    (void)setsockopt(conn->source.fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &size, sizeof(size));
+}
+
 uint64_t conn_input_age_us(const struct conn *conn)
 {
     struct tcp_info info;

@@ -73,6 +73,10 @@ size_t conn_unread_size(const struct conn *conn);
 /* Lets a TCP socket receive as much as the kernel allows (net.ipv4.tcp_rmem) before it is read. */
 void conn_open_receive_window(const struct conn *conn);
 
+/* Lets the kernel keep only about this many bytes that the peer has no room for, instead of
+ * megabytes. 0: no limit. No effect on a unix socket, whose buffer is small. */
+void conn_limit_unsent_size(const struct conn *conn, int size);
+
 void conn_set_keepalive(struct conn *conn, uint32_t keepalive_s); /* 0 disables the probes */
 
 /* conn_format_peer_address writes the address of the peer as text, and conn_format_local_address

@@ -115,8 +115,18 @@ static bool may_resume(const struct connection *connection)
            connection->session->output.barrier_count <= OUTPUT_BARRIERS_FULL / 2;
 }
 
+static void update_kernel_limit(struct connection *connection)
+{
+    if (connection->has_kernel_limit == is_untrusted(connection) || !connection->has_socket)
+        return;
+    connection->has_kernel_limit = is_untrusted(connection);
+    conn_limit_unsent_size(&connection->conn,
+                           connection->has_kernel_limit ? UNTRUSTED_STALL_BYTES : 0);
+}
+
 static void update_stalled_state(struct connection *connection)
 {
+    update_kernel_limit(connection);
     if (!connection->is_stalled) {
         connection->is_stalled = must_stall(connection);
     } else if (may_resume(connection)) {

@@ -43,7 +43,8 @@ struct connection {
     struct io_link *link;
     bool awaits_written; /* the I/O thread will report when all output is written */
     bool has_socket;
-    bool is_owned; /* The caller of server_client_new frees the connection. */
+    bool has_kernel_limit; /* conn_limit_unsent_size, until the login */
+    bool is_owned;         /* The caller of server_client_new frees the connection. */
     /* The loop reports when the socket has input. With io-threads: the I/O thread has the input. */
     bool is_reading;
     bool is_write_blocked; /* the socket is full, and the loop reports when it is writable */
