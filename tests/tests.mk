@@ -44,7 +44,8 @@ programs = $(foreach source,$2,$(call program,$(BUILD)/$1/$(basename $(notdir $(
 
 TESTLIB_SRC := $(wildcard tests/lib/*.c)
 TESTLIB     := $(call objects,$(TESTLIB_SRC)) $(LIB)
-SIM_SRC     := $(wildcard tests/sim/*/*.c)
+PAST_SRC    := $(wildcard tests/sim/past/*.c)
+SIM_SRC     := $(filter-out $(PAST_SRC),$(wildcard tests/sim/*/*.c))
 FUZZ_SRC    := $(wildcard tests/fuzz/*_fuzz.c)
 STEPS_SRC   := $(patsubst %,tests/faults/%.c,crash_matrix_test wal_bound_test log_turn_test durable_trace)
 # The sources with hooks. Their objects are linked before the library, and so replace those in it.
@@ -102,15 +103,16 @@ COUNTING := $(call program,$(BUILD)/counting/quoin-server,$(call objects,$(SRC) 
 # $(call with_mutants,SIMULATOR,VARIANT,SOURCES[,OBJECTS]) builds it with its planted bugs from only these files.
 with_mutants = $(call programs,$2/sim,tests/sim/$1.c,$2,$(call library,$(BUILD)/$2/parts.a,$(call objects,$3,$2) $4),\
                    $(TEST_LIBS))
-SIM_PLAIN   := $(call programs,sim,tests/sim/sim_node.c,,$(call objects,$(SIM_SRC)) $(TESTLIB),$(TEST_LIBS))
+NODE_SRC    := $(SIM_SRC) $(PAST_SRC)
+SIM_PLAIN   := $(call programs,sim,tests/sim/sim_node.c,,$(call objects,$(NODE_SRC)) $(TESTLIB),$(TEST_LIBS))
 SIM_RAFT    := $(call with_mutants,sim_raft,mutants,$(wildcard src/base/util/*.c src/raft/core/*.c tests/lib/raft_net*.c))
 SIM_FORWARD := $(call with_mutants,sim_forward,forward-mutants,\
                    $(wildcard $(patsubst %,src/%/*.c,base/util base/codec base/resp raft/rpc router/forward) \
                               tests/sim/relay/*.c))
 # Only the sources with planted bugs are compiled again. Their objects replace those in the library.
-NODE_HOOKS  := $(shell grep -lE '"(base/util/mutants|data/keyspace/cache_held)\.h"' $(SRC) $(SIM_SRC))
+NODE_HOOKS  := $(shell grep -lE '"(base/util/mutants|data/keyspace/cache_held)\.h"' $(SRC) $(NODE_SRC))
 SIM_NODE    := $(call programs,node-mutants/sim,tests/sim/sim_node.c,node-mutants,$(call objects,$(NODE_HOOKS),node-mutants) \
-                   $(call objects,$(filter-out $(NODE_HOOKS),$(SIM_SRC))) $(TESTLIB),$(TEST_LIBS))
+                   $(call objects,$(filter-out $(NODE_HOOKS),$(NODE_SRC))) $(TESTLIB),$(TEST_LIBS))
 SIM         := $(SIM_RAFT) $(SIM_FORWARD) $(SIM_PLAIN)
 
 # Each source of the tests, in the variant that it is written for.

@@ -689,10 +689,11 @@ void kv_memory_free(struct kv_env *base)
 
 static void copy_records(struct database *to, const struct database *from)
 {
+    uint64_t found = from->cached != 0 ? from->cached : from->durable;
     to->records = mem_alloc((from->count + 1) * sizeof(*to->records));
     to->capacity = from->count + 1;
     for (size_t i = 0; i < from->count; i++) {
-        const struct version *version = version_as_of(from->records[i], from->sequence);
+        const struct version *version = version_as_of(from->records[i], found);
         if (version == NULL)
             continue;
         struct row row = {.op = ROW_PUT,
@@ -704,14 +705,20 @@ static void copy_records(struct database *to, const struct database *from)
 
 struct kv_env *kv_memory_copy(const struct kv_env *base)
 {
+    return kv_memory_copy_on(base, NULL);
+}
+
+struct kv_env *kv_memory_copy_on(const struct kv_env *base, struct disk *disk)
+{
     const struct memory_env *from = env_of(base);
-    struct kv_env *copy = kv_memory_new();
+    struct kv_env *copy = kv_memory_new_on(disk);
     for (struct list *node = from->databases.next; node != &from->databases; node = node->next) {
         const struct database *database = CONTAINER_OF(node, struct database, node);
         if (!is_on_disk(from, database))
             continue;
         struct database *made = database_new(env_of(copy), database->path);
         made->is_damaged = database->is_damaged;
+        made->openings = database->openings;
         copy_records(made, database);
     }
     return copy;

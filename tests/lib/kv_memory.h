@@ -25,6 +25,8 @@ void kv_memory_free(struct kv_env *env); /* frees databases; no handle is open *
 /* Returns an independent copy with the databases that the next process would find, without disk and
  * faults. */
 struct kv_env *kv_memory_copy(const struct kv_env *env);
+/* The same on a copy of its disk (sim_disk_copy). */
+struct kv_env *kv_memory_copy_on(const struct kv_env *env, struct disk *disk);
 
 /* Simulates a power cut. Calls on open handles fail with KV_IO, but the handles must still be
  * closed. The next process can open the databases. All faults are cleared. If there is a simulated

@@ -663,6 +663,23 @@ void sim_disk_free(struct disk *disk)
     mem_free(sim);
 }
 
+struct disk *sim_disk_copy(const struct disk *disk)
+{
+    const struct list *names = &sim_of(disk)->names;
+    struct sim_disk *copy = sim_of(sim_disk_new());
+    for (struct list *node = names->next; node != names; node = node->next) {
+        const struct name *name = CONTAINER_OF(node, struct name, node);
+        struct inode *inode = name->inode == NULL ? NULL : inode_new(copy);
+        if (inode != NULL) {
+            buf_append(&inode->data, buf_bytes(&name->inode->data));
+            inode_settle(inode);
+        }
+        name_set(&copy->names, name->path, inode);
+        name_set(&copy->durable_names, name->path, inode);
+    }
+    return &copy->disk;
+}
+
 static bool is_below(const char *path, const char *dir)
 {
     size_t size = strlen(dir);

@@ -16,6 +16,9 @@
 struct disk *sim_disk_new(void);
 void sim_disk_free(struct disk *disk); /* all handles must be closed; NULL is legal */
 
+/* Returns an independent disk with the present content, all of it durable, and without faults. */
+struct disk *sim_disk_copy(const struct disk *disk);
+
 /* ---- crashes ---- */
 
 enum sim_crash {

@@ -4,6 +4,7 @@
  *   sim_node --seeds FROM:COUNT                 many runs; one TAP line
  *   sim_node --seed N                           one, with a trace
  *   sim_node --transactions --seeds ...         only runs with requests over several shards
+ *   sim_node --SCENARIO --seeds ...             only runs of a scenario (past/scenarios.h)
  *   sim_node --mutant NAME --seeds FROM:COUNT   with a planted bug: must fail
  *
  * The nodes run real turns (node_turn) with a simulated disk, store, clock, network and helper
@@ -27,6 +28,7 @@
 #include "base/util/prng.h"
 #include "node/alone.h"
 #include "node/cluster.h"
+#include "past/scenarios.h"
 
 enum { ALONE_PER_MILLION = 300000, STORM_PER_MILLION = 300000, TRANSACTIONS_PER_MILLION = 250000 };
 
@@ -131,10 +133,28 @@ static bool parse_seeds(const char *text, uint64_t *first, uint64_t *count)
            number_parse_u64(bytes_of_string(colon + 1), count);
 }
 
+/* The name is also the prefix of the planted bugs that need the scenario. */
+static const struct named_scenario {
+    const char *name;
+    void (*run)(uint64_t seed, bool is_traced);
+} scenarios[] = {{"copies", copies_run}};
+
+/* Returns the scenario whose name is followed by `end` in the text, or NULL. */
+static const struct named_scenario *find_scenario(const char *text, char end)
+{
+    for (size_t i = 0; i < COUNT_OF(scenarios); i++) {
+        size_t size = strlen(scenarios[i].name);
+        if (strncmp(text, scenarios[i].name, size) == 0 && text[size] == end)
+            return &scenarios[i];
+    }
+    return NULL;
+}
+
 struct arguments {
     uint64_t first, count;
     bool is_one;
-    bool has_transactions; /* in all runs */
+    bool has_transactions;                 /* in all runs */
+    const struct named_scenario *scenario; /* NULL: none */
 };
 
 #ifdef NODE_MUTANTS
@@ -157,7 +177,10 @@ static void run_seeds(const struct arguments *arguments)
 {
     for (uint64_t seed = arguments->first; seed < arguments->first + arguments->count; seed++) {
         seed_under_way = seed;
-        run_seed(seed, arguments->is_one, needs_transactions(arguments));
+        if (arguments->scenario != NULL)
+            arguments->scenario->run(seed, arguments->is_one);
+        else
+            run_seed(seed, arguments->is_one, needs_transactions(arguments));
     }
     printf("ok - sim_node: %llu seeds from %llu\n", (unsigned long long)arguments->count,
            (unsigned long long)arguments->first);
@@ -191,7 +214,11 @@ static bool parse(int argc, char **argv, struct arguments *arguments)
     } else if (at + 1 < argc && strcmp(argv[at], "--mutant") == 0) {
         if (!plant(argv[at + 1]))
             return false;
+        arguments->scenario = find_scenario(argv[at + 1], '_');
         at += 2;
+    } else if (at < argc && strncmp(argv[at], "--", 2) == 0) {
+        arguments->scenario = find_scenario(argv[at] + 2, 0);
+        at += arguments->scenario != NULL;
     }
     if (at + 2 != argc)
         return false;
@@ -204,7 +231,7 @@ int main(int argc, char **argv)
 {
     struct arguments arguments = {0};
     if (!parse(argc, argv, &arguments)) {
-        fprintf(stderr, "usage: sim_node [--transactions | --mutant NAME] "
+        fprintf(stderr, "usage: sim_node [--transactions | --SCENARIO | --mutant NAME] "
                         "--seeds FROM:COUNT | --seed N\n");
         return 2;
     }

@@ -16,6 +16,7 @@ SEEDS = "tests/sim/planted_bugs.txt"
 BUGS = {"sim_raft": ("mutants/sim/sim_raft", "src/raft/core/mutants.h", 20_000),
         "sim_forward": ("forward-mutants/sim/sim_forward", "src/router/forward/mutants.h", 2_000),
         "sim_node": ("node-mutants/sim/sim_node", "src/base/util/mutants.h", 2_400)}
+SCENARIOS = ["copies"]  # of sim_node (past/scenarios.h)
 FAILURE = re.compile(r"^not ok .*?seed (\d+)", re.MULTILINE)
 
 
@@ -51,6 +52,18 @@ def test_whole_nodes_keep_their_laws_with_more_seeds():
 @pytest.mark.soak
 def test_transactions_over_shards_keep_their_laws():
     simulate("sim/sim_node", 300 if OPTIONS.soak else 30, "--transactions")
+
+
+@pytest.mark.parametrize("scenario", SCENARIOS)
+def test_whole_nodes_keep_their_laws_in_a_scenario(scenario):
+    simulate("sim/sim_node", 150 if OPTIONS.soak else 3, f"--{scenario}")
+
+
+@pytest.mark.full
+@pytest.mark.repeats_others
+@pytest.mark.parametrize("scenario", SCENARIOS)
+def test_whole_nodes_keep_their_laws_in_a_scenario_with_more_seeds(scenario):
+    simulate("sim/sim_node", 9, f"--{scenario}", skipped=3)
 
 
 def read(path):

@@ -261,7 +261,12 @@
     /* L13: A query gets an abort although the coordinator still runs the attempt. */              \
     X(txn_running_is_aborted)                                                                      \
     /* L13: A participant votes before its P row is committed. */                                  \
-    X(txn_vote_before_commit)
+    X(txn_vote_before_commit)                                                                      \
+    /* ---- bugs that only the scenario in their prefix can show ---- */                           \
+    /* L4: Two entries with the same index and term count as the same entry. */                    \
+    X(copies_with_equal_terms_match)                                                               \
+    /* L4: A replica that has diverged continues to serve reads. */                                \
+    X(copies_leave_diverged_replicas_readable)
 
 /* The simulator has no reader of the archive, so the crash matrix must detect these bugs. */
 #define NODE_ARCHIVE_MUTANTS_LIST(X)                                                               \

@@ -26,7 +26,7 @@ void shard_update_caught_up(struct shard *shard)
 void shard_note_leader_message(struct shard *shard, const struct raft_message *message)
 {
     ASSERT(!shard->is_frozen); /* a frozen shard drops all messages */
-    if (raft_has_diverged(shard->raft))
+    if (raft_has_diverged(shard->raft) && !NODE_MUTANT(copies_leave_diverged_replicas_readable))
         shard->catch_up = (struct shard_catch_up){0};
     bool is_leaders = message->kind == RAFT_APPEND || message->kind == RAFT_HEARTBEAT;
     if (!is_leaders || message->term != raft_term_now(shard->raft))
@@ -47,7 +47,7 @@ bool shard_contradicts_stamp(const struct shard *shard, uint64_t index, uint64_t
                              uint64_t stamp_us)
 {
     const struct entry_log *log = &shard->log;
-    if (stamp_us == 0)
+    if (stamp_us == 0 || NODE_MUTANT(copies_with_equal_terms_match))
         return false;
     if (index >= log->base && index <= log->last && raft_term_at(shard->raft, index) == term &&
         entry_log_stamp_us(log, index) != 0)

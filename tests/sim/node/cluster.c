@@ -269,7 +269,8 @@ static bool draws_short_timeout(const struct cluster *cluster)
     if (node_mutant_planted != NODE_MUTANT_none)
         return false;
 #endif
-    return !cluster->storm.is_drawn && !cluster->is_gentle && cluster->seed % 5 == 0;
+    return !cluster->storm.is_drawn && !cluster->is_gentle && cluster->scenario == NULL &&
+           cluster->seed % 5 == 0;
 }
 
 static void shorten_timeout(struct cluster *cluster)
@@ -288,7 +289,7 @@ static void shorten_timeout(struct cluster *cluster)
 static bool draws_wipes(const struct cluster *cluster)
 {
     if (cluster->storm.is_drawn || cluster->is_gentle || cluster->options.replace > 0 ||
-        cluster->founders < 3)
+        cluster->founders < 3 || cluster->scenario != NULL)
         return false;
 #ifdef NODE_MUTANTS
     if (node_mutant_planted != NODE_MUTANT_none)
@@ -316,7 +317,7 @@ static void draw_size(struct cluster *cluster, enum mode mode)
     cluster->shards = (uint32_t)prng_between(&cluster->prng, 1, CLUSTER_SHARDS_MAX);
     if (cluster->is_gentle || (mode == MODE_TRANSACTIONS && cluster->shards == 1))
         cluster->shards = CLUSTER_SHARDS_MAX;
-    if (cluster->is_gentle)
+    if (cluster->is_gentle || (cluster->scenario != NULL && cluster->founders < 3))
         cluster->founders = 3;
     if (NODE_MUTANT(tasks_delay_earlier_writes))
         cluster->founders = 1;
@@ -325,16 +326,19 @@ static void draw_size(struct cluster *cluster, enum mode mode)
 
 static bool draws_replacements(struct cluster *cluster)
 {
-    return !cluster->is_gentle &&
+    return !cluster->is_gentle && cluster->scenario == NULL &&
            (prng_chance(&cluster->prng, REPLACING_PER_MILLION) ||
             NODE_MUTANT(newer_views_are_ignored) || NODE_MUTANT(replaced_disks_count));
 }
 
 static void begin(struct cluster *cluster, uint64_t seed, bool is_traced, bool is_storm,
-                  enum mode mode)
+                  enum mode mode, struct scenario *scenario)
 {
-    *cluster = (struct cluster){
-        .seed = seed, .is_traced = is_traced, .storm.is_drawn = is_storm, .now_us = 1};
+    *cluster = (struct cluster){.seed = seed,
+                                .is_traced = is_traced,
+                                .scenario = scenario,
+                                .storm.is_drawn = is_storm,
+                                .now_us = 1};
     cluster->prng = prng_init(seed * 0x9e3779b97f4a7c15 + 3);
     struct prng *prng = &cluster->prng;
     cluster->is_gentle = mode == MODE_TRANSACTIONS && !is_storm && seed % 4 == 2;
@@ -437,6 +441,8 @@ void cluster_crash(struct cluster *cluster, int at, bool loses)
     watcher_hang_up(cluster, at);
     listener_hang_up(cluster, at);
     modes_hang_up(cluster, at);
+    if (cluster->scenario != NULL && cluster->scenario->hang_up != NULL)
+        cluster->scenario->hang_up(cluster->scenario, at);
     wires_set(&cluster->wires, at, NULL);
     world_crash(&node->world, loses);
     node->is_running = false;
@@ -578,7 +584,9 @@ void cluster_step(struct cluster *cluster)
         cluster_wipe(cluster);
     for (int i = 0; i < cluster->node_count; i++)
         step_node(cluster, i);
-    if (cluster->loses_writes)
+    if (cluster->scenario != NULL && cluster->scenario->step != NULL)
+        cluster->scenario->step(cluster->scenario);
+    if (cluster->loses_writes || cluster->has_no_clients)
         return; /* These clients would miss their writes. */
     for (int i = 0; i < cluster->caller_count; i++)
         caller_step(&cluster->callers[i]);
@@ -612,7 +620,7 @@ static int send_away(struct cluster *cluster)
     int away = 0;
     int first = (int)prng_below(&cluster->prng, (uint64_t)cluster->node_count);
     if (!prng_chance(&cluster->prng, MILLION / 2) || has_lost_rows(cluster) ||
-        cluster->options.wipe > 0)
+        cluster->options.wipe > 0 || cluster->scenario != NULL)
         return 0;
     for (int i = 0; i < cluster->node_count; i++) {
         int at = (first + i) % cluster->node_count;
@@ -628,7 +636,7 @@ static int send_away(struct cluster *cluster)
     return away;
 }
 
-static void calm(struct cluster *cluster)
+void cluster_calm(struct cluster *cluster)
 {
     cluster->is_quiet = true;
     cluster->storm.is_calm = false;
@@ -643,7 +651,12 @@ static void calm(struct cluster *cluster)
     cluster_trace(cluster, "calm, %d away", away);
 }
 
-typedef bool cluster_test_fn(const struct cluster *cluster);
+void cluster_suspend_faults(struct cluster *cluster, bool is_suspended)
+{
+    cluster->is_quiet = cluster->wires.is_quiet = is_suspended;
+    for (int i = 0; i < cluster->node_count; i++)
+        cluster->nodes[i].world.is_quiet = is_suspended;
+}
 
 static void trace_shards(const struct cluster *cluster)
 {
@@ -687,7 +700,7 @@ static void keep_majorities(struct cluster *cluster)
     }
 }
 
-static void wait_for(struct cluster *cluster, cluster_test_fn *test, const char *what)
+void cluster_wait_for(struct cluster *cluster, cluster_test_fn *test, const char *what)
 {
     uint64_t until_us = cluster->now_us + CALM_US_MAX;
     while (!test(cluster)) {
@@ -725,9 +738,9 @@ static void read_back(struct cluster *cluster)
 {
     for (int i = 0; i < cluster->caller_count; i++)
         caller_read_back(&cluster->callers[i]);
-    wait_for(cluster, all_is_read_back, "reading back");
+    cluster_wait_for(cluster, all_is_read_back, "reading back");
     modes_read_back(cluster);
-    wait_for(cluster, modes_are_idle, "reading back with a mode");
+    cluster_wait_for(cluster, modes_are_idle, "reading back with a mode");
 }
 
 static bool all_callers_are_blocked(const struct cluster *cluster)
@@ -746,30 +759,30 @@ static void leave_blocked_requests(struct cluster *cluster)
 {
     for (int i = 0; i < cluster->caller_count; i++)
         caller_block(&cluster->callers[i]);
-    wait_for(cluster, all_callers_are_blocked, "to block all callers");
+    cluster_wait_for(cluster, all_callers_are_blocked, "to block all callers");
     for (int i = 0; i < cluster->caller_count; i++)
         caller_hang_up(&cluster->callers[i]);
-    wait_for(cluster, no_request_is_blocked, "the end of the blocked requests");
+    cluster_wait_for(cluster, no_request_is_blocked, "the end of the blocked requests");
 }
 
-static void end_well(struct cluster *cluster)
+void cluster_end_well(struct cluster *cluster)
 {
-    calm(cluster);
+    cluster_calm(cluster);
     if (cluster->options.wipe > 0)
-        wait_for(cluster, cluster_has_all_voters, "to make all machines voters again");
-    wait_for(cluster, pipeliners_are_idle, "the end of a pipeline");
-    wait_for(cluster, callers_are_idle, "an answer");
-    wait_for(cluster, modes_are_idle, "an answer to a client with a mode");
+        cluster_wait_for(cluster, cluster_has_all_voters, "to make all machines voters again");
+    cluster_wait_for(cluster, pipeliners_are_idle, "the end of a pipeline");
+    cluster_wait_for(cluster, callers_are_idle, "an answer");
+    cluster_wait_for(cluster, modes_are_idle, "an answer to a client with a mode");
     cutters_request_last_cut(cluster);
-    wait_for(cluster, cutters_are_idle, "a cut");
-    wait_for(cluster, cluster_has_converged, "to agree");
+    cluster_wait_for(cluster, cutters_are_idle, "a cut");
+    cluster_wait_for(cluster, cluster_has_converged, "to agree");
     if (cluster->storm.is_drawn)
         leave_blocked_requests(cluster);
     read_back(cluster);
     for (int i = 0; i < cluster->node_count; i++)
         cluster->nodes[i].world.config.flush_age_ms = 1;
-    wait_for(cluster, auditor_finds_no_transaction, "the end of all transactions");
-    wait_for(cluster, cluster_is_flushed, "a flush of everything");
+    cluster_wait_for(cluster, auditor_finds_no_transaction, "the end of all transactions");
+    cluster_wait_for(cluster, cluster_is_flushed, "a flush of everything");
     cluster_compare_rows(cluster);
     for (int i = 0; i < cluster->node_count; i++) {
         if (cluster->nodes[i].is_running)
@@ -793,17 +806,16 @@ static bool draws_lost_writes(const struct cluster *cluster)
     return cluster->founders >= 3 && cluster->options.replace == 0 && cluster->seed % 2 == 0;
 }
 
-static void lose_writes(struct cluster *cluster)
+void cluster_check_agreement(struct cluster *cluster)
 {
-    cluster_cut_power_without_syncs(cluster);
-    wait_for(cluster, cluster_has_converged, "to agree after lost writes");
+    cluster_wait_for(cluster, cluster_has_converged, "to agree in the end");
     for (int i = 0; i < cluster->node_count; i++)
         cluster->nodes[i].world.config.flush_age_ms = 1;
-    wait_for(cluster, cluster_is_flushed, "a flush after lost writes");
+    cluster_wait_for(cluster, cluster_is_flushed, "the last flush");
     cluster_compare_rows(cluster);
 }
 
-static void fini(struct cluster *cluster)
+void cluster_free(struct cluster *cluster)
 {
     for (int i = 0; i < cluster->caller_count; i++) {
         caller_hang_up(&cluster->callers[i]);
@@ -822,18 +834,34 @@ static void fini(struct cluster *cluster)
     cluster_forget_facts(cluster);
     wires_fini(&cluster->wires);
     history_fini(&cluster->history);
+    mem_free(cluster);
+}
+
+struct cluster *cluster_new(uint64_t seed, bool is_traced, enum mode mode,
+                            struct scenario *scenario)
+{
+    struct cluster *cluster = mem_zero(sizeof(*cluster));
+    begin(cluster, seed, is_traced, false, mode, scenario);
+    return cluster;
+}
+
+void cluster_run_with_faults(struct cluster *cluster)
+{
+    uint64_t steps = cluster->steps + prng_between(&cluster->prng, 500, 3000);
+    while (cluster->steps < steps)
+        cluster_step(cluster);
 }
 
 void cluster_run(uint64_t seed, bool is_traced, bool is_storm, bool may_lose_writes, enum mode mode)
 {
     struct cluster *cluster = mem_zero(sizeof(*cluster));
-    begin(cluster, seed, is_traced, is_storm, mode);
-    uint64_t steps = prng_between(&cluster->prng, 500, 3000);
-    while (cluster->steps < steps)
-        cluster_step(cluster);
-    end_well(cluster);
-    if (may_lose_writes && draws_lost_writes(cluster))
-        lose_writes(cluster);
+    begin(cluster, seed, is_traced, is_storm, mode, NULL);
+    cluster_run_with_faults(cluster);
+    cluster_end_well(cluster);
+    if (may_lose_writes && draws_lost_writes(cluster)) {
+        cluster_cut_power_without_syncs(cluster);
+        cluster_check_agreement(cluster);
+    }
     const struct history *history = &cluster->history;
     cluster_trace(cluster,
                   "done: %llu acts known, %llu unknown, %llu indeterminate, %llu refused, "
@@ -845,6 +873,5 @@ void cluster_run(uint64_t seed, bool is_traced, bool is_storm, bool may_lose_wri
                   (unsigned long long)history->undecided, (unsigned long long)cluster->elections,
                   (unsigned long long)cluster->installs, (unsigned long long)cluster->wires.breaks,
                   (unsigned long long)cluster->storm.faults);
-    fini(cluster);
-    mem_free(cluster);
+    cluster_free(cluster);
 }

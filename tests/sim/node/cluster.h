@@ -68,6 +68,14 @@ struct cluster_node {
     uint64_t newest_index[CLUSTER_SHARDS_MAX]; /* the log index of that list */
 };
 
+/* The additions of a scenario (tests/sim/past/scenarios.h) to a run. Each function may be NULL. */
+struct scenario {
+    void (*step)(struct scenario *scenario);
+    void (*hang_up)(struct scenario *scenario, int node); /* before the node stops */
+    /* For each entry with rows, when the first node has applied it and no writes are lost. */
+    void (*note_entry)(struct scenario *scenario, uint32_t shard, const struct entry *entry);
+};
+
 struct cluster {
     uint64_t seed;
     bool is_traced, is_quiet;
@@ -75,6 +83,9 @@ struct cluster {
      * shards, and only the faults of a gentle aimer. */
     bool is_gentle;
     bool loses_writes; /* the nodes may apply different entries at an index (power_cuts.c) */
+    bool reuses_terms; /* a term may have a second leader */
+    struct scenario *scenario; /* NULL: none */
+    bool has_no_clients;       /* except those of the scenario */
     struct prng prng;
     struct cluster_options options;
     int node_count; /* number of machines: the first members, and spares for new members */
@@ -111,6 +122,24 @@ struct cluster {
  * end with power cuts that lose committed entries. */
 void cluster_run(uint64_t seed, bool is_traced, bool is_storm, bool may_lose_writes,
                  enum mode mode);
+
+/* The parts of a run, for scenarios. The cluster has at least three nodes, whose members do not
+ * change. cluster_new draws the options, and the first step starts the nodes. */
+struct cluster *cluster_new(uint64_t seed, bool is_traced, enum mode mode,
+                            struct scenario *scenario);
+void cluster_free(struct cluster *cluster);
+void cluster_run_with_faults(struct cluster *cluster); /* for a random number of steps */
+void cluster_calm(struct cluster *cluster);            /* ends the faults */
+/* Lets no fault begin while is_suspended. Unlike cluster_calm, this can be undone. */
+void cluster_suspend_faults(struct cluster *cluster, bool is_suspended);
+/* Ends the faults, and checks the replies of the clients and the rows of the nodes. */
+void cluster_end_well(struct cluster *cluster);
+/* Waits until the nodes agree and have flushed, and compares their rows. */
+void cluster_check_agreement(struct cluster *cluster);
+
+typedef bool cluster_test_fn(const struct cluster *cluster);
+/* Steps until the test is true. If this takes too long, `what` names it in the violation. */
+void cluster_wait_for(struct cluster *cluster, cluster_test_fn *test, const char *what);
 
 void cluster_violation(struct cluster *cluster, const char *format, ...)
     __attribute__((format(printf, 2, 3), noreturn));

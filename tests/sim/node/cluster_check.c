@@ -132,6 +132,8 @@ static void check_entry(struct cluster *cluster, int node, uint32_t id, const st
             historian_note_entry(&cluster->modes.historian, id, entry);
             inspectors_note_entry(&cluster->modes.inspectors, id, entry);
             auditor_note_entry(&cluster->auditor, cluster, id, entry);
+            if (cluster->scenario != NULL && cluster->scenario->note_entry != NULL)
+                cluster->scenario->note_entry(cluster->scenario, id, entry);
             if (!cluster->history.has_evictions)
                 check_tokens(cluster, id, entry);
         }
@@ -239,7 +241,7 @@ void cluster_look_at(struct cluster *cluster, int node)
     cluster->had_read_fault |= n->world.had_read_fault;
     for (uint32_t id = 0; id < cluster->shards; id++) {
         uint64_t term = shard_lead_term(node_shard(n->world.node, id));
-        if (term != 0)
+        if (term != 0 && !cluster->reuses_terms)
             note_leader(cluster, node, id, term);
         check_applied_index(cluster, node, id);
         check_durable(cluster, node, id);

@@ -16,7 +16,7 @@ void wires_fini(struct wires *wires)
     }
 }
 
-static struct wire *wire_of(struct wires *wires, int a, int b, int channel)
+static struct wires_link *wire_of(struct wires *wires, int a, int b, int channel)
 {
     return a < b ? &wires->wires[a][b][channel] : &wires->wires[b][a][channel];
 }
@@ -42,7 +42,7 @@ static void clear_pipe(struct wires_pipe *pipe)
 }
 
 /* Breaks a connection. Each end is notified after a random delay. */
-static void break_wire(struct wires *wires, struct wire *wire)
+static void break_wire(struct wires *wires, struct wires_link *wire)
 {
     if (!wire->is_made)
         return;
@@ -154,7 +154,7 @@ static bool may_dial(const struct wires *wires, int a, int b)
 
 /* The node with the smaller id opens the connection. If this gives no link, the other node requests
  * one. A new connection replaces an old one that an end has not closed yet. */
-static void dial(struct wires *wires, struct wire *wire, int a, int b)
+static void dial(struct wires *wires, struct wires_link *wire, int a, int b)
 {
     if (!peers_wire_handshake(wires->peers[a], wires->peers[b])) {
         (void)peers_wire_handshake(wires->peers[b], wires->peers[a]);
@@ -169,7 +169,8 @@ static void dial(struct wires *wires, struct wire *wire, int a, int b)
     }
 }
 
-static void change_end(struct wires *wires, struct wire *wire, int node, int other, int channel)
+static void change_end(struct wires *wires, struct wires_link *wire, int node, int other,
+                       int channel)
 {
     struct wires_end *end = end_of(wires, node, other, channel);
     if (end->change_at_us == 0 || end->change_at_us > wires->now_us || wires->is_paused[node])
@@ -216,7 +217,7 @@ static void arrive(struct wires *wires, int from, int to, int channel)
 
 static void step_wire(struct wires *wires, int a, int b, int channel)
 {
-    struct wire *wire = &wires->wires[a][b][channel];
+    struct wires_link *wire = &wires->wires[a][b][channel];
     if (wire->is_made && (was_given_up(wires, &wire->ends[0], a, b, channel) ||
                           was_given_up(wires, &wire->ends[1], b, a, channel)))
         break_wire(wires, wire);

@@ -44,7 +44,7 @@ struct wires_end {
     struct wires_pipe out;
 };
 
-struct wire {
+struct wires_link {
     bool is_made; /* the connection exists, even if an end has not noticed it yet */
     uint64_t redial_at_us;
     struct wires_end ends[2]; /* first the end of the node with the smaller number */
@@ -61,7 +61,7 @@ struct wires {
     bool is_quiet;                                           /* there are no new faults */
     uint64_t cut_until_us[WIRES_NODES_MAX][WIRES_NODES_MAX]; /* from, to */
     uint64_t stalled_until_us[WIRES_NODES_MAX][4];           /* the output of a node, by channel */
-    struct wire wires[WIRES_NODES_MAX][WIRES_NODES_MAX][4];  /* [a][b], a < b */
+    struct wires_link wires[WIRES_NODES_MAX][WIRES_NODES_MAX][4]; /* [a][b], a < b */
     int target; /* half of the faults affect this node, a leader; -1: none */
     uint64_t breaks, cuts;
 };

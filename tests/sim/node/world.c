@@ -216,15 +216,20 @@ static void trace_options(const struct world *world)
 
 /* The sizes are small, so that short runs fill and delete blob files. A quarter of the runs have
  * no blob files, because each new one syncs the directory, and with it the files of LevelDB. */
-static void make_databases(struct world *world)
+static struct kv_env *new_values(const struct world *world, struct disk *disk, struct kv_env *kv)
 {
     const struct kv_values_options options = {.value_size_min = world->seed % 4 == 2 ? 1 << 20 : 24,
                                               .file_size = 4096,
                                               .block_size = 512,
                                               .positions_size_max = 1 << 20};
+    return kv_values_new(disk, kv, &options);
+}
+
+static void make_databases(struct world *world)
+{
     world->disk = sim_disk_new();
     world->kv = kv_memory_new_on(world->disk);
-    world->values = kv_values_new(world->disk, world->kv, &options);
+    world->values = new_values(world, world->disk, world->kv);
 }
 
 static void free_databases(struct world *world)
@@ -316,13 +321,26 @@ void world_swap_disks(struct world *world)
     world->values = shelved.values;
 }
 
+static void free_shelved_disk(struct world *world)
+{
+    if (world->shelved.disk == NULL)
+        return;
+    kv_values_free(world->shelved.values);
+    kv_memory_free(world->shelved.kv);
+    sim_disk_free(world->shelved.disk);
+}
+
+void world_shelve_copy(struct world *world)
+{
+    free_shelved_disk(world);
+    struct disk *disk = sim_disk_copy(world->disk);
+    struct kv_env *kv = kv_memory_copy_on(world->kv, disk);
+    world->shelved = (struct world_disk){disk, kv, new_values(world, disk, kv)};
+}
+
 void world_fini(struct world *world)
 {
-    if (world->shelved.disk != NULL) {
-        kv_values_free(world->shelved.values);
-        kv_memory_free(world->shelved.kv);
-        sim_disk_free(world->shelved.disk);
-    }
+    free_shelved_disk(world);
     free_databases(world);
     config_fini(&world->config);
     buf_free(&world->file_values);

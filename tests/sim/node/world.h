@@ -87,6 +87,8 @@ void world_replace_disk(struct world *world, uint64_t store_id);
 struct world_options world_draw_options(struct prng *prng);
 /* Exchanges the disk of a stopped machine with a second one, which is empty at first. */
 void world_swap_disks(struct world *world);
+/* Shelves a copy of the disk, like a snapshot of its volume. The node may be running. */
+void world_shelve_copy(struct world *world);
 void world_fini(struct world *world); /* REQUIRES: the node is closed */
 
 /* Starts the node, and repeats this after simulated crashes during the start. A failed start

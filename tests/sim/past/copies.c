@@ -1,0 +1,358 @@
+/* Nodes start from older copies of their data directories (raft/core/DIVERGENCE.md).
+ *
+ * In the first part, one node at a time goes back, under all other faults, but only when all other
+ * nodes have what it forgets. Nothing may be lost then, so all checks of a cluster apply.
+ *
+ * In the second part, any nodes go back at once, and the others are away for some time. Writes are
+ * lost, and terms are used twice. The checks:
+ *
+ *   - No node fails, and all have the same rows in the end.
+ *   - A replica that has diverged serves no reads.
+ *   - A write that all nodes that went back have applied is newer than the data of the others. No
+ *     later read misses it, at any node. */
+#include "../node/cluster.h"
+#include "../node/op.h"
+#include "../node/talk.h"
+#include "node/internal.h"
+#include "raft/group/internal.h"
+#include "scenarios.h"
+
+enum {
+    MILLION = 1000000,
+    COPY_PER_MILLION = 20000,
+    RETURN_PER_MILLION = 10000,
+    WAIT_US_MAX = 5000000, /* for the others to store what a stopped node will forget */
+    TALKS = 4,
+    KEYS = 8,
+};
+
+#define WRITE_NEW_KEYS "MSET new0 1 new1 1 new2 1 new3 1 new4 1 new5 1 new6 1 new7 1\r\n"
+
+struct copies {
+    struct scenario scenario;
+    struct cluster *cluster;
+    bool has_copy[WIRES_NODES_MAX];
+    struct {
+        int node; /* stopped, and will start from its copy; -1: none */
+        uint64_t until_us;
+        struct shard_status shards[CLUSTER_SHARDS_MAX]; /* when it was stopped */
+    } victim;
+
+    bool writes;
+    struct talk writers[TALKS], readers[TALKS];
+    bool has_new_keys; /* Each key new0, new1, ... has the value 1. */
+    uint64_t returns, divergences, reads;
+};
+
+static struct copies *copies_of(const struct cluster *cluster)
+{
+    return CONTAINER_OF(cluster->scenario, struct copies, scenario);
+}
+
+static struct shard *shard_of(const struct cluster *cluster, int at, uint32_t id)
+{
+    return node_shard(cluster->nodes[at].world.node, id);
+}
+
+/* A copy without entries would count as an empty disk in cluster_check_inheritance. */
+static void take_copy(struct copies *copies, int at)
+{
+    struct cluster *cluster = copies->cluster;
+    for (uint32_t id = 0; id < cluster->shards; id++) {
+        if (!cluster->nodes[at].is_running ||
+            raft_stored_index(shard_of(cluster, at, id)->raft) == 0)
+            return;
+    }
+    world_shelve_copy(&cluster->nodes[at].world);
+    copies->has_copy[at] = true;
+    cluster_trace(cluster, "the directory of node %d is copied", at + 1);
+}
+
+static void return_to_copy(struct copies *copies, int at)
+{
+    struct cluster *cluster = copies->cluster;
+    cluster_stop(cluster, at);
+    world_swap_disks(&cluster->nodes[at].world);
+    cluster_forget_disk(cluster, at);
+    copies->has_copy[at] = false;
+    copies->returns++;
+    cluster_trace(cluster, "fault: node %d gets an older copy of its directory", at + 1);
+}
+
+/* ---- one node goes back ---- */
+
+static void stop_victim(struct copies *copies, int at)
+{
+    struct cluster *cluster = copies->cluster;
+    copies->victim.node = at;
+    copies->victim.until_us = cluster->now_us + WAIT_US_MAX;
+    for (uint32_t id = 0; id < cluster->shards; id++)
+        copies->victim.shards[id] = shard_status(shard_of(cluster, at, id));
+    cluster_stop(cluster, at);
+    cluster->nodes[at].start_at_us = UINT64_MAX;
+}
+
+/* Returns whether the node has stored a committed entry that no vote and no entry of the victim can
+ * follow. */
+static bool has_passed_victim(const struct copies *copies, int at, uint32_t id)
+{
+    const struct shard_status *victim = &copies->victim.shards[id];
+    const struct shard *shard = shard_of(copies->cluster, at, id);
+    uint64_t index = shard_applied_index(shard);
+    if (raft_stored_index(shard->raft) < index || index < raft_base_index(shard->raft))
+        return false;
+    uint64_t term = raft_term_at(shard->raft, index);
+    return term > victim->term || (term == victim->term && index >= victim->last);
+}
+
+static bool is_victim_dispensable(const struct copies *copies)
+{
+    const struct cluster *cluster = copies->cluster;
+    for (int at = 0; at < cluster->node_count; at++) {
+        for (uint32_t id = 0; at != copies->victim.node && id < cluster->shards; id++) {
+            if (!cluster->nodes[at].is_running || !has_passed_victim(copies, at, id))
+                return false;
+        }
+    }
+    return true;
+}
+
+static void step_with_faults(struct copies *copies)
+{
+    struct cluster *cluster = copies->cluster;
+    int at = copies->victim.node;
+    if (at >= 0 && is_victim_dispensable(copies)) {
+        return_to_copy(copies, at);
+        copies->victim.node = -1;
+    } else if (at >= 0 && cluster->now_us > copies->victim.until_us) {
+        cluster->nodes[at].start_at_us = cluster->now_us;
+        copies->victim.node = -1;
+    }
+    at = (int)prng_below(&cluster->prng, (uint64_t)cluster->node_count);
+    if (!cluster->nodes[at].is_running)
+        return;
+    if (!copies->has_copy[at] && prng_chance(&cluster->prng, COPY_PER_MILLION))
+        take_copy(copies, at);
+    else if (copies->has_copy[at] && copies->victim.node < 0 &&
+             prng_chance(&cluster->prng, RETURN_PER_MILLION))
+        stop_victim(copies, at);
+}
+
+/* ---- the clients of the second part ---- */
+
+static void step_writer(struct cluster *cluster, struct talk *talk)
+{
+    struct prng *prng = &cluster->prng;
+    struct bytes reply;
+    if (talk->client == NULL && !talk_connect(talk, cluster, prng, 0))
+        return;
+    unsigned a = (unsigned)prng_below(prng, KEYS), b = (unsigned)prng_below(prng, KEYS);
+    if (talk->unsent.size == 0 && prng_chance(prng, MILLION / 2))
+        buf_printf(&talk->unsent, "INCR n%u\r\n", a);
+    else if (talk->unsent.size == 0)
+        buf_printf(&talk->unsent, "MULTI\r\nINCR n%u\r\nRPUSH list%u x\r\nEXEC\r\n", a, b);
+    talk_send(talk);
+    while (talk_next_reply(talk, &reply))
+        continue;
+}
+
+static void step_reader(struct copies *copies, size_t number)
+{
+    struct cluster *cluster = copies->cluster;
+    struct talk *talk = &copies->readers[number];
+    struct bytes reply;
+    if (talk->client == NULL) {
+        if (!talk_connect(talk, cluster, &cluster->prng, 0))
+            return;
+        buf_printf(&talk->unsent, "GET new%u\r\n", (unsigned)prng_below(&cluster->prng, KEYS));
+    }
+    talk_send(talk);
+    if (!talk_next_reply(talk, &reply))
+        return;
+    if (reply.data[0] != '-' && !reply_starts(reply, "$1\r\n1\r\n"))
+        cluster_violation(cluster, "L4: node %d hides a write that is newer than its own data",
+                          talk->origin + 1);
+    copies->reads += reply.data[0] != '-';
+    talk_hang_up(talk);
+}
+
+static void check_diverged_replicas(struct copies *copies)
+{
+    struct cluster *cluster = copies->cluster;
+    for (int at = 0; at < cluster->node_count; at++) {
+        for (uint32_t id = 0; cluster->nodes[at].is_running && id < cluster->shards; id++) {
+            const struct shard *shard = shard_of(cluster, at, id);
+            copies->divergences += raft_has_diverged(shard->raft);
+            if (raft_has_diverged(shard->raft) && shard_is_readable(shard))
+                cluster_violation(cluster, "L4: shard %u: node %d has diverged, and serves reads",
+                                  id, at + 1);
+        }
+    }
+}
+
+static void step(struct scenario *scenario)
+{
+    struct copies *copies = CONTAINER_OF(scenario, struct copies, scenario);
+    struct cluster *cluster = copies->cluster;
+    if (!cluster->is_quiet)
+        step_with_faults(copies);
+    if (!cluster->loses_writes)
+        return;
+    check_diverged_replicas(copies);
+    if (copies->writes && prng_chance(&cluster->prng, MILLION / 4))
+        step_writer(cluster, &copies->writers[prng_below(&cluster->prng, TALKS)]);
+    if (copies->has_new_keys)
+        step_reader(copies, prng_below(&cluster->prng, TALKS));
+}
+
+static void hang_up(struct scenario *scenario, int node)
+{
+    struct copies *copies = CONTAINER_OF(scenario, struct copies, scenario);
+    for (int i = 0; i < TALKS; i++) {
+        if (copies->writers[i].origin == node)
+            talk_hang_up(&copies->writers[i]);
+        if (copies->readers[i].origin == node)
+            talk_hang_up(&copies->readers[i]);
+    }
+}
+
+/* ---- any nodes go back ---- */
+
+static void write_for(struct copies *copies, uint64_t us_max)
+{
+    struct cluster *cluster = copies->cluster;
+    uint64_t until_us = cluster->now_us + prng_below(&cluster->prng, us_max);
+    copies->writes = true;
+    while (cluster->now_us < until_us)
+        cluster_step(cluster);
+    copies->writes = false;
+    for (int i = 0; i < TALKS; i++)
+        talk_hang_up(&copies->writers[i]);
+}
+
+/* The copies have different ages, and lack elections as well as writes. */
+static void make_past(struct copies *copies)
+{
+    struct cluster *cluster = copies->cluster;
+    cluster_wait_for(cluster, cluster_has_converged, "to agree before the copies");
+    for (int at = 0; at < cluster->node_count; at++) {
+        take_copy(copies, at);
+        write_for(copies, 100000);
+    }
+    for (uint64_t left = prng_below(&cluster->prng, 3); left > 0; left--) {
+        for (uint32_t id = 0; id < cluster->shards; id++)
+            cluster_transfer(cluster, id);
+        write_for(copies, 1000000);
+    }
+    write_for(copies, 500000);
+}
+
+/* A node that is away has either ended, or stands still with all that it has in memory. */
+static void send_away(struct cluster *cluster, int at)
+{
+    struct cluster_node *node = &cluster->nodes[at];
+    if (prng_chance(&cluster->prng, MILLION / 2))
+        cluster_stop(cluster, at);
+    node->paused_until_us = node->start_at_us = UINT64_MAX;
+    cluster->wires.is_paused[at] = node->is_running;
+}
+
+static bool is_away(const struct cluster *cluster, int at)
+{
+    return cluster->nodes[at].start_at_us == UINT64_MAX;
+}
+
+/* Returns whether the nodes that are not away have applied the same entries under one leader. */
+static bool have_present_nodes_converged(const struct cluster *cluster)
+{
+    for (uint32_t id = 0; id < cluster->shards; id++) {
+        uint64_t last = 0, applied = UINT64_MAX, leaders = 0;
+        for (int at = 0; at < cluster->node_count; at++) {
+            if (is_away(cluster, at))
+                continue;
+            if (!cluster->nodes[at].is_running)
+                return false;
+            struct shard_status status = shard_status(shard_of(cluster, at, id));
+            last = status.last > last ? status.last : last;
+            applied = status.applied < applied ? status.applied : applied;
+            leaders += shard_may_execute(shard_of(cluster, at, id));
+        }
+        if (applied != last || leaders != 1)
+            return false;
+    }
+    return true;
+}
+
+static bool has_written_new_keys(const struct cluster *cluster)
+{
+    struct talk *talk = &copies_of(cluster)->writers[0];
+    struct bytes reply;
+    if (talk_next_reply(talk, &reply) && reply_starts(reply, "+OK"))
+        return true;
+    if (talk->taken > 0)
+        buf_append_string(&talk->unsent, WRITE_NEW_KEYS);
+    talk_send(talk);
+    return false;
+}
+
+static void write_new_keys(struct copies *copies)
+{
+    struct cluster *cluster = copies->cluster;
+    struct talk *talk = &copies->writers[0];
+    cluster_wait_for(cluster, have_present_nodes_converged, "to agree on the copies");
+    while (!talk_connect(talk, cluster, &cluster->prng, 0) || is_away(cluster, talk->origin))
+        talk_hang_up(talk);
+    buf_append_string(&talk->unsent, WRITE_NEW_KEYS);
+    cluster_wait_for(cluster, has_written_new_keys, "a write after the copies");
+    talk_hang_up(talk);
+    cluster_wait_for(cluster, have_present_nodes_converged, "to apply this write");
+    copies->has_new_keys = true;
+}
+
+static void go_back_together(struct copies *copies)
+{
+    struct cluster *cluster = copies->cluster;
+    int count = cluster->node_count;
+    int first = (int)prng_below(&cluster->prng, (uint64_t)count);
+    int least = prng_below(&cluster->prng, 2) == 0 ? 1 : count / 2 + 1;
+    int returning = (int)prng_between(&cluster->prng, (uint64_t)least, (uint64_t)count - 1);
+    for (int i = 0; i < count; i++) {
+        if (i < returning)
+            return_to_copy(copies, (first + i) % count);
+        else
+            send_away(cluster, (first + i) % count);
+    }
+    write_for(copies, 3000000);
+    if (returning > count / 2 && prng_below(&cluster->prng, 3) > 0)
+        write_new_keys(copies);
+    cluster_calm(cluster);
+    write_for(copies, 2000000);
+}
+
+void copies_run(uint64_t seed, bool is_traced)
+{
+    struct copies copies = {.scenario = {.step = step, .hang_up = hang_up}, .victim.node = -1};
+    struct cluster *cluster = copies.cluster =
+        cluster_new(seed, is_traced, seed % 3 == 0 ? MODE_REPLICAS : MODE_NONE, &copies.scenario);
+    for (int at = 0; at < cluster->node_count; at++) {
+        cluster->nodes[at].world.options.lose_rows = 0; /* That would be a second loss. */
+        cluster->nodes[at].world.config.maxdata = 0;
+        cluster->nodes[at].world.config.maxmemory_policy = CONFIG_POLICY_NOEVICTION;
+    }
+    cluster_run_with_faults(cluster);
+    cluster_end_well(cluster);
+
+    cluster->loses_writes = cluster->reuses_terms = true;
+    cluster->options.step_us_max = 10000;
+    for (int at = 0; at < cluster->node_count; at++)
+        cluster->nodes[at].world.config.flush_age_ms = prng_below(&cluster->prng, 2) ? 1 : 60000;
+    make_past(&copies);
+    go_back_together(&copies);
+    cluster_check_agreement(cluster);
+    cluster_trace(cluster, "done: %llu returns to a copy, %llu steps with a divergence, %llu reads",
+                  (unsigned long long)copies.returns, (unsigned long long)copies.divergences,
+                  (unsigned long long)copies.reads);
+    for (int at = 0; at < cluster->node_count; at++)
+        hang_up(&copies.scenario, at);
+    cluster_free(cluster);
+}

@@ -1,0 +1,9 @@
+/* Runs of a simulated cluster (node/cluster.h) that meets data from the past or from outside. Each
+ * has its own option of sim_node, so that it does not change the course of other seeds. The file of
+ * each scenario begins with its checks. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+void copies_run(uint64_t seed, bool is_traced); /* older copies of data directories */
