@@ -103,7 +103,7 @@ COUNTING := $(call program,$(BUILD)/counting/quoin-server,$(call objects,$(SRC) 
 # $(call with_mutants,SIMULATOR,VARIANT,SOURCES[,OBJECTS]) builds it with its planted bugs from only these files.
 with_mutants = $(call programs,$2/sim,tests/sim/$1.c,$2,$(call library,$(BUILD)/$2/parts.a,$(call objects,$3,$2) $4),\
                    $(TEST_LIBS))
-NODE_SRC    := $(SIM_SRC) $(PAST_SRC)
+NODE_SRC    := $(SIM_SRC) $(PAST_SRC) $(patsubst %,utils/admin/%.c,client url backup/copy backup/source)
 SIM_PLAIN   := $(call programs,sim,tests/sim/sim_node.c,,$(call objects,$(NODE_SRC)) $(TESTLIB),$(TEST_LIBS))
 SIM_RAFT    := $(call with_mutants,sim_raft,mutants,$(wildcard src/base/util/*.c src/raft/core/*.c tests/lib/raft_net*.c))
 SIM_FORWARD := $(call with_mutants,sim_forward,forward-mutants,\

@@ -506,7 +506,8 @@ static void check_health(struct node *node)
 static void refuse_clients_beside_rival(struct node *node)
 {
     peers_set_has_leader(node->peers, shard_leader(node_shard(node, 0)) != 0);
-    server_set_rival(node->server, peers_find_rival(node->peers));
+    if (!NODE_MUTANT(backups_make_two_serving_clusters))
+        server_set_rival(node->server, peers_find_rival(node->peers));
 }
 
 void node_update_cluster(struct node *node)

@@ -266,9 +266,17 @@
     /* L4: Two entries with the same index and term count as the same entry. */                    \
     X(copies_with_equal_terms_match)                                                               \
     /* L4: A replica that has diverged continues to serve reads. */                                \
-    X(copies_leave_diverged_replicas_readable)
+    X(copies_leave_diverged_replicas_readable)                                                     \
+    /* A backup continues its chain with the log of another history. */                            \
+    X(backups_join_other_histories)                                                                \
+    /* A backup needs one node that has the whole log since its last round. */                     \
+    X(backups_use_one_archive)                                                                     \
+    /* A node that has received a snapshot deletes the older files of its archive. */              \
+    X(backups_lose_files_before_gaps)                                                              \
+    /* A restored cluster and the old one both serve clients after they have met. */               \
+    X(backups_make_two_serving_clusters)
 
-/* The simulator has no reader of the archive, so the crash matrix must detect these bugs. */
+/* The crash matrix must detect these bugs of the archive. */
 #define NODE_ARCHIVE_MUTANTS_LIST(X)                                                               \
     /* L3: The log is compacted without regard to the archive. */                                  \
     X(mark_ignores_archive)                                                                        \

@@ -234,6 +234,8 @@ static void skip_gap(struct archive *archive, uint32_t id)
     if (start <= as->synced_index)
         return;
     archive->counters.gaps++;
+    while (NODE_MUTANT(backups_lose_files_before_gaps) && as->files.count > 0)
+        drop_oldest_file(archive, as);
     log_write_limited(
         archive->options.log, archive->options.now->boot_us, LOG_LEVEL_NOTICE,
         "Archive: shard %u lacks the entries %llu to %llu. Readers that need them must "

@@ -126,7 +126,8 @@ static enum hello_verdict verdict_of_invalid(struct bytes greeting)
     return hello_has_other_protocol(greeting) ? HELLO_PROTOCOL_DIFFERS : HELLO_INVALID;
 }
 
-static enum hello_verdict check_before_proof(const struct peers *peers, const struct hello *hello)
+enum hello_verdict handshake_check_before_proof(const struct peers *peers,
+                                                const struct hello *hello)
 {
     enum hello_verdict verdict = hello_check(hello, &peers->self);
     bool is_related = verdict == HELLO_CLUSTER_DIFFERS &&
@@ -139,7 +140,7 @@ static void on_hello(struct peers *peers, struct link *link, struct bytes payloa
     struct hello hello;
     bool is_valid = hello_decode(payload, &hello) && hello.from_node != peers->self.node;
     enum hello_verdict verdict =
-        is_valid ? check_before_proof(peers, &hello) : verdict_of_invalid(payload);
+        is_valid ? handshake_check_before_proof(peers, &hello) : verdict_of_invalid(payload);
     const struct peer *peer = is_valid ? peers_find(peers, hello.from_node) : NULL;
     if (peer != NULL && has_newer_link(peers, peer, &hello))
         verdict = HELLO_STALE;
@@ -219,7 +220,7 @@ static void on_challenge(struct peers *peers, struct link *link, struct bytes pa
     bool is_valid = hello_decode(payload, &hello) && hello.from_node == link->node &&
                     hello.channel == link->channel && hello.dial == link->dial;
     enum hello_verdict verdict =
-        is_valid ? check_before_proof(peers, &hello) : verdict_of_invalid(payload);
+        is_valid ? handshake_check_before_proof(peers, &hello) : verdict_of_invalid(payload);
     if (verdict != HELLO_WELCOME) {
         refuse_greeting(peers, link, &hello, verdict);
         return;

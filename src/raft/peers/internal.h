@@ -327,6 +327,9 @@ void watch_peer(struct peers *peers, struct peer *peer);
 
 /* Continues the handshake with the bytes that were received. */
 void handshake_continue(struct peers *peers, struct link *link);
+/* Like hello_check, but welcomes a node of a related cluster, so that it can prove the secret. */
+enum hello_verdict handshake_check_before_proof(const struct peers *peers,
+                                                const struct hello *hello);
 /* Returns the acceptor's verdict about a dialler whose proof was valid. */
 enum hello_verdict handshake_check_dialler(struct peers *peers, const struct hello *hello,
                                            const struct peers_view *view);

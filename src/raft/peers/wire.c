@@ -15,6 +15,7 @@ bool peers_wire_handshake(struct peers *dialler, struct peers *acceptor)
         return false;
     struct hello hello = {
         .protocol = HELLO_PROTOCOL,
+        .has_leader = dialler->has_leader,
         .versions = dialler->self.versions,
         .cluster_id = dialler->self.cluster_id,
         .from_node = dialler->self.node,
@@ -24,11 +25,13 @@ bool peers_wire_handshake(struct peers *dialler, struct peers *acceptor)
         .incarnation = dialler->options.incarnation,
         .dial = UINT64_MAX, /* never stale, because the caller decides when there is a link */
     };
-    if (hello_check(&hello, &acceptor->self) != HELLO_WELCOME)
+    if (handshake_check_before_proof(acceptor, &hello) != HELLO_WELCOME)
         return false;
     claims_record(acceptor, &hello, &dialler->options.address, true);
+    claims_record_rival(acceptor, &hello);
     enum hello_verdict verdict = handshake_check_dialler(acceptor, &hello, &dialler->view);
     struct hello challenge = {.protocol = HELLO_PROTOCOL,
+                              .has_leader = acceptor->has_leader,
                               .versions = acceptor->self.versions,
                               .cluster_id = acceptor->self.cluster_id,
                               .from_node = acceptor->self.node,
@@ -36,6 +39,7 @@ bool peers_wire_handshake(struct peers *dialler, struct peers *acceptor)
                               .to_node = dialler->self.node,
                               .incarnation = acceptor->options.incarnation};
     claims_record(dialler, &challenge, &acceptor->options.address, false);
+    claims_record_rival(dialler, &challenge);
     handshake_store_view(dialler, &challenge, verdict, &acceptor->view);
     bool is_welcome = verdict == HELLO_WELCOME;
     if (is_welcome) {

@@ -7,10 +7,15 @@
 
 bool talk_connect(struct talk *talk, struct cluster *cluster, struct prng *prng, uint32_t shard)
 {
-    ASSERT(talk->client == NULL);
     int origin = prng_below(prng, 2) == 0 ? cluster_leader(cluster, shard) : -1;
     if (origin < 0)
         origin = (int)prng_below(prng, (uint64_t)cluster->node_count);
+    return talk_connect_to(talk, cluster, origin);
+}
+
+bool talk_connect_to(struct talk *talk, struct cluster *cluster, int origin)
+{
+    ASSERT(talk->client == NULL);
     if (!cluster->nodes[origin].is_running)
         return false;
     talk->origin = origin;

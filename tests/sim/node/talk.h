@@ -16,6 +16,7 @@ struct talk {
 /* Connects to a random node, and in half of the cases to the leader of this shard. Returns false if
  * the node is not running. */
 bool talk_connect(struct talk *talk, struct cluster *cluster, struct prng *prng, uint32_t shard);
+bool talk_connect_to(struct talk *talk, struct cluster *cluster, int origin); /* to this node */
 void talk_hang_up(struct talk *talk); /* no effect without a connection */
 
 /* Passes `unsent` to the node if it accepts input now. */

@@ -6,4 +6,5 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-void copies_run(uint64_t seed, bool is_traced); /* older copies of data directories */
+void copies_run(uint64_t seed, bool is_traced);  /* older copies of data directories */
+void backups_run(uint64_t seed, bool is_traced); /* the archive, backups and restores */

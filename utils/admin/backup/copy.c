@@ -5,6 +5,8 @@
 
 #include <inttypes.h>
 
+#include "base/util/mutants.h"
+
 /* --follow writes up to one file per interval. A new base limits the size of a directory. */
 enum { LOG_FILES_MAX = 100 * 1000 };
 
@@ -120,8 +122,8 @@ static enum copy_result add_entry(struct copy *copy, const struct backup_frame *
     struct backup_position last = copy->positions[frame->shard];
     if (!copy->has_overlap[frame->shard]) {
         copy->has_overlap[frame->shard] = true;
-        return frame->index == last.index && frame->term == last.term &&
-                       frame->stamp_us == last.stamp_us
+        bool is_same = frame->term == last.term && frame->stamp_us == last.stamp_us;
+        return frame->index == last.index && (is_same || NODE_MUTANT(backups_join_other_histories))
                    ? COPY_DONE
                    : report_other_history(copy, frame->shard, error);
     }
@@ -155,7 +157,7 @@ static enum copy_result copy_log(struct copy *copy, struct buf *error)
         if (!copy->has_overlap[shard] ||
             copy->positions[shard].index != copy->source.cut.indexes[shard])
             result = report_other_history(copy, shard, error);
-    copy->has_partial_log = result != COPY_DONE;
+    copy->has_partial_log = result != COPY_DONE && !NODE_MUTANT(backups_use_one_archive);
     return result == COPY_DONE ? commit(copy, error) : result;
 }
 
