@@ -104,7 +104,10 @@ COUNTING := $(call program,$(BUILD)/counting/quoin-server,$(call objects,$(SRC) 
 with_mutants = $(call programs,$2/sim,tests/sim/$1.c,$2,$(call library,$(BUILD)/$2/parts.a,$(call objects,$3,$2) $4),\
                    $(TEST_LIBS))
 NODE_SRC    := $(SIM_SRC) $(PAST_SRC) $(patsubst %,utils/admin/%.c,client url backup/copy backup/source)
-SIM_PLAIN   := $(call programs,sim,tests/sim/sim_node.c,,$(call objects,$(NODE_SRC)) $(TESTLIB),$(TEST_LIBS))
+# See tests/sim/past/import_thread.h.
+SIM_NODE_CALLS := upstream_open worker_new worker_free mailbox_wait clock_boot_us dial_begin
+NODE_LIBS   := $(call wrap,$(SIM_NODE_CALLS)) $(TEST_LIBS)
+SIM_PLAIN   := $(call programs,sim,tests/sim/sim_node.c,,$(call objects,$(NODE_SRC)) $(TESTLIB),$(NODE_LIBS))
 SIM_RAFT    := $(call with_mutants,sim_raft,mutants,$(wildcard src/base/util/*.c src/raft/core/*.c tests/lib/raft_net*.c))
 SIM_FORWARD := $(call with_mutants,sim_forward,forward-mutants,\
                    $(wildcard $(patsubst %,src/%/*.c,base/util base/codec base/resp raft/rpc router/forward) \
@@ -112,7 +115,7 @@ SIM_FORWARD := $(call with_mutants,sim_forward,forward-mutants,\
 # Only the sources with planted bugs are compiled again. Their objects replace those in the library.
 NODE_HOOKS  := $(shell grep -lE '"(base/util/mutants|data/keyspace/cache_held)\.h"' $(SRC) $(NODE_SRC))
 SIM_NODE    := $(call programs,node-mutants/sim,tests/sim/sim_node.c,node-mutants,$(call objects,$(NODE_HOOKS),node-mutants) \
-                   $(call objects,$(filter-out $(NODE_HOOKS),$(NODE_SRC))) $(TESTLIB),$(TEST_LIBS))
+                   $(call objects,$(filter-out $(NODE_HOOKS),$(NODE_SRC))) $(TESTLIB),$(NODE_LIBS))
 SIM         := $(SIM_RAFT) $(SIM_FORWARD) $(SIM_PLAIN)
 
 # Each source of the tests, in the variant that it is written for.

@@ -72,6 +72,7 @@ void upstream_position_append(struct buf *out, const struct upstream_position *p
     put_u64(out, position->version);
     put_u64(out, position->offset);
     put_u32(out, position->database);
+    put_u64(out, position->divided_end);
     put_u64(out, position->read_offset);
     put_u64(out, position->time_us);
     put_text(out, position->history);
@@ -87,6 +88,7 @@ static bool read_position(struct fields *fields, struct upstream_position *posit
     position->version = read_u64(fields);
     position->offset = read_u64(fields);
     position->database = read_u32(fields);
+    position->divided_end = read_u64(fields);
     position->read_offset = read_u64(fields);
     position->time_us = read_u64(fields);
     return read_text(fields, position->history, UPSTREAM_HISTORY_SIZE) &&

@@ -69,6 +69,9 @@ struct upstream_position {
     char history[UPSTREAM_HISTORY_SIZE + 1];
     uint64_t offset;
     uint32_t database; /* the selected database at the offset */
+    /* A transaction that ends at this offset was too large for a joint batch, so the commands
+     * before it are applied shard by shard; 0: there was none. */
+    uint64_t divided_end;
 
     /* The other fields are only for INFO and ROLE, which so work on every node. */
     enum upstream_link link;

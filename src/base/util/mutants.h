@@ -274,7 +274,15 @@
     /* A node that has received a snapshot deletes the older files of its archive. */              \
     X(backups_lose_files_before_gaps)                                                              \
     /* A restored cluster and the old one both serve clients after they have met. */               \
-    X(backups_make_two_serving_clusters)
+    X(backups_make_two_serving_clusters)                                                           \
+    /* A new attempt sends a shard the commands that this shard has applied already. */            \
+    X(import_repeats_commands)                                                                     \
+    /* L15: The shards apply their parts of a transaction of the master separately. */             \
+    X(import_divides_transactions)                                                                 \
+    /* The master gets an acknowledgement for commands that are not committed. */                  \
+    X(import_acknowledges_early)                                                                   \
+    /* A new leader does not notice that a failing command is a part of a transaction. */          \
+    X(import_forgets_divided_transactions)
 
 /* The crash matrix must detect these bugs of the archive. */
 #define NODE_ARCHIVE_MUTANTS_LIST(X)                                                               \

@@ -4,7 +4,7 @@
 
 #include "fsm/store/store.h"
 
-enum { STORE_FORMAT = 11 }; /* of all rows, also in log entries and backups */
+enum { STORE_FORMAT = 12 }; /* of all rows, also in log entries and backups */
 
 /* Like struct store_meta, but owns the memory of `members`. A zeroed struct is valid: index 0, and
  * no members. */

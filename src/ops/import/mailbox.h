@@ -37,10 +37,7 @@ struct mailbox {
     _Atomic int order; /* enum mailbox_order */
     /* The directive import-skip-unsupported. An attempt may run for weeks, so it uses no copy. */
     atomic_bool skips_unsupported;
-    bool has_transactions; /* exec_has_transactions, which never changes */
-    /* For the thread only: a joint batch has been too large, so the next attempts apply the
-     * commands before this offset shard by shard. */
-    uint64_t divided_end;
+    bool has_transactions;  /* exec_has_transactions, which never changes */
     int loop_fd, thread_fd; /* the eventfds that wake the two threads */
 };
 

@@ -6,6 +6,7 @@
 #include "base/os/clock.h"
 #include "base/resp/resp_reader.h"
 #include "base/util/mem.h"
+#include "base/util/mutants.h"
 #include "exec/txn/too_large.h"
 
 enum {
@@ -151,13 +152,20 @@ static struct place wanted_place(const struct shard_queues *queues)
 struct place shard_queues_resume(struct shard_queues *queues)
 {
     struct place lowest = queues->at[0].applied;
-    queues->joint.first_offset = queues->mailbox->divided_end;
+    uint64_t highest = 0, divided_end = 0;
     for (uint32_t shard = 0; shard < shard_queues_count(queues); shard++) {
-        if (queues->at[shard].applied.offset > queues->joint.first_offset)
-            queues->joint.first_offset = queues->at[shard].applied.offset;
-        if (queues->at[shard].applied.offset < lowest.offset)
-            lowest = queues->at[shard].applied;
+        const struct shard_queue *queue = &queues->at[shard];
+        if (queue->applied.offset > highest)
+            highest = queue->applied.offset;
+        if (queue->applied.offset < lowest.offset)
+            lowest = queue->applied;
+        if (queue->stored.divided_end > divided_end)
+            divided_end = queue->stored.divided_end;
     }
+    if (NODE_MUTANT(import_forgets_divided_transactions) && highest != lowest.offset)
+        divided_end = 0;
+    queues->wanted.divided_end = divided_end;
+    queues->joint.first_offset = highest > divided_end ? highest : divided_end;
     set_wanted_place(queues, lowest);
     return lowest;
 }
@@ -168,7 +176,7 @@ void shard_queues_restart(struct shard_queues *queues, struct place place)
         ASSERT(!queues->at[shard].is_busy);
         queues->at[shard].applied = place;
     }
-    queues->joint.first_offset = queues->mailbox->divided_end = 0;
+    queues->joint.first_offset = queues->wanted.divided_end = 0;
     set_wanted_place(queues, place);
 }
 
@@ -216,7 +224,8 @@ static struct place place_after(const struct shard_queues *queues, const struct 
 static bool has_other_state(const struct upstream_position *a, const struct upstream_position *b)
 {
     return a->mode != b->mode || a->epoch != b->epoch || a->link != b->link ||
-           strcmp(a->history, b->history) != 0 || strcmp(a->problem, b->problem) != 0;
+           a->divided_end != b->divided_end || strcmp(a->history, b->history) != 0 ||
+           strcmp(a->problem, b->problem) != 0;
 }
 
 static size_t count_sendable_marks(const struct shard_queues *queues,
@@ -347,7 +356,7 @@ static bool send_smaller_batches(struct shard_queues *queues, struct shard_queue
 static void handle_failed_command(struct shard_queues *queues, struct shard_queue *queue,
                                   struct bytes error)
 {
-    uint64_t divided_end = queues->mailbox->divided_end;
+    uint64_t divided_end = queues->wanted.divided_end;
     if (send_smaller_batches(queues, queue))
         return;
     if (queue->sent_marks == 0 || divided_end == 0 ||
@@ -382,7 +391,7 @@ static void handle_failed_joint_batch(struct shard_queues *queues, struct bytes 
                            end, (int)error.size, (const char *)error.data);
         return;
     }
-    queues->mailbox->divided_end = end;
+    queues->wanted.divided_end = end;
     (void)attempt_fail(queues->attempt,
                        "the transaction before offset %llu will be applied shard by shard: %.*s",
                        end, (int)error.size, (const char *)error.data);
@@ -493,13 +502,15 @@ void shard_queues_finish(struct shard_queues *queues)
 
 bool shard_queues_has_applied(const struct shard_queues *queues, uint32_t shard, uint64_t offset)
 {
-    return offset <= queues->at[shard].applied.offset;
+    return offset <= queues->at[shard].applied.offset && !NODE_MUTANT(import_repeats_commands);
 }
 
 bool shard_queues_open_unit(struct shard_queues *queues)
 {
     struct joint *joint = &queues->joint;
     ASSERT(shard_queues_unmarked_size(queues) == 0);
+    if (NODE_MUTANT(import_divides_transactions))
+        return false;
     joint->unit.is_open =
         count_marks(&joint->queue) > 0 ||
         (queues->mailbox->has_transactions && queues->wanted.offset >= joint->first_offset);
@@ -626,6 +637,8 @@ struct buf *shard_queues_replies(struct shard_queues *queues, uint32_t shard)
 uint64_t shard_queues_confirmed_offset(const struct shard_queues *queues)
 {
     const struct shard_queue *joint = &queues->joint.queue;
+    if (NODE_MUTANT(import_acknowledges_early))
+        return queues->wanted.offset;
     uint64_t offset = count_marks(joint) > 0 ? joint->applied.offset : queues->wanted.offset;
     for (uint32_t shard = 0; shard < shard_queues_count(queues); shard++) {
         const struct shard_queue *queue = &queues->at[shard];

@@ -8,3 +8,4 @@
 
 void copies_run(uint64_t seed, bool is_traced);  /* older copies of data directories */
 void backups_run(uint64_t seed, bool is_traced); /* the archive, backups and restores */
+void import_run(uint64_t seed, bool is_traced);  /* REPLICAOF */
