@@ -282,7 +282,9 @@
     /* The master gets an acknowledgement for commands that are not committed. */                  \
     X(import_acknowledges_early)                                                                   \
     /* A new leader does not notice that a failing command is a part of a transaction. */          \
-    X(import_forgets_divided_transactions)
+    X(import_forgets_divided_transactions)                                                         \
+    /* A request over several shards reads a shard whose data a full sync has deleted. */          \
+    X(import_shows_incomplete_shards)
 
 /* The crash matrix must detect these bugs of the archive. */
 #define NODE_ARCHIVE_MUTANTS_LIST(X)                                                               \

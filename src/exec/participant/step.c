@@ -1,13 +1,16 @@
 #include "exec/participant/step.h"
 
+#include "base/codec/upstream.h"
 #include "base/resp/resp_reader.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
 #include "commands/core/call_run.h"
 #include "commands/lua/engine.h"
 #include "data/keyspace/cache_pages.h"
+#include "data/keyspace/catalog.h"
 #include "data/keyspace/watch.h"
 #include "exec/background/budget.h"
+#include "exec/catalog/upstream_entries.h"
 #include "exec/load/batch_preload.h"
 #include "exec/load/load.h"
 #include "exec/paging/paging.h"
@@ -699,12 +702,25 @@ static bool may_run_command(struct task *task, int at)
     return !task->is_aborted && step->is_open && !step->participant->has_failed;
 }
 
+/* Admission has examined only the first shard of the request, and a full sync deletes the data of
+ * the shards one after the other. A whole participant may be that of a FLUSHALL, which
+ * ends the mode ABANDONED. */
+static void refuse_if_data_are_incomplete(struct step *step)
+{
+    enum upstream_mode mode = catalog_upstream_mode(step->es->catalog);
+    bool may_flush = mode == UPSTREAM_ABANDONED && step->traits.is_whole;
+    if (upstream_is_incomplete(mode) && !may_flush && step->is_open &&
+        (step->input.flags & TXN_IMPORTED) == 0 && !NODE_MUTANT(import_shows_incomplete_shards))
+        refuse_step(step, following_loading_error(step->es->exec));
+}
+
 /* After an abort of the task, the participant may be freed, and the object cache must not be
  * used. */
 static void execute_commands(struct task *task)
 {
     struct step *step = step_of(task->request);
     cache_describe_held_changes(task->shard->cache, is_described(step));
+    refuse_if_data_are_incomplete(step);
     for (int at = 0; at < step->input.count && may_run_command(task, at); at++) {
         run_command(task, at);
         if (!task->is_aborted && step->is_open)

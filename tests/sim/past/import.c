@@ -194,7 +194,7 @@ static void step_with_faults(struct import *import)
     if (!prng_chance(master->prng, CLOSE_PER_MILLION))
         return;
     sim_master_close_links(master);
-    if (prng_chance(master->prng, LOSS_PER_MILLION))
+    if (prng_chance(master->prng, LOSS_PER_MILLION) || NODE_MUTANT(import_shows_incomplete_shards))
         master->backlog_offset = master->stream.size;
     cluster_trace(import->cluster, "fault: the master closes its links");
 }
