@@ -103,7 +103,8 @@ def test_a_start_warns_of_keys_beyond_the_number_of_databases():
     with Server(databases=64) as server:
         asks(server.client(), ("SELECT 40", "OK"), ("SET a 1", "OK"))
         server.directives["databases"] = 16
-        assert "Set databases to at least 41" in server.restart().log()
+        server.restart()
+        wait_for(lambda: "Set databases to at least 41" in server.log(), what="the warning")
 
 
 HIGH = (15, 16, 255, 256, 257, 16383)
