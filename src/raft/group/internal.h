@@ -125,6 +125,9 @@ void shard_set_start_reason(struct shard *shard, struct bytes why);
 void shard_note_leader_message(struct shard *shard, const struct raft_message *message);
 void shard_update_caught_up(struct shard *shard);
 
+/* raft_note_divergence, for a contradiction that no Raft message has shown. Ends all reads. */
+void shard_note_divergence(struct shard *shard);
+
 /* Compares a position of the leader with this history. stamp_us is as from entry_log_stamp_us. */
 bool shard_contradicts_stamp(const struct shard *shard, uint64_t index, uint64_t term,
                              uint64_t stamp_us);

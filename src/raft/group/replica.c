@@ -10,6 +10,18 @@
 #include "base/util/mutants.h"
 #include "raft/group/internal.h"
 
+static void forget_if_diverged(struct shard *shard)
+{
+    if (raft_has_diverged(shard->raft) && !NODE_MUTANT(copies_leave_diverged_replicas_readable))
+        shard->catch_up = (struct shard_catch_up){0};
+}
+
+void shard_note_divergence(struct shard *shard)
+{
+    raft_note_divergence(shard->raft);
+    forget_if_diverged(shard);
+}
+
 void shard_update_caught_up(struct shard *shard)
 {
     if (shard->catch_up.has_caught_up || shard->has_lost_rows)
@@ -26,8 +38,7 @@ void shard_update_caught_up(struct shard *shard)
 void shard_note_leader_message(struct shard *shard, const struct raft_message *message)
 {
     ASSERT(!shard->is_frozen); /* a frozen shard drops all messages */
-    if (raft_has_diverged(shard->raft) && !NODE_MUTANT(copies_leave_diverged_replicas_readable))
-        shard->catch_up = (struct shard_catch_up){0};
+    forget_if_diverged(shard);
     bool is_leaders = message->kind == RAFT_APPEND || message->kind == RAFT_HEARTBEAT;
     if (!is_leaders || message->term != raft_term_now(shard->raft))
         return;

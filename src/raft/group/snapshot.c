@@ -76,7 +76,7 @@ bool shard_accepts_snapshot(struct shard *shard, uint64_t from, const struct sto
     /* Otherwise a log with other entries of the same term would be kept. */
     uint64_t stamp_us = meta->stamp_us > 0 ? meta->stamp_us : 1;
     if (shard_contradicts_stamp(shard, meta->applied_index, meta->applied_term, stamp_us))
-        raft_note_divergence(shard->raft);
+        shard_note_divergence(shard);
     return shard_needs_snapshot(shard, meta->applied_index, meta->applied_term);
 }
 
