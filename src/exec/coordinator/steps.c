@@ -62,6 +62,11 @@ void txn_add_step_flags(struct txn *txn, uint16_t flags)
     txn->step_flags |= flags;
 }
 
+void txn_limit_results(struct txn *txn, uint64_t size)
+{
+    txn->results_size_max = size;
+}
+
 /* ---- rounds ---- */
 
 /* Returns false if the step cannot be sent, which ends the attempt. */
@@ -103,7 +108,8 @@ static void send_step(struct txn *txn, struct participant_view *participant,
  * keeps them all. */
 static uint64_t divide_results_limit(struct txn *txn, uint32_t steps)
 {
-    uint64_t max = exec_reply_size_max(txn_exec(txn));
+    uint64_t max =
+        txn->results_size_max != 0 ? txn->results_size_max : exec_reply_size_max(txn_exec(txn));
     uint64_t left = max > txn->results_size ? max - txn->results_size : 0;
     txn->has_shares = steps > 1 && !txn->is_serial;
     return left / (steps > 0 ? steps : 1) + 1;

@@ -31,6 +31,10 @@ struct txn_call {
  * caller must then free its memory and return, and its reply is discarded. */
 MUST_USE bool txn_execute(struct txn *txn, struct txn_call *calls, size_t count);
 
+/* Sets the bytes that all results of the present command may have together. Beyond them, the
+ * request gets CALL_NO_MEMORY. The caller must restore the default, 0: the limit of a reply. */
+void txn_limit_results(struct txn *txn, uint64_t size);
+
 struct exec *txn_exec(const struct txn *txn);
 uint32_t txn_shard_of_key(const struct txn *txn, struct bytes key);
 

@@ -132,6 +132,7 @@ struct txn {
     struct txn_id id;
     struct txn_age attempt_age; /* of the transaction that has begun it */
     uint64_t sent_size;         /* bytes of the commands of its steps */
+    uint64_t results_size_max;  /* see txn_limit_results */
     uint64_t results_size; /* bytes that the present command has received, and keeps in `memory` */
     uint64_t cost; /* of the changes in all shards, because one node may have to apply them all */
     enum txn_stage stage;

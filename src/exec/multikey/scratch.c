@@ -127,7 +127,11 @@ bool scratch_fetch(struct scratch *scratch)
         if (!key->is_fetched)
             *call++ = make_fetch(multikey, &key->need);
     }
-    if (!multikey_execute_checked(multikey, calls, count))
+    /* Each excerpt needs at least its size again when it is decoded. */
+    txn_limit_results(multikey->txn, scratch->env.limits.request_memory_max / 2);
+    bool continues = multikey_execute_checked(multikey, calls, count);
+    txn_limit_results(multikey->txn, 0);
+    if (!continues)
         return false;
     call = calls;
     for (struct scratch_key *key = scratch->first; key != NULL; key = key->next) {

@@ -26,8 +26,9 @@
 enum {
     PARTICIPANT_SIZE_MAX = 128 << 20,
     LOCKS_MAX = 1000000, /* on a node; further transactions wait before their first lock */
-    /* The memory of a lock without its key, with the message and the arguments that name it. */
-    LOCK_SIZE = 256,
+    /* The memory of a lock without its key, with the message and the arguments that name it, and
+     * the result of its command. */
+    LOCK_SIZE = 384,
     LOCK_KEY_COPIES = 4,
     REPLY_KEPT_MAX = 1 << 20, /* A larger buffer is freed when the results have its copy. */
     /* The results of one step; the rest of a message is left for the events of its last command. */
