@@ -1,6 +1,7 @@
 """The work of the actions on messages does not grow with the queue.
 With --soak, the large queues have a million messages or 100,000 groups."""
 
+import math
 import time
 
 import pytest
@@ -16,7 +17,7 @@ pytestmark = [pytest.mark.quoin_only, pytest.mark.modes(follower="soak")]
 
 MESSAGES, GROUPS = (1_000_000, 100_000) if OPTIONS.soak else (10_000, 5_000)
 FORWARDED_MAX = 200_000  # Three counting servers need too long for a million messages.
-ROUNDS, SECONDS = 20, 1.5
+ROUNDS, SECONDS, BACKGROUND_SECONDS = 20, 1.5, 30
 GROWTH_MAX = 2.5  # of the steps; the trees of a million rows have four levels instead of two
 
 
@@ -44,11 +45,15 @@ def measure_round(queue, counter, number, members):
     return steps(counter) - before
 
 
-def least_steps(queue, counter, members):
+def least_steps(queue, counter, members, expected):
     """Of a round. With several shards, the fill leaves work in the background, which counts, too.
-    So the rounds continue for a while, however quick they are."""
-    rounds, idle, end = [], [], time.monotonic() + SECONDS
-    while len(rounds) < ROUNDS or OPTIONS.several_shards and time.monotonic() < end:
+    So the rounds continue for a while, and longer as long as all exceed the `expected` steps."""
+    rounds, idle, begin = [], [], time.monotonic()
+
+    def may_have_background_work():
+        seconds = SECONDS if min(rounds) - min(idle) <= expected else BACKGROUND_SECONDS
+        return OPTIONS.several_shards and time.monotonic() < begin + seconds
+    while len(rounds) < ROUNDS or may_have_background_work():
         idle.append(-steps(counter) + steps(counter))
         rounds.append(measure_round(queue, counter, len(rounds), members))
     return min(rounds) - min(idle)
@@ -73,7 +78,8 @@ def compare_sizes(server, large, fifo, members, receives, **attributes):
 
             def without_delay(name):
                 return {**members(name), "DelaySeconds": 0}
-            found.append(least_steps(queue, counter, without_delay))
+            expected = GROWTH_MAX * found[0] if found else math.inf
+            found.append(least_steps(queue, counter, without_delay, expected))
             queue("DeleteQueue")
         print(f"{found[0]} steps with 100 messages, {found[1]} with {large}")
         assert found[1] <= GROWTH_MAX * found[0]
