@@ -70,6 +70,7 @@ def test_each_way_into_the_log_has_the_budget():
         is_refused(transact(r, *[("RPUSH", key, *part) for key in "abcdef"]))
         is_refused(r("MSET", *[word for key in range(count * 2 // 3) for word in (key, 1)]))
         is_refused(r("EXISTS", *range(count)))
+        is_refused(r("SINTER", *range(count)))
         is_refused(r("SETBIT", "bits", 4000000000, 1))
         is_refused(r("EVAL", "for i = 1, 50 do redis.call('SET', '{a}' .. i, "
                      "string.rep('x', 2^20)) end", 1, "a"))
