@@ -230,13 +230,25 @@ static void write_for(struct copies *copies, uint64_t us_max)
         talk_hang_up(&copies->writers[i]);
 }
 
+/* A follower may have applied entries that its own log has not stored yet. */
+static void wait_for_copy(struct copies *copies, int at)
+{
+    struct cluster *cluster = copies->cluster;
+    uint64_t until_us = cluster->now_us + WAIT_US_MAX;
+    for (take_copy(copies, at); !copies->has_copy[at]; take_copy(copies, at)) {
+        if (cluster->now_us > until_us)
+            cluster_violation(cluster, "node %d stores no entry", at + 1);
+        cluster_step(cluster);
+    }
+}
+
 /* The copies have different ages, and lack elections as well as writes. */
 static void make_past(struct copies *copies)
 {
     struct cluster *cluster = copies->cluster;
     cluster_wait_for(cluster, cluster_has_converged, "to agree before the copies");
     for (int at = 0; at < cluster->node_count; at++) {
-        take_copy(copies, at);
+        wait_for_copy(copies, at);
         write_for(copies, 100000);
     }
     for (uint64_t left = prng_below(&cluster->prng, 3); left > 0; left--) {
