@@ -265,6 +265,8 @@
     /* ---- bugs that only the scenario in their prefix can show ---- */                           \
     /* L4: Two entries with the same index and term count as the same entry. */                    \
     X(copies_with_equal_terms_match)                                                               \
+    /* L4: A snapshot with a later term and time counts as having all writes of the follower. */   \
+    X(copies_accept_any_later_snapshot)                                                            \
     /* L4: A replica that has diverged continues to serve reads. */                                \
     X(copies_leave_diverged_replicas_readable)                                                     \
     /* A backup continues its chain with the log of another history. */                            \

@@ -88,10 +88,8 @@ bool store_export_begin(struct store *store, struct store_export *export)
     if (!export_may_begin(store))
         return false;
     ASSERT(!store->flush_under_way); /* LevelDB has exactly the rows up to the flushed index */
-    buf_clear(&export->members);
-    buf_append(&export->members, buf_bytes(&store->flushed.members));
-    export->meta = meta_to_store_meta(&store->flushed);
-    export->meta.members = buf_bytes(&export->members);
+    meta_copy(&export->position, &store->flushed);
+    export->meta = meta_to_store_meta(&export->position);
     buf_clear(&export->rows);
     buf_clear(&export->next);
     buf_clear(&export->error);
@@ -199,7 +197,7 @@ void store_export_fini(struct store_export *export)
         release_snapshot(export);
     buf_free(&export->error);
     buf_free(&export->rows);
-    buf_free(&export->members);
+    meta_free(&export->position);
     buf_free(&export->next);
     *export = (struct store_export){0};
 }

@@ -18,7 +18,7 @@
 #pragma once
 
 #include "base/util/list.h"
-#include "fsm/store/store.h"
+#include "fsm/store/meta.h"
 
 enum { STORE_EXPORT_BYTES_DEFAULT = 256 * 1024 };
 
@@ -48,8 +48,8 @@ struct store_export {
     struct store *store; /* NULL: the export has not begun, or was aborted */
     struct kv *kv;
     struct kv_snapshot *snapshot;
-    struct buf members;
-    struct buf next; /* key at which the next chunk begins */
+    struct meta position; /* owns the bytes of `meta` */
+    struct buf next;      /* key at which the next chunk begins */
     size_t bytes_max;
     bool is_reading;
 };

@@ -310,6 +310,8 @@ bool store_import_finish(struct store *store, struct store_import *import,
     own->stamp_us = meta->stamp_us;
     buf_clear(&own->members);
     buf_append(&own->members, meta->members);
+    buf_clear(&own->lineage);
+    buf_append(&own->lineage, meta->lineage);
     store->hold = STORE_HOLD_FLUSHES;
     prepare_job(import, STEP_FINISH);
     return true;

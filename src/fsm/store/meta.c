@@ -6,14 +6,12 @@
 
 #include <inttypes.h>
 
+#include "base/codec/fields.h"
+#include "base/codec/lineage.h"
 #include "base/codec/row_key.h"
-#include "base/util/endian.h"
 #include "base/util/version.h"
 
-enum {
-    APPLIED_SIZE = 24,
-    IDENTITY_SIZE = 16,
-};
+enum { IDENTITY_SIZE = 16 };
 
 /* The keys of the M rows, each with the kind byte M. */
 static const struct bytes applied_key = {(const uint8_t *)"Mapplied", 8};
@@ -24,18 +22,22 @@ static const struct bytes installed_key = {(const uint8_t *)"Minstalled", 10};
 void meta_free(struct meta *meta)
 {
     buf_free(&meta->members);
+    buf_free(&meta->lineage);
     *meta = (struct meta){0};
 }
 
-/* Reuses the memory of to->members, because every flush calls this function. */
+/* Reuses the buffers of `to`, because every flush calls this function. */
 void meta_copy(struct meta *to, const struct meta *from)
 {
     ASSERT(to != from);
-    struct buf members = to->members;
+    struct buf members = to->members, lineage = to->lineage;
     buf_clear(&members);
     buf_append(&members, buf_bytes(&from->members));
+    buf_clear(&lineage);
+    buf_append(&lineage, buf_bytes(&from->lineage));
     *to = *from;
     to->members = members;
+    to->lineage = lineage;
 }
 
 struct store_meta meta_to_store_meta(const struct meta *meta)
@@ -44,7 +46,8 @@ struct store_meta meta_to_store_meta(const struct meta *meta)
                                .applied_term = meta->term,
                                .stamp_us = meta->stamp_us,
                                .installed_index = meta->installed,
-                               .members = buf_bytes(&meta->members)};
+                               .members = buf_bytes(&meta->members),
+                               .lineage = buf_bytes(&meta->lineage)};
 }
 
 bool meta_is_reserved_key(struct bytes key)
@@ -58,12 +61,14 @@ bool meta_is_reserved_key(struct bytes key)
 
 void meta_put_position(struct kv *kv, struct kv_batch *batch, const struct meta *meta)
 {
-    uint8_t applied[APPLIED_SIZE];
-    put_le64(applied, meta->index);
-    put_le64(applied + 8, meta->term);
-    put_le64(applied + 16, meta->stamp_us);
-    kv->ops->batch_put(batch, applied_key, bytes_of(applied, sizeof(applied)));
+    struct buf applied = {0};
+    put_u64(&applied, meta->index);
+    put_u64(&applied, meta->term);
+    put_u64(&applied, meta->stamp_us);
+    buf_append(&applied, buf_bytes(&meta->lineage));
+    kv->ops->batch_put(batch, applied_key, buf_bytes(&applied));
     kv->ops->batch_put(batch, members_key, buf_bytes(&meta->members));
+    buf_free(&applied);
 }
 
 void meta_put_installed(struct kv *kv, struct kv_batch *batch, uint64_t index)
@@ -158,14 +163,16 @@ static enum store_err check_identity(const char *path, struct bytes value,
 static enum store_err parse_applied_row(const char *path, struct bytes value, struct meta *out,
                                         struct buf *error)
 {
-    if (value.size != APPLIED_SIZE) {
-        buf_printf(error, "%s: the row M applied has %zu bytes, not %d", path, value.size,
-                   APPLIED_SIZE);
+    struct fields fields = fields_of(value);
+    out->index = read_u64(&fields);
+    out->term = read_u64(&fields);
+    out->stamp_us = read_u64(&fields);
+    if (fields.is_short || !lineage_is_valid(fields.rest)) {
+        buf_printf(error, "%s: the row M applied cannot have %zu bytes", path, value.size);
         return STORE_LOST;
     }
-    out->index = get_le64(value.data);
-    out->term = get_le64(value.data + 8);
-    out->stamp_us = get_le64(value.data + 16);
+    buf_clear(&out->lineage);
+    buf_append(&out->lineage, fields.rest);
     return STORE_OK;
 }
 

@@ -4,17 +4,17 @@
 
 #include "fsm/store/store.h"
 
-enum { STORE_FORMAT = 12 }; /* of all rows, also in log entries and backups */
+enum { STORE_FORMAT = 13 }; /* of all rows, also in log entries and backups */
 
-/* Like struct store_meta, but owns the memory of `members`. A zeroed struct is valid: index 0, and
- * no members. */
+/* Like struct store_meta, but owns its bytes. A zeroed struct is valid: index 0, and no
+ * members. */
 struct meta {
     uint64_t index;
     uint64_t term;
     uint64_t stamp_us;
     /* Index of the snapshot that created this generation; 0: it was not created by an install. */
     uint64_t installed;
-    struct buf members;
+    struct buf members, lineage;
 };
 
 struct meta_identity {
@@ -24,7 +24,7 @@ struct meta_identity {
 
 void meta_free(struct meta *meta);
 void meta_copy(struct meta *to, const struct meta *from); /* REQUIRES: *to is valid or all zero */
-/* Returns the fields of `meta` as a struct store_meta, which borrows meta->members. */
+/* Returns the fields of `meta` as a struct store_meta, which borrows its bytes. */
 struct store_meta meta_to_store_meta(const struct meta *meta);
 
 /* True if only the store itself may write this key. REQUIRES: key is not empty. */

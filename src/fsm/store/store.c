@@ -6,6 +6,7 @@
  * and verified. Lost rows are reported, and never replaced by an empty store (L4). */
 #include "fsm/store/store.h"
 
+#include "base/codec/lineage.h"
 #include "base/codec/row_key.h"
 #include "base/codec/rows.h"
 #include "base/util/mem.h"
@@ -331,6 +332,7 @@ static void apply_rows(struct store *store, struct entry *entry)
     else if (counts.rows > 0 && !has_only_protocol_rows(entry))
         store->counters.changes++;
     store->applied.stamp_us = entry_stamp_us(entry);
+    lineage_add(&store->applied.lineage, entry->index, entry->term, entry_stamp_us(entry));
     receipts_apply(store->receipts, entry->term, entry->index, entry_rows(entry));
 }
 

@@ -85,6 +85,7 @@ struct store_meta {
     uint64_t installed_index; /* index of the snapshot that created this generation; 0: none */
     /* Payload of the last MEMBERS entry; valid until the next store_apply or store_flush_end. */
     struct bytes members;
+    struct bytes lineage; /* base/codec/lineage.h; valid as long as `members` */
 };
 
 /* Opens the store. Blocks. Clears `error` first. If opening fails, *out is NULL, and error has the

@@ -1,7 +1,9 @@
 /* Functions for snapshots. The rows of this shard are read to be sent to another member, or are
  * replaced by received rows. raft/snapshot/ calls these functions, and its code shows their
  * order. */
+#include "base/codec/lineage.h"
 #include "base/util/assert.h"
+#include "base/util/mutants.h"
 #include "raft/group/internal.h"
 
 /* ---- sending ---- */
@@ -68,6 +70,14 @@ bool shard_needs_snapshot(const struct shard *shard, uint64_t index, uint64_t te
            raft_needs_snapshot(shard->raft, index, term);
 }
 
+static bool lacks_applied_writes(const struct shard *shard, const struct store_meta *snapshot)
+{
+    struct store_meta own = store_applied(shard->fsm.store);
+    return !shard->has_lost_rows && snapshot->applied_index >= own.applied_index &&
+           lineage_lacks(snapshot->lineage, own.lineage) &&
+           !NODE_MUTANT(copies_accept_any_later_snapshot);
+}
+
 bool shard_accepts_snapshot(struct shard *shard, uint64_t from, const struct store_meta *meta)
 {
     if (raft_role(shard->raft) != RAFT_FOLLOWER || raft_leader(shard->raft) != from ||
@@ -75,7 +85,8 @@ bool shard_accepts_snapshot(struct shard *shard, uint64_t from, const struct sto
         return false;
     /* Otherwise a log with other entries of the same term would be kept. */
     uint64_t stamp_us = meta->stamp_us > 0 ? meta->stamp_us : 1;
-    if (shard_contradicts_stamp(shard, meta->applied_index, meta->applied_term, stamp_us))
+    if (shard_contradicts_stamp(shard, meta->applied_index, meta->applied_term, stamp_us) ||
+        lacks_applied_writes(shard, meta))
         shard_note_divergence(shard);
     return shard_needs_snapshot(shard, meta->applied_index, meta->applied_term);
 }

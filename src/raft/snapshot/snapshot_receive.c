@@ -4,6 +4,7 @@
  * switch to the new rows in one turn. The old generation is deleted when the WAL has synced the
  * reset of the log. */
 #include "base/codec/fields.h"
+#include "base/codec/lineage.h"
 #include "base/codec/row_key.h"
 #include "base/codec/rows.h"
 #include "base/util/steps.h"
@@ -19,6 +20,7 @@ enum { META_ROWS_MAX = 512 << 20 };
 void receiving_free(struct receiving *receiving)
 {
     buf_free(&receiving->members);
+    buf_free(&receiving->lineage);
     buf_free(&receiving->arrived);
     buf_free(&receiving->writing);
     buf_free(&receiving->meta_rows);
@@ -38,13 +40,16 @@ static bool decode_first_message(struct bytes payload, struct receiving *receivi
     receiving->meta.applied_index = read_u64(&fields);
     receiving->meta.applied_term = read_u64(&fields);
     receiving->meta.stamp_us = read_u64(&fields);
+    struct bytes lineage = read_sized(&fields);
     if (fields.is_short || version != SNAPSHOT_VERSION || receiving->meta.applied_index == 0 ||
         receiving->meta.applied_index > INDEX_MAX || receiving->meta.applied_term == 0 ||
-        !members_decode(fields.rest, &members) ||
+        !lineage_is_valid(lineage) || !members_decode(fields.rest, &members) ||
         !members_have_voter(&members)) /* the Raft core asserts this, so it is checked here (L11) */
         return false;
     buf_append(&receiving->members, fields.rest);
     receiving->meta.members = buf_bytes(&receiving->members);
+    buf_append(&receiving->lineage, lineage);
+    receiving->meta.lineage = buf_bytes(&receiving->lineage);
     return true;
 }
 

@@ -75,6 +75,7 @@ static enum peers_err open_stream(struct snapshots *snapshots, struct sending *s
     put_u64(&payload, meta->applied_index);
     put_u64(&payload, meta->applied_term);
     put_u64(&payload, meta->stamp_us);
+    put_sized(&payload, meta->lineage);
     buf_append(&payload, meta->members);
     enum peers_err err = peers_stream_open(snapshots->options.peers, sending->node, sending->shard,
                                            buf_bytes(&payload), &sending->stream);

@@ -327,7 +327,8 @@ static void store_refuses_unknown_formats_and_missing_meta(void **state)
 static void store_meta_matches_the_format_document(void **state)
 {
     struct fixture *fixture = *state;
-    static const uint8_t expected[24] = {5, [8] = 3, [16] = 0xe8, [17] = 3};
+    static const uint8_t expected[48] = {
+        5, [8] = 3, [16] = 0xe8, 3, [24] = 3, [32] = 0xe8, 3, [40] = 5};
     must_open(fixture);
     for (int i = 0; i < 4; i++)
         apply(fixture->store, ENTRY_NOOP, (struct buf){0});

@@ -1,0 +1,23 @@
+/* The lineage of the rows of a shard: which leaders have written them, and up to which index. It
+ * shows whether a snapshot has all writes of a follower, although the leader no longer has their
+ * entries (raft/core/DIVERGENCE.md).
+ *
+ *   lineage := run*                                    the newest LINEAGE_RUNS_MAX, oldest first
+ *   run     := term:le64 stamp_us:le64 last_index:le64
+ *
+ * A run has the entries with rows of one term. stamp_us is the time of the first one, and
+ * distinguishes two leaders of a term that was used twice. */
+#pragma once
+
+#include "base/util/buf.h"
+
+enum { LINEAGE_RUN_SIZE = 24, LINEAGE_RUNS_MAX = 32 };
+
+bool lineage_is_valid(struct bytes lineage);
+
+/* Adds an entry with rows, which follows all that were added before. */
+void lineage_add(struct buf *lineage, uint64_t index, uint64_t term, uint64_t stamp_us);
+
+/* Returns whether `lineage` lacks the newest write of `earlier`. False if it may have forgotten the
+ * run of this write. REQUIRES: both are valid. */
+bool lineage_lacks(struct bytes lineage, struct bytes earlier);
