@@ -342,6 +342,8 @@ enum node_state node_turn(struct node *node, struct net_events events)
     open_entry_propose_all(node->exec);
     watermarks_update(node->watermarks);
     node_welcome_origins(node);
+    if (node->origin != NULL)
+        server_drop_old_requests(node->server, node_read_duration_clock_us(node) - begin_us);
     node_send_forwarded(node);
     /* The other nodes receive the new entries while the log thread of this node writes them. */
     node_handle_raft_output(node);

@@ -254,6 +254,15 @@ void server_execute(struct server *server, struct turn_time now)
     pubsub_send_to_nodes(&server->pubsub);
 }
 
+void server_drop_old_requests(struct server *server, uint64_t turn_us)
+{
+    if (!pauses_mark_left_clients(&server->sessions, turn_us))
+        return;
+    forwarding_drop_left_clients(&server->requests);
+    connections_close_marked(&server->connections);
+    gateway_sessions_close_marked(&server->gateway_sessions);
+}
+
 void server_handle_applied_entries(struct server *server)
 {
     struct sessions *sessions = &server->sessions;

@@ -332,6 +332,36 @@ def test_a_thawed_node_drops_only_the_requests_of_closed_connections(io_threads)
         same(cluster.on_leader("MGET", "left", "patient"), [b"new", b"old"])
 
 
+@pytest.mark.parametrize("role", ["follower", "leader"])
+def test_a_node_that_was_frozen_within_a_turn_drops_the_requests_of_closed_connections(role):
+    with Cluster(3, enable_debug_command="yes") as cluster:
+        leader = cluster.leader()
+        frozen = leader if role == "leader" else cluster.followers(leader)[0]
+        other = cluster.followers(leader)[1]
+        with contextlib.ExitStack() as stack:
+            before, small, large, patient, sleeper, after = clients = [
+                stack.enter_context(cluster.client(frozen)) for _ in range(6)]
+            same([client("PING") for client in clients], [b"PONG"] * 6)
+            cluster.pause(frozen)  # so that one turn has all these requests
+            before.send("SET", "left", "old")
+            small.send("SET", "left", "old" * 1000)
+            large.send("SET", "left", "old" * 30000)
+            patient.send("SET", "patient", "old")
+            sleeper.send("DEBUG", "SLEEP", 1)
+            after.send("SET", "left", "old")
+            cluster.resume(frozen)
+            time.sleep(0.3)
+            cluster.pause(frozen)
+            for client in (before, small, large, after):
+                client.close()
+            same(cluster.call(other, "SET", "left", "new"), b"OK")
+            time.sleep(2.1)
+            cluster.resume(frozen)
+            same((sleeper.read(), patient.read()), (b"OK", b"OK"))
+            wait_for(lambda: cluster.info(frozen, "clients")["connected_clients"] == "3")
+            same(patient("MGET", "left", "patient"), [b"new", b"old"])
+
+
 class WebCluster(SqsCluster):
     def make(self, number, listed, **directives):
         return super().make(number, listed, http_port=free_port(), **directives)

@@ -293,6 +293,15 @@ static void drop_answers_of_client(struct origin *origin, const struct origin_cl
     }
 }
 
+bool origin_withdraw_requests(struct origin *origin, uint64_t id)
+{
+    const struct origin_client *client = origin_find_client(origin, id);
+    if (client == NULL || client->count == 0)
+        return false;
+    transport_withdraw_requests(origin->options.transport, id);
+    return true;
+}
+
 void origin_forget_client(struct origin *origin, uint64_t id)
 {
     struct origin_client *client = origin_find_client(origin, id);

@@ -108,6 +108,11 @@ bool origin_has_answers(const struct origin *origin);
  * usual. No effect if the client has never sent anything. */
 void origin_forget_client(struct origin *origin, uint64_t client);
 
+/* Removes the requests of the client from the queues of the links, and returns whether it has open
+ * requests. If so, origin_forget_client must be called before the links are served again.
+ * O(queued bytes). */
+bool origin_withdraw_requests(struct origin *origin, uint64_t client);
+
 /* CLIENT UNBLOCK: ends the wait of the client's oldest request at the leader, as
  * block_end_wait does. The request is then answered like any other. Returns whether
  * there is such a request, and it may block. */

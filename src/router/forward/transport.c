@@ -188,6 +188,42 @@ void transport_send_to_all(struct transport *transport, uint64_t client,
     }
 }
 
+/* Looks at the messages from the position `from` on, and returns the number of removed bytes. */
+static size_t remove_requests(struct buf *messages, size_t from, uint64_t client)
+{
+    size_t size = messages->size, kept = from;
+    for (size_t at = from; at < size;) {
+        struct bytes rest = bytes_of(messages->data + at, size - at);
+        struct forward_message message;
+        bool is_valid = forward_message_decode(&rest, &message);
+        ASSERT(is_valid);
+        size_t length = size - at - rest.size;
+        if (message.kind != FORWARD_REQUEST || message.client != client) {
+            memmove(messages->data + kept, messages->data + at, length);
+            kept += length;
+        }
+        at += length;
+    }
+    messages->size = kept;
+    return size - kept;
+}
+
+void transport_withdraw_requests(struct transport *transport, uint64_t client)
+{
+    for (size_t i = 0; i < TRANSPORT_NODES; i++) {
+        struct channel *channel = &transport->channels[i];
+        if (channel->node == 0)
+            continue;
+        (void)remove_requests(&channel->small, channel->small_sent, client);
+        struct stream *stream = find_stream(channel, client);
+        if (stream == NULL)
+            continue;
+        channel->streams_size -= remove_requests(&stream->bytes, stream->section_end, client);
+        if (stream->sent == stream->bytes.size)
+            free_stream(channel, stream);
+    }
+}
+
 size_t transport_queued_size(const struct transport *transport, uint64_t node)
 {
     const struct channel *channel = find_channel(transport, node);

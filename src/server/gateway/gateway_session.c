@@ -81,13 +81,20 @@ static void attempt_request(struct gateway_session *gateway_session)
         session_refuse_request(session, error);
 }
 
+static bool has_left(const struct session *session)
+{
+    const struct gateway_session *gateway_session = session->owner;
+    return gateway_session != NULL && gateway_session->socket != NULL &&
+           conn_has_hung_up(gateway_session->socket);
+}
+
 static void execute_request(struct gateway_session *gateway_session)
 {
     struct session *session = gateway_session->session;
     session_note_first_turn(session);
     gateway_session->last_active_us = session->sessions->now.boot_us;
     if (gateway_session->state == GATEWAY_SUBMITTED && pause_is_recent(session->sessions) &&
-        gateway_session->socket != NULL && conn_has_hung_up(gateway_session->socket))
+        has_left(session))
         pause_drop_requests(session);
     if (session_may_execute_request(session) && gateway_session->state == GATEWAY_SUBMITTED) {
         gateway_session->state = GATEWAY_EXECUTING;
@@ -228,6 +235,7 @@ void gateway_sessions_init(struct gateway_sessions *gateway_sessions, struct req
                                                          .unwritten_size = unwritten_size,
                                                          .can_stream = can_stream,
                                                          .format_address = format_address,
+                                                         .has_left = has_left,
                                                          .describe = describe};
     gateway_sessions->requests = requests;
     front_end_init(&gateway_sessions->front_end, &functions, false);

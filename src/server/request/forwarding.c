@@ -15,6 +15,7 @@
 #include "server/request/refusal.h"
 #include "server/request/requests.h"
 #include "server/request/results.h"
+#include "server/session/pauses.h"
 
 enum {
     /* How many requests of a client may be under way. The number begins low and grows with each
@@ -101,6 +102,27 @@ bool forwarding_applies(const struct session *session, const struct exec_redirec
 bool forwarding_accepts_local_command(const struct session *session)
 {
     return forwarded_of(session)->origin != NULL;
+}
+
+/* Returns whether the session is closed, because its client has left during a pause. */
+static bool close_if_left(struct session *session)
+{
+    if (!session->has_left_in_pause)
+        return false;
+    pause_drop_requests(session);
+    session_close_soon(session);
+    return true;
+}
+
+void forwarding_drop_left_clients(struct requests *requests)
+{
+    const struct list *all = &requests->sessions->all;
+    for (struct list *at = all->next; at != all; at = at->next) {
+        struct session *session = CONTAINER_OF(at, struct session, all_link);
+        if (session->has_left_in_pause &&
+            origin_withdraw_requests(requests->forwarding.origin, session->id))
+            (void)close_if_left(session);
+    }
 }
 
 /* ---- holding requests ---- */
@@ -510,7 +532,7 @@ void forwarding_send_returned(struct session *session)
         fail_transaction(session);
         return;
     }
-    if (!forwarding_may_send_first(session)) {
+    if (close_if_left(session) || !forwarding_may_send_first(session)) {
         forwarding_hold(session);
         return;
     }
@@ -611,7 +633,7 @@ static void set_properties_of_repeat(const struct sessions *sessions, struct kep
 void forwarding_repeat_requests(struct session *session)
 {
     struct output *output = &session->output;
-    while (output->unsent_repeats > 0 &&
+    while (output->unsent_repeats > 0 && !close_if_left(session) &&
            origin_accepts(forwarded_of(session)->origin, session->id)) {
         struct kept_request kept;
         kept_requests_read_first(&output->kept, &kept);

@@ -543,6 +543,11 @@ static void describe(const struct session *session, struct connection_figures *f
     };
 }
 
+static bool has_left(const struct session *session)
+{
+    return connection_has_left(connection_of(session));
+}
+
 static const struct front_end_functions functions = {
     .end_request = end_request,
     .handle_output = handle_output,
@@ -551,6 +556,7 @@ static const struct front_end_functions functions = {
     .take_arguments = take_arguments,
     .peek_request = peek_request,
     .format_address = format_address,
+    .has_left = has_left,
     .describe = describe,
 };
 

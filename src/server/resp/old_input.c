@@ -26,7 +26,7 @@ static bool may_have_input_from_before(const struct connection *connection)
             input_size(&connection->input) >= WINDOW_MIN);
 }
 
-static bool has_left(const struct connection *connection)
+bool connection_has_left(const struct connection *connection)
 {
     return connection->has_socket ? conn_has_hung_up(&connection->conn)
                                   : connection->is_abandoned || connection->has_hung_up;
@@ -54,7 +54,7 @@ void connection_check_old_input(struct connection *connection)
     uint64_t doubted_us = sessions->now.boot_us - connection->doubt_began_us;
     if (connection->doubt_began_us == 0 || connection->session->is_closing)
         return;
-    if (has_left(connection))
+    if (connection_has_left(connection))
         pause_drop_requests(connection->session);
     else if (doubted_us > PAUSE_DOUBT_US)
         connection->doubt_began_us = 0;

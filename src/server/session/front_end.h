@@ -59,6 +59,9 @@ struct front_end_functions {
      * unchanged if the address is unknown. */
     void (*format_address)(const struct session *session, bool is_own,
                            char text[static NET_ADDRESS_TEXT_SIZE]);
+    /* Returns whether the client has closed its connection, or one direction of it. May cost a
+     * system call. NULL: always false. */
+    bool (*has_left)(const struct session *session);
     /* Changes those figures that the front end has. */
     void (*describe)(const struct session *session, struct connection_figures *figures);
 };

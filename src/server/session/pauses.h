@@ -1,8 +1,8 @@
 /* While a node is frozen, the kernel still accepts connections and requests. A client may give up,
  * and write a newer value through another node. The old request would overwrite this value when
  * the node continues. So after a long pause, the front ends drop the requests of closed
- * connections, unless they have begun. Without a pause, a client may send its requests and close at
- * once. */
+ * connections, unless they have begun. Those that have begun are not sent to another node any more.
+ * Without a pause, a client may send its requests and close at once. */
 #pragma once
 
 #include "server/session/session.h"
@@ -11,6 +11,10 @@ enum { PAUSE_DOUBT_US = 1000 * 1000 }; /* For so long, input may still come from
 
 /* To be called once in each turn, before any request is executed. */
 void pauses_notice(struct sessions *sessions);
+
+/* Sets has_left_in_pause if there was a pause before this turn, or within its first turn_us, and
+ * returns whether there was one. O(sessions) after a pause. */
+bool pauses_mark_left_clients(struct sessions *sessions, uint64_t turn_us);
 
 static inline bool pause_is_recent(const struct sessions *sessions)
 {

@@ -117,9 +117,10 @@ struct session {
     struct list closing_link;         /* on front_end->closing */
     struct list unauthenticated_link; /* on sessions->unauthenticated */
     struct list side_port_link;       /* on sessions->of_side_ports */
-    bool is_closing;      /* Executes no more requests, and is closed when all output is sent. */
-    bool is_closing_soon; /* Is disconnected at the end of the current phase. */
-    bool is_closed;       /* disconnected, but not freed yet */
+    bool is_closing;        /* Executes no more requests, and is closed when all output is sent. */
+    bool is_closing_soon;   /* Is disconnected at the end of the current phase. */
+    bool is_closed;         /* disconnected, but not freed yet */
+    bool has_left_in_pause; /* No request is sent to another node any more (pauses.h). */
 
     /* The current request. */
     uint8_t request_state;
