@@ -181,10 +181,11 @@ DELETES = [
     "XDEL x 3-0", "XDELEX x IDS 1 4-0", "XTRIM x MAXLEN 5", "XGROUP DELCONSUMER x g c",
     "EXPIRE s21 0", "PEXPIRE s22 -1", "EXPIREAT s23 1", "PEXPIREAT s24 1", "HEXPIRE h 0 FIELDS 1 3",
     "HPEXPIRE h 0 FIELDS 1 4", "HEXPIREAT h 1 FIELDS 1 5", "HPEXPIREAT h 1 FIELDS 1 6",
-    "XGROUP DESTROY x g", "FLUSHDB", "FLUSHALL"]
+    "GETEX s25 PXAT 1", "HGETEX h PXAT 1 FIELDS 1 8", "FUNCTION DELETE library", "FUNCTION FLUSH",
+    "SCRIPT FLUSH", "XGROUP DESTROY x g", "FLUSHDB", "FLUSHALL"]
 # The other commands that Redis accepts without free memory. They add or move data.
-NO_DELETES = """persist getex hpersist hgetex move rename renamenx smove swapdb xreadgroup xclaim
-    xautoclaim xnack xcfgset once""".split()
+NO_DELETES = """persist hpersist move rename renamenx smove swapdb xreadgroup xclaim xautoclaim
+    xnack xcfgset once""".split()
 
 
 def test_each_command_that_may_free_space_is_known():
@@ -215,6 +216,8 @@ def test_each_way_to_delete_works_on_a_full_disk(shards):
         run(client, map(str.split, ["XGROUP CREATE x g 0", "XREADGROUP GROUP g c STREAMS x >",
                                     "DEBUG SET-ACTIVE-EXPIRE 0", "PEXPIRE s20 1",
                                     "HPEXPIRE h 1 FIELDS 1 20"]))
+        library = "#!lua name=library\nredis.register_function('f', function() end)"
+        ask(client, ("FUNCTION", "LOAD", library), b"library")
         disk.take(leave=0)
         wait_for(lambda: is_refused(client), PATIENCE, "a refusal")
         ask(client, "DEBUG SET-ACTIVE-EXPIRE 1", "OK")
@@ -228,7 +231,9 @@ def test_each_way_to_delete_works_on_a_full_disk(shards):
              (("EVAL", move, 2, "s13", "s13"), E("MISCONF …")),
              (("EVAL", move, 2, "s13", "s14"), E("MISCONF …")), ("MGET s13 s14", [b"v", b"v"]),
              (("DEL", "s15", *range(5000)), 1), ("EXPIRE s16 100", E("MISCONF …")),
-             ("HEXPIRE h 100 FIELDS 1 7", E("MISCONF …")), ("TTL s16", -1))
+             ("HEXPIRE h 100 FIELDS 1 7", E("MISCONF …")),
+             ("GETEX s16 EX 100", E("MISCONF …")), ("GETEX s16", b"v"),
+             ("HGETEX h EX 100 FIELDS 1 7", E("MISCONF …")), ("TTL s16", -1))
         with Server() as other:
             asks(client, (("MIGRATE", "127.0.0.1", other.port, "s17", 0, 60000), "OK"),
                  ("EXISTS s17", 0))

@@ -2,6 +2,7 @@
 without replies, messages, keyspace events, and commands that affect other clients.
 """
 
+import contextlib
 import fcntl
 import http.client
 import os
@@ -354,7 +355,8 @@ def test_a_node_that_was_frozen_within_a_turn_drops_the_requests_of_closed_conne
             cluster.pause(frozen)
             for client in (before, small, large, after):
                 client.close()
-            same(cluster.call(other, "SET", "left", "new"), b"OK")
+            with cluster.client(other) as client:
+                wait_for(lambda: client("SET", "left", "new") == b"OK")
             time.sleep(2.1)
             cluster.resume(frozen)
             same((sleeper.read(), patient.read()), (b"OK", b"OK"))

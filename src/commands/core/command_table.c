@@ -199,8 +199,9 @@ enum command_rename_err command_table_rename(struct command_table *table, struct
         return COMMAND_RENAME_UNKNOWN;
     if (new_name.size > COMMAND_NEW_NAME_MAX)
         return COMMAND_RENAME_LONG;
-    if (command_table_find(table, new_name) != NULL)
-        return COMMAND_RENAME_TAKEN;
+    const struct command *named = command_table_find(table, new_name);
+    if (named != NULL)
+        return named == command ? COMMAND_RENAME_OK : COMMAND_RENAME_TAKEN;
     if (table->declared == NULL)
         table->declared = copy_table(table);
     struct row *row = find_row(table, command);

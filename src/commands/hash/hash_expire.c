@@ -385,6 +385,8 @@ void hash_hgetex(struct call *c)
         reply_values(c, hash, &fields);
         return;
     }
+    if (!call_check_disk_room(c, !ttl.keeps && ttl.expire_ms <= c->expired_ms))
+        return;
     collection_load_names(c, c->argv[1], TYPE_HASH, fields.first, 1, COLLECTION_CHANGE);
     if (!begin_expiry_edit(c, &fields, &edit))
         return;

@@ -122,6 +122,7 @@ const struct command hash_commands[] = {
         .group = GROUP_HASH,
         .arity = -5,
         .flags = CMD_WRITE | CMD_FAST,
+        .runs = RUN_MAKES_ROOM,
         .function = hash_hgetex,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS | KEY_UPDATE)},
         .syntax = "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | "

@@ -308,6 +308,10 @@ void string_getex(struct call *c)
         return;
     if (object != NULL && !parse_time(c, &options))
         return;
+    bool adds_nothing =
+        options.time_at > 0 ? options.expire_ms <= c->expired_ms : options.ttl != TTL_PERSIST;
+    if (object != NULL && !call_check_disk_room(c, adds_nothing))
+        return;
     /* A new expiry writes the K row again, including a short value. */
     if (!call_check_entry_size(c, c->argv[1].size + STRING_INLINE_MAX))
         return;

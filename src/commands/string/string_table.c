@@ -131,6 +131,7 @@ const struct command string_commands[] = {
         .group = GROUP_STRING,
         .arity = -2,
         .flags = CMD_WRITE | CMD_FAST,
+        .runs = RUN_MAKES_ROOM,
         .function = string_getex,
         .key_specs = {{.begin = KEY_BEGIN_INDEX,
                        .begin_index = 1,

@@ -507,13 +507,13 @@ static const char *const stats_tips[] = {"nondeterministic_output", "request_pol
 #define CHANGE (CMD_NOSCRIPT | CMD_WRITE)
 
 static const struct command function_subcommands[] = {
-    {SUBCOMMAND("delete", 3, CHANGE, RUN_CHANGES_CATALOG, function_delete, "O(1)",
+    {SUBCOMMAND("delete", 3, CHANGE, RUN_CHANGES_CATALOG | RUN_MAKES_ROOM, function_delete, "O(1)",
                 "Deletes a library and its functions."),
      .syntax = "library-name"},
     {SUBCOMMAND("dump", 2, CMD_NOSCRIPT, RUN_LOCAL, function_dump,
                 "O(N) where N is the number of functions",
                 "Returns all libraries in a form for FUNCTION RESTORE.")},
-    {SUBCOMMAND("flush", -2, CHANGE, RUN_CHANGES_CATALOG, function_flush,
+    {SUBCOMMAND("flush", -2, CHANGE, RUN_CHANGES_CATALOG | RUN_MAKES_ROOM, function_flush,
                 "O(N) where N is the number of functions deleted", "Deletes all libraries."),
      .syntax = "[ASYNC | SYNC]"},
     {SUBCOMMAND("help", 2, CMD_LOADING | CMD_STALE, RUN_LOCAL, function_help, "O(1)",

@@ -83,9 +83,8 @@ static void attempt_request(struct gateway_session *gateway_session)
 
 static bool has_left(const struct session *session)
 {
-    const struct gateway_session *gateway_session = session->owner;
-    return gateway_session != NULL && gateway_session->socket != NULL &&
-           conn_has_hung_up(gateway_session->socket);
+    const struct conn *socket = gateway_session_of(session)->socket;
+    return socket != NULL && conn_has_hung_up(socket);
 }
 
 static void execute_request(struct gateway_session *gateway_session)

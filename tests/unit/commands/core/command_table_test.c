@@ -405,7 +405,7 @@ static void a_wrong_new_name_changes_nothing(void **state)
     name[COMMAND_NEW_NAME_MAX + 1] = '\0';
     assert_int_equal(rename_command(table, "nosuch", "x"), COMMAND_RENAME_UNKNOWN);
     assert_int_equal(rename_command(table, "get", "CONFIG"), COMMAND_RENAME_TAKEN);
-    assert_int_equal(rename_command(table, "get", "get"), COMMAND_RENAME_TAKEN);
+    assert_int_equal(rename_command(table, "get", "get"), COMMAND_RENAME_OK);
     assert_int_equal(rename_command(table, "get", name), COMMAND_RENAME_LONG);
     assert_ptr_equal(command_table_before_renames(table), table);
     assert_ptr_equal(find(table, "get"), &rows[0]);

@@ -763,6 +763,40 @@ static void large_messages_delay_only_their_own_client(void **state)
     transport_free(to);
 }
 
+static void queue_request(struct transport *transport, uint64_t client, uint8_t number, size_t size)
+{
+    uint8_t *payload = mem_zero(size);
+    transport_send(transport, 2, client,
+                   &(struct forward_message){.kind = FORWARD_REQUEST, .client = client, .number = number,
+                                             .payload = bytes_of(payload, size)});
+    mem_free(payload);
+}
+
+static void only_the_unsent_requests_of_a_client_are_withdrawn(void **state)
+{
+    enum { LARGE = 1 << 20 };
+    (void)state;
+    struct transport *from = transport_new(), *to = transport_new();
+    struct buf numbers = {0};
+    assert_true(transport_open_link(from, 2) && transport_open_link(to, 1));
+    queue_request(from, 100, 1, LARGE);
+    assert_true(move_batch(from, to, &numbers)); /* its first parts */
+    queue_request(from, 100, 2, 1);
+    queue_request(from, 200, 3, 1);
+    queue_request(from, 300, 4, 1);
+    queue_request(from, 200, 5, LARGE);
+    transport_withdraw_requests(from, 100);
+    transport_withdraw_requests(from, 200);
+    while (move_batch(from, to, &numbers))
+        continue;
+    assert_int_equal(transport_queued_size(from, 2), 0);
+    assert_int_equal(numbers.size, 2);
+    assert_memory_equal(numbers.data, "\4\1", 2);
+    buf_free(&numbers);
+    transport_free(from);
+    transport_free(to);
+}
+
 /* A client with a long pipeline always has further replies behind the one that is being sent. */
 static void each_large_message_arrives_although_others_follow_it(void **state)
 {
@@ -995,6 +1029,7 @@ int main(void)
         cmocka_unit_test(a_reply_that_is_too_large_becomes_an_error),
         cmocka_unit_test(a_request_may_end_after_its_client_was_dropped),
         cmocka_unit_test(large_messages_delay_only_their_own_client),
+        cmocka_unit_test(only_the_unsent_requests_of_a_client_are_withdrawn),
         cmocka_unit_test(each_large_message_arrives_although_others_follow_it),
         cmocka_unit_test(a_batch_carries_the_causal_time_if_it_has_changed),
         cmocka_unit_test(batches_wait_until_earlier_ones_are_answered),
