@@ -335,33 +335,32 @@ def test_a_thawed_node_drops_only_the_requests_of_closed_connections(io_threads)
 
 @pytest.mark.parametrize("role", ["follower", "leader"])
 def test_a_node_that_was_frozen_within_a_turn_drops_the_requests_of_closed_connections(role):
-    with Cluster(3, enable_debug_command="yes") as cluster:
+    with Cluster(3) as cluster, contextlib.ExitStack() as stack:
         leader = cluster.leader()
         frozen = leader if role == "leader" else cluster.followers(leader)[0]
-        other = cluster.followers(leader)[1]
-        with contextlib.ExitStack() as stack:
-            before, small, large, patient, sleeper, after = clients = [
-                stack.enter_context(cluster.client(frozen)) for _ in range(6)]
-            same([client("PING") for client in clients], [b"PONG"] * 6)
-            cluster.pause(frozen)  # so that one turn has all these requests
-            before.send("SET", "left", "old")
-            small.send("SET", "left", "old" * 1000)
-            large.send("SET", "left", "old" * 30000)
-            patient.send("SET", "patient", "old")
-            sleeper.send("DEBUG", "SLEEP", 1)
-            after.send("SET", "left", "old")
-            cluster.resume(frozen)
-            time.sleep(0.3)
-            cluster.pause(frozen)
-            for client in (before, small, large, after):
-                client.close()
-            with cluster.client(other) as client:
-                wait_for(lambda: client("SET", "left", "new") == b"OK")
-            time.sleep(2.1)
-            cluster.resume(frozen)
-            same((sleeper.read(), patient.read()), (b"OK", b"OK"))
-            wait_for(lambda: cluster.info(frozen, "clients")["connected_clients"] == "3")
-            same(patient("MGET", "left", "patient"), [b"new", b"old"])
+        other = stack.enter_context(cluster.client(cluster.followers(leader)[1]))
+        clients = [stack.enter_context(cluster.client(frozen)) for _ in range(8)]
+        before, large, patient, after, *busy = clients
+        same([client("EXISTS", "left") for client in clients], [0] * len(clients))
+        cluster.pause(frozen)  # so that one long turn has all these requests
+        before.send("SET", "left", "old")
+        large.send("SET", "left", "old" * 22000)
+        patient.send("SET", "patient", "old")
+        for client in busy:
+            for request in [("CLIENT", "REPLY", "OFF")] + [("COMMAND", "DOCS")] * 100:
+                client.send(*request)
+        after.send("SET", "left", "old")
+        cluster.resume(frozen)
+        time.sleep(0.02)
+        cluster.pause(frozen)
+        for client in (before, large, after, *busy):
+            client.close()
+        wait_for(lambda: other("SET", "left", "new") == b"OK")
+        time.sleep(2.1)
+        cluster.resume(frozen)
+        same(patient.read(), b"OK")
+        wait_for(lambda: cluster.info(frozen, "clients")["connected_clients"] == "2")
+        same(patient("MGET", "left", "patient"), [b"new", b"old"])
 
 
 class WebCluster(SqsCluster):

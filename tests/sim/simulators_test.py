@@ -59,11 +59,6 @@ def test_whole_nodes_keep_their_laws_in_a_scenario(scenario):
     simulate("sim/sim_node", 150 if OPTIONS.soak else 3, f"--{scenario}")
 
 
-@pytest.mark.repeats_others
-def test_a_replica_that_a_snapshot_contradicts_serves_no_reads():
-    tap.check(built("sim/sim_node"), "--copies", "--seeds", "497597288:1", computes=True)
-
-
 @pytest.mark.full
 @pytest.mark.repeats_others
 @pytest.mark.parametrize("scenario", SCENARIOS)

@@ -269,6 +269,10 @@
     X(copies_accept_any_later_snapshot)                                                            \
     /* L4: A replica that has diverged continues to serve reads. */                                \
     X(copies_leave_diverged_replicas_readable)                                                     \
+    /* L4: The same, if a snapshot has shown the divergence. */                                    \
+    X(copies_and_snapshots_leave_replicas_readable)                                                \
+    /* L4: The same, if the message that shows it has also ended the replica's leadership. */      \
+    X(copies_leave_deposed_leaders_readable)                                                       \
     /* A backup continues its chain with the log of another history. */                            \
     X(backups_join_other_histories)                                                                \
     /* A backup needs one node that has the whole log since its last round. */                     \

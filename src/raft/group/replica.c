@@ -19,7 +19,8 @@ static void forget_if_diverged(struct shard *shard)
 void shard_note_divergence(struct shard *shard)
 {
     raft_note_divergence(shard->raft);
-    forget_if_diverged(shard);
+    if (!NODE_MUTANT(copies_and_snapshots_leave_replicas_readable))
+        forget_if_diverged(shard);
 }
 
 void shard_update_caught_up(struct shard *shard)
@@ -27,7 +28,10 @@ void shard_update_caught_up(struct shard *shard)
     if (shard->catch_up.has_caught_up || shard->has_lost_rows)
         return;
     struct store_meta applied = store_applied(shard->fsm.store);
-    bool leads = shard->lead_term != 0 && applied.applied_term == shard->lead_term;
+    /* lead_term outlasts the leadership until the output of the Raft core is handled. */
+    bool is_leader =
+        raft_role(shard->raft) == RAFT_LEADER || NODE_MUTANT(copies_leave_deposed_leaders_readable);
+    bool leads = is_leader && shard->lead_term != 0 && applied.applied_term == shard->lead_term;
     bool follows = shard->catch_up.leader_term != 0 && raft_is_verified(shard->raft) &&
                    applied.applied_term >= shard->catch_up.leader_term &&
                    applied.applied_index >= shard->catch_up.leader_commit;

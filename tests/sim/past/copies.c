@@ -22,6 +22,7 @@ enum {
     COPY_PER_MILLION = 20000,
     RETURN_PER_MILLION = 10000,
     WAIT_US_MAX = 5000000, /* for the others to store what a stopped node will forget */
+    IMAGE_AGE_US = 20000000,
     TALKS = 4,
     KEYS = 8,
 };
@@ -328,13 +329,17 @@ static void go_back_together(struct copies *copies)
     int first = (int)prng_below(&cluster->prng, (uint64_t)count);
     int least = prng_below(&cluster->prng, 2) == 0 ? 1 : count / 2 + 1;
     int returning = (int)prng_between(&cluster->prng, (uint64_t)least, (uint64_t)count - 1);
+    bool are_images = prng_below(&cluster->prng, 2) == 0; /* whose clocks go back, too */
     for (int i = 0; i < count; i++) {
-        if (i < returning)
-            return_to_copy(copies, (first + i) % count);
-        else
-            send_away(cluster, (first + i) % count);
+        int at = (first + i) % count;
+        if (i >= returning) {
+            send_away(cluster, at);
+            continue;
+        }
+        return_to_copy(copies, at);
+        cluster->nodes[at].world.now.wall_us -= are_images ? IMAGE_AGE_US : 0;
     }
-    write_for(copies, 3000000);
+    write_for(copies, are_images ? 100000 : 3000000);
     if (returning > count / 2 && prng_below(&cluster->prng, 3) > 0)
         write_new_keys(copies);
     cluster_calm(cluster);
