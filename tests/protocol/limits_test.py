@@ -291,3 +291,13 @@ def test_a_long_transaction_costs_little_more_than_its_bytes(server, r):
         assert grown < SLACK * 100 * MIB, f"grew by {grown // MIB} MiB for 20 MB of commands"
         ask(endless, "DISCARD", "OK")
     ask(r, "EXISTS k", 0)
+
+
+@pytest.mark.parametrize("write", ["'APPEND', KEYS[1], 'x'", "'SETBIT', KEYS[1], i, 1",
+                                   "'SETRANGE', KEYS[1], 5000, i"])
+def test_small_writes_to_a_long_string_count_only_the_chunks_that_they_change(write):
+    with Server(entry_max="1mb") as server, server.client() as r:
+        script = f"for i = 1, 20000 do redis.call({write}) end"
+        spread = "for i = 1, 300 do redis.call('SETRANGE', KEYS[1], (301 - i) * 4096, 'x') end"
+        asks(r, (("SET", "long", "x" * 10000), "OK"), (("EVAL", script, 1, "long"), None),
+             (("EVAL", spread, 1, "long"), E("ERR the change does not fit into one log entry…")))

@@ -15,6 +15,8 @@
 #include "data/keyspace/waiters.h"
 #include "data/registry/types.h"
 
+enum { CHUNK_ROW_OVERHEAD = 24, CHUNK_ROW_SIZE = STRING_CHUNK_SIZE + CHUNK_ROW_OVERHEAD };
+
 enum {
     /* While the open entry has fewer bytes than this, the rows of small strings are deleted one by
      * one. */
@@ -295,7 +297,7 @@ struct object *cache_set_string(struct object_cache *cache, struct keyspace *key
         cache->change_cost += cost_of_replacement(object, value.size, expire_ms);
         cache_discard_value(cache, keyspace, object);
     }
-    cache->open_size += value.size + (value.size / STRING_CHUNK_SIZE + 1) * 24;
+    cache->open_size += value.size + (value.size / STRING_CHUNK_SIZE + 1) * CHUNK_ROW_OVERHEAD;
     if (is_complete)
         return object;
     update_expiring_count(keyspace, object->has_expire, expire_ms != 0);
@@ -345,12 +347,13 @@ struct object *cache_write_string(struct object_cache *cache, struct keyspace *k
     if (cache_describes(cache, keyspace))
         cache_describe_string_part(cache, keyspace, object, offset, bytes);
     object = cache_prepare_change(cache, keyspace, object);
-    /* Add an estimate of the changed chunk rows to open_size. The first and the last chunk of the
-     * written range are logged completely. If the write begins beyond the old end of the string,
-     * the chunk with this old end is logged, too. */
-    size_t partial_chunks = offset > old_size ? 3 : 2;
-    cache->open_size += bytes.size + bytes.size / STRING_CHUNK_SIZE * 24 +
-                        partial_chunks * (STRING_CHUNK_SIZE + 24);
+    /* A short string is logged completely. A longer one fills the chunk with its old end. */
+    if (size <= STRING_INLINE_MAX)
+        cache->open_size += size;
+    else
+        cache->open_size += size - old_size < STRING_CHUNK_SIZE && offset <= old_size
+                                ? size - old_size
+                                : CHUNK_ROW_SIZE;
     if (object->encoding != ENCODING_RAW && size <= STRING_EMBEDDED_MAX) {
         uint8_t value[STRING_EMBEDDED_MAX] = {0};
         memcpy(value, string_value(object, scratch).data, old_size);
@@ -365,9 +368,10 @@ struct object *cache_write_string(struct object_cache *cache, struct keyspace *k
     size_t old_memory = string_raw_memory(raw);
     ASSERT(old_memory <= keyspace->memory);
     keyspace->memory -= old_memory;
+    uint64_t chunks = string_raw_count_unchanged_chunks(raw, offset, bytes.size);
+    cache->open_size += chunks * CHUNK_ROW_SIZE;
     /* The zeros of a gap have no rows. They need memory unless the string is paged. */
-    cache->change_cost += string_raw_count_unchanged_chunks(raw, offset, bytes.size) *
-                              (STRING_CHUNK_SIZE + change_cost_of_elements(0, 1)) +
+    cache->change_cost += chunks * (STRING_CHUNK_SIZE + change_cost_of_elements(0, 1)) +
                           (string_raw_pages(raw) == NULL ? size - old_size : 0);
     string_raw_write(raw, offset, bytes);
     ASSERT(raw->size == size);
