@@ -65,7 +65,7 @@ static void exchange_causal_time(struct node *node)
 
 void node_send_forwarded(struct node *node)
 {
-    if (node->forward_links == NULL)
+    if (node->forward_links == NULL || node->holds_requests)
         return;
     exchange_causal_time(node);
     forward_links_send(node->forward_links);

@@ -95,6 +95,7 @@ struct node {
 
     struct peers *peers;   /* NULL: no links to other nodes */
     struct origin *origin; /* the forwarded requests of this node's clients; NULL: no links */
+    bool holds_requests;   /* see server_drop_old_requests */
     struct transport *transport;
     /* The requests that this node executes for other nodes. */
     struct forward_server *forward_server;

@@ -53,7 +53,7 @@ static int64_t max_sleep_us(struct node *node)
         wait = (int64_t)(deadline - node->now.boot_us);
     ASSERT(wait >= 0 && wait <= WAIT_MAX_US);
     /* No event wakes the loop when a snapshot transfer ends or a suspended task may continue. */
-    bool is_short = stopping_phase(node->stopping) != STOPPING_NOT_YET ||
+    bool is_short = stopping_phase(node->stopping) != STOPPING_NOT_YET || node->holds_requests ||
                     exec_resumes_task_next_turn(node->exec);
     return is_short && wait > WAIT_SHORT_US ? WAIT_SHORT_US : wait;
 }
@@ -342,8 +342,9 @@ enum node_state node_turn(struct node *node, struct net_events events)
     open_entry_propose_all(node->exec);
     watermarks_update(node->watermarks);
     node_welcome_origins(node);
-    if (node->origin != NULL)
-        server_drop_old_requests(node->server, node_read_duration_clock_us(node) - begin_us);
+    node->holds_requests =
+        node->origin != NULL &&
+        !server_drop_old_requests(node->server, node_read_duration_clock_us(node) - begin_us);
     node_send_forwarded(node);
     /* The other nodes receive the new entries while the log thread of this node writes them. */
     node_handle_raft_output(node);

@@ -254,13 +254,17 @@ void server_execute(struct server *server, struct turn_time now)
     pubsub_send_to_nodes(&server->pubsub);
 }
 
-void server_drop_old_requests(struct server *server, uint64_t turn_us)
+bool server_drop_old_requests(struct server *server, uint64_t turn_us)
 {
-    if (!pauses_mark_left_clients(&server->sessions, turn_us))
-        return;
-    forwarding_drop_left_clients(&server->requests);
-    connections_close_marked(&server->connections);
-    gateway_sessions_close_marked(&server->gateway_sessions);
+    struct sessions *sessions = &server->sessions;
+    if (pause_is_under_way(sessions, turn_us)) {
+        sessions->is_checking_clients = true; /* in the next turn, which notices the pause */
+    } else if (sessions->is_checking_clients) {
+        sessions->is_checking_clients = !forwarding_drop_left_clients(&server->requests);
+        connections_close_marked(&server->connections);
+        gateway_sessions_close_marked(&server->gateway_sessions);
+    }
+    return !sessions->is_checking_clients;
 }
 
 void server_handle_applied_entries(struct server *server)

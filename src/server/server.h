@@ -111,9 +111,11 @@ void server_execute(struct server *server, struct turn_time now);
 void server_handle_applied_entries(struct server *server);
 void server_write(struct server *server);
 
-/* For a node with an origin, before forwarded requests leave it. If the node was paused before this
- * turn, or within the turn_us that it has lasted, drops those of clients that have left. */
-void server_drop_old_requests(struct server *server, uint64_t turn_us);
+/* For a node with an origin, after server_execute. Drops the requests of clients that have left
+ * during a pause (server/session/pauses.h); turn_us is the duration of the turn so far. Returns
+ * false if that is not complete. Then no request may leave this node, and a turn must follow soon.
+ */
+bool server_drop_old_requests(struct server *server, uint64_t turn_us);
 
 /* Sets what the clients of sentinel-port get, before the first turn. Borrows the struct. */
 void server_set_sentinel_port(struct server *server, const struct side_port *port);

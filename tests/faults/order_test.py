@@ -368,13 +368,59 @@ class WebCluster(SqsCluster):
         return super().make(number, listed, http_port=free_port(), **directives)
 
 
-def test_a_thawed_node_drops_the_http_requests_of_closed_connections():
-    def post(*words):
-        port = cluster[frozen].directives["http-port"]
-        connection = http.client.HTTPConnection("127.0.0.1", port)
-        connection.request("POST", "/resp", encode(*words), {"Content-Type": RESP_TYPE})
-        return connection
+def post(server, *words):
+    connection = http.client.HTTPConnection("127.0.0.1", server.directives["http-port"])
+    connection.request("POST", "/resp", encode(*words), {"Content-Type": RESP_TYPE})
+    return connection
 
+
+def test_a_thawed_node_does_not_repeat_the_requests_of_closed_connections():
+    with WebCluster(3, forward_timeout=60000) as cluster:
+        leader = cluster.leader()
+        frozen, other = cluster.followers(leader)
+        with cluster.client(frozen) as flooding, cluster.client(frozen) as patient:
+            same(patient("SET", "patient", "none"), b"OK")
+            cluster.pause(leader)
+            cluster.pause(other)
+            flooding.send("SET", "flooding", "old")
+            patient.send("SET", "patient", "old")
+            posted = post(cluster[frozen], "SET", "posted", "old")
+            wait_for(lambda: cluster.info(frozen)["forwarded_requests"] == "4")
+            cluster.pause(frozen)
+            send_until_full(flooding, ("SET", "flooding", "old"))
+            flooding.close()
+            posted.close()
+            cluster.kill(leader)
+            cluster.resume(other)
+            cluster.start(leader)
+            same(cluster.on_leader("MSET", "flooding", "new", "posted", "new"), b"OK")
+            time.sleep(2.1)
+            cluster.resume(frozen)
+            same(patient.read(), b"OK")
+            wait_for(lambda: cluster.info(frozen, "clients")["connected_clients"] == "2")
+            same(patient("MGET", "flooding", "posted", "patient"), [b"new", b"new", b"old"])
+
+
+def test_a_blocked_node_does_not_repeat_the_transaction_of_a_closed_connection():
+    """The key b is in shard 0, and a in shard 1. DEBUG SLEEP runs at the leader of shard 0."""
+    with Cluster(3, shards=2, forward_timeout=60000, leader_balance="no") as cluster:
+        cluster.transfer(1, shard=0)
+        cluster.transfer(2, shard=1)
+        with cluster.client(1) as left, cluster.client(1) as sleeper, cluster.client(3) as other:
+            same([left("MSET", "b", 0, "a", 0), sleeper("PING")], [b"OK", b"PONG"])
+            cluster.kill(2)
+            left.send("MSET", "b", "old", "a", "old")
+            same(sleeper("PING"), b"PONG")
+            sleeper.send("DEBUG", "SLEEP", 3)
+            cluster.start(2)
+            left.close()
+            same(other("SET", "a", "new"), b"OK")
+            same(sleeper.read(), b"OK")
+            wait_for(lambda: cluster.info(1, "clients")["connected_clients"] == "2")
+            same(sleeper("MGET", "b", "a")[1], b"new")
+
+
+def test_a_thawed_node_drops_the_http_requests_of_closed_connections():
     with WebCluster(3) as cluster, cluster.stable_leaders():
         leader = cluster.leader()
         frozen = cluster.followers(leader)[0]
@@ -383,9 +429,9 @@ def test_a_thawed_node_drops_the_http_requests_of_closed_connections():
             cluster.pause(frozen)
             with cluster.sqs(frozen) as left:
                 left.send(left.request("DeleteQueue", QueueUrl=url))
-            post("SET", "left", "old").close()
+            post(cluster[frozen], "SET", "left", "old").close()
             same(cluster.on_leader("SET", "left", "new"), b"OK")
-            waiting = post("SET", "patient", "old")
+            waiting = post(cluster[frozen], "SET", "patient", "old")
             patient.send(patient.request("SendMessage", QueueUrl=url, MessageBody="m"))
             time.sleep(2.1)
             cluster.resume(frozen)

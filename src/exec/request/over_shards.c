@@ -355,6 +355,8 @@ static void execute_request(struct task *task, struct deferred_commands *deferre
         call_check_reply(c, reply_begin);
     if (c->fails_task)
         undo_fail_task_with_reply(task, reply_begin);
+    if (task->request->is_dropped && !task->is_aborted && !task_has_failed(task))
+        txn_fail(task_txn(task), BYTES_LITERAL("UNBLOCKED The client has disconnected"));
 }
 
 /* The events and messages of a request without a decision also need the first shard. So does a

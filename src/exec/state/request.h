@@ -225,6 +225,8 @@ struct request {
     /* The caller forwards this request even without leader_enable_forwarding. So a command for all
      * shards is not limited to those that this node leads. */
     bool can_be_forwarded;
+    /* The client has left during a pause of this node, so a transaction must not commit. */
+    bool is_dropped;
     bool has_cache;                   /* The client receives invalidations (CLIENT TRACKING). */
     const struct exec_origin *origin; /* NULL: the client is connected to this node */
     const struct request_step *step;  /* NULL: the request is not a step */

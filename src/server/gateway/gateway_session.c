@@ -87,6 +87,12 @@ static bool has_left(const struct session *session)
     return socket != NULL && conn_has_hung_up(socket);
 }
 
+static enum presence find_presence(const struct session *session, uint64_t since_us)
+{
+    (void)since_us;
+    return has_left(session) ? CLIENT_LEFT : CLIENT_PRESENT;
+}
+
 static void execute_request(struct gateway_session *gateway_session)
 {
     struct session *session = gateway_session->session;
@@ -234,7 +240,7 @@ void gateway_sessions_init(struct gateway_sessions *gateway_sessions, struct req
                                                          .unwritten_size = unwritten_size,
                                                          .can_stream = can_stream,
                                                          .format_address = format_address,
-                                                         .has_left = has_left,
+                                                         .find_presence = find_presence,
                                                          .describe = describe};
     gateway_sessions->requests = requests;
     front_end_init(&gateway_sessions->front_end, &functions, false);

@@ -114,15 +114,33 @@ static bool close_if_left(struct session *session)
     return true;
 }
 
-void forwarding_drop_left_clients(struct requests *requests)
+static void drop_requests_of_left_client(struct session *session)
 {
-    const struct list *all = &requests->sessions->all;
-    for (struct list *at = all->next; at != all; at = at->next) {
+    struct request *request = session->request;
+    session->has_left_in_pause = true;
+    request->is_dropped = session->request_state == REQUEST_WAITING && request->wait.txn != NULL;
+    if (origin_withdraw_requests(requests_of(session)->forwarding.origin, session->id) ||
+        request->is_dropped)
+        (void)close_if_left(session);
+}
+
+bool forwarding_drop_left_clients(struct requests *requests)
+{
+    const struct sessions *sessions = requests->sessions;
+    uint64_t since_us = sessions->now.boot_us - sessions->paused_until_us;
+    bool has_doubts = false;
+    for (struct list *at = sessions->all.next; at != &sessions->all; at = at->next) {
         struct session *session = CONTAINER_OF(at, struct session, all_link);
-        if (session->has_left_in_pause &&
-            origin_withdraw_requests(requests->forwarding.origin, session->id))
-            (void)close_if_left(session);
+        const struct front_end_functions *functions = session->front_end->functions;
+        if (functions->find_presence == NULL ||
+            (session->request_state == REQUEST_NONE && !pipeline_has_pending_replies(session)))
+            continue;
+        enum presence presence = functions->find_presence(session, since_us);
+        if (presence == CLIENT_LEFT)
+            drop_requests_of_left_client(session);
+        has_doubts |= presence == CLIENT_IN_DOUBT;
     }
+    return !has_doubts || !pause_is_recent(sessions);
 }
 
 /* ---- holding requests ---- */

@@ -102,9 +102,10 @@ void forwarding_set_mode(struct session *session, enum forwarding_mode mode);
  * reply, like one that is blocked on this node. */
 void forwarding_stop(struct requests *requests);
 
-/* Closes the sessions with has_left_in_pause that have open requests for other nodes. These are not
- * sent, or not sent again. REQUIRES: there is an origin node. */
-void forwarding_drop_left_clients(struct requests *requests);
+/* After a pause, closes the sessions whose clients have left, if their requests need other nodes.
+ * These are not sent, or not sent again. Returns false while it is in doubt about a client.
+ * O(sessions). REQUIRES: there is an origin node. */
+bool forwarding_drop_left_clients(struct requests *requests);
 
 /* For a node that stops: asks the leader to end the request that is blocked there, if there is one.
  * Only the leader can decide this, because a BLPOP may have taken an element whose reply is on its

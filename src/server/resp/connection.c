@@ -543,9 +543,9 @@ static void describe(const struct session *session, struct connection_figures *f
     };
 }
 
-static bool has_left(const struct session *session)
+static enum presence find_presence(const struct session *session, uint64_t since_us)
 {
-    return connection_has_left(connection_of(session));
+    return connection_find_presence(connection_of(session), since_us);
 }
 
 static const struct front_end_functions functions = {
@@ -556,7 +556,7 @@ static const struct front_end_functions functions = {
     .take_arguments = take_arguments,
     .peek_request = peek_request,
     .format_address = format_address,
-    .has_left = has_left,
+    .find_presence = find_presence,
     .describe = describe,
 };
 

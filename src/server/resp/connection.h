@@ -110,8 +110,8 @@ void connections_collect_io_counters(struct connections *connections);
 void connections_maintain(struct connections *connections);
 bool connections_need_maintenance(const struct connections *connections);
 
-/* As front_end_functions.has_left. */
-bool connection_has_left(const struct connection *connection);
+/* As front_end_functions.find_presence. */
+enum presence connection_find_presence(const struct connection *connection, uint64_t since_us);
 
 /* Makes the connection execute no further request if its client has left during a pause of this
  * node. To be called if known_pause_us is outdated, or doubt_began_us is set. */

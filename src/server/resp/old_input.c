@@ -1,4 +1,5 @@
 /* Finds the connections whose clients have left during a pause (server/session/pauses.h). */
+#include "server/resp/batch.h"
 #include "server/resp/connection.h"
 #include "server/session/pauses.h"
 
@@ -26,10 +27,13 @@ static bool may_have_input_from_before(const struct connection *connection)
             input_size(&connection->input) >= WINDOW_MIN);
 }
 
-bool connection_has_left(const struct connection *connection)
+static bool has_left(const struct connection *connection)
 {
-    return connection->has_socket ? conn_has_hung_up(&connection->conn)
-                                  : connection->is_abandoned || connection->has_hung_up;
+    if (connection->has_socket)
+        return conn_has_hung_up(&connection->conn);
+    const struct conn *socket = connection->batch == NULL ? NULL : batch_socket(connection->batch);
+    return connection->is_abandoned || connection->has_hung_up ||
+           (socket != NULL && conn_has_hung_up(socket));
 }
 
 /* The end of a connection may wait at the client, behind input that the full socket could not
@@ -43,6 +47,13 @@ static bool may_end_behind_input(const struct connection *connection, uint64_t d
     return doubted_us < QUIET_US || conn_input_age_us(conn) < QUIET_US;
 }
 
+enum presence connection_find_presence(const struct connection *connection, uint64_t since_us)
+{
+    if (has_left(connection))
+        return CLIENT_LEFT;
+    return may_end_behind_input(connection, since_us) ? CLIENT_IN_DOUBT : CLIENT_PRESENT;
+}
+
 void connection_check_old_input(struct connection *connection)
 {
     const struct sessions *sessions = connection->session->sessions;
@@ -54,7 +65,7 @@ void connection_check_old_input(struct connection *connection)
     uint64_t doubted_us = sessions->now.boot_us - connection->doubt_began_us;
     if (connection->doubt_began_us == 0 || connection->session->is_closing)
         return;
-    if (connection_has_left(connection))
+    if (has_left(connection))
         pause_drop_requests(connection->session);
     else if (doubted_us > PAUSE_DOUBT_US)
         connection->doubt_began_us = 0;

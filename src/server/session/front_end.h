@@ -33,6 +33,12 @@ struct following_request {
     const struct parsed_request *parsed;
 };
 
+enum presence {
+    CLIENT_PRESENT,
+    CLIENT_LEFT,     /* It has closed its connection, or one direction of it. */
+    CLIENT_IN_DOUBT, /* The end of the connection may still arrive behind its input. */
+};
+
 struct front_end_functions {
     /* Called when the request is complete, while its reply is still open. The reply may be sent
      * when the gates are open. The arguments of the request are not used afterwards. */
@@ -59,9 +65,9 @@ struct front_end_functions {
      * unchanged if the address is unknown. */
     void (*format_address)(const struct session *session, bool is_own,
                            char text[static NET_ADDRESS_TEXT_SIZE]);
-    /* Returns whether the client has closed its connection, or one direction of it. May cost a
-     * system call. NULL: always false. */
-    bool (*has_left)(const struct session *session);
+    /* Finds out whether the client is still there, since_us after a pause of this node (pauses.h).
+     * Costs system calls. NULL: it always is. */
+    enum presence (*find_presence)(const struct session *session, uint64_t since_us);
     /* Changes those figures that the front end has. */
     void (*describe)(const struct session *session, struct connection_figures *figures);
 };

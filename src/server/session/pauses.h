@@ -12,9 +12,8 @@ enum { PAUSE_DOUBT_US = 1000 * 1000 }; /* For so long, input may still come from
 /* To be called once in each turn, before any request is executed. */
 void pauses_notice(struct sessions *sessions);
 
-/* Sets has_left_in_pause if there was a pause before this turn, or within its first turn_us, and
- * returns whether there was one. O(sessions) after a pause. */
-bool pauses_mark_left_clients(struct sessions *sessions, uint64_t turn_us);
+/* Returns whether the present turn, which has lasted turn_us, is itself a pause. */
+bool pause_is_under_way(const struct sessions *sessions, uint64_t turn_us);
 
 static inline bool pause_is_recent(const struct sessions *sessions)
 {

@@ -100,6 +100,7 @@ struct sessions {
     struct list of_side_ports;   /* the oldest first */
     /* For pauses.h, in microseconds since boot; 0: never. */
     uint64_t last_turn_us, paused_until_us;
+    bool is_checking_clients; /* It is not known yet which clients have left during a pause. */
 };
 
 struct session {
