@@ -225,6 +225,7 @@ def test_each_way_to_delete_works_on_a_full_disk(shards):
                  PATIENCE, "the expiry")
         same(client.pipeline(["MULTI"], ["GET", "s9"], ["DEL", "s9"], ["DEL", "s10"], ["EXEC"])[-1],
              [b"v", 1, 1])
+        same(client.pipeline(["MULTI"], ["SCRIPT", "FLUSH"], ["EXEC"])[-1], [b"OK"])
         unlock = "return redis.call('GET', KEYS[1]) and redis.call('DEL', unpack(KEYS))"
         move = "redis.call('DEL', KEYS[1]) return redis.pcall('SET', KEYS[2], 'w') and 1"
         asks(client, (("EVAL", unlock, 2, "s11", "s12"), 2),

@@ -403,7 +403,7 @@ def test_a_thawed_node_does_not_repeat_the_requests_of_closed_connections():
 
 def test_a_blocked_node_does_not_repeat_the_transaction_of_a_closed_connection():
     """The key b is in shard 0, and a in shard 1. DEBUG SLEEP runs at the leader of shard 0."""
-    with Cluster(3, shards=2, forward_timeout=60000, leader_balance="no") as cluster:
+    with Cluster(3, shards=2, forward_timeout=60000, balance_leaders="no") as cluster:
         cluster.transfer(1, shard=0)
         cluster.transfer(2, shard=1)
         with cluster.client(1) as left, cluster.client(1) as sleeper, cluster.client(3) as other:
@@ -412,8 +412,9 @@ def test_a_blocked_node_does_not_repeat_the_transaction_of_a_closed_connection()
             left.send("MSET", "b", "old", "a", "old")
             same(sleeper("PING"), b"PONG")
             sleeper.send("DEBUG", "SLEEP", 3)
-            cluster.start(2)
+            time.sleep(0.1)
             left.close()
+            cluster.start(2)
             same(other("SET", "a", "new"), b"OK")
             same(sleeper.read(), b"OK")
             wait_for(lambda: cluster.info(1, "clients")["connected_clients"] == "2")

@@ -15,9 +15,9 @@
 #include "data/keyspace/waiters.h"
 #include "data/registry/types.h"
 
-enum { CHUNK_ROW_OVERHEAD = 24, CHUNK_ROW_SIZE = STRING_CHUNK_SIZE + CHUNK_ROW_OVERHEAD };
-
 enum {
+    CHUNK_ROW_OVERHEAD = 24,
+    CHUNK_ROW_SIZE = STRING_CHUNK_SIZE + CHUNK_ROW_OVERHEAD,
     /* While the open entry has fewer bytes than this, the rows of small strings are deleted one by
      * one. */
     DELETES_SIZE_MAX = 1 << 20,

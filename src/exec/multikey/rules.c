@@ -3,6 +3,7 @@
 
 #include "base/resp/resp_reader.h"
 #include "base/util/number.h"
+#include "commands/lua/engine.h"
 
 struct bytes multikey_command_name(const struct call *c)
 {
@@ -46,6 +47,8 @@ bool multikey_execute_checked(const struct multikey *multikey, struct txn_call *
         struct bytes error = resp_error_text(calls[i].result.reply);
         if (error.size == 0)
             return multikey_fail_bad_reply(multikey);
+        if (bytes_equal(error, BYTES_LITERAL(SCRIPT_REPLY_TOO_BIG)))
+            error = BYTES_LITERAL(CALL_NO_MEMORY); /* The whole script is undone. */
         txn_fail(multikey->txn, error);
         return false;
     }

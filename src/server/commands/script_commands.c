@@ -82,9 +82,8 @@ static void script_flush_all(struct call *c)
         return;
     }
     struct catalog_author author = catalog_wait_get_author(c, "script");
-    if (may_submit_write(c))
-        catalog_wait_for_write(c, stored_scripts_submit_flush(scripts_of(c->session), &author),
-                               wait_options);
+    catalog_wait_for_write(c, stored_scripts_submit_flush(scripts_of(c->session), &author),
+                           wait_options);
 }
 
 static void script_show(struct call *c)
