@@ -187,3 +187,9 @@ def test_the_sources_of_all_shards_share_one_budget():
             is_refused(r("BITOP", "OR", "result", *keys[:600]))
             same(r("BITOP", "OR", "result", *keys[:200]), 100000)
             same(r("SINTER", "driver", *sets), [b"b" * 4000])
+
+
+def test_the_subscriptions_of_one_request_have_the_budget():
+    with Server(maxmemory="1mb") as server, server.client() as client:
+        is_refused(client("SUBSCRIBE", *range(500000)))
+        asks(client, ("PUBSUB CHANNELS", []), ("SUBSCRIBE 1", [b"subscribe", b"1", 1]))

@@ -606,6 +606,12 @@ void logged_messages_add(struct exec *exec, bool is_shard_channel, struct bytes 
     (void)exec, (void)is_shard_channel, (void)channel, (void)text;
 }
 
+uint64_t exec_request_memory_max(const struct exec *exec)
+{
+    (void)exec;
+    return EXEC_REQUEST_MEMORY_MIN;
+}
+
 uint64_t exec_causal_time_us(const struct exec *exec)
 {
     (void)exec;

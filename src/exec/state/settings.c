@@ -51,6 +51,11 @@ void exec_update_request_budget(struct exec *exec)
     exec->env.limits.request_memory_max = EXEC_REQUEST_MEMORY_MIN + memory_max / 8 + unused / 2;
 }
 
+uint64_t exec_request_memory_max(const struct exec *exec)
+{
+    return exec->env.limits.request_memory_max;
+}
+
 size_t exec_script_memory_max(const struct exec *exec)
 {
     uint64_t max = exec->env.limits.request_memory_max / 2;

@@ -30,6 +30,7 @@ enum { EXEC_REQUEST_MEMORY_MIN = 64 << 20 }; /* the budget of a request with a t
 
 /* Computes env.limits.request_memory_max. To be called in each turn. O(active shards). */
 void exec_update_request_budget(struct exec *exec);
+uint64_t exec_request_memory_max(const struct exec *exec); /* in bytes; 0: not computed yet */
 
 /* Returns the bytes that the interpreter of a script may use, and also the reply of its command. */
 size_t exec_script_memory_max(const struct exec *exec);

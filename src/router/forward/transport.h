@@ -49,8 +49,7 @@ void transport_send(struct transport *transport, uint64_t node, uint64_t client,
                     const struct forward_message *message);
 void transport_send_to_all(struct transport *transport, uint64_t client,
                            const struct forward_message *message);
-/* Removes the queued messages FORWARD_REQUEST of a client, except one whose parts are being sent.
- */
+/* Removes each queued FORWARD_REQUEST of a client, except one whose parts are being sent. */
 void transport_withdraw_requests(struct transport *transport, uint64_t client);
 /* Returns the bytes that are queued for the node. */
 size_t transport_queued_size(const struct transport *transport, uint64_t node);

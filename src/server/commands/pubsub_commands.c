@@ -7,6 +7,7 @@
 #include "commands/core/call.h"
 #include "commands/core/command_rows.h"
 #include "commands/core/help.h"
+#include "exec/state/settings.h"
 #include "server/request/finish.h"
 #include "server/request/requests.h"
 
@@ -42,6 +43,18 @@ static void complete_ssubscribe(struct session *session)
     session_finish_delayed_reply(session);
 }
 
+static bool check_budget(struct call *c)
+{
+    enum { SUBSCRIPTION_SIZE = 256, NAME_COPIES = 2 }; /* with the confirmation */
+    uint64_t size = 0, max = exec_request_memory_max(c->session->sessions->exec);
+    for (int i = 1; i < c->argc; i++)
+        size += SUBSCRIPTION_SIZE + NAME_COPIES * c->argv[i].size;
+    if (max == 0 || size <= max)
+        return true;
+    call_error(c, CALL_NO_MEMORY);
+    return false;
+}
+
 /* Creates the subscriptions and writes the reply. The reply is sent when the other nodes have
  * received the subscriptions. Inside a transaction, no command can wait, so the subscriptions are
  * active immediately. */
@@ -57,6 +70,8 @@ static void subscribe(struct call *c, enum topic_kind kind)
         call_error(c, SESSION_NO_STREAMS);
         return;
     }
+    if (!check_budget(c))
+        return;
     struct topics *topics = &pubsub_of(session)->topics;
     bool is_new = false;
     for (int i = 1; i < c->argc; i++) {
