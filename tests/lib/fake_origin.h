@@ -114,6 +114,12 @@ bool origin_next_answer(struct origin *origin, struct origin_answer *answer)
     return true;
 }
 
+bool origin_withdraw_requests(struct origin *origin, uint64_t client)
+{
+    (void)origin, (void)client;
+    return false;
+}
+
 void origin_forget_client(struct origin *origin, uint64_t client)
 {
     origin->forgotten = client;
