@@ -193,3 +193,11 @@ def test_the_subscriptions_of_one_request_have_the_budget():
     with Server(maxmemory="1mb") as server, server.client() as client:
         is_refused(client("SUBSCRIBE", *range(500000)))
         asks(client, ("PUBSUB CHANNELS", []), ("SUBSCRIBE 1", [b"subscribe", b"1", 1]))
+
+
+def test_a_script_over_shards_that_is_undone_for_a_large_reply_says_so():
+    with Server(shards=8, maxmemory="16mb") as server, server.client() as r:
+        ask(r, ("SET", "big", "x" * 1000000), "OK")
+        is_refused(r("EVAL", "redis.call('INCR', 'n') redis.call('MGET', unpack(ARGV))", 0,
+                     *range(30), *["big"] * 40))
+        ask(r, "GET n", None)

@@ -301,12 +301,3 @@ def test_small_writes_to_a_long_string_count_only_the_chunks_that_they_change(wr
         spread = "for i = 1, 300 do redis.call('SETRANGE', KEYS[1], (301 - i) * 4096, 'x') end"
         asks(r, (("SET", "long", "x" * 10000), "OK"), (("EVAL", script, 1, "long"), None),
              (("EVAL", spread, 1, "long"), E("ERR the change does not fit into one log entry…")))
-
-
-@pytest.mark.one_shard("The test has its own shards")
-def test_a_script_over_shards_that_is_undone_for_a_large_reply_says_so():
-    with Server(shards=8, maxmemory="16mb") as server, server.client() as r:
-        script = "redis.call('INCR', 'n') redis.call('MGET', unpack(ARGV))"
-        asks(r, (("SET", "big", "x" * 1000000), "OK"),
-             (("EVAL", script, 0, *range(30), *["big"] * 40), E("OOM the request needs…")),
-             ("GET n", None))

@@ -767,7 +767,9 @@ static void queue_request(struct transport *transport, uint64_t client, uint8_t 
 {
     uint8_t *payload = mem_zero(size);
     transport_send(transport, 2, client,
-                   &(struct forward_message){.kind = FORWARD_REQUEST, .client = client, .number = number,
+                   &(struct forward_message){.kind = FORWARD_REQUEST,
+                                             .client = client,
+                                             .number = number,
                                              .payload = bytes_of(payload, size)});
     mem_free(payload);
 }
