@@ -83,10 +83,10 @@ def test_commands_on_a_large_stream_read_only_the_pages_that_they_need():
                 same((request, select(reply)), (request, expected))
                 assert counter(client, "page_loads") <= PAGES_MAX, request
                 assert counter(client, "paged_values") == 1
-        if COUNT >= 1000000:  # Fewer pending entries fit into the limit of one command.
+        if COUNT >= 1000000:  # Fewer pending entries fit into the budget of a request.
             with server.client(timeout=120) as client:
                 before = client("XPENDING", "s", "g")
-                ask(client, "XGROUP DESTROY s g", E("OOM the command needs more…"))
+                ask(client, "XGROUP DESTROY s g", E("OOM the request needs more memory…"))
                 same(client("XPENDING", "s", "g"), before)
 
 
