@@ -137,7 +137,10 @@ static bool parse_seeds(const char *text, uint64_t *first, uint64_t *count)
 static const struct named_scenario {
     const char *name;
     void (*run)(uint64_t seed, bool is_traced);
-} scenarios[] = {{"copies", copies_run}, {"backups", backups_run}, {"import", import_run}};
+} scenarios[] = {{"copies", copies_run},
+                 {"outages", outages_run},
+                 {"backups", backups_run},
+                 {"import", import_run}};
 
 /* Returns the scenario whose name is followed by `end` in the text, or NULL. */
 static const struct named_scenario *find_scenario(const char *text, char end)

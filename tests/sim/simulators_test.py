@@ -16,7 +16,7 @@ SEEDS = "tests/sim/planted_bugs.txt"
 BUGS = {"sim_raft": ("mutants/sim/sim_raft", "src/raft/core/mutants.h", 20_000),
         "sim_forward": ("forward-mutants/sim/sim_forward", "src/router/forward/mutants.h", 2_000),
         "sim_node": ("node-mutants/sim/sim_node", "src/base/util/mutants.h", 2_400)}
-SCENARIOS = ["copies", "backups", "import"]  # of sim_node (past/scenarios.h)
+SCENARIOS = ["copies", "outages", "backups", "import"]  # of sim_node (past/scenarios.h)
 FAILURE = re.compile(r"^not ok .*?seed (\d+)", re.MULTILINE)
 
 
@@ -40,13 +40,13 @@ def test_whole_nodes_keep_their_laws():
 @pytest.mark.full
 @pytest.mark.repeats_others
 def test_forwarding_keeps_its_laws_with_more_seeds():
-    simulate(BUGS["sim_forward"][0], 240, skipped=60)
+    simulate(BUGS["sim_forward"][0], 90, skipped=60)
 
 
 @pytest.mark.full
 @pytest.mark.repeats_others
 def test_whole_nodes_keep_their_laws_with_more_seeds():
-    simulate("sim/sim_node", 110, skipped=40)
+    simulate("sim/sim_node", 40, skipped=40)
 
 
 @pytest.mark.soak

@@ -273,6 +273,8 @@
     X(copies_and_snapshots_leave_replicas_readable)                                                \
     /* L4: The same, if the message that shows it has also ended the replica's leadership. */      \
     X(copies_leave_deposed_leaders_readable)                                                       \
+    /* L13: With everysec, P rows, D rows and finishes count before they are synced. */            \
+    X(outages_lose_steps_of_transactions)                                                          \
     /* A backup continues its chain with the log of another history. */                            \
     X(backups_join_other_histories)                                                                \
     /* A backup needs one node that has the whole log since its last round. */                     \

@@ -1,6 +1,7 @@
 /* The work of a shard in each turn. Entries and votes from the Raft core are written to the log and
  * acknowledged to the Raft core when they are durable. Committed entries are applied, and their
  * rows are flushed to LevelDB. */
+#include "base/codec/txn_history.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
 #include "base/util/steps.h"
@@ -101,6 +102,22 @@ static void put_hard_state(struct shard *shard, const struct raft_ready *ready)
     DURABLE_STEP_VOID(hard_state_put, wal_put_hard_state(shard->wal, shard->id, hard));
 }
 
+/* Returns whether another shard will rely on the entry, so that it must survive a power cut of all
+ * members (L13). A single node needs no sync, because its one log keeps the order of all shards. */
+static bool must_outlast_power_cut(const struct shard *shard, const struct entry *entry)
+{
+    if (wal_sync_mode(shard->wal) != WAL_SYNC_EVERYSEC || wal_group_count(shard->wal) == 1 ||
+        shard->members.count == 1 || entry->kind != ENTRY_ROWS ||
+        NODE_MUTANT(outages_lose_steps_of_transactions))
+        return false;
+    struct bytes rest = entry_rows(entry);
+    for (struct txn_change change; txn_change_next(&rest, &change);) {
+        if (change.kind != TXN_PARTICIPANT_ABORTED && change.kind != TXN_DECISION_DELETED)
+            return true;
+    }
+    return false;
+}
+
 /* Appends an entry to the WAL. Writing a configuration is a separate durable step
  * (base/util/steps.h), so that the crash tests can stop a node before and after it. */
 static void append_entry(struct shard *shard, struct entry *entry)
@@ -111,6 +128,8 @@ static void append_entry(struct shard *shard, struct entry *entry)
         DURABLE_STEP_VOID(members_put, wal_append(shard->wal, shard->id, entry));
     else
         wal_append(shard->wal, shard->id, entry);
+    if (must_outlast_power_cut(shard, entry))
+        wal_sync_collecting_batch(shard->wal);
 }
 
 /* Writes the output of the Raft core to the WAL. Recovery requires this order: the vote, then the

@@ -92,7 +92,9 @@ void wal_batch_add_entry(struct wal_batch *batch, uint32_t group, struct entry *
         batch->parts_size += entry->size;
     }
     batch->entry_count++;
-    batch->must_sync = batch->must_sync || entry->kind == ENTRY_MEMBERS;
+    /* The no-op of a new leader commits the entries before it, and outranks those that the leader
+     * lacks (Raft paper, 5.4.2). If it were lost, an election could undo either. */
+    batch->must_sync = batch->must_sync || entry->kind != ENTRY_ROWS;
     add_effect(batch, record.kind, group, entry->index);
 }
 

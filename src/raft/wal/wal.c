@@ -77,6 +77,12 @@ void wal_append(struct wal *wal, uint32_t group, struct entry *entry)
     at->last = entry->index;
 }
 
+void wal_sync_collecting_batch(struct wal *wal)
+{
+    ASSERT(!wal_batch_is_empty(wal->collecting));
+    wal->collecting->must_sync = true;
+}
+
 /* Adds a record with the term and the vote. Raft relies on it to vote only once in a term, so it is
  * synced in every mode. */
 void wal_put_hard_state(struct wal *wal, uint32_t group, struct wal_hard_state hard)
@@ -584,6 +590,11 @@ void wal_set_sync_mode(struct wal *wal, enum wal_sync sync)
 enum wal_sync wal_sync_mode(const struct wal *wal)
 {
     return wal->sync;
+}
+
+uint32_t wal_group_count(const struct wal *wal)
+{
+    return wal->group_count;
 }
 
 void wal_request_sync(struct wal *wal)

@@ -124,8 +124,12 @@ void wal_free(struct wal *wal);
  * the snapshot index. */
 void wal_append(struct wal *wal, uint32_t group, struct entry *entry);
 
+/* Makes the collecting batch one that is synced in every sync mode, before it is promised.
+ * REQUIRES: it is not empty. */
+void wal_sync_collecting_batch(struct wal *wal);
+
 /* The next four functions add a record to the collecting batch. A batch with such a record, or with
- * an entry of kind ENTRY_MEMBERS, is synced in every sync mode. */
+ * an entry that is not of kind ENTRY_ROWS, is synced in every sync mode. */
 void wal_put_hard_state(struct wal *wal, uint32_t group, struct wal_hard_state hard);
 
 /* Adds a flushed index: the rows up to position are durable in the store (L3). The position never
@@ -188,6 +192,7 @@ uint64_t wal_promised_batch(const struct wal *wal);
  * syncs everything written before. */
 void wal_set_sync_mode(struct wal *wal, enum wal_sync sync);
 enum wal_sync wal_sync_mode(const struct wal *wal);
+uint32_t wal_group_count(const struct wal *wal);
 
 /* Requests a sync: the next wal_submit syncs in every mode, even if the collecting batch is
  * empty. */
