@@ -125,6 +125,47 @@ def test_a_node_whose_entries_have_the_same_indexes_and_terms_as_other_ones(log_
         check_repair(cluster, new)
 
 
+def changed_keys(cluster, number, position):
+    """The keys that CHANGES returns until it has no more, and its last reply."""
+    keys = []
+    with cluster.client(number) as client:
+        while not isinstance(reply := client("CHANGES", position), Error) and reply[1]:
+            position, changes = reply
+            keys += [command[1].decode() for _, _, command in changes]
+    return keys, reply
+
+
+def test_the_change_stream_of_a_diverged_node_has_no_lost_write():
+    with Cluster(3, log_tail=0, **DIRECTIVES) as cluster:
+        position, _ = cluster.on_leader("CHANGES", "NOW")
+        write(cluster, ["kept"])
+        cluster.wait_until_equal()
+        cluster.wait_until_stored()
+        for number in OTHERS:
+            cluster.pause(number)
+        copy_directories(cluster)
+        cluster.mend()
+        write_and_flush(cluster, LOST)
+        same(changed_keys(cluster, AHEAD, position)[0], ["kept", *LOST])
+        term = cluster.term()
+        for number in cluster.servers:
+            cluster.kill(number)
+        cluster.start(AHEAD)
+        same(changed_keys(cluster, AHEAD, position)[0], [])
+        cluster.kill(AHEAD)
+        restore_directories(cluster)
+        cluster.start(*OTHERS)
+        while cluster.leader() and cluster.term() <= term:
+            cluster.restart(cluster.leader())
+        write(cluster, ["new0"])
+        cluster.start(AHEAD)
+        cluster.wait_until_equal(20)
+        assert WARNING in cluster[AHEAD].log()
+        keys, reply = changed_keys(cluster, AHEAD, position)
+        same(keys, ["kept"])
+        assert isinstance(reply, Error) and "GAP" in str(reply), reply
+
+
 def test_a_running_node_that_cannot_be_repaired_yet_serves_nothing_and_says_why():
     with Cluster(3, forward_timeout=300, **DIRECTIVES) as cluster:
         cluster.transfer(1)

@@ -3,6 +3,7 @@
 #include "base/codec/fields.h"
 
 enum {
+    STAMP_AT = 8,
     LAST_INDEX_AT = 16, /* The bytes before it identify the run. */
     LINEAGE_SIZE_MAX = LINEAGE_RUNS_MAX * LINEAGE_RUN_SIZE,
 };
@@ -42,4 +43,18 @@ bool lineage_lacks(struct bytes lineage, struct bytes earlier)
             return last_index_of(lineage.data + at) < last_index_of(wanted);
     }
     return lineage.size < LINEAGE_SIZE_MAX || last_index_of(lineage.data) <= last_index_of(wanted);
+}
+
+bool lineage_excludes(struct bytes lineage, uint64_t index, uint64_t term, uint64_t stamp_us)
+{
+    ASSERT(lineage_is_valid(lineage));
+    for (size_t at = 0; at < lineage.size; at += LINEAGE_RUN_SIZE) {
+        const uint8_t *run = lineage.data + at;
+        if (index > last_index_of(run))
+            continue;
+        if (at == 0 && lineage.size == LINEAGE_SIZE_MAX && term < get_le64(run))
+            return false;
+        return term != get_le64(run) || stamp_us < get_le64(run + STAMP_AT);
+    }
+    return true;
 }

@@ -21,3 +21,7 @@ void lineage_add(struct buf *lineage, uint64_t index, uint64_t term, uint64_t st
 /* Returns whether `lineage` lacks the newest write of `earlier`. False if it may have forgotten the
  * run of this write. REQUIRES: both are valid. */
 bool lineage_lacks(struct bytes lineage, struct bytes earlier);
+
+/* Returns whether this entry with rows is not one of the lineage, which has reached its index.
+ * False if the lineage may have forgotten its run. REQUIRES: the lineage is valid. */
+bool lineage_excludes(struct bytes lineage, uint64_t index, uint64_t term, uint64_t stamp_us);

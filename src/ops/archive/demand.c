@@ -191,16 +191,17 @@ static void update_known_state(struct archive *archive)
     };
 }
 
-/* Returns whether the shard has applied entries or a snapshot, or has lost its rows, since the last
- * call. */
+/* Returns whether the shard has applied entries or a snapshot, has lost its rows, or has become
+ * readable since the last call. */
 static bool examine_entries(struct archive_shard *as)
 {
     struct archive_seen *seen = &as->seen;
     uint64_t applied = shard_applied_index(as->shard);
-    bool had_lost_rows = seen->has_lost_rows;
+    bool had_lost_rows = seen->has_lost_rows, was_readable = seen->is_readable;
+    seen->is_readable = shard_is_readable(as->shard);
     seen->has_lost_rows = shard_has_lost_rows(as->shard);
     if (applied <= seen->index || seen->has_lost_rows)
-        return seen->has_lost_rows != had_lost_rows;
+        return seen->has_lost_rows != had_lost_rows || seen->is_readable != was_readable;
     if (seen->index < shard_log_start(as->shard)) {
         seen->index = shard_log_start(as->shard);
         seen->on_since_us = 0;

@@ -11,7 +11,7 @@ struct archive_seen {
     uint64_t index;       /* the entries up to this one were examined */
     uint64_t on_since_us; /* the ROWS entries from this stamp on have the stream on; 0: none has */
     uint64_t changed_us;  /* the stamp of the last entry with changes */
-    bool has_lost_rows;
+    bool has_lost_rows, is_readable;
 };
 
 struct archive_shard {

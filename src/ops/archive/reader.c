@@ -260,7 +260,8 @@ enum archive_status archive_reader_peek(struct archive_reader *reader, struct en
         return ARCHIVE_GAP;
     if (has_loaded_entry(reader)) {
         *entry = archive_entry_at(&reader->entries, reader->taken);
-        return ARCHIVE_OK;
+        reader->has_gap = shard_has_lost_entry(shard, *entry);
+        return reader->has_gap ? ARCHIVE_GAP : ARCHIVE_OK;
     }
     if (shard_has_lost_rows(shard))
         return ARCHIVE_END;

@@ -146,8 +146,7 @@ static struct survey peek_at_shards(struct archive_stream *stream)
             survey.next_us = entry_stamp_us(source->next);
         if (status != ARCHIVE_END)
             continue;
-        const struct shard *shard = stream->archive->shards[id].shard;
-        uint64_t watermark_us = shard_has_lost_rows(shard) ? 0 : shard_watermark_us(shard);
+        uint64_t watermark_us = shard_watermark_us(stream->archive->shards[id].shard);
         if (watermark_us < survey.final_us)
             survey.final_us = watermark_us;
     }
@@ -198,9 +197,22 @@ static void take_step(struct archive_stream *stream, uint64_t time_us)
     stream->position_us = time_us;
 }
 
+/* After a start, the files and the log may have writes that the cluster has lost. */
+static bool are_all_shards_readable(const struct archive *archive)
+{
+    REPLICAS_FOR_EACH(archive->options.replicas, id) {
+        if (!shard_is_readable(archive->shards[id].shard))
+            return false;
+    }
+    return true;
+}
+
 enum archive_status archive_stream_next(struct archive_stream *stream, struct archive_step *step)
 {
     release_step(stream);
+    stream->is_delayed = !are_all_shards_readable(stream->archive);
+    if (stream->is_delayed)
+        return ARCHIVE_END;
     struct survey survey = peek_at_shards(stream);
     stream->is_delayed = survey.is_loading;
     if (survey.has_gap)

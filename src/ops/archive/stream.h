@@ -35,7 +35,7 @@ MUST_USE enum archive_status archive_stream_next(struct archive_stream *stream,
 uint64_t archive_stream_position(const struct archive_stream *stream);
 
 /* After ARCHIVE_LOADING or ARCHIVE_END: returns whether this node has applied further changes, for
- * which the stream waits until a file is read or a watermark has moved. */
+ * which the stream waits until a file is read, a watermark has moved, or a shard is readable. */
 bool archive_stream_is_delayed(const struct archive_stream *stream);
 
 /* Like archive_stream_free, for a caller that may soon continue at the same position. For some

@@ -7,6 +7,7 @@
  * second condition is needed because the commit index of a new leader may lag behind that of its
  * predecessor until its own first entry is committed. The follower must also have verified that the
  * leader has its history (raft/core/DIVERGENCE.md). */
+#include "base/codec/lineage.h"
 #include "base/util/mutants.h"
 #include "raft/group/internal.h"
 
@@ -81,4 +82,11 @@ bool shard_is_readable(const struct shard *shard)
     if (!has_caught_up || shard->has_lost_rows)
         return false;
     return members_find(&shard->members, shard->node_id) != NULL;
+}
+
+bool shard_has_lost_entry(const struct shard *shard, const struct entry *entry)
+{
+    return entry->kind == ENTRY_ROWS && !shard->has_lost_rows &&
+           lineage_excludes(store_applied(shard->fsm.store).lineage, entry->index, entry->term,
+                            entry_stamp_us(entry));
 }

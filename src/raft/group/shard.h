@@ -334,6 +334,10 @@ bool shard_store_is_lost(const struct shard *shard);
  * diverged. O(members). */
 bool shard_is_readable(const struct shard *shard);
 
+/* True if this node once applied the entry, but a snapshot of another history has replaced it since
+ * (raft/core/DIVERGENCE.md). REQUIRES: its index is at most the applied index. */
+bool shard_has_lost_entry(const struct shard *shard, const struct entry *entry);
+
 /* Lets a leader send its commit index to the followers now, once for each commit index. */
 void shard_announce_new_commit(struct shard *shard, uint64_t boot_us);
 

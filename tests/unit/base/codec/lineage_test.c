@@ -53,11 +53,34 @@ static void forgotten_runs_are_no_contradiction(void **state)
     buf_free(&lineage);
 }
 
+static void an_entry_is_excluded_unless_it_fits_the_run_of_its_index(void **state)
+{
+    (void)state;
+    struct buf lineage = {0};
+    assert_true(lineage_excludes(buf_bytes(&lineage), 2, 1, 100));
+    lineage_add(&lineage, 2, 2, 100);
+    lineage_add(&lineage, 5, 2, 200);
+    lineage_add(&lineage, 9, 4, 300);
+    assert_false(lineage_excludes(buf_bytes(&lineage), 2, 2, 100));
+    assert_false(lineage_excludes(buf_bytes(&lineage), 5, 2, 200));
+    assert_false(lineage_excludes(buf_bytes(&lineage), 9, 4, 300));
+    assert_true(lineage_excludes(buf_bytes(&lineage), 2, 1, 100));
+    assert_true(lineage_excludes(buf_bytes(&lineage), 6, 2, 210)); /* This leader wrote more. */
+    assert_true(lineage_excludes(buf_bytes(&lineage), 9, 4, 299)); /* another leader of the term */
+    assert_true(lineage_excludes(buf_bytes(&lineage), 10, 4, 310));
+    for (uint64_t term = 5; term < 4 + LINEAGE_RUNS_MAX; term++)
+        lineage_add(&lineage, 10 * term, term, 100 * term);
+    assert_false(lineage_excludes(buf_bytes(&lineage), 5, 2, 200)); /* Its run is forgotten. */
+    assert_true(lineage_excludes(buf_bytes(&lineage), 10, 4, 310));
+    buf_free(&lineage);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lineage_has_the_writes_of_its_leaders_and_no_others),
         cmocka_unit_test(forgotten_runs_are_no_contradiction),
+        cmocka_unit_test(an_entry_is_excluded_unless_it_fits_the_run_of_its_index),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
