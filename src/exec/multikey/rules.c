@@ -3,7 +3,6 @@
 
 #include "base/resp/resp_reader.h"
 #include "base/util/number.h"
-#include "commands/lua/engine.h"
 
 struct bytes multikey_command_name(const struct call *c)
 {
@@ -47,12 +46,22 @@ bool multikey_execute_checked(const struct multikey *multikey, struct txn_call *
         struct bytes error = resp_error_text(calls[i].result.reply);
         if (error.size == 0)
             return multikey_fail_bad_reply(multikey);
-        if (bytes_equal(error, BYTES_LITERAL(SCRIPT_REPLY_TOO_BIG)))
-            error = BYTES_LITERAL(CALL_NO_MEMORY); /* The whole script is undone. */
         txn_fail(multikey->txn, error);
         return false;
     }
     return true;
+}
+
+bool multikey_pass_error(const struct multikey *multikey, const struct txn_call *calls,
+                         size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if ((calls[i].result.flags & TXN_RESULT_FAILED) != 0) {
+            txn_pass_reply(multikey->c, &calls[i].result);
+            return true;
+        }
+    }
+    return false;
 }
 
 bool multikey_fail_bad_reply(const struct multikey *multikey)

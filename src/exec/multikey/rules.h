@@ -1,7 +1,7 @@
 /* The rules for commands over several shards, and the functions that they share. Only the files of
  * this folder use this header.
  *
- * A rule, and each function here that returns bool, returns false if the attempt has ended. */
+ * A rule, and each function here that executes calls, returns false if the attempt has ended. */
 #pragma once
 
 #include "exec/coordinator/steps.h"
@@ -52,6 +52,11 @@ struct bytes multikey_format_number(const struct multikey *multikey, int64_t num
 /* Executes calls that the command has already checked. So any error fails the transaction. */
 MUST_USE bool multikey_execute_checked(const struct multikey *multikey, struct txn_call *calls,
                                        size_t count);
+
+/* For executed calls whose replies are the parts of one reply. If a part is an error, such as that
+ * of a reply that is too large for a script, writes it as the reply and returns true. */
+MUST_USE bool multikey_pass_error(const struct multikey *multikey, const struct txn_call *calls,
+                                  size_t count);
 
 /* Fails the transaction because a participant has replied something else than its command can reply
  * (L11). Returns false. */

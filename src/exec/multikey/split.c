@@ -58,17 +58,15 @@ static bool has_events(const struct multikey *multikey)
     return txn_exec(multikey->txn)->limits.events[0] != 0;
 }
 
-/* For a command that has only keys, or pairs of key and value, and fails for no reason of Redis. */
-static bool run_on_all_shards(const struct multikey *multikey, int width, struct split *split)
+/* For a command that has only keys, or pairs of key and value. */
+static struct split split_plain_command(const struct multikey *multikey, int width)
 {
     struct bytes name = multikey_command_name(multikey->c);
-    *split =
-        multikey_split_keys(multikey, (struct split_form){.head = &name,
-                                                          .head_count = 1,
-                                                          .width = width,
-                                                          .flags = txn_reply_flags(multikey->c),
-                                                          .keeps_order = has_events(multikey)});
-    return multikey_execute_checked(multikey, split->calls, split->count);
+    return multikey_split_keys(multikey, (struct split_form){.head = &name,
+                                                             .head_count = 1,
+                                                             .width = width,
+                                                             .flags = txn_reply_flags(multikey->c),
+                                                             .keeps_order = has_events(multikey)});
 }
 
 /* ---- MGET, MSET, DEL, UNLINK, EXISTS, TOUCH ---- */
@@ -76,10 +74,12 @@ static bool run_on_all_shards(const struct multikey *multikey, int width, struct
 bool multikey_mget(struct multikey *multikey)
 {
     struct reply *reply = &multikey->c->reply;
-    struct split split;
+    struct split split = split_plain_command(multikey, 1);
     size_t total_size = 0, count;
-    if (!run_on_all_shards(multikey, 1, &split))
+    if (!txn_execute(multikey->txn, split.calls, split.count))
         return false;
+    if (multikey_pass_error(multikey, split.calls, split.count))
+        return true;
     struct bytes *values = txn_allocate(multikey->txn, split.count * sizeof(*values));
     for (size_t i = 0; i < split.count; i++) {
         values[i] = split.calls[i].result.reply;
@@ -100,10 +100,10 @@ bool multikey_mget(struct multikey *multikey)
 
 bool multikey_mset(struct multikey *multikey)
 {
-    struct split split;
     if (multikey->c->argc % 2 == 0) /* The command function has the error. */
         return scratch_run_without_keys(multikey);
-    if (!run_on_all_shards(multikey, 2, &split))
+    struct split split = split_plain_command(multikey, 2);
+    if (!multikey_execute_checked(multikey, split.calls, split.count))
         return false;
     reply_ok(&multikey->c->reply);
     return true;
@@ -111,9 +111,9 @@ bool multikey_mset(struct multikey *multikey)
 
 bool multikey_sum(struct multikey *multikey)
 {
-    struct split split;
+    struct split split = split_plain_command(multikey, 1);
     int64_t sum = 0, count;
-    if (!run_on_all_shards(multikey, 1, &split))
+    if (!multikey_execute_checked(multikey, split.calls, split.count))
         return false;
     for (size_t i = 0; i < split.count; i++) {
         struct bytes rest = split.calls[i].result.reply;

@@ -92,8 +92,10 @@ static bool read_entries(const struct multikey *multikey, struct call_block bloc
     struct txn_call *calls = txn_allocate(multikey->txn, count * sizeof(*calls));
     for (int i = 0; i < multikey->key_count; i++)
         calls[i] = make_read(multikey, i);
-    if (!multikey_execute_checked(multikey, calls, count))
+    if (!txn_execute(multikey->txn, calls, count))
         return false;
+    if (multikey_pass_error(multikey, calls, count))
+        return true;
     struct buf table = {0};
     struct reply table_reply = {.out = &table, .protocol = reply->protocol, .bound = reply->bound};
     for (size_t i = 0; i < count; i++)
