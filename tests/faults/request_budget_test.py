@@ -10,8 +10,8 @@ from cluster import Cluster
 from following import FakeMaster, encoded, follow, full_sync, wait_for_problem
 from options import OPTIONS
 from peak_memory import PeakMemory
-from quoin import E, Server, ask, asks, flush, same
-from resp import Error
+from quoin import E, Server, ask, asks, flush, same, wait_for
+from resp import Error, encode
 
 MIB = 1 << 20
 NO_MEMORY = "OOM the request needs more memory than maxmemory allows for one request"
@@ -56,6 +56,54 @@ def test_a_leader_accepts_only_what_its_followers_can_apply_and_flush():
             for node in cluster.servers:
                 with cluster.client(node, timeout=120) as client:
                     flush(client)
+
+
+def key_of_each_shard(client, count):
+    keys = {client("OBSERVE", "KEYSHARD", number): str(number) for number in range(40 * count)}
+    same(len(keys), count)
+    return list(keys.values())
+
+
+LARGE_CHANGES = {
+    "arguments": lambda key: ("SET", key, b"x" * 20 * MIB),
+    "script": lambda key: ("EVAL", PUSH, 1, key, 200000, "0123456789"),
+    "result": lambda key: ("BITOP", "NOT", f"{{{key}}}not", key),
+    "transaction": lambda key: ("MSET", key, b"x" * 10 * MIB, f"{key} other", b"x" * 10 * MIB)}
+
+
+@pytest.mark.parametrize("kind", [
+    pytest.param(kind, marks=[pytest.mark.soak] * (kind in ("result", "transaction")))
+    for kind in LARGE_CHANGES])
+def test_large_changes_of_many_shards_do_not_add_up(kind):
+    """The node that is measured only follows, so the guide excludes none of its memory."""
+    shards = 12
+    with Cluster(3, maxmemory="32mb", shards=shards, balance_leaders="no", appendfsync="no",
+                 warm_keys="no", forward_timeout=60000) as cluster, cluster.stable_leaders():
+        for shard in range(shards):
+            cluster.transfer(1, shard)
+        clients = [cluster.client(1, timeout=280) for _ in range(shards)]
+        keys = key_of_each_shard(clients[0], shards)
+        for key in keys if kind == "result" else []:
+            same(clients[0]("SET", key, b"x" * 20 * MIB), b"OK")
+        with stays_below(bound(32) + (shards - 4) * 4 * MIB, cluster[2]):
+            for client, key in zip(clients, keys):
+                client.send_raw(encode(*LARGE_CHANGES[kind](key))[:-1])
+            for client in clients:
+                client.send_raw(b"\n")
+            for client in clients:
+                assert not isinstance(reply := client.read(), Error), reply
+            cluster.wait_until_equal(120)
+
+
+def test_an_endless_script_delays_the_large_changes_of_other_shards_only_for_a_while():
+    with Server(maxmemory="4mb", shards=16) as server, server.client(timeout=120) as r, \
+            server.client() as endless:
+        first, second = key_of_each_shard(r, 16)[:2]
+        endless.send("EVAL", "redis.call('SET', KEYS[1], ARGV[1]) while true do end", 1, first,
+                     b"x" * 4 * MIB)
+        wait_for(lambda: int(server.info("memory")["used_memory_lua"]) > 4 * MIB, what="the script")
+        asks(r, (("SET", second, b"x" * 4 * MIB), "OK"), ("SCRIPT KILL", "OK"))
+        assert b"killed" in endless.read()
 
 
 def test_each_way_into_the_log_has_the_budget():
@@ -195,9 +243,13 @@ def test_the_subscriptions_of_one_request_have_the_budget():
         asks(client, ("PUBSUB CHANNELS", []), ("SUBSCRIBE 1", [b"subscribe", b"1", 1]))
 
 
-def test_a_script_over_shards_that_is_undone_for_a_large_reply_says_so():
-    with Server(shards=8, maxmemory="16mb") as server, server.client() as r:
-        ask(r, ("SET", "big", "x" * 1000000), "OK")
-        is_refused(r("EVAL", "redis.call('INCR', 'n') redis.call('MGET', unpack(ARGV))", 0,
-                     *range(30), *["big"] * 40))
-        ask(r, "GET n", None)
+@pytest.mark.parametrize("shards", [1, 8])
+def test_a_script_can_catch_a_reply_that_is_too_large_for_it(shards):
+    script = "redis.call('INCR', 'n') return {redis.pcall(unpack(ARGV)), redis.call('GET', 'n')}"
+    too_big = E("ERR The command was executed, but its reply is too big for a script")
+    with Server(shards=shards, maxmemory="16mb") as server, server.client() as r:
+        asks(r, (("SET", "big", "x" * 1000000), "OK"),
+             (("EVAL", script, 0, "MGET", *range(30), *["big"] * 40), [too_big, b"1"]),
+             (("XADD", "log", "1-1", "f", "x" * 1000000), b"1-1"),
+             (("EVAL", script, 0, "XREAD", "STREAMS", *range(30), *["log"] * 40, *[0] * 70),
+              [too_big, b"2"]))

@@ -212,8 +212,13 @@ static bool suspend_long_script(struct script_run *script)
     schedule_turn_now(exec);
     if (NODE_MUTANT(scripts_propose_halves) && task->is_exclusive)
         open_entry_close(task->shard);
-    if (task_wait_for_next_turn(task, TASK_KEEPS_NOTHING) == TASK_WOKEN)
+    if (task_wait_for_next_turn(task, TASK_KEEPS_NOTHING) == TASK_WOKEN) {
+        uint64_t woken_us = exec->measure_us();
+        large_changes_delay_task(task);
         evaluation->slice_us = exec->measure_us();
+        evaluation->began_us +=
+            evaluation->slice_us - woken_us; /* That wait is no reason for BUSY. */
+    }
     return script_may_continue(evaluation);
 }
 

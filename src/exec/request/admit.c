@@ -343,13 +343,15 @@ static inline bool is_leader_unready(struct exec_shard *es, struct request *requ
 
 /* Makes the checks for writes. Refused writes are checked before the backlog, because the backlog
  * does not shrink on a full disk. */
-static inline struct admission admit_if_writable(struct exec_shard *es,
-                                                 const struct request *request)
+static inline struct admission admit_if_writable(struct exec_shard *es, struct request *request)
 {
     const char *error = find_write_error(es->exec, request, es->id, es->id);
     if (error != NULL)
         return refuse_write(es, request, error);
-    return is_backlog_full(es, request) ? admit_to_queue(es) : admit_to_run(es);
+    bool must_wait = is_backlog_full(es, request) ||
+                     (es->exec->shard_count > 1 && es->exec->refusal.error == NULL &&
+                      large_changes_delay_request(es->exec, request));
+    return must_wait ? admit_to_queue(es) : admit_to_run(es);
 }
 
 static struct admission admit_for_one_shard(struct exec_shard *es, struct request *request)

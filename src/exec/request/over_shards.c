@@ -280,14 +280,15 @@ static uint16_t find_step_flags(const struct request *request)
 }
 
 /* A reader shares its locks anyway. A reply for a client cache must name the entries that it shows,
- * and a watch would miss the changes of the earlier requests of the attempt. */
+ * and a watch would miss the changes of the earlier requests of the attempt. Large changes would
+ * add up. */
 static bool may_share_attempts(const struct task *task)
 {
     const struct request *request = task->request;
     const struct watch_set *watches = request->watches;
     if (!request_may_write(request) || request->token != NULL || request->has_cache ||
-        (find_step_flags(request) & TXN_ANNOUNCES) != 0 || request_uses_services(request) ||
-        (request->command->flags & CMD_BLOCKING) != 0 ||
+        request->wait.large.has_begun || (find_step_flags(request) & TXN_ANNOUNCES) != 0 ||
+        request_uses_services(request) || (request->command->flags & CMD_BLOCKING) != 0 ||
         (request->command->runs & (RUN_INTERNAL | RUN_EXTERNAL)) != 0 ||
         watched_keys_listed(request).size > 0 ||
         (watches != NULL && !list_is_empty(&watches->watches)))

@@ -84,6 +84,13 @@ struct read_round {
     uint64_t number, term;
 };
 
+/* The place of a request among the large changes (exec/task/large_changes.h). */
+struct request_large {
+    uint64_t ticket;   /* 0: the request is not known to be large */
+    uint64_t since_us; /* when it got the ticket, since boot */
+    bool has_begun;
+};
+
 /* The state that exec keeps for a request. The caller provides the memory and does not read it. */
 struct request_wait {
     struct list link;  /* on one of exec's lists of requests */
@@ -94,6 +101,7 @@ struct request_wait {
     /* Of a request with very many keys (exec/load/), or NULL. */
     struct batch_preload *batch_preload;
     struct request_block block;
+    struct request_large large;
     enum request_stage stage;
     /* For commands on all shards: reads of the shards with smaller ids than this are confirmed. */
     uint32_t confirmed_shards;

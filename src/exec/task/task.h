@@ -7,6 +7,7 @@
 
 #include "exec/state/state.h"
 #include "exec/task/fiber.h"
+#include "exec/task/large_changes.h"
 #include "exec/task/poison.h"
 
 /* Finds the command that a transaction or script is executing now. Returns false if there is none.
@@ -88,6 +89,7 @@ struct tasks {
     struct fiber_pool *script_fibers; /* fibers with a larger stack, for scripts */
     struct list offloads;             /* active offloads, including those of aborted tasks */
     struct poison_detector poison;
+    struct large_changes large_changes;
     bool wants_flush; /* A task waits in task_wait_until_flushed. */
 };
 
