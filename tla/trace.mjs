@@ -26,10 +26,11 @@ import * as transactions from './trace_transactions.mjs';
 
 const TRANSLATORS = [ordering, forwarding, transactions];
 const OUTPUT_MAX = 1 << 28;
+const BUG_BATCH = 2; // Most planted bugs show in the first parts.
 
 class Tracer {
   constructor(translator, program) {
-    Object.assign(this, { translator, program, actions: new Set(), number: 0 });
+    Object.assign(this, { translator, program, actions: new Set(), allowed: new Set(), number: 0 });
     this.dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quoin-trace-'));
   }
 
@@ -49,21 +50,27 @@ class Tracer {
     return { events, failure };
   }
 
-  // Why the model refuses the first part that it does not allow; null: it allows all.
-  judge(name, parts) {
+  // Why the model refuses the first part that it does not allow; null: it allows all. A process checks
+  // `batch` parts: more of them save starts, and fewer save the parts after a refusal.
+  judge(name, parts, batch) {
     const written = parts.map((part, i) =>
       writePart(this.dir, this.translator.MODEL, `${name}_${i + 1}`, part));
-    for (const [i, found] of findWithChecker(written).entries()) {
-      const why = judgePart(parts[i], found);
-      if (why !== null) return `part ${i + 1} of ${parts.length}: ${why}`;
+    for (let first = 0; first < parts.length; first += batch) {
+      for (const [i, found] of findWithChecker(written.slice(first, first + batch)).entries()) {
+        const why = judgePart(parts[first + i], found);
+        if (why !== null) return `part ${first + i + 1} of ${parts.length}: ${why}`;
+      }
     }
     return null;
   }
 
-  run(args) {
+  run(args, batch = Infinity) {
     const { events, failure } = this.eventsOf(args);
     const { parts, complaint } = this.translator.translate(events, args);
-    return { events, parts, problem: this.judge(args.join('_'), parts), complaint, failure };
+    const name = args.join('_');
+    const problem = this.allowed.has(name) ? null : this.judge(name, parts, batch);
+    if (problem === null) this.allowed.add(name);
+    return { events, parts, problem, complaint, failure };
   }
 
   contains(args, action) {
@@ -89,7 +96,7 @@ class Tracer {
   // A refusal shows the bug only if the model allows the same run without it.
   checkBug({ args, bug, others = [] }) {
     for (const each of [args, ...others]) {
-      const { problem } = this.run(each);
+      const { problem } = this.run(each, BUG_BATCH);
       if (problem === null) continue;
       const { problem: without } = this.run(each.filter((arg) => arg !== bug));
       this.say(without === null, `refuses ${each.join(' ')}: ${problem}`, `and without the bug: ${without}`);

@@ -17,9 +17,9 @@ const PARTS = 12; // of a run
 // [planted bug, a seed in which it has an effect]. If the simulator draws other faults from this
 // seed one day, the next seeds are tried.
 const BUGS = [['effects_are_not_recorded', 1], ['forwarded_results_ignore_gates', 1],
-  ['receipts_are_ignored', 4], ['requests_are_repeated_at_once', 2], ['receipts_are_sent_at_once', 22],
-  ['earlier_results_are_lost', 11], ['origins_learn_the_commit_index', 30], ['older_epochs_continue', 22],
-  ['dropped_effects_are_forgotten', 42]];
+  ['receipts_are_ignored', 4], ['requests_are_repeated_at_once', 2], ['receipts_are_sent_at_once', 38],
+  ['earlier_results_are_lost', 11], ['origins_learn_the_commit_index', 38], ['older_epochs_continue', 38],
+  ['dropped_effects_are_forgotten', 48]];
 const TRIES = 40;
 
 // TakeUnknown needs a stalled log. Each fifth seed has slow disks and a short forward-timeout, and
