@@ -41,11 +41,6 @@ def check_syntax(compiler, *flags):
     assert SOURCES and done.returncode == 0, done.stderr[:8000]
 
 
-def test_clang_has_no_warning_about_the_programs():
-    """tidy/style_test.py shows the same for the tests."""
-    check_syntax("clang")
-
-
 def test_the_programs_compile_against_musl(library_headers):
     """They cannot be linked, because Debian has the other libraries only for glibc."""
     check_syntax("musl-gcc", *library_headers)
@@ -58,15 +53,17 @@ def test_gcc_16_has_no_warning_about_the_programs(library_headers):
     check_syntax(compilers[0], *library_headers)
 
 
-@pytest.fixture(scope="module")
-def arm_build(tmp_path_factory):
-    """The server and the lines of make. One build has three duties: aarch64, -O0, no dygraphs."""
+@pytest.fixture(params=[pytest.param("clang --target=aarch64-linux-gnu", id="clang"),
+                        pytest.param("aarch64-linux-gnu-gcc", id="gcc", marks=pytest.mark.soak)])
+def arm_build(request, tmp_path_factory):
+    """The server and the lines of make. One build has four duties: its compiler, aarch64, -O0, and
+    no dygraphs. tidy/style_test.py shows that clang has no warning about the other programs."""
     if not os.path.isdir(ARM64):
         pytest.skip("there are no libraries for arm64: `deps/install full` gets them on Debian")
     build = tmp_path_factory.mktemp("aarch64")
     libraries = f"{ARM64}/usr/lib/aarch64-linux-gnu:{ARM64}/lib/aarch64-linux-gnu"
     lines = make(f"BUILD={build}", f"{build}/quoin-server", "WERROR=1", f"DYGRAPHS={build}/absent",
-                 CC="aarch64-linux-gnu-gcc", AR="aarch64-linux-gnu-ar", CFLAGS="-O0",
+                 CC=request.param, AR="aarch64-linux-gnu-ar", CFLAGS="-O0",
                  CPPFLAGS=f"-isystem {ARM64}/usr/include/aarch64-linux-gnu",
                  LDFLAGS=f"-Wl,-rpath-link,{libraries}", PKG_CONFIG_SYSROOT_DIR=ARM64,
                  PKG_CONFIG_LIBDIR=f"{ARM64}/usr/lib/aarch64-linux-gnu/pkgconfig")

@@ -15,7 +15,7 @@ from options import OPTIONS
 from quoin import Server, same, shorten
 from writers import Writers, everything
 
-ROUNDS = 60 if OPTIONS.soak else 17
+ROUNDS = 60 if OPTIONS.soak else 10
 WRITERS = 4
 
 

@@ -8,13 +8,14 @@ import random
 import time
 
 from linear import ANY, History, Search, brute_force, check, search, violations
+from options import OPTIONS
 from quoin import same
 from resp import Error
 
 OK = b"OK"
 NO_INTEGER = Error(b"ERR value is not an integer or out of range")
 SMALL_HISTORIES = 6000
-REGISTER_HISTORIES = 150
+REGISTER_HISTORIES = 150 if OPTIONS.soak else 50
 
 
 def build(*rows):

@@ -17,7 +17,7 @@ from resp import typed
 pytestmark = pytest.mark.modes(memory_only="full", paged="first")
 
 FIRST_CASES = {"direct": 30, "paged": 5}
-MORE_CASES = {"direct": 470, "paged": 15, "memory_only": 125, "follower": 60, "shards": 25}
+MORE_CASES = {"direct": 170, "paged": 15, "memory_only": 60, "follower": 60, "shards": 25}
 
 
 @pytest.fixture(scope="module")
@@ -45,7 +45,7 @@ def test_random_commands_are_answered_alike(pair, mode):
 
 @pytest.mark.full
 def test_many_more_random_commands_are_answered_alike(pair, mode):
-    compare(pair, MORE_CASES[mode] * (3 if OPTIONS.soak else 1), "")
+    compare(pair, MORE_CASES[mode] * (5 if OPTIONS.soak else 1), "")
 
 
 @pytest.mark.soak

@@ -14,6 +14,7 @@
 #include "base/config/config.h"
 #include "base/config/directive.h"
 #include "base/os/text_file.h"
+#include "soak.h"
 
 struct fixture {
     struct config config;
@@ -265,9 +266,9 @@ static void append_random_line(struct prng *prng, struct buf *text)
 static void every_rewritten_file_loads_to_the_same_configuration(void **state)
 {
     struct fixture *f = *state;
-    struct prng prng = prng_init(8);
-    int rewritten = 0;
-    for (int round = 0; round < 4000; round++) {
+    struct prng prng = prng_init(soak_first_seed());
+    int rewritten = 0, rounds = is_soak() ? 8000 : 800;
+    for (int round = 0; round < rounds; round++) {
         struct buf old_text = {0};
         struct buf line = {0};
         for (uint64_t i = prng_below(&prng, 6); i > 0; i--) { /* a file of valid lines */
@@ -296,7 +297,7 @@ static void every_rewritten_file_loads_to_the_same_configuration(void **state)
         buf_free(&old_text);
         buf_free(&line);
     }
-    assert_true(rewritten > 500);
+    assert_true(rewritten > rounds / 8);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_fixture, close_fixture)

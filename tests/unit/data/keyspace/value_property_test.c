@@ -25,8 +25,9 @@
 #include "data/registry/types.h"
 #include "data/hash/hash.h"
 #include "data/set/set.h"
+#include "soak.h"
 
-enum { QUEUE_MAX = 5, STEPS = 20000, SEEDS = 10 };
+enum { QUEUE_MAX = 5, STEPS = 20000 };
 
 #define SEED 77
 
@@ -503,15 +504,9 @@ static void run(uint64_t seed)
 static void a_value_is_the_fold_of_its_rows_whatever_happens(void **state)
 {
     (void)state;
-    const char *one = getenv("VALUE_SEED");
-    if (one != NULL) {
-        run(strtoull(one, NULL, 10));
-        return;
-    }
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        print_message("seed %llu (VALUE_SEED replays it)\n", (unsigned long long)seed);
-        run(seed);
-    }
+    uint64_t seeds = is_soak() ? 20 : 2;
+    for (uint64_t seed = soak_first_seed(); seed < soak_first_seed() + seeds; seed++)
+        run(soak_log_seed(seed));
 }
 
 int main(void)

@@ -337,7 +337,7 @@ static void run_world(uint64_t seed)
 static void a_paged_value_equals_its_model_and_leaves_no_rows_behind(void **state)
 {
     (void)state;
-    uint64_t seeds = is_soak() ? 1000 : 25;
+    uint64_t seeds = is_soak() ? 1000 : 10;
     for (uint64_t seed = soak_first_seed(); seed < soak_first_seed() + seeds; seed++)
         run_world(soak_log_seed(seed));
 }
