@@ -67,12 +67,14 @@ def key_of_each_shard(client, count):
 LARGE_CHANGES = {
     "arguments": lambda key: ("SET", key, b"x" * 20 * MIB),
     "script": lambda key: ("EVAL", PUSH, 1, key, 200000, "0123456789"),
+    "script over shards": lambda key: ("EVAL", "redis.call('INCR', KEYS[2]) " + PUSH, 2, key,
+                                       f"{key} other", 200000, "0123456789"),
     "result": lambda key: ("BITOP", "NOT", f"{{{key}}}not", key),
     "transaction": lambda key: ("MSET", key, b"x" * 10 * MIB, f"{key} other", b"x" * 10 * MIB)}
 
 
 @pytest.mark.parametrize("kind", [
-    pytest.param(kind, marks=[pytest.mark.soak] * (kind in ("result", "transaction")))
+    pytest.param(kind, marks=[pytest.mark.soak] * (kind not in ("arguments", "script")))
     for kind in LARGE_CHANGES])
 def test_large_changes_of_many_shards_do_not_add_up(kind):
     """The node that is measured only follows, so the guide excludes none of its memory."""

@@ -237,12 +237,22 @@ static bool wait_for_leader(struct txn *txn)
     return !task->is_aborted;
 }
 
+static void wait_for_large_changes(struct txn *txn)
+{
+    struct task *task = txn_task(txn);
+    while (txn->request->wait.large.ticket != 0 && !task->is_aborted && task->lost_text == NULL &&
+           large_changes_delay_request(txn_exec(txn), txn->request))
+        (void)!task_wait_for_own_shard(task, false);
+}
+
 bool txn_restart(struct txn *txn)
 {
     struct task *task = txn_task(txn);
     txn_abort(txn); /* The task may have failed by itself. */
     if (txn->end == TXN_END_FINAL && txn->group.is_following && task->lost_text == NULL)
         txn->end = TXN_END_REPEAT; /* The changes of the others may have caused the error. */
+    if (txn->end != TXN_END_FINAL)
+        wait_for_large_changes(txn);
     if (task->is_aborted || txn->end == TXN_END_FINAL)
         return false;
     if (task->lost_text != NULL) { /* The task was killed, or has changed another server. */

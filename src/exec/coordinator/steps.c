@@ -198,6 +198,9 @@ static void read_result(struct txn *txn, struct txn_call *call)
         txn_fail_step(txn, error);
     } else if (txn->cost > txn_exec(txn)->env.limits.request_memory_max) {
         txn_fail(txn, BYTES_LITERAL(CALL_NO_MEMORY));
+    } else if (txn_task(txn)->lost_text == NULL &&
+               large_changes_delay_attempt(txn_exec(txn), txn->request, txn->cost)) {
+        txn_end_attempt(txn, TXN_END_REPEAT, txn->first->id);
     }
 }
 

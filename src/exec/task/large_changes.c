@@ -5,9 +5,15 @@
 #include "exec/state/schedule.h"
 #include "exec/task/suspend.h"
 
-/* The rows of short elements have about an eighth of their cost. So the next change waits while
- * rows with half of a budget are unflushed. */
-enum { EXCESS_SHARE = 16 };
+enum {
+    /* The rows of short elements have about an eighth of their cost. So the next change waits while
+     * rows with half of a budget are unflushed. */
+    EXCESS_SHARE = 16,
+    /* A task or a flush that takes longer may never end, so the next change begins regardless. */
+    SLOW_US = 5 * 1000 * 1000,
+    /* The same for a request that holds no shard. It probably waits for a lock or a leader. */
+    SLOW_OWNER_US = 1000 * 1000,
+};
 
 void large_changes_begin_turn(struct large_changes *changes)
 {
@@ -55,7 +61,9 @@ static bool has_shard_with_large_change(const struct exec *exec)
     uint64_t ordinary = exec->limits.backlog_max + EXEC_ENTRY_CLOSE_SIZE, excess = 0;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         const struct exec_shard *es = &exec->shards[id];
-        if (es->holder != NULL && es->holder->request->wait.large.has_begun)
+        const struct request_large *large =
+            es->holder == NULL ? NULL : &es->holder->request->wait.large;
+        if (large != NULL && large->has_begun && exec->now.boot_us - large->since_us < SLOW_US)
             return true;
         uint64_t backlog = shard_backlog_bytes(es->shard);
         excess += backlog > ordinary ? backlog - ordinary : 0;
@@ -75,22 +83,28 @@ static bool try_to_begin(struct exec *exec, struct request *request)
     uint64_t now_us = exec->now.boot_us;
     if (large->ticket == 0)
         *large = (struct request_large){.ticket = ++changes->last_ticket, .since_us = now_us};
+    if (now_us - changes->began_us >= SLOW_OWNER_US)
+        changes->owner = NULL;
     bool is_idle = !has_shard_with_large_change(exec);
-    /* An owner that holds no shard may need the one that this task holds. */
-    if (is_idle && changes->owner != NULL && request->wait.task != NULL)
-        return large->has_begun = true;
-    bool is_late = now_us - large->since_us >= LARGE_CHANGE_WAIT_US &&
-                   now_us - changes->began_us >= LARGE_CHANGE_WAIT_US;
+    bool is_late = now_us - large->since_us >= SLOW_US && now_us - changes->began_us >= SLOW_US;
     bool is_first_of_turn = precedes(large->ticket, changes->next_first_ticket);
-    if (is_first_of_turn && precedes(large->ticket, changes->first_ticket) &&
-        (is_late || (is_idle && changes->owner == NULL))) {
+    bool is_next = is_first_of_turn && precedes(large->ticket, changes->first_ticket) &&
+                   (is_late || (is_idle && changes->owner == NULL));
+    /* An owner that holds no shard may need the one that this task holds. */
+    bool may_block_owner = is_idle && changes->owner != NULL && request->wait.task != NULL &&
+                           request->wait.task->is_exclusive;
+    if (!is_next && !may_block_owner) {
+        if (is_first_of_turn)
+            changes->next_first_ticket = large->ticket;
+        return false;
+    }
+    if (is_next) {
         changes->owner = request;
         changes->began_us = now_us;
-        return large->has_begun = true;
     }
-    if (is_first_of_turn)
-        changes->next_first_ticket = large->ticket;
-    return false;
+    large->since_us = now_us;
+    large->has_begun = true;
+    return true;
 }
 
 bool large_changes_delay_request(struct exec *exec, struct request *request)
@@ -101,14 +115,16 @@ bool large_changes_delay_request(struct exec *exec, struct request *request)
            !try_to_begin(exec, request);
 }
 
+bool large_changes_delay_attempt(struct exec *exec, struct request *request, uint64_t cost)
+{
+    return may_have_to_wait(exec, request) && is_large(exec, cost) && !try_to_begin(exec, request);
+}
+
 void large_changes_delay_task(struct task *task)
 {
-    if (!task->is_exclusive || task->shard == NULL ||
-        !may_have_to_wait(task->exec, task->request) ||
-        !is_large(task->exec, task->call.budget.used))
-        return;
-    while (!task->is_aborted && !task->undo.is_killed && !task_has_failed(task) &&
-           !try_to_begin(task->exec, task->request))
+    while (task->is_exclusive && task->shard != NULL && !task->is_aborted &&
+           !task->undo.is_killed && !task_has_failed(task) &&
+           large_changes_delay_attempt(task->exec, task->request, task->call.budget.used))
         (void)!task_wait_for_log(task);
 }
 

@@ -7,13 +7,12 @@
  * shards that other nodes lead.
  *
  * A request with large arguments waits in admission, so the other requests of its shard continue.
- * A task whose changes turn out to be large is suspended. No wait depends on another shard for
- * long: if no large change has begun for LARGE_CHANGE_WAIT_US, the next one begins regardless. */
+ * If the changes turn out to be large later, a task of one shard is suspended, and a transaction
+ * over several shards waits for its next attempt. A change that is slow delays the others only for
+ * some seconds. */
 #pragma once
 
 #include "exec/state/request.h"
-
-enum { LARGE_CHANGE_WAIT_US = 5 * 1000 * 1000 };
 
 struct exec;
 struct task;
@@ -32,6 +31,10 @@ void large_changes_begin_turn(struct large_changes *changes);
 /* For admission, with several shards. Returns whether the request must try again in the next turn.
  * O(arguments), or O(shards) if it has waited before. */
 bool large_changes_delay_request(struct exec *exec, struct request *request);
+
+/* The same for a transaction whose steps have had this cost. It must release its locks, and then
+ * call large_changes_delay_request in each turn. */
+bool large_changes_delay_attempt(struct exec *exec, struct request *request, uint64_t cost);
 
 /* Suspends a task that holds one shard, if its changes so far are large and must wait. Returns at
  * once for other tasks. The task may be aborted or killed afterwards. */
