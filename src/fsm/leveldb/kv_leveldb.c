@@ -11,6 +11,9 @@
 #include "fsm/leveldb/kv_leveldb.h"
 
 #include <leveldb/c.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include "base/os/disk.h"
 #include "base/os/path.h"
@@ -27,6 +30,7 @@
 
 enum {
     BLOOM_BITS_PER_KEY = 10,
+    LEVEL_COUNT = 7, /* fixed in LevelDB */
     /* Size in bytes of the largest key range that one job compacts. The range has about 32 MiB of
      * deleted rows (SWEEP_PIECE_SIZE). LevelDB must copy all other rows in the range. */
     RECLAIM_SIZE_MAX = 256 << 20,
@@ -413,10 +417,43 @@ static void list_tables(struct kv *kv, struct buf *out)
     leveldb_free(list);
 }
 
+static uint64_t count_live_tables(struct kv *kv)
+{
+    uint64_t count = 0;
+    for (int level = 0; level < LEVEL_COUNT; level++) {
+        char name[48];
+        (void)snprintf(name, sizeof(name), "leveldb.num-files-at-level%d", level);
+        char *text = leveldb_property_value(kv_of(kv)->db, name);
+        count += strtoull(text, NULL, 10);
+        leveldb_free(text);
+    }
+    return count;
+}
+
+/* The output of a running compaction counts, too. */
+static bool has_obsolete_tables(struct kv *kv)
+{
+    struct disk *disk = kv_of(kv)->disk;
+    struct buf names = {0};
+    uint64_t count = 0;
+    if (disk->ops->list_dir(disk, kv_of(kv)->path, &names) != DISK_OK)
+        names.size = 0;
+    for (size_t at = 0; at < names.size;) {
+        const char *name = (const char *)names.data + at;
+        size_t digits = strspn(name, "0123456789");
+        count += digits > 0 && strcmp(name + digits, ".ldb") == 0;
+        at += strlen(name) + 1;
+    }
+    buf_free(&names);
+    return count > count_live_tables(kv);
+}
+
 static enum kv_err op_vacuum(struct kv *kv, struct kv_vacuum *vacuum, struct buf *error)
 {
-    static const struct leveldb_tables_ops tables = {
-        .list = list_tables, .size = disk_size_of_range, .compact = compact_range};
+    static const struct leveldb_tables_ops tables = {.list = list_tables,
+                                                     .size = disk_size_of_range,
+                                                     .has_obsolete = has_obsolete_tables,
+                                                     .compact = compact_range};
     return leveldb_vacuum_step(kv, &tables, vacuum, error);
 }
 

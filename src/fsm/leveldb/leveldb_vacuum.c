@@ -72,12 +72,17 @@ static void collect_bounds(struct kv *kv, const struct leveldb_tables_ops *table
 
 /* ---- beginning ---- */
 
-/* In a small database, most dead rows are in LevelDB's log, which only a table replaces. */
+/* In a small database, most dead rows are in LevelDB's log, which only a table replaces.
+ *
+ * LevelDB deletes obsolete tables only at the end of a compaction. If a read uses them at that
+ * moment, they remain until the next one. So the first piece is then compacted in any case. */
 static void begin_vacuum(struct kv *kv, const struct leveldb_tables_ops *tables,
                          struct kv_vacuum *vacuum)
 {
     uint64_t size = kv->ops->size(kv);
-    if (!vacuum->is_thorough && vacuum->changed_rows < size / CHANGED_SHARE / KV_VACUUM_ROW_SIZE)
+    bool has_obsolete = tables->has_obsolete(kv);
+    if (!vacuum->is_thorough && !has_obsolete &&
+        vacuum->changed_rows < size / CHANGED_SHARE / KV_VACUUM_ROW_SIZE)
         return;
     vacuum->changed_rows = 0;
     if (vacuum->memtable_size >= DEAD_SIZE_MIN && vacuum->memtable_size >= size / DEAD_SHARE) {
@@ -85,6 +90,10 @@ static void begin_vacuum(struct kv *kv, const struct leveldb_tables_ops *tables,
         vacuum->memtable_size = 0;
     }
     collect_bounds(kv, tables, &vacuum->bounds);
+    if (has_obsolete && vacuum->bounds.size == 0)
+        push_key(&vacuum->bounds, BYTES_LITERAL("\x01"));
+    if (has_obsolete)
+        vacuum->found = KV_FOUND_MUCH;
     buf_clear(&vacuum->last);
     buf_append_u8(&vacuum->last, UINT8_MAX);
     vacuum->sample_size = SAMPLES_SIZE / (size / PIECE_SIZE_MIN + 1);

@@ -10,6 +10,8 @@ struct leveldb_tables_ops {
     void (*list)(struct kv *kv, struct buf *out);
     /* Returns the bytes of the range in all tables. */
     uint64_t (*size)(struct kv *kv, struct bytes first, struct bytes last);
+    /* Returns whether the directory has tables that are not in the list. */
+    bool (*has_obsolete)(struct kv *kv);
     void (*compact)(struct kv *kv, struct bytes first, struct bytes last);
 };
 

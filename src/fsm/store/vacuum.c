@@ -86,6 +86,9 @@ void store_vacuum_finish_step(struct store *store, enum store_err err)
     if (vacuum->kv.memtable_size < vacuum->memtable_size)
         store_reset_memtable_size(store);
     store->values_pending = true;
+    /* A reader may keep the tables that the compaction replaces, so a further vacuum checks this.
+     */
+    vacuum->changed_rows += vacuum->kv.found != KV_FOUND_NOTHING;
     store->counters.deletions += vacuum->kv.found == KV_FOUND_MUCH || err == STORE_FULL;
     if (err != STORE_OK) {
         store_vacuum_reset(store);
