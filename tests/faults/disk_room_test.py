@@ -1,6 +1,7 @@
 """Deleted data returns its disk space, and a full disk accepts whatever frees space."""
 
 import contextlib
+import glob
 import os
 import random
 
@@ -329,6 +330,30 @@ def test_a_cluster_whose_disks_are_full_to_the_last_byte_frees_space_on_each_nod
             resumes(client)
         for node in cluster.servers.values():
             wait_for(lambda: node.info()["writes_refused"] == "0", PATIENCE, "space on each node")
+
+
+@pytest.mark.parametrize("is_stopped", [False, True], ids=["running", "stopped"])
+def test_the_tables_of_a_compaction_that_has_filled_the_disk_are_deleted(is_stopped):
+    """Without a reserve there is no ballast, as after several such compactions."""
+    with SmallDisk() as disk, \
+            Server(directory=disk.root, disk_reserve=0, flush_age_ms=100) as server:
+        with server.client() as client:
+            STRINGS(client)
+        wait_until_flushed(server)
+        if is_stopped:
+            server.kill()
+        [generation] = glob.glob(os.path.join(server.data, "shard-*/gen-*"))
+        with open(orphan := os.path.join(generation, "999999.ldb"), "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, disk.free() - 2 * MIB)
+        disk.take(leave=0)
+        if is_stopped:
+            server.start()
+        wait_for(lambda: not os.path.exists(orphan), PATIENCE, "the deletion")
+        with server.client() as client:
+            resumes(client)
+        server.restart(hard=True)
+        with server.client() as client:
+            same(client("MGET", *range(COUNT)), [noise(number) for number in range(COUNT)])
 
 
 def test_a_follower_with_a_full_disk_returns_when_the_others_have_deleted_the_data():

@@ -630,6 +630,11 @@ static enum kv_err op_vacuum(struct kv *kv, struct kv_vacuum *vacuum, struct buf
     return self->write_err;
 }
 
+static uint64_t op_orphans_size(struct kv *kv)
+{
+    return kv_orphans_size(kv_of(kv)->inner);
+}
+
 static uint64_t op_merge_size(struct kv *kv)
 {
     return kv_merge_size(kv_of(kv)->inner);
@@ -679,6 +684,7 @@ static const struct kv_ops values_kv_ops = {
     .vacuum = op_vacuum,
     .size = op_size,
     .merge_size = op_merge_size,
+    .orphans_size = op_orphans_size,
 };
 
 /* ---- opening ---- */

@@ -166,6 +166,9 @@ struct kv_ops {
     /* Returns the free disk space that the next merge of the newest sorted files may need. May be
      * NULL; call kv_merge_size. */
     uint64_t (*merge_size)(struct kv *kv);
+    /* Returns the bytes of the files that a merge has written, which has failed or still runs.
+     * Opening the database deletes them, even on a full disk. May be NULL; call kv_orphans_size. */
+    uint64_t (*orphans_size)(struct kv *kv);
 };
 
 struct kv_env {
@@ -184,6 +187,11 @@ static inline bool kv_open_tables(struct kv *kv)
 static inline uint64_t kv_merge_size(struct kv *kv)
 {
     return kv->ops->merge_size == NULL ? 0 : kv->ops->merge_size(kv);
+}
+
+static inline uint64_t kv_orphans_size(struct kv *kv)
+{
+    return kv->ops->orphans_size == NULL ? 0 : kv->ops->orphans_size(kv);
 }
 
 static inline struct kv_iterator *kv_new_uncached_iterator(struct kv *kv,

@@ -448,6 +448,13 @@ static bool has_obsolete_tables(struct kv *kv)
     return count > count_live_tables(kv);
 }
 
+static uint64_t op_orphans_size(struct kv *kv)
+{
+    return has_obsolete_tables(kv)
+               ? leveldb_manifest_find_orphans(kv_of(kv)->disk, kv_of(kv)->path, false)
+               : 0;
+}
+
 static enum kv_err op_vacuum(struct kv *kv, struct kv_vacuum *vacuum, struct buf *error)
 {
     static const struct leveldb_tables_ops tables = {.list = list_tables,
@@ -492,6 +499,7 @@ static const struct kv_ops leveldb_kv_ops = {
     .vacuum = op_vacuum,
     .size = op_size,
     .merge_size = op_merge_size,
+    .orphans_size = op_orphans_size,
 };
 
 struct opening {
@@ -547,11 +555,18 @@ static enum kv_err read_or_make_secret(struct leveldb_kv *kv, struct buf *error)
 
 /* Opens the database. If LevelDB refuses it as damaged, its log or MANIFEST may only have a torn
  * tail. Then the tail is cut off, and LevelDB opens a second time. LevelDB takes its lock before it
- * reads a log, so no other process writes the log meanwhile. */
+ * reads a log, so no other process writes the log meanwhile.
+ *
+ * LevelDB deletes the tables of a failed compaction only after it has written new files. On a full
+ * disk they are therefore deleted here. */
 static enum kv_err open_and_cut_torn_log(struct leveldb_kv *kv, struct buf *error)
 {
     size_t before = error->size;
     enum kv_err err = open_in_background(kv, error);
+    if (err == KV_FULL && leveldb_manifest_find_orphans(kv->disk, kv->path, true) > 0) {
+        error->size = before;
+        return open_in_background(kv, error);
+    }
     if (err != KV_DAMAGED)
         return err;
     struct buf note = {0};

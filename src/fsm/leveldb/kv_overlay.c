@@ -240,6 +240,11 @@ static enum kv_err op_vacuum(struct kv *kv, struct kv_vacuum *vacuum, struct buf
     return overlay->ops->vacuum == NULL ? KV_OK : overlay->ops->vacuum(overlay, vacuum, error);
 }
 
+static uint64_t op_orphans_size(struct kv *kv)
+{
+    return kv_orphans_size(kv_of(kv)->overlay);
+}
+
 static uint64_t op_merge_size(struct kv *kv)
 {
     return kv_merge_size(kv_of(kv)->overlay);
@@ -275,6 +280,7 @@ static const struct kv_ops overlay_kv_ops = {
     .vacuum = op_vacuum,
     .size = op_size,
     .merge_size = op_merge_size,
+    .orphans_size = op_orphans_size,
 };
 
 struct kv *kv_overlay_new(struct kv *base, struct kv *overlay)

@@ -7,6 +7,7 @@
 
 #include "base/codec/fields.h"
 #include "base/os/path.h"
+#include "base/util/mem.h"
 #include "fsm/leveldb/leveldb_log.h"
 
 enum field_tag {
@@ -22,6 +23,7 @@ enum field_tag {
 
 struct replay {
     struct buf names; /* pointers to the names in the directory, sorted */
+    bool *is_added;   /* for each of these names, whether a change adds this table */
     int64_t missing_tables;
     bool has_log;
 };
@@ -31,14 +33,30 @@ static int compare_names(const void *a, const void *b)
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-static bool has_file(const struct replay *replay, uint64_t number, const char *suffix)
+/* Returns the place of the file in replay->names, or NULL. */
+static const char **find_file(const struct replay *replay, uint64_t number, const char *suffix)
 {
     char name[32];
     const char *key = name;
     (void)snprintf(name, sizeof(name), "%06llu.%s", (unsigned long long)number, suffix);
-    return replay->names.size > 0 &&
-           bsearch((const void *)&key, replay->names.data, replay->names.size / sizeof(key),
-                   sizeof(key), compare_names) != NULL;
+    if (replay->names.size == 0)
+        return NULL;
+    return (const char **)bsearch((const void *)&key, replay->names.data,
+                                  replay->names.size / sizeof(key), sizeof(key), compare_names);
+}
+
+static bool has_file(const struct replay *replay, uint64_t number, const char *suffix)
+{
+    return find_file(replay, number, suffix) != NULL;
+}
+
+static void add_table(struct replay *replay, uint64_t number)
+{
+    const char **found = find_file(replay, number, "ldb");
+    if (found == NULL)
+        replay->missing_tables++;
+    else
+        replay->is_added[found - (const char **)replay->names.data] = true;
 }
 
 static uint64_t read_varint(struct fields *in)
@@ -83,7 +101,7 @@ static bool replay_field(struct replay *replay, struct fields *in)
         replay->missing_tables -= !has_file(replay, read_varint(in), "ldb");
         break;
     case TAG_ADDED_TABLE:
-        replay->missing_tables += !has_file(replay, read_varint(in), "ldb");
+        add_table(replay, read_varint(in));
         (void)read_varint(in);
         skip_text(in);
         skip_text(in);
@@ -104,13 +122,28 @@ static bool replay_change(struct replay *replay, struct bytes change)
     return true;
 }
 
-size_t leveldb_manifest_find_usable_size(struct bytes content, const struct buf *names)
+/* The result borrows the names. */
+static struct replay begin_replay(const struct buf *names)
 {
     struct replay replay = {0};
     for (const char *name = NULL; (name = path_next_name(names, name)) != NULL;)
         buf_append(&replay.names, bytes_of((const void *)&name, sizeof(name)));
-    if (replay.names.size > 0)
-        qsort(replay.names.data, replay.names.size / sizeof(char *), sizeof(char *), compare_names);
+    size_t count = replay.names.size / sizeof(char *);
+    if (count > 0)
+        qsort(replay.names.data, count, sizeof(char *), compare_names);
+    replay.is_added = mem_zero((count + 1) * sizeof(bool));
+    return replay;
+}
+
+static void end_replay(struct replay *replay)
+{
+    buf_free(&replay->names);
+    mem_free(replay->is_added);
+}
+
+size_t leveldb_manifest_find_usable_size(struct bytes content, const struct buf *names)
+{
+    struct replay replay = begin_replay(names);
     struct leveldb_log_reader reader;
     struct buf change = {0};
     size_t usable = 0;
@@ -120,7 +153,7 @@ size_t leveldb_manifest_find_usable_size(struct bytes content, const struct buf 
             usable = reader.end;
     }
     buf_free(&change);
-    buf_free(&replay.names);
+    end_replay(&replay);
     return usable;
 }
 
@@ -151,4 +184,61 @@ bool leveldb_manifest_cut_unusable_end(struct disk *disk, const char *dir, struc
     buf_free(&content);
     buf_free(&names);
     return is_cut;
+}
+
+/* ---- orphans ---- */
+
+/* A change that the end of the file cuts short has never taken effect. */
+static bool replay_all_changes(struct replay *replay, struct bytes content)
+{
+    struct leveldb_log_reader reader;
+    struct buf change = {0};
+    bool is_valid = true;
+    leveldb_log_reader_init(&reader, content);
+    while (is_valid && leveldb_log_read(&reader, &change))
+        is_valid = replay_change(replay, buf_bytes(&change));
+    buf_free(&change);
+    return is_valid && reader.bad == SIZE_MAX && reader.end > 0;
+}
+
+/* Only the form that LevelDB writes counts, because find_file would miss any other. */
+static bool is_table_name(const char *name)
+{
+    size_t digits = strspn(name, "0123456789");
+    return (digits == 6 || (digits > 6 && name[0] != '0')) && strcmp(name + digits, ".ldb") == 0;
+}
+
+static uint64_t size_of_file(struct disk *disk, const char *path)
+{
+    struct disk_file *file;
+    uint64_t size = 0;
+    if (disk->ops->open_cached(disk, path, &file) != DISK_OK)
+        return 0;
+    enum disk_err err = file->ops->size(file, &size);
+    file->ops->close(file);
+    return err == DISK_OK ? size : 0;
+}
+
+/* A table that a change has removed is no orphan, because that change may not be synced. */
+uint64_t leveldb_manifest_find_orphans(struct disk *disk, const char *dir, bool deletes)
+{
+    struct buf path = {0}, content = {0}, names = {0};
+    uint64_t size = 0;
+    bool is_read = disk->ops->list_dir(disk, dir, &names) == DISK_OK &&
+                   read_manifest(disk, dir, &path, &content);
+    struct replay replay = begin_replay(&names);
+    bool is_valid = is_read && replay_all_changes(&replay, buf_bytes(&content));
+    for (size_t i = 0; is_valid && i < replay.names.size / sizeof(char *); i++) {
+        const char *name = ((const char **)replay.names.data)[i];
+        if (replay.is_added[i] || !is_table_name(name))
+            continue;
+        const char *table = path_join(&path, dir, name);
+        uint64_t table_size = size_of_file(disk, table);
+        size += !deletes || disk->ops->remove(disk, table) == DISK_OK ? table_size : 0;
+    }
+    end_replay(&replay);
+    buf_free(&path);
+    buf_free(&content);
+    buf_free(&names);
+    return size;
 }

@@ -1,4 +1,5 @@
-/* Takes back a change of LevelDB's MANIFEST that a power cut has interrupted.
+/* Takes back a change of LevelDB's MANIFEST that a power cut has interrupted, and finds the tables
+ * that it does not name.
  *
  * The MANIFEST has the format of a log (leveldb_log.h). Each batch is a change: it adds tables,
  * removes tables, or names the oldest log that is still needed. LevelDB appends a change, syncs the
@@ -27,3 +28,8 @@ size_t leveldb_manifest_find_usable_size(struct bytes content, const struct buf 
  * appends this to note. Blocks. REQUIRES: no other process has the database open. */
 MUST_USE bool leveldb_manifest_cut_unusable_end(struct disk *disk, const char *dir,
                                                 struct buf *note);
+
+/* An *orphan* is a table that no change of the MANIFEST adds: a compaction is writing it, or has
+ * failed. Returns the bytes of the orphans in dir, and deletes them if `deletes` is true. Returns 0
+ * if the MANIFEST has an invalid record. Blocks. REQUIRES for `deletes`: the database is closed. */
+uint64_t leveldb_manifest_find_orphans(struct disk *disk, const char *dir, bool deletes);

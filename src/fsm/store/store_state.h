@@ -65,6 +65,7 @@ enum work_kind {
     WORK_RECLAIM,
     WORK_RECLAIM_VALUES,
     WORK_VACUUM,
+    WORK_FIND_ORPHANS,
 };
 
 /* The maintenance job. A store has only one at a time. Until it ends, the event loop must not
@@ -81,6 +82,14 @@ struct work {
     struct bytes first;
     struct bytes last;
     bool more; /* result of WORK_RECLAIM_VALUES and WORK_OPEN_TABLES: further slices are due */
+    uint64_t orphans_size; /* result of WORK_FIND_ORPHANS */
+};
+
+/* The tables of a compaction that has filled the disk (work.c). */
+struct store_orphans {
+    uint64_t size;     /* as the last job has found it */
+    uint64_t check_ms; /* earliest time of the next job */
+    bool make_room;    /* Deleting them frees enough space to open LevelDB. */
 };
 
 /* The next entry to be applied, if it is large: a helper thread adds its rows to those of the
@@ -162,6 +171,7 @@ struct store {
     bool values_pending;   /* blob files may have dead values */
     uint64_t values_at_ms; /* earliest time of the next slice that moves values */
     struct store_vacuum vacuum;
+    struct store_orphans orphans;
     struct work work;
     struct store_counters counters;
 };

@@ -30,6 +30,9 @@ enum {
     /* Blob files are also examined without a flush. If another program fills the disk, writes are
      * refused, so no flush may follow, although the files have dead values. */
     VALUES_PERIOD_MS = 10000,
+    /* Orphans that have not grown in this time are those of a failed compaction. */
+    ORPHANS_PERIOD_MS = 1000,
+    OPEN_SPARE = 256 * 1024, /* Opening needs this much besides a table for LevelDB's log. */
 };
 
 /* Schedules a sweep. A pass in progress may already be past the position of the new G rows, so
@@ -223,12 +226,19 @@ static void run_vacuum_job(struct job *job)
     work->err = store_err_from_kv(err);
 }
 
+static void run_find_orphans_job(struct job *job)
+{
+    struct work *work = CONTAINER_OF(job, struct work, job);
+    work->orphans_size = kv_orphans_size(work->kv);
+}
+
 /* True while LevelDB, which has failed on a full disk, stays open for reads. When there is space
  * again, new reads are refused, so that LevelDB can be closed and opened again. */
 static bool is_readable_on_full_disk(const struct store *store)
 {
     ASSERT(store->phase != STORE_PHASE_DEAD || store->kv != NULL);
-    return failed_on_full_disk(store) && (store->lacks_room || store->now_ms < store->open_at_ms);
+    bool lacks_room = store->lacks_room && !store->orphans.make_room;
+    return failed_on_full_disk(store) && (lacks_room || store->now_ms < store->open_at_ms);
 }
 
 bool store_is_readable(const struct store *store)
@@ -253,6 +263,7 @@ static struct job *prepare_open_job(struct store *store)
     ASSERT(list_is_empty(&store->exports)); /* LevelDB cannot be closed while it has snapshots */
     struct work *work = &store->work;
     store->phase = STORE_PHASE_OPENING;
+    store->orphans = (struct store_orphans){0};
     work->kind = WORK_OPEN;
     work->kv = store->kv;
     store->kv = NULL;
@@ -262,8 +273,8 @@ static struct job *prepare_open_job(struct store *store)
 
 static struct job *prepare_job(struct store *store, enum work_kind kind, void (*run)(struct job *))
 {
-    ASSERT(store->phase == STORE_PHASE_OPEN && store->kv != NULL);
-    ASSERT(store->work.kind == WORK_NONE);
+    ASSERT(store->phase == STORE_PHASE_OPEN || kind == WORK_FIND_ORPHANS);
+    ASSERT(store->work.kind == WORK_NONE && store->kv != NULL);
     store->work.kind = kind;
     store->work.kv = store->kv;
     store->work.job.run = run;
@@ -335,6 +346,14 @@ static struct job *prepare_freeing_job(struct store *store)
                                             : NULL;
 }
 
+/* LevelDB begins compactions by itself, also because of reads. One that lacks space takes all that
+ * is free, and keeps it until LevelDB is opened again. Without room no write reports this. */
+static bool orphans_check_is_due(const struct store *store)
+{
+    return store->lacks_room && !store->is_closing && store->now_ms >= store->orphans.check_ms &&
+           store_is_readable(store) && store->kv->ops->orphans_size != NULL;
+}
+
 struct job *store_maintenance_begin(struct store *store, uint64_t now_ms)
 {
     store->now_ms = now_ms;
@@ -348,6 +367,8 @@ struct job *store_maintenance_begin(struct store *store, uint64_t now_ms)
     buf_clear(&work->error);
     if (open_is_due(store))
         return prepare_open_job(store);
+    if (orphans_check_is_due(store))
+        return prepare_job(store, WORK_FIND_ORPHANS, run_find_orphans_job);
     if (store->phase != STORE_PHASE_OPEN)
         return NULL;
     if (!store->lacks_room && memtable_is_due(store)) {
@@ -452,6 +473,20 @@ static void finish_reclaim_values_job(struct store *store)
         store_handle_read_error(store, work->err, &work->error);
 }
 
+static void finish_find_orphans_job(struct store *store)
+{
+    uint64_t size = store->work.orphans_size;
+    store->orphans = (struct store_orphans){.size = size,
+                                            .check_ms = store->now_ms + ORPHANS_PERIOD_MS,
+                                            .make_room = size == store->orphans.size &&
+                                                         size >= store->memtable.size + OPEN_SPARE};
+    if (!store->orphans.make_room)
+        return;
+    buf_printf(&store->work.error, "%s: a compaction has filled the disk",
+               (const char *)store->path.data);
+    store_handle_error(store, STORE_FULL, &store->work.error);
+}
+
 void store_maintenance_end(struct store *store, struct job *job)
 {
     struct work *work = &store->work;
@@ -473,6 +508,8 @@ void store_maintenance_end(struct store *store, struct job *job)
         sweep_remove_range(&store->sweep);
     if (kind == WORK_RECLAIM_VALUES)
         finish_reclaim_values_job(store);
+    if (kind == WORK_FIND_ORPHANS)
+        finish_find_orphans_job(store);
     if (kind == WORK_VACUUM && work->err != STORE_OK)
         store_handle_read_error(store, work->err, &work->error);
     if (kind == WORK_VACUUM)
