@@ -19,8 +19,8 @@ FLAGS.node-mutants    := -DNODE_MUTANTS
 FLAGS.next            := -iquote $(BUILD)/next/include
 FLAGS.next-steps      := $(FLAGS.next) $(FLAGS.steps)
 FLAGS.preload         := -fPIC
-# The code of the unit tests themselves runs for a shorter time than -O2 needs to compile it.
-FLAGS.unit            := $(if $(filter -O2,$(OPT)),-Og)
+# The code of the unit tests themselves runs for a shorter time than the optimiser needs to compile it.
+FLAGS.unit            := $(if $(filter -O1 -O2,$(OPT)),-Og)
 SETTINGS.asan         := OPT=-O1 MALLOC= SANITIZE="$(ASAN)"
 SETTINGS.tsan         := OPT=-O1 MALLOC= SANITIZE=-fsanitize=thread
 SETTINGS.libfuzzer    := OPT=-O1 MALLOC= CC=clang SANITIZE="$(ASAN) -fsanitize=fuzzer-no-link"

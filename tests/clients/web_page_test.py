@@ -10,6 +10,8 @@ import itertools
 import os
 import threading
 
+import pytest
+
 from admin import admin, url
 from browser import SECONDS, Browser
 from following import FakeMaster, full_sync, string_item
@@ -17,6 +19,8 @@ from observing import observe
 from quoin import builds_cluster, same, shared, wait_for
 from resp import Error
 from web import WebCluster, WebServer
+
+pytestmark = pytest.mark.modes(shards="soak")
 
 VIEWS = ["overview", "nodes", "charts", "events", "hot", "slow", "clients", "keys", "console",
          "queues"]

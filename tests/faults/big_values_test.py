@@ -9,6 +9,8 @@ import os
 import sys
 import time
 
+import pytest
+
 from cluster import Cluster
 from options import OPTIONS
 from quoin import Server, ask, parse_info, same, wait_for
@@ -157,6 +159,7 @@ def test_zeros_before_a_far_write_cost_neither_log_nor_memory_nor_time():
             same(client("GETBIT", "b", far * 8 + 6), 0)
 
 
+@pytest.mark.soak
 def test_a_flushed_database_is_swept_without_stopping_the_loop():
     with new_server() as server, server.client(timeout=120) as client:
         for kind in TYPES:

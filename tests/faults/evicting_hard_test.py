@@ -4,6 +4,8 @@ data, values and transactions are larger than the limit, and databases are flush
 
 import time
 
+import pytest
+
 from quoin import Server, ask, same, wait_for
 from storm import Worker, Workload
 
@@ -74,6 +76,7 @@ def test_databases_are_flushed_swapped_and_reloaded_meanwhile():
                     check_limit(server, 0.1)
 
 
+@pytest.mark.soak
 def test_the_limit_falls_far_below_the_data():
     for mode in MODES:
         rules = dict(mode, maxmemory="400mb", maxdata="0")

@@ -7,6 +7,8 @@ ones from an atomic register with delays, as they are and with one reply changed
 import random
 import time
 
+import pytest
+
 from linear import ANY, History, Search, brute_force, check, search, violations
 from options import OPTIONS
 from quoin import same
@@ -355,6 +357,7 @@ def test_histories_without_an_acknowledged_write_are_mostly_refused():
     assert tried > REGISTER_HISTORIES / 2 and refused > tried * 0.8, f"only {refused} of {tried}"
 
 
+@pytest.mark.soak
 def test_thousands_of_operations_of_tens_of_clients_are_decided():
     for clients, count, unknown in [(10, 5000, 0), (20, 3000, 0), (5, 3000, 0.01)]:
         history = Register(random.Random(6), clients, count, unknown).history

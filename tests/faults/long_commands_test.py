@@ -8,6 +8,8 @@ runs the commands with a million elements.
 import os
 import sys
 
+import pytest
+
 from cluster import Cluster
 from data_files import thread_files
 from quoin import Server, ask, parse_info, same, wait_for
@@ -133,6 +135,7 @@ def test_commands_on_big_lists_do_not_block_the_loop():
     run_table("list")
 
 
+@pytest.mark.soak
 def test_commands_on_big_sets_do_not_block_the_loop():
     run_table("set")
 
@@ -246,6 +249,7 @@ def find_long_turns():
     return found
 
 
+@pytest.mark.soak
 def test_no_turn_of_a_cluster_is_long():
     slow = find_long_turns()
     assert not slow, f"turns took too long: {slow}"

@@ -277,6 +277,7 @@ def most_steps_per_ms(server, seconds):
     return most
 
 
+@pytest.mark.soak
 def test_memory_that_cannot_be_freed_costs_little_work():
     """Large sets do not move, so the places of their deleted members remain."""
     with Server(counting=True, maxmemory="80mb", memory_only="yes") as server:

@@ -230,5 +230,6 @@ def test_a_node_alone_answers_alike_in_all_its_lives():
     check_world(Alone, 12)
 
 
+@pytest.mark.modes(direct="soak")
 def test_three_nodes_answer_alike_in_all_their_lives():
     check_world(Three, 8)

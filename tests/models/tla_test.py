@@ -13,6 +13,13 @@ def test_each_model_finds_what_its_row_says():
     tap.check("tla/check", computes=True)
 
 
+@pytest.mark.soak
+@pytest.mark.parametrize("row", ["Raft_gap_commit_old_term_by_counting",
+                                 "Raft_gap_change_before_noop", "Lease_gap_restart_votes_at_once"])
+def test_a_deep_gap_is_found(row):
+    tap.check("tla/check", "--deep", row, computes=True)
+
+
 @pytest.mark.repeats_others
 def test_the_output_of_tlc_is_understood():
     tap.check("tla/tlc_test.mjs")

@@ -10,6 +10,8 @@ import pytest
 from quoin import E, Server, ask, asks, parse_info, same, wait_for, with_enough_time
 from resp import ConnectionClosed, Map, encode
 
+pytestmark = pytest.mark.modes(shards="soak")
+
 NOT_INT = E("ERR value is not an integer or out of range")
 SYNTAX = E("ERR syntax error")
 

@@ -158,6 +158,7 @@ def test_what_is_in_memory_costs_no_more_than_linear(server):
 
 
 @pytest.mark.single_node("Each node reports its own work")
+@pytest.mark.soak
 def test_what_has_left_memory_costs_no_more_than_linear(server):
     cases = [case for case in cost_cases.ALL if case[1] != cost_cases.nothing]
     check(Meter(server), cases, COLD_ITEMS, True)

@@ -45,7 +45,7 @@ def test_random_commands_are_answered_alike(pair, mode):
 
 @pytest.mark.full
 def test_many_more_random_commands_are_answered_alike(pair, mode):
-    compare(pair, MORE_CASES[mode] * (5 if OPTIONS.soak else 1), "")
+    compare(pair, MORE_CASES[mode] * (9 if OPTIONS.soak else 1), "")
 
 
 @pytest.mark.soak

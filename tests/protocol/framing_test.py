@@ -3,8 +3,12 @@
 import os
 import random
 
+import pytest
+
 from quoin import Server, ask, same
 from resp import encode
+
+pytestmark = pytest.mark.modes(shards="soak")
 
 
 def closes_with(server, data, text):

@@ -26,6 +26,8 @@ from resp import encode
 from web import (RESP_TYPE, SECONDS, Response, WebCluster, WebServer, get, post, replies_of,
                  request, resp, try_get, wait_until_ready)
 
+pytestmark = pytest.mark.modes(shards="soak")
+
 HTTP = None  # the port of the shared server
 MIB = 1 << 20
 STALE_USERS = "cannot confirm that its users are up to date"

@@ -139,6 +139,7 @@ def test_pfselftest_is_content(r):
 
 
 @pytest.mark.full
+@pytest.mark.modes(shards="soak")
 def test_values_are_the_same_bytes_as_in_redis():
     drawn = random.Random(7)
     with Server(target="redis") as left, Server() as right:

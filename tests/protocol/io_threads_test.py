@@ -83,6 +83,7 @@ def run_victims(server, until, failures):
 
 
 @pytest.mark.full
+@pytest.mark.modes(shards="soak")
 def test_every_reply_of_a_mixed_load_is_right():
     with Server(io_threads=4) as server:
         with server.client() as r:

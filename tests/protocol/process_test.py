@@ -10,7 +10,7 @@ import pytest
 from quoin import Server, ask, asks, parse_info, same, wait_for
 from resp import Client
 
-pytestmark = pytest.mark.quoin_only
+pytestmark = [pytest.mark.quoin_only, pytest.mark.modes(shards="soak")]
 
 SYSTEM_LOG = "/dev/log"
 

@@ -14,7 +14,7 @@ from resp import Client
 from sqs import SqsServer
 from web import WebServer, get, post, resp
 
-pytestmark = pytest.mark.namespaces("net")
+pytestmark = [pytest.mark.namespaces("net"), pytest.mark.modes(shards="soak")]
 
 REMOTE = "192.0.2.1"
 BIND = ["127.0.0.1", REMOTE]

@@ -7,6 +7,8 @@ import pytest
 from cluster import Cluster
 from quoin import E, Server, StartFailed, ask, asks, parse_info, same
 
+pytestmark = pytest.mark.modes(shards="soak")
+
 LINES = """\
 # names that nobody guesses
 rename-command CONFIG "my config"

@@ -339,6 +339,7 @@ def test_the_members_of_an_object_have_the_same_order(clients):
 
 @pytest.mark.parametrize("library", ["bit", "struct", "cmsgpack", "cjson"])
 @pytest.mark.full
+@pytest.mark.modes(follower="soak", shards="soak")
 def test_random_calls_are_answered_alike(clients, library):
     for batch in range(100 if OPTIONS.soak else 10):
         draw = Draw(f"{OPTIONS.seed}:{library}:{batch}")

@@ -206,6 +206,7 @@ def test_random_numbers_differ_from_run_to_run(r):
 
 
 @pytest.mark.full
+@pytest.mark.modes(shards="soak", memory_only="soak")
 def test_hostile_scripts_end_with_an_error(r):
     deep = "local t = {} local r = t for i = 1, 100000 do t[1] = {} t = t[1] end return r"
     rows = ["local s = 'x' while true do s = s .. s end",
@@ -247,6 +248,7 @@ return n > 0
 
 @pytest.mark.quoin_only
 @pytest.mark.full
+@pytest.mark.modes(shards="soak", memory_only="soak")
 def test_a_script_that_takes_all_memory_ends_alone(r):
     for _ in range(3):
         found = r("EVAL", FULL, 0)
@@ -482,6 +484,7 @@ def test_a_script_is_killed_while_one_call_converts_many_long_strings(r, s):
 
 @pytest.mark.quoin_only
 @pytest.mark.full
+@pytest.mark.modes(shards="soak", memory_only="soak")
 def test_a_table_whose_numeric_keys_would_collide_is_not_enlarged(r):
     """Lua adds the halves of a number, and divides by the size of the table minus 1. So these keys
     have short chains until the table grows to 2^19 nodes, where they have only one."""

@@ -13,7 +13,7 @@ from admin import admin_json, url
 from quoin import E, ask, builds_cluster, free_port, same, wait_for
 from sqs import PROTOCOLS, Request, SqsCluster, SqsError, SqsServer, client_of, sign
 
-pytestmark = pytest.mark.quoin_only
+pytestmark = [pytest.mark.quoin_only, pytest.mark.modes(shards="soak")]
 
 OK = (200, None)
 UNKNOWN_KEY = (403, "InvalidClientTokenId")

@@ -13,7 +13,7 @@ from queue_messages import Queue, entries
 from quoin import Server, same, shard_of
 from work import settle, steps
 
-pytestmark = [pytest.mark.quoin_only, pytest.mark.modes(follower="soak")]
+pytestmark = [pytest.mark.quoin_only, pytest.mark.modes(follower="soak", shards="soak")]
 
 MESSAGES, GROUPS = (1_000_000, 100_000) if OPTIONS.soak else (10_000, 5_000)
 FORWARDED_MAX = 200_000  # Three counting servers need too long for a million messages.

@@ -16,6 +16,8 @@ from quoin import (Server, StartFailed, ask, free_port, free_ports, is_error, pa
                    wait_for)
 from resp import Client, ConnectionClosed, Push, encode
 
+pytestmark = pytest.mark.modes(shards="soak")
+
 FILES = None  # the Certificates
 UPDATE = "ERR CONFIG SET failed (possibly related to argument '{}') - Unable to update TLS " \
          "configuration: "
