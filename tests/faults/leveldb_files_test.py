@@ -14,6 +14,7 @@ from quoin import Server, ask, same, wait_for
 pytestmark = pytest.mark.first
 
 PAGE = 4096
+BLOCK = 32768  # of a log
 
 
 def record(data):
@@ -74,3 +75,46 @@ def test_a_table_without_a_name_is_given_up_only_if_its_log_still_exists(has_old
         with server.client() as client:
             same(client("MGET", *values[::2]), values[1::2])
         assert "cut an unfinished change" in server.log()
+
+
+def offset_of_last_record(content):
+    """Also of the last part of a batch: each block begins with a record."""
+    at = last = (len(content) - 1) // BLOCK * BLOCK
+    while at < len(content):
+        last, at = at, at + 7 + struct.unpack_from("<H", content, at + 4)[0]
+    return last
+
+
+def damage_last_record(path, how):
+    with open(path, "r+b") as file:
+        content = file.read()
+        at = offset_of_last_record(content)
+        if how == "missing":
+            file.truncate(at)
+            return
+        (size,) = struct.unpack_from("<H", content, at + 4)
+        file.seek(at + 4)
+        file.write(bytes(3) if how == "zeros" else struct.pack("<H", size + 1))
+
+
+@pytest.mark.parametrize("name, how", [("MANIFEST", "size"), ("MANIFEST", "zeros"),
+                                       ("MANIFEST", "missing"), ("log", "size"), ("log", "zeros")])
+def test_damage_that_leveldb_ignores_is_refused_although_the_applied_index_is_right(name, how):
+    with Server(flush_age_ms=1, log_tail=0) as server:
+        (log,) = files(server, "*.log")
+        (manifest,) = files(server, "MANIFEST-*")
+        first_size = os.path.getsize(manifest)
+        os.link(log, kept := f"{server.directory}/kept.log")
+        with server.client() as client:
+            ask(client, ("MSET", *(word for n in range(4000) for word in (n, b"v" * 400))), "OK")
+            wait_for(lambda: not os.path.exists(log), what="a table in place of the log")
+            ask(client, "SET later 1", "OK")
+        wait_for(lambda: server.info()["unflushed_bytes"] == "0", what="the flush")
+        server.kill()
+        if name == "log":  # as if the kill had come before the table was written
+            os.truncate(manifest, first_size)
+            os.link(kept, log)
+        damage_last_record(log if name == "log" else manifest, how)
+        tables = files(server, "*.ldb")
+        is_refused(server, os.path.basename(log), "is damaged")
+        same(files(server, "*.ldb"), tables)

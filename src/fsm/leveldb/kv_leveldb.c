@@ -438,12 +438,8 @@ static bool has_obsolete_tables(struct kv *kv)
     uint64_t count = 0;
     if (disk->ops->list_dir(disk, kv_of(kv)->path, &names) != DISK_OK)
         names.size = 0;
-    for (size_t at = 0; at < names.size;) {
-        const char *name = (const char *)names.data + at;
-        size_t digits = strspn(name, "0123456789");
-        count += digits > 0 && strcmp(name + digits, ".ldb") == 0;
-        at += strlen(name) + 1;
-    }
+    for (const char *name = NULL; (name = path_next_name(&names, name)) != NULL;)
+        count += leveldb_is_table_name(name);
     buf_free(&names);
     return count > count_live_tables(kv);
 }
@@ -561,6 +557,8 @@ static enum kv_err read_or_make_secret(struct leveldb_kv *kv, struct buf *error)
  * disk they are therefore deleted here. */
 static enum kv_err open_and_cut_torn_log(struct leveldb_kv *kv, struct buf *error)
 {
+    if (!leveldb_manifest_check_logs(kv->disk, kv->path, error))
+        return KV_DAMAGED;
     size_t before = error->size;
     enum kv_err err = open_in_background(kv, error);
     if (err == KV_FULL && leveldb_manifest_find_orphans(kv->disk, kv->path, true) > 0) {

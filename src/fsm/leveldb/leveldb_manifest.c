@@ -25,6 +25,7 @@ struct replay {
     struct buf names; /* pointers to the names in the directory, sorted */
     bool *is_added;   /* for each of these names, whether a change adds this table */
     int64_t missing_tables;
+    uint64_t log_number; /* of the oldest log that is needed; 0 in a new database */
     bool has_log;
 };
 
@@ -95,7 +96,8 @@ static bool replay_field(struct replay *replay, struct fields *in)
         (void)read_varint(in);
         break;
     case TAG_LOG:
-        replay->has_log = has_file(replay, read_varint(in), "log");
+        replay->log_number = read_varint(in);
+        replay->has_log = has_file(replay, replay->log_number, "log");
         break;
     case TAG_REMOVED_TABLE:
         replay->missing_tables -= !has_file(replay, read_varint(in), "ldb");
@@ -141,6 +143,11 @@ static void end_replay(struct replay *replay)
     mem_free(replay->is_added);
 }
 
+static bool has_all_files(const struct replay *replay)
+{
+    return replay->has_log && replay->missing_tables == 0;
+}
+
 size_t leveldb_manifest_find_usable_size(struct bytes content, const struct buf *names)
 {
     struct replay replay = begin_replay(names);
@@ -149,7 +156,7 @@ size_t leveldb_manifest_find_usable_size(struct bytes content, const struct buf 
     size_t usable = 0;
     leveldb_log_reader_init(&reader, content);
     while (leveldb_log_read(&reader, &change) && replay_change(&replay, buf_bytes(&change))) {
-        if (replay.has_log && replay.missing_tables == 0)
+        if (has_all_files(&replay))
             usable = reader.end;
     }
     buf_free(&change);
@@ -186,9 +193,10 @@ bool leveldb_manifest_cut_unusable_end(struct disk *disk, const char *dir, struc
     return is_cut;
 }
 
-/* ---- orphans ---- */
+/* ---- the newest state ---- */
 
-/* A change that the end of the file cuts short has never taken effect. */
+/* Returns false at an invalid change. Like LevelDB, it ignores a change that the end of the file
+ * cuts short. */
 static bool replay_all_changes(struct replay *replay, struct bytes content)
 {
     struct leveldb_log_reader reader;
@@ -202,10 +210,15 @@ static bool replay_all_changes(struct replay *replay, struct bytes content)
 }
 
 /* Only the form that LevelDB writes counts, because find_file would miss any other. */
-static bool is_table_name(const char *name)
+static bool is_numbered(const char *name, const char *suffix)
 {
     size_t digits = strspn(name, "0123456789");
-    return (digits == 6 || (digits > 6 && name[0] != '0')) && strcmp(name + digits, ".ldb") == 0;
+    return (digits == 6 || (digits > 6 && name[0] != '0')) && strcmp(name + digits, suffix) == 0;
+}
+
+bool leveldb_is_table_name(const char *name)
+{
+    return is_numbered(name, ".ldb");
 }
 
 static uint64_t size_of_file(struct disk *disk, const char *path)
@@ -219,6 +232,70 @@ static uint64_t size_of_file(struct disk *disk, const char *path)
     return err == DISK_OK ? size : 0;
 }
 
+/* Returns 0 if the name is not that of a log. */
+static uint64_t number_of_log(const char *name)
+{
+    return is_numbered(name, ".log") ? strtoull(name, NULL, 10) : 0;
+}
+
+static uint64_t find_newest_written_log(struct disk *disk, const char *dir, const struct buf *names)
+{
+    struct buf path = {0};
+    uint64_t newest = 0;
+    for (const char *name = NULL; (name = path_next_name(names, name)) != NULL;) {
+        if (number_of_log(name) > newest && size_of_file(disk, path_join(&path, dir, name)) > 0)
+            newest = number_of_log(name);
+    }
+    buf_free(&path);
+    return newest;
+}
+
+/* Returns false, and appends the reason to `error`, if the log does not end with a whole batch. A
+ * file that cannot be read is left to LevelDB. */
+static bool check_closed_log(struct disk *disk, const char *path, struct buf *error)
+{
+    struct buf content = {0};
+    if (disk_read_file(disk, path, &content) != DISK_OK)
+        content.size = 0;
+    struct leveldb_log_reader reader;
+    leveldb_log_reader_init(&reader, buf_bytes(&content));
+    while (leveldb_log_read(&reader, NULL))
+        continue;
+    bool is_whole = reader.end == content.size;
+    if (!is_whole)
+        buf_printf(error, "%s: the batch at offset %zu is damaged, and a later log has rows", path,
+                   reader.end);
+    buf_free(&content);
+    return is_whole;
+}
+
+bool leveldb_manifest_check_logs(struct disk *disk, const char *dir, struct buf *error)
+{
+    struct buf path = {0}, content = {0}, names = {0};
+    bool is_read = disk->ops->list_dir(disk, dir, &names) == DISK_OK &&
+                   read_manifest(disk, dir, &path, &content);
+    struct replay replay = begin_replay(&names);
+    if (is_read)
+        (void)replay_all_changes(&replay, buf_bytes(&content));
+    uint64_t newest = replay.log_number == 0 ? 0 : find_newest_written_log(disk, dir, &names);
+    bool is_good = replay.has_log || newest <= replay.log_number;
+    if (!is_good)
+        buf_printf(error,
+                   "%s is damaged, or %06llu.log is lost: it needs this log, but only later ones "
+                   "exist",
+                   (const char *)path.data, (unsigned long long)replay.log_number);
+    for (const char *name = NULL; is_good && (name = path_next_name(&names, name)) != NULL;) {
+        uint64_t number = number_of_log(name);
+        if (number >= replay.log_number && number < newest)
+            is_good = check_closed_log(disk, path_join(&path, dir, name), error);
+    }
+    end_replay(&replay);
+    buf_free(&path);
+    buf_free(&content);
+    buf_free(&names);
+    return is_good;
+}
+
 /* A table that a change has removed is no orphan, because that change may not be synced. */
 uint64_t leveldb_manifest_find_orphans(struct disk *disk, const char *dir, bool deletes)
 {
@@ -227,10 +304,11 @@ uint64_t leveldb_manifest_find_orphans(struct disk *disk, const char *dir, bool 
     bool is_read = disk->ops->list_dir(disk, dir, &names) == DISK_OK &&
                    read_manifest(disk, dir, &path, &content);
     struct replay replay = begin_replay(&names);
-    bool is_valid = is_read && replay_all_changes(&replay, buf_bytes(&content));
+    bool is_valid =
+        is_read && replay_all_changes(&replay, buf_bytes(&content)) && has_all_files(&replay);
     for (size_t i = 0; is_valid && i < replay.names.size / sizeof(char *); i++) {
         const char *name = ((const char **)replay.names.data)[i];
-        if (replay.is_added[i] || !is_table_name(name))
+        if (replay.is_added[i] || !leveldb_is_table_name(name))
             continue;
         const char *table = path_join(&path, dir, name);
         uint64_t table_size = size_of_file(disk, table);

@@ -1,5 +1,5 @@
-/* Takes back a change of LevelDB's MANIFEST that a power cut has interrupted, and finds the tables
- * that it does not name.
+/* Takes back a change of LevelDB's MANIFEST that a power cut has interrupted, and compares the
+ * MANIFEST with the files of its directory.
  *
  * The MANIFEST has the format of a log (leveldb_log.h). Each batch is a change: it adds tables,
  * removes tables, or names the oldest log that is still needed. LevelDB appends a change, syncs the
@@ -29,7 +29,16 @@ size_t leveldb_manifest_find_usable_size(struct bytes content, const struct buf 
 MUST_USE bool leveldb_manifest_cut_unusable_end(struct disk *disk, const char *dir,
                                                 struct buf *note);
 
+/* LevelDB takes a record with a damaged size for the torn end of its file, and ignores it. If this
+ * hides rows while a later log has a newer applied index, no later check notices the loss. So this
+ * function returns false, and appends the reason to `error`, if a log has rows, and an earlier log
+ * that the MANIFEST needs is missing or incomplete. A power cut leaves no such state. Blocks. */
+MUST_USE bool leveldb_manifest_check_logs(struct disk *disk, const char *dir, struct buf *error);
+
+bool leveldb_is_table_name(const char *name);
+
 /* An *orphan* is a table that no change of the MANIFEST adds: a compaction is writing it, or has
  * failed. Returns the bytes of the orphans in dir, and deletes them if `deletes` is true. Returns 0
- * if the MANIFEST has an invalid record. Blocks. REQUIRES for `deletes`: the database is closed. */
+ * if the MANIFEST has an invalid record, or needs a missing file. Blocks. REQUIRES for `deletes`:
+ * the database is closed. */
 uint64_t leveldb_manifest_find_orphans(struct disk *disk, const char *dir, bool deletes);
