@@ -157,6 +157,7 @@ bool fsm_submit_due_jobs(struct fsm *fsm, const struct fsm_flush_policy *policy,
                          uint64_t wal_synced_index, struct worker *worker)
 {
     store_set_lacks_room(fsm->store, policy->lacks_room);
+    store_set_deletes_lack_room(fsm->store, policy->deletes_lack_room);
     store_set_pace(fsm->store, policy->pace);
     if (policy->is_last)
         store_prepare_close(fsm->store);

@@ -55,6 +55,7 @@ struct fsm_flush_policy {
     uint64_t age_ms; /* a flush also starts when the oldest entry is this old */
     bool is_wanted;  /* start a flush now if any row is buffered */
     bool lacks_room; /* start no flush: the disk has no room for it (store_disk_space_needed) */
+    bool deletes_lack_room; /* see store_set_deletes_lack_room */
     enum store_pace pace;
     bool is_last; /* the process ends after this flush, so it frees no more disk space */
 };

@@ -218,6 +218,7 @@ static void flush_shards(struct node *node)
                 snapshots_need_flush(node->snapshots, id) ||
                 shard_log_is_full(node_shard(node, id)),
             .lacks_room = health_lacks_flush_space(node->health, id),
+            .deletes_lack_room = health_do_deletes_lack_room(node->health),
             .pace = pace,
             .is_last = is_last,
         };

@@ -4,6 +4,7 @@ import contextlib
 import glob
 import os
 import random
+import time
 
 import pytest
 
@@ -332,6 +333,17 @@ def test_a_cluster_whose_disks_are_full_to_the_last_byte_frees_space_on_each_nod
             wait_for(lambda: node.info()["writes_refused"] == "0", PATIENCE, "space on each node")
 
 
+def turn_filler_into_orphan(server, disk):
+    """Returns its path. It looks like a table of a compaction that has filled the disk."""
+    [generation] = glob.glob(os.path.join(server.data, "shard-*/gen-*"))
+    os.rename(os.path.join(disk.root, "other"), orphan := os.path.join(generation, "999999.ldb"))
+    return orphan
+
+
+def wait_for_refusal(server):
+    wait_for(lambda: server.info()["writes_refused"] == "1", PATIENCE, "a refusal")
+
+
 @pytest.mark.parametrize("is_stopped", [False, True], ids=["running", "stopped"])
 def test_the_tables_of_a_compaction_that_has_filled_the_disk_are_deleted(is_stopped):
     """Without a reserve there is no ballast, as after several such compactions."""
@@ -342,18 +354,33 @@ def test_the_tables_of_a_compaction_that_has_filled_the_disk_are_deleted(is_stop
         wait_until_flushed(server)
         if is_stopped:
             server.kill()
-        [generation] = glob.glob(os.path.join(server.data, "shard-*/gen-*"))
-        with open(orphan := os.path.join(generation, "999999.ldb"), "wb") as file:
-            os.posix_fallocate(file.fileno(), 0, disk.free() - 2 * MIB)
         disk.take(leave=0)
+        orphan = turn_filler_into_orphan(server, disk)
         if is_stopped:
             server.start()
-        wait_for(lambda: not os.path.exists(orphan), PATIENCE, "the deletion")
+        else:
+            wait_for_refusal(server)
         with server.client() as client:
+            ask(client, "DEL 0", 1)
+            wait_for(lambda: not os.path.exists(orphan), PATIENCE, "the deletion")
             resumes(client)
         server.restart(hard=True)
         with server.client() as client:
-            same(client("MGET", *range(COUNT)), [noise(number) for number in range(COUNT)])
+            same(client("MGET", *range(1, COUNT)), [noise(number) for number in range(1, COUNT)])
+
+
+def test_leveldb_stays_open_on_a_full_disk_while_nobody_deletes():
+    """Another program could take the space that LevelDB needs to open again."""
+    with SmallDisk() as disk, Server(directory=disk.root, flush_age_ms=100) as server:
+        with server.client() as client:
+            ask(client, "SET k v", "OK")
+        wait_until_flushed(server)
+        disk.take(leave=0)
+        wait_for_refusal(server)
+        time.sleep(2)  # A vacuum follows the refusal, and would delete the table.
+        turn_filler_into_orphan(server, disk)
+        time.sleep(4)  # The store looks for such tables each second, and must find them twice.
+        same(server.info()["store_reopens"], "0")
 
 
 def test_a_follower_with_a_full_disk_returns_when_the_others_have_deleted_the_data():

@@ -417,6 +417,11 @@ void store_set_lacks_room(struct store *store, bool lacks_room)
     store->lacks_room = lacks_room;
 }
 
+void store_set_deletes_lack_room(struct store *store, bool lack_room)
+{
+    store->orphans.are_in_the_way = lack_room;
+}
+
 void store_prepare_close(struct store *store)
 {
     store->is_closing = true;

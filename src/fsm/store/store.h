@@ -181,6 +181,9 @@ uint64_t store_merge_space_needed(const struct store *store);
  * full disk. When there is space again, a flush is due even without new rows, because only a write
  * shows whether LevelDB has failed in the meantime. */
 void store_set_lacks_room(struct store *store, bool lacks_room);
+/* Sets whether deletes of any shard wait for disk space. Only then does the store close LevelDB to
+ * delete the tables of a failed compaction. */
+void store_set_deletes_lack_room(struct store *store, bool lack_room);
 
 /* How much work the store spends on freeing disk space (vacuum.c). */
 enum store_pace {

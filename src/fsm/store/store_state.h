@@ -87,9 +87,13 @@ struct work {
 
 /* The tables of a compaction that has filled the disk (work.c). */
 struct store_orphans {
-    uint64_t size;     /* as the last job has found it */
-    uint64_t check_ms; /* earliest time of the next job */
-    bool make_room;    /* Deleting them frees enough space to open LevelDB. */
+    uint64_t size;       /* as the last job has found it */
+    uint64_t check_ms;   /* earliest time of the next job */
+    bool make_room;      /* LevelDB is to be closed: deleting them frees enough space to open it. */
+    bool are_in_the_way; /* store_set_deletes_lack_room */
+    uint32_t closings;   /* since store_counters.deletions has got the value `deletions` */
+    uint64_t deletions;
+    uint64_t close_ms; /* earliest time of the next closing */
 };
 
 /* The next entry to be applied, if it is large: a helper thread adds its rows to those of the

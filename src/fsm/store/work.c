@@ -32,7 +32,8 @@ enum {
     VALUES_PERIOD_MS = 10000,
     /* Orphans that have not grown in this time are those of a failed compaction. */
     ORPHANS_PERIOD_MS = 1000,
-    OPEN_SPARE = 256 * 1024, /* Opening needs this much besides a table for LevelDB's log. */
+    ORPHANS_DOUBLINGS_MAX = 16, /* of the pause before LevelDB is closed for them once more */
+    OPEN_SPARE = 256 * 1024,    /* Opening needs this much besides a table for LevelDB's log. */
 };
 
 /* Schedules a sweep. A pass in progress may already be past the position of the new G rows, so
@@ -263,7 +264,8 @@ static struct job *prepare_open_job(struct store *store)
     ASSERT(list_is_empty(&store->exports)); /* LevelDB cannot be closed while it has snapshots */
     struct work *work = &store->work;
     store->phase = STORE_PHASE_OPENING;
-    store->orphans = (struct store_orphans){0};
+    store->orphans.size = 0;
+    store->orphans.make_room = false;
     work->kind = WORK_OPEN;
     work->kv = store->kv;
     store->kv = NULL;
@@ -473,15 +475,33 @@ static void finish_reclaim_values_job(struct store *store)
         store_handle_read_error(store, work->err, &work->error);
 }
 
+/* Closing LevelDB ends the exports, and another program may take the space that it needs to open
+ * again. So only deletes are a reason for it. The opening may repeat the failed compaction, so the
+ * pauses grow until further deletes arrive. */
+static bool may_close_for_orphans(struct store *store)
+{
+    struct store_orphans *orphans = &store->orphans;
+    if (!orphans->are_in_the_way || orphans->deletions != store->counters.deletions) {
+        orphans->closings = 0;
+        orphans->close_ms = 0;
+    }
+    orphans->deletions = store->counters.deletions;
+    return orphans->are_in_the_way && list_is_empty(&store->exports) &&
+           store->now_ms >= orphans->close_ms;
+}
+
 static void finish_find_orphans_job(struct store *store)
 {
+    struct store_orphans *orphans = &store->orphans;
     uint64_t size = store->work.orphans_size;
-    store->orphans = (struct store_orphans){.size = size,
-                                            .check_ms = store->now_ms + ORPHANS_PERIOD_MS,
-                                            .make_room = size == store->orphans.size &&
-                                                         size >= store->memtable.size + OPEN_SPARE};
-    if (!store->orphans.make_room)
+    orphans->make_room = may_close_for_orphans(store) && size == orphans->size &&
+                         size >= store->memtable.size + OPEN_SPARE;
+    orphans->size = size;
+    orphans->check_ms = store->now_ms + ORPHANS_PERIOD_MS;
+    if (!orphans->make_room)
         return;
+    orphans->closings += orphans->closings < ORPHANS_DOUBLINGS_MAX;
+    orphans->close_ms = store->now_ms + ((uint64_t)ORPHANS_PERIOD_MS << orphans->closings);
     buf_printf(&store->work.error, "%s: a compaction has filled the disk",
                (const char *)store->path.data);
     store_handle_error(store, STORE_FULL, &store->work.error);

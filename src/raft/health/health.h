@@ -144,6 +144,8 @@ size_t health_deletes_max(const struct health *health);
 /* True if the disk has no space for the next flush. Then nothing may be written to the LevelDB of
  * the shard. */
 bool health_lacks_flush_space(const struct health *health, uint32_t shard);
+/* True if the disk has no space for a flush, and deletes wait for one or would be refused. */
+bool health_do_deletes_lack_room(const struct health *health);
 /* Returns how many bytes must be freed so that `wanted` bytes are free, as of the last check. The
  * result is at least 1 while the log or LevelDB has no space, and 0 if the free space is
  * unknown. */

@@ -282,6 +282,12 @@ bool health_lacks_flush_space(const struct health *health, uint32_t id)
            health->free_bytes < shard_disk_space_needed(shard) + ROOM_SPARE;
 }
 
+bool health_do_deletes_lack_room(const struct health *health)
+{
+    return health->lacks_room &&
+           (health->took_deletes || health->found_deletes || health_deletes_max(health) == 0);
+}
+
 uint64_t health_disk_shortage(const struct health *health, uint64_t wanted)
 {
     if (health->has_measured_space && health->free_bytes < wanted)
