@@ -624,13 +624,13 @@ static void end_load_job(struct job *job)
         continue_load(job);
 }
 
-/* Starts the read of a deferred load. If the rows of the shard are lost, the load fails. */
+/* Starts the read of a deferred load. It fails if LevelDB will not be readable soon. */
 static void start_deferred_read(struct load *load)
 {
     ASSERT(!load->is_running && !load->is_finished);
     if (exec_is_lent(load->es))
         defer_load(load);
-    else if (load->keyspace != NULL && shard_store_is_lost(load->es->shard))
+    else if (load->keyspace != NULL && shard_fails_reads(load->es->shard))
         load_fail(load);
     else if (load->object != NULL && !load->reads_body)
         (void)fetch_key_row(load);

@@ -48,7 +48,7 @@ void walk_start_read(struct walk *walk, struct task *task, struct exec_shard *es
          * changes. */
         if (es->holder != NULL && es->holder != task)
             continue;
-        if (shard_store_is_lost(es->shard))
+        if (shard_fails_reads(es->shard))
             break;
         if (row_scan_read(&walk->scan, rows_max))
             return;

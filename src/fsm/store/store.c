@@ -478,6 +478,7 @@ void store_reset_after_import(struct store *store, const struct meta *meta)
     store->err = STORE_OK;
     buf_clear(&store->error);
     buf_clear(&store->damage);
+    store->closed = (struct store_closure){0};
     store->failures = 0;
     store->flush_failures = 0;
     store->flush_at_ms = 0;
@@ -503,6 +504,11 @@ const char *store_damage_text(const struct store *store)
 {
     ASSERT(store->damage.size == 0 || store->damage.data[store->damage.size - 1] == 0);
     return store->damage.size == 0 ? NULL : (const char *)store->damage.data;
+}
+
+bool store_fails_reads(const struct store *store)
+{
+    return store_is_lost(store) || store->closed.is_long;
 }
 
 bool store_is_lost(const struct store *store)

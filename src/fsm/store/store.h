@@ -325,6 +325,9 @@ const char *store_damage_text(const struct store *store);
 /* True if the rows are lost: LevelDB was opened again and rows were missing, or store_give_up_rows
  * was called. No row can be read until an import replaces the rows. */
 bool store_is_lost(const struct store *store);
+/* True if reads should fail instead of waiting: the rows are lost, or LevelDB has failed to open
+ * for some seconds. store_error says why. */
+bool store_fails_reads(const struct store *store);
 
 /* Gives up the damaged rows, so that a snapshot from another member can replace them. From then on
  * store_is_lost is true; the applied index does not change. Returns false, without any change,

@@ -96,6 +96,12 @@ struct store_orphans {
     uint64_t close_ms; /* earliest time of the next closing */
 };
 
+/* Consecutive attempts to open LevelDB that have failed. All zero: none. */
+struct store_closure {
+    uint64_t first_failure_ms;
+    bool is_long; /* Reads no longer wait. */
+};
+
 /* The next entry to be applied, if it is large: a helper thread adds its rows to those of the
  * active row buffer (large_entry.c). All zero: none. */
 struct store_preparation {
@@ -145,8 +151,9 @@ struct store {
     struct buf error;    /* why LevelDB is not open; with a 0 byte */
     uint64_t now_ms;     /* time of the last store_maintenance_begin */
     uint64_t open_at_ms; /* earliest time of the next attempt to open LevelDB */
-    bool lacks_room;     /* the disk has less space than store_disk_space_needed */
-    bool is_closing;     /* store_prepare_close was called */
+    struct store_closure closed;
+    bool lacks_room; /* the disk has less space than store_disk_space_needed */
+    bool is_closing; /* store_prepare_close was called */
     /* True after the disk lacked space or a job found it full. A compaction of LevelDB may have
      * failed meanwhile, and only the next write reports that. So a flush is due, even without new
      * rows. */

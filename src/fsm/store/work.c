@@ -21,6 +21,8 @@ enum {
     /* Pause before the second attempt to open LevelDB; each further pause is twice as long. */
     PAUSE_MS = 100,
     PAUSE_MAX_MS = 5000,
+    /* Reads wait for LevelDB until it has failed to open for this time. */
+    READS_WAIT_MS = 5000,
     /* After an error on a full disk, LevelDB stays open for at least this time. Meanwhile
      * raft/health/space.c checks the free space several times. */
     FULL_PAUSE_MS = 300,
@@ -437,8 +439,12 @@ static void finish_open_job(struct store *store)
         store->kv = work->kv;
         store_reset_memtable_size(store); /* LevelDB writes the replayed rows to a table */
         store->counters.reopens++;
+        store->closed = (struct store_closure){0};
         return;
     }
+    if (store->closed.first_failure_ms == 0)
+        store->closed.first_failure_ms = store->now_ms;
+    store->closed.is_long = store->now_ms - store->closed.first_failure_ms >= READS_WAIT_MS;
     store->phase = error_is_permanent(work->err) ? STORE_PHASE_FAILED : STORE_PHASE_CLOSED;
     set_error(store, work->err, &work->error);
     if (store->phase == STORE_PHASE_FAILED)

@@ -54,9 +54,9 @@ bool shard_can_read(const struct shard *shard)
     return store_is_readable(shard->fsm.store);
 }
 
-bool shard_store_is_lost(const struct shard *shard)
+bool shard_fails_reads(const struct shard *shard)
 {
-    return store_is_lost(shard->fsm.store);
+    return store_fails_reads(shard->fsm.store);
 }
 
 const struct receipts *shard_receipts(const struct shard *shard)

@@ -325,8 +325,8 @@ struct store_view *shard_view_new(struct shard *shard, uint64_t time_us);
  * full. */
 bool shard_can_read(const struct shard *shard);
 
-/* True if no row can be read until a snapshot replaces the rows. */
-bool shard_store_is_lost(const struct shard *shard);
+/* True if reads should not wait for LevelDB (store_fails_reads). */
+bool shard_fails_reads(const struct shard *shard);
 
 /* True if clients may read the applied rows of this follower. False while its rows are lost and
  * while this node is not a member. After a start, false until the follower has caught up, because

@@ -48,7 +48,8 @@ struct shard_health {
     struct shard_level level;
     struct commit_watch commits;
     bool is_damage_logged;
-    uint64_t failing_us; /* since when LevelDB is closed or its flushes fail; 0: it works */
+    bool is_closure_logged; /* that LevelDB does not open */
+    uint64_t failing_us;    /* since when LevelDB is closed or its flushes fail; 0: it works */
 };
 
 /* The connections to the other members; see contact.c. */

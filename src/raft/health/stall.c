@@ -75,6 +75,20 @@ static void watch_flush_errors(struct health *health, uint32_t id)
         *failing_us = health->now_us;
 }
 
+static void report_failing_reads(struct health *health, uint32_t id)
+{
+    const struct shard *shard = replicas_get(health->subjects.replicas, id);
+    const char *text;
+    bool fails = shard_fails_reads(shard) && shard_damage_text(shard) == NULL &&
+                 shard_store_error(shard, &text) != STORE_OK;
+    if (fails && !health->shards[id].is_closure_logged)
+        log_write(health->options.log, LOG_LEVEL_WARNING,
+                  "Shard %u: keys that are not in memory get the error IOERR until LevelDB can be "
+                  "opened again: %s",
+                  id, text);
+    health->shards[id].is_closure_logged = fails;
+}
+
 /* Without other voters, no node could replace this one. Then a slow disk only delays the writes. */
 void stall_step(struct health *health)
 {
@@ -85,8 +99,10 @@ void stall_step(struct health *health)
         watch_store_worker(health);
     else
         health->store_stall = (struct stall){0};
-    for (uint32_t id = 0; id < health->subjects.replicas->shard_count; id++)
+    for (uint32_t id = 0; id < health->subjects.replicas->shard_count; id++) {
         watch_flush_errors(health, id);
+        report_failing_reads(health, id);
+    }
 }
 
 bool stall_blocks_flushes(const struct health *health, uint32_t shard)

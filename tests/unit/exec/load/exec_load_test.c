@@ -375,6 +375,37 @@ static void rows_that_are_gone_for_good_are_an_error_at_once(void **state)
     fixture_free(f);
 }
 
+static void pass_seconds(struct fixture *f, int seconds)
+{
+    for (int i = 0; i < 10 * seconds; i++) {
+        f->box.now.boot_us += 100000;
+        box_turn(&f->box);
+    }
+}
+
+static void reads_do_not_wait_for_ever_while_leveldb_does_not_open(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(1);
+    box_call(&f->box, &f->a, "SET k v");
+    box_restart(&f->box);
+    box_turns(&f->box, 10);
+    struct buf why = {0};
+    kv_memory_fail(f->box.kv, KV_MEMORY_FAULT_OPEN_FULL, true);
+    store_handle_error(f->box.shards[0]->fsm.store, STORE_IO, &why);
+    send(f, &f->a, "GET k");
+    send(f, &f->b, "KEYS *");
+    pass_seconds(f, 2);
+    assert_int_equal(f->a.out.size + f->b.out.size, 0);
+    pass_seconds(f, 10);
+    assert_memory_equal(box_reply(&f->a), "-IOERR", 6);
+    assert_memory_equal(box_reply(&f->b), "-IOERR", 6);
+    kv_memory_fail(f->box.kv, KV_MEMORY_FAULT_NONE, false);
+    pass_seconds(f, 6);
+    assert_string_equal(box_call(&f->box, &f->a, "GET k"), "$1\r\nv\r\n");
+    fixture_free(f);
+}
+
 static void a_read_that_fails_is_an_error_and_not_a_missing_key(void **state)
 {
     (void)state;
@@ -693,6 +724,7 @@ int main(void)
         cmocka_unit_test(a_flush_ends_the_reading_of_a_part),
         cmocka_unit_test(a_read_that_fails_is_an_error_and_not_a_missing_key),
         cmocka_unit_test(rows_that_are_gone_for_good_are_an_error_at_once),
+        cmocka_unit_test(reads_do_not_wait_for_ever_while_leveldb_does_not_open),
         cmocka_unit_test(after_the_filter_is_read_again_a_new_key_costs_no_read),
         cmocka_unit_test(loads_that_find_no_reader_are_not_tried_in_every_turn),
         cmocka_unit_test(a_deferred_load_starts_before_those_of_newer_requests),
