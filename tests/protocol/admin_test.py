@@ -169,13 +169,13 @@ def test_info_counts_connections(server, r):
 
 # --- CONFIG ---
 
-# Texts of their own syntax are not looked at; Debian's servers cannot defragment; samples have
-# another limit since Valkey 8 and Redis 7.4 (redis#13000); a negative time to live wraps around in
-# Redis.
+# Texts of their own syntax are not looked at; Debian's servers have neither defragmentation nor
+# RDMA; samples have another limit since Valkey 8 and Redis 7.4 (redis#13000); a negative time to
+# live wraps around in Redis.
 OTHERWISE = {"cluster-announce-hostname", "latency-tracking-info-percentiles",
              "oom-score-adj-values", "proc-title-template", "activedefrag", "locale-collate",
              "maxmemory-samples", "cluster-announce-client-ipv4", "cluster-announce-client-ipv6",
-             "cluster-blacklist-ttl"}
+             "cluster-blacklist-ttl", "rdma-bind"}
 # The errors list the choices, of which newer versions have more.
 MORE_CHOICES = {"repl-diskless-load", "shutdown-on-sigint", "shutdown-on-sigterm",
                 "cluster-slot-stats-enabled"}
