@@ -510,6 +510,8 @@ static void fail_kv(struct world *world)
     if (draws(world, world->options.kv_open)) {
         bool is_full = prng_chance(&world->prng, MILLION / 2);
         world->had_full |= is_full;
+        world->had_read_fault |= world->had_open_fault; /* Reads fail after several attempts. */
+        world->had_open_fault = true;
         kv_memory_fail(world->kv, is_full ? KV_MEMORY_FAULT_OPEN_FULL : KV_MEMORY_FAULT_OPEN_IO,
                        false);
         world_trace(world, "fault: one opening of the store");

@@ -65,7 +65,7 @@ struct world {
     uint64_t power_steps; /* number of disk steps after which the power is cut */
     bool has_wal_fault;   /* the log has a fault, so the node may stop */
     bool has_refused;     /* writes were refused at some time because the disk was full */
-    bool had_read_fault, had_full;
+    bool had_read_fault, had_open_fault, had_full;
     bool is_quiet; /* there are no new faults */
     int lost_rows; /* number of shards whose rows were lost and are not restored yet */
 
