@@ -89,31 +89,49 @@ def damage_last_record(path, how):
     with open(path, "r+b") as file:
         content = file.read()
         at = offset_of_last_record(content)
-        if how == "missing":
-            file.truncate(at)
+        if how in ("missing", "empty"):
+            file.truncate(at if how == "missing" else 0)
             return
         (size,) = struct.unpack_from("<H", content, at + 4)
         file.seek(at + 4)
         file.write(bytes(3) if how == "zeros" else struct.pack("<H", size + 1))
 
 
-@pytest.mark.parametrize("name, how", [("MANIFEST", "size"), ("MANIFEST", "zeros"),
-                                       ("MANIFEST", "missing"), ("log", "size"), ("log", "zeros")])
-def test_damage_that_leveldb_ignores_is_refused_although_the_applied_index_is_right(name, how):
-    with Server(flush_age_ms=1, log_tail=0) as server:
-        (log,) = files(server, "*.log")
-        (manifest,) = files(server, "MANIFEST-*")
-        first_size = os.path.getsize(manifest)
-        os.link(log, kept := f"{server.directory}/kept.log")
-        with server.client() as client:
-            ask(client, ("MSET", *(word for n in range(4000) for word in (n, b"v" * 400))), "OK")
-            wait_for(lambda: not os.path.exists(log), what="a table in place of the log")
+def write_and_kill(server, has_later_write, has_table):
+    """Returns the MANIFEST and the first log. Without `has_table`, the files look as if the kill
+    had come before the table for this log was written."""
+    (log,) = files(server, "*.log")
+    (manifest,) = files(server, "MANIFEST-*")
+    first_size = os.path.getsize(manifest)
+    os.link(log, kept := f"{server.directory}/kept.log")
+    with server.client() as client:
+        ask(client, ("MSET", *(word for n in range(4000) for word in (n, b"v" * 400))), "OK")
+        wait_for(lambda: not os.path.exists(log), what="a table in place of the log")
+        if has_later_write:
             ask(client, "SET later 1", "OK")
-        wait_for(lambda: server.info()["unflushed_bytes"] == "0", what="the flush")
-        server.kill()
-        if name == "log":  # as if the kill had come before the table was written
-            os.truncate(manifest, first_size)
-            os.link(kept, log)
+    wait_for(lambda: server.info()["unflushed_bytes"] == "0", what="the flush")
+    server.kill()
+    if not has_table:
+        os.truncate(manifest, first_size)
+        os.link(kept, log)
+    return manifest, log
+
+
+def test_two_logs_with_rows_are_both_replayed():
+    with Server(flush_age_ms=1, log_tail=0) as server:
+        write_and_kill(server, has_later_write=True, has_table=False)
+        server.start()
+        with server.client() as client:
+            same(client("MGET", *range(4000), "later"), [b"v" * 400] * 4000 + [b"1"])
+
+
+@pytest.mark.parametrize("name, how, has_later_write", [
+    *(("MANIFEST", how, True) for how in ("size", "zeros", "missing")), ("MANIFEST", "size", False),
+    *(("log", how, True) for how in ("size", "zeros", "missing", "empty"))])
+def test_damage_that_leveldb_ignores_is_refused_and_deletes_no_table(name, how, has_later_write):
+    """After a later write, the applied index is right although rows are missing."""
+    with Server(flush_age_ms=1, log_tail=0) as server:
+        manifest, log = write_and_kill(server, has_later_write, has_table=name == "MANIFEST")
         damage_last_record(log if name == "log" else manifest, how)
         tables = files(server, "*.ldb")
         is_refused(server, os.path.basename(log), "is damaged")

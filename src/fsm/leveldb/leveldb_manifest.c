@@ -27,6 +27,7 @@ struct replay {
     int64_t missing_tables;
     uint64_t log_number; /* of the oldest log that is needed; 0 in a new database */
     bool has_log;
+    uint64_t last_sequence; /* the number of LevelDB's newest write when it made the change */
 };
 
 static int compare_names(const void *a, const void *b)
@@ -91,9 +92,11 @@ static bool replay_field(struct replay *replay, struct fields *in)
         skip_text(in);
         break;
     case TAG_NEXT_FILE:
-    case TAG_LAST_SEQUENCE:
     case TAG_PREVIOUS_LOG:
         (void)read_varint(in);
+        break;
+    case TAG_LAST_SEQUENCE:
+        replay->last_sequence = read_varint(in);
         break;
     case TAG_LOG:
         replay->log_number = read_varint(in);
@@ -238,37 +241,95 @@ static uint64_t number_of_log(const char *name)
     return is_numbered(name, ".log") ? strtoull(name, NULL, 10) : 0;
 }
 
-static uint64_t find_newest_written_log(struct disk *disk, const char *dir, const struct buf *names)
+/* The logs in a directory, compared with the oldest one that the MANIFEST needs. */
+struct logs {
+    bool has_earlier;
+    bool has_later;
+    uint64_t newest_written; /* the number of the newest log that is not empty, or 0 */
+};
+
+static struct logs find_logs(struct disk *disk, const char *dir, const struct buf *names,
+                             uint64_t needed)
 {
     struct buf path = {0};
-    uint64_t newest = 0;
+    struct logs logs = {0};
     for (const char *name = NULL; (name = path_next_name(names, name)) != NULL;) {
-        if (number_of_log(name) > newest && size_of_file(disk, path_join(&path, dir, name)) > 0)
-            newest = number_of_log(name);
+        uint64_t number = number_of_log(name);
+        logs.has_earlier |= number > 0 && number < needed;
+        logs.has_later |= number > needed;
+        if (number > logs.newest_written && size_of_file(disk, path_join(&path, dir, name)) > 0)
+            logs.newest_written = number;
     }
     buf_free(&path);
-    return newest;
+    return logs;
 }
 
-/* Returns false, and appends the reason to `error`, if the log does not end with a whole batch. A
- * file that cannot be read is left to LevelDB. */
-static bool check_closed_log(struct disk *disk, const char *path, struct buf *error)
+/* Returns the lowest number of a log that is higher than `number`, or UINT64_MAX. */
+static uint64_t find_next_log(const struct buf *names, uint64_t number)
 {
-    struct buf content = {0};
-    if (disk_read_file(disk, path, &content) != DISK_OK)
-        content.size = 0;
+    uint64_t next = UINT64_MAX;
+    for (const char *name = NULL; (name = path_next_name(names, name)) != NULL;) {
+        if (number_of_log(name) > number && number_of_log(name) < next)
+            next = number_of_log(name);
+    }
+    return next;
+}
+
+/* The sequence numbers of the writes in a log. A batch begins with first:le64 count:le32. */
+struct sequences {
+    uint64_t first; /* 0: the log has no batch */
+    uint64_t end;
+    bool is_whole; /* The file ends with a valid batch, or is empty. */
+};
+
+static bool read_sequences(struct disk *disk, const char *path, struct sequences *out)
+{
+    struct buf content = {0}, batch = {0};
+    bool is_read = disk_read_file(disk, path, &content) == DISK_OK;
     struct leveldb_log_reader reader;
     leveldb_log_reader_init(&reader, buf_bytes(&content));
-    while (leveldb_log_read(&reader, NULL))
-        continue;
-    bool is_whole = reader.end == content.size;
-    if (!is_whole)
-        buf_printf(error, "%s: the batch at offset %zu is damaged, and a later log has rows", path,
-                   reader.end);
+    *out = (struct sequences){0};
+    while (is_read && leveldb_log_read(&reader, &batch)) {
+        struct fields in = fields_of(buf_bytes(&batch));
+        uint64_t first = read_u64(&in);
+        out->first = out->first == 0 ? first : out->first;
+        out->end = first + read_u32(&in);
+    }
+    out->is_whole = reader.end == content.size;
     buf_free(&content);
-    return is_whole;
+    buf_free(&batch);
+    return is_read;
 }
 
+/* Each log before the newest must be whole, and the next one must continue its sequence numbers. A
+ * file that cannot be read is left to LevelDB. */
+static bool check_continuity(struct disk *disk, const char *dir, const struct buf *names,
+                             const struct replay *replay, uint64_t newest, struct buf *error)
+{
+    struct buf path = {0};
+    struct sequences log;
+    uint64_t end = replay->last_sequence + 1, damaged = 0, previous = 0;
+    for (uint64_t number = replay->log_number; damaged == 0 && number <= newest;
+         previous = number, number = find_next_log(names, number)) {
+        char name[32];
+        (void)snprintf(name, sizeof(name), "%06llu.log", (unsigned long long)number);
+        if (!read_sequences(disk, path_join(&path, dir, name), &log))
+            break;
+        if (previous != 0 && log.first > end)
+            damaged = previous;
+        else if (number < newest && !log.is_whole)
+            damaged = number;
+        end = log.first == 0 ? end : log.end;
+    }
+    if (damaged != 0)
+        buf_printf(error, "%s/%06llu.log is damaged: it lacks writes, and a later log has rows",
+                   dir, (unsigned long long)damaged);
+    buf_free(&path);
+    return damaged == 0;
+}
+
+/* A power cut may keep a change but lose the name of its new log. The log before it then still
+ * exists, and a later log is only the empty one of an interrupted opening. */
 bool leveldb_manifest_check_logs(struct disk *disk, const char *dir, struct buf *error)
 {
     struct buf path = {0}, content = {0}, names = {0};
@@ -277,18 +338,17 @@ bool leveldb_manifest_check_logs(struct disk *disk, const char *dir, struct buf 
     struct replay replay = begin_replay(&names);
     if (is_read)
         (void)replay_all_changes(&replay, buf_bytes(&content));
-    uint64_t newest = replay.log_number == 0 ? 0 : find_newest_written_log(disk, dir, &names);
-    bool is_good = replay.has_log || newest <= replay.log_number;
+    uint64_t needed = replay.log_number;
+    struct logs logs = needed == 0 ? (struct logs){0} : find_logs(disk, dir, &names, needed);
+    bool has_later_rows = logs.newest_written > needed;
+    bool is_good = replay.has_log || !logs.has_later || (logs.has_earlier && !has_later_rows);
     if (!is_good)
         buf_printf(error,
                    "%s is damaged, or %06llu.log is lost: it needs this log, but only later ones "
                    "exist",
-                   (const char *)path.data, (unsigned long long)replay.log_number);
-    for (const char *name = NULL; is_good && (name = path_next_name(&names, name)) != NULL;) {
-        uint64_t number = number_of_log(name);
-        if (number >= replay.log_number && number < newest)
-            is_good = check_closed_log(disk, path_join(&path, dir, name), error);
-    }
+                   (const char *)path.data, (unsigned long long)needed);
+    else if (has_later_rows)
+        is_good = check_continuity(disk, dir, &names, &replay, logs.newest_written, error);
     end_replay(&replay);
     buf_free(&path);
     buf_free(&content);

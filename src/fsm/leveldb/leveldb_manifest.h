@@ -29,10 +29,11 @@ size_t leveldb_manifest_find_usable_size(struct bytes content, const struct buf 
 MUST_USE bool leveldb_manifest_cut_unusable_end(struct disk *disk, const char *dir,
                                                 struct buf *note);
 
-/* LevelDB takes a record with a damaged size for the torn end of its file, and ignores it. If this
- * hides rows while a later log has a newer applied index, no later check notices the loss. So this
- * function returns false, and appends the reason to `error`, if a log has rows, and an earlier log
- * that the MANIFEST needs is missing or incomplete. A power cut leaves no such state. Blocks. */
+/* LevelDB takes a record with a damaged size for the torn end of its file, and ignores it. It then
+ * deletes the tables that the MANIFEST no longer names. A later log may have the right applied
+ * index, so that no other check notices the loss. So this function returns false, and appends the
+ * reason to `error`, if a log that the MANIFEST needs is missing or incomplete, although a later
+ * one exists. A power cut leaves no such state. Blocks. */
 MUST_USE bool leveldb_manifest_check_logs(struct disk *disk, const char *dir, struct buf *error);
 
 bool leveldb_is_table_name(const char *name);
