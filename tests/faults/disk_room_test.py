@@ -383,6 +383,29 @@ def test_leveldb_stays_open_on_a_full_disk_while_nobody_deletes():
         same(server.info()["store_reopens"], "0")
 
 
+@pytest.mark.soak
+def test_a_compaction_that_cannot_succeed_is_repeated_ever_more_rarely():
+    """Cold reads begin a compaction of 25 MB, and the ballast has only half of this size."""
+    numbers = random.sample(range(60000), 60000)
+    with SmallDisk() as disk, \
+            Server(directory=disk.root, appendfsync="no", maxmemory="4mb", flush_age_ms=100,
+                   wal_segment_size=SEGMENT, log_tail=0, disk_reserve="16mb") as server, \
+            server.client() as client:
+        run(client, [("MSET", *(word for n in batch for word in (n, noise(n))))
+                     for batch in batches(numbers)])
+        wait_until_flushed(server)
+        disk.take(leave=3 * MIB)
+        wait_for_refusal(server)
+        ask(client, ("DEL", numbers.pop()), 1)
+        for batch in batches(numbers[:20000]):
+            same(client("MGET", *batch), list(map(noise, batch)))
+        time.sleep(10)
+        before = int(server.info()["store_reopens"])
+        time.sleep(20)
+        print(before, "reopenings in the first ten seconds")
+        assert int(server.info()["store_reopens"]) - before <= 5
+
+
 def test_a_follower_with_a_full_disk_returns_when_the_others_have_deleted_the_data():
     with SmallDisk(64 * MIB) as disk, \
             Cluster(3, start=False, appendfsync="no", flush_age_ms=100, log_tail=0) as cluster:

@@ -91,8 +91,8 @@ struct store_orphans {
     uint64_t check_ms;   /* earliest time of the next job */
     bool make_room;      /* LevelDB is to be closed: deleting them frees enough space to open it. */
     bool are_in_the_way; /* store_set_deletes_lack_room */
-    uint32_t closings;   /* since store_counters.deletions has got the value `deletions` */
-    uint64_t deletions;
+    uint32_t closings;   /* since store_counters.changes has got the value `changes` */
+    uint64_t changes;
     uint64_t close_ms; /* earliest time of the next closing */
 };
 

@@ -483,15 +483,15 @@ static void finish_reclaim_values_job(struct store *store)
 
 /* Closing LevelDB ends the exports, and another program may take the space that it needs to open
  * again. So only deletes are a reason for it. The opening may repeat the failed compaction, so the
- * pauses grow until further deletes arrive. */
+ * pauses grow until the data changes. */
 static bool may_close_for_orphans(struct store *store)
 {
     struct store_orphans *orphans = &store->orphans;
-    if (!orphans->are_in_the_way || orphans->deletions != store->counters.deletions) {
+    if (!orphans->are_in_the_way || orphans->changes != store->counters.changes) {
         orphans->closings = 0;
         orphans->close_ms = 0;
     }
-    orphans->deletions = store->counters.deletions;
+    orphans->changes = store->counters.changes;
     return orphans->are_in_the_way && list_is_empty(&store->exports) &&
            store->now_ms >= orphans->close_ms;
 }

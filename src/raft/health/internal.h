@@ -102,6 +102,10 @@ struct health {
      * store_counters.deletions at the last check. */
     bool found_deletes;
     uint64_t deletions;
+    /* How often the last part of the ballast was restored since the data last changed; and the sum
+     * of store_counters.changes at the last check. */
+    uint32_t last_part_rounds;
+    uint64_t changes;
     uint64_t sufficed_us;  /* when deletes last did not need the ballast */
     uint64_t needed_bytes; /* for the next flush */
     bool had_full_store;   /* at the last check */

@@ -12,7 +12,8 @@
 enum {
     CHECK_PERIOD_US = 100000,
     LAST_PART_DELAY_US = 1000000,
-    CHECKS_UNTIL_FULL_MIN = 32, /* The log receives this part of the free space between checks. */
+    LAST_PART_DOUBLINGS_MAX = 10, /* of this delay */
+    CHECKS_UNTIL_FULL_MIN = 32,   /* The log receives this part of the free space between checks. */
     /* Free bytes that must remain for LevelDB's manifest and for other writes until the next
      * check. */
     ROOM_SPARE = 1 << 20,
@@ -103,6 +104,7 @@ struct stores {
     uint64_t needed;  /* free bytes that the next flush needs; only one shard flushes at a time */
     uint64_t needed_sum; /* of the flushes of all shards */
     uint64_t deletions;  /* the sum of store_counters.deletions */
+    uint64_t changes;    /* the sum of store_counters.changes */
     bool cannot_reopen;  /* a store has failed on the full disk, and lacks the space to open */
 };
 
@@ -116,7 +118,9 @@ static struct stores summarize_stores(const struct health *health)
         if (needed > stores.needed)
             stores.needed = needed;
         stores.needed_sum += needed;
-        stores.deletions += shard_store_counters(shard).deletions;
+        struct store_counters counters = shard_store_counters(shard);
+        stores.deletions += counters.deletions;
+        stores.changes += counters.changes;
         if (shard_store_error(shard, &text) != STORE_FULL)
             continue;
         stores.are_full = true;
@@ -203,7 +207,8 @@ static bool is_space_low(const struct health *health, const struct stores *store
 /* Gives deletes the space that they need. The last part of the ballast is released only for
  * LevelDB to open, or for a client: other deletes, such as those of a leader that still accepts
  * writes, may only feed a program that fills the disk. A running compaction would use up this part,
- * too, so it gets the time to end or to fail. */
+ * too, so it gets the time to end or to fail. If this part is needed again for the same data, it
+ * only feeds a compaction that fails each time, so the delay doubles. */
 static void adjust_ballast(struct health *health, const struct stores *stores)
 {
     bool is_needed =
@@ -211,14 +216,18 @@ static void adjust_ballast(struct health *health, const struct stores *stores)
     is_needed &= health->took_deletes || health->found_deletes;
     if (!is_needed)
         health->sufficed_us = health->boot_us;
+    uint64_t delay_us = (uint64_t)LAST_PART_DELAY_US << health->last_part_rounds;
     bool may_take_last_part = (stores->are_full || health->took_deletes) &&
-                              health->boot_us - health->sufficed_us >= LAST_PART_DELAY_US;
+                              health->boot_us - health->sufficed_us >= delay_us;
+    uint64_t size = health->ballast.is_busy ? UINT64_MAX : health->ballast.size;
     if (stores->need_reopen)
         ballast_release(health, "so that LevelDB can be opened again");
     else if (is_needed && (may_take_last_part || ballast_exceeds_last_part(health)))
         ballast_release_half(health);
     else if (!stores->are_full && !wal_is_full(health->subjects.wal) && !health->lacks_room)
         ballast_restore_last_part(health, health->free_bytes - stores->needed);
+    bool is_restored = !health->ballast.is_busy && health->ballast.size > size;
+    health->last_part_rounds += is_restored && health->last_part_rounds < LAST_PART_DOUBLINGS_MAX;
 }
 
 /* A period is too long while deletes use up their allowance, while writes could fill the disk
@@ -255,6 +264,9 @@ bool health_check_disk_space(struct health *health, uint64_t boot_us,
         health->found_deletes |= stores.deletions != health->deletions;
     /* A follower must store all earlier entries before it can receive any deletes. */
     health->found_deletes |= log_needs_ballast(health);
+    if (health->refusal[0] == 0 || took_deletes || stores.changes != health->changes)
+        health->last_part_rounds = 0;
+    health->changes = stores.changes;
     health->has_measured_space = true;
     health->deletions = stores.deletions;
     health->needed_bytes = stores.needed;
