@@ -300,8 +300,8 @@ def test_no_delete_needs_more_space_than_a_full_disk_has(name, words, delete):
         count = 30000
         adding(name, "k", words=words, count=count)(client)
         wait_until_flushed(server)
-        disk.take(leave=int(server.info()["disk_reserve"]) - MIB)
-        wait_for(lambda: is_refused(client), PATIENCE, "a refusal")
+        leave = int(server.info()["disk_reserve"]) - MIB  # A compaction may still free some space.
+        wait_for(lambda: disk.take(leave) or is_refused(client), PATIENCE, "a refusal")
         ask(client, delete(count - 100), E("MISCONF The disk is too full to record…"))
         assert not isinstance(client(*delete(500)), Error)
         ask(client, "DEL k", 1)
