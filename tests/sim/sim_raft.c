@@ -594,12 +594,13 @@ static bool has_converged(const struct sim *sim, raft_index through)
     return true;
 }
 
-/* After several losses, each possible leader may lack what half of the voters have committed. The
- * group then stops, and these voters report why (raft/core/DIVERGENCE.md). */
+/* After several losses, each possible leader may lack what half of the voters have committed. Old
+ * copies can also divide the voters into equal halves at once. The group then stops, and these
+ * voters report why (raft/core/DIVERGENCE.md). */
 static bool is_undecidable(const struct sim *sim)
 {
     int32_t leader = raft_net_leader(sim->net);
-    if (sim->loss_count < 2 || leader < 0)
+    if (sim->loss_count == 0 || leader < 0)
         return false;
     const struct raft_members *members = &raft_membership(sim->net->nodes[leader].raft)->members;
     uint32_t voters = 0, missing = 0;
@@ -609,6 +610,8 @@ static bool is_undecidable(const struct sim *sim)
         missing += members->at[i].is_voter &&
                    (!is_well(sim, members->at[i].id) || raft_has_diverged(sim->net->nodes[n].raft));
     }
+    if (sim->loss_count == 1)
+        return sim->net->losses == RAFT_NET_OLD_COPIES && missing * 2 == voters;
     return missing * 2 >= voters;
 }
 
