@@ -287,11 +287,10 @@ size_t raft_peers(const struct raft *raft, struct raft_peer_status *out)
     return count;
 }
 
-/* Tells the target of a transfer to campaign (TIMEOUT_NOW) if it has stored the whole log of this
- * leader (thesis 3.10). */
+/* Lets the next raft_ready send TIMEOUT_NOW to the target of a transfer, if its log is complete. */
 void raft_continue_transfer(struct raft *raft, struct raft_peer *peer)
 {
     ASSERT(raft->role == RAFT_LEADER);
-    if (raft->leadership.transfer_to == peer->id && peer->match == raft->log.last)
+    if (raft->leadership.transfer_to == peer->id)
         peer->timeout_now_due = true;
 }

@@ -458,9 +458,9 @@ MUST_USE enum raft_err raft_propose_change(struct raft *raft, uint64_t now_us,
 
 /* Transfers leadership to a voter (thesis 3.10) as soon as its log is complete. The leader gives up
  * its lease for the rest of the term (L9). While raft_is_transferring returns true, the caller
- * executes no commands. Entries that it still proposes are sent to the successor as well. After
- * election_max_us the transfer is abandoned, and this node campaigns for a new term as soon as it
- * may, to get a lease again. */
+ * executes no commands. Entries that it still proposes are sent to the successor as well, but one
+ * that follows TIMEOUT_NOW may cost the successor its election. After election_max_us the transfer
+ * is abandoned, and this node campaigns for a new term as soon as it may, to get a lease again. */
 MUST_USE enum raft_err raft_transfer_leadership(struct raft *raft, uint64_t now_us, raft_node to);
 bool raft_is_transferring(const struct raft *raft);
 

@@ -31,7 +31,9 @@ static void send_to_peer(struct raft *raft, struct raft_peer *peer)
     if (!peer->timeout_now_due)
         return;
     peer->timeout_now_due = false;
-    if (raft->leadership.transfer_to == peer->id)
+    /* The target must have stored the whole log (thesis 3.10), including the entries of this turn.
+     * TIMEOUT_NOW can overtake their append, and the voters would then refuse the target. */
+    if (raft->leadership.transfer_to == peer->id && peer->match == raft->log.last)
         (void)raft_add_message(raft, RAFT_TIMEOUT_NOW, peer->id);
 }
 

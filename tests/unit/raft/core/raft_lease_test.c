@@ -177,6 +177,19 @@ static void raft_transfer_hands_leadership_over(void **state)
     assert_true(last(net, 1) > index);
 }
 
+/* The transfer begins while the target has the whole log, and an entry follows in the same turn. */
+static void raft_transfer_waits_for_the_entries_of_its_own_turn(void **state)
+{
+    struct raft_net *net = form_led(state, 3, 3);
+    assert_int_equal(raft_transfer_leadership(raft_net_raft(net, 0), raft_net_clock(net, 0), 2),
+                     RAFT_OK);
+    assert_true(raft_net_propose(net, 0) > 0);
+    assert_int_equal(raft_net_find(net, RAFT_TIMEOUT_NOW, 1, 2), -1);
+    raft_net_deliver_all(net);
+    assert_true(leads(net, 1));
+    assert_int_equal(term(net, 1), 2);
+}
+
 /* L9: the leader gives up its lease before the transfer. Neither an unanswered round nor a later
  * round of the same term renews it. */
 static void raft_transfer_gives_the_lease_up_for_the_whole_term(void **state)
@@ -419,6 +432,7 @@ int main(void)
         TEST(raft_lease_is_counted_by_the_newest_configuration),
         TEST(raft_leader_that_removes_itself_has_no_lease),
         TEST(raft_transfer_hands_leadership_over),
+        TEST(raft_transfer_waits_for_the_entries_of_its_own_turn),
         TEST(raft_transfer_gives_the_lease_up_for_the_whole_term),
         TEST(raft_leader_takes_a_new_term_when_a_transfer_came_to_nothing),
         TEST(raft_leader_that_may_not_campaign_keeps_its_term),
