@@ -1,6 +1,7 @@
 """Deleted data returns its disk space, and a full disk accepts whatever frees space."""
 
 import contextlib
+import errno
 import glob
 import os
 import random
@@ -12,6 +13,7 @@ from cluster import Cluster
 from data_files import examine_files
 from managing_queues import create, drain, send
 from options import OPTIONS
+from preload import rule, start_preloaded
 from quoin import E, Server, ask, asks, same, wait_for
 from resp import Error
 from small_disk import MIB, SmallDisk
@@ -383,6 +385,24 @@ def test_leveldb_stays_open_on_a_full_disk_while_nobody_deletes():
         same(server.info()["store_reopens"], "0")
 
 
+def test_the_ballast_is_not_reserved_again_while_a_quota_is_exhausted():
+    """The file system then reports free space."""
+    with Server(start=False, flush_age_ms=1) as server:
+        path = start_preloaded(server, "broken_disk.so", "BROKEN_DISK")
+        ballast = os.path.join(server.data, "ballast")
+        with server.client() as client:
+            wait_until_flushed(server)
+            rule(path, f"sync /gen- {errno.EDQUOT}")
+            client("SET", "k", "v")  # It causes a flush, unless one has failed already.
+            wait_for(lambda: "of the ballast" in server.log(), what="the release")
+            for _ in range(1000):
+                ask(client, "PING", "PONG")
+            same(server.log().count("of the ballast"), 1)
+            rule(path, "")
+            resumes(client)
+            wait_for(lambda: os.path.exists(ballast), what="the ballast")
+
+
 @pytest.mark.soak
 def test_a_compaction_that_cannot_succeed_is_repeated_ever_more_rarely():
     """Cold reads begin a compaction of 25 MB, and the ballast has only half of this size."""
@@ -403,6 +423,7 @@ def test_a_compaction_that_cannot_succeed_is_repeated_ever_more_rarely():
         before = int(server.info()["store_reopens"])
         time.sleep(20)
         print(before, "reopenings in the first ten seconds")
+        assert before > 0, "no compaction has failed"
         assert int(server.info()["store_reopens"]) - before <= 5
 
 

@@ -193,7 +193,8 @@ static void update_refusal(struct health *health, bool log_is_full, const struct
     health->is_step_due |= level != health->space_level;
     health->space_level = level;
     ASSERT((problem != NULL) == (health_refusal_text(health) != NULL));
-    ballast_reserve_again(health);
+    if (!is_full) /* With a quota, the file system reports free space although it is full. */
+        ballast_reserve_again(health);
 }
 
 /* Returns whether the log should give its spare files back. A file system with a quota can be full
