@@ -136,3 +136,19 @@ def test_damage_that_leveldb_ignores_is_refused_and_deletes_no_table(name, how, 
         tables = files(server, "*.ldb")
         is_refused(server, os.path.basename(log), "is damaged")
         same(files(server, "*.ldb"), tables)
+
+
+def test_a_manifest_whose_first_block_is_zeros_is_refused_and_deletes_no_table():
+    """LevelDB skips such a block, if the next one begins with a change of its own."""
+    with Server(flush_age_ms=1, log_tail=0) as server:
+        write_and_kill(server, has_later_write=True, has_table=True)
+        server.start()  # The new MANIFEST lists the old table, and then adds one for the log.
+        server.kill()
+        (manifest,) = files(server, "MANIFEST-*")
+        with open(manifest, "r+b") as file:
+            content = file.read()
+            file.seek(0)
+            file.write(bytes(BLOCK) + content[offset_of_last_record(content):])
+        tables = files(server, "*.ldb")
+        is_refused(server, os.path.basename(manifest), "is damaged")
+        same(files(server, "*.ldb"), tables)

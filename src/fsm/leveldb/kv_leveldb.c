@@ -557,7 +557,9 @@ static enum kv_err read_or_make_secret(struct leveldb_kv *kv, struct buf *error)
  * disk they are therefore deleted here. */
 static enum kv_err open_and_cut_torn_log(struct leveldb_kv *kv, struct buf *error)
 {
-    if (!leveldb_manifest_check_logs(kv->disk, kv->path, error))
+    bool has_secret = read_secret(kv);
+    if (!leveldb_manifest_check_logs(kv->disk, kv->path, error) ||
+        (has_secret && leveldb_log_is_damaged(kv->disk, kv->path, &kv->secret, error)))
         return KV_DAMAGED;
     size_t before = error->size;
     enum kv_err err = open_in_background(kv, error);
@@ -569,7 +571,7 @@ static enum kv_err open_and_cut_torn_log(struct leveldb_kv *kv, struct buf *erro
         return err;
     struct buf note = {0};
     bool is_cut = leveldb_manifest_cut_unusable_end(kv->disk, kv->path, &note);
-    is_cut |= read_secret(kv) && leveldb_log_cut_torn_end(kv->disk, kv->path, &kv->secret, &note);
+    is_cut |= has_secret && leveldb_log_cut_torn_end(kv->disk, kv->path, &kv->secret, &note);
     if (is_cut) {
         error->size = before;
         err = open_in_background(kv, error);

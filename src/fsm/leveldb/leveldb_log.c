@@ -182,32 +182,13 @@ bool leveldb_log_cut_file(struct disk *disk, const char *path, size_t size)
     return done;
 }
 
-/* Cuts a torn batch off the end of the file. The note is written to the server log, so that an
- * operator knows which file was changed. */
-static bool cut_torn_batch(struct disk *disk, const char *path, struct bytes content,
-                           const struct leveldb_secret *secret, struct buf *note)
-{
-    size_t end;
-    enum leveldb_log_end judged = leveldb_log_check(content, secret, &end);
-    ASSERT(end <= content.size);
-    ASSERT(judged != LEVELDB_LOG_TORN || end < content.size); /* a torn batch has bytes to cut */
-    bool cut = judged == LEVELDB_LOG_TORN && leveldb_log_cut_file(disk, path, end);
-    if (cut)
-        buf_printf(note, "%s%s: cut a torn batch of %zu bytes at offset %zu",
-                   note->size > 0 ? "; " : "", path, content.size - end, end);
-    if (judged == LEVELDB_LOG_DAMAGED)
-        buf_printf(note, "; %s: an invalid record after offset %zu is followed by later batches",
-                   path, end);
-    return cut;
-}
-
-/* Cuts a torn batch off the newest log that is not empty. The newest log has the highest number.
+/* Reads the newest log that is not empty, or returns false. The newest log has the highest number.
  * Numbers have leading zeros, so a longer name is a higher number. An empty log was created by a
  * start that a power cut interrupted, and the torn log is the one before it. */
-bool leveldb_log_cut_torn_end(struct disk *disk, const char *dir,
-                              const struct leveldb_secret *secret, struct buf *note)
+static bool read_newest_log(struct disk *disk, const char *dir, struct buf *path,
+                            struct buf *content)
 {
-    struct buf names = {0}, path = {0}, content = {0};
+    struct buf names = {0};
     struct bytes newest = {0};
     if (disk->ops->list_dir(disk, dir, &names) != DISK_OK)
         names.size = 0;
@@ -216,13 +197,43 @@ bool leveldb_log_cut_torn_end(struct disk *disk, const char *dir,
         at += name.size + 1;
         bool is_newer = name.size > newest.size ||
                         (name.size == newest.size && bytes_compare(name, newest) > 0);
-        if (is_log_name(name) && is_newer && read_nonempty_file(disk, dir, name, &path, &content))
+        if (is_log_name(name) && is_newer && read_nonempty_file(disk, dir, name, path, content))
             newest = name;
     }
-    bool cut = newest.size > 0 && read_nonempty_file(disk, dir, newest, &path, &content) &&
-               cut_torn_batch(disk, (const char *)path.data, buf_bytes(&content), secret, note);
+    bool is_read = newest.size > 0 && read_nonempty_file(disk, dir, newest, path, content);
     buf_free(&names);
+    return is_read;
+}
+
+bool leveldb_log_is_damaged(struct disk *disk, const char *dir, const struct leveldb_secret *secret,
+                            struct buf *error)
+{
+    struct buf path = {0}, content = {0};
+    size_t end;
+    bool is_damaged = read_newest_log(disk, dir, &path, &content) &&
+                      leveldb_log_check(buf_bytes(&content), secret, &end) == LEVELDB_LOG_DAMAGED;
+    if (is_damaged)
+        buf_printf(error, "%s: an invalid record after offset %zu is followed by later batches",
+                   (const char *)path.data, end);
     buf_free(&path);
     buf_free(&content);
-    return cut;
+    return is_damaged;
+}
+
+/* The note is written to the server log, so that an operator knows which file was changed. */
+bool leveldb_log_cut_torn_end(struct disk *disk, const char *dir,
+                              const struct leveldb_secret *secret, struct buf *note)
+{
+    struct buf path = {0}, content = {0};
+    size_t end;
+    bool is_cut = read_newest_log(disk, dir, &path, &content) &&
+                  leveldb_log_check(buf_bytes(&content), secret, &end) == LEVELDB_LOG_TORN &&
+                  leveldb_log_cut_file(disk, (const char *)path.data, end);
+    ASSERT(!is_cut || end < content.size); /* a torn batch has bytes to cut */
+    if (is_cut)
+        buf_printf(note, "%s%s: cut a torn batch of %zu bytes at offset %zu",
+                   note->size > 0 ? "; " : "", (const char *)path.data, content.size - end, end);
+    buf_free(&path);
+    buf_free(&content);
+    return is_cut;
 }

@@ -63,9 +63,15 @@ MUST_USE bool leveldb_log_read(struct leveldb_log_reader *reader, struct buf *ba
 /* Truncates a file, and syncs it. Returns false if the disk fails. Blocks. */
 MUST_USE bool leveldb_log_cut_file(struct disk *disk, const char *path, size_t size);
 
+/* Returns true, and appends the reason to `error`, if the newest log in dir that is not empty is
+ * LEVELDB_LOG_DAMAGED. LevelDB does not always notice this: it skips the rest of a block after a
+ * header of zeros. Blocks. */
+MUST_USE bool leveldb_log_is_damaged(struct disk *disk, const char *dir,
+                                     const struct leveldb_secret *secret, struct buf *error);
+
 /* Cuts a torn last batch off the newest log in dir that is not empty, and syncs it. Returns true if
  * it has cut the file. Returns false if the file has no torn end, or if the disk fails. Appends to
- * note what was cut or what is damaged. Blocks. REQUIRES: no other process has the database open.
+ * note what was cut. Blocks. REQUIRES: no other process has the database open.
  */
 MUST_USE bool leveldb_log_cut_torn_end(struct disk *disk, const char *dir,
                                        const struct leveldb_secret *secret, struct buf *note);

@@ -330,25 +330,34 @@ static bool check_continuity(struct disk *disk, const char *dir, const struct bu
 
 /* A power cut may keep a change but lose the name of its new log. The log before it then still
  * exists, and a later log is only the empty one of an interrupted opening. */
+static bool check_needed_logs(struct disk *disk, const char *dir, const struct buf *names,
+                              const struct replay *replay, const char *manifest, struct buf *error)
+{
+    struct logs logs = find_logs(disk, dir, names, replay->log_number);
+    bool has_later_rows = logs.newest_written > replay->log_number;
+    if (!replay->has_log && logs.has_later && (!logs.has_earlier || has_later_rows)) {
+        buf_printf(error,
+                   "%s is damaged, or %06llu.log is lost: it needs this log, but only later ones "
+                   "exist",
+                   manifest, (unsigned long long)replay->log_number);
+        return false;
+    }
+    return !has_later_rows ||
+           check_continuity(disk, dir, names, replay, logs.newest_written, error);
+}
+
+/* The changes up to the first one that names a log are synced before CURRENT names the file. */
 bool leveldb_manifest_check_logs(struct disk *disk, const char *dir, struct buf *error)
 {
     struct buf path = {0}, content = {0}, names = {0};
     bool is_read = disk->ops->list_dir(disk, dir, &names) == DISK_OK &&
                    read_manifest(disk, dir, &path, &content);
     struct replay replay = begin_replay(&names);
-    if (is_read)
-        (void)replay_all_changes(&replay, buf_bytes(&content));
-    uint64_t needed = replay.log_number;
-    struct logs logs = needed == 0 ? (struct logs){0} : find_logs(disk, dir, &names, needed);
-    bool has_later_rows = logs.newest_written > needed;
-    bool is_good = replay.has_log || !logs.has_later || (logs.has_earlier && !has_later_rows);
-    if (!is_good)
-        buf_printf(error,
-                   "%s is damaged, or %06llu.log is lost: it needs this log, but only later ones "
-                   "exist",
-                   (const char *)path.data, (unsigned long long)needed);
-    else if (has_later_rows)
-        is_good = check_continuity(disk, dir, &names, &replay, logs.newest_written, error);
+    bool is_good = !is_read || replay_all_changes(&replay, buf_bytes(&content));
+    if (replay.log_number != 0)
+        is_good = check_needed_logs(disk, dir, &names, &replay, (const char *)path.data, error);
+    else if (!is_good)
+        buf_printf(error, "%s is damaged in its first changes", (const char *)path.data);
     end_replay(&replay);
     buf_free(&path);
     buf_free(&content);

@@ -33,7 +33,8 @@ MUST_USE bool leveldb_manifest_cut_unusable_end(struct disk *disk, const char *d
  * deletes the tables that the MANIFEST no longer names. A later log may have the right applied
  * index, so that no other check notices the loss. So this function returns false, and appends the
  * reason to `error`, if a log that the MANIFEST needs is missing or incomplete, although a later
- * one exists. A power cut leaves no such state. Blocks. */
+ * one exists, or if the MANIFEST is invalid before it names a log. A power cut leaves no such
+ * state. Blocks. */
 MUST_USE bool leveldb_manifest_check_logs(struct disk *disk, const char *dir, struct buf *error);
 
 bool leveldb_is_table_name(const char *name);

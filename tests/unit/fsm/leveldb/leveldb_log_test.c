@@ -307,6 +307,12 @@ static void a_batch_after_the_trailer_of_a_block_is_found(void **state)
         log.content.data[100] ^= 1;
         assert_int_equal(leveldb_log_check(buf_bytes(&log.content), &log.secret, &end),
                          LEVELDB_LOG_DAMAGED);
+        /* LevelDB itself skips a block that begins with zeros, unless a batch continues after it.
+         */
+        read_log(&log);
+        memset(log.content.data, 0, SIM_SECTOR_SIZE);
+        overwrite(&log);
+        assert_int_equal(try_open(&log, &error), KV_DAMAGED);
         buf_free(&error);
         free_log(&log);
     }
