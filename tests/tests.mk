@@ -132,8 +132,8 @@ objects: $(call objects,$(filter src/%.c utils/%.c,$(C_FILES))) $(TEST_OBJ) ## c
 
 # What each tier runs. The clients of the benchmark are only compiled.
 SERVERS := $(BUILD)/quoin-server $(BUILD)/quoin-admin $(TOOLS)
-programs-first: all $(SERVERS) $(NEXT) $(PRELOAD) $(UNIT) $(FUZZ) $(SIM) $(TRAPS) $(filter-out %_trace,$(STEPS))
-programs-full: programs-first $(COUNTING) $(SIM_NODE) $(STEPS) $(FORWARD_TRACE) $(TXN_TRACE) $(BENCH)
+programs-first: all $(SERVERS) $(NEXT) $(PRELOAD) $(UNIT) $(SIM) $(TRAPS) $(filter-out %_trace,$(STEPS))
+programs-full: programs-first $(FUZZ) $(COUNTING) $(SIM_NODE) $(STEPS) $(FORWARD_TRACE) $(TXN_TRACE) $(BENCH)
 
 # $(call in_variant,VARIANT,PROGRAMS) builds these programs in a whole variant.
 in_variant = $(MAKE) -s WERROR=1 $(call whole,$1) $(2:$(BUILD)/%=$(BUILD)/$(if $1,$1/)%)

@@ -6,7 +6,7 @@
  * random inputs. A child process runs the target and copies each input to memory that it shares
  * with its parent. If the child dies, the parent writes the input to ./fuzz-failed-NAME, which can
  * be passed as FILE. Unlike libFuzzer, this driver does not measure coverage, but it needs only gcc
- * and takes a second. `make test` uses this driver, and `make fuzz` uses libFuzzer. */
+ * and takes a second. `make test-full` uses this driver, and `make fuzz` uses libFuzzer. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -6,10 +6,8 @@ import tap
 from options import OPTIONS, built
 
 
-@pytest.mark.parametrize("inputs", [
-    pytest.param(2_000, marks=pytest.mark.repeats_others),
-    pytest.param(8_000, marks=pytest.mark.full)])
+@pytest.mark.full
 @pytest.mark.parametrize("name", tap.programs("fuzz/*_fuzz.c"))
-def test_no_input_crashes(name, inputs):
+def test_no_input_crashes(name):
     tap.check(built(f"fuzz/{name}"), "--seed", OPTIONS.seed,
-              "--inputs", 100_000 if OPTIONS.soak else inputs, computes=True)
+              "--inputs", 100_000 if OPTIONS.soak else 8_000, computes=True)
