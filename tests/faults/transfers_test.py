@@ -5,18 +5,18 @@ import pytest
 
 from cluster import Cluster
 from options import OPTIONS
-from quoin import ask, wait_for
+from quoin import ask, same, wait_for
 from storm import Workload
 from workloads import Writer
 
 pytestmark = pytest.mark.sanitizers("asan")
 
-# Longer than one time slice, so that the script is suspended.
+# It runs for ARGV[1] seconds, and is suspended after each 5 ms.
 SLOW_SCRIPT = """local begin = os.clock()
-                 while os.clock() < begin + 0.006 do end
+                 while os.clock() < begin + ARGV[1] do end
                  return redis.call('INCR', KEYS[1])"""
 LOADS = {"writes": [],
-         "scripts": [("EVAL", SLOW_SCRIPT, 1, "slow")],
+         "scripts": [("EVAL", SLOW_SCRIPT, 1, "slow", 0.006)],
          "expiries": [("SET", f"short{number}", 1, "PX", number + 1) for number in range(5)],
          "transactions": [("MSET", *"a1b2c3d4")]}
 
@@ -49,3 +49,16 @@ def test_the_successor_wins_its_election(load):
         for done in range(1, count + 1):
             lost += wait_for(lambda: transfer(cluster), what="a transfer") == "lost"
             assert lost <= count // 100, f"{lost} of {done} transfers have failed"
+
+
+def test_the_wait_for_a_failed_transfer_does_not_count_as_the_time_of_a_script():
+    """Otherwise the script would exceed the threshold, and not be repeated in the next term."""
+    with Cluster(3, busy_reply_threshold=550) as cluster:
+        leader = cluster.leader()
+        successor = leader % 3 + 1
+        with cluster.client(leader) as client, cluster.client(leader) as operator:
+            cluster.pause(successor)
+            client.send("EVAL", SLOW_SCRIPT, 1, "slow", 0.05)
+            ask(operator, "PING", "PONG")
+            operator("RAFT", "TRANSFER", 0, successor)
+            same(client.read(), 1)

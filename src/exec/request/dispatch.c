@@ -322,15 +322,6 @@ static enum exec_result end_cancelled_request(struct exec *exec, struct request 
     return EXEC_DONE;
 }
 
-/* A task does not continue while its shard is transferred. Its entry could follow TIMEOUT_NOW, and
- * the successor would then lose the election for its shorter log. */
-static bool must_wait_for_transfer(const struct task *task)
-{
-    const struct exec_shard *es = task->shard;
-    return es != NULL && es->holder == task && task->request->step == NULL && !task->is_aborted &&
-           shard_is_transferring(es->shard);
-}
-
 /* Under many page faults, a task holds the shard at the end of each turn. So the background work
  * that needs the shard is also done between two such runs. */
 static enum exec_result resume_task(struct task *task)
@@ -338,7 +329,7 @@ static enum exec_result resume_task(struct task *task)
     struct exec_shard *es = task->shard;
     struct exec *exec = task->exec;
     struct request *request = task->request;
-    if (must_wait_for_transfer(task)) {
+    if (task_awaits_transfer(task)) {
         schedule_next_turn(exec, request);
         return schedule_wait_in_task(request);
     }

@@ -70,7 +70,7 @@ static bool is_computing(const struct task *task)
     if (task->lend != NULL && exec_is_lent(task->shard))
         return true;
     return task->has_scripts && task->request->wait.loads_left == 0 && !task->awaits_shards &&
-           !task->suspicion.awaits_log;
+           !task->suspicion.awaits_log && !task_awaits_transfer(task);
 }
 
 void poison_end_step(struct poison_detector *poison, struct request *outer)

@@ -199,6 +199,13 @@ enum exec_result task_resume(struct task *task)
     return result;
 }
 
+bool task_awaits_transfer(const struct task *task)
+{
+    const struct exec_shard *es = task->shard;
+    return es != NULL && es->holder == task && task->request->step == NULL && !task->is_aborted &&
+           shard_is_transferring(es->shard);
+}
+
 bool task_find_inner_command(const struct request *request, struct queued *inner)
 {
     const struct task *task = request->wait.task;

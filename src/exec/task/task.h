@@ -106,6 +106,10 @@ struct task *task_new(struct exec *exec, struct request *request, struct exec_sh
  * EXEC_DONE if the task has ended and was freed. */
 enum exec_result task_resume(struct task *task);
 
+/* Returns whether the task must not be resumed, because its shard is transferred. Its entry could
+ * follow TIMEOUT_NOW, and the successor would then lose the election for its shorter log. */
+bool task_awaits_transfer(const struct task *task);
+
 /* Returns the task to which the call belongs, or NULL if the command runs without a fiber. */
 static inline struct task *task_of(const struct call *c)
 {
