@@ -322,7 +322,7 @@ def test_a_cluster_whose_disks_are_full_to_the_last_byte_frees_space_on_each_nod
             adding("MSET", words=lambda n: (f"{{{n // 100}}}{n}", noise(n)), count=40000)(client)
         for number, disk in enumerate(disks, 1):
             wait_until_flushed(cluster[number])
-            disk.take(leave=0)
+            wait_for_refusal(cluster[number], lambda: disk.take(leave=0))
         follower = cluster.followers(cluster.leader())[0]
         cluster.kill(follower)
         cluster.start(follower)
@@ -342,8 +342,12 @@ def turn_filler_into_orphan(server, disk):
     return orphan
 
 
-def wait_for_refusal(server):
-    wait_for(lambda: server.info()["writes_refused"] == "1", PATIENCE, "a refusal")
+def wait_for_refusal(server, fill):
+    """A compaction that was running may still free space, so fill() is repeated."""
+    def refuses():
+        fill()
+        return server.info()["writes_refused"] == "1"
+    wait_for(refuses, PATIENCE, "a refusal")
 
 
 @pytest.mark.parametrize("is_stopped", [False, True], ids=["running", "stopped"])
@@ -358,10 +362,15 @@ def test_the_tables_of_a_compaction_that_has_filled_the_disk_are_deleted(is_stop
             server.kill()
         disk.take(leave=0)
         orphan = turn_filler_into_orphan(server, disk)
+
+        def fill_again():
+            disk.take(leave=0)
+            if not os.path.exists(orphan):  # The end of any compaction deletes it.
+                turn_filler_into_orphan(server, disk)
         if is_stopped:
             server.start()
         else:
-            wait_for_refusal(server)
+            wait_for_refusal(server, fill_again)
         with server.client() as client:
             ask(client, "DEL 0", 1)
             wait_for(lambda: not os.path.exists(orphan), PATIENCE, "the deletion")
@@ -377,8 +386,7 @@ def test_leveldb_stays_open_on_a_full_disk_while_nobody_deletes():
         with server.client() as client:
             ask(client, "SET k v", "OK")
         wait_until_flushed(server)
-        disk.take(leave=0)
-        wait_for_refusal(server)
+        wait_for_refusal(server, lambda: disk.take(leave=0))
         time.sleep(2)  # A vacuum follows the refusal, and would delete the table.
         turn_filler_into_orphan(server, disk)
         time.sleep(4)  # The store looks for such tables each second, and must find them twice.
@@ -414,8 +422,7 @@ def test_a_compaction_that_cannot_succeed_is_repeated_ever_more_rarely():
         run(client, [("MSET", *(word for n in batch for word in (n, noise(n))))
                      for batch in batches(numbers)])
         wait_until_flushed(server)
-        disk.take(leave=3 * MIB)
-        wait_for_refusal(server)
+        wait_for_refusal(server, lambda: disk.take(leave=3 * MIB))
         ask(client, ("DEL", numbers.pop()), 1)
         for batch in batches(numbers[:20000]):
             same(client("MGET", *batch), list(map(noise, batch)))
