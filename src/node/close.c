@@ -10,26 +10,47 @@
 #include "exec/turn.h"
 #include "node/internal.h"
 
-/* Waits for jobs in progress, because they use memory that is freed next, and for suspended
- * commands. The number of rounds is limited: a command may wait for a stalled disk, or for LevelDB
- * to be opened again, which only a turn can do. */
-static void wait_for_jobs(struct node *node)
+static void take_back_jobs(struct node *node)
 {
-    enum { ROUNDS_MAX = 20000, IDLE_ROUNDS_MAX = 64, ROUND_US = 100 };
+    while (!node->options.has_threads && node_waiting_jobs(node) > 0)
+        node_run_job(node, 0);
+    node_handle_done_jobs(node);
+    while (dispatch_next_finished(node->exec) != NULL)
+        continue;
+}
+
+static void let_threads_work(const struct node *node)
+{
+    enum { PAUSE_US = 100 };
+    if (node->options.has_threads)
+        (void)usleep(PAUSE_US);
+}
+
+/* Lets suspended commands end. The number of rounds is limited: a script may never end, and a
+ * command may wait for a stalled disk, or for LevelDB to be opened again, which only a turn can
+ * do. */
+static void finish_commands(struct node *node)
+{
+    enum { ROUNDS_MAX = 20000, IDLE_ROUNDS_MAX = 64 };
     int idle_rounds = 0;
     for (int round = 0; round < ROUNDS_MAX; round++) {
         idle_rounds = workers_job_count(&node->workers) > 0 ? 0 : idle_rounds + 1;
-        while (!node->options.has_threads && node_waiting_jobs(node) > 0)
-            node_run_job(node, 0);
-        node_handle_done_jobs(node);
-        while (dispatch_next_finished(node->exec) != NULL)
-            continue;
+        take_back_jobs(node);
         bool has_work = exec_has_work(node->exec) || exec_resumes_task_next_turn(node->exec);
         if (workers_job_count(&node->workers) == 0 && (!has_work || idle_rounds >= IDLE_ROUNDS_MAX))
             return;
         exec_begin_turn(node->exec, node->now);
-        if (node->options.has_threads)
-            (void)usleep(ROUND_US);
+        let_threads_work(node);
+    }
+}
+
+/* A store or a cut can be closed only after its jobs were taken back, however long this takes. No
+ * command continues meanwhile, so the jobs come to an end. */
+static void wait_for_jobs(struct node *node)
+{
+    while (workers_job_count(&node->workers) > 0) {
+        let_threads_work(node);
+        take_back_jobs(node);
     }
 }
 
@@ -42,12 +63,9 @@ static void close_workers(struct node *node)
         offload_cancel_all(node->exec);
     if (node->cuts != NULL)
         cuts_stop(node->cuts);
-    if (node->server != NULL && server_is_open(node->server))
+    if (node->server != NULL && server_is_open(node->server)) {
+        finish_commands(node);
         wait_for_jobs(node);
-    /* The cut of a job can be freed only after the job was taken back, however long this takes. */
-    while (node->workers.export != NULL && worker_job_count(node->workers.export) > 0) {
-        if (worker_complete_jobs(node->workers.export) == 0)
-            (void)usleep(100);
     }
     workers_close(&node->workers);
     /* Until here, a job could use the memory of a suspended command. */

@@ -137,3 +137,28 @@ def test_a_stopping_member_closes_all_connections_and_hands_over_before_its_last
             os.remove(rule)
             same(server.wait_until_ended(), 0)
             cluster.start_all()
+
+
+def test_a_server_that_skips_its_last_flush_waits_for_the_flush_in_progress():
+    with flushes_that_can_stall() as rule, Server() as server:
+        count = expect_closed_during_the_last_flush(server, rule, server.client)
+        server.process.terminate()
+        wait_for(lambda: "skipping the final flush" in server.log(), what="the second signal")
+        time.sleep(10)  # longer than the server continues suspended commands
+        os.remove(rule)
+        same(server.wait_until_ended(), 0)
+        server.start()
+        with server.client() as client:
+            same(client("EXISTS", *[f"w0:{number}" for number in range(count)]), count)
+
+
+@pytest.mark.parametrize("call", ["'KEYS', 'nothing*'", "'SORT', 'list', 'LIMIT', 0, 1"],
+                         ids=["reads the disk", "uses a helper thread"])
+def test_a_server_stops_during_an_endless_script_that(call):
+    with Server(maxmemory="1mb", busy_reply_threshold=50) as server, server.client() as client:
+        client.pipeline(*[("SADD", f"set{number}", *range(2000)) for number in range(50)],
+                        ("RPUSH", "list", *range(20000)))
+        flush(client)
+        client.send("EVAL", f"for i = 1, math.huge do redis.call({call}) end", 0)
+        wait_for(lambda: "has been running for" in server.log(), what="the script")
+        same(server.stop(), 0)

@@ -69,22 +69,15 @@ void loan_begin(struct exec_shard *es, struct job *job, struct request *request)
     ASSERT(is_submitted);
 }
 
-/* Returns the held jobs. The caller frees the buffer. */
-static struct buf return_cache(struct exec_shard *es)
+void loan_end(struct exec_shard *es)
 {
+    struct request *request = es->loan->request;
     struct buf held_jobs = es->loan->held_jobs;
+    es->exec->ended_loans++;
     es->cache = es->loan->cache;
     mem_free(es->loan);
     es->loan = NULL;
     signals_release(&es->cache->signals);
-    return held_jobs;
-}
-
-void loan_end(struct exec_shard *es)
-{
-    struct request *request = es->loan->request;
-    es->exec->ended_loans++;
-    struct buf held_jobs = return_cache(es);
     for (size_t at = 0; at < held_jobs.size; at += sizeof(struct held_job)) {
         struct held_job held;
         memcpy(&held, held_jobs.data + at, sizeof(held));
@@ -105,12 +98,6 @@ void loan_take_back(struct exec_shard *es)
         return;
     worker_take_job(es->exec->readers, es->loan->job);
     loan_end(es);
-}
-
-void loan_abandon(struct exec_shard *es)
-{
-    struct buf held_jobs = return_cache(es);
-    buf_free(&held_jobs);
 }
 
 bool loan_hold_job(struct exec_shard *es, struct job *job, job_fn *done)

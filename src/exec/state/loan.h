@@ -31,10 +31,6 @@ void loan_end(struct exec_shard *es);
 /* Blocks until the helper thread has returned the shard. Does nothing if the shard is not lent. */
 void loan_take_back(struct exec_shard *es);
 
-/* Only takes the object cache back. To be called when the process ends, after the helper
- * threads. */
-void loan_abandon(struct exec_shard *es);
-
 /* For a completed job whose result changes the object cache. If the shard is lent, keeps the job,
  * returns true, and calls `done` when the shard is returned. */
 MUST_USE bool loan_hold_job(struct exec_shard *es, struct job *job, job_fn *done);

@@ -88,13 +88,12 @@ void lend_continue_on_helper(struct task *task)
     loan_begin(task->shard, &task->lend->job, task->request);
 }
 
-void lend_abandon(struct exec_shard *es)
+void lend_abandon(struct task *task)
 {
-    if (!exec_is_lent(es))
+    if (task->lend == NULL)
         return;
-    loan_abandon(es);
-    buf_free(&es->holder->lend->reply);
-    lend_free(es->holder->lend);
+    buf_free(&task->lend->reply);
+    lend_free(task->lend);
 }
 
 /* ---- on the fiber: moving to the helper thread and back ---- */

@@ -31,6 +31,6 @@ void lend_close_entry(struct task *task);
  * suspended with task->wants_helper. */
 void lend_continue_on_helper(struct task *task);
 
-/* Takes the shard back without continuing the task. To be called when the process ends, after the
- * helper threads have ended. */
-void lend_abandon(struct exec_shard *es);
+/* Frees what the task has used for a helper thread. To be called when the process ends, after all
+ * jobs were taken back. */
+void lend_abandon(struct task *task);

@@ -154,10 +154,9 @@ static enum exec_result end_task(struct task *task)
 void tasks_abandon(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
-    for (uint32_t id = 0; id < exec->shard_count; id++)
-        lend_abandon(&exec->shards[id]);
     while (!list_is_empty(&exec->tasks->all)) {
         struct task *task = CONTAINER_OF(exec->tasks->all.next, struct task, link);
+        lend_abandon(task);
         loader_leave(task->request);
         batch_preload_free(task->request);
         block_leave_keys(exec, task->request); /* The task may belong to a woken request. */
