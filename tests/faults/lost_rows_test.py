@@ -141,7 +141,7 @@ def test_each_loss_of_rows_is_repaired_and_logged():
             (cut_current, "CURRENT does not contain the name"),
             (lambda _: shutil.rmtree(generation(server)), "which does not exist"),
             (lambda _: shutil.rmtree(shard_dir(server)), "contains no rows"),
-            (unreadable_manifest, "LevelDB: Corruption"),
+            (unreadable_manifest, "is damaged in its first changes"),
         ]
         for lose, reason in losses:
             cluster.kill(victim)
