@@ -129,9 +129,14 @@ class Data:
     """Creates the keys of a request, unless they are unchanged since an earlier one."""
 
     def __init__(self, client):
-        self.client, self.ready = client, set()
+        self.client, self.ready, self.counts = client, set(), {}
+
+    def index_memory(self):
+        """The guide excludes 2 to 4 bytes for each key on disk, and 1 for each key and element."""
+        return 4 * self.client("DBSIZE") + sum(self.counts.values())
 
     def fill(self, kind, pattern, count, word=""):
+        self.counts[pattern] = count
         for first in range(1, count + 1, SLICE):
             last = min(first + SLICE - 1, count)
             keys = [pattern.replace("#", str(number)) for number in range(first, last + 1)]
@@ -203,6 +208,7 @@ def test_no_command_ends_a_node_or_exceeds_its_memory(shards):
             count = min(COUNT, SCRIPT_WORDS_MAX // 4) if way == "script" else COUNT
             request = Request(command, shape, count, draw)
             used = data.prepare(request) if has_keys(command) else set()
+            index_memory = data.index_memory()
             wait_for(lambda: OPTIONS.is_sanitized or server.rss_bytes("RssAnon") < BOUND, 60,
                      "the return of unused memory")
             with PeakMemory(server) as peak:
@@ -211,7 +217,7 @@ def test_no_command_ends_a_node_or_exceeds_its_memory(shards):
             lacks_memory = isinstance(reply, Error) and (b"OOM" in reply or b"too big" in reply)
             if lacks_memory and (shape == "same" or "readonly" in command.flags):
                 excluded += 2 * REPLY_MAX  # The reply may have grown to its limit.
-            if peak.size > BOUND + excluded:
+            if peak.size > BOUND + excluded + index_memory:
                 excesses.append((command.name, shape, way, peak.size // MIB))
             errors += isinstance(reply, Error) and not lacks_memory
             if "write" in command.flags:

@@ -254,13 +254,17 @@ static bool parse_search(struct call *c, const struct form *form, const struct v
 
 /* ---- searching ---- */
 
-static void add_hit(struct hits *hits, struct hit hit)
+/* A long list grows only once more, to the most that the search can find. The pages of an outgrown
+ * list stay in the process for a while, but pages that are never used cost nothing. */
+static void grow_hits(const struct call *c, const struct value *zset, struct hits *hits)
 {
-    if (hits->count == hits->capacity) {
-        hits->capacity = hits->capacity == 0 ? 16 : 2 * hits->capacity;
-        hits->items = mem_realloc(hits->items, hits->capacity * sizeof(*hits->items));
-    }
-    hits->items[hits->count++] = hit;
+    enum { FIRST = 16, LONG = 16384 };
+    uint64_t allowed = call_memory_left(c) / sizeof(struct hit);
+    uint64_t most = zset->count < allowed ? zset->count : allowed;
+    hits->capacity = hits->capacity == 0 ? FIRST : 2 * hits->capacity;
+    if (hits->capacity > LONG && most > hits->capacity)
+        hits->capacity = (size_t)most;
+    hits->items = mem_realloc(hits->items, hits->capacity * sizeof(*hits->items));
 }
 
 static void search_hash_range(struct call *c, const struct value *zset, const struct search *search,
@@ -280,7 +284,9 @@ static void search_hash_range(struct call *c, const struct value *zset, const st
         hit.name_at = names->size;
         hit.name_size = item.member.size;
         buf_append(names, item.member);
-        add_hit(hits, hit);
+        if (hits->count == hits->capacity)
+            grow_hits(c, zset, hits);
+        hits->items[hits->count++] = hit;
         if (search->is_any && hits->count == (size_t)search->count)
             return;
     }
@@ -308,6 +314,8 @@ static void search_all_ranges(struct call *c, const struct value *zset, const st
             break;
         search_hash_range(c, zset, search, ranges[i], hits, names);
     }
+    if (c->is_aborted)
+        hits->count = 0; /* Sorting and copying them would need still more memory. */
     if (search->order != UNORDERED && hits->count > 0)
         qsort(hits->items, hits->count, sizeof(*hits->items),
               search->order == ASCENDING ? compare_distance : compare_distance_reversed);
