@@ -125,3 +125,19 @@ def test_a_cluster_ignores_a_jump_of_all_clocks_until_a_majority_accepts_it():
         ask(nodes[2].client(), "CONFIG SET clock-jump-max 0", "OK")
         wait_for_health(nodes[3], lambda health: not clock_findings(health), "one time")
         same(days_ahead(nodes[3]), 365)
+
+
+@pytest.mark.parametrize("shards", [1, 2])
+def test_the_present_of_the_change_stream_follows_the_writes_of_a_leader_that_is_ahead(shards):
+    """The follower has returned the reply of each write, but has not always applied it."""
+    with preloaded(*CLOCK, shards=shards) as (cluster, rules), cluster.stable_leaders():
+        leader = cluster.leader()
+        for shard in range(shards):
+            cluster.transfer(leader, shard)
+        rule(rules[leader], "1")
+        follower = cluster.followers(leader)[0]
+        with cluster.client(follower) as writer, cluster.client(follower) as reader:
+            for number in range(30):
+                same(writer("SET", "k", number), b"OK")
+                position, _ = reader("CHANGES", "NOW")
+                same(reader("CHANGES", position)[1], [])

@@ -8,6 +8,7 @@
 #include "base/codec/slot.h"
 #include "base/util/mem.h"
 #include "commands/core/call.h"
+#include "exec/replica/freshness_rounds.h"
 #include "ops/archive/stream.h"
 #include "ops/cluster/cluster_state.h"
 #include "ops/cut/watermarks.h"
@@ -48,6 +49,7 @@ struct changes_wait {
     const struct cluster_state *cluster;
     struct archive_stream *stream; /* NULL for NOW */
     uint64_t position_us;          /* for NOW; 0: the stream is not ready yet */
+    uint64_t begun_us;             /* since boot */
     int64_t count_max, first_slot, last_slot;
     bool blocks;
     uint64_t progress; /* archive_progress when the stream was read last */
@@ -134,14 +136,28 @@ static bool read_changes(struct changes_wait *wait)
     return true;
 }
 
+/* A follower may not have applied a write that it has answered. The time of this write is ahead of
+ * the follower's clock if the leader's clock is. */
+static bool has_caught_up(const struct changes_wait *wait)
+{
+    const struct cluster_state *cluster = wait->cluster;
+    bool is_fresh = true;
+    REPLICAS_FOR_EACH(cluster->replicas, id) {
+        if (shard_may_execute(cluster_shard(cluster, id)))
+            continue;
+        (void)freshness_request_time(cluster->exec, id, wait->begun_us);
+        is_fresh &= freshness_time_us(cluster->exec, id) >= wait->begun_us;
+    }
+    return is_fresh;
+}
+
 /* A write that begins after the reply must be later than the position. So every shard must have
  * reached the position. */
 static bool find_present(struct changes_wait *wait, bool is_ready)
 {
     const struct cluster_state *cluster = wait->cluster;
-    if (wait->position_us == 0 && is_ready) {
-        uint64_t highest_us = watermarks_highest_us(cluster->watermarks);
-        wait->position_us = highest_us > cluster->now->wall_us ? highest_us : cluster->now->wall_us;
+    if (wait->position_us == 0 && is_ready && has_caught_up(wait)) {
+        wait->position_us = watermarks_present_us(cluster->watermarks);
         watermarks_request(cluster->watermarks, wait->position_us);
     }
     return wait->position_us != 0 && watermarks_lowest_us(cluster->watermarks) >= wait->position_us;
@@ -310,6 +326,7 @@ static void changes(struct call *c)
     struct changes_wait *wait = mem_alloc(sizeof(*wait));
     *wait = parsed;
     wait->blocks &= !is_now;
+    wait->begun_us = cluster->now->boot_us;
     wait->progress = archive_progress(cluster->archive) - 1;
     wait->stream = is_now ? NULL : archive_stream_new(cluster->archive, after_us);
     session_wait(c->session, &changes_kind, wait, find_deadline_us(wait, block_ms));

@@ -96,8 +96,7 @@ static bool prepare_cut(struct backup_export *export, bool is_archive_ready)
 {
     struct watermarks *marks = export->cluster->watermarks;
     if (export->wanted_us == 0 && is_archive_ready) {
-        uint64_t highest_us = watermarks_highest_us(marks), now_us = export->cluster->now->wall_us;
-        export->wanted_us = highest_us > now_us ? highest_us : now_us;
+        export->wanted_us = watermarks_present_us(marks);
         watermarks_request(marks, export->wanted_us);
     }
     return export->wanted_us != 0 && watermarks_lowest_us(marks) >= export->wanted_us;

@@ -43,13 +43,18 @@ uint64_t watermarks_highest_us(const struct watermarks *marks)
     return highest_us;
 }
 
+uint64_t watermarks_present_us(const struct watermarks *marks)
+{
+    return later_of(marks->options.now->wall_us, watermarks_highest_us(marks));
+}
+
 /* A request for a time in the future would cause empty entries until that time. One entry reaches
  * the present, because its time is at least the highest watermark of its leader (L10). */
 static void raise_request(struct watermarks *marks, uint64_t *request_us, uint64_t time_us)
 {
     if (time_us <= *request_us)
         return;
-    uint64_t present_us = later_of(marks->options.now->wall_us, watermarks_highest_us(marks));
+    uint64_t present_us = watermarks_present_us(marks);
     *request_us = later_of(*request_us, time_us < present_us ? time_us : present_us);
     marks->is_active = true;
 }

@@ -27,9 +27,11 @@ struct watermarks;
 uint64_t watermarks_lowest_us(const struct watermarks *marks);  /* O(shards) */
 uint64_t watermarks_highest_us(const struct watermarks *marks); /* O(shards) */
 
+/* The wall clock or the highest watermark, whichever is later. O(shards) */
+uint64_t watermarks_present_us(const struct watermarks *marks);
+
 /* Requests that all watermarks of this node reach time_us. One call is enough: the request is
- * repeated until they have, also to new leaders. A time in the future counts as the present, which
- * is the wall clock or the highest watermark, whichever is later. */
+ * repeated until they have, also to new leaders. A time in the future counts as the present. */
 void watermarks_request(struct watermarks *marks, uint64_t time_us);
 
 /* ---- for the node ---- */
