@@ -89,6 +89,7 @@ def new_server(**directives):
     return Server(counting=True, appendfsync="everysec", flush_age_ms=500, **directives)
 
 
+@pytest.mark.soak
 def test_a_big_value_is_loaded_dumped_and_deleted_without_stopping_the_loop():
     for kind in TYPES:
         with new_server() as server:
@@ -172,6 +173,7 @@ def test_a_flushed_database_is_swept_without_stopping_the_loop():
             wait_for(lambda: swept(client) >= SOME * 4, 60, "the end of the rows")
 
 
+@pytest.mark.soak
 def test_commands_that_read_a_whole_value_do_not_stop_the_loop():
     reads = {"list": ("LRANGE", "k", 0, -1), "hash": ("HGETALL", "k"), "set": ("SMEMBERS", "k"),
              "zset": ("ZRANGE", "k", 0, -1), "stream": ("XRANGE", "k", "-", "+")}

@@ -226,6 +226,7 @@ def test_the_check_of_a_server_without_keys_waits_for_a_long_sweep():
         world.check()
 
 
+@pytest.mark.modes(direct="soak")
 def test_a_node_alone_answers_alike_in_all_its_lives():
     check_world(Alone, 12)
 

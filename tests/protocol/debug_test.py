@@ -9,7 +9,7 @@ from options import OPTIONS
 from quoin import E, Server, ask, asks, parse_info, same, wait_for
 from resp import Client, encode
 
-pytestmark = pytest.mark.modes(follower="soak")
+pytestmark = pytest.mark.modes(follower="soak", shards="soak")
 
 NOTHING = "0" * 40
 

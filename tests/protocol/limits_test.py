@@ -14,7 +14,7 @@ from options import OPTIONS
 from quoin import E, Server, ask, asks, same, wait_for
 from resp import ConnectionClosed, encode
 
-pytestmark = pytest.mark.modes(follower="soak")
+pytestmark = pytest.mark.modes(follower="soak", shards="soak")
 
 MIB = 1 << 20
 SLACK = 10 if OPTIONS.is_sanitized else 1  # what AddressSanitizer's memory needs

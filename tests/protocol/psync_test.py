@@ -17,7 +17,7 @@ from references import debian_redis, references
 from replica import Replica, catch_up, download, follow, wait_for_link
 from resp import ConnectionClosed, Error, encode
 
-pytestmark = [pytest.mark.quoin_only, pytest.mark.modes(follower="soak")]
+pytestmark = [pytest.mark.quoin_only, pytest.mark.modes(follower="soak", shards="soak")]
 
 MB = 1 << 20
 MODERN = ("capa", "eof", "capa", "psync2")

@@ -20,9 +20,8 @@ SCENARIOS = ["copies", "outages", "backups", "import"]  # of sim_node (past/scen
 FAILURE = re.compile(r"^not ok .*?seed (\d+)", re.MULTILINE)
 
 
-def simulate(program, count, *options, skipped=0):
-    tap.check(built(program), *options, "--seeds", f"{OPTIONS.seed + skipped}:{count}",
-              computes=True)
+def simulate(program, count, *options):
+    tap.check(built(program), *options, "--seeds", f"{OPTIONS.seed}:{count}", computes=True)
 
 
 def test_raft_keeps_its_laws():
@@ -37,18 +36,6 @@ def test_whole_nodes_keep_their_laws():
     simulate("sim/sim_node", 400 if OPTIONS.soak else 40)
 
 
-@pytest.mark.full
-@pytest.mark.repeats_others
-def test_forwarding_keeps_its_laws_with_more_seeds():
-    simulate(BUGS["sim_forward"][0], 90, skipped=60)
-
-
-@pytest.mark.full
-@pytest.mark.repeats_others
-def test_whole_nodes_keep_their_laws_with_more_seeds():
-    simulate("sim/sim_node", 40, skipped=40)
-
-
 @pytest.mark.soak
 def test_transactions_over_shards_keep_their_laws():
     simulate("sim/sim_node", 300 if OPTIONS.soak else 30, "--transactions")
@@ -57,13 +44,6 @@ def test_transactions_over_shards_keep_their_laws():
 @pytest.mark.parametrize("scenario", SCENARIOS)
 def test_whole_nodes_keep_their_laws_in_a_scenario(scenario):
     simulate("sim/sim_node", 150 if OPTIONS.soak else 3, f"--{scenario}")
-
-
-@pytest.mark.full
-@pytest.mark.repeats_others
-@pytest.mark.parametrize("scenario", SCENARIOS)
-def test_whole_nodes_keep_their_laws_in_a_scenario_with_more_seeds(scenario):
-    simulate("sim/sim_node", 9, f"--{scenario}", skipped=3)
 
 
 def read(path):

@@ -31,6 +31,9 @@ def modes_of(node):
     modes = dict(CLIENT_MODES.get(folder_of(node), {"direct": "first"}))
     for marker in reversed(list(node.iter_markers("modes"))):
         modes |= marker.kwargs
+    if modes.get("follower") == modes.get("shards") == "full" and \
+            not node.get_closest_marker("one_shard"):
+        modes["follower"] = "soak"  # The mode `shards` goes through a follower, too.
     return {mode: tier for mode, tier in modes.items() if tier}
 
 
