@@ -362,16 +362,17 @@ static void an_error_of_a_long_command_is_replied(void **state)
     fixture_free(f);
 }
 
-/* As node/ ends: the threads finish their jobs, and no job is taken back. */
+/* As node/ ends: the jobs are taken back, but no task continues. */
 static void a_process_may_end_during_a_long_command(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new();
     start(f, "COPY {1}big {1}copy");
-    worker_free(f->box.readers);
-    tasks_abandon(f->box.exec);
+    assert_true(worker_run_oldest_job(f->box.readers));
+    assert_int_equal(worker_complete_jobs(f->box.readers), 1);
     assert_false(exec_is_lent(f->es));
-    f->box.exec->readers = f->box.readers = worker_new_manual(64);
+    tasks_abandon(f->box.exec);
+    assert_null(f->es->holder);
     fixture_free(f);
 }
 

@@ -187,17 +187,17 @@ static void an_offloaded_value_is_not_paged_out(void **state)
     fixture_free(f);
 }
 
-/* As node/ ends: the threads finish their jobs, and no job is taken back. */
+/* As node/ ends: the jobs are taken back, but no task continues. */
 static void finished_offloads_are_freed_when_the_process_ends(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new();
     start_offload(f);
-    worker_free(f->box.readers);
+    assert_true(worker_run_oldest_job(f->box.readers));
+    assert_int_equal(worker_complete_jobs(f->box.readers), 1);
     tasks_abandon(f->box.exec);
     assert_true(list_is_empty(&f->box.exec->tasks->all));
     assert_false(list_is_empty(&f->box.exec->tasks->offloads)); /* exec_free frees it */
-    f->box.exec->readers = f->box.readers = worker_new_manual(64);
     fixture_free(f);
 }
 
