@@ -2,6 +2,7 @@
  * components, in the reverse order of open.c. */
 #include <unistd.h>
 
+#include "base/os/clock.h"
 #include "base/util/mem.h"
 #include "exec/exec.h"
 #include "exec/request/dispatch.h"
@@ -26,14 +27,21 @@ static void let_threads_work(const struct node *node)
         (void)usleep(PAUSE_US);
 }
 
-/* Lets suspended commands end. The number of rounds is limited: a script may never end, and a
+/* Simulators have no threads, and must not depend on the real time. */
+static uint64_t real_time_us(const struct node *node)
+{
+    return node->options.has_threads ? clock_boot_us() : 0;
+}
+
+/* Lets suspended commands end. The rounds and their time are limited: a script may never end, and a
  * command may wait for a stalled disk, or for LevelDB to be opened again, which only a turn can
  * do. */
 static void finish_commands(struct node *node)
 {
-    enum { ROUNDS_MAX = 20000, IDLE_ROUNDS_MAX = 64 };
+    enum { ROUNDS_MAX = 20000, IDLE_ROUNDS_MAX = 64, TIME_MAX_US = 1000 * 1000 };
+    uint64_t end_us = real_time_us(node) + TIME_MAX_US;
     int idle_rounds = 0;
-    for (int round = 0; round < ROUNDS_MAX; round++) {
+    for (int round = 0; round < ROUNDS_MAX && real_time_us(node) < end_us; round++) {
         idle_rounds = workers_job_count(&node->workers) > 0 ? 0 : idle_rounds + 1;
         take_back_jobs(node);
         bool has_work = exec_has_work(node->exec) || exec_resumes_task_next_turn(node->exec);

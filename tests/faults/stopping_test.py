@@ -144,7 +144,7 @@ def test_a_server_that_skips_its_last_flush_waits_for_the_flush_in_progress():
         count = expect_closed_during_the_last_flush(server, rule, server.client)
         server.process.terminate()
         wait_for(lambda: "skipping the final flush" in server.log(), what="the second signal")
-        time.sleep(10)  # longer than the server continues suspended commands
+        time.sleep(3)  # longer than the server continues suspended commands
         os.remove(rule)
         same(server.wait_until_ended(), 0)
         server.start()
@@ -152,13 +152,18 @@ def test_a_server_that_skips_its_last_flush_waits_for_the_flush_in_progress():
             same(client("EXISTS", *[f"w0:{number}" for number in range(count)]), count)
 
 
-@pytest.mark.parametrize("call", ["'KEYS', 'nothing*'", "'SORT', 'list', 'LIMIT', 0, 1"],
-                         ids=["reads the disk", "uses a helper thread"])
-def test_a_server_stops_during_an_endless_script_that(call):
+ENDLESS = {"reads the disk": "redis.call('KEYS', 'nothing*')",
+           "reads and computes": "redis.call('SCAN', 0) for j = 1, 1000000 do end",
+           "uses a helper thread": "redis.call('SORT', 'list', 'LIMIT', 0, 1)"}
+
+
+@pytest.mark.sanitizers("asan")
+@pytest.mark.parametrize("work", ENDLESS)
+def test_a_server_stops_during_an_endless_script_that(work):
     with Server(maxmemory="1mb", busy_reply_threshold=50) as server, server.client() as client:
         client.pipeline(*[("SADD", f"set{number}", *range(2000)) for number in range(50)],
                         ("RPUSH", "list", *range(20000)))
         flush(client)
-        client.send("EVAL", f"for i = 1, math.huge do redis.call({call}) end", 0)
+        client.send("EVAL", f"while true do {ENDLESS[work]} end", 0)
         wait_for(lambda: "has been running for" in server.log(), what="the script")
         same(server.stop(), 0)
