@@ -615,3 +615,10 @@ def test_redirected_messages_continue_after_a_lost_leadership():
             same(nodes.on_leader("SET", "k", 1), b"OK")
             same(receiver.read(), [b"message", b"__redis__:invalidate", [b"k"]])
             ask(client, "PING", "PONG")
+
+
+def test_the_lowest_of_several_overlapping_prefixes_is_named(server):
+    with server.client(protocol=3) as client:
+        for prefix in ("ac", "ab", "ad"):
+            same(client("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", prefix), b"OK")
+        assert b"existing prefix 'ab'" in client("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "a")

@@ -102,16 +102,28 @@ static bool refuse_overlap(struct call *c, struct bytes text, const char *which,
     return true;
 }
 
+/* If the text overlaps several prefixes of the client, Redis names the lowest one. */
+static bool refuse_existing_overlap(struct call *c, struct bytes text)
+{
+    struct bytes other, lowest = {0};
+    bool overlaps = false;
+    const struct list *at = NULL;
+    while (tracking_next_prefix(c->session, &at, &other)) {
+        if (is_prefix_of_other(text, other) && (!overlaps || bytes_compare(other, lowest) < 0)) {
+            lowest = other;
+            overlaps = true;
+        }
+    }
+    return overlaps && refuse_overlap(c, text, "an existing", lowest);
+}
+
 /* Returns whether no two prefixes of the client overlap. If two do, writes the error reply. */
 static bool check_prefixes(struct call *c, const struct tracking_options *options)
 {
     for (int i = 0; i < options->prefix_count; i++) {
-        struct bytes text = c->argv[options->prefixes[i]], other;
-        const struct list *at = NULL;
-        while (tracking_next_prefix(c->session, &at, &other)) {
-            if (refuse_overlap(c, text, "an existing", other))
-                return false;
-        }
+        struct bytes text = c->argv[options->prefixes[i]];
+        if (refuse_existing_overlap(c, text))
+            return false;
         for (int j = i + 1; j < options->prefix_count; j++) {
             if (refuse_overlap(c, text, "another provided", c->argv[options->prefixes[j]]))
                 return false;
