@@ -457,8 +457,9 @@ SERVER = [
     ("command|getkeys", nothing, lambda n: [["COMMAND", "GETKEYS", "MGET", *names("k", n)]]),
     ("command|getkeysandflags", nothing,
      lambda n: [["COMMAND", "GETKEYSANDFLAGS", "MGET", *names("k", n)]]),
-    ("command|info", nothing, lambda n: [["COMMAND", "INFO", *["get"] * (n // 10)]]),
-    ("command|docs", nothing, lambda n: [["COMMAND", "DOCS", *["get"] * (n // 10)]]),
+    # Both accept at most 2048 names (conf/guide/limits.md).
+    ("command|info", nothing, lambda n: [["COMMAND", "INFO", *["get"] * min(n // 10, 2048)]]),
+    ("command|docs", nothing, lambda n: [["COMMAND", "DOCS", *["get"] * min(n // 10, 2048)]]),
     ("config|get", nothing, lambda n: [["CONFIG", "GET", *["maxmemory"] * (n // 10)]]),
     ("info", nothing, lambda n: [["INFO", *["clients"] * n]]),
     ("client|list", nothing, lambda n: [["CLIENT", "LIST", "ID", *range(1, n)]]),
