@@ -166,6 +166,8 @@ def test_quoin_accepts_what_a_peer_sends_and_writes(family, shards, is_paged):
         for follower in (other, server):
             following.follow(follower, master)
         for number, requests in enumerate(batches(f"from {family}", STREAM_MAKERS + RELEASES)):
+            # DEBUG RELOAD drops the expired keys of a peer, which does not tell its replicas.
+            requests = [words for words in requests if words[0] != "DEBUG"]
             write(master, requests, (other, server) * (number % 2))
             for follower in (other, server):
                 following.catch_up(follower, master)
