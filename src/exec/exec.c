@@ -5,7 +5,7 @@
 
 #include "base/codec/row_key.h"
 #include "commands/lua/engine.h"
-#include "data/keyspace/cache_pages.h"
+#include "data/keyspace/cache_unfinished.h"
 #include "data/keyspace/catalog.h"
 #include "exec/background/background.h"
 #include "exec/background/own_request.h"
@@ -87,15 +87,13 @@ static bool read_kind_blocking(struct shard *shard, uint8_t kind, struct store_r
     return is_ok;
 }
 
-static void restore_meta_rows(struct object_cache *cache, const struct store_read *read)
+static void restore_keyspace_ids(struct object_cache *cache, const struct store_read *read)
 {
-    ASSERT(cache->is_replica && read->key_count == 2);
+    ASSERT(cache->is_replica && read->key_count == 1);
     struct bytes rest = buf_bytes(&read->rows);
     struct row row;
     if (rows_next(&rest, &row) == ROWS_OK && row.op != ROW_DELETE)
         cache_restore_keyspace_ids(cache, row.value);
-    if (rows_next(&rest, &row) == ROWS_OK)
-        cache_restore_unfinished_index(cache, row.value);
 }
 
 /* Reads the N rows. They also show which databases are in use. */
@@ -113,20 +111,25 @@ static bool restore_key_counts(struct exec_shard *es, struct buf *error)
     return is_ok;
 }
 
-/* Reads all catalog entries with one read. All of them must fit into memory anyway. */
-static bool restore_catalog(struct exec_shard *es, struct buf *error)
+/* Reads all catalog entries, or the M rows of all unfinished objects, with one read. They must fit
+ * into memory anyway. */
+static bool restore_range(struct exec_shard *es,
+                          void (*append_key_range)(struct buf *from, struct buf *to),
+                          struct buf *error)
 {
     ASSERT(es->cache->released == shard_applied_index(es->shard));
     struct buf from = {0}, to = {0};
     struct store_read read = {.rows_max = SIZE_MAX, .bytes_max = SIZE_MAX};
     struct row row;
-    catalog_append_key_range(&from, &to);
+    append_key_range(&from, &to);
     read.from = buf_bytes(&from);
     read.to = buf_bytes(&to);
     bool is_ok = read_rows_blocking(es->shard, &read, error);
     struct bytes rest = buf_bytes(&read.rows);
-    while (is_ok && rows_next(&rest, &row) == ROWS_OK)
-        (void)catalog_apply_row(es->cache->catalog, es->cache->released, &row);
+    while (is_ok && rows_next(&rest, &row) == ROWS_OK) {
+        if (!cache_apply_unfinished_row(es->cache, &row))
+            (void)catalog_apply_row(es->cache->catalog, es->cache->released, &row);
+    }
     store_read_fini(&read);
     buf_free(&from);
     buf_free(&to);
@@ -149,18 +152,18 @@ static bool restore_transactions(struct exec_shard *es, uint8_t kind, struct buf
 static bool restore_metadata(struct exec_shard *es, struct buf *error)
 {
     ASSERT(es->exec->now.boot_us == 0); /* Before the first turn, the loop may be blocked. */
-    struct buf map = {0}, index = {0};
+    struct buf map = {0};
     row_key_append_meta(&map, CACHE_MAP_NAME);
-    row_key_append_meta(&index, CACHE_UNFINISHED_INDEX_NAME);
-    const struct bytes keys[] = {buf_bytes(&map), buf_bytes(&index)};
+    const struct bytes keys[] = {buf_bytes(&map)};
     struct store_read read = {.keys = keys, .key_count = COUNT_OF(keys)};
     bool is_ok = read_rows_blocking(es->shard, &read, error);
     if (is_ok)
-        restore_meta_rows(es->cache, &read);
+        restore_keyspace_ids(es->cache, &read);
     store_read_fini(&read);
     buf_free(&map);
-    buf_free(&index);
-    return is_ok && restore_key_counts(es, error) && restore_catalog(es, error) &&
+    return is_ok && restore_key_counts(es, error) &&
+           restore_range(es, catalog_append_key_range, error) &&
+           restore_range(es, unfinished_append_key_range, error) &&
            restore_transactions(es, ROW_KIND_PREPARED, error) &&
            restore_transactions(es, ROW_KIND_DECISION, error);
 }

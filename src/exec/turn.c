@@ -262,7 +262,7 @@ static bool has_work(const struct exec_shard *es)
         return true;
     return es->leadership.term != shard_lead_term(es->shard) || es->large.entry != NULL ||
            cache_has_applied_changes(es->cache) || !garbage_is_empty(&es->cache->garbage) ||
-           paging_has_conversion_work(es) || evict_is_shard_full(es);
+           paging_has_conversion_work(es) || evict_is_shard_full(es) || unfinished_has_work(es);
 }
 
 /* schedule_turn_now does not name the shard whose work continues, so it keeps all of them

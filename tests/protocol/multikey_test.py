@@ -6,6 +6,7 @@ the reference cannot show: newer commands, events and hits. It also tests their 
 
 import os
 import random
+import re
 import threading
 
 import pytest
@@ -232,38 +233,63 @@ def test_long_work_and_long_values_give_the_same_results(r):
     ask(r, "LLEN list", 11000)
 
 
-BIG = {"list": ["RPUSH", "a", "M"], "hash": ["HSET", "a", "N", "M"], "set": ["SADD", "a", "M"],
-       "zset": ["ZADD", "a", "N", "M"], "stream": ["XADD", "a", "*", "f", "M"],
-       "string": ["APPEND", "a", "M"]}
-
-
+@pytest.mark.full
 @pytest.mark.modes(follower="soak", shards="soak")
-@pytest.mark.parametrize("kind", [
-    pytest.param(kind, marks=pytest.mark.full if kind in ("set", "string") else pytest.mark.soak)
-    for kind in BIG])
-def test_a_large_value_is_renamed_to_another_shard_if_its_copy_fits_into_the_budget(kind):
-    """The value is too large for one command. Elements count more for the budget than a string."""
+def test_a_set_that_is_too_large_for_one_command_is_probed_but_not_copied():
     too_much = E("OOM the command needs more of a large value at once than maxmemory allows; …")
     with Server(shards=SHARDS, appendfsync="no", maxmemory="1mb") as server, \
             server.client(timeout=120) as r:
-        for start in range(0, 2240, 64):
-            r.pipeline(*[[{"N": number, "M": os.urandom(1 << 14)}.get(word, word)
-                          for word in BIG[kind]] for number in range(start, start + 64)])
+        for _ in range(35):
+            r.pipeline(*[["SADD", "a", os.urandom(1 << 14)] for _ in range(64)])
         wait_for(lambda: isinstance(r("DUMP", "a"), Error), 60, "a paged value")
-        if kind == "set":
-            asks(r, ("SADD b x", 1), ("SINTERCARD 2 b a", 0), ("SDIFFSTORE d b a", 1),
-                 ("SUNION a b", too_much))
-        size = {"list": "LLEN", "hash": "HLEN", "set": "SCARD", "zset": "ZCARD", "stream": "XLEN",
-                "string": "BITCOUNT"}[kind]
-        before = r(size, "a")
-        asks(r, ("SET c old", "OK"), ("RENAMENX a c", 0), (f"PEXPIREAT a {FAR_MS}", 1))
-        if kind == "string":
-            asks(r, ("RENAME a c", "OK"), ("EXISTS a", 0))
-        else:
-            asks(r, ("RENAME a c", E("OOM the request needs more memory than maxmemory allows …")),
-                 ("GET c", b"old"), ("CONFIG SET maxmemory 1gb", "OK"), ("RENAME a c", "OK"),
-                 ("EXISTS a", 0))
-        asks(r, ([size, "c"], before), ("PEXPIRETIME c", FAR_MS))
+        asks(r, ("SADD b x", 1), ("SINTERCARD 2 b a", 0), ("SDIFFSTORE d b a", 1),
+             ("SUNION a b", too_much))
+
+
+# For each type: what adds an element, and other changes. K is a key, N a number, and M a text.
+EDITS = {
+    "list": ["RPUSH K M", "LPOP K 3", "LSET K 1 M", "LRANGE K 2 4"],
+    "hash": ["HSET K N M", "HDEL K N N", f"HPEXPIREAT K {FAR_MS} FIELDS 1 N", "HGET K N"],
+    "set": ["SADD K N M", "SREM K N N", "SISMEMBER K N"],
+    "zset": ["ZADD K N M", "ZPOPMIN K 2", "ZRANGE K 2 4"],
+    "stream": ["XADD K N-* f M", "XTRIM K MAXLEN 0", "XGROUP CREATE K N 0", "XRANGE K - + COUNT 2"],
+    "string": ["APPEND K M", "SETBIT K 900000 1", "SETRANGE K N M", "GETRANGE K 4090 4100"],
+}
+AROUND_RENAMES = [*["RENAME K K"] * 5, "RENAMENX K K", "DEL K",
+                  f"PEXPIREAT K {FAR_MS}", "PERSIST K"]
+
+
+def draw_edit(chance, template):
+    draw = {"K": lambda: chance.choice(KEYS), "N": lambda: chance.randrange(1, 60),
+            "M": lambda: f"{chance.randrange(1000):0{chance.choice([3, 700, 1500])}}"}
+    return [re.sub(r"^[KNM]\b", lambda match: str(draw[match[0]]()), word)
+            for word in template.split()]
+
+
+@pytest.mark.modes(follower=None, shards="full")
+@pytest.mark.parametrize("paging", [{}, dict(paged_value_min=1, page_max_elements=4)],
+                         ids=["whole", "paged"])
+def test_values_that_are_renamed_as_rows_are_those_of_one_shard(paging):
+    """Also if the same transaction changes them before and after."""
+    settings = {"notify_keyspace_events": "EAmnoc", "appendfsync": "no", **paging}
+    with Server(shards=1, **settings) as one, Server(shards=SHARDS, **settings) as many:
+        pair = [Observed(one), Observed(many)]
+        for number in range(200 if OPTIONS.soak else 12):
+            chance, edits = random.Random(number), list(EDITS.values())[number % len(EDITS)]
+            fill = [draw_edit(chance, edits[0].replace("N-*", f"1-{at}")) for at in range(1, 120)]
+            for observed in pair:
+                observed.client.pipeline(["FLUSHALL"], *fill)
+            for _ in range(6):
+                commands = [draw_edit(chance, chance.choice(edits + AROUND_RENAMES))
+                            for _ in range(chance.choice([1, 3, 9]))]
+                commands += [["DBSIZE"]] * (chance.random() < 0.1)  # It locks whole shards.
+                requests = [["DEBUG", "RELOAD"]] * (chance.random() < 0.3)
+                requests += [["MULTI"], *commands, ["EXEC"]]
+                expected, found = (observed.run(requests, True) for observed in pair)
+                assert found == expected, (number, commands)
+            for _ in range(2):
+                assert pair[0].data() == pair[1].data(), number
+                ask(pair[1].client, "DEBUG RELOAD", "OK")
 
 
 def test_commands_with_small_and_large_sources_have_the_results_of_one_shard():
@@ -324,10 +350,10 @@ def test_only_a_command_that_copies_more_than_128_mib_is_refused():
     too_large = E("ERR the request is too large for a transaction over several shards: a command "
                   "would copy more than 128 MiB; …")
     with Server(shards=SHARDS, appendfsync="no") as server, server.client() as r:
-        asks(r, (["SETRANGE", "a", 128 << 20, "x"], (128 << 20) + 1), ("RENAME a b", too_large),
+        asks(r, (["SETRANGE", "a", 128 << 20, "x"], (128 << 20) + 1), ("COPY a b", too_large),
              ("MULTI", "OK"), ("SET c 1", "QUEUED"), ("BITOP OR b a", "QUEUED"))
         assert isinstance(r("EXEC"), Error)
-        asks(r, ("EXISTS a b c", 1), ("SET b 1", "OK"), ("RENAME b a", "OK"), ("GET a", b"1"))
+        asks(r, ("EXISTS a b c", 1), ("RENAME a b", "OK"), (["GETRANGE", "b", -2, -1], b"\0x"))
 
 
 @pytest.mark.full

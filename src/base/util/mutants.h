@@ -262,6 +262,8 @@
     X(txn_running_is_aborted)                                                                      \
     /* L13: A participant votes before its P row is committed. */                                  \
     X(txn_vote_before_commit)                                                                      \
+    /* L7: A participant uses a value whose staged rows are not applied yet. */                    \
+    X(txn_staging_is_not_awaited)                                                                  \
     /* ---- bugs that only the scenario in their prefix can show ---- */                           \
     /* L4: Two entries with the same index and term count as the same entry. */                    \
     X(copies_with_equal_terms_match)                                                               \

@@ -5,6 +5,7 @@
 #include "commands/core/call_run.h"
 #include "data/keyspace/cache_held.h"
 #include "data/keyspace/cache_pages.h"
+#include "data/keyspace/cache_transfer.h"
 #include "data/keyspace/catalog.h"
 #include "data/keyspace/change_cost.h"
 #include "data/paged/chunks.h"
@@ -678,6 +679,27 @@ void call_rename(struct call *c, struct bytes from, struct bytes to)
     cache_rename_key(c->shard.cache, c->shard.keyspace, from_object, to_order, to, to_object);
     finish_change(c);
     call_notify(c, 'n', "new", to);
+}
+
+bool call_take_value(struct call *c, struct bytes key, struct buf *head, struct buf *rows)
+{
+    uint64_t order;
+    struct object *object = find_object(c, key, false, &order);
+    if (c->is_aborted || object == NULL || !object_is_present(object))
+        return false;
+    cache_take_value(c->shard.cache, c->shard.keyspace, object, head, rows);
+    finish_change(c);
+    return true;
+}
+
+bool call_adopt_value(struct call *c, struct bytes key, struct bytes from, const struct head *head)
+{
+    struct cache_target target = {.keyspace = c->shard.keyspace, .key = key};
+    target.object = find_object(c, key, false, &target.order);
+    if (c->is_aborted || !cache_adopt_value(c->shard.cache, target, from, head))
+        return false;
+    finish_change(c);
+    return true;
 }
 
 void call_note_catalog_changes(struct call *c, size_t size)

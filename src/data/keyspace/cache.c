@@ -67,6 +67,7 @@ void cache_free(struct object_cache *cache)
     cache_set_change_stream(cache, false);
     catalog_free(cache->catalog);
     cache_pages_free(cache->pages);
+    id_list_clear(&cache->unfinished);
     cold_uses_free(cache->cold_uses);
     mem_free(cache->flushes.at);
     buf_free(&cache->open_rows);

@@ -28,6 +28,7 @@
 
 #include "base/codec/rows.h"
 #include "base/codec/slot.h"
+#include "base/util/id_list.h"
 #include "data/keyspace/garbage.h"
 #include "data/keyspace/key_filter.h"
 #include "data/keyspace/object.h"
@@ -202,6 +203,7 @@ struct object_cache {
     struct held_objects held;
 
     struct cache_flushes flushes;
+    struct id_list unfinished; /* the objects whose M rows are applied (cache_unfinished.h) */
 
     const struct slot_rules *slot_rules; /* of the cluster, for slot_of_key; may be NULL */
     uint16_t first_slot, last_slot;      /* the cluster slots of this shard; initially all slots */

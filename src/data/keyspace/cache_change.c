@@ -138,15 +138,6 @@ struct object *cache_record_change(struct object_cache *cache, struct keyspace *
     return object;
 }
 
-void cache_sweep_object(struct object_cache *cache, uint64_t object_id)
-{
-    ASSERT(cache->is_open && object_id != 0);
-    struct buf key = {0};
-    row_key_append_sweep_object(&key, object_id);
-    rows_append(&cache->open_rows, ROW_PUT, buf_bytes(&key), bytes_of(NULL, 0));
-    buf_free(&key);
-}
-
 /* Deletes the rows of a chunked string. Up to 64 chunks are deleted directly, which is cheaper than
  * a sweep. */
 static void delete_string_rows(struct object_cache *cache, const struct string_raw *raw)
@@ -210,8 +201,7 @@ static void add_to_counts(struct keyspace *keyspace, int keys, int expiring)
         keyspace->expiring = keyspace->keys;
 }
 
-/* Updates the number of keys with an expiry after a change of one key. */
-static void update_expiring_count(struct keyspace *keyspace, bool had_expiry, bool has_expiry)
+void cache_count_expiry(struct keyspace *keyspace, bool had_expiry, bool has_expiry)
 {
     add_to_counts(keyspace, 0, (int)has_expiry - (int)had_expiry);
 }
@@ -241,7 +231,7 @@ struct object *cache_set_encoded_value(struct object_cache *cache, struct keyspa
                                        int64_t expire_ms)
 {
     ASSERT(cache_is_in_open_entry(cache, object));
-    update_expiring_count(keyspace, object->has_expire, expire_ms != 0);
+    cache_count_expiry(keyspace, object->has_expire, expire_ms != 0);
     return cache_fill_object(cache, keyspace, object, type, encoding, tail, expire_ms);
 }
 
@@ -300,7 +290,7 @@ struct object *cache_set_string(struct object_cache *cache, struct keyspace *key
     cache->open_size += value.size + (value.size / STRING_CHUNK_SIZE + 1) * CHUNK_ROW_OVERHEAD;
     if (is_complete)
         return object;
-    update_expiring_count(keyspace, object->has_expire, expire_ms != 0);
+    cache_count_expiry(keyspace, object->has_expire, expire_ms != 0);
     return cache_fill_string(cache, keyspace, object, &layout, value, expire_ms);
 }
 
@@ -389,7 +379,7 @@ struct object *cache_set_expire(struct object_cache *cache, struct keyspace *key
         cache_describe_expiry(cache, keyspace, object, expire_ms);
     object = cache_prepare_change(cache, keyspace, object);
     cache->change_cost += cost_of_new_expiry(object, expire_ms);
-    update_expiring_count(keyspace, object->has_expire, expire_ms != 0);
+    cache_count_expiry(keyspace, object->has_expire, expire_ms != 0);
     size_t tail = object_tail_size(object);
     return cache_change_layout(cache, keyspace, object, expire_ms, tail, tail);
 }
@@ -400,9 +390,15 @@ static void turn_into_tombstone(struct object_cache *cache, struct keyspace *key
                                 struct object *object)
 {
     ASSERT(object->encoding == ENCODING_NONE && cache_is_in_open_entry(cache, object));
-    update_expiring_count(keyspace, object->has_expire, false);
+    cache_count_expiry(keyspace, object->has_expire, false);
     (void)cache_make_absent(cache, keyspace, object);
     add_to_counts(keyspace, -1, 0);
+}
+
+void cache_remove_key(struct object_cache *cache, struct keyspace *keyspace, struct object *object)
+{
+    cache_discard_value(cache, keyspace, object);
+    turn_into_tombstone(cache, keyspace, object);
 }
 
 void cache_delete_key(struct object_cache *cache, struct keyspace *keyspace, struct object *object)
@@ -410,9 +406,7 @@ void cache_delete_key(struct object_cache *cache, struct keyspace *keyspace, str
     ASSERT(object_is_present(object));
     if (cache_describes(cache, keyspace))
         cache_describe_deletion(cache, keyspace, object);
-    object = cache_prepare_change(cache, keyspace, object);
-    cache_discard_value(cache, keyspace, object);
-    turn_into_tombstone(cache, keyspace, object);
+    cache_remove_key(cache, keyspace, cache_prepare_change(cache, keyspace, object));
 }
 
 void cache_evict_key(struct object_cache *cache, struct keyspace *keyspace, struct object *object)
@@ -440,7 +434,7 @@ void cache_rename_key(struct object_cache *cache, struct keyspace *keyspace, str
     ASSERT(from != to_object);
     ASSERT(object_is_present(from) && (to_object == NULL || to_object->state == OBJECT_ABSENT));
     if (cache_describes(cache, keyspace))
-        cache_describe_rename(cache, keyspace, from, to);
+        cache_describe_rename(cache, keyspace, object_key(from), to);
     from = cache_prepare_change(cache, keyspace, from);
     to_object = cache_get_or_create_object(cache, keyspace, to_order, to, to_object);
     ASSERT(to_object->encoding == ENCODING_NONE);

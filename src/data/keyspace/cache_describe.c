@@ -135,11 +135,11 @@ void cache_describe_deletion(struct object_cache *cache, const struct keyspace *
 }
 
 void cache_describe_rename(struct object_cache *cache, const struct keyspace *keyspace,
-                           const struct object *from, struct bytes to)
+                           struct bytes from, struct bytes to)
 {
     struct change_writer *writer =
         begin_without_key(cache, keyspace->database, CHANGE_TWO_KEYS, "RENAME");
-    change_add(writer, object_key(from));
+    change_add(writer, from);
     change_add(writer, to);
     count_in_entry(cache);
 }

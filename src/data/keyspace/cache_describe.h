@@ -29,7 +29,7 @@ void cache_describe_expiry(struct object_cache *cache, const struct keyspace *ke
 void cache_describe_deletion(struct object_cache *cache, const struct keyspace *keyspace,
                              const struct object *object);
 void cache_describe_rename(struct object_cache *cache, const struct keyspace *keyspace,
-                           const struct object *from, struct bytes to);
+                           struct bytes from, struct bytes to);
 /* old: the object of the key, its tombstone, or NULL. O(size of the value). */
 void cache_describe_value(struct object_cache *cache, const struct keyspace *keyspace,
                           struct bytes key, const struct object *old, const struct value *value,

@@ -1,37 +1,8 @@
 /* The changes with which a value gets a page index or loses it. exec/paging/conversion.c decides
  * when they are made. See cache_pages.h. */
-#include "base/codec/row_key.h"
 #include "data/keyspace/cache_internal.h"
+#include "data/keyspace/cache_unfinished.h"
 #include "data/registry/types.h"
-
-/* Puts the M row with this id, or deletes the row if the id is 0. */
-static void write_unfinished_index(struct object_cache *cache, uint64_t index_id)
-{
-    struct buf key = {0}, value = {0};
-    ASSERT(cache->is_open && !cache_has_savepoint(cache));
-    row_key_append_meta(&key, CACHE_UNFINISHED_INDEX_NAME);
-    if (index_id != 0)
-        put_u64(&value, index_id);
-    rows_append(&cache->open_rows, index_id != 0 ? ROW_PUT : ROW_DELETE, buf_bytes(&key),
-                buf_bytes(&value));
-    cache->open_size += ROWS_HEADER_SIZE + key.size + value.size;
-    buf_free(&key);
-    buf_free(&value);
-}
-
-uint64_t cache_begin_index(struct object_cache *cache)
-{
-    ASSERT(cache->pages->unfinished_index_id == 0);
-    uint64_t index_id = cache_new_object_id(cache);
-    write_unfinished_index(cache, index_id);
-    return index_id;
-}
-
-void cache_discard_unfinished_index(struct object_cache *cache)
-{
-    cache_sweep_object(cache, cache->pages->unfinished_index_id);
-    write_unfinished_index(cache, 0);
-}
 
 /* Replaces the value of an object by its head, or by a paged value if `paged` is not NULL. The
  * content stays the same, so no watch and no blocked request is notified. */
@@ -56,8 +27,8 @@ static void replace_value(struct object_cache *cache, struct keyspace *keyspace,
 void cache_finish_index(struct object_cache *cache, struct keyspace *keyspace,
                         struct object *object, struct paged *paged)
 {
-    ASSERT(!object_is_paged(object) && paged_index_id(paged) == cache->pages->unfinished_index_id);
-    write_unfinished_index(cache, 0);
+    ASSERT(!object_is_paged(object));
+    cache_finish_object(cache, paged_index_id(paged));
     replace_value(cache, keyspace, object, paged);
 }
 

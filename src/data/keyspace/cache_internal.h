@@ -164,6 +164,22 @@ struct object *cache_get_or_create_object(struct object_cache *cache, struct key
 void cache_discard_value(struct object_cache *cache, struct keyspace *keyspace,
                          struct object *object);
 
+/* Deletes an existing key after cache_prepare_change, and describes nothing. */
+void cache_remove_key(struct object_cache *cache, struct keyspace *keyspace, struct object *object);
+
+/* Updates the number of keys with an expiry after a change of one key. */
+void cache_count_expiry(struct keyspace *keyspace, bool had_expiry, bool has_expiry);
+
+/* Returns the value of a K row that is not a string, without the elements that have E rows. Returns
+ * NULL if the row is damaged (L11). */
+struct value *cache_decode_value(const struct object_cache *cache, const struct head *head);
+
+/* Gives an object without a value that of a K row, like cache_fill_object. Takes ownership of the
+ * body. Except for a string, body.value is set, perhaps by cache_decode_value. */
+struct object *cache_fill_from_head(struct object_cache *cache, struct keyspace *keyspace,
+                                    struct object *object, const struct head *head,
+                                    struct cache_body body);
+
 /* Gives a value to an object that has none. tail: the value, or a pointer to it. */
 struct object *cache_set_encoded_value(struct object_cache *cache, struct keyspace *keyspace,
                                        struct object *object, enum object_type type,
@@ -217,7 +233,14 @@ static inline uint64_t cache_new_object_id(struct object_cache *cache)
 
 /* Adds a row to the open entry that makes each node delete the E rows with this id later (a G row;
  * fsm/store/sweep.h). */
-void cache_sweep_object(struct object_cache *cache, uint64_t object_id);
+static inline void cache_sweep_object(struct object_cache *cache, uint64_t object_id)
+{
+    ASSERT(cache->is_open && object_id != 0);
+    struct buf key = {0};
+    row_key_append_sweep_object(&key, object_id);
+    rows_append(&cache->open_rows, ROW_PUT, buf_bytes(&key), bytes_of(NULL, 0));
+    buf_free(&key);
+}
 
 /* ---- paged values (cache_pages.c) ---- */
 

@@ -64,19 +64,18 @@ static struct object *fill_chunked_string(struct object_cache *cache, struct key
     return object;
 }
 
-/* Fills a placeholder for a value that is not a string. Returns NULL if the value in the K row is
- * invalid: it comes from the disk and may be damaged (L11). */
-static struct object *fill_value(struct object_cache *cache, struct keyspace *keyspace,
-                                 struct object *object, const struct head *head, struct value *body)
+struct value *cache_decode_value(const struct object_cache *cache, const struct head *head)
 {
-    struct value *value = body;
-    ASSERT(body == NULL || head->index_id == 0);
-    if (head->index_id != 0)
-        value = cache_decode_paged_value(cache, head);
-    else if (value == NULL)
-        value = value_decode(head->type, head->object_id, head->inlined, &cache->env);
-    if (value == NULL)
-        return NULL;
+    return head->index_id != 0
+               ? cache_decode_paged_value(cache, head)
+               : value_decode(head->type, head->object_id, head->inlined, &cache->env);
+}
+
+/* Fills a placeholder for a value that is not a string. */
+static struct object *fill_value(struct object_cache *cache, struct keyspace *keyspace,
+                                 struct object *object, const struct head *head,
+                                 struct value *value)
+{
     ASSERT(value->object_id == head->object_id && value->type == head->type);
     keyspace->memory += value_memory(value);
     const struct sized_tail tail = sized_tail_of(value, (uint32_t)(head->size / OBJECT_SIZE_UNIT));
@@ -87,6 +86,18 @@ static struct object *fill_value(struct object_cache *cache, struct keyspace *ke
         cache_add_paged_value(cache, keyspace, value);
     cache_offer_for_conversion(cache, keyspace, object);
     return object;
+}
+
+struct object *cache_fill_from_head(struct object_cache *cache, struct keyspace *keyspace,
+                                    struct object *object, const struct head *head,
+                                    struct cache_body body)
+{
+    if (head->type != TYPE_STRING)
+        return fill_value(cache, keyspace, object, head, body.value);
+    if (head->object_id != 0)
+        return fill_chunked_string(cache, keyspace, object, head, body.raw);
+    ASSERT(body.raw == NULL);
+    return fill_inline_string(cache, keyspace, object, head);
 }
 
 struct object *cache_end_load(struct object_cache *cache, struct keyspace *keyspace,
@@ -104,12 +115,11 @@ struct object *cache_end_load(struct object_cache *cache, struct keyspace *keysp
         ASSERT(body.raw == NULL && body.value == NULL);
         return cache_make_absent(cache, keyspace, object);
     }
-    if (head.type != TYPE_STRING)
-        return fill_value(cache, keyspace, object, &head, body.value);
-    if (head.object_id != 0)
-        return fill_chunked_string(cache, keyspace, object, &head, body.raw);
-    ASSERT(body.raw == NULL);
-    return fill_inline_string(cache, keyspace, object, &head);
+    ASSERT(body.value == NULL || head.index_id == 0);
+    if (head.type != TYPE_STRING && body.value == NULL &&
+        (body.value = cache_decode_value(cache, &head)) == NULL)
+        return NULL;
+    return cache_fill_from_head(cache, keyspace, object, &head, body);
 }
 
 /* Fills a placeholder for a string of which only the head was read. Returns NULL if the head is

@@ -11,6 +11,7 @@
 #include "base/util/mutants.h"
 #include "data/keyspace/cache_describe.h"
 #include "data/keyspace/cache_internal.h"
+#include "data/keyspace/cache_unfinished.h"
 #include "data/keyspace/catalog.h"
 #include "data/keyspace/database_rows.h"
 #include "data/keyspace/head_row.h"
@@ -294,21 +295,18 @@ static bool read_applied_ids(struct object_cache *cache, struct bytes value)
     return true;
 }
 
-/* Applies a row with a catalog entry, with the keyspace ids of the databases or an unfinished page
- * index (M rows), or with the key counts of a keyspace (N row). Returns false for all other
+/* Applies a row with a catalog entry, with the keyspace ids of the databases or an unfinished
+ * object (M rows), or with the key counts of a keyspace (N row). Returns false for all other
  * rows. */
 static bool apply_meta_row(struct object_cache *cache, const struct row *row)
 {
     ASSERT(row->key.size > 0); /* rows_next refuses empty keys. */
     struct row_key key;
-    if (catalog_apply_row(cache->catalog, cache->released, row))
+    if (catalog_apply_row(cache->catalog, cache->released, row) ||
+        cache_apply_unfinished_row(cache, row))
         return true;
     if ((row->key.data[0] != ROW_KIND_META && row->key.data[0] != ROW_KIND_KEYSPACE) ||
-        !row_key_decode(row->key, &key))
-        return false;
-    if (key.kind == ROW_KIND_META && bytes_equal(key.name, CACHE_UNFINISHED_INDEX_NAME))
-        cache_restore_unfinished_index(cache, row->value);
-    if (row->op == ROW_DELETE)
+        row->op == ROW_DELETE || !row_key_decode(row->key, &key))
         return false;
     if (key.kind == ROW_KIND_META && bytes_equal(key.name, CACHE_MAP_NAME))
         return read_applied_ids(cache, row->value);
@@ -767,7 +765,7 @@ void cache_replace_by_snapshot(struct object_cache *cache, uint64_t index, struc
         return;
     set_applied_ids(cache, DATABASE_MAP_INITIAL); /* An M row may replace them. */
     catalog_clear(cache->catalog);
-    cache_restore_unfinished_index(cache, bytes_of(NULL, 0));
+    id_list_clear(&cache->unfinished);
     for (struct bytes rest = rows; rows_next(&rest, &row) == ROWS_OK;)
         (void)apply_meta_row(cache, &row);
     /* The counts can only be read after the databases have their new ids, so the rows are read

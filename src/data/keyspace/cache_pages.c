@@ -2,7 +2,6 @@
  * page indexes to the open entry, and finds the values that should be converted (cache_index.c). */
 #include "data/keyspace/cache_pages.h"
 
-#include "base/util/endian.h"
 #include "data/keyspace/cache_internal.h"
 #include "data/registry/types.h"
 
@@ -299,9 +298,4 @@ void cache_offer_for_conversion(struct object_cache *cache, const struct keyspac
     if (cache_should_convert_object(cache, object))
         (void)candidates_add(&cache->pages->candidates, keyspace->id, object->order,
                              object_key(object), false);
-}
-
-void cache_restore_unfinished_index(struct object_cache *cache, struct bytes value)
-{
-    cache->pages->unfinished_index_id = value.size == sizeof(uint64_t) ? get_le64(value.data) : 0;
 }

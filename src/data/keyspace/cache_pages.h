@@ -14,9 +14,6 @@
 #include "data/keyspace/paged_values.h"
 #include "data/paged/pager.h"
 
-/* Name of the M row with the id of a page index that is being built. */
-#define CACHE_UNFINISHED_INDEX_NAME BYTES_LITERAL("index")
-
 /* Which values should have a page index. The sizes are those that K rows record. */
 struct paging_policy {
     bool converts; /* false: no value can be converted now, and the sizes have no effect */
@@ -46,7 +43,6 @@ struct cache_pages {
     struct candidates candidates;
     /* Object id of the value that is being converted. 0: none, or its elements have changed. */
     uint64_t frozen_id;
-    uint64_t unfinished_index_id; /* the applied M row; 0: there is none */
 };
 
 /* Returns the pages of a paged value or string, or NULL for any other object. */
@@ -140,21 +136,11 @@ static inline bool cache_has_frozen_value(const struct object_cache *cache)
     return cache->pages->frozen_id != 0;
 }
 
-/* Returns the id for a new index, and adds the M row with this id to the open entry. */
-uint64_t cache_begin_index(struct object_cache *cache);
-
-/* Makes the object a paged value that owns `paged`, and deletes the M row. REQUIRES: all rows of
- * its elements and of the index are applied. */
+/* Makes the object a paged value that owns `paged`. REQUIRES: the index is an unfinished object
+ * (cache_unfinished.h), and all rows of the elements and of the index are applied. */
 void cache_finish_index(struct object_cache *cache, struct keyspace *keyspace,
                         struct object *object, struct paged *paged);
-
-/* Replaces the M row by a G row, so that the rows of an unfinished index are swept. REQUIRES:
- * pages->unfinished_index_id is not 0, and no entry that changes the M row is unapplied. */
-void cache_discard_unfinished_index(struct object_cache *cache);
 
 /* Makes a paged value a head without an index. REQUIRES: the rows of its elements are applied. */
 void cache_remove_index(struct object_cache *cache, struct keyspace *keyspace,
                         struct object *object);
-
-/* Sets pages->unfinished_index_id from the value of the M row, which is empty if it is deleted. */
-void cache_restore_unfinished_index(struct object_cache *cache, struct bytes value);

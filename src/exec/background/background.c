@@ -48,6 +48,7 @@ void background_continue(struct exec *exec)
         if (es->holder != NULL || !shard_may_execute(es->shard) || exec->clock_unknown)
             continue;
         expiry_start_reading(es);
+        unfinished_continue(es);
     }
     evict_in_background(exec);
     big_keys_continue(exec);

@@ -239,6 +239,22 @@ void *txn_allocate(struct txn *txn, size_t size)
     return (uint8_t *)memory->newest->bytes + memory->used - size;
 }
 
+struct txn_mark txn_mark_memory(const struct txn *txn)
+{
+    return (struct txn_mark){txn->memory.newest, txn->memory.used, txn->results_size};
+}
+
+void txn_free_memory_since(struct txn *txn, struct txn_mark mark)
+{
+    while (txn->memory.newest != mark.chunk) {
+        struct txn_chunk *chunk = txn->memory.newest;
+        txn->memory.newest = chunk->older;
+        mem_free(chunk);
+    }
+    txn->memory.used = mark.used;
+    txn->results_size = mark.results_size;
+}
+
 /* The oldest chunk is kept if it is small. */
 void txn_end_command(struct txn *txn)
 {

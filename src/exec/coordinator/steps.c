@@ -239,6 +239,12 @@ uint32_t txn_shard_of_key(const struct txn *txn, struct bytes key)
     return exec_shard_of_key(txn_exec(txn), key);
 }
 
+bool txn_locks_whole_shard(const struct txn *txn, uint32_t shard)
+{
+    const struct participant_view *participant = txn_find_participant(txn, shard);
+    return participant != NULL && participant->is_whole;
+}
+
 uint8_t txn_reply_flags(const struct call *c)
 {
     return (uint8_t)((c->reply.protocol == 3 ? TXN_COMMAND_RESP3 : 0) |

@@ -37,6 +37,7 @@ void txn_limit_results(struct txn *txn, uint64_t size);
 
 struct exec *txn_exec(const struct txn *txn);
 uint32_t txn_shard_of_key(const struct txn *txn, struct bytes key);
+bool txn_locks_whole_shard(const struct txn *txn, uint32_t shard);
 
 /* Returns the flags of a call whose reply is passed to c->reply as it is: its protocol, and
  * TXN_COMMAND_IN_SCRIPT. */
@@ -47,6 +48,16 @@ void txn_pass_reply(struct call *c, const struct txn_result *result);
 
 /* Returns memory that is valid until the command of the client has ended. It is not cleared. */
 void *txn_allocate(struct txn *txn, size_t size);
+
+/* For a command with very many rounds: frees the results, and the memory of txn_allocate, that are
+ * newer than a mark of the same command and attempt. */
+struct txn_mark {
+    const void *chunk;
+    size_t used;
+    uint64_t results_size;
+};
+struct txn_mark txn_mark_memory(const struct txn *txn);
+void txn_free_memory_since(struct txn *txn, struct txn_mark mark);
 
 /* Adds a keyspace event, if its class is configured. call_notify(c, …) does the same for the
  * database of the call. */

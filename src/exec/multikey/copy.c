@@ -4,6 +4,7 @@
 #include "exec/multikey/multikey.h"
 #include "exec/multikey/rules.h"
 #include "exec/multikey/scratch.h"
+#include "exec/multikey/transfer.h"
 
 bool multikey_copy_sources(struct multikey *multikey)
 {
@@ -24,29 +25,32 @@ bool multikey_copy_sources(struct multikey *multikey)
 /* ---- RENAME and COPY ---- */
 
 /* The command decides with the head of a large source, which is read only if the target changes. */
-static bool copy_to_target(struct multikey *multikey, int target_database)
+static bool copy_to_target(struct multikey *multikey, int target_database, bool transfers)
 {
     struct scratch scratch;
     struct scratch_need need = scratch_need_of(multikey, 1, EXCERPT_HEAD);
     need.database = target_database;
     scratch_init(&scratch, multikey);
-    const struct scratch_key *source =
-        scratch_add_key(&scratch, scratch_need_of(multikey, 0, EXCERPT_SMALL));
+    const struct scratch_key *source = scratch_add_key(
+        &scratch, scratch_need_of(multikey, 0, transfers ? EXCERPT_AT_HAND : EXCERPT_SMALL));
     const struct scratch_key *target = scratch_add_key(&scratch, need);
     bool continues = scratch_fetch(&scratch);
     scratch.keeps_changes = true;
     scratch.copied_type = source->excerpt.type;
-    continues =
-        continues && scratch_run(&scratch) && scratch_report(&scratch) &&
-        (target->is_changed && !source->excerpt.is_whole ? scratch_write_back_copy(&scratch, source)
-                                                         : scratch_write_back(&scratch));
+    continues = continues && scratch_run(&scratch) && scratch_report(&scratch);
+    if (!target->is_changed || source->excerpt.is_whole)
+        continues = continues && scratch_write_back(&scratch);
+    else if (transfers)
+        continues = continues && transfer_run(multikey);
+    else
+        continues = continues && scratch_write_back_copy(&scratch, source);
     scratch_fini(&scratch);
     return continues;
 }
 
 bool multikey_rename(struct multikey *multikey)
 {
-    return copy_to_target(multikey, multikey->c->database);
+    return copy_to_target(multikey, multikey->c->database, transfer_is_possible(multikey));
 }
 
 /* Returns the database of the destination. If an option is invalid, the result does not matter. */
@@ -64,7 +68,7 @@ static int find_database_of_copy(const struct call *c)
 
 bool multikey_copy_command(struct multikey *multikey)
 {
-    return copy_to_target(multikey, find_database_of_copy(multikey->c));
+    return copy_to_target(multikey, find_database_of_copy(multikey->c), false);
 }
 
 /* ---- SORT ---- */

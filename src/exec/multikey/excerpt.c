@@ -26,7 +26,7 @@ static enum excerpt_kind kind_of(const struct bytes *argv)
 
 bool excerpt_needs_values(const struct bytes *argv, int argc)
 {
-    return argc > KIND_AT && kind_of(argv) != EXCERPT_HEAD;
+    return argc > KIND_AT && kind_of(argv) != EXCERPT_HEAD && kind_of(argv) != EXCERPT_AT_HAND;
 }
 
 /* ---- cutting values; each function returns a new value, or NULL for an empty string ---- */
@@ -250,8 +250,16 @@ static void reply_whole_value(struct call *c, const struct object *object, bool 
     reply_source(c, object, source, true);
 }
 
+static bool is_at_hand(const struct object *object)
+{
+    return object->type == TYPE_STRING ||
+           (object->state == OBJECT_LOADED && !value_is_paged(object_tail_pointer(object)));
+}
+
 static bool needs_whole_value(enum excerpt_kind kind, const struct object *object)
 {
+    if (kind == EXCERPT_AT_HAND)
+        return is_at_hand(object) && measure_value(object) <= SMALL_SIZE_MAX;
     return kind == EXCERPT_WHOLE || (kind == EXCERPT_FIELDS && object->type == TYPE_STRING) ||
            (kind == EXCERPT_SMALL && measure_value(object) <= SMALL_SIZE_MAX);
 }
@@ -260,8 +268,9 @@ static bool needs_whole_value(enum excerpt_kind kind, const struct object *objec
 void excerpt_reply(struct call *c)
 {
     enum excerpt_kind kind = kind_of(c->argv);
-    const struct object *object =
-        kind == EXCERPT_HEAD ? call_find_head(c, c->argv[1]) : call_peek(c, c->argv[1]);
+    const struct object *object = excerpt_needs_values(c->argv, c->argc)
+                                      ? call_peek(c, c->argv[1])
+                                      : call_find_head(c, c->argv[1]);
     if (object == NULL) {
         reply_null(&c->reply);
     } else if (needs_whole_value(kind, object)) {

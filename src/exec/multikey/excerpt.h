@@ -25,6 +25,8 @@ enum excerpt_kind {
     EXCERPT_WHOLE = 'w',
     /* The whole value if it is small, and otherwise its head. */
     EXCERPT_SMALL = 'z',
+    /* The same, but also only the head of a collection that is not completely in memory. */
+    EXCERPT_AT_HAND = 'y',
     /* The members of a set or sorted set that the first argument has, too, which is the payload of
      * such a value or empty. Members that neither has fill it up to the count in the second one. */
     EXCERPT_COMMON = 'c',
@@ -55,7 +57,7 @@ bool excerpt_needs_values(const struct bytes *argv, int argc);
 struct excerpt {
     uint8_t type; /* enum object_type; TYPE_NONE: the key does not exist */
     bool is_whole;
-    uint32_t count; /* of the elements; 0 for a string; unknown for EXCERPT_HEAD */
+    uint32_t count; /* of the elements; 0 for a string; unknown if it was not loaded */
     int64_t expire_ms;
     struct bytes payload; /* points into the reply */
 };

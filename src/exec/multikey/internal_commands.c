@@ -12,6 +12,7 @@
 #include "data/registry/types.h"
 #include "exec/multikey/excerpt.h"
 #include "exec/multikey/multikey.h"
+#include "exec/multikey/transfer.h"
 
 static const char *event_of_store(const struct call *c)
 {
@@ -77,6 +78,12 @@ static void read_group(struct call *c)
         .function = (function_), .key_specs = {KEY_AT(source_at, KEY_RO | KEY_ACCESS)},            \
     }
 
+#define TRANSFER_ROW(name_, arity_, flags_, function_)                                             \
+    {                                                                                              \
+        .name = (name_), .arity = (arity_), .flags = (flags_), .runs = RUN_HEAD_ONLY,              \
+        .function = (function_), .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS)},                    \
+    }
+
 static const struct key_option READ_OPTIONS[] = {
     {.word = "block", .value_count = 1},
     {.word = "count", .value_count = 1},
@@ -124,6 +131,10 @@ static const struct command COMMANDS[] = {
      .key_specs = {{.begin = KEY_BEGIN_UNKNOWN, .flags = KEY_RO | KEY_ACCESS}},
      .key_options = READ_OPTIONS,
      .options_at = 1},
+    TRANSFER_ROW(TAKE_VALUE_COMMAND, 2, CMD_WRITE, transfer_take_value),
+    TRANSFER_ROW(READ_ROWS_COMMAND, 3, CMD_READONLY, transfer_read_rows),
+    TRANSFER_ROW(STAGE_ROWS_COMMAND, 3, CMD_WRITE, transfer_stage_rows),
+    TRANSFER_ROW(ADOPT_VALUE_COMMAND, 4, CMD_WRITE, transfer_adopt_value),
     RESULT_ROW("zrangestore", -5, zset_zrangestore, 2),
     RESULT_ROW("geosearchstore", -8, geo_geosearchstore, 2),
     RESULT_ROW("georadius", -6, geo_georadius, 1),

@@ -66,6 +66,9 @@ static void become_idle(struct conversion *conversion)
 {
     struct exec_shard *es = conversion->rows.es;
     free_value_state(conversion);
+    if (conversion->index_id != 0)
+        unfinished_release(es, conversion->index_id);
+    conversion->index_id = 0;
     conversion->stage = CONVERSION_IDLE;
     cache_freeze_value(es->cache, 0);
     loader_end_conversion_wait(es);
@@ -137,12 +140,6 @@ static bool take_candidate(struct conversion *conversion)
 {
     struct exec_shard *es = conversion->rows.es;
     struct cache_pages *pages = es->cache->pages;
-    if (pages->unfinished_index_id != 0) {
-        open_entry_begin(es);
-        cache_discard_unfinished_index(es->cache);
-        propose_changes(conversion);
-        return false;
-    }
     if (pages->candidates.count == 0) {
         loader_end_conversion_wait(es);
         return false;
@@ -193,9 +190,9 @@ static bool convert_frozen_value(struct conversion *conversion, struct found_val
         become_idle(conversion);
         return true;
     }
-    conversion->builder =
-        paged_builder_new(type_of(at.object->type)->paged, conversion->object_id,
-                          cache_begin_index(es->cache), es->cache->pages->policy.limits);
+    conversion->index_id = unfinished_begin(es);
+    conversion->builder = paged_builder_new(type_of(at.object->type)->paged, conversion->object_id,
+                                            conversion->index_id, es->cache->pages->policy.limits);
     propose_changes(conversion);
     bool has_pass = begin_pass(conversion);
     ASSERT(has_pass);
@@ -308,7 +305,7 @@ bool conversion_has_work(const struct conversion *conversion)
     const struct exec_shard *es = conversion->rows.es;
     const struct cache_pages *pages = es->cache->pages;
     return conversion->stage != CONVERSION_IDLE || pages->candidates.count > 0 ||
-           pages->unfinished_index_id != 0 || loads_of(es)->conversion != NULL;
+           loads_of(es)->conversion != NULL;
 }
 
 void conversion_continue(struct conversion *conversion)

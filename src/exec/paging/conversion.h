@@ -4,8 +4,8 @@
  *            (its head)           +--> the K row loses its index
  *
  * From FROZEN on, the elements of the value must not change. A change cancels the conversion, and
- * so do a deletion, a lost leadership and a full disk. The M row of the unfinished index remains
- * then, and the next leader that is IDLE replaces it by a G row. */
+ * so do a deletion, a lost leadership and a full disk. The rows of the index are then discarded
+ * (exec/state/unfinished.h). */
 #pragma once
 
 #include "data/keyspace/candidates.h"
@@ -29,6 +29,7 @@ struct conversion {
     bool has_expiring_elements;
 
     struct paged_builder *builder; /* NULL: no index is being built */
+    uint64_t index_id;             /* the conversion has a claim on it; 0: none */
     struct row_scan rows;
     struct buf slice; /* rows that were read, and that the builder has not received */
     bool has_slice, is_last_slice;

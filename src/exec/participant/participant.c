@@ -51,6 +51,7 @@ void participant_free(struct participant *participant)
     remote_waiters_note_unlock(shard_of_participant(participant), participant->locks.owner.age);
     step_abandon(participant->step);
     held_fini(&participant->held);
+    staging_fini(participant);
     hash_index_remove(&participant->participants->by_id, &participant->by_id);
     list_remove(&participant->link);
     list_remove(&participant->waiting_link);
@@ -412,6 +413,7 @@ void participant_restore(struct participant *participant)
     struct txn_lock conflict;
     lock_user_init(&participant->locks, shard_of_participant(participant), (struct txn_age){0});
     held_init(&participant->held, prepared.is_whole);
+    staging_restore(participant, prepared.rows);
     participant->term = participant->node = participant->active_us = 0;
     participant->is_only_row = true;
     participant->commits = false;

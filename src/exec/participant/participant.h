@@ -14,6 +14,7 @@
 #include "base/util/hash_index.h"
 #include "data/keyspace/cache_held.h"
 #include "exec/participant/participants.h"
+#include "exec/participant/staging.h"
 #include "exec/state/state.h"
 
 enum participant_state {
@@ -41,6 +42,7 @@ struct participant {
     uint64_t lock_count;       /* of the keys that its steps have locked */
     struct lock_user locks;
     struct held_changes held;
+    struct staging staging;
     struct buf position; /* of an upstream (upstream_position.h); empty: none */
     struct step *step;   /* that runs or waits; a whole participant keeps it between its messages */
     struct read_round confirmation; /* for the vote of a participant that has only read */

@@ -80,6 +80,11 @@ struct participant *step_get_participant(struct request *request)
     return step_of(request)->participant;
 }
 
+void step_note_progress(struct request *request)
+{
+    locking_note_progress(&step_get_participant(request)->locks);
+}
+
 uint64_t step_size_max(const struct exec *exec)
 {
     return exec->limits.entry_size_max < PARTICIPANT_SIZE_MAX ? exec->limits.entry_size_max
@@ -926,7 +931,7 @@ enum exec_result step_start_task(struct exec_shard *es, struct request *request)
         schedule_turn_now(es->exec);
         return schedule_in_shard_queue(es, request);
     }
-    if (has_unapplied_keys(step, es->cache))
+    if (has_unapplied_keys(step, es->cache) || staging_is_unapplied(step->participant))
         return schedule_in_shard_queue(es, request);
     if (cache_has_frozen_value(es->cache) && paging_would_disturb_conversion(es, request))
         loader_join(loader_await_conversion(es), request);

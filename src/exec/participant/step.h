@@ -34,6 +34,9 @@ void step_end(struct request *request);
 /* Returns the participant whose command is running. */
 struct participant *step_get_participant(struct request *request);
 
+/* For a command that is one of very many rounds: those who wait for its locks continue to wait. */
+void step_note_progress(struct request *request);
+
 /* ---- for the participants; a step may be NULL ---- */
 
 /* Starts the step of the message. Returns false if its commands are malformed (L11). REQUIRES:

@@ -67,6 +67,7 @@ static void free_shard(struct exec_shard *es)
     locking_free(es);
     events_free_queue(es);
     effects_drop(es);
+    unfinished_free(es);
 }
 
 void exec_state_free(struct exec *exec)

@@ -23,6 +23,7 @@
 #include "exec/state/schedule.h"
 #include "exec/state/sessions.h"
 #include "exec/state/settings.h"
+#include "exec/state/unfinished.h"
 #include "raft/group/active_set.h"
 #include "router/slots/slot_map.h"
 
@@ -58,6 +59,7 @@ struct exec_shard {
     struct event_queue events;
     struct large_entry large;
     struct shard_change_stream change_stream;
+    struct shard_unfinished unfinished;
 };
 
 /* Writes are refused, for instance on a full disk (exec_refuse_writes). */

@@ -6,7 +6,7 @@
 #include "exec/task/suspend.h"
 #include "exec/task/task.h"
 
-enum { WALK_SLICE_SIZE = 4 << 20 };
+enum { WALK_SLICE_SIZE = 4 << 20, VALUES_SLICE_SIZE = 1 << 20 };
 
 void walk_rows_free(struct walk_rows *result)
 {
@@ -31,16 +31,13 @@ static void keep_slice(struct row_scan *scan, enum store_err err)
     schedule_ready(exec, walk->task->request);
 }
 
-static const struct row_scan_kind walked_rows = {
-    .on_slice = keep_slice, .slice_size_max = WALK_SLICE_SIZE, .heads_only = true};
-
-void walk_start_read(struct walk *walk, struct task *task, struct exec_shard *es, struct bytes from,
-                     struct bytes to, size_t rows_max)
+/* REQUIRES: walk->scan is initialized. */
+static void start_read(struct walk *walk, struct bytes from, struct bytes to, size_t rows_max)
 {
+    struct task *task = walk->task;
+    struct exec_shard *es = walk->scan.es;
     ASSERT(task->exec->env.context == task);
     ASSERT(bytes_compare(from, to) < 0 && rows_max > 0);
-    *walk = (struct walk){.task = task};
-    row_scan_init(&walk->scan, &walked_rows, es);
     buf_append(&walk->scan.from, from);
     buf_append(&walk->scan.to, to);
     do {
@@ -55,6 +52,16 @@ void walk_start_read(struct walk *walk, struct task *task, struct exec_shard *es
     } while (task_wait_for_next_turn(task, TASK_KEEPS_NOTHING) == TASK_WOKEN);
     walk->is_lost = true;
     row_scan_fini(&walk->scan);
+}
+
+void walk_start_read(struct walk *walk, struct task *task, struct exec_shard *es, struct bytes from,
+                     struct bytes to, size_t rows_max)
+{
+    static const struct row_scan_kind kind = {
+        .on_slice = keep_slice, .slice_size_max = WALK_SLICE_SIZE, .heads_only = true};
+    *walk = (struct walk){.task = task};
+    row_scan_init(&walk->scan, &kind, es);
+    start_read(walk, from, to, rows_max);
 }
 
 bool walk_finish_read(struct walk *walk, struct walk_rows *result)
@@ -73,4 +80,15 @@ bool walk_finish_read(struct walk *walk, struct walk_rows *result)
     }
     *result = walk->result;
     return true;
+}
+
+bool walk_read_values(struct task *task, struct bytes from, struct bytes to, size_t rows_max,
+                      struct walk_rows *result)
+{
+    static const struct row_scan_kind kind = {.on_slice = keep_slice,
+                                              .slice_size_max = VALUES_SLICE_SIZE};
+    struct walk walk = {.task = task};
+    row_scan_init(&walk.scan, &kind, task->shard);
+    start_read(&walk, from, to, rows_max);
+    return walk_finish_read(&walk, result);
 }

@@ -28,3 +28,8 @@ void walk_start_read(struct walk *walk, struct task *task, struct exec_shard *es
                      struct bytes to, size_t rows_max);
 MUST_USE bool walk_finish_read(struct walk *walk, struct walk_rows *result);
 void walk_rows_free(struct walk_rows *result);
+
+/* Both steps at once, in the shard of the task. Unlike the above, this reads more than the heads of
+ * large values, so a slice ends with the row that makes it 1 MiB large. */
+MUST_USE bool walk_read_values(struct task *task, struct bytes from, struct bytes to,
+                               size_t rows_max, struct walk_rows *result);

@@ -204,6 +204,11 @@ uint64_t auditor_count_locks(const struct node *node, uint32_t shard)
     return locks_count(node->exec->shards[shard].locks.table);
 }
 
+static bool has_unfinished_object(const struct exec_shard *es)
+{
+    return es->unfinished.claimed.count > 0 || exec_is_lent(es) || es->cache->unfinished.count > 0;
+}
+
 bool auditor_finds_no_transaction(const struct cluster *cluster)
 {
     for (int i = 0; i < cluster->node_count; i++) {
@@ -216,7 +221,8 @@ bool auditor_finds_no_transaction(const struct cluster *cluster)
             const struct exec *exec = node->world.node->exec;
             struct participants_counts counts = participants_count(exec->participants);
             if (counts.participants + counts.decisions + counts.locks > 0 ||
-                !locks_are_idle(exec->shards[id].locks.table))
+                !locks_are_idle(exec->shards[id].locks.table) ||
+                has_unfinished_object(&exec->shards[id]))
                 return false;
         }
     }

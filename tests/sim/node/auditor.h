@@ -36,6 +36,6 @@ bool auditor_finds_idle_participant(const struct node *node, uint32_t shard, uin
 bool auditor_finds_whole_participant(const struct cluster *cluster, uint32_t shard);
 /* Returns the number of key locks that the node has in the shard. */
 uint64_t auditor_count_locks(const struct node *node, uint32_t shard);
-/* Returns whether no member has a participant, a decision, a lock or a request that waits for
- * one. */
+/* Returns whether no member has a participant, a decision, an unfinished object, a lock or a
+ * request that waits for one. */
 bool auditor_finds_no_transaction(const struct cluster *cluster);

@@ -150,8 +150,9 @@ static bool draws_paging(uint64_t seed)
 {
 #ifdef NODE_MUTANTS
     if (node_mutant_planted != NODE_MUTANT_none)
-        return node_mutant_planted >= NODE_MUTANT_changed_pages_are_dropped &&
-               node_mutant_planted <= NODE_MUTANT_dead_letters_stay_in_their_queue;
+        return NODE_MUTANT(txn_staging_is_not_awaited) ||
+               (node_mutant_planted >= NODE_MUTANT_changed_pages_are_dropped &&
+                node_mutant_planted <= NODE_MUTANT_dead_letters_stay_in_their_queue);
 #endif
     return seed / 8 % 4 == 1;
 }

@@ -84,7 +84,7 @@ static size_t count_element_rows_after_sweeps(struct fixture *f)
     f->box.wants_flush = true;
     box_turns(&f->box, 200);
     f->box.wants_flush = false;
-    assert_int_equal(count_rows(f, "G", "H") + count_rows(f, "Mindex", "Mindey"), 0);
+    assert_int_equal(count_rows(f, "G", "H") + count_rows(f, "Mu", "Mv"), 0);
     return count_rows(f, "E", "F");
 }
 
@@ -435,7 +435,7 @@ static struct fixture *new_fixture_with_conversion(void)
     f->box.holds_readers = true;
     fill(f, "ZADD z");
     box_turns(&f->box, 10);
-    assert_int_not_equal(es_of(f)->cache->pages->unfinished_index_id, 0);
+    assert_int_equal(es_of(f)->cache->unfinished.count, 1);
     return f;
 }
 
