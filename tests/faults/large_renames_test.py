@@ -8,12 +8,14 @@ import tempfile
 
 import pytest
 
+import following
 from admin import admin, url
 from cluster import Cluster
 from data_files import examine_files
 from options import OPTIONS
 from peak_memory import PeakMemory
-from quoin import Server, ask, asks, same, shard_of, wait_for
+from quoin import E, Server, ask, asks, same, shard_of, wait_for
+from references import debian_redis
 from resp import Error
 
 MIB = 1 << 20
@@ -56,7 +58,14 @@ def rows_size(server, shard):
     return sum(examine_files(lambda path: os.stat(path).st_blocks * 512, pattern).values())
 
 
-@pytest.mark.gigabytes
+@contextlib.contextmanager
+def stays_within_the_bound(server):
+    """That of conf/guide/memory.md for 8 MB. The allocator of a sanitizer needs much more."""
+    with PeakMemory(server) as peak:
+        yield
+    assert OPTIONS.is_sanitized or peak.size < (8 * 5 // 4 + 96) * MIB
+
+
 @pytest.mark.parametrize("kind", [
     pytest.param(kind, marks=pytest.mark.full if kind == "hash" else pytest.mark.soak)
     for kind in TYPES])
@@ -67,11 +76,25 @@ def test_a_value_beyond_the_budget_and_the_memory_is_renamed(kind):
         fill(r, kind, count, size)
         asks(r, ("SET b old", "OK"), ("RENAMENX a b", 0), (f"PEXPIREAT a {FAR_MS}", 1))
         before = sample(r, kind, "a", count, size)
-        with PeakMemory(server) as peak:
-            same(r("RENAME", "a", "b"), b"OK")
-        assert OPTIONS.is_sanitized or peak.size < (8 * 5 // 4 + 96) * MIB  # conf/guide/memory.md
+        with stays_within_the_bound(server):
+            ask(r, "RENAME a b", "OK")
         asks(r, ("EXISTS a", 0), ("PEXPIRETIME b", FAR_MS))
         same(sample(r, kind, "b", count, size), before)
+
+
+def test_a_master_renames_a_value_beyond_the_budget_and_a_copy_is_refused_before_it_is_made():
+    count, size = 4000, 16 << 10
+    with following.master_of(debian_redis()) as master, master.client(timeout=PATIENCE) as m, \
+            Server(shards=2, appendfsync="no", maxmemory="8mb") as server, \
+            server.client(timeout=PATIENCE) as r:
+        following.follow(server, master)
+        fill(m, "list", count, size)
+        following.catch_up(server, master)
+        with stays_within_the_bound(server):
+            m.pipeline(["MULTI"], ["SET", "b", 1], ["RENAME", "a", "b"], ["EXEC"])
+            following.catch_up(server, master)
+            same(*(sample(client, "list", "b", count, size) for client in (r, m)))
+            asks(r, ("REPLICAOF NO ONE", "OK"), ("COPY b a", E("OOM …")), ("EXISTS a", 0))
 
 
 COUNT, SIZE = 3000, 8 << 10

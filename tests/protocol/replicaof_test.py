@@ -15,7 +15,7 @@ from observing import wait_for_finding, wait_for_health
 from options import OPTIONS
 from quoin import E, Server, StartFailed, ask, asks, builds_cluster, free_port, same, wait_for
 from references import debian_redis, newest, references
-from resp import Client
+from resp import Client, encode
 
 pytestmark = pytest.mark.quoin_only
 
@@ -264,6 +264,17 @@ def test_a_transaction_over_shards_that_fails_has_no_effect_and_is_applied_once_
         ask(r, "MGET a b", [None, b"3"])
 
 
+def test_a_transaction_over_shards_may_change_functions():
+    with FakeMaster(full_sync()) as master, quoin(shards=4) as server, server.client() as r:
+        follow(server, master)
+        library = "#!lua name=new\nredis.register_function('f', function() end)"
+        master.send(encoded("MULTI", "INCR a", "INCR b") + encode("FUNCTION", "LOAD", library) +
+                    encoded("INCR a", "EXEC"))
+        wait_for(lambda: r("GET", "a") is not None)
+        ask(r, "MGET a b", [b"2", b"1"])
+        same(len(r("FUNCTION", "LIST")), 1)
+
+
 def test_a_transaction_over_shards_uses_keys_whose_time_has_passed():
     with FakeMaster(full_sync()) as master, quoin(shards=4) as server, server.client() as r:
         follow(server, master)
@@ -275,7 +286,7 @@ def test_a_transaction_over_shards_uses_keys_whose_time_has_passed():
 
 @pytest.mark.full
 def test_a_transaction_that_is_too_large_for_a_part_is_applied_shard_by_shard():
-    large = encoded("MULTI", f"SETRANGE a {128 << 20} x", "RENAME a b", "SET b 1", "EXEC")
+    large = encoded("MULTI", f"SETRANGE a {128 << 20} x", "COPY a b", "DEL a", "SET b 1", "EXEC")
     with FakeMaster(full_sync()) as master, quoin(shards=2) as server, server.client() as r:
         follow(server, master)
         master.offer = b"+CONTINUE\r\n" + large

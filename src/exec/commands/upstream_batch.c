@@ -5,7 +5,8 @@
  * A batch runs like a transaction: it locks its shard, and is undone if an item fails.
  *
  * A joint batch is a transaction over several shards, and the same compare-and-swap in each of
- * them. Its first shard is shard 0, which it locks as a whole. */
+ * them. Its first shard is shard 0, which it locks as a whole only if an item changes the catalog.
+ */
 #include "exec/commands/upstream_batch.h"
 
 #include "base/codec/fields.h"
@@ -388,11 +389,23 @@ static int apply_round(struct application *application, const struct slice *slic
     return 1;
 }
 
+static enum txn_scope find_scope_of_slice(const struct slice *slice)
+{
+    for (int at = 0; at < slice->count; at++) {
+        const struct command *command = slice->queue[at].command;
+        if (command != NULL && (command->runs & RUN_CHANGES_CATALOG) != 0)
+            return TXN_SCOPE_FIRST_SHARD;
+    }
+    return TXN_SCOPE_KEYS;
+}
+
 static void apply_joint_slice(struct application *application, struct bytes *items)
 {
     struct slice *slice = mem_zero(sizeof(*slice));
     if (!read_slice(application, items, slice))
         undo_fail_task(application->task, BYTES_LITERAL("ERR the batch is malformed"));
+    else if (!txn_require_scope(task_txn(application->task), find_scope_of_slice(slice)))
+        slice->count = 0;
     for (int at = 0; at < slice->count && may_continue(application); yield_if_due(application))
         at += apply_round(application, slice, at);
     buf_free(&slice->args);
@@ -418,14 +431,15 @@ static struct txn_call make_position_call(struct application *application, uint3
         .shard = shard, .flags = TXN_COMMAND_INTERNAL, .argv = argv, .argc = 2};
 }
 
-/* Stores the position in the shards from `first` to before `end` that have a participant. */
+/* Stores the position in the shards from `first` to before `end` that have a participant. Shard 0
+ * gets one by this. */
 static void put_positions(struct application *application, uint32_t first, uint32_t end)
 {
     struct txn *txn = task_txn(application->task);
     struct txn_call *calls = txn_allocate(txn, (end - first) * sizeof(*calls));
     size_t count = 0;
     for (uint32_t shard = first; shard < end; shard++) {
-        if (txn_has_participant(txn, shard))
+        if (shard == 0 || txn_has_participant(txn, shard))
             calls[count++] = make_position_call(application, shard);
     }
     bool has_results = count > 0 && txn_execute(txn, calls, count);

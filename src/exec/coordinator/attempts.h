@@ -14,7 +14,7 @@
 
 struct exec_shard;
 
-/* Which shards a transaction locks as a whole. */
+/* Which shards a transaction locks as a whole. Each scope includes those before it. */
 enum txn_scope { TXN_SCOPE_KEYS, TXN_SCOPE_FIRST_SHARD, TXN_SCOPE_ALL_SHARDS };
 
 /* Creates the transaction of a request, whose first shard this node leads. The caller stores it in
@@ -61,8 +61,8 @@ uint64_t txn_time_us(const struct txn *txn);
 MUST_USE bool txn_lock_first_shard(struct txn *txn);
 MUST_USE bool txn_lock_declared(struct txn *txn);
 
-/* Returns whether the transaction locks all shards as a whole. If not, it starts again so. */
-MUST_USE bool txn_require_all_shards(struct txn *txn);
+/* Returns whether the transaction has at least this scope. If not, it starts again with it. */
+MUST_USE bool txn_require_scope(struct txn *txn, enum txn_scope scope);
 
 /* Adds TXN_WRITES or TXN_ADDS_DATA to all later steps. */
 void txn_add_step_flags(struct txn *txn, uint16_t flags);

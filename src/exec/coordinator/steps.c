@@ -48,11 +48,11 @@ static void declare_if_needed(struct txn *txn, const struct txn_call *calls, siz
                          request_command_writes(c->command));
 }
 
-bool txn_require_all_shards(struct txn *txn)
+bool txn_require_scope(struct txn *txn, enum txn_scope scope)
 {
-    if (txn->scope == TXN_SCOPE_ALL_SHARDS)
+    if (txn->scope >= scope)
         return txn->stage != TXN_IDLE;
-    txn->scope = TXN_SCOPE_ALL_SHARDS;
+    txn->scope = scope;
     txn_end_attempt(txn, TXN_END_REPEAT, txn->first->id);
     return false;
 }

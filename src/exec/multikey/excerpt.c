@@ -230,10 +230,14 @@ static size_t measure_value(const struct object *object)
 }
 
 /* The size of a paged value is about that of its payload. Other values are in memory anyway. */
+static bool has_exact_size(const struct object *object)
+{
+    return object->type == TYPE_STRING || value_is_paged(object_tail_pointer(object));
+}
+
 static bool may_copy(struct call *c, const struct object *object)
 {
-    bool is_exact = object->type == TYPE_STRING || value_is_paged(object_tail_pointer(object));
-    return (!is_exact || check_size(c, measure_value(object))) &&
+    return (!has_exact_size(object) || check_size(c, measure_value(object))) &&
            call_expect_work(c, measure_value(object) / BYTES_PER_WORK);
 }
 
@@ -297,11 +301,20 @@ static void reply_string_in_parts(struct call *c, const struct object *string)
     buf_free(&text);
 }
 
+/* The target would refuse such a value only when it has been copied several times. */
+static bool fits_into_target(struct call *c, const struct object *object)
+{
+    return !has_exact_size(object) || (check_size(c, measure_value(object)) &&
+                                       call_check_entry_size(c, measure_value(object)));
+}
+
 void excerpt_reply_to_copy(struct call *c)
 {
     const struct object *object = call_find_again(c, c->argv[1]);
     if (object == NULL)
         reply_null(&c->reply);
+    else if (!fits_into_target(c, object))
+        return;
     else if (object->state == OBJECT_LOADED)
         reply_whole_value(c, object, true);
     else if (may_copy(c, object))

@@ -36,7 +36,7 @@ bool local_commands_prepare(struct task *task)
     if (!needs_all_shards(&task->call) || task->is_replica || !exec_has_transactions(task->exec))
         return true;
     if (txn != NULL)
-        return txn_require_all_shards(txn) && txn_lock_declared(txn);
+        return txn_require_scope(txn, TXN_SCOPE_ALL_SHARDS) && txn_lock_declared(txn);
     undo_start_task_again(task);
     return false;
 }

@@ -147,7 +147,7 @@ static void run_on_database(struct task *task, const struct queued *command)
         call_error(c, "ERR With several shards, this command is not allowed inside MULTI");
         return;
     }
-    if (!txn_require_all_shards(txn))
+    if (!txn_require_scope(txn, TXN_SCOPE_ALL_SHARDS))
         return;
     struct gather gather = {.plan = gather_plan_make(task->exec, command)};
     struct txn_call *calls = txn_allocate(txn, gather.plan.count * sizeof(*calls));
@@ -266,7 +266,8 @@ static enum txn_scope find_scope(const struct request *request)
 {
     if (request_lists_keys(request))
         return TXN_SCOPE_ALL_SHARDS;
-    return request_changes_catalog(request) ? TXN_SCOPE_FIRST_SHARD : TXN_SCOPE_KEYS;
+    bool is_whole = request_changes_catalog(request) && !following_is_joint_batch(request->command);
+    return is_whole ? TXN_SCOPE_FIRST_SHARD : TXN_SCOPE_KEYS;
 }
 
 /* A participant with a full disk accepts a command that only deletes, as it would from a client. */
