@@ -22,13 +22,15 @@ static inline void counters_add_changes(struct exec *exec, struct call_counts co
 
 /* Takes the counts of the call. To be called on the loop when the request has run or is suspended.
  * The origin node of a forwarded request counts its hits and misses, and this node counts all
- * others. */
+ * others. Those of a step stay in the call, because they belong into its RESULT. */
 static inline void counters_add_call(struct exec *exec, const struct request *request,
                                      struct call *c)
 {
     struct call_counts counts = call_take_counts(c);
     counters_add_changes(exec, counts);
-    if (request->origin != NULL) {
+    if (request->step != NULL) {
+        call_add_lookups(c, counts.hits, counts.misses);
+    } else if (request->origin != NULL) {
         report_add_lookups(request->origin->report, counts.hits, counts.misses);
     } else {
         exec->counters.keyspace_hits += counts.hits;
