@@ -145,9 +145,9 @@ def test_replicas_new_members_and_new_leaders_read_pages():
     with Cluster(3, count=4, log_tail="64kb", flush_age_ms=100, forward_timeout=1000 * PATIENCE,
                  **SMALL) as nodes:
         fill(nodes[1], keys)
-        nodes.wait_until_stored()
-        nodes.add(4, nodes.formed)
-        nodes.wait_until_equal()
+        nodes.wait_until_stored(PATIENCE)  # Each of these may wait for a snapshot of all data.
+        nodes.add(4, nodes.formed, PATIENCE)
+        nodes.wait_until_equal(PATIENCE)
         check_reads(nodes[4], keys, readonly=True)
         nodes[nodes.leader()].kill()
         builds = [count(nodes[number], "page_index_builds") for number in nodes.running()]

@@ -122,7 +122,7 @@ class Cluster:
             self[number].wait_until_it_answers(self.port(number))
             self.down.discard(number)
 
-    def add(self, number, others):
+    def add(self, number, others, seconds=60):
         """Starts an empty node that waits, and takes it in as a voter. An election may drop the
         request, so it is repeated in each new term."""
         self.make(number, [*others, number]).start(wait=False)
@@ -140,7 +140,7 @@ class Cluster:
                 else:  # The leader may not have seen the members of the other shards yet.
                     assert reply.endswith(b"try again") or reply.startswith(AWAY) or terms, reply
             return False
-        wait_for(is_voter, 60, f"node {number} as voter")
+        wait_for(is_voter, seconds, f"node {number} as voter")
         self.wait_for_answers(number)
 
     # --- Faults ---
@@ -366,7 +366,7 @@ class Cluster:
                                       for shard in range(self.shard_count))
         wait_for(are_equal, seconds, "equal nodes")
 
-    def wait_until_stored(self):
+    def wait_until_stored(self, seconds=30):
         """Until each running member has written all present entries to its log, so that it keeps
         them if it is killed. A node applies entries, and reports new members, before that."""
         def has_stored(shard, goal):
@@ -377,7 +377,7 @@ class Cluster:
                 for number in self.running() if number != leader)
         for shard in range(self.shard_count):
             goal = int(shard_line(self.raft(self.leader(shard)), shard)["last"])
-            wait_for(lambda: has_stored(shard, goal), 30, f"index {goal} of shard {shard}")
+            wait_for(lambda: has_stored(shard, goal), seconds, f"index {goal} of shard {shard}")
 
 
 def needs_stable_leaders(nodes):
