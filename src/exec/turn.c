@@ -81,7 +81,7 @@ void exec_begin_turn(struct exec *exec, struct turn_time now)
     block_wake_timed_out(exec);
     locking_wake_late_users(exec);
     schedule_begin_turn(exec);
-    large_changes_begin_turn(&exec->tasks->large_changes);
+    large_requests_begin_turn(&exec->tasks->large_requests);
     if (exec->shard_count > 1)
         coordinators_begin_turn(exec->coordinators);
     EXEC_FOR_EACH_ACTIVE(exec, es) {

@@ -97,6 +97,89 @@ def test_large_changes_of_many_shards_do_not_add_up(kind):
             cluster.wait_until_equal(120)
 
 
+HOLD = "local text = string.rep('x', 12 * 2^20) for i = 1, 4e6 do end return #text"
+
+
+def fill_strings(client, keys, size):
+    for key in keys:
+        client("SET", key, b"\1" * size)
+
+
+def fill_sets(client, keys, count):
+    for key in keys:
+        client.pipeline(*[("SADD", key, b"%4000d" % number) for number in range(count)])
+
+
+def scripts(client, keys):
+    return [(("EVAL", HOLD, 1, key), 12 * MIB) for key in keys]
+
+
+def scripts_over_shards(client, keys):
+    return [(("EVAL_RO", HOLD, 2, *keys[:2]), 12 * MIB)] * 24
+
+
+def excerpts(client, keys):
+    fill_sets(client, keys[:2], 1000)
+    return [(("SINTERCARD", 2, *keys[:2]), 1000)] * 40
+
+
+def copies(client, keys):
+    fill_strings(client, keys, 8 * MIB)
+    return [(("COPY", key, f"{{{keys[at - 1]}}}copy"), 1) for at, key in enumerate(keys)]
+
+
+def results(client, keys):
+    fill_strings(client, keys, 14 * MIB)
+    return [(("BITOP", "NOT", f"{{{key}}}not", key), 14 * MIB) for key in keys]
+
+
+def cold_keys(client, keys):
+    groups = [[f"{{{key}}}{number}" for number in range(200)] for key in keys]
+    fill_strings(client, sum(groups, []), 100000)
+    return [(("BITOP", "OR", key, *group), 100000) for key, group in zip(keys, groups)]
+
+
+def cold_values(client, keys):
+    names = [f"{{{keys[0]}}}{number}" for number in range(20)]
+    fill_strings(client, names, 12 * MIB)
+    return [(("SET", name, "new", "IFEQ", "other"), None) for name in names]
+
+
+def pages(client, keys):
+    fill_sets(client, keys, 5000)
+    return [(("SORT", key, "BY", "nosort", "GET", "x", "STORE", key), 5000) for key in keys]
+
+
+@pytest.mark.parametrize("prepare", [
+    pytest.param(prepare, marks=[pytest.mark.soak] * (prepare not in (scripts, copies)))
+    for prepare in (scripts, scripts_over_shards, excerpts, copies, results, cold_keys, cold_values,
+                    pages)])
+def test_the_work_of_large_requests_does_not_add_up(prepare):
+    shards = 12
+    with Server(maxmemory="16mb", shards=shards, appendfsync="no", forward_timeout=60000,
+                busy_reply_threshold=0) as server, server.client(timeout=280) as r:
+        requests = prepare(r, key_of_each_shard(r, shards))
+        flush(r)
+        clients = [server.client(timeout=280) for _ in requests]
+        with stays_below(bound(16) + (shards - 4) * 4 * MIB, server):
+            for client, (request, _) in zip(clients, requests):
+                client.send(*request)
+            same([client.read() for client in clients], [reply for _, reply in requests])
+
+
+@pytest.mark.parametrize("shards", [pytest.param(1, marks=pytest.mark.soak), 12])
+def test_the_cold_keys_that_a_transaction_changes_in_all_shards_share_one_budget(shards):
+    keys = [f"key:{number}" for number in range(2400)]
+    with Server(maxmemory="16mb", shards=shards, appendfsync="no") as server, \
+            server.client(timeout=120) as r:
+        fill_strings(r, keys, 100000)
+        flush(r)
+        with stays_below(bound(16) + max(shards - 4, 0) * 4 * MIB, server):
+            is_refused(transact(r, *[("APPEND", key, "x") for key in keys]))
+            same(transact(r, *[("BITCOUNT", key) for key in keys]), [100000] * len(keys))
+            same(transact(r, *[("APPEND", key, "x") for key in keys[:200]]), [100001] * 200)
+
+
 def test_an_endless_script_delays_the_large_changes_of_other_shards_only_for_a_while():
     with Server(maxmemory="4mb", shards=16) as server, server.client(timeout=120) as r, \
             server.client() as endless:

@@ -134,7 +134,7 @@ struct call_env {
     void (*report_damaged_pages)(struct call *c);
     /* begin_long_work: see call_expect_work; NULL: every command stays on its thread. end_long_work
      * is called after a command function has returned on a helper thread. */
-    enum call_thread (*begin_long_work)(struct call *c);
+    enum call_thread (*begin_long_work)(struct call *c, uint64_t work);
     void (*end_long_work)(struct call *c);
     void (*notify)(struct call *c, char event_class, const char *event, struct bytes key);
     bool (*permits_key)(const struct call *c, struct bytes key, uint32_t key_flags);
@@ -275,17 +275,17 @@ bool call_check_timeout(struct call *c, int64_t timeout_ms);
 /* A command that may take long calls this when it has computed how much work is left. The unit is
  * about a microsecond: the work of changing or copying one element. Short work returns true at
  * once. Before long work, the command moves to a helper thread, so that it does not block other
- * clients. This may need another start of the command: then the result is false, and the command
- * must return at once. The command must not have replied or changed anything before. Objects that
- * it has found remain valid. */
+ * clients. This may need another start of the command, or abort it: then the result is false, and
+ * the command must return at once. The command must not have replied or changed anything before.
+ * Objects that it has found remain valid. */
 enum { CALL_LONG_WORK = 4000 };
 enum { CALL_READS_PER_WORK = 8, CALL_BYTES_PER_WORK = 1024 };
 
-bool call_begin_long_work(struct call *c); /* only for call_expect_work */
+bool call_begin_long_work(struct call *c, uint64_t work); /* only for call_expect_work */
 
 static inline bool call_expect_work(struct call *c, uint64_t work)
 {
-    return work < c->env->long_work_min || call_begin_long_work(c);
+    return work < c->env->long_work_min || call_begin_long_work(c, work);
 }
 
 /* The same for a command that only reads `count` elements. */

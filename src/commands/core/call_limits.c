@@ -132,14 +132,14 @@ bool call_has_long_key(const struct command *command, const struct bytes *argv, 
     return is_long;
 }
 
-bool call_begin_long_work(struct call *c)
+bool call_begin_long_work(struct call *c, uint64_t work)
 {
     if (c->is_aborted)
         return false;
     if (c->env->begin_long_work == NULL)
         return true;
-    enum call_thread thread = c->env->begin_long_work(c);
+    enum call_thread thread = c->env->begin_long_work(c, work);
     c->has_moved |= thread == CALL_HELPER_THREAD;
     c->needs_fiber = thread == CALL_NEEDS_FIBER;
-    return !c->needs_fiber;
+    return !c->needs_fiber && !c->is_aborted;
 }

@@ -255,7 +255,7 @@ static bool compile_text(struct script *script, struct buf *error)
                    lua_tostring(interpreter->lua, -1));
         lua_pop(interpreter->lua, 1);
     }
-    interpreter_release(interpreter);
+    interpreter_release(interpreter, 0);
     return status == 0;
 }
 

@@ -27,12 +27,13 @@ enum {
     SCRIPT_SHARED_MEMORY = 512 << 20,
     /* An interpreter that keeps more between two runs may be closed, and loses its values. */
     SCRIPT_KEPT_MAX = 32 << 20,
-    SCRIPT_IDLE_MEMORY_MAX = 256 << 20, /* of all interpreters that have no run */
-    SCRIPT_COMPILE_US_MAX = 1000000,    /* processor time of script_find_or_compile */
-    SCRIPT_REPLY_MAX = 256 << 20,       /* maximum size of a script's reply */
-    SCRIPT_ARGUMENTS_MAX = 1 << 30,     /* total size of the arguments of one redis.call */
-    SCRIPT_CACHED_MAX = 5000,           /* maximum number of scripts in the cache */
-    SCRIPT_CACHED_SIZE_MAX = 16 << 20,  /* maximum total size of their texts */
+    /* of all interpreters that have no run; at most script_run.memory_max of the last run */
+    SCRIPT_IDLE_MEMORY_MAX = 256 << 20,
+    SCRIPT_COMPILE_US_MAX = 1000000,   /* processor time of script_find_or_compile */
+    SCRIPT_REPLY_MAX = 256 << 20,      /* maximum size of a script's reply */
+    SCRIPT_ARGUMENTS_MAX = 1 << 30,    /* total size of the arguments of one redis.call */
+    SCRIPT_CACHED_MAX = 5000,          /* maximum number of scripts in the cache */
+    SCRIPT_CACHED_SIZE_MAX = 16 << 20, /* maximum total size of their texts */
 };
 
 #define SCRIPT_REPLY_TOO_BIG "ERR The command was executed, but its reply is too big for a script"
@@ -84,8 +85,9 @@ struct script_run {
     bool is_error_counted; /* set by script_run: INFO has already counted the error */
 
     /* These fields are for the functions of struct script_host. */
-    struct buf reply;      /* reply of the current command; freed by script_run */
-    uint8_t protocol;      /* format of command replies: 2, or 3 after redis.setresp(3) */
+    struct buf reply; /* reply of the current command; freed by script_run */
+    size_t memory;    /* bytes that the run has taken, with the allocation that causes a tick */
+    uint8_t protocol; /* format of command replies: 2, or 3 after redis.setresp(3) */
     const char *end_error; /* the error, without "ERR", if a host function has ended the script */
 
     /* The fields below are private to the engine. */

@@ -11,14 +11,18 @@ enum {
     ENDED_BLOCK_MAX = 4096,
 };
 
+static size_t measure_run(const struct interpreter *interpreter, size_t more)
+{
+    size_t memory = interpreter->memory + more;
+    return memory > interpreter->memory_before ? memory - interpreter->memory_before : 0;
+}
+
 /* When all interpreters together have reached SCRIPT_SHARED_MEMORY, each run can still get an equal
  * share of it. So a run fails only if it needs much memory itself. */
 static bool has_room(const struct interpreter *interpreter, size_t more)
 {
     const struct interpreters *set = interpreter->set;
-    if (interpreter->memory + more <= interpreter->memory_before)
-        return true;
-    size_t taken = interpreter->memory + more - interpreter->memory_before;
+    size_t taken = measure_run(interpreter, more);
     const struct script_run *run = interpreter->run;
     if (run != NULL && run->memory_max != 0 && taken > run->memory_max)
         return false;
@@ -30,6 +34,8 @@ static bool has_room(const struct interpreter *interpreter, size_t more)
  * allocation counts as work, and a refused allocation ends such a function. */
 static bool may_grow(struct interpreter *interpreter, size_t old_size, size_t size)
 {
+    if (interpreter->run != NULL)
+        interpreter->run->memory = measure_run(interpreter, size - old_size);
     bool may_continue = script_count_allocation(interpreter, size);
     const struct lua_table *table = interpreter->growing_table;
     if ((may_continue || size <= ENDED_BLOCK_MAX) && has_room(interpreter, size - old_size) &&

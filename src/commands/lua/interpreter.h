@@ -58,8 +58,8 @@ struct interpreter {
 struct interpreter *interpreter_acquire(struct interpreters *set, struct list *pool);
 
 /* Makes the interpreter idle. Closes it, or other idle interpreters, if they keep too much memory
- * (SCRIPT_KEPT_MAX, SCRIPT_IDLE_MEMORY_MAX). */
-void interpreter_release(struct interpreter *interpreter);
+ * (SCRIPT_KEPT_MAX, SCRIPT_IDLE_MEMORY_MAX, and idle_max unless it is 0). */
+void interpreter_release(struct interpreter *interpreter, size_t idle_max);
 
 /* Empties a pool. Its idle interpreters are closed at once, the others when they are released. */
 void interpreter_clear_pool(struct list *pool);

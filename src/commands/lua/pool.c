@@ -87,7 +87,7 @@ static void shrink_largest_idle_interpreter(struct interpreters *set)
         collect_garbage(largest);
 }
 
-void interpreter_release(struct interpreter *interpreter)
+void interpreter_release(struct interpreter *interpreter, size_t idle_max)
 {
     struct interpreters *set = interpreter->set;
     ASSERT(interpreter->is_busy);
@@ -101,7 +101,8 @@ void interpreter_release(struct interpreter *interpreter)
         collect_garbage(interpreter);
     if (!has_pool || (interpreter->is_collected && interpreter->memory > SCRIPT_KEPT_MAX))
         close_interpreter(interpreter);
-    while (set->idle_memory > SCRIPT_IDLE_MEMORY_MAX)
+    while (set->idle_memory > SCRIPT_IDLE_MEMORY_MAX ||
+           (idle_max != 0 && set->idle_memory > idle_max))
         shrink_largest_idle_interpreter(set);
 }
 

@@ -53,7 +53,7 @@ void script_execute_job(struct script_engine *engine, struct list *pool, struct 
         luaL_unref(interpreter->lua, LUA_REGISTRYINDEX, interpreter->thread_ref);
         interpreter->thread = NULL;
     }
-    interpreter_release(interpreter);
+    interpreter_release(interpreter, job->run->memory_max);
 }
 
 static void push_text_array(lua_State *lua, const struct bytes *texts, int count)

@@ -13,6 +13,7 @@
 #include "exec/catalog/stored_scripts.h"
 #include "exec/commands/tables.h"
 #include "exec/coordinator/attempts.h"
+#include "exec/coordinator/steps.h"
 #include "exec/request/multi.h"
 #include "exec/state/leader.h"
 #include "exec/state/open_entry.h"
@@ -187,6 +188,20 @@ static void report_refused_command(const struct evaluation *evaluation,
     reports_add(evaluation->task, INNER_COMMAND, &inner);
 }
 
+static void wait_if_large(struct evaluation *evaluation)
+{
+    struct task *task = evaluation->task;
+    task->memory.script = evaluation->script.memory;
+    if (task_txn(task) != NULL) {
+        txn_repeat_if_large(task_txn(task));
+    } else if (large_requests_delay_task(task)) {
+        uint64_t before_us = exec_measure_us(task->exec);
+        (void)task_wait_if_large(task, TASK_KEEPS_NOTHING);
+        evaluation->slice_us = exec_measure_us(task->exec);
+        evaluation->began_us += evaluation->slice_us - before_us; /* This is no reason for BUSY. */
+    }
+}
+
 /* Suspends the script for one turn if it has run for SLICE_US. The engine calls this function after
  * some thousand instructions, so reading the clock here costs little. */
 static bool suspend_long_script(struct script_run *script)
@@ -195,8 +210,9 @@ static bool suspend_long_script(struct script_run *script)
     struct task *task = evaluation->task;
     struct exec *exec = task->exec;
     ASSERT(task_of(evaluation->call) == task);
+    wait_if_large(evaluation);
     uint64_t now_us = exec_measure_us(exec);
-    if (now_us - evaluation->slice_us < SLICE_US)
+    if (now_us - evaluation->slice_us < SLICE_US || task->is_aborted || task_has_failed(task))
         return script_may_continue(evaluation);
     ASSERT(exec->measure_us != NULL && task->shard != NULL);
     ASSERT(task->shard->holder == task || !task->is_exclusive || NODE_MUTANT(holder_is_ignored));
@@ -212,13 +228,8 @@ static bool suspend_long_script(struct script_run *script)
     schedule_turn_now(exec);
     if (NODE_MUTANT(scripts_propose_halves) && task->is_exclusive)
         open_entry_close(task->shard);
-    if (task_wait_for_next_turn(task, TASK_KEEPS_NOTHING) == TASK_WOKEN) {
-        uint64_t woken_us = exec->measure_us();
-        large_changes_delay_task(task);
+    if (task_wait_for_next_turn(task, TASK_KEEPS_NOTHING) == TASK_WOKEN)
         evaluation->slice_us = exec->measure_us();
-        evaluation->began_us +=
-            evaluation->slice_us - woken_us; /* That wait is no reason for BUSY. */
-    }
     return script_may_continue(evaluation);
 }
 
@@ -344,6 +355,7 @@ static void execute_callable(struct call *c, const struct callable *callable, in
         script_run_function(callable->library, callable->function, &evaluation.script);
     ASSERT(task_of(c) == task && !c->in_script && c->argv == evaluation.argv);
     task->evaluation = NULL;
+    task->memory.script = 0;
     if (evaluation.is_killed)
         undo_fail_task_with_reply(task, reply_begin);
     c->is_error_counted = evaluation.script.is_error_counted;

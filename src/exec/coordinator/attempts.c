@@ -237,11 +237,11 @@ static bool wait_for_leader(struct txn *txn)
     return !task->is_aborted;
 }
 
-static void wait_for_large_changes(struct txn *txn)
+static void wait_for_large_requests(struct txn *txn)
 {
     struct task *task = txn_task(txn);
     while (txn->request->wait.large.ticket != 0 && !task->is_aborted && task->lost_text == NULL &&
-           large_changes_delay_request(txn_exec(txn), txn->request))
+           large_requests_delay_request(txn_exec(txn), txn->request))
         (void)!task_wait_for_own_shard(task, false);
 }
 
@@ -251,8 +251,9 @@ bool txn_restart(struct txn *txn)
     txn_abort(txn); /* The task may have failed by itself. */
     if (txn->end == TXN_END_FINAL && txn->group.is_following && task->lost_text == NULL)
         txn->end = TXN_END_REPEAT; /* The changes of the others may have caused the error. */
+    task->memory = (struct task_memory){0};
     if (txn->end != TXN_END_FINAL)
-        wait_for_large_changes(txn);
+        wait_for_large_requests(txn);
     if (task->is_aborted || txn->end == TXN_END_FINAL)
         return false;
     if (task->lost_text != NULL) { /* The task was killed, or has changed another server. */

@@ -211,14 +211,24 @@ void txn_fail(struct txn *txn, struct bytes error)
     txn_end_attempt(txn, TXN_END_FINAL, txn->first->id);
 }
 
+/* A task that was killed, or has changed another server, cannot start again. */
+bool txn_may_wait_as_large(const struct txn *txn)
+{
+    return txn_task(txn)->lost_text == NULL &&
+           large_requests_may_delay(txn->coordinators->exec, txn->request);
+}
+
 void txn_fail_step(struct txn *txn, struct bytes error)
 {
-    if (!txn->has_shares || txn_task(txn)->lost_text != NULL ||
-        !bytes_equal(error, BYTES_LITERAL(CALL_NO_MEMORY))) {
+    bool lacks_memory = bytes_equal(error, BYTES_LITERAL(CALL_NO_MEMORY));
+    if (lacks_memory && txn_may_wait_as_large(txn)) {
+        large_requests_enqueue(txn->coordinators->exec, txn->request);
+    } else if (lacks_memory && txn->has_shares && txn_task(txn)->lost_text == NULL) {
+        txn->is_serial = true;
+    } else {
         txn_fail(txn, error);
         return;
     }
-    txn->is_serial = true;
     txn_end_attempt(txn, TXN_END_REPEAT, txn->first->id);
 }
 

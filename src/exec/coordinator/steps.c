@@ -67,6 +67,21 @@ void txn_limit_results(struct txn *txn, uint64_t size)
     txn->results_size_max = size;
 }
 
+void txn_repeat_if_large(struct txn *txn)
+{
+    if (txn->stage != TXN_IDLE && txn_may_wait_as_large(txn) &&
+        large_requests_delay_attempt(txn_task(txn)))
+        txn_end_attempt(txn, TXN_END_REPEAT, txn->first->id);
+}
+
+bool txn_keep_copies(struct txn *txn, uint64_t size)
+{
+    enum { COPY_COUNT = 3 }; /* as a result, as a value, and as the command that stores it */
+    txn_task(txn)->memory.command = COPY_COUNT * size;
+    txn_repeat_if_large(txn);
+    return txn->stage != TXN_IDLE;
+}
+
 /* ---- rounds ---- */
 
 /* Returns false if the step cannot be sent, which ends the attempt. */
@@ -89,7 +104,8 @@ static void send_step(struct txn *txn, struct participant_view *participant,
     uint16_t flags =
         (uint16_t)(txn->step_flags | (txn->is_queued ? TXN_MAY_WAIT : 0) |
                    (participant->is_whole && !participant->is_started ? TXN_WHOLE_SHARD : 0) |
-                   (txn_task(txn)->call.keeps_access ? TXN_NO_TOUCH : 0));
+                   (txn_task(txn)->call.keeps_access ? TXN_NO_TOUCH : 0) |
+                   (txn_may_wait_as_large(txn) ? TXN_MAY_FAIL_IF_LARGE : 0));
     txn_send(txn, participant,
              (struct txn_message){.kind = TXN_STEP,
                                   .flags = flags,
@@ -198,9 +214,9 @@ static void read_result(struct txn *txn, struct txn_call *call)
         txn_fail_step(txn, error);
     } else if (txn->cost > txn_exec(txn)->env.limits.request_memory_max) {
         txn_fail(txn, BYTES_LITERAL(CALL_NO_MEMORY));
-    } else if (txn_task(txn)->lost_text == NULL &&
-               large_changes_delay_attempt(txn_exec(txn), txn->request, txn->cost)) {
-        txn_end_attempt(txn, TXN_END_REPEAT, txn->first->id);
+    } else {
+        txn_task(txn)->memory.changes = txn->cost;
+        txn_repeat_if_large(txn);
     }
 }
 

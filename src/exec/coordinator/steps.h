@@ -35,6 +35,13 @@ MUST_USE bool txn_execute(struct txn *txn, struct txn_call *calls, size_t count)
  * request gets CALL_NO_MEMORY. The caller must restore the default, 0: the limit of a reply. */
 void txn_limit_results(struct txn *txn, uint64_t size);
 
+/* Ends the attempt if its task must wait as a large request (exec/task/large_requests.h). */
+void txn_repeat_if_large(struct txn *txn);
+
+/* The same for a command that has received `size` bytes of values, which it will copy. Returns
+ * false if the attempt has ended. */
+MUST_USE bool txn_keep_copies(struct txn *txn, uint64_t size);
+
 struct exec *txn_exec(const struct txn *txn);
 uint32_t txn_shard_of_key(const struct txn *txn, struct bytes key);
 bool txn_locks_whole_shard(const struct txn *txn, uint32_t shard);

@@ -187,8 +187,11 @@ static inline struct task *txn_task(const struct txn *txn)
 
 struct leader_view coordinators_find_leader(struct coordinators *coordinators, uint32_t shard);
 
-/* txn_fail for the error of a step. But if the step may only have exceeded its share of the limit
- * of results, the next attempt sends its steps one after the other. */
+bool txn_may_wait_as_large(const struct txn *txn);
+
+/* txn_fail for the error of a step. But if the step has lacked memory, the next attempt runs as a
+ * large request (exec/task/large_requests.h). If such a step may only have exceeded its share of
+ * the limit of results, a further attempt sends its steps one after the other. */
 void txn_fail_step(struct txn *txn, struct bytes error);
 
 /* NULL: none. */

@@ -29,6 +29,8 @@ enum {
     /* The loop needs a few µs to start a read and to handle its result, and all of them may end
      * before the same turn. */
     READS_MAX = 1000,
+    /* Smaller values are read regardless of loader.reading_size; READS_MAX limits them. */
+    LARGE_LOAD_SIZE = 32 << 10,
     /* Of the objects that the loop has read itself, one of this many stays in memory. */
     KEPT_SHARE = 8,
     LOAD_SIZE = sizeof(struct load) + 192, /* with its waiter and its buffers for a short key */
@@ -72,6 +74,27 @@ static void set_load_size(struct load *load, uint64_t size)
 {
     load->es->exec->loader->size += size - load->size;
     load->size = size;
+}
+
+static void end_large_read(struct load *load)
+{
+    load->es->exec->loader->reading_size -= load->reading_size;
+    load->reading_size = 0;
+}
+
+/* Returns false if too many other large values are being read. These end without any help, so no
+ * request can wait for itself. */
+static bool try_to_begin_large_read(struct load *load)
+{
+    struct exec *exec = load->es->exec;
+    if (!load->reads_body || load->has_begun_body || load->size < LARGE_LOAD_SIZE)
+        return true;
+    if (exec->loader->reading_size >= loader_size_max(exec))
+        return false;
+    load->has_begun_body = true;
+    load->reading_size = load->size;
+    exec->loader->reading_size += load->size;
+    return true;
 }
 
 /* ---- requests that wait for a load ---- */
@@ -251,6 +274,7 @@ void load_end(struct load *load, bool has_failed)
     ASSERT(!load->is_finished && !load->is_running);
     struct list *at, *after;
     load->is_finished = true;
+    end_large_read(load);
     record_load_delay(load);
     list_remove(&load->deferred); /* An abandoned load may still wait for its read to start. */
     detach_object(load);
@@ -400,7 +424,8 @@ void load_start_read(struct load *load)
         load->read.keys = &load->requested_key;
         load->read.key_count = 1;
     }
-    if (!has_room_for_read(exec) || !shard_read_begin(load->es->shard, &load->read)) {
+    if (!has_room_for_read(exec) || !try_to_begin_large_read(load) ||
+        !shard_read_begin(load->es->shard, &load->read)) {
         defer_load(load);
         return;
     }
@@ -620,7 +645,9 @@ static void end_load_job(struct job *job)
     es->exec->loader->reads_in_progress--;
     es->exec->loader->disk_reads -= load->is_disk_read;
     load->is_disk_read = false;
-    if (!loan_hold_job(es, job, continue_load))
+    if (loan_hold_job(es, job, continue_load))
+        end_large_read(load);
+    else
         continue_load(job);
 }
 
@@ -628,14 +655,16 @@ static void end_load_job(struct job *job)
 static void start_deferred_read(struct load *load)
 {
     ASSERT(!load->is_running && !load->is_finished);
-    if (exec_is_lent(load->es))
+    if (exec_is_lent(load->es)) {
+        end_large_read(load);
         defer_load(load);
-    else if (load->keyspace != NULL && shard_fails_reads(load->es->shard))
+    } else if (load->keyspace != NULL && shard_fails_reads(load->es->shard)) {
         load_fail(load);
-    else if (load->object != NULL && !load->reads_body)
+    } else if (load->object != NULL && !load->reads_body) {
         (void)fetch_key_row(load);
-    else
+    } else {
         load_start_read(load);
+    }
 }
 
 void loader_allow_reads_now(struct exec *exec)

@@ -44,6 +44,9 @@ struct loader {
     struct list deferred;
     struct list left; /* struct load_waiter: see loader_free_left */
     uint64_t size;    /* bytes of all loads of keys, with the values that they keep in memory */
+    /* The part of `size` for large values whose rows are being read, in shards that are not lent.
+     */
+    uint64_t reading_size;
     size_t reads_in_progress;
     size_t disk_reads;       /* reads in progress that the kernel has already passed to the disk */
     struct buf key_row;      /* the LevelDB key of the last key that was used without a load */
@@ -80,12 +83,16 @@ static inline uint64_t loader_excess_max(const struct exec *exec)
     return (24 << 20) + exec->limits.memory_max / 8;
 }
 
+static inline uint64_t loader_size_max(const struct exec *exec)
+{
+    return (16 << 20) + exec->limits.memory_max / 4;
+}
+
 /* Returns whether a request may load further keys before it begins. If not, its task loads them one
  * after the other, and fails if they do not fit into memory (exec/task/suspend.h). */
 static inline bool loader_has_room(const struct exec *exec)
 {
-    return !exec->loader->is_memory_exceeded &&
-           exec->loader->size < (16 << 20) + exec->limits.memory_max / 4;
+    return !exec->loader->is_memory_exceeded && exec->loader->size < loader_size_max(exec);
 }
 
 static inline void loader_begin_command(struct loader *loader, struct request *request)

@@ -24,8 +24,9 @@ struct load {
     bool needs_value;
     struct page_load page;
     struct list waiters;
-    uint64_t size;     /* its part of loader.size */
-    uint64_t begin_us; /* when the load was requested (clock measure_us) */
+    uint64_t size;         /* its part of loader.size */
+    uint64_t reading_size; /* its part of loader.reading_size */
+    uint64_t begin_us;     /* when the load was requested (clock measure_us) */
 
     struct store_read read;
     void (*read_run)(struct job *job);
@@ -34,6 +35,7 @@ struct load {
     bool is_finished;
     bool is_pinned;
     bool reads_body;
+    bool has_begun_body;        /* A large value does not wait for others any more. */
     bool is_damaged;            /* The element rows do not match the K row. */
     struct buf key_row;         /* the LevelDB key of the K row */
     struct bytes requested_key; /* points to key_row, for `read` */

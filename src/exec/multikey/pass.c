@@ -141,7 +141,8 @@ bool multikey_store_result(struct multikey *multikey)
         return true;
     }
     if (payload.size <= EXCERPTS_SIZE_MAX)
-        return store_payload(multikey, multikey_key(multikey, target), payload);
+        return txn_keep_copies(multikey->txn, payload.size) &&
+               store_payload(multikey, multikey_key(multikey, target), payload);
     txn_fail(multikey->txn, BYTES_LITERAL(EXCERPTS_TOO_LARGE));
     return false;
 }

@@ -17,7 +17,7 @@ struct scratch_event {
 };
 
 static void record_event(struct call *c, char event_class, const char *name, struct bytes key);
-static enum call_thread begin_long_work(struct call *c);
+static enum call_thread begin_long_work(struct call *c, uint64_t work);
 
 void scratch_init(struct scratch *scratch, const struct multikey *multikey)
 {
@@ -144,7 +144,7 @@ bool scratch_fetch(struct scratch *scratch)
     }
     if (scratch->fetched_size > EXCERPTS_SIZE_MAX)
         txn_fail(multikey->txn, BYTES_LITERAL(EXCERPTS_TOO_LARGE));
-    return scratch->fetched_size <= EXCERPTS_SIZE_MAX;
+    return txn_keep_copies(multikey->txn, scratch->fetched_size);
 }
 
 /* ---- the run, which may be on a helper thread ---- */
@@ -185,8 +185,9 @@ static bool next_event(struct bytes *rest, struct scratch_event *event, struct b
     return true;
 }
 
-static enum call_thread begin_long_work(struct call *c)
+static enum call_thread begin_long_work(struct call *c, uint64_t work)
 {
+    (void)work;
     return CONTAINER_OF(c->env, struct scratch, env)->is_on_loop ? CALL_NEEDS_FIBER
                                                                  : CALL_SAME_THREAD;
 }
@@ -407,7 +408,7 @@ bool scratch_write_back_copy(struct scratch *scratch, const struct scratch_key *
         return false;
     if (!excerpt_decode(call.result.reply, &whole) || whole.payload.size == 0)
         return multikey_fail_bad_reply(multikey);
-    return write_back(scratch, whole.payload);
+    return txn_keep_copies(multikey->txn, whole.payload.size) && write_back(scratch, whole.payload);
 }
 
 bool scratch_run_without_keys(const struct multikey *multikey)

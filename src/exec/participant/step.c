@@ -496,6 +496,19 @@ static size_t find_reply_size_left(const struct step *step)
     return max > step->results.size ? max - step->results.size : 0;
 }
 
+/* The keys that a transaction loads in all shards of this node have one limit, which applies only
+ * while the memory is exceeded (exec/task/suspend.c). */
+static uint64_t measure_loads_of_other_shards(const struct exec *exec,
+                                              const struct participant *own)
+{
+    uint64_t size = 0;
+    for (uint32_t id = 0; id < exec->shard_count && exec->loader->is_memory_exceeded; id++) {
+        const struct participant *other = participant_find(own->participants, own->id, id);
+        size += other != NULL && other != own ? other->budget.loaded : 0;
+    }
+    return size;
+}
+
 static void prepare_call(struct task *task, const struct queued *queued, struct txn_command encoded)
 {
     struct step *step = step_of(task->request);
@@ -530,6 +543,9 @@ static void prepare_call(struct task *task, const struct queued *queued, struct 
     call_init(&task->call, &setup);
     call_use_shard(&task->call, task->shard->cache);
     task->call.budget = step->participant->budget;
+    task->memory = (struct task_memory){
+        .loaded_elsewhere = measure_loads_of_other_shards(exec, step->participant),
+        .may_fail = (step->input.flags & TXN_MAY_FAIL_IF_LARGE) != 0};
     reply_limit_size(&task->call.reply, find_reply_size_left(step));
     if ((step->input.flags & TXN_IMPORTED) != 0)
         call_ignore_expiry(&task->call);

@@ -350,7 +350,7 @@ static inline struct admission admit_if_writable(struct exec_shard *es, struct r
         return refuse_write(es, request, error);
     bool must_wait = is_backlog_full(es, request) ||
                      (es->exec->shard_count > 1 && es->exec->refusal.error == NULL &&
-                      large_changes_delay_request(es->exec, request));
+                      large_requests_delay_request(es->exec, request));
     return must_wait ? admit_to_queue(es) : admit_to_run(es);
 }
 

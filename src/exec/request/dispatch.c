@@ -57,7 +57,7 @@ static void execute_on_fiber(struct task *task)
     /* A page fault may fail after a part of the changes. */
     if (task->call.fails_task && task->call.changes > 0)
         undo_fail_task_with_reply(task, reply_begin);
-    large_changes_delay_task(task);
+    (void)task_wait_if_large(task, TASK_KEEPS_NOTHING);
     undo_or_keep_changes(task, reply_begin);
     once_end(&once, task->shard, task->request, &task->call);
 }
@@ -360,7 +360,7 @@ enum exec_result dispatch_start_or_resume(struct exec *exec, struct request *req
     if (result == EXEC_DONE && request->wait.lock_user != NULL)
         locking_leave(request);
     if (result == EXEC_DONE && request->wait.large.has_begun)
-        large_changes_end(exec, request);
+        large_requests_end(exec, request);
     if (result == EXEC_DONE && request->wait.batch_preload != NULL)
         batch_preload_free(request);
     /* The objects that the request has loaded may now be paged out, unless it waits for more loads.
@@ -498,7 +498,7 @@ bool dispatch_cancel(struct exec *exec, struct request *request)
         return false;
     }
     if (request->wait.large.has_begun)
-        large_changes_end(exec, request);
+        large_requests_end(exec, request);
     block_leave_keys(exec, request);
     locking_leave(request);
     loader_leave(request);

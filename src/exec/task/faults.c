@@ -101,12 +101,15 @@ static enum call_page_result choose_reaction(struct exec_shard *es, const struct
     return uses_too_much_memory(es, c) ? CALL_PAGES_TOO_MANY : CALL_PAGES_LOADED;
 }
 
-static enum call_page_result wait_for_pages(struct task *task)
+static enum call_page_result wait_for_pages(struct task *task, const struct exec_shard *es)
 {
     enum task_wake wake = task_wait_for_loads(task, TASK_KEEPS_OBJECTS);
     if (wake == TASK_FAILED && task->is_replica)
         task_redirect(task); /* The leader may be able to read the pages. */
-    return wake == TASK_WOKEN ? CALL_PAGES_LOADED : CALL_PAGES_UNREADABLE;
+    bool continues =
+        wake == TASK_WOKEN && (!task->exec->loader->is_memory_exceeded ||
+                               task_reserve_memory(task, es->cache->pages->pager.pinned_size));
+    return continues ? CALL_PAGES_LOADED : CALL_PAGES_UNREADABLE;
 }
 
 enum call_page_result faults_load_pages(struct call *c, struct paged *paged,
@@ -125,5 +128,5 @@ enum call_page_result faults_load_pages(struct call *c, struct paged *paged,
     for (size_t i = 0; i < count; i++)
         loader_join(loader_load_page(es, keyspace, paged, reads[i]),
                     task != NULL ? task->request : es->exec->loader->request);
-    return reaction == CALL_PAGES_AWAITED ? reaction : wait_for_pages(task);
+    return reaction == CALL_PAGES_AWAITED ? reaction : wait_for_pages(task, es);
 }

@@ -212,7 +212,7 @@ static void use_lent_call(struct lend *lend, struct call *c)
  * (run_without_fiber). Three kinds of commands stay on the event loop: those that may wait for a
  * key, because their work is seldom long, commands inside a task that uses all shards, and actions
  * of services. These read permissions and locks while they run, which belong to the loop. */
-enum call_thread lend_move_to_helper(struct call *c)
+enum call_thread lend_move_to_helper(struct call *c, uint64_t work)
 {
     struct task *task = task_of(c);
     if (command_is_service(c->command))
@@ -223,6 +223,9 @@ enum call_thread lend_move_to_helper(struct call *c)
         ((c->command->flags & CMD_BLOCKING) != 0 && !c->in_transaction))
         return CALL_SAME_THREAD;
     ASSERT(c == &task->call);
+    /* Nothing can wait on the helper thread, so the work is assumed to build a result. */
+    if (!task_reserve_memory(task, work < UINT32_MAX ? work * CALL_BYTES_PER_WORK : UINT32_MAX))
+        return CALL_SAME_THREAD;
     struct lend *lend = lend_new(task);
     prepare_lent_call(lend, c);
     if (!move_to_helper(task)) {

@@ -19,7 +19,7 @@ bool lend_has_open_entry(const struct exec *exec, uint32_t shard);
 /* ---- for exec/ ---- */
 
 /* Implements call_env.begin_long_work and call_env.end_long_work. */
-enum call_thread lend_move_to_helper(struct call *c);
+enum call_thread lend_move_to_helper(struct call *c, uint64_t work);
 void lend_return_to_loop(struct call *c);
 
 /* Closes and proposes the open entry of the task. If the entry is large, a helper thread encodes

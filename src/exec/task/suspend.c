@@ -93,12 +93,39 @@ enum task_wake task_wait_for_next_turn(struct task *task, enum task_keeps keeps)
     return task_suspend(task, keeps);
 }
 
-enum task_wake task_wait_for_log(struct task *task)
+static enum task_wake wait_without_suspicion(struct task *task, enum task_keeps keeps)
 {
     task->suspicion.awaits_log = true;
-    enum task_wake wake = task_wait_for_next_turn(task, TASK_KEEPS_NOTHING);
+    enum task_wake wake = task_wait_for_next_turn(task, keeps);
     task->suspicion.awaits_log = false;
     return wake;
+}
+
+enum task_wake task_wait_for_log(struct task *task)
+{
+    return wait_without_suspicion(task, TASK_KEEPS_NOTHING);
+}
+
+bool task_wait_if_large(struct task *task, enum task_keeps keeps)
+{
+    bool has_waited = false;
+    for (; large_requests_delay_task(task); has_waited = true)
+        (void)wait_without_suspicion(task, keeps);
+    return has_waited;
+}
+
+/* A request that starts again waits in admission, where it holds neither objects nor its shard. */
+bool task_reserve_memory(struct task *task, uint64_t size)
+{
+    bool has_waited = task->request->wait.large.ticket != 0;
+    task->memory.command = size > task->memory.command ? size : task->memory.command;
+    if (!has_waited && !task->is_replica && large_requests_delay_task(task) &&
+        faults_may_restart_task(task)) {
+        task->memory.command = 0;
+        call_fail_pages(&task->call, CALL_PAGES_AWAITED);
+    }
+    (void)task_wait_if_large(task, TASK_KEEPS_OBJECTS);
+    return !task->call.is_aborted;
 }
 
 enum task_wake task_wait_for_other_shards(struct task *task)
@@ -196,7 +223,8 @@ enum task_wake task_wait_until_flushed(struct task *task)
 static bool has_loaded_too_much(const struct task *task)
 {
     return task->exec->loader->is_memory_exceeded &&
-           task->call.budget.loaded > loader_excess_max(task->exec) &&
+           task->call.budget.loaded + task->memory.loaded_elsewhere >
+               loader_excess_max(task->exec) &&
            !call_is_from_upstream(&task->call);
 }
 
@@ -231,7 +259,8 @@ bool task_load_cold_key(struct call *c, uint64_t order, struct bytes key, bool n
     c->budget.loaded += after > before ? after - before : 0;
     if (wake == TASK_FAILED && task->is_replica)
         task_redirect(task); /* The leader may be able to read the key. */
-    return wake == TASK_WOKEN;
+    return wake == TASK_WOKEN &&
+           (!task->exec->loader->is_memory_exceeded || task_reserve_memory(task, c->budget.loaded));
 }
 
 void task_abort(struct task *task, struct exec_shard *lost)

@@ -35,6 +35,14 @@ MUST_USE enum task_wake task_wait_for_next_turn(struct task *task, enum task_kee
  * as the task's own, so a slow disk or network makes no poison request of it (poison.h). */
 MUST_USE enum task_wake task_wait_for_log(struct task *task);
 
+/* Suspends a task of one shard until it may continue as a large request, if it is one
+ * (large_requests.h). Returns whether it has waited. It may be aborted or killed afterwards. */
+bool task_wait_if_large(struct task *task, enum task_keeps keeps);
+
+/* The same for a command that needs about `size` bytes, and keeps its objects. Returns false if the
+ * command is aborted; it may then start again. */
+MUST_USE bool task_reserve_memory(struct task *task, uint64_t size);
+
 /* For a coordinator. task_wait_for_other_shards is task_suspend for a time that does not count as
  * the task's own. task_wait_for_own_shard returns when the holder of the first shard has ended,
  * or else in the next turn. */

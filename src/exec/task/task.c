@@ -94,16 +94,19 @@ static enum exec_result restart_request(struct task *task)
     return EXEC_WAITING;
 }
 
-/* Ends a task that has changed nothing, and whose command starts again after its loads. */
+/* Ends a task that has changed nothing, and whose command starts again after its loads, or in its
+ * turn as a large request. */
 static enum exec_result wait_for_pages(struct task *task)
 {
     struct request *request = task->request;
+    struct exec_shard *es = task->shard;
     uint64_t random = task->call.random;
     ASSERT(task->call.changes == 0 && !task->is_aborted);
     events_drop_held(request);
     task_unlock_shards_and_wake_queues(task);
     task_free(task);
-    return schedule_after_pages(request, random);
+    return request->wait.loads_left > 0 ? schedule_after_pages(request, random)
+                                        : schedule_in_shard_queue(es, request);
 }
 
 /* Ends a task whose command waits for a key. Its changes remain, as without a fiber. */

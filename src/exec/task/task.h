@@ -7,7 +7,7 @@
 
 #include "exec/state/state.h"
 #include "exec/task/fiber.h"
-#include "exec/task/large_changes.h"
+#include "exec/task/large_requests.h"
 #include "exec/task/poison.h"
 
 /* Finds the command that a transaction or script is executing now. Returns false if there is none.
@@ -39,6 +39,7 @@ struct task {
     void (*execute)(struct task *task);
     struct call call;
     struct task_suspicion suspicion;
+    struct task_memory memory;
     bool has_scripts; /* request_runs_scripts, which is O(queued commands) */
 
     /* If this node loses the leadership of one of these shards, the task is aborted. */
@@ -89,7 +90,7 @@ struct tasks {
     struct fiber_pool *script_fibers; /* fibers with a larger stack, for scripts */
     struct list offloads;             /* active offloads, including those of aborted tasks */
     struct poison_detector poison;
-    struct large_changes large_changes;
+    struct large_requests large_requests;
     bool wants_flush; /* A task waits in task_wait_until_flushed. */
 };
 

@@ -79,6 +79,9 @@ enum txn_flag {
     TXN_ANNOUNCES = 1 << 11,
     /* RESULT: the changes of the participant so far may give data to a blocked request. */
     TXN_WAKES = 1 << 12,
+    /* STEP: the coordinator can repeat the request in its turn among the large requests
+     * (exec/task/large_requests.h). */
+    TXN_MAY_FAIL_IF_LARGE = 1 << 13,
 };
 
 /* Orders transactions for wait-die. It is the same for all attempts of a request. */
