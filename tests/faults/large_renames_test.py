@@ -1,5 +1,5 @@
 """RENAME moves a value of any size to another shard: completely or not at all, within the memory
-of the guide, and without leaving rows behind (src/exec/multikey/transfer.h)."""
+of the guide, and without leaving rows behind (src/exec/multikey/relocation.h)."""
 
 import contextlib
 import os

@@ -5,7 +5,7 @@
 #include "commands/core/call_run.h"
 #include "data/keyspace/cache_held.h"
 #include "data/keyspace/cache_pages.h"
-#include "data/keyspace/cache_transfer.h"
+#include "data/keyspace/cache_relocation.h"
 #include "data/keyspace/catalog.h"
 #include "data/keyspace/change_cost.h"
 #include "data/paged/chunks.h"

@@ -442,8 +442,8 @@ void call_set_expire(struct call *c, struct bytes key, int64_t expire_ms);
  * The names must be different. O(1), even for large values. */
 void call_rename(struct call *c, struct bytes from, struct bytes to);
 
-/* The two halves of a rename between shards; see data/keyspace/cache_transfer.h. They return false
- * if the key is missing or the head is invalid, and if the task was aborted. */
+/* The two halves of a rename between shards; see data/keyspace/cache_relocation.h. They return
+ * false if the key is missing or the head is invalid, and if the task was aborted. */
 struct head;
 MUST_USE bool call_take_value(struct call *c, struct bytes key, struct buf *head, struct buf *rows);
 MUST_USE bool call_adopt_value(struct call *c, struct bytes key, struct bytes from,

@@ -10,6 +10,7 @@
 #include "data/keyspace/cache_describe.h"
 #include "data/keyspace/cache_held.h"
 #include "data/keyspace/cache_internal.h"
+#include "data/keyspace/cache_unfinished.h"
 #include "data/keyspace/catalog.h"
 #include "data/keyspace/change_cost.h"
 #include "data/keyspace/waiters.h"

@@ -231,17 +231,6 @@ static inline uint64_t cache_new_object_id(struct object_cache *cache)
     return ++cache->last_object_id;
 }
 
-/* Adds a row to the open entry that makes each node delete the E rows with this id later (a G row;
- * fsm/store/sweep.h). */
-static inline void cache_sweep_object(struct object_cache *cache, uint64_t object_id)
-{
-    ASSERT(cache->is_open && object_id != 0);
-    struct buf key = {0};
-    row_key_append_sweep_object(&key, object_id);
-    rows_append(&cache->open_rows, ROW_PUT, buf_bytes(&key), bytes_of(NULL, 0));
-    buf_free(&key);
-}
-
 /* ---- paged values (cache_pages.c) ---- */
 
 struct cache_pages *cache_pages_new(void);

@@ -28,6 +28,15 @@ void cache_finish_object(struct object_cache *cache, uint64_t id)
     append_row(cache, ROW_DELETE, id);
 }
 
+void cache_sweep_object(struct object_cache *cache, uint64_t object_id)
+{
+    ASSERT(cache->is_open && object_id != 0);
+    struct buf key = {0};
+    row_key_append_sweep_object(&key, object_id);
+    rows_append(&cache->open_rows, ROW_PUT, buf_bytes(&key), bytes_of(NULL, 0));
+    buf_free(&key);
+}
+
 void cache_discard_object(struct object_cache *cache, uint64_t id)
 {
     cache_sweep_object(cache, id);

@@ -14,6 +14,10 @@ uint64_t cache_begin_object(struct object_cache *cache);
 /* Deletes the M row. The same entry must put a K row that names the object. */
 void cache_finish_object(struct object_cache *cache, uint64_t id);
 
+/* For any object that no K row names any more. Adds a row to the open entry that makes each node
+ * delete the E rows with this id later (a G row; fsm/store/sweep.h). */
+void cache_sweep_object(struct object_cache *cache, uint64_t object_id);
+
 /* Replaces the M row by a G row. REQUIRES: the M row is applied, and no unapplied entry changes
  * it. */
 void cache_discard_object(struct object_cache *cache, uint64_t id);

@@ -4,7 +4,7 @@
 #include "exec/multikey/multikey.h"
 #include "exec/multikey/rules.h"
 #include "exec/multikey/scratch.h"
-#include "exec/multikey/transfer.h"
+#include "exec/multikey/relocation.h"
 
 bool multikey_copy_sources(struct multikey *multikey)
 {
@@ -25,14 +25,14 @@ bool multikey_copy_sources(struct multikey *multikey)
 /* ---- RENAME and COPY ---- */
 
 /* The command decides with the head of a large source, which is read only if the target changes. */
-static bool copy_to_target(struct multikey *multikey, int target_database, bool transfers)
+static bool copy_to_target(struct multikey *multikey, int target_database, bool relocates)
 {
     struct scratch scratch;
     struct scratch_need need = scratch_need_of(multikey, 1, EXCERPT_HEAD);
     need.database = target_database;
     scratch_init(&scratch, multikey);
     const struct scratch_key *source = scratch_add_key(
-        &scratch, scratch_need_of(multikey, 0, transfers ? EXCERPT_AT_HAND : EXCERPT_SMALL));
+        &scratch, scratch_need_of(multikey, 0, relocates ? EXCERPT_AT_HAND : EXCERPT_SMALL));
     const struct scratch_key *target = scratch_add_key(&scratch, need);
     bool continues = scratch_fetch(&scratch);
     scratch.keeps_changes = true;
@@ -40,8 +40,8 @@ static bool copy_to_target(struct multikey *multikey, int target_database, bool 
     continues = continues && scratch_run(&scratch) && scratch_report(&scratch);
     if (!target->is_changed || source->excerpt.is_whole)
         continues = continues && scratch_write_back(&scratch);
-    else if (transfers)
-        continues = continues && transfer_run(multikey);
+    else if (relocates)
+        continues = continues && relocation_run(multikey);
     else
         continues = continues && scratch_write_back_copy(&scratch, source);
     scratch_fini(&scratch);
@@ -50,7 +50,7 @@ static bool copy_to_target(struct multikey *multikey, int target_database, bool 
 
 bool multikey_rename(struct multikey *multikey)
 {
-    return copy_to_target(multikey, multikey->c->database, transfer_is_possible(multikey));
+    return copy_to_target(multikey, multikey->c->database, relocation_is_possible(multikey));
 }
 
 /* Returns the database of the destination. If an option is invalid, the result does not matter. */

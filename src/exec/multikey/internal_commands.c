@@ -12,7 +12,7 @@
 #include "data/registry/types.h"
 #include "exec/multikey/excerpt.h"
 #include "exec/multikey/multikey.h"
-#include "exec/multikey/transfer.h"
+#include "exec/multikey/relocation.h"
 
 static const char *event_of_store(const struct call *c)
 {
@@ -78,7 +78,7 @@ static void read_group(struct call *c)
         .function = (function_), .key_specs = {KEY_AT(source_at, KEY_RO | KEY_ACCESS)},            \
     }
 
-#define TRANSFER_ROW(name_, arity_, flags_, function_)                                             \
+#define RELOCATION_ROW(name_, arity_, flags_, function_)                                           \
     {                                                                                              \
         .name = (name_), .arity = (arity_), .flags = (flags_), .runs = RUN_HEAD_ONLY,              \
         .function = (function_), .key_specs = {KEY_AT(1, KEY_RW | KEY_ACCESS)},                    \
@@ -131,10 +131,10 @@ static const struct command COMMANDS[] = {
      .key_specs = {{.begin = KEY_BEGIN_UNKNOWN, .flags = KEY_RO | KEY_ACCESS}},
      .key_options = READ_OPTIONS,
      .options_at = 1},
-    TRANSFER_ROW(TAKE_VALUE_COMMAND, 2, CMD_WRITE, transfer_take_value),
-    TRANSFER_ROW(READ_ROWS_COMMAND, 3, CMD_READONLY, transfer_read_rows),
-    TRANSFER_ROW(STAGE_ROWS_COMMAND, 3, CMD_WRITE, transfer_stage_rows),
-    TRANSFER_ROW(ADOPT_VALUE_COMMAND, 4, CMD_WRITE, transfer_adopt_value),
+    RELOCATION_ROW(TAKE_VALUE_COMMAND, 2, CMD_WRITE, relocation_take_value),
+    RELOCATION_ROW(READ_ROWS_COMMAND, 3, CMD_READONLY, relocation_read_rows),
+    RELOCATION_ROW(STAGE_ROWS_COMMAND, 3, CMD_WRITE, relocation_stage_rows),
+    RELOCATION_ROW(ADOPT_VALUE_COMMAND, 4, CMD_WRITE, relocation_adopt_value),
     RESULT_ROW("zrangestore", -5, zset_zrangestore, 2),
     RESULT_ROW("geosearchstore", -8, geo_geosearchstore, 2),
     RESULT_ROW("georadius", -6, geo_georadius, 1),

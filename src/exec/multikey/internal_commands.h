@@ -1,5 +1,5 @@
 /* The commands that the rules send to participants with TXN_COMMAND_INTERNAL, besides those of
- * excerpt.h and transfer.h.
+ * excerpt.h and relocation.h.
  *
  * ZRANGESTORE, GEOSEARCHSTORE, GEORADIUS, GEORADIUSBYMEMBER and SORT have an internal form, which
  * uses only the source, and replies the result as a payload (collection_store_result).

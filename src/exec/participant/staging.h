@@ -1,5 +1,5 @@
 /* A participant *stages* the E rows of a value that arrives from another shard
- * (exec/multikey/transfer.h). It logs them at once, in entries of their own, under the ids of
+ * (exec/multikey/relocation.h). It logs them at once, in entries of their own, under the ids of
  * unfinished objects (exec/state/unfinished.h). So neither the memory nor the P row limits the
  * value. Nobody can see the rows until a held change gives them a K row. */
 #pragma once

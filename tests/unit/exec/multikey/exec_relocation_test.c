@@ -1,4 +1,4 @@
-/* RENAME of a paged value to another shard (exec/multikey/transfer.h). The keys with the tag {b}
+/* RENAME of a paged value to another shard (exec/multikey/relocation.h). The keys with the tag {b}
  * are in shard 0, and those with {a} in shard 1. tests/protocol/multikey_test.py compares the
  * results with those of one shard. */
 #include "exec_rival.h"

@@ -1,4 +1,4 @@
-/* The two ends of a value that RENAME moves to another shard as rows (exec/multikey/transfer.h).
+/* The two ends of a value that RENAME moves to another shard as rows (exec/multikey/relocation.h).
  * Both are held changes of a participant that does not lock its whole shard (cache_held.h), and
  * need only the head of the value. */
 #pragma once

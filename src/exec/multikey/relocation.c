@@ -1,4 +1,4 @@
-#include "exec/multikey/transfer.h"
+#include "exec/multikey/relocation.h"
 
 #include "base/codec/fields.h"
 #include "base/codec/row_key.h"
@@ -36,7 +36,7 @@ static void reply_rows(struct call *c, struct bytes first, struct bytes rows)
     buf_free(&text);
 }
 
-void transfer_take_value(struct call *c)
+void relocation_take_value(struct call *c)
 {
     struct buf head = {0}, rows = {0};
     if (!check_participant(c))
@@ -50,7 +50,7 @@ void transfer_take_value(struct call *c)
 }
 
 /* The rows stay although the key is deleted, because its G row is held. */
-void transfer_read_rows(struct call *c)
+void relocation_read_rows(struct call *c)
 {
     struct task *task = task_of(c);
     struct row_key key;
@@ -73,7 +73,7 @@ void transfer_read_rows(struct call *c)
     buf_free(&end);
 }
 
-void transfer_stage_rows(struct call *c)
+void relocation_stage_rows(struct call *c)
 {
     struct request *request = task_of(c)->request;
     if (!check_participant(c))
@@ -86,7 +86,7 @@ void transfer_stage_rows(struct call *c)
     reply_ok(&c->reply);
 }
 
-void transfer_adopt_value(struct call *c)
+void relocation_adopt_value(struct call *c)
 {
     struct head head;
     if (!check_participant(c))
@@ -101,25 +101,25 @@ void transfer_adopt_value(struct call *c)
 
 /* ---- the coordinator ---- */
 
-struct transfer {
+struct relocation {
     const struct multikey *multikey;
     struct bytes source, target;
     struct buf next; /* the key of the next row to read; empty: the object has no more rows */
     struct buf rows; /* were read, and are not staged yet */
 };
 
-static struct txn_call make_call(const struct transfer *transfer, const struct bytes *argv,
+static struct txn_call make_call(const struct relocation *relocation, const struct bytes *argv,
                                  int argc)
 {
-    return multikey_make_call(transfer->multikey, argv[1], TXN_COMMAND_INTERNAL | TXN_COMMAND_QUIET,
-                              argv, argc);
+    return multikey_make_call(relocation->multikey, argv[1],
+                              TXN_COMMAND_INTERNAL | TXN_COMMAND_QUIET, argv, argc);
 }
 
-static struct txn_call make_staging_call(const struct transfer *transfer)
+static struct txn_call make_staging_call(const struct relocation *relocation)
 {
-    const struct bytes argv[] = {BYTES_LITERAL(STAGE_ROWS_COMMAND), transfer->target,
-                                 buf_bytes(&transfer->rows)};
-    return make_call(transfer, argv, COUNT_OF(argv));
+    const struct bytes argv[] = {BYTES_LITERAL(STAGE_ROWS_COMMAND), relocation->target,
+                                 buf_bytes(&relocation->rows)};
+    return make_call(relocation, argv, COUNT_OF(argv));
 }
 
 static bool decode_rows(const struct txn_call *call, struct bytes *first, struct bytes *rows)
@@ -134,75 +134,77 @@ static bool decode_rows(const struct txn_call *call, struct bytes *first, struct
 }
 
 /* Reads a slice while the one before is staged. */
-static bool pass_slice(struct transfer *transfer)
+static bool pass_slice(struct relocation *relocation)
 {
-    const struct multikey *multikey = transfer->multikey;
+    const struct multikey *multikey = relocation->multikey;
     const struct txn_mark mark = txn_mark_memory(multikey->txn);
-    const struct bytes argv[] = {BYTES_LITERAL(READ_ROWS_COMMAND), transfer->source,
-                                 buf_bytes(&transfer->next)};
-    struct txn_call calls[] = {make_call(transfer, argv, COUNT_OF(argv)),
-                               make_staging_call(transfer)};
+    const struct bytes argv[] = {BYTES_LITERAL(READ_ROWS_COMMAND), relocation->source,
+                                 buf_bytes(&relocation->next)};
+    struct txn_call calls[] = {make_call(relocation, argv, COUNT_OF(argv)),
+                               make_staging_call(relocation)};
     struct bytes next, rows;
-    if (!multikey_execute_checked(multikey, calls, transfer->rows.size > 0 ? 2 : 1))
+    if (!multikey_execute_checked(multikey, calls, relocation->rows.size > 0 ? 2 : 1))
         return false;
     if (!decode_rows(&calls[0], &next, &rows) ||
         (next.size > 0 && bytes_compare(next, argv[2]) <= 0))
         return multikey_fail_bad_reply(multikey);
-    buf_clear(&transfer->next);
-    buf_append(&transfer->next, next);
-    buf_clear(&transfer->rows);
-    buf_append(&transfer->rows, rows);
+    buf_clear(&relocation->next);
+    buf_append(&relocation->next, next);
+    buf_clear(&relocation->rows);
+    buf_append(&relocation->rows, rows);
     txn_free_memory_since(multikey->txn, mark);
     return true;
 }
 
-static bool pass_applied_rows(struct transfer *transfer, uint64_t id)
+static bool pass_applied_rows(struct relocation *relocation, uint64_t id)
 {
     if (id != 0)
-        row_key_append_element_prefix(&transfer->next, id);
-    while (transfer->next.size > 0) {
-        if (!pass_slice(transfer))
+        row_key_append_element_prefix(&relocation->next, id);
+    while (relocation->next.size > 0) {
+        if (!pass_slice(relocation))
             return false;
     }
     return true;
 }
 
 /* The adoption is a step of its own, which waits until the staged rows are applied. */
-static bool finish_transfer(struct transfer *transfer, struct bytes head, struct bytes held_rows)
+static bool finish_relocation(struct relocation *relocation, struct bytes head,
+                              struct bytes held_rows)
 {
-    const struct bytes argv[] = {BYTES_LITERAL(ADOPT_VALUE_COMMAND), transfer->target,
-                                 transfer->source, head};
-    buf_append(&transfer->rows, held_rows);
-    struct txn_call stage = make_staging_call(transfer);
-    struct txn_call adopt = make_call(transfer, argv, COUNT_OF(argv));
-    return multikey_execute_checked(transfer->multikey, &stage, transfer->rows.size > 0 ? 1 : 0) &&
-           multikey_execute_checked(transfer->multikey, &adopt, 1);
+    const struct bytes argv[] = {BYTES_LITERAL(ADOPT_VALUE_COMMAND), relocation->target,
+                                 relocation->source, head};
+    buf_append(&relocation->rows, held_rows);
+    struct txn_call stage = make_staging_call(relocation);
+    struct txn_call adopt = make_call(relocation, argv, COUNT_OF(argv));
+    return multikey_execute_checked(relocation->multikey, &stage,
+                                    relocation->rows.size > 0 ? 1 : 0) &&
+           multikey_execute_checked(relocation->multikey, &adopt, 1);
 }
 
-bool transfer_is_possible(const struct multikey *multikey)
+bool relocation_is_possible(const struct multikey *multikey)
 {
     const struct txn *txn = multikey->txn;
     return !txn_locks_whole_shard(txn, txn_shard_of_key(txn, multikey_key(multikey, 0))) &&
            !txn_locks_whole_shard(txn, txn_shard_of_key(txn, multikey_key(multikey, 1)));
 }
 
-bool transfer_run(const struct multikey *multikey)
+bool relocation_run(const struct multikey *multikey)
 {
-    struct transfer transfer = {.multikey = multikey,
-                                .source = multikey_key(multikey, 0),
-                                .target = multikey_key(multikey, 1)};
-    const struct bytes argv[] = {BYTES_LITERAL(TAKE_VALUE_COMMAND), transfer.source};
-    struct txn_call take = make_call(&transfer, argv, COUNT_OF(argv));
+    struct relocation relocation = {.multikey = multikey,
+                                    .source = multikey_key(multikey, 0),
+                                    .target = multikey_key(multikey, 1)};
+    const struct bytes argv[] = {BYTES_LITERAL(TAKE_VALUE_COMMAND), relocation.source};
+    struct txn_call take = make_call(&relocation, argv, COUNT_OF(argv));
     struct bytes head_value, held_rows;
     struct head head;
     if (!multikey_execute_checked(multikey, &take, 1))
         return false;
     if (!decode_rows(&take, &head_value, &held_rows) || !head_row_decode(head_value, &head))
         return multikey_fail_bad_reply(multikey);
-    bool continues = pass_applied_rows(&transfer, head.object_id) &&
-                     pass_applied_rows(&transfer, head.index_id) &&
-                     finish_transfer(&transfer, head_value, held_rows);
-    buf_free(&transfer.next);
-    buf_free(&transfer.rows);
+    bool continues = pass_applied_rows(&relocation, head.object_id) &&
+                     pass_applied_rows(&relocation, head.index_id) &&
+                     finish_relocation(&relocation, head_value, held_rows);
+    buf_free(&relocation.next);
+    buf_free(&relocation.rows);
     return continues;
 }

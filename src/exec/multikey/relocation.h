@@ -1,4 +1,4 @@
-/* A *transfer* renames a large value to a key of another shard. Its rows travel in slices, and
+/* A *relocation* renames a large value to a key of another shard. Its rows travel in slices, and
  * nobody decodes them. So the value may be much larger than the memory, and keeps its page index.
  *
  *   source                                        target
@@ -12,13 +12,13 @@
 
 #include "exec/multikey/rules.h"
 
-/* Returns whether both keys of a RENAME allow a transfer. A participant that locks its whole shard
- * has the open entry for its own changes, so it cannot stage rows. */
-bool transfer_is_possible(const struct multikey *multikey);
+/* Returns whether both keys of a RENAME allow a relocation. A participant that locks its whole
+ * shard has the open entry for its own changes, so it cannot stage rows. */
+bool relocation_is_possible(const struct multikey *multikey);
 
 /* Moves the first key to the second one, without events. Returns false if the attempt has ended.
  * REQUIRES: both are locked exclusively, and the first one exists. */
-MUST_USE bool transfer_run(const struct multikey *multikey);
+MUST_USE bool relocation_run(const struct multikey *multikey);
 
 /* The internal commands, each with its key as the first argument:
  *
@@ -31,7 +31,7 @@ MUST_USE bool transfer_run(const struct multikey *multikey);
 #define STAGE_ROWS_COMMAND  "stage-rows"
 #define ADOPT_VALUE_COMMAND "adopt-value"
 
-void transfer_take_value(struct call *c);
-void transfer_read_rows(struct call *c);
-void transfer_stage_rows(struct call *c);
-void transfer_adopt_value(struct call *c);
+void relocation_take_value(struct call *c);
+void relocation_read_rows(struct call *c);
+void relocation_stage_rows(struct call *c);
+void relocation_adopt_value(struct call *c);

@@ -1,4 +1,4 @@
-#include "data/keyspace/cache_transfer.h"
+#include "data/keyspace/cache_relocation.h"
 
 #include "data/keyspace/cache_describe.h"
 #include "data/keyspace/cache_held.h"
