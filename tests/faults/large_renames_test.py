@@ -14,9 +14,10 @@ from cluster import Cluster
 from data_files import examine_files
 from options import OPTIONS
 from peak_memory import PeakMemory
-from quoin import E, Server, ask, asks, same, shard_of, wait_for
+from quoin import E, Server, ask, asks, flush, same, shard_of, wait_for
 from references import debian_redis
-from resp import Error
+from resp import NULL_ARRAY, Error
+from small_disk import SmallDisk
 
 MIB = 1 << 20
 PATIENCE = 120
@@ -97,7 +98,90 @@ def test_a_master_renames_a_value_beyond_the_budget_and_a_copy_is_refused_before
             asks(r, ("REPLICAOF NO ONE", "OK"), ("COPY b a", E("OOM …")), ("EXISTS a", 0))
 
 
+def test_a_huge_element_and_a_lock_of_whole_shards_have_the_budget():
+    with Server(shards=2, appendfsync="no", maxmemory="8mb") as server, \
+            server.client(timeout=PATIENCE) as r:
+        with stays_within_the_bound(server):
+            asks(r, (("HSET", "a", "f", b"x" * 6 * MIB), 1), ("RENAME a b", "OK"),
+                 (("HSET", "b", "f", b"x" * 10 * MIB), 0), ("RENAME b a", E("OOM …")),
+                 ("EXISTS a", 0), ("HSTRLEN b f", 10 * MIB))
+        fill(r, "list", 3000, 16 << 10)
+        with stays_within_the_bound(server):
+            asks(r, ("MULTI", "OK"), ("DBSIZE", "QUEUED"), ("RENAME a b", "QUEUED"),
+                 ("EXEC", E("EXECABORT Transaction discarded because of: OOM …")), ("LLEN a", 3000))
+
+
 COUNT, SIZE = 3000, 8 << 10
+
+
+@pytest.mark.first
+def test_a_rename_by_rows_meets_rights_watches_tokens_and_caches():
+    count = 100
+    with Server(shards=2, appendfsync="no") as server, server.client() as r, \
+            server.client() as limited, server.client() as cache:
+        fill(r, "hash", count, SIZE)
+        before = sample(r, "hash", "a", count, SIZE)
+        ask(r, "ACL SETUSER limited on nopass ~a ~b +rename +multi +exec +watch +once", "OK")
+        asks(limited, ("AUTH limited any", "OK"), ("RENAME a c", E("NOPERM …")))
+        cache("HELLO", 3)
+        asks(cache, ("CLIENT TRACKING ON", "OK"), ("EXISTS a b", 1))
+        asks(r, ("WATCH b", "OK"), ("MULTI", "OK"), ("RENAME b a", "QUEUED"))
+        asks(limited, *[("ONCE token RENAME a b", "OK")] * 2)
+        same(r("EXEC"), NULL_ARRAY)
+        same(sample(r, "hash", "b", count, SIZE), before)
+        invalidated = set()
+        while len(invalidated) < 2:
+            invalidated.update(cache.read()[1])
+        same(invalidated, {b"a", b"b"})
+
+
+def test_a_rename_in_a_full_cache_evicts_other_keys_and_not_a_part_of_the_value():
+    count = 500
+    with Server(shards=2, appendfsync="no", maxmemory="16mb", maxmemory_policy="volatile-lru") \
+            as server, server.client(timeout=PATIENCE) as r:
+        fill(r, "hash", count, SIZE)
+        before = r("HGETALL", "a")
+        for turn in range(4):
+            r.pipeline(*[("SET", f"{turn} {n}", b"x" * SIZE, "EX", 1000) for n in range(1000)],
+                       ("RENAME", *("ab", "ba")[turn % 2]))
+        assert int(server.info("stats")["evicted_keys"]) > 0
+        same(sorted(r("HGETALL", "a")), sorted(before))
+
+
+def test_a_rename_that_fills_the_disk_has_no_effect_and_leaves_no_rows():
+    with SmallDisk(128 * MIB) as disk, \
+            Server(directory=disk.root, shards=2, appendfsync="no", wal_segment_size="4mb",
+                   flush_bytes="1mb", log_tail=0, disk_reserve="24mb") as server, \
+            server.client(timeout=PATIENCE) as r:
+        fill(r, "hash", COUNT, SIZE)
+        before = sample(r, "hash", "a", COUNT, SIZE)
+        flush(r)
+        disk.take(leave=32 * MIB)
+        asks(r, ("RENAME a b", E("MISCONF …")), ("EXISTS b", 0))
+        same(sample(r, "hash", "a", COUNT, SIZE), before)
+        wait_for(lambda: rows_size(server, TARGET) < MIB, PATIENCE, "the room")
+        disk.give_back()
+        wait_for(lambda: r("RENAME", "a", "b") == b"OK", PATIENCE, "the rename")
+        same(sample(r, "hash", "b", COUNT, SIZE), before)
+
+
+@pytest.mark.soak
+def test_a_million_elements_are_renamed_while_a_backup_is_taken():
+    count = 1000000
+    with Server(shards=2, appendfsync="no", maxmemory="8mb") as server, \
+            server.client(timeout=600) as r, server.client(timeout=600) as renaming, \
+            tempfile.TemporaryDirectory() as folder:
+        for start in range(0, count, 10000):
+            r("SADD", "a", *range(start, start + 10000))
+        renaming.send("RENAME", "a", "b")
+        wait_for(lambda: rows_size(server, TARGET) > MIB // 4, PATIENCE, "the first rows")
+        admin("backup", "-u", url(server), folder + "/backup", code=0, timeout=600)
+        same(renaming.read(), b"OK")
+        asks(r, ("SCARD b", count), (("SMISMEMBER", "b", 0, count - 1, count), [1, 1, 0]))
+        with Server(start=False, shards=2) as restored:
+            admin("restore", folder + "/backup", "--dir", restored.data, code=0, timeout=600)
+            with restored.start().client(timeout=600) as copy:
+                same(sorted([copy("SCARD", "a"), copy("SCARD", "b")]), [0, count])
 
 
 @contextlib.contextmanager

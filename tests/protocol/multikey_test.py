@@ -353,7 +353,8 @@ def test_only_a_command_that_copies_more_than_128_mib_is_refused():
         asks(r, (["SETRANGE", "a", 128 << 20, "x"], (128 << 20) + 1), ("COPY a b", too_large),
              ("MULTI", "OK"), ("SET c 1", "QUEUED"), ("BITOP OR b a", "QUEUED"))
         assert isinstance(r("EXEC"), Error)
-        asks(r, ("EXISTS a b c", 1), ("RENAME a b", "OK"), (["GETRANGE", "b", -2, -1], b"\0x"))
+        asks(r, ("EXISTS a b c", 1), ("RENAME a b", "OK"), (["GETRANGE", "b", -2, -1], b"\0x"),
+             ("SET a small", "OK"), ("RENAME a b", "OK"), ("GET b", b"small"))
 
 
 @pytest.mark.full

@@ -27,7 +27,7 @@ static void replace_value(struct object_cache *cache, struct keyspace *keyspace,
 void cache_finish_index(struct object_cache *cache, struct keyspace *keyspace,
                         struct object *object, struct paged *paged)
 {
-    ASSERT(!object_is_paged(object));
+    ASSERT(!object_is_paged(object) && id_list_has(&cache->unfinished, paged_index_id(paged)));
     cache_finish_object(cache, paged_index_id(paged));
     replace_value(cache, keyspace, object, paged);
 }

@@ -9,8 +9,13 @@
 #include "exec/participant/step.h"
 #include "exec/task/walk.h"
 
-/* Each node applies such a slice in a few milliseconds. */
-enum { SLICE_ROWS = 8192 };
+enum {
+    SLICE_ROWS = 8192,
+    /* walk_read_values ends a slice after 1 MiB, so a slice of this size has a large element. */
+    LARGE_SLICE_SIZE = 2 << 20,
+    /* Measured on a single node: elements of 8 and 28 MiB took 72 and 200 MiB until logged. */
+    SLICE_COPIES = 8,
+};
 
 /* ---- the commands of the participants ---- */
 
@@ -64,8 +69,10 @@ void relocation_read_rows(struct call *c)
     row_key_advance_past_prefix(&end);
     if (walk_read_values(task, c->argv[2], buf_bytes(&end), SLICE_ROWS, &slice)) {
         step_note_progress(task->request);
-        reply_rows(c, slice.is_complete ? bytes_of(NULL, 0) : buf_bytes(&slice.next),
-                   buf_bytes(&slice.rows));
+        if (slice.rows.size < LARGE_SLICE_SIZE ||
+            call_check_memory(c, SLICE_COPIES * slice.rows.size))
+            reply_rows(c, slice.is_complete ? bytes_of(NULL, 0) : buf_bytes(&slice.next),
+                       buf_bytes(&slice.rows));
         walk_rows_free(&slice);
     } else {
         call_abort(c); /* call_run replies with IOERR. */
@@ -148,6 +155,8 @@ static bool pass_slice(struct relocation *relocation)
     if (!decode_rows(&calls[0], &next, &rows) ||
         (next.size > 0 && bytes_compare(next, argv[2]) <= 0))
         return multikey_fail_bad_reply(multikey);
+    if (rows.size >= LARGE_SLICE_SIZE && !txn_keep_copies(multikey->txn, rows.size))
+        return false;
     buf_clear(&relocation->next);
     buf_append(&relocation->next, next);
     buf_clear(&relocation->rows);

@@ -79,21 +79,30 @@ bool staging_add_rows(struct participant *participant, struct bytes rows)
     return err == ROWS_END;
 }
 
+static bool has_only_objects_of(const struct staging *staging, const struct head *head)
+{
+    for (size_t i = 0; i < COUNT_OF(staging->objects); i++) {
+        uint64_t id = staging->objects[i].source_id;
+        if (id != 0 && id != head->object_id && id != head->index_id)
+            return false;
+    }
+    return head->object_id == 0 || head->object_id != head->index_id;
+}
+
 /* An object without rows, such as that of an empty stream, begins only now. */
 bool staging_end_value(struct participant *participant, struct head *head)
 {
     struct staging *staging = &participant->staging;
     struct exec_shard *es = shard_of_participant(participant);
-    const bool has_object = head->object_id != 0, has_index = head->index_id != 0;
-    bool is_valid =
-        (!has_object || head->object_id != head->index_id) && !staging_is_unapplied(participant);
+    if (!has_only_objects_of(staging, head) || staging_is_unapplied(participant))
+        return false;
     begin_own_entries(es);
     head->object_id = find_or_begin_object(participant, head->object_id);
     head->index_id = find_or_begin_object(participant, head->index_id);
     end_own_entries(participant);
     for (size_t i = 0; i < COUNT_OF(staging->objects); i++)
         staging->objects[i] = (struct staged_object){0};
-    return is_valid && has_object == (head->object_id != 0) && has_index == (head->index_id != 0);
+    return true;
 }
 
 bool staging_is_unapplied(const struct participant *participant)

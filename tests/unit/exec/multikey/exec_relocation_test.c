@@ -1,10 +1,11 @@
 /* RENAME of a paged value to another shard (exec/multikey/relocation.h). The keys with the tag {b}
  * are in shard 0, and those with {a} in shard 1. tests/protocol/multikey_test.py compares the
  * results with those of one shard. */
-#include "exec_rival.h"
+#include "participant_box.h"
 
 #include "base/codec/row_key.h"
 #include "data/paged/pager.h"
+#include "exec/multikey/relocation.h"
 #include "exec/participant/participants.h"
 
 enum { SETTLE_TURNS = 400, ELEMENTS = 40 };
@@ -45,8 +46,10 @@ static struct fixture *new_fixture(const char *key, int size)
     f->box.limits.paged_size_min = 100;
     f->box.limits.page_rows_max = PAGE_ROWS_MIN;
     exec_set_limits(f->box.exec, f->box.limits);
-    (void)snprintf(line, sizeof(line),
-                   "EVAL return(redis.call('rpush',KEYS[1],('x'):rep(%d))) 1 %s", size, key);
+    (void)snprintf(
+        line, sizeof(line),
+        "EVAL return(redis.call('rpush',KEYS[1],redis.call('llen',KEYS[1])..('x'):rep(%d))) 1 %s",
+        size, key);
     for (int i = 0; i < ELEMENTS; i++)
         assert_int_equal(call(f, &f->a, line)[0], ':');
     box_turns(&f->box, SETTLE_TURNS);
@@ -59,6 +62,7 @@ static bool lose_leadership_during_rename(uint32_t shard, int turns, bool keeps_
 {
     struct fixture *f = new_fixture("{b}list", 50);
     size_t rows = count_element_rows(f);
+    char *elements = strdup(call(f, &f->b, "LRANGE {b}list 0 -1"));
     send(f, &f->a, "RENAME {b}list {a}list");
     box_turns(&f->box, turns);
     bool is_running = participants_count(f->box.exec->participants).participants > 0;
@@ -71,8 +75,9 @@ static bool lose_leadership_during_rename(uint32_t shard, int turns, bool keeps_
     assert_int_equal(count_element_rows(f), rows);
     assert_string_equal(call(f, &f->b, "EXISTS {b}list {a}list"), ":1\r\n");
     bool is_renamed = strcmp(call(f, &f->b, "EXISTS {a}list"), ":1\r\n") == 0;
-    assert_string_equal(call(f, &f->b, is_renamed ? "LREM {a}list 0 y" : "LREM {b}list 0 y"),
-                        ":0\r\n");
+    assert_string_equal(call(f, &f->b, is_renamed ? "LRANGE {a}list 0 -1" : "LRANGE {b}list 0 -1"),
+                        elements);
+    free(elements);
     fixture_free(f);
     return is_running;
 }
@@ -132,11 +137,84 @@ static void requests_for_its_keys_wait_as_long_as_a_rename_advances(void **state
     fixture_free(f);
 }
 
+/* ---- a faulty coordinator (L11) ---- */
+
+static const char *run_internal(struct participant_box *p, struct attempt *attempt, uint16_t flags,
+                                const struct bytes *argv, int argc)
+{
+    struct buf commands = {0};
+    txn_command_append(&commands, 0, TXN_COMMAND_INTERNAL, argv, argc);
+    send_to_participant(
+        p, attempt, OTHER,
+        (struct txn_message){.kind = TXN_STEP, .flags = flags, .payload = buf_bytes(&commands)});
+    buf_free(&commands);
+    return await_replies(p, attempt, OTHER);
+}
+
+static void append_element_row(struct buf *rows, uint64_t id)
+{
+    struct buf key = {0};
+    row_key_append_element_prefix(&key, id);
+    rows_append(rows, ROW_PUT, buf_bytes(&key), BYTES_LITERAL("x"));
+    buf_free(&key);
+}
+
+/* Stages these rows first, unless there are none. */
+static void check_refusal(struct participant_box *p, uint16_t flags, struct bytes staged,
+                          const char *name, struct bytes argument)
+{
+    struct attempt *attempt = begin_attempt(p, 0);
+    const struct bytes key = BYTES_LITERAL("{a}new");
+    const struct bytes stage[] = {BYTES_LITERAL(STAGE_ROWS_COMMAND), key, staged};
+    const struct bytes argv[] = {bytes_of_string(name), key, argument, argument};
+    int argc = strcmp(name, TAKE_VALUE_COMMAND) == 0    ? 2
+               : strcmp(name, ADOPT_VALUE_COMMAND) == 0 ? 4
+                                                        : 3;
+    if (staged.size > 0)
+        assert_string_equal(run_internal(p, attempt, 0, stage, COUNT_OF(stage)), "+OK\r\n");
+    assert_non_null(strstr(run_internal(p, attempt, flags, argv, argc), "invalid step"));
+    abort_attempt(p, attempt);
+    settle(p);
+    assert_string_equal(call(p->f, &p->f->a, "EXISTS {a}new"), ":0\r\n");
+}
+
+static void invalid_steps_are_refused_and_leave_no_rows(void **state)
+{
+    (void)state;
+    struct participant_box *p = participant_box_new();
+    const struct bytes none = {0}, junk = BYTES_LITERAL("junk");
+    struct buf one = {0}, three = {0};
+    struct row head;
+    assert_string_equal(call(p->f, &p->f->a, "SETRANGE {a}old 100000 x"), ":100001\r\n");
+    size_t rows = count_element_rows(p->f);
+    struct buf heads = read_rows(p->f, OTHER, ROW_KIND_KEY);
+    struct bytes rest = buf_bytes(&heads);
+    assert_int_equal(rows_next(&rest, &head), ROWS_OK);
+    append_element_row(&one, 1);
+    for (uint64_t id = 1; id <= 3; id++)
+        append_element_row(&three, id);
+    check_refusal(p, 0, none, TAKE_VALUE_COMMAND, none);
+    check_refusal(p, 0, none, READ_ROWS_COMMAND, junk);
+    check_refusal(p, 0, none, READ_ROWS_COMMAND, head.key);
+    check_refusal(p, 0, none, STAGE_ROWS_COMMAND, junk);
+    check_refusal(p, 0, none, STAGE_ROWS_COMMAND, buf_bytes(&heads));
+    check_refusal(p, 0, none, STAGE_ROWS_COMMAND, buf_bytes(&three));
+    check_refusal(p, TXN_WHOLE_SHARD, none, STAGE_ROWS_COMMAND, buf_bytes(&one));
+    check_refusal(p, 0, none, ADOPT_VALUE_COMMAND, junk);
+    check_refusal(p, 0, buf_bytes(&one), ADOPT_VALUE_COMMAND, head.value); /* of another object */
+    assert_int_equal(count_element_rows(p->f), rows);
+    buf_free(&one);
+    buf_free(&three);
+    buf_free(&heads);
+    participant_box_free(p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lost_leadership_in_any_turn_leaves_one_value_and_no_other_rows),
         cmocka_unit_test(the_rows_of_a_rename_that_is_undone_are_discarded),
+        cmocka_unit_test(invalid_steps_are_refused_and_leave_no_rows),
         cmocka_unit_test(requests_for_its_keys_wait_as_long_as_a_rename_advances),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
