@@ -22,6 +22,7 @@ pytestmark = [pytest.mark.full, pytest.mark.modes(follower="soak", shards="soak"
 
 SCALE = 5 if OPTIONS.soak else 1
 ITEMS, COLD_ITEMS, CLIENTS = 2000 * SCALE, 1000 * SCALE, 250 * SCALE  # n
+PARTS = 8            # of the cases; all of them together exceed the timeout of one long test
 GROWTH_MAX = 8
 SCRIPTS = 10000      # there is a limit for stored scripts
 CHEAP_STEPS = 400    # for each item: not looked at any further
@@ -153,14 +154,16 @@ def check(meter, cases, items, is_cold, verdict=judge):
         assert not failure, f"{name}: {failure}"
 
 
-def test_what_is_in_memory_costs_no_more_than_linear(server):
-    check(Meter(server), cost_cases.ALL, ITEMS, False)
+@pytest.mark.parametrize("part", range(PARTS))
+def test_what_is_in_memory_costs_no_more_than_linear(server, part):
+    check(Meter(server), cost_cases.ALL[part::PARTS], ITEMS, False)
 
 
 @pytest.mark.single_node("Each node reports its own work")
 @pytest.mark.soak
-def test_what_has_left_memory_costs_no_more_than_linear(server):
-    cases = [case for case in cost_cases.ALL if case[1] != cost_cases.nothing]
+@pytest.mark.parametrize("part", range(PARTS))
+def test_what_has_left_memory_costs_no_more_than_linear(server, part):
+    cases = [case for case in cost_cases.ALL[part::PARTS] if case[1] != cost_cases.nothing]
     check(Meter(server), cases, COLD_ITEMS, True)
 
 
