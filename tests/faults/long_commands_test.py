@@ -152,6 +152,20 @@ def test_commands_on_big_streams_do_not_block_the_loop():
     run_table("stream")
 
 
+def test_commands_that_combine_many_small_values_do_not_block_the_loop():
+    count = 1000
+    with Server(counting=True, appendfsync="no") as server, server.client(timeout=300) as client:
+        client.pipeline(("PFADD", "hll", *range(10000)), ("SET", "bits", "x" * 50000),
+                        ("SADD", "set", *range(count)))
+        settle(client)
+        for words, key in (("PFCOUNT", "hll"), ("PFMERGE result", "hll"),
+                           ("BITOP XOR result", "bits"), ("SUNION", "set"), ("SINTER", "set"),
+                           ("SDIFF", "set"), (f"SINTERCARD {count}", "set"),
+                           (f"ZUNION {count}", "set"), (f"ZINTER {count}", "set")):
+            assert not isinstance(measure(client, words.split() + [key] * count), Error)
+    check_failures()
+
+
 def words_with_many(kind, key, first, end):
     parts = [ADD[kind](key, i) for i in range(first, end)]
     return (*parts[0][:2], *(word for part in parts for word in part[2:]))

@@ -114,11 +114,14 @@ void hyperloglog_pfadd(struct call *c)
 
 /* Merges the HyperLogLogs of all keys from argument 1 on into the registers. *is_dense becomes true
  * if one of them has the dense encoding. If a key contains something else, replies an error and
- * returns false. */
+ * returns false. The result is also false if call_expect_work is. */
 static bool merge_keys(struct call *c, uint8_t *registers, bool *is_dense)
 {
+    enum { REGISTERS_PER_WORK = 1024 };
     struct object *object;
     *is_dense = false;
+    if (!call_expect_work(c, (uint64_t)c->argc * (HLL_REGISTERS / REGISTERS_PER_WORK)))
+        return false;
     for (int i = 1; i < c->argc; i++) {
         if (!hyperloglog_find(c, c->argv[i], &object))
             return false;

@@ -249,10 +249,11 @@ static bool merge_sparse(struct bytes value, uint8_t *registers)
     while (hll_next_run(value, &at, &run)) {
         if (run.registers > HLL_REGISTERS - index)
             return false;
-        for (uint32_t end = index + run.registers; index < end; index++) {
-            if (registers[index] < run.rank)
-                registers[index] = run.rank;
+        for (uint32_t i = 0; run.rank > 0 && i < run.registers; i++) {
+            if (registers[index + i] < run.rank)
+                registers[index + i] = run.rank;
         }
+        index += run.registers;
     }
     return index == HLL_REGISTERS && at == value.size;
 }
