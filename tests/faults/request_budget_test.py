@@ -114,6 +114,12 @@ def scripts(client, keys):
     return [(("EVAL", HOLD, 1, key), 12 * MIB) for key in keys]
 
 
+def scripts_with_cold_values(client, keys):
+    fill_strings(client, keys, 15 * MIB)
+    hold = HOLD.replace("string.rep('x', 12 * 2^20)", "redis.call('GET', KEYS[1])")
+    return [(("EVAL", hold, 1, key), 15 * MIB) for key in keys]
+
+
 def scripts_over_shards(client, keys):
     return [(("EVAL_RO", HOLD, 2, *keys[:2]), 12 * MIB)] * 24
 
@@ -151,9 +157,9 @@ def pages(client, keys):
 
 
 @pytest.mark.parametrize("prepare", [
-    pytest.param(prepare, marks=[pytest.mark.soak] * (prepare not in (scripts, copies)))
-    for prepare in (scripts, scripts_over_shards, excerpts, copies, results, cold_keys, cold_values,
-                    pages)])
+    pytest.param(prepare, marks=[pytest.mark.soak] * (prepare is not scripts))
+    for prepare in (scripts, scripts_with_cold_values, scripts_over_shards, excerpts, copies,
+                    results, cold_keys, cold_values, pages)])
 def test_the_work_of_large_requests_does_not_add_up(prepare):
     shards = 12
     with Server(maxmemory="16mb", shards=shards, appendfsync="no", forward_timeout=60000,

@@ -252,6 +252,13 @@ bool task_load_cold_key(struct call *c, uint64_t order, struct bytes key, bool n
         call_exceed_budget(c);
         return false;
     }
+    /* The command may copy the value. After a wait, the caller looks for its key again. */
+    uint64_t suspensions = task->exec->counters.suspensions;
+    if (object != NULL && object->state == OBJECT_HEAD &&
+        !task_reserve_memory(task, 2 * cache_recorded_size(object)))
+        return false;
+    if (task->exec->counters.suspensions != suspensions)
+        return true;
     uint64_t before = cache_memory(c->shard.cache);
     enum task_wake wake = task_load_key_and_wait(task, task->shard, c->shard.keyspace, order, key,
                                                  object, needs_value);
