@@ -21,6 +21,8 @@ struct functions {
     struct hash_index libraries_by_name, by_name;
     /* Version of the catalog entries from which the libraries were last updated. */
     uint64_t version;
+    bool are_applied; /* They lack the changes that are not applied. */
+    bool have_newer;  /* There were such changes at the last update. */
 };
 
 static uint64_t hash_name(struct bytes name)
@@ -101,26 +103,51 @@ static void remove_old_libraries(struct functions *functions)
     }
 }
 
-/* If a catalog entry has changed, removes the libraries whose catalog entries have changed or were
- * deleted, and adds the new ones. */
+static const struct catalog_entry *next_library(const struct functions *functions,
+                                                const struct catalog_entry *entry)
+{
+    return functions->are_applied ? catalog_next_applied(functions->catalog, CATALOG_LIBRARY, entry)
+                                  : catalog_next(functions->catalog, CATALOG_LIBRARY, entry);
+}
+
+static struct bytes data_of(const struct functions *functions, const struct catalog_entry *entry)
+{
+    return functions->are_applied ? buf_bytes(&entry->data) : catalog_entry_newest_data(entry);
+}
+
+/* An unapplied deletion is found only among the applied libraries, and a new one only among the
+ * newest. */
+static bool has_unapplied_library(const struct catalog *catalog)
+{
+    const struct catalog_entry *entry = NULL;
+    while ((entry = catalog_next(catalog, CATALOG_LIBRARY, entry)) != NULL) {
+        if (entry->newest_index != 0)
+            return true;
+    }
+    while ((entry = catalog_next_applied(catalog, CATALOG_LIBRARY, entry)) != NULL) {
+        if (entry->newest_index != 0)
+            return true;
+    }
+    return false;
+}
+
+/* Removes the libraries whose catalog entries have changed or were deleted, and adds the new ones.
+ */
 static void update_libraries(void *context)
 {
     struct functions *functions = context;
-    const struct catalog *catalog = functions->catalog;
     const struct catalog_entry *entry = NULL;
-    if (functions->version == catalog_library_version(catalog))
-        return;
-    functions->version = catalog_library_version(catalog);
-    while ((entry = catalog_next(catalog, CATALOG_LIBRARY, entry)) != NULL) {
+    functions->version = catalog_library_version(functions->catalog);
+    functions->have_newer = has_unapplied_library(functions->catalog);
+    while ((entry = next_library(functions, entry)) != NULL) {
         struct library *library = find_library(functions, buf_bytes(&entry->name));
         if (library != NULL)
-            library->is_current =
-                bytes_equal(buf_bytes(&library->data), catalog_entry_newest_data(entry));
+            library->is_current = bytes_equal(buf_bytes(&library->data), data_of(functions, entry));
     }
     remove_old_libraries(functions);
-    while ((entry = catalog_next(catalog, CATALOG_LIBRARY, entry)) != NULL) {
+    while ((entry = next_library(functions, entry)) != NULL) {
         if (find_library(functions, buf_bytes(&entry->name)) == NULL)
-            add_library(functions, buf_bytes(&entry->name), catalog_entry_newest_data(entry));
+            add_library(functions, buf_bytes(&entry->name), data_of(functions, entry));
     }
     ASSERT(functions->libraries_by_name.count > 0 || functions->by_name.count == 0);
 }
@@ -160,9 +187,24 @@ static const struct function *find_function(const struct functions *functions, s
     return NULL;
 }
 
-const struct function *functions_find(struct functions *functions, struct bytes name)
+static void use_libraries(struct functions *functions, bool are_applied)
 {
-    update_libraries(functions);
+    bool is_stale = functions->version != catalog_library_version(functions->catalog) ||
+                    (functions->have_newer && functions->are_applied != are_applied);
+    functions->are_applied = are_applied;
+    if (is_stale)
+        update_libraries(functions);
+}
+
+const struct function *functions_find_newest(struct functions *functions, struct bytes name)
+{
+    use_libraries(functions, false);
+    return find_function(functions, name);
+}
+
+const struct function *functions_find_applied(struct functions *functions, struct bytes name)
+{
+    use_libraries(functions, true);
     return find_function(functions, name);
 }
 

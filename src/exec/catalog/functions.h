@@ -2,9 +2,10 @@
  * (data/keyspace/catalog.h) with an index of their functions. It loads a library when one of its
  * functions is called first.
  *
- * On the leader of the first shard, the functions follow the newest catalog entries, which may not
- * be applied yet. So a transaction can load a library and call its functions. The reply of FCALL
- * then waits for the entry with the library (L1). */
+ * A request of shard 0 uses the newest catalog entries, which may not be applied yet. So a
+ * transaction can load a library and call its functions. The reply of FCALL then waits for the
+ * entry with the library (L1). Requests of other shards use the applied libraries, because their
+ * entries may be committed although that of the library is lost. */
 #pragma once
 
 #include "commands/lua/library.h"
@@ -27,8 +28,10 @@ struct functions *functions_new(struct catalog_owner *owner, const struct catalo
 /* To be called before the script engine is freed. */
 void functions_free(struct functions *functions);
 
-/* Returns NULL if there is no such function. The result is valid until a catalog entry changes. */
-const struct function *functions_find(struct functions *functions, struct bytes name);
+/* Returns NULL if there is no such function. The result is valid until a catalog entry changes, or
+ * until the next call. */
+const struct function *functions_find_newest(struct functions *functions, struct bytes name);
+const struct function *functions_find_applied(struct functions *functions, struct bytes name);
 
 /* Return the library of the function, and its name. Valid until a catalog entry changes. */
 struct script_library *function_library(const struct function *function);

@@ -74,7 +74,7 @@ bool library_check_code(struct exec *exec, struct bytes code, struct buf *data, 
 
 bool library_find_by_function(struct exec *exec, struct bytes name, struct bytes *library)
 {
-    const struct function *function = functions_find(exec->functions, name);
+    const struct function *function = functions_find_newest(exec->functions, name);
     if (function != NULL)
         *library = function_library_name(function);
     return function != NULL;

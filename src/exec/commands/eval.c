@@ -434,13 +434,16 @@ static void evalsha_command(struct call *c)
 
 /* ---- FCALL ---- */
 
-/* On the leader of the first shard, the library may be in an entry that is not applied yet. */
-static void wait_for_libraries(struct task *task)
+/* On the leader of shard 0, the library may be in an entry that is not applied yet. */
+static const struct function *find_function(struct task *task, struct bytes name)
 {
     const struct exec_shard *first = &task->exec->shards[0];
+    if (task->shard != first)
+        return functions_find_applied(task->exec->functions, name);
     uint64_t index = catalog_library_index(first->catalog);
     if (exec_leads(first) && index > shard_applied_index(first->shard))
         outcome_add_gate(task, first, index);
+    return functions_find_newest(task->exec->functions, name);
 }
 
 static void run_function(struct call *c, const struct function *function, int key_count)
@@ -457,8 +460,7 @@ static void run_function(struct call *c, const struct function *function, int ke
 static void fcall_command(struct call *c)
 {
     int64_t key_count;
-    wait_for_libraries(task_of(c));
-    const struct function *function = functions_find(task_of(c)->exec->functions, c->argv[1]);
+    const struct function *function = find_function(task_of(c), c->argv[1]);
     if (function == NULL)
         call_error(c, "ERR Function not found");
     else if (!number_parse_i64(c->argv[2], &key_count))

@@ -22,7 +22,7 @@ bool route_script_is_readonly(struct exec *exec, const struct command *command,
     if ((command->flags & CMD_READONLY) != 0)
         return true;
     if ((command->runs & RUN_FUNCTION) != 0) {
-        const struct function *function = functions_find(exec->functions, argv[1]);
+        const struct function *function = functions_find_applied(exec->functions, argv[1]);
         return function != NULL && (function->flags & SCRIPT_NO_WRITES) != 0;
     }
     /* argv[1] is a SHA-1 for EVALSHA, and a text for EVAL. The text of a valid script is never the

@@ -120,19 +120,25 @@ static void a_library_that_cannot_be_compiled_is_an_error_of_its_functions(void 
     fixture_free(f);
 }
 
-/* L1: the reply shows that the library exists, so it waits for the entry with the library. */
-static void a_call_on_another_shard_waits_for_the_library(void **state)
+/* L1: the entry with the new library may be lost, while that of another shard is committed. */
+static void only_a_call_in_shard_0_uses_a_library_that_is_not_applied(void **state)
 {
     (void)state;
     struct fixture *f = new_fixture(2); /* {b} is in shard 0, {a} in shard 1 */
+    assert_string_equal(call(f, &f->a, REGISTER "('f',function()return(6)end)"), "+OK\r\n");
     box_begin(&f->box);
     box_send(&f->box, &f->a, REGISTER "('f',function()return(7)end)");
-    box_send(&f->box, &f->b, "FCALL f 1 {a}k");
-    assert_true(f->b.is_done && f->b.request.result.gate_count > 0);
+    box_send(&f->box, &f->b, "FCALL f 1 {b}k");
+    box_send(&f->box, &f->c, "FCALL f 1 {a}k");
+    assert_true(f->b.is_done && f->b.request.result.gate_count == 1);
     assert_int_equal(f->b.request.result.gates[0].shard, 0);
+    assert_true(f->c.is_done && f->c.request.result.gate_count == 0);
     box_end(&f->box);
     box_wait(&f->box, &f->b);
+    box_wait(&f->box, &f->c);
     assert_string_equal(box_reply(&f->b), ":7\r\n");
+    assert_string_equal(box_reply(&f->c), ":6\r\n");
+    assert_string_equal(call(f, &f->c, "FCALL f 1 {a}k"), ":7\r\n");
     fixture_free(f);
 }
 
@@ -179,7 +185,7 @@ int main(void)
         cmocka_unit_test(functions_follow_the_catalog),
         cmocka_unit_test(arguments_and_flags_are_checked),
         cmocka_unit_test(a_library_that_cannot_be_compiled_is_an_error_of_its_functions),
-        cmocka_unit_test(a_call_on_another_shard_waits_for_the_library),
+        cmocka_unit_test(only_a_call_in_shard_0_uses_a_library_that_is_not_applied),
         cmocka_unit_test(a_running_function_is_reported_and_killed_as_such),
         cmocka_unit_test(libraries_are_there_after_a_restart),
     };
