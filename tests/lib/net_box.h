@@ -2,6 +2,7 @@
  * the server sleeps for at most 1 ms. One .c file of the test program includes this header. */
 #pragma once
 
+#include "ports.h"
 #include "server_box.h"
 
 #include <arpa/inet.h>
@@ -17,17 +18,6 @@ struct net {
     struct loop *loop;
     uint16_t port;
 };
-
-static inline uint16_t free_port(void)
-{
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t size = sizeof(address);
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-    assert_int_equal(bind(fd, (struct sockaddr *)&address, size), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)&address, &size), 0);
-    (void)close(fd);
-    return ntohs(address.sin_port);
-}
 
 static inline void net_begin(struct net *net, int io_threads)
 {

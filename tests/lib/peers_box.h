@@ -19,6 +19,7 @@
 
 #include "raft/peers/peers.h"
 #include "base/os/clock.h"
+#include "ports.h"
 
 enum {
     BOX_NODES_MAX = 3,
@@ -58,17 +59,6 @@ struct box {
 
 static const char *const box_bind[] = {"127.0.0.1"};
 
-static inline uint16_t box_free_port(void)
-{
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t size = sizeof(address);
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-    assert_int_equal(bind(fd, (struct sockaddr *)&address, size), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)&address, &size), 0);
-    (void)close(fd);
-    return ntohs(address.sin_port);
-}
-
 /* Prepares `count` nodes with the ids 1, 2, 3 and the store ids 101, 102, 103. */
 static inline void box_begin(struct box *box, size_t count)
 {
@@ -79,7 +69,7 @@ static inline void box_begin(struct box *box, size_t count)
     (void)unlink(box->log_path);
     assert_true(log_init(&box->log, LOG_LEVEL_DEBUG, box->log_path));
     for (size_t i = 0; i < count; i++) {
-        box->nodes[i].port = box_free_port();
+        box->nodes[i].port = free_port();
         box->nodes[i].options = (struct peers_options){
             .log = &box->log,
             .listener_kind = BOX_LISTENER,

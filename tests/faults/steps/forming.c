@@ -1,40 +1,22 @@
 #include "forming.h"
 
 #include "foretell.h"
+#include "ports.h"
 
-#include <arpa/inet.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
-enum { PORTS = 4, STARTS_MAX = 20 };
-
-/* Finds different ports that are free now. */
-static void find_ports(uint16_t ports[PORTS])
-{
-    int fds[PORTS];
-    for (int i = 0; i < PORTS; i++) {
-        struct sockaddr_in address = {.sin_family = AF_INET,
-                                      .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-        socklen_t size = sizeof(address);
-        fds[i] = socket(AF_INET, SOCK_STREAM, 0);
-        int bound = bind(fds[i], (struct sockaddr *)&address, sizeof(address));
-        int named = getsockname(fds[i], (struct sockaddr *)&address, &size);
-        ASSERT(fds[i] >= 0 && bound == 0 && named == 0);
-        ports[i] = ntohs(address.sin_port);
-    }
-    for (int i = 0; i < PORTS; i++)
-        (void)close(fds[i]);
-}
+enum { STARTS_MAX = 20 };
 
 void forming_init(struct forming *forming)
 {
-    uint16_t ports[PORTS];
+    uint16_t ports[FORMING_PORTS];
     char cluster[128];
     *forming = (struct forming){0};
-    find_ports(ports);
+    for (int i = 0; i < FORMING_PORTS; i++)
+        ports[i] = claim_free_port(&forming->port_claims[i]);
     (void)snprintf(cluster, sizeof(cluster), "1=127.0.0.1:%u@%u,2=127.0.0.1:%u@%u", ports[0],
                    ports[1], ports[2], ports[3]);
     for (int i = 0; i < 2; i++) {
@@ -52,6 +34,8 @@ void forming_fini(struct forming *forming)
         machine_crash(&forming->machines[i], SIM_CRASH_KEEP);
         machine_fini(&forming->machines[i]);
     }
+    for (int i = 0; i < FORMING_PORTS; i++)
+        (void)close(forming->port_claims[i]);
 }
 
 static bool open(struct machine *machine)

@@ -4,7 +4,10 @@
 
 #include "machine.h"
 
+enum { FORMING_PORTS = 4 };
+
 struct forming {
+    int port_claims[FORMING_PORTS];
     struct machine machines[2]; /* node 1, which creates the cluster, and node 2 */
     _Atomic int open_count;     /* number of threads whose node has started or failed to start */
     char broken[256];           /* the first violation; "": none */

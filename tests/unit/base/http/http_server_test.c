@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/util/mem.h"
+#include "ports.h"
 
 enum {
     CONNECTIONS_MAX = 4,
@@ -93,17 +94,11 @@ static const struct http_route routes[] = {
 static bool listen_on_free_port(struct bench *bench)
 {
     static const char *const addresses[] = {"127.0.0.1"};
-    struct sockaddr_in *address = &bench->address;
-    *address = (struct sockaddr_in){.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
-    socklen_t size = sizeof(*address);
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-    assert_int_equal(bind(fd, (struct sockaddr *)address, size), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)address, &size), 0);
-    (void)close(fd);
-    struct listen_options options = {.addresses = addresses,
-                                     .address_count = 1,
-                                     .port = ntohs(address->sin_port),
-                                     .backlog = 16};
+    uint16_t port = free_port();
+    bench->address = (struct sockaddr_in){
+        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    struct listen_options options = {
+        .addresses = addresses, .address_count = 1, .port = port, .backlog = 16};
     return http_server_listen(bench->server, options, &bench->received);
 }
 
@@ -117,8 +112,7 @@ static int open_limited_bench(void **state, size_t body_max, size_t memory_max)
         .limits = {CONNECTIONS_MAX, body_max, REQUEST_S * SECOND_US, WRITE_S * SECOND_US,
                    IDLE_S * SECOND_US, memory_max},
     });
-    for (int attempt = 0; !listen_on_free_port(bench); attempt++)
-        assert_true(attempt < 10);
+    assert_true(listen_on_free_port(bench));
     *state = bench;
     return 0;
 }

@@ -22,28 +22,9 @@
 
 #include "base/net/conn.h"
 #include "base/net/listener.h"
+#include "ports.h"
 
 enum { KIND = 5, BACKLOG = 16 };
-
-static int bind_any(int type, uint16_t *port)
-{
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t size = sizeof(address);
-    int fd = socket(AF_INET, type, 0);
-    assert_true(fd >= 0);
-    assert_int_equal(bind(fd, (struct sockaddr *)&address, size), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)&address, &size), 0);
-    *port = ntohs(address.sin_port);
-    return fd;
-}
-
-/* Returns a port that is probably free. */
-static uint16_t free_port(void)
-{
-    uint16_t port;
-    (void)close(bind_any(SOCK_STREAM, &port));
-    return port;
-}
 
 static struct listen_options tcp_options(const char *const *addresses, size_t count, uint16_t port)
 {
@@ -128,8 +109,11 @@ static void a_server_without_any_address_does_not_start(void **state)
 static void a_minus_does_not_excuse_a_port_that_is_taken(void **state)
 {
     (void)state;
-    uint16_t port;
-    int fd = bind_any(SOCK_STREAM, &port);
+    uint16_t port = free_port();
+    struct sockaddr_in address = {
+        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    int fd = socket(AF_INET, SOCK_STREAM, 0);
+    assert_int_equal(bind(fd, (struct sockaddr *)&address, sizeof(address)), 0);
     assert_int_equal(listen(fd, 1), 0);
     const char *const addresses[] = {"-127.0.0.1"};
     struct listen_options options = tcp_options(addresses, 1, port);
