@@ -128,7 +128,7 @@ static bool restore_range(struct exec_shard *es,
     struct bytes rest = buf_bytes(&read.rows);
     while (is_ok && rows_next(&rest, &row) == ROWS_OK) {
         if (!cache_apply_unfinished_row(es->cache, &row))
-            (void)catalog_apply_row(es->cache->catalog, es->cache->released, &row);
+            (void)catalog_apply_row(es->cache->catalog, 0, &row);
     }
     store_read_fini(&read);
     buf_free(&from);

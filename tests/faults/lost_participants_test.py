@@ -2,12 +2,20 @@
 
 import contextlib
 import functools
+import itertools
+import random
+import select
 import socket
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
 
 from cluster import Cluster
 from links import APPEND
-from quoin import ask, asks, same, shared, wait_for
-from resp import NULL_ARRAY
+from quoin import Server, ask, asks, same, shared, wait_for
+from resp import NULL_ARRAY, Error
 
 LEADERS = [1, 2, 3]  # of the shards, which have the keys A, B and C
 A, B, C = "b", "c", "a"
@@ -169,3 +177,117 @@ def test_the_origin_of_an_endless_script_stops_without_waiting_for_it():
         r = connect(1)
         wait_for(lambda: r("SCRIPT", "KILL") and r("MGET", A, B) == [b"old"] * 2, PATIENCE,
                  "the end of the script")
+
+
+def test_a_single_node_loses_no_participant_so_requests_wait_for_a_slow_one():
+    with Server(shards=3, forward_timeout=100, busy_reply_threshold=0) as server, \
+            server.client() as r, server.client() as looping, server.client() as waiting:
+        looping.send("EVAL", "redis.call('DEL', unpack(KEYS)) while true do end", 2, A, B)
+        wait_for(lambda: server.info("stats")["txn_locks"] == "2", what="the locks")
+        waiting.send("GET", B)
+        assert not select.select([waiting.socket], [], [], 0.4)[0], waiting.read()
+        ask(r, "SCRIPT KILL", "OK")
+        same(waiting.read(), None)
+
+
+def library(version):
+    return """#!lua name=lagging
+        redis.register_function{function_name = 'versions', flags = {'no-writes'},
+            callback = function(keys) return {%d, tonumber(redis.call('GET', keys[#keys]))} end}
+        """ % version
+
+
+def test_a_function_that_starts_again_ignores_a_library_that_is_not_committed():
+    """MIGRATE makes FCALL wait without locks. Meanwhile a transaction takes shard 0."""
+    with Server(shards=4, busy_reply_threshold=0) as server, contextlib.ExitStack() as stack, \
+            socket.create_server(("127.0.0.1", 0)) as target:
+        r, migrating, caller, loader = [stack.enter_context(server.client()) for _ in range(4)]
+        asks(r, (["FUNCTION", "LOAD", library(0)], b"lagging"), (["MSET", B, 0, C, 0], "OK"))
+        migrating.send("MIGRATE", *target.getsockname(), "", 0, 1000 * PATIENCE, "KEYS", B, C)
+        target.settimeout(PATIENCE)
+        with target.accept()[0]:
+            caller.send("FCALL", "versions", 2, A, B)
+            wait_for(lambda: server.info("stats")["txn_conflicts"] != "0", what="the conflict")
+            for request in (["MULTI"], ["FUNCTION", "LOAD", "REPLACE", library(1)],
+                            ["EVAL", "redis.log(3, 'endless') while true do end", 1, "d"],
+                            ["EXEC"]):
+                loader.send(*request)
+            wait_for(lambda: "endless" in server.log(), what="the script")
+            target.close()
+        assert isinstance(migrating.read(), Error)
+        assert not select.select([caller.socket], [], [], 0.1)[0], caller.read()
+        ask(r, "SCRIPT KILL", "OK")
+        same(caller.read(), [0, 0])
+
+
+@pytest.mark.soak
+def test_functions_stay_whole_while_conflicts_abort_their_replacements():
+    """The writes make all three kinds of transactions conflict, and start again."""
+    versions = itertools.count(1)
+
+    def replace(client):
+        version = next(versions)
+        same(client.pipeline(["MULTI"], ["FUNCTION", "LOAD", "REPLACE", library(version)],
+                             ["MSET", A, 0, B, 0, C, version], ["EXEC"])[-1], [b"lagging", b"OK"])
+
+    def call(client):
+        same(*client("FCALL_RO", "versions", 2, A, C))
+
+    def write(client):
+        ask(client, ["MSET", B, 1, random.choice((A, f"{{{C}}}other")), 1], "OK")
+
+    def repeat(action, client):
+        while not is_over.is_set():
+            action(client)
+
+    with placed_cluster() as (_, connect), ThreadPoolExecutor(9) as pool:
+        is_over, loader = threading.Event(), connect(1)
+        replace(loader)
+        running = [pool.submit(repeat, action, connect(at % 3 + 1))
+                   for at, action in enumerate([call] * 6 + [write] * 3)]
+        try:
+            for _ in range(500):
+                replace(loader)
+        finally:
+            is_over.set()
+        for one in running:
+            one.result()
+
+
+def commit_while_node_2_lags(key, change, observe):
+    """Commits the change together with a 1 in the key. Node 2 gets this entry of shard 0 a moment
+    later, and meanwhile observe(client) is called there. Returns its result, from a try in which no
+    node was late by a second."""
+    while True:
+        with placed_cluster() as (cluster, connect):
+            r, writer, observer = connect(1), connect(1), connect(2)
+            asks(r, (["FUNCTION", "LOAD", "REPLACE", library(0)], b"lagging"),
+                 (["SET", key, 0], "OK"), ("ACL SETUSER lagging on nopass ~* +@all", "OK"))
+            ask(observer, "AUTH lagging any", "OK")
+            cluster.links.cut_channel(1, 2, APPEND)
+            began = time.monotonic()
+            for request in (["MULTI"], change, ["SET", key, 1], ["SET", f"{{{A}}}end", began],
+                            ["EXEC"]):
+                writer.send(*request)
+            wait_for(lambda: r("GET", f"{{{A}}}end") == str(began).encode(), PATIENCE, "the commit")
+            healing = threading.Timer(0.2, cluster.links.heal)
+            healing.start()
+            result = observe(observer)
+            is_late = time.monotonic() - began >= 1
+            healing.join()
+            same([writer.read() for _ in range(5)][-1][1:], [b"OK", b"OK"])
+            if not is_late:
+                return result
+
+
+@pytest.mark.parametrize("keys", [[B], [B, C], [B, A]], ids=["alone", "elsewhere", "shard_0"])
+def test_a_function_never_finds_the_keys_of_the_transaction_that_replaces_it(keys):
+    same(commit_while_node_2_lags(keys[-1], ["FUNCTION", "LOAD", "REPLACE", library(1)],
+                                  lambda client: client("FCALL", "versions", len(keys), *keys)),
+         [1, 1])
+
+
+def test_a_permission_is_revoked_when_the_keys_of_its_transaction_are_seen():
+    value, length = commit_while_node_2_lags(B, ["ACL", "SETUSER", "lagging", "-strlen"],
+                                             lambda client: (client("GET", B), client("STRLEN", B)))
+    assert value == b"1" and isinstance(length, Error) and length.startswith(b"NOPERM"), length

@@ -114,8 +114,8 @@ void catalog_drop_unapplied_changes(struct catalog *catalog);
 bool catalog_find_applied(const struct catalog *catalog, enum catalog_kind kind, struct bytes name,
                           struct bytes *data);
 
-/* Applies a row of the log entry at `index`, or a row that was read at the start. Returns false if
- * the row does not belong to a catalog entry. */
+/* Applies a row of the log entry at `index`; 0: the row was read at the start or after a snapshot.
+ * Returns false if the row does not belong to a catalog entry. */
 bool catalog_apply_row(struct catalog *catalog, uint64_t index, const struct row *row);
 
 /* Deletes all catalog entries, because a snapshot has replaced the rows. The catalog entries of the
@@ -132,11 +132,14 @@ const struct catalog_entry *catalog_take_next_change(struct catalog *catalog);
 enum upstream_mode catalog_upstream_mode(const struct catalog *catalog);
 
 /* Returns a number that increases with every change of a function library, also with a change that
- * is not applied yet, or that was dropped. */
+ * is not applied yet, or that was dropped. Loading the same code again is no change. */
 uint64_t catalog_library_version(const struct catalog *catalog);
 /* On the leader: returns the index of the newest log entry that changed a function library, whether
  * it is applied or not; 0: there was none in this term. */
 uint64_t catalog_library_index(const struct catalog *catalog);
+/* Returns the index of the newest log entry that changed a *rule* by which requests run: a library,
+ * or, if the entry is applied, a user. 0: there was none since the start or the last snapshot. */
+uint64_t catalog_rule_index(const struct catalog *catalog);
 
 /* Returns the catalog entry of this kind that follows `entry` and exists in the applied state, or
  * NULL at the end. entry NULL: returns the first one. */

@@ -15,6 +15,8 @@
 
 #include "raft/rpc/rpc.h"
 
+enum { CATALOG_CONFIRM_MAX_US = 1000 * 1000 }; /* the limit of a wait for other nodes */
+
 struct catalog_confirmation;
 
 struct catalog_confirmation *catalog_confirmation_new(void);

@@ -2,9 +2,9 @@
  * (data/keyspace/catalog.h) with an index of their functions. It loads a library when one of its
  * functions is called first.
  *
- * A request of shard 0 uses the newest catalog entries, which may not be applied yet. So a
+ * A request that holds shard 0 uses the newest catalog entries, which may not be applied yet. So a
  * transaction can load a library and call its functions. The reply of FCALL then waits for the
- * entry with the library (L1). Requests of other shards use the applied libraries, because their
+ * entry with the library (L1). Other requests use the applied libraries, because their
  * entries may be committed although that of the library is lost. */
 #pragma once
 

@@ -22,6 +22,7 @@ struct catalog_owner {
     /* applied_index when the catalog last changed. Other nodes receive this index, so that writes
      * of keys cause no messages. */
     uint64_t changed_index;
+    struct catalog_rollout rollout;
     struct catalog_status status; /* as of the last catalog_owner_send_status */
 };
 
@@ -104,6 +105,22 @@ uint64_t catalog_owner_applied_index(const struct catalog_owner *owner)
 bool catalog_owner_is_unchanged_since(const struct catalog_owner *owner, uint64_t index)
 {
     return owner->changed_index < index && index <= owner->applied_index;
+}
+
+struct catalog_rollout catalog_owner_track_rollout(struct catalog_owner *owner, uint64_t now_us)
+{
+    uint64_t index = catalog_rule_index(owner->catalog);
+    if (index != owner->rollout.index)
+        owner->rollout = (struct catalog_rollout){index, now_us + CATALOG_CONFIRM_MAX_US};
+    return owner->rollout;
+}
+
+bool catalog_owner_has_rolled_out(const struct catalog_owner *owner, struct catalog_rollout rollout,
+                                  uint64_t now_us)
+{
+    return now_us >= rollout.until_us ||
+           (owner->applied_index >= rollout.index &&
+            catalog_confirmation_is_applied(owner->confirmation, rollout.index, false));
 }
 
 void catalog_owner_send_status(struct catalog_owner *owner)

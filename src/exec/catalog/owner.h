@@ -38,6 +38,19 @@ uint64_t catalog_owner_applied_index(const struct catalog_owner *owner);
  * entry. */
 bool catalog_owner_is_unchanged_since(const struct catalog_owner *owner, uint64_t index);
 
+/* The time in which a changed library or user reaches the other nodes. A transaction waits for it,
+ * so that no request finds its keys with the function or the permission of before (README.md). */
+struct catalog_rollout {
+    uint64_t index;    /* catalog_rule_index */
+    uint64_t until_us; /* since boot; a node that has not confirmed the index by then is left out */
+};
+
+/* Returns the rollout of the newest change, whose time begins with the first call. */
+struct catalog_rollout catalog_owner_track_rollout(struct catalog_owner *owner, uint64_t now_us);
+/* O(links) until the time of the rollout is over. */
+bool catalog_owner_has_rolled_out(const struct catalog_owner *owner, struct catalog_rollout rollout,
+                                  uint64_t now_us);
+
 /* catalog_owner_send_status sends the status of this node (confirmation.h). To be called in each
  * turn. catalog_owner_has_work returns whether the status has changed since then, so that the loop
  * must not sleep. */

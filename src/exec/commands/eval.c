@@ -434,14 +434,16 @@ static void evalsha_command(struct call *c)
 
 /* ---- FCALL ---- */
 
-/* On the leader of shard 0, the library may be in an entry that is not applied yet. */
+/* On the leader of shard 0, the library may be in an entry that is not applied yet. Only a task
+ * that holds this shard may use it, because another one may still undo its change. */
 static const struct function *find_function(struct task *task, struct bytes name)
 {
     const struct exec_shard *first = &task->exec->shards[0];
-    if (task->shard != first)
+    bool is_txn = task_txn(task) != NULL;
+    if (is_txn ? !request_changes_catalog(task->request) : task->shard != first)
         return functions_find_applied(task->exec->functions, name);
     uint64_t index = catalog_library_index(first->catalog);
-    if (exec_leads(first) && index > shard_applied_index(first->shard))
+    if (!is_txn && exec_leads(first) && index > shard_applied_index(first->shard))
         outcome_add_gate(task, first, index);
     return functions_find_newest(task->exec->functions, name);
 }
@@ -460,6 +462,9 @@ static void run_function(struct call *c, const struct function *function, int ke
 static void fcall_command(struct call *c)
 {
     int64_t key_count;
+    struct txn *txn = task_txn(task_of(c));
+    if (txn != NULL && !txn_note_function(txn))
+        return;
     const struct function *function = find_function(task_of(c), c->argv[1]);
     if (function == NULL)
         call_error(c, "ERR Function not found");

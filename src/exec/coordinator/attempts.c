@@ -5,6 +5,7 @@
 
 #include "base/codec/fields.h"
 #include "base/util/mutants.h"
+#include "data/keyspace/catalog.h"
 #include "exec/coordinator/txn.h"
 #include "exec/state/open_entry.h"
 #include "exec/task/suspend.h"
@@ -69,9 +70,52 @@ void txn_begin_attempt(struct txn *txn)
     txn->clock = (struct txn_clock){0};
     txn->count = 0;
     txn->sent_size = txn->cost = 0;
-    txn->lacks_changes = false;
+    txn->lacks_changes = txn->has_function = false;
     buf_clear(&txn->changes);
     enter_attempt(txn);
+}
+
+/* ---- functions ---- */
+
+static uint64_t library_version(const struct txn *txn)
+{
+    return catalog_library_version(txn_exec(txn)->shards[0].catalog);
+}
+
+/* Without a log, the attempt has all its locks already, and cannot start again. A request that
+ * changes the catalog would take its own change for that of another one, so it locks shard 0. */
+bool txn_note_function(struct txn *txn)
+{
+    if (txn->has_function || txn_exec(txn)->is_memory_only)
+        return true;
+    if (request_changes_catalog(txn->request))
+        return txn_lock_first_shard(txn);
+    txn->library_version = library_version(txn);
+    txn->has_function = true;
+    return true;
+}
+
+/* After MIGRATE, a further attempt is not possible. */
+static bool has_run_old_function(const struct txn *txn)
+{
+    return txn->has_function && txn->library_version != library_version(txn) &&
+           txn_task(txn)->lost_text == NULL;
+}
+
+/* Keys of shard 0 may show a change whose library is not applied yet. If that shard is not the
+ * first one, its vote has waited instead (participant_prepare). */
+static bool await_libraries(struct txn *txn)
+{
+    const struct participant_view *own = txn_find_participant(txn, 0);
+    if (!txn->has_function || txn->first->id != 0 || own == NULL || !own->is_started)
+        return true;
+    uint64_t index = catalog_library_index(txn->first->catalog);
+    while (txn->stage != TXN_IDLE && txn->library_version == library_version(txn) &&
+           shard_applied_index(txn->first->shard) < index) {
+        if (task_wait_for_own_shard(txn_task(txn), false) == TASK_ABORTED)
+            txn_end_attempt(txn, TXN_END_FINAL, 0);
+    }
+    return txn->stage != TXN_IDLE;
 }
 
 /* ---- votes and the decision ---- */
@@ -97,8 +141,12 @@ bool txn_collect_votes(struct txn *txn, bool needs_entry)
         if (participant->is_started && !(needs_entry && participant->shard == txn->first->id))
             txn_send(txn, participant, (struct txn_message){.kind = TXN_PREPARE}, is_awaited);
     }
-    if (!txn_await_answers(txn))
+    if (!txn_await_answers(txn) || !await_libraries(txn))
         return false;
+    if (has_run_old_function(txn)) {
+        txn_end_attempt(txn, TXN_END_REPEAT, txn->first->id);
+        return false;
+    }
     if (needs_entry)
         return true;
     txn_count_success(txn, false);

@@ -118,6 +118,8 @@ static void move_attempt(struct txn *from, struct txn *to)
     to->attempt_age = from->attempt_age;
     to->sent_size = from->sent_size;
     to->cost = from->cost;
+    to->library_version = from->library_version;
+    to->has_function = from->has_function;
     to->lacks_changes = from->lacks_changes;
     to->clock = (struct txn_clock){.locked_us = from->clock.time_us};
     to->group.is_following = true;

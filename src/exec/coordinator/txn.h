@@ -135,6 +135,8 @@ struct txn {
     uint64_t results_size_max;  /* see txn_limit_results */
     uint64_t results_size; /* bytes that the present command has received, and keeps in `memory` */
     uint64_t cost; /* of the changes in all shards, because one node may have to apply them all */
+    uint64_t library_version; /* when the first function was looked up, if has_function */
+    bool has_function;
     enum txn_stage stage;
     enum txn_end end;
     uint32_t troubled_shard;

@@ -1,13 +1,15 @@
 /* A decision passes through these states:
  *
  *   PROPOSED --applied--> REPORTED --all have finished--> DELETABLE --> DELETED --applied-->
- */
+ *
+ * In shard 0, the outcome is withheld while a library or user reaches the other nodes. */
 #include "exec/participant/decisions.h"
 
 #include "base/codec/row_key.h"
 #include "base/util/hash_index.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
+#include "exec/catalog/owner.h"
 #include "exec/state/open_entry.h"
 #include "exec/state/state.h"
 
@@ -23,6 +25,8 @@ struct decision {
     struct hash_node by_id;
     struct list link;           /* decisions->all */
     struct list deletable_link; /* decisions->deletable[id.shard] */
+    struct list withheld_link;  /* decisions->withheld */
+    struct catalog_rollout rollout;
     struct txn_id id;
     enum decision_state state;
     uint64_t due_us;       /* of the next OUTCOME, or of the deletion */
@@ -35,7 +39,7 @@ struct decisions {
     struct txn_wire *wire;
     const struct participants_coordinators *coordinators;
     struct hash_index by_id;
-    struct list all;
+    struct list all, withheld;
     uint64_t deletable_count;
     struct list deletable[]; /* for each shard, the oldest first */
 };
@@ -49,6 +53,7 @@ struct decisions *decisions_new(struct exec *exec, struct txn_wire *wire,
     decisions->wire = wire;
     decisions->coordinators = coordinators;
     list_init(&decisions->all);
+    list_init(&decisions->withheld);
     for (uint32_t id = 0; id < exec->shard_count; id++)
         list_init(&decisions->deletable[id]);
     return decisions;
@@ -72,6 +77,7 @@ static void free_decision(struct decisions *decisions, struct decision *decision
     set_state(decisions, decision, DECISION_DELETED);
     hash_index_remove(&decisions->by_id, &decision->by_id);
     list_remove(&decision->link);
+    list_remove(&decision->withheld_link);
     buf_free(&decision->positions);
     buf_free(&decision->unfinished);
     mem_free(decision);
@@ -106,6 +112,7 @@ static struct decision *add_decision(struct decisions *decisions, struct txn_id 
     struct decision *decision = mem_zero(sizeof(*decision));
     decision->id = id;
     list_init(&decision->deletable_link);
+    list_init(&decision->withheld_link);
     list_push_back(&decisions->all, &decision->link);
     hash_index_add(&decisions->by_id, &decision->by_id, txn_id_hash(id));
     return decision;
@@ -125,10 +132,21 @@ static void send_commit(const struct decisions *decisions, const struct decision
         (void)txn_wire_send(decisions->wire, node, &outcome);
 }
 
+static bool is_withheld(const struct decisions *decisions, const struct decision *decision)
+{
+    const struct exec *exec = decisions->exec;
+    return !catalog_owner_has_rolled_out(exec->catalog_owner, decision->rollout, exec->now.boot_us);
+}
+
 static void report(struct decisions *decisions, struct decision *decision)
 {
     const struct participants_coordinators *coordinators = decisions->coordinators;
     struct txn_position position;
+    list_remove(&decision->withheld_link);
+    if (is_withheld(decisions, decision)) {
+        list_push_back(&decisions->withheld, &decision->withheld_link);
+        return;
+    }
     for (struct bytes rest = buf_bytes(&decision->unfinished); txn_position_next(&rest, &position);)
         send_commit(decisions, decision,
                     coordinators->find_leader(coordinators->ctx, position.shard), position.shard);
@@ -176,7 +194,8 @@ void decisions_answer_query(struct decisions *decisions, uint64_t node,
     if (!exec_leads(es) || es->leadership.term < query->id.term ||
         (!shard_may_execute(es->shard) && !NODE_MUTANT(txn_report_before_ready)))
         return;
-    if (decision != NULL && decision->state != DECISION_PROPOSED)
+    if (decision != NULL && decision->state != DECISION_PROPOSED &&
+        !is_withheld(decisions, decision))
         send_commit(decisions, decision, node, query->shard);
     /* The planted bug spares the participant in the first shard, whose abort would prevent the
      * commit. */
@@ -216,11 +235,14 @@ void decisions_propose(struct decisions *decisions, struct txn_id id, struct byt
 void decisions_apply_put(struct decisions *decisions, struct txn_id id, struct bytes positions,
                          uint64_t index)
 {
+    struct exec *exec = decisions->exec;
     struct decision *decision = find_decision(decisions, id);
     decision = decision != NULL ? decision : add_decision(decisions, id);
     set_positions(decisions, decision, positions, index);
     set_state(decisions, decision, DECISION_REPORTED);
-    if (exec_leads(&decisions->exec->shards[id.shard]))
+    if (id.shard == 0)
+        decision->rollout = catalog_owner_track_rollout(exec->catalog_owner, exec->now.boot_us);
+    if (exec_leads(&exec->shards[id.shard]))
         report(decisions, decision);
 }
 
@@ -266,8 +288,21 @@ static void delete_rows(struct decisions *decisions, struct exec_shard *es)
     }
 }
 
+static void report_withheld(struct decisions *decisions)
+{
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &decisions->withheld) {
+        struct decision *decision = CONTAINER_OF(at, struct decision, withheld_link);
+        if (decision->state != DECISION_REPORTED || !exec_leads(&decisions->exec->shards[0]))
+            list_remove(&decision->withheld_link);
+        else if (!is_withheld(decisions, decision))
+            report(decisions, decision);
+    }
+}
+
 void decisions_continue(struct decisions *decisions)
 {
+    report_withheld(decisions);
     for (uint32_t id = 0; decisions->deletable_count > 0 && id < decisions->exec->shard_count;
          id++) {
         if (!list_is_empty(&decisions->deletable[id]))

@@ -23,8 +23,8 @@ void decisions_answer_query(struct decisions *decisions, uint64_t node,
                             const struct txn_message *query);
 void decisions_note_finish(struct decisions *decisions, const struct txn_message *finished);
 
-/* decisions_continue deletes D rows, and is called in each turn. decisions_repeat sends the
- * outcomes again that are due, and costs O(D rows). */
+/* decisions_continue sends withheld outcomes and deletes D rows, and is called in each turn.
+ * decisions_repeat sends the outcomes again that are due, and costs O(D rows). */
 void decisions_continue(struct decisions *decisions);
 void decisions_repeat(struct decisions *decisions);
 

@@ -268,9 +268,24 @@ static void try_to_vote_as_reader(struct participant *participant)
     try_to_end(participant);
 }
 
+static void try_to_vote(struct participant *participant)
+{
+    const struct exec *exec = participant->participants->exec;
+    if (!catalog_owner_has_rolled_out(exec->catalog_owner, participant->rollout, exec->now.boot_us))
+        return;
+    if (!participant->has_changes)
+        try_to_vote_as_reader(participant);
+    else if (take_shard(participant, true))
+        propose_row(participant);
+}
+
+/* Keys of shard 0 may have changed in one entry with a library. The coordinator must know of this
+ * before it checks the functions that it has run (txn_note_function). */
 void participant_prepare(struct participant *participant)
 {
     const struct exec *exec = participant->participants->exec;
+    if (shard_of_participant(participant)->id == 0 && participant->id.shard != 0)
+        participant->rollout = catalog_owner_track_rollout(exec->catalog_owner, exec->now.boot_us);
     bool is_ready = participant->state == PARTICIPANT_ACTIVE && !participant->has_failed &&
                     !step_is_open(participant->step);
     participant->owes_vote = true;
@@ -378,10 +393,7 @@ void participant_continue(struct participant *participant)
         try_to_end(participant);
         return;
     case PARTICIPANT_ASKED:
-        if (!participant->has_changes)
-            try_to_vote_as_reader(participant);
-        else if (take_shard(participant, true))
-            propose_row(participant);
+        try_to_vote(participant);
         return;
     case PARTICIPANT_DECIDED:
         if (take_shard(participant, true))

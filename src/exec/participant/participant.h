@@ -13,6 +13,7 @@
 
 #include "base/util/hash_index.h"
 #include "data/keyspace/cache_held.h"
+#include "exec/catalog/owner.h"
 #include "exec/participant/participants.h"
 #include "exec/participant/staging.h"
 #include "exec/state/state.h"
@@ -46,6 +47,7 @@ struct participant {
     struct buf position; /* of an upstream (upstream_position.h); empty: none */
     struct step *step;   /* that runs or waits; a whole participant keeps it between its messages */
     struct read_round confirmation; /* for the vote of a participant that has only read */
+    struct catalog_rollout rollout; /* The vote waits for it. */
     bool has_changes;
     bool wakes;      /* Its last RESULT had TXN_WAKES. */
     bool has_failed; /* A command has ended with fails_task, so the changes may be incomplete. */

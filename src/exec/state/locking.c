@@ -182,12 +182,24 @@ static bool has_advanced(const struct lock_user *user)
     return locks->has_progress && txn_is_older(locks->progress, user->owner.age);
 }
 
+/* If no transaction depends on another node or on a stalled disk, locks are only held for long
+ * because the node is busy. With one shard, a request would wait, too. */
+static bool may_transactions_be_stuck(const struct exec *exec)
+{
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        if (!exec_leads(&exec->shards[id]) || exec->shards[id].stall.reason != NULL)
+            return true;
+    }
+    return false;
+}
+
 bool locking_is_wait_late(const struct lock_user *user)
 {
     const struct exec *exec = user->es->exec;
     uint64_t wait_us = exec->limits.outcome_wait_us;
     return user->since_us != 0 && !has_advanced(user) &&
-           exec->now.boot_us >= user->since_us + (wait_us != 0 ? wait_us : WAIT_US);
+           exec->now.boot_us >= user->since_us + (wait_us != 0 ? wait_us : WAIT_US) &&
+           may_transactions_be_stuck(exec);
 }
 
 const char *locking_wait_error(const struct lock_user *user)

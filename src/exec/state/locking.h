@@ -78,7 +78,8 @@ enum exec_result locking_wait(struct lock_user *user, struct request *request);
  * a limited number of older ones. */
 void locking_note_progress(const struct lock_user *user);
 
-/* Returns whether the user has waited for longer than forward-timeout without such progress. */
+/* Returns whether the user has waited for longer than forward-timeout without such progress. This
+ * is never so while this node leads all shards, and none of them is stalled. */
 bool locking_is_wait_late(const struct lock_user *user);
 
 /* Returns the error that ends the wait of the user, or NULL if the wait may continue. */

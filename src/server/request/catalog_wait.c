@@ -10,7 +10,6 @@
 #include "server/request/requests.h"
 
 enum {
-    CONFIRM_MAX_US = 1000 * 1000,
     /* A write waits this much longer than forward-timeout, because the origin node can then tell
      * whether the write has had no effect. */
     ANSWER_MARGIN_US = 500 * 1000,
@@ -70,7 +69,7 @@ void catalog_wait_for_entry(struct session *session, struct exec_gate gate)
 {
     struct exec_gate *copy = mem_alloc(sizeof(*copy));
     *copy = gate;
-    session_wait(session, &entry_kind, copy, time_after(session, CONFIRM_MAX_US));
+    session_wait(session, &entry_kind, copy, time_after(session, CATALOG_CONFIRM_MAX_US));
 }
 
 /* ---- catalog writes ---- */
@@ -162,7 +161,7 @@ static void continue_after_write(struct session *session, void *state)
     if (write->state == CATALOG_WRITE_QUEUED)
         catalog_writer_cancel(catalog_owner_writer(owner_of(session)), write, NOT_SENT);
     if (write->state == CATALOG_WRITE_APPLIED && !is_write_confirmed(session, state))
-        session_wait(session, &kind, state, time_after(session, CONFIRM_MAX_US));
+        session_wait(session, &kind, state, time_after(session, CATALOG_CONFIRM_MAX_US));
     else
         complete_write(session, state);
 }
@@ -240,5 +239,5 @@ void catalog_wait_for_round(struct call *c, const struct round_wait_kind *kind)
         .round = catalog_confirmation_begin_round(confirmation_of(session)),
         .last_write = catalog_writer_last_number(catalog_owner_writer(owner_of(session))),
     };
-    session_wait(session, &round_kind, wait, time_after(session, CONFIRM_MAX_US));
+    session_wait(session, &round_kind, wait, time_after(session, CATALOG_CONFIRM_MAX_US));
 }
