@@ -102,9 +102,14 @@ def test_a_huge_element_and_a_lock_of_whole_shards_have_the_budget():
     with Server(shards=2, appendfsync="no", maxmemory="8mb") as server, \
             server.client(timeout=PATIENCE) as r:
         with stays_within_the_bound(server):
-            asks(r, (("HSET", "a", "f", b"x" * 6 * MIB), 1), ("RENAME a b", "OK"),
-                 (("HSET", "b", "f", b"x" * 10 * MIB), 0), ("RENAME b a", E("OOM …")),
-                 ("EXISTS a", 0), ("HSTRLEN b f", 10 * MIB))
+            asks(r, (("HSET", "a", "f", b"x" * 6 * MIB), 1), ("RENAME a b", "OK"))
+        ask(r, ("HSET", "b", "f", b"x" * 28 * MIB), 0)  # The bound does not include this request.
+        flush(r)
+        wait_for(lambda: OPTIONS.is_sanitized or server.rss_bytes("RssAnon") < 12 * MIB, PATIENCE,
+                 "the memory of HSET to be returned")
+        with stays_within_the_bound(server):
+            asks(r, ("RENAME b a", E("OOM …")), ("EXISTS a", 0), ("HSTRLEN b f", 28 * MIB))
+        ask(r, "DEL b", 1)
         fill(r, "list", 3000, 16 << 10)
         with stays_within_the_bound(server):
             asks(r, ("MULTI", "OK"), ("DBSIZE", "QUEUED"), ("RENAME a b", "QUEUED"),

@@ -2,6 +2,8 @@
 
 import contextlib
 import random
+import select
+import time
 
 import pytest
 
@@ -11,7 +13,7 @@ from following import FakeMaster, encoded, follow, full_sync, wait_for_problem
 from options import OPTIONS
 from peak_memory import PeakMemory
 from quoin import E, Server, ask, asks, flush, same, wait_for
-from resp import Error, encode
+from resp import NULL_ARRAY, Error, encode
 
 MIB = 1 << 20
 NO_MEMORY = "OOM the request needs more memory than maxmemory allows for one request"
@@ -124,6 +126,21 @@ def scripts_over_shards(client, keys):
     return [(("EVAL_RO", HOLD, 2, *keys[:2]), 12 * MIB)] * 24
 
 
+READ_ARGUMENTS = "local n = 0 for _, key in ipairs(ARGV) do n = n + #redis.call('GET', key) end " \
+    "return n"
+
+
+def scripts_with_undeclared_keys(client, keys):
+    fill_strings(client, keys, 8 * MIB)
+    return [(("EVAL", READ_ARGUMENTS, 1, f"{{{key}}}own", key, keys[at - 1]), 16 * MIB)
+            for at, key in enumerate(keys)] * 2
+
+
+def scripts_with_a_hot_value_elsewhere(client, keys):
+    fill_strings(client, keys[:1], 8 * MIB)
+    return [(("EVAL_RO", READ_ARGUMENTS, 2, keys[1], keys[0], keys[0]), 8 * MIB)] * 40
+
+
 def excerpts(client, keys):
     fill_sets(client, keys[:2], 1000)
     return [(("SINTERCARD", 2, *keys[:2]), 1000)] * 40
@@ -158,8 +175,9 @@ def pages(client, keys):
 
 @pytest.mark.parametrize("prepare", [
     pytest.param(prepare, marks=[pytest.mark.soak] * (prepare is not scripts))
-    for prepare in (scripts, scripts_with_cold_values, scripts_over_shards, excerpts, copies,
-                    results, cold_keys, cold_values, pages)])
+    for prepare in (scripts, scripts_with_cold_values, scripts_over_shards,
+                    scripts_with_undeclared_keys, scripts_with_a_hot_value_elsewhere, excerpts,
+                    copies, results, cold_keys, cold_values, pages)])
 def test_the_work_of_large_requests_does_not_add_up(prepare):
     shards = 12
     with Server(maxmemory="16mb", shards=shards, appendfsync="no", forward_timeout=60000,
@@ -183,7 +201,7 @@ def test_the_cold_keys_that_a_transaction_changes_in_all_shards_share_one_budget
         with stays_below(bound(16) + max(shards - 4, 0) * 4 * MIB, server):
             is_refused(transact(r, *[("APPEND", key, "x") for key in keys]))
             same(transact(r, *[("BITCOUNT", key) for key in keys]), [100000] * len(keys))
-            same(transact(r, *[("APPEND", key, "x") for key in keys[:200]]), [100001] * 200)
+            same(transact(r, *[("APPEND", key, "x") for key in keys[:350]]), [100001] * 350)
 
 
 def test_an_endless_script_delays_the_large_changes_of_other_shards_only_for_a_while():
@@ -195,6 +213,50 @@ def test_an_endless_script_delays_the_large_changes_of_other_shards_only_for_a_w
         wait_for(lambda: int(server.info("memory")["used_memory_lua"]) > 4 * MIB, what="the script")
         asks(r, (("SET", second, b"x" * 4 * MIB), "OK"), ("SCRIPT KILL", "OK"))
         assert b"killed" in endless.read()
+
+
+def check_what_meets_waiting_requests(cluster, connect):
+    """Returns False if the machine was so slow that the requests may have stopped waiting."""
+    large = b"x" * 5 * MIB
+    r, endless, leaving, watching, script, moved, *twice = [connect() for _ in range(8)]
+    held, left, watched, scripted, transferred, once = key_of_each_shard(r, 16)[:6]
+    for shard in range(16):
+        cluster.transfer(1, shard)
+    ask(watching, ("WATCH", watched), "OK")
+    began = time.monotonic()
+    endless.send("EVAL", "redis.call('SET', KEYS[1], ARGV[1]) while true do end", 1, held, large)
+    wait_for(lambda: int(cluster.info(1)["used_memory_lua"]) > len(large), what="the script")
+    leaving.send("APPEND", left, large)
+    watching.send_raw(encode("MULTI") + encode("APPEND", watched, large) + encode("EXEC"))
+    script.send("EVAL", "return redis.call('APPEND', KEYS[1], ARGV[1])", 1, scripted, large)
+    moved.send("APPEND", transferred, large)
+    for client in twice:
+        client.send("ONCE", began, "APPEND", once, large)
+    early = select.select([client.socket for client in (script, moved, *twice)], [], [], 0.5)[0]
+    leaving.socket.close()
+    ask(r, ("SET", watched, "other"), "OK")
+    cluster.transfer(3, r("OBSERVE", "KEYSHARD", transferred))
+    has_waited = time.monotonic() - began < 5
+    ask(r, "SCRIPT KILL", "OK")
+    assert b"killed" in endless.read()
+    replies = [client.read() for client in (script, moved, *twice, watching, watching, watching)]
+    if has_waited:
+        same((early, replies), ([], [len(large)] * 4 + [b"OK", b"QUEUED", NULL_ARRAY]))
+        asks(r, *[(("STRLEN", key), len(large)) for key in (scripted, transferred, once)],
+             (("GET", watched), b"other"), (("EXISTS", held), 0))
+        assert r("STRLEN", left) in (0, len(large))
+    return has_waited
+
+
+@pytest.mark.parametrize("node", [pytest.param(1, marks=pytest.mark.soak), 2])
+def test_waiting_large_requests_meet_tokens_watches_disconnects_and_a_new_leader(node):
+    def check():
+        with Cluster(3, maxmemory="4mb", shards=16, balance_leaders="no", appendfsync="no",
+                     forward_timeout=60000) as cluster, cluster.stable_leaders(), \
+                contextlib.ExitStack() as stack:
+            return check_what_meets_waiting_requests(
+                cluster, lambda: stack.enter_context(cluster.client(node, timeout=120)))
+    wait_for(check, 240, "a quick try")
 
 
 def test_each_way_into_the_log_has_the_budget():

@@ -77,10 +77,11 @@ struct call_block {
     int64_t retry_ms; /* see call_retry_after; 0: no retry */
 };
 
-/* How a page fault has ended. Each result except the first aborts the call. */
+/* How a page fault, or a wait for memory, has ended. Each result except the first aborts the call.
+ */
 enum call_page_result {
     CALL_PAGES_LOADED,
-    CALL_PAGES_AWAITED,    /* the request waits for loads, and the command then starts again */
+    CALL_STARTS_AGAIN,     /* after the request has waited for loads, or as a large one */
     CALL_PAGES_NEED_FIBER, /* the command starts again on a fiber */
     CALL_PAGES_UNREADABLE,
     CALL_PAGES_DAMAGED,

@@ -43,7 +43,7 @@ static void end_aborted_command(struct call *c, size_t reply_begin)
 {
     c->is_aborted = false;
     c->reply.out->size = reply_begin;
-    if (c->needs_fiber || call_awaits_pages(c)) {
+    if (c->needs_fiber || call_starts_again(c)) {
         c->budget.is_exceeded = false;
         c->counts.hits = c->counts.misses = 0; /* The next start repeats the lookups. */
         return;

@@ -125,10 +125,10 @@ void call_check_reply(struct call *c, size_t reply_begin);
 void call_wait_for_all_changes(struct call *c);
 
 /* Returns whether the command has ended without a reply and without a change, because it starts
- * again after the loads that its request has joined. */
-static inline bool call_awaits_pages(const struct call *c)
+ * again after the loads that its request has joined, or when a large request may begin. */
+static inline bool call_starts_again(const struct call *c)
 {
-    return c->pages.result == CALL_PAGES_AWAITED;
+    return c->pages.result == CALL_STARTS_AGAIN;
 }
 
 /* ---- while a command runs ---- */

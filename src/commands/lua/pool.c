@@ -87,6 +87,14 @@ static void shrink_largest_idle_interpreter(struct interpreters *set)
         collect_garbage(largest);
 }
 
+/* The next large run may get another interpreter, so the garbage of both would add up. A collection
+ * costs no more than this run did. */
+static bool has_garbage_of_large_run(const struct interpreter *interpreter, size_t idle_max)
+{
+    size_t before = interpreter->memory_before;
+    return idle_max != 0 && interpreter->memory > 2 * before + idle_max / 8;
+}
+
 void interpreter_release(struct interpreter *interpreter, size_t idle_max)
 {
     struct interpreters *set = interpreter->set;
@@ -97,7 +105,8 @@ void interpreter_release(struct interpreter *interpreter, size_t idle_max)
     set->idle_memory += interpreter->memory;
     bool has_pool = !list_is_empty(&interpreter->pool_link);
     /* With the factor 2, a library just below the limit does not need a collection in each call. */
-    if (has_pool && interpreter->memory > 2 * SCRIPT_KEPT_MAX)
+    if (has_pool && (has_garbage_of_large_run(interpreter, idle_max) ||
+                     interpreter->memory > 2 * SCRIPT_KEPT_MAX))
         collect_garbage(interpreter);
     if (!has_pool || (interpreter->is_collected && interpreter->memory > SCRIPT_KEPT_MAX))
         close_interpreter(interpreter);

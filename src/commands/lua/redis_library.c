@@ -79,6 +79,7 @@ static bool accept_arguments(lua_State *lua, const struct bytes *argv, int count
 
 static int execute_command(lua_State *lua, bool throws)
 {
+    enum { REPLY_KEPT_MAX = 1 << 20 };
     struct script_run *run = script_run_of(lua);
     int count = lua_gettop(lua);
     if (count == 0)
@@ -99,6 +100,8 @@ static int execute_command(lua_State *lua, bool throws)
     struct bytes rest = buf_bytes(&run->reply);
     bool has_failed = resp_is_error(rest);
     script_push_reply(lua, &rest, run->protocol);
+    if (run->reply.capacity > REPLY_KEPT_MAX)
+        buf_free(&run->reply);
     if (has_failed) {
         lua_pushboolean(lua, 1);
         lua_setfield(lua, -2, SCRIPT_COUNTED_FIELD);

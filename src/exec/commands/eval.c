@@ -7,6 +7,7 @@
 #include "base/util/mutants.h"
 #include "base/util/number.h"
 #include "commands/core/call_run.h"
+#include "data/keyspace/cache_pages.h"
 #include "data/keyspace/catalog.h"
 #include "exec/background/evict.h"
 #include "exec/catalog/functions.h"
@@ -202,6 +203,30 @@ static void wait_if_large(struct evaluation *evaluation)
     }
 }
 
+/* A script that waits only when Lua copies a reply would keep this reply meanwhile. Values on disk
+ * are counted when they are loaded (exec/task/suspend.c). */
+static void wait_before_large_reply(struct evaluation *evaluation, const struct command *command,
+                                    const struct bytes *argv, int argc)
+{
+    struct task *task = evaluation->task;
+    const struct call *c = evaluation->call;
+    struct command_key_list list;
+    uint64_t size = 0;
+    if (task_txn(task) != NULL || !large_requests_are_running(task->exec))
+        return;
+    command_key_list_init(&list, command, argv, argc);
+    for (int i = 0; i < list.count; i++) {
+        struct bytes key = argv[list.keys[i].position];
+        const struct object *object =
+            table_find(&c->shard.keyspace->table, cache_order_of_key(c->shard.cache, key), key);
+        if (object != NULL && object->state == OBJECT_LOADED && !object_is_paged(object))
+            size += 2 * cache_recorded_size(object);
+    }
+    command_key_list_fini(&list);
+    task->memory.command = size > task->memory.command ? size : task->memory.command;
+    wait_if_large(evaluation);
+}
+
 /* Suspends the script for one turn if it has run for SLICE_US. The engine calls this function after
  * some thousand instructions, so reading the clock here costs little. */
 static bool suspend_long_script(struct script_run *script)
@@ -257,7 +282,9 @@ static bool call_command_for_script(struct script_run *script, const struct byte
         reply_error(&reply, "%s", refusal);
         report_refused_command(evaluation, command, container, argv, argc, refusal);
     } else if (script_may_continue(evaluation)) {
-        run_command(evaluation, command, container, argv, argc, reply);
+        wait_before_large_reply(evaluation, command, argv, argc);
+        if (script_may_continue(evaluation))
+            run_command(evaluation, command, container, argv, argc, reply);
     }
     if (bound.is_exceeded) {
         buf_free(reply.out);

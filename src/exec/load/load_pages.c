@@ -37,6 +37,11 @@ void load_handle_page_read(struct load *load)
 {
     struct exec_shard *es = load->es;
     struct page_load *page = &load->page;
+    if (page->rows.size == 0) { /* One element may have many megabytes, so it is not copied. */
+        buf_free(&page->rows);
+        page->rows = load->read.rows;
+        load->read.rows = (struct buf){0};
+    }
     buf_append(&page->rows, buf_bytes(&load->read.rows));
     buf_free(&load->read.rows);
     page->row_count += load->read.row_count;

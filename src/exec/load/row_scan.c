@@ -36,6 +36,7 @@ bool row_scan_read(struct row_scan *scan, size_t rows_max)
         .to = buf_bytes(&scan->to),
         .rows_max = rows_max,
         .bytes_max = scan->kind->slice_size_max,
+        .value_size_max = scan->value_size_max,
         .heads_only = scan->kind->heads_only,
     };
     if (worker_is_full(es->exec->readers) || !shard_read_begin(es->shard, &scan->read))

@@ -28,7 +28,8 @@ struct row_scan {
     /* The range [from, to) of the next slice. The owner changes these buffers while no read is
      * running. */
     struct buf from, to;
-    bool is_running; /* between row_scan_read and on_slice */
+    uint64_t value_size_max; /* as in struct store_read */
+    bool is_running;         /* between row_scan_read and on_slice */
     struct store_read read;
 };
 

@@ -67,10 +67,13 @@ void relocation_read_rows(struct call *c)
     }
     row_key_append_element_prefix(&end, key.object);
     row_key_advance_past_prefix(&end);
-    if (walk_read_values(task, c->argv[2], buf_bytes(&end), SLICE_ROWS, &slice)) {
+    uint64_t element_size_max = LARGE_SLICE_SIZE + call_memory_left(c) / SLICE_COPIES;
+    if (walk_read_values(task, c->argv[2], buf_bytes(&end), SLICE_ROWS, element_size_max, &slice)) {
         step_note_progress(task->request);
-        if (slice.rows.size < LARGE_SLICE_SIZE ||
-            call_check_memory(c, SLICE_COPIES * slice.rows.size))
+        if (slice.is_next_too_large)
+            call_exceed_budget(c);
+        else if (slice.rows.size < LARGE_SLICE_SIZE ||
+                 call_check_memory(c, SLICE_COPIES * slice.rows.size))
             reply_rows(c, slice.is_complete ? bytes_of(NULL, 0) : buf_bytes(&slice.next),
                        buf_bytes(&slice.rows));
         walk_rows_free(&slice);

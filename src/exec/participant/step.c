@@ -546,7 +546,9 @@ static void prepare_call(struct task *task, const struct queued *queued, struct 
     task->memory = (struct task_memory){
         .loaded_elsewhere = measure_loads_of_other_shards(exec, step->participant),
         .may_fail = (step->input.flags & TXN_MAY_FAIL_IF_LARGE) != 0};
-    reply_limit_size(&task->call.reply, find_reply_size_left(step));
+    uint64_t left = find_reply_size_left(step);
+    uint64_t result_max = in_script ? large_requests_result_max(task) : UINT64_MAX;
+    reply_limit_size(&task->call.reply, left < result_max ? left : result_max);
     if ((step->input.flags & TXN_IMPORTED) != 0)
         call_ignore_expiry(&task->call);
 }

@@ -146,7 +146,7 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
         exec->counters.changes += c.changes;
     if (c.block.is_blocked)
         return wait_for_key_change(es, request, &c);
-    if (call_awaits_pages(&c))
+    if (call_starts_again(&c))
         return schedule_after_pages(request, c.random);
     if (exec->loader->has_read_now)
         loader_drop_key_read_now(es, &c);

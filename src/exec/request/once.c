@@ -257,7 +257,7 @@ static void store_reply(struct exec_shard *es, const struct request *request, st
 static bool has_reply(const struct request *request, const struct call *c)
 {
     const struct task *task = request->wait.task;
-    bool is_complete = !c->block.is_blocked && !c->needs_fiber && !call_awaits_pages(c);
+    bool is_complete = !c->block.is_blocked && !c->needs_fiber && !call_starts_again(c);
     /* A failed attempt over several shards has ended in the middle of its reply. */
     return is_complete && (task == NULL || !(task->is_aborted ||
                                              (task_txn(task) != NULL && task_has_failed(task))));

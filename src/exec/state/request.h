@@ -84,7 +84,7 @@ struct read_round {
     uint64_t number, term;
 };
 
-/* The place of a request among the large changes (exec/task/large_requests.h). */
+/* The place of a request among the large requests (exec/task/large_requests.h). */
 struct request_large {
     uint64_t ticket;   /* 0: the request is not known to be large */
     uint64_t since_us; /* when it got the ticket, or when it has begun; since boot */

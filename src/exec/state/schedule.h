@@ -37,7 +37,7 @@ void schedule_release_all(struct exec *exec, struct list *held);
 /* Makes a request without a task wait for the loads that it has joined (exec/load/load.h). */
 enum exec_result schedule_after_loads(struct request *request);
 
-/* The same after call_awaits_pages. The command starts again with the same call.random. */
+/* The same after call_starts_again. The command starts again with the same call.random. */
 enum exec_result schedule_after_pages(struct request *request, uint64_t random);
 
 /* Makes the request wait after a slice of its batch preload: for the loads that it has joined, or

@@ -88,12 +88,12 @@ static enum call_page_result choose_reaction(struct exec_shard *es, const struct
     if (task == NULL) {
         /* A command that writes has a task. */
         ASSERT(es->cache->pages->edit == NULL && c->changes == 0);
-        return has_restarts_left(es->exec->loader->request) ? CALL_PAGES_AWAITED
+        return has_restarts_left(es->exec->loader->request) ? CALL_STARTS_AGAIN
                                                             : CALL_PAGES_NEED_FIBER;
     }
     ASSERT(es->holder == task || NODE_MUTANT(holder_is_ignored));
     if (faults_may_restart_task(task) && has_restarts_left(task->request))
-        return CALL_PAGES_AWAITED;
+        return CALL_STARTS_AGAIN;
     make_room_for_pages(es);
     /* An import cannot continue after a failed command. */
     if (call_is_from_upstream(c))
@@ -107,7 +107,7 @@ static enum call_page_result wait_for_pages(struct task *task, const struct exec
     if (wake == TASK_FAILED && task->is_replica)
         task_redirect(task); /* The leader may be able to read the pages. */
     bool continues =
-        wake == TASK_WOKEN && (!task->exec->loader->is_memory_exceeded ||
+        wake == TASK_WOKEN && (!task->exec->loader->is_memory_full ||
                                task_reserve_memory(task, es->cache->pages->pager.pinned_size));
     return continues ? CALL_PAGES_LOADED : CALL_PAGES_UNREADABLE;
 }
@@ -118,7 +118,7 @@ enum call_page_result faults_load_pages(struct call *c, struct paged *paged,
     struct exec_shard *es = shard_of_pages(c);
     struct task *task = task_of(c);
     enum call_page_result reaction = choose_reaction(es, c);
-    if (reaction != CALL_PAGES_LOADED && reaction != CALL_PAGES_AWAITED) {
+    if (reaction != CALL_PAGES_LOADED && reaction != CALL_STARTS_AGAIN) {
         for (size_t i = 0; i < count; i++)
             mem_free(reads[i]);
         return reaction;
@@ -128,5 +128,5 @@ enum call_page_result faults_load_pages(struct call *c, struct paged *paged,
     for (size_t i = 0; i < count; i++)
         loader_join(loader_load_page(es, keyspace, paged, reads[i]),
                     task != NULL ? task->request : es->exec->loader->request);
-    return reaction == CALL_PAGES_AWAITED ? reaction : wait_for_pages(task, es);
+    return reaction == CALL_STARTS_AGAIN ? reaction : wait_for_pages(task, es);
 }

@@ -23,6 +23,12 @@ void large_requests_begin_turn(struct large_requests *requests)
     requests->next_first_ticket = 0;
 }
 
+bool large_requests_are_running(const struct exec *exec)
+{
+    const struct large_requests *requests = &exec->tasks->large_requests;
+    return requests->owner != NULL || requests->first_ticket != 0;
+}
+
 /* ---- which requests are large ---- */
 
 /* A step has the turn of its coordinator, and an import has a limit of its own. */
@@ -173,6 +179,18 @@ bool large_requests_delay_task(struct task *task)
     if (task->memory.may_fail && task->memory.command > 0 && has_large_work(task))
         call_exceed_budget(&task->call);
     return task->request->step == NULL && large_requests_delay_attempt(task);
+}
+
+uint64_t large_requests_result_max(const struct task *task)
+{
+    uint64_t budget = exec_request_memory_max(task->exec);
+    return task->memory.may_fail && budget != 0 ? budget / SMALL_SHARE : UINT64_MAX;
+}
+
+void large_requests_start_again(struct exec *exec, struct request *request)
+{
+    if (exec->tasks->large_requests.owner != request)
+        request->wait.large.has_begun = false;
 }
 
 void large_requests_end(struct exec *exec, struct request *request)

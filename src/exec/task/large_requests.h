@@ -46,6 +46,9 @@ struct task_memory {
 
 void large_requests_begin_turn(struct large_requests *requests);
 
+/* Returns whether a large request runs or waits. O(1). */
+bool large_requests_are_running(const struct exec *exec);
+
 /* Returns false if the request has begun as a large one, or never waits. */
 bool large_requests_may_delay(const struct exec *exec, const struct request *request);
 
@@ -63,6 +66,14 @@ void large_requests_enqueue(struct exec *exec, struct request *request);
 /* Returns whether a task that holds one shard must be suspended, and try again in the next turn.
  * The command of a step is aborted instead. O(tasks) if the task uses much memory. */
 bool large_requests_delay_task(struct task *task);
+
+/* Returns the bytes of the largest reply that a step may send to a script; beyond them it fails.
+ * Any number of results may be under way, and no task counts them yet. */
+uint64_t large_requests_result_max(const struct task *task);
+
+/* For a task that has ended without an effect. If it has begun out of turn because it held a shard,
+ * its request waits again. */
+void large_requests_start_again(struct exec *exec, struct request *request);
 
 /* To be called when a request with wait.large.has_begun is complete or cancelled. */
 void large_requests_end(struct exec *exec, struct request *request);

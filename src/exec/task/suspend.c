@@ -114,17 +114,23 @@ bool task_wait_if_large(struct task *task, enum task_keeps keeps)
     return has_waited;
 }
 
-/* A request that starts again waits in admission, where it holds neither objects nor its shard. */
-bool task_reserve_memory(struct task *task, uint64_t size)
+/* A request that starts again waits in admission, where it holds neither objects nor its shard.
+ * Returns whether the task was suspended. */
+static bool wait_for_memory(struct task *task, uint64_t size)
 {
     bool has_waited = task->request->wait.large.ticket != 0;
     task->memory.command = size > task->memory.command ? size : task->memory.command;
     if (!has_waited && !task->is_replica && large_requests_delay_task(task) &&
         faults_may_restart_task(task)) {
         task->memory.command = 0;
-        call_fail_pages(&task->call, CALL_PAGES_AWAITED);
+        call_fail_pages(&task->call, CALL_STARTS_AGAIN);
     }
-    (void)task_wait_if_large(task, TASK_KEEPS_OBJECTS);
+    return task_wait_if_large(task, TASK_KEEPS_OBJECTS);
+}
+
+bool task_reserve_memory(struct task *task, uint64_t size)
+{
+    (void)wait_for_memory(task, size);
     return !task->call.is_aborted;
 }
 
@@ -219,13 +225,15 @@ enum task_wake task_wait_until_flushed(struct task *task)
 
 /* Nothing is paged out of the shard during a command, and changed keys stay until the task ends. A
  * request that has loaded little is not the cause of an excess. The commands of an upstream are
- * exempt, as for pages (faults.c). */
+ * exempt, as for pages (faults.c). Steps load in many shards at once, faster than these page out
+ * other keys, so their sum counts only if it exceeds the memory by itself. */
 static bool has_loaded_too_much(const struct task *task)
 {
-    return task->exec->loader->is_memory_exceeded &&
-           task->call.budget.loaded + task->memory.loaded_elsewhere >
-               loader_excess_max(task->exec) &&
-           !call_is_from_upstream(&task->call);
+    const struct exec *exec = task->exec;
+    uint64_t loaded = task->call.budget.loaded, excess_max = loader_excess_max(exec);
+    return exec->loader->is_memory_exceeded && !call_is_from_upstream(&task->call) &&
+           (loaded > excess_max ||
+            loaded + task->memory.loaded_elsewhere > exec->limits.memory_max + excess_max);
 }
 
 bool task_load_cold_key(struct call *c, uint64_t order, struct bytes key, bool needs_value)
@@ -245,7 +253,7 @@ bool task_load_cold_key(struct call *c, uint64_t order, struct bytes key, bool n
     if (loader_request_index(task->shard, c->shard.keyspace, object) &&
         faults_may_restart_task(task)) {
         loader_join(loader_await_conversion(task->shard), task->request);
-        call_fail_pages(c, CALL_PAGES_AWAITED);
+        call_fail_pages(c, CALL_STARTS_AGAIN);
         return false;
     }
     if (has_loaded_too_much(task)) {
@@ -253,12 +261,9 @@ bool task_load_cold_key(struct call *c, uint64_t order, struct bytes key, bool n
         return false;
     }
     /* The command may copy the value. After a wait, the caller looks for its key again. */
-    uint64_t suspensions = task->exec->counters.suspensions;
     if (object != NULL && object->state == OBJECT_HEAD &&
-        !task_reserve_memory(task, 2 * cache_recorded_size(object)))
-        return false;
-    if (task->exec->counters.suspensions != suspensions)
-        return true;
+        (wait_for_memory(task, 2 * cache_recorded_size(object)) || c->is_aborted))
+        return !c->is_aborted;
     uint64_t before = cache_memory(c->shard.cache);
     enum task_wake wake = task_load_key_and_wait(task, task->shard, c->shard.keyspace, order, key,
                                                  object, needs_value);

@@ -87,6 +87,7 @@ static enum exec_result restart_request(struct task *task)
 {
     struct request *request = task->request;
     ASSERT((task->is_replica || task->undo.starts_again) && task->call.changes == 0);
+    large_requests_start_again(task->exec, task->request);
     request->reply.out->size = request->wait.reply_from;
     task_unlock_shards_and_wake_queues(task);
     schedule_ready(task->exec, request);
@@ -126,7 +127,7 @@ static enum exec_result end_task(struct task *task)
     struct exec *exec = task->exec;
     struct request *request = task->request;
     ASSERT(request->wait.task == task);
-    if (call_awaits_pages(&task->call))
+    if (call_starts_again(&task->call))
         return wait_for_pages(task);
     if (task->undo.starts_again && !task->is_aborted)
         return restart_request(task);

@@ -22,6 +22,7 @@ static void keep_slice(struct row_scan *scan, enum store_err err)
     if (walk->is_read) {
         walk->result.rows = row_scan_take_rows(scan);
         walk->result.is_complete = scan->read.complete;
+        walk->result.is_next_too_large = scan->read.is_next_too_large;
         buf_append(&walk->result.next, buf_bytes(&scan->read.next));
     } else if (!walk->task->is_aborted) {
         log_write_limited(exec->log, exec->now.boot_us, LOG_LEVEL_WARNING,
@@ -83,12 +84,13 @@ bool walk_finish_read(struct walk *walk, struct walk_rows *result)
 }
 
 bool walk_read_values(struct task *task, struct bytes from, struct bytes to, size_t rows_max,
-                      struct walk_rows *result)
+                      uint64_t value_size_max, struct walk_rows *result)
 {
     static const struct row_scan_kind kind = {.on_slice = keep_slice,
                                               .slice_size_max = VALUES_SLICE_SIZE};
     struct walk walk = {.task = task};
     row_scan_init(&walk.scan, &kind, task->shard);
+    walk.scan.value_size_max = value_size_max;
     start_read(&walk, from, to, rows_max);
     return walk_finish_read(&walk, result);
 }

@@ -7,7 +7,8 @@
 struct walk_rows {
     struct buf rows; /* the rows, in the format of base/codec/rows.h */
     bool is_complete;
-    struct buf next; /* if not complete: the key of the first row that was not read */
+    struct buf next;        /* if not complete: the key of the first row that was not read */
+    bool is_next_too_large; /* for walk_read_values */
 };
 
 struct walk {
@@ -30,6 +31,7 @@ MUST_USE bool walk_finish_read(struct walk *walk, struct walk_rows *result);
 void walk_rows_free(struct walk_rows *result);
 
 /* Both steps at once, in the shard of the task. Unlike the above, this reads more than the heads of
- * large values, so a slice ends with the row that makes it 1 MiB large. */
+ * large values, so a slice ends with the row that makes it 1 MiB large, or before a value on
+ * disk that exceeds value_size_max. */
 MUST_USE bool walk_read_values(struct task *task, struct bytes from, struct bytes to,
-                               size_t rows_max, struct walk_rows *result);
+                               size_t rows_max, uint64_t value_size_max, struct walk_rows *result);

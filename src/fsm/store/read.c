@@ -278,6 +278,12 @@ static bool add_lowest_row(struct merge *merge)
         return false;
     }
     int order = !stored ? -1 : buffered == NULL ? 1 : bytes_compare(buffered->key, key);
+    if (order > 0 && read->value_size_max != 0 &&
+        ops->value_size(merge->iterator) > read->value_size_max) {
+        read->is_next_too_large = true;
+        end_result_before(read, key);
+        return false;
+    }
     if (order > 0 && !read->heads_only && !ops->row(merge->iterator, &key, &value))
         return false; /* read_range reports the error of the iterator */
     if (order > 0)

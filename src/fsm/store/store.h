@@ -237,6 +237,8 @@ struct store_read {
     struct bytes to;  /* empty: no upper bound */
     size_t rows_max;  /* maximum number of rows of a range; at least 1 */
     size_t bytes_max; /* a range ends with the row that makes it this large; not 0 */
+    /* A range ends before a larger value on disk, without reading it. 0: no limit. */
+    uint64_t value_size_max;
     /* True: of a large value, the rows of a range may contain only the first KV_HEAD_SIZE bytes.
      * This saves reading it from a blob file. */
     bool heads_only;
@@ -259,6 +261,7 @@ struct store_read {
      * `rows` is empty. */
     bool complete;
     struct buf next;
+    bool is_next_too_large; /* for value_size_max */
     /* After a complete range without is_count_known: no row exists from `to` up to this key. Empty:
      * no row follows the range. */
     struct buf following;
