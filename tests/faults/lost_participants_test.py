@@ -220,6 +220,30 @@ def test_a_function_that_starts_again_ignores_a_library_that_is_not_committed():
         same(caller.read(), [0, 0])
 
 
+def test_a_function_runs_once_although_a_replacement_of_its_library_is_aborted_meanwhile():
+    """Otherwise it could abort the next attempt of the replacement, too, and so on."""
+    code = """#!lua name=slow
+        redis.register_function('slow', function(keys)
+            redis.call('MGET', unpack(keys))
+            redis.log(3, 'it has its locks')
+            while redis.call('PUBSUB', 'NUMSUB', 'end')[2] == 0 do end
+            return %d
+        end)"""
+    with Server(shards=3, busy_reply_threshold=0) as server, contextlib.ExitStack() as stack:
+        r, caller, loader = [stack.enter_context(server.client()) for _ in range(3)]
+        ask(r, ["FUNCTION", "LOAD", code % 0], b"slow")
+        caller.send("FCALL", "slow", 2, B, C)
+        wait_for(lambda: "it has its locks" in server.log(), what="the function")
+        runs = server.log().count("it has its locks")
+        for request in (["MULTI"], ["FUNCTION", "LOAD", "REPLACE", code % 1],
+                        ["EVAL", "return redis.call('SET', ARGV[1], 1)", 0, B], ["EXEC"]):
+            loader.send(*request)
+        wait_for(lambda: server.info("stats")["txn_conflicts"] != "0", what="the conflict")
+        r("SUBSCRIBE", "end")
+        same((caller.read(), server.log().count("it has its locks")), (0, runs))
+        same([loader.read() for _ in range(4)][-1], [b"slow", b"OK"])
+
+
 @pytest.mark.soak
 def test_functions_stay_whole_while_conflicts_abort_their_replacements():
     """The writes make all three kinds of transactions conflict, and start again."""

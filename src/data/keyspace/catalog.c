@@ -22,7 +22,7 @@ struct catalog {
     struct catalog_entry *taken;
     uint64_t applied_index;
     struct buf open_rows; /* rows of the open entry */
-    uint64_t library_version, library_index;
+    uint64_t library_version, library_index, applied_library_version;
     uint64_t rule_index; /* of the last applied entry that changed a library or a user */
     enum upstream_mode upstream_mode;
 };
@@ -177,6 +177,11 @@ uint64_t catalog_library_index(const struct catalog *catalog)
     return catalog->library_index;
 }
 
+uint64_t catalog_applied_library_version(const struct catalog *catalog)
+{
+    return catalog->applied_library_version;
+}
+
 uint64_t catalog_rule_index(const struct catalog *catalog)
 {
     return catalog->library_index > catalog->rule_index ? catalog->library_index
@@ -201,13 +206,17 @@ static void update_upstream_mode(struct catalog *catalog, const struct catalog_e
 
 /* ---- the leader ---- */
 
-static void note_proposed_change(struct catalog *catalog, const struct catalog_entry *entry,
-                                 uint64_t index, bool differs)
+/* Updates library_version and library_index if the catalog entry is a function library. `index` is
+ * the log index of the open entry that changes the catalog entry, or 0 if an applied entry has
+ * changed it. */
+static void count_library_change(struct catalog *catalog, const struct catalog_entry *entry,
+                                 uint64_t index)
 {
     if (catalog_kind(entry) != CATALOG_LIBRARY)
         return;
-    catalog->library_version += differs;
-    catalog->library_index = index;
+    catalog->library_version++;
+    if (index != 0)
+        catalog->library_index = index;
 }
 
 static void append_entry_row(struct buf *rows, enum row_op op, const struct catalog_key *key,
@@ -241,13 +250,11 @@ void catalog_put(struct catalog *catalog, uint64_t index, enum catalog_kind kind
     struct catalog_entry *entry = find_or_add_entry(catalog, &key, name);
     ASSERT(entry->newest_index <= index);
     catalog_append_put_row(&catalog->open_rows, kind, name, data);
-    note_proposed_change(catalog, entry, index,
-                         !exists_in_newest_state(entry) ||
-                             !bytes_equal(catalog_entry_newest_data(entry), data));
     buf_clear(&entry->newest);
     buf_append(&entry->newest, data);
     entry->newest_exists = true;
     entry->newest_index = index;
+    count_library_change(catalog, entry, index);
     update_upstream_mode(catalog, entry);
 }
 
@@ -262,7 +269,7 @@ void catalog_delete(struct catalog *catalog, uint64_t index, enum catalog_kind k
     buf_clear(&entry->newest);
     entry->newest_exists = false;
     entry->newest_index = index;
-    note_proposed_change(catalog, entry, index, true);
+    count_library_change(catalog, entry, index);
     update_upstream_mode(catalog, entry);
 }
 
@@ -301,7 +308,7 @@ static void note_applied_change(struct catalog *catalog, const struct catalog_en
                                 uint64_t index)
 {
     enum catalog_kind kind = catalog_kind(entry);
-    catalog->library_version += kind == CATALOG_LIBRARY;
+    catalog->applied_library_version += kind == CATALOG_LIBRARY;
     if (kind == CATALOG_LIBRARY || kind == CATALOG_USER)
         catalog->rule_index = index;
 }
@@ -312,6 +319,7 @@ static void add_to_changed_entries(struct catalog *catalog, struct catalog_entry
     entry->change_count = list_is_empty(&entry->changed_link) ? 1 : entry->change_count + 1;
     list_remove(&entry->changed_link);
     list_push_back(&catalog->changed, &entry->changed_link);
+    count_library_change(catalog, entry, 0);
     update_upstream_mode(catalog, entry);
 }
 

@@ -132,8 +132,10 @@ const struct catalog_entry *catalog_take_next_change(struct catalog *catalog);
 enum upstream_mode catalog_upstream_mode(const struct catalog *catalog);
 
 /* Returns a number that increases with every change of a function library, also with a change that
- * is not applied yet, or that was dropped. Loading the same code again is no change. */
+ * is not applied yet, or that was dropped. */
 uint64_t catalog_library_version(const struct catalog *catalog);
+/* The same for applied changes only. Loading the same code again is no change here. */
+uint64_t catalog_applied_library_version(const struct catalog *catalog);
 /* On the leader: returns the index of the newest log entry that changed a function library, whether
  * it is applied or not; 0: there was none in this term. */
 uint64_t catalog_library_index(const struct catalog *catalog);

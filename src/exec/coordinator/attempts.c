@@ -77,9 +77,11 @@ void txn_begin_attempt(struct txn *txn)
 
 /* ---- functions ---- */
 
+/* Changes that are not committed must not count: their transaction may be aborted by a lock of this
+ * one, and both would start again for ever. */
 static uint64_t library_version(const struct txn *txn)
 {
-    return catalog_library_version(txn_exec(txn)->shards[0].catalog);
+    return catalog_applied_library_version(txn_exec(txn)->shards[0].catalog);
 }
 
 /* Without a log, the attempt has all its locks already, and cannot start again. A request that
@@ -110,7 +112,7 @@ static bool await_libraries(struct txn *txn)
     if (!txn->has_function || txn->first->id != 0 || own == NULL || !own->is_started)
         return true;
     uint64_t index = catalog_library_index(txn->first->catalog);
-    while (txn->stage != TXN_IDLE && txn->library_version == library_version(txn) &&
+    while (txn->stage != TXN_IDLE && catalog_library_index(txn->first->catalog) >= index &&
            shard_applied_index(txn->first->shard) < index) {
         if (task_wait_for_own_shard(txn_task(txn), false) == TASK_ABORTED)
             txn_end_attempt(txn, TXN_END_FINAL, 0);
