@@ -119,10 +119,27 @@ def read(server):
         return contents(client, True)
 
 
-def check_equal(what, copy, *models):
+def pending_entries(data):
+    return {(key, number, entry[0]): entry for key, value in data.items() if value[0] == b"stream"
+            for number, (pending, _) in enumerate(value[3][1]) for entry in pending}
+
+
+def correct_times_of_delivery(found, wanted, clock_readings_ms):
+    """A peer limits the TIME of XCLAIM to its cached clock, which may be older than the commands
+    that it reads. That clock has at least the time at which the peer last answered the test."""
+    models = pending_entries(wanted)
+    for name, entry in pending_entries(found).items():
+        time_ms = models.get(name, entry)[2]
+        earliest = max((ms for ms in clock_readings_ms if ms <= time_ms), default=time_ms)
+        if earliest <= entry[2] < time_ms:
+            entry[2] = time_ms
+
+
+def check_equal(what, copy, *models, clock_readings_ms=()):
     """A follower shows an expired field until its master has deleted it, so this may take time."""
     def differences():
         *wanted, found = map(read, (*models, copy))
+        correct_times_of_delivery(found, wanted[0], clock_readings_ms)
         return [f"{key}\n  found {shorten(found.get(key))}\n  not {shorten(wanted[0].get(key))}"
                 for key in set(found).union(*wanted)
                 if all(found.get(key) != one.get(key) for one in wanted)]
@@ -185,14 +202,16 @@ def test_the_peers_accept_what_quoin_sends_and_writes(shards):
     peers = [peer_of(family) for family in FAMILIES]
     with Server(shards=shards, appendfsync="no") as server, server.client() as r, \
             peers[0].server() as redis, peers[1].server() as valkey:
+        readings = [int(time.time() * 1000)]
         for follower in (redis, valkey):
             following.follow(follower, server)
         for number, requests in enumerate(batches("to peers", STREAM_MAKERS)):
             write(server, requests, (redis, valkey) * (number % 2))
+            readings.append(int(time.time() * 1000))
             for peer, follower in zip(peers, (redis, valkey)):
                 with follower.client() as client:
                     replica.catch_up(r, client)
-                check_equal(f"{peer}, batch {number}", follower, server)
+                check_equal(f"{peer}, batch {number}", follower, server, clock_readings_ms=readings)
                 assert "CRITICAL" not in follower.log(), follower.log()[-2000:]
             peer = peers[number % 2]
             same(r.pipeline(("CONFIG", "SET", "rdb-format", peer.family), ("SAVE",)), [b"OK"] * 2)
