@@ -398,6 +398,12 @@ def test_before_a_password_requests_are_small():
             same(client.read_until_closed(),
                  b"-ERR Protocol error: unauthenticated multibulk length\r\n")
         with server.client() as client:
+            client.send_raw(b"ECHO" + b" a" * 255 + b"\r\n")
+            assert b"wrong number of arguments" in client.read()
+            client.send_raw(b"ECHO" + b" a" * 256 + b"\r\n")
+            same(client.read_until_closed(),
+                 b"-ERR Protocol error: unauthenticated multibulk length\r\n")
+        with server.client() as client:
             client.send_raw(b"*1\r\n$16385\r\n")
             same(client.read_until_closed(),
                  b"-ERR Protocol error: unauthenticated bulk length\r\n")

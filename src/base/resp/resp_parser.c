@@ -302,7 +302,7 @@ static enum resp_err parse_arguments(struct resp_parser *parser, const struct in
 }
 
 static enum resp_err split_inline_request(struct resp_parser *parser, struct bytes line,
-                                          const struct resp_limits *limits)
+                                          const struct input *in)
 {
     while (true) {
         size_t offset = parser->unquoted.size;
@@ -311,8 +311,10 @@ static enum resp_err split_inline_request(struct resp_parser *parser, struct byt
             return RESP_OK;
         if (err == WORDS_UNBALANCED)
             return fail_protocol(parser, "unbalanced quotes in request");
-        if (parser->arg_count == limits->args_max)
+        if (parser->arg_count == in->limits->args_max)
             return fail_protocol(parser, "invalid multibulk length");
+        if (parser->arg_count == RESP_UNAUTHENTICATED_WORDS_MAX && !in->authenticated)
+            return fail_protocol(parser, "unauthenticated multibulk length");
         add_argument(parser, offset, parser->unquoted.size - offset);
     }
 }
@@ -328,7 +330,7 @@ static enum resp_err parse_inline_request(struct resp_parser *parser, const stru
     struct bytes text = bytes_of(in->buffered.data, size);
     if (size > 0 && text.data[size - 1] == '\r')
         text.size--;
-    enum resp_err err = split_inline_request(parser, text, in->limits);
+    enum resp_err err = split_inline_request(parser, text, in);
     if (err != RESP_OK)
         return err;
     parser->is_inline = true;

@@ -33,6 +33,7 @@ struct resp_limits {
 
 enum {
     RESP_UNAUTHENTICATED_ARGS_MAX = 10,
+    RESP_UNAUTHENTICATED_WORDS_MAX = 256, /* of an inline request; Redis has no such limit */
     RESP_UNAUTHENTICATED_BULK_MAX = 16384,
     RESP_ERROR_SIZE = 64,
     RESP_INLINE_LIMIT_MIN = 32, /* the smallest inline_max, into which "*" and any number fit */
