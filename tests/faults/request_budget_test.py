@@ -259,6 +259,30 @@ def test_waiting_large_requests_meet_tokens_watches_disconnects_and_a_new_leader
     wait_for(check, 240, "a quick try")
 
 
+def test_arguments_and_names_that_a_short_request_multiplies_stay_in_the_bound():
+    repeats = "local t, text = {}, string.rep('v', 2^20) for i = 1, 200 do t[i] = text end " \
+        "return #redis.call('SMISMEMBER', KEYS[1], unpack(t))"
+    names = "for i = 1, 3000 do redis.call('EXISTS', string.rep('n', 60000) .. i) end"
+    with Server(maxmemory="16mb", shards=4, appendfsync="no") as server, \
+            server.client(timeout=120) as r:
+        ask(r, ("RPUSH", "list", *range(2000)), 2000)
+        with stays_below(bound(16), server):
+            same(r("EVAL_RO", repeats, 1, "a"), 200)
+            is_refused(r("EVAL_RO", repeats, 2, "a", "b"))
+            is_refused(r("EVAL_RO", names, 0))
+            is_refused(r("SORT_RO", "list", "BY", "p" * 60000 + "*"))
+            same(r("SORT_RO", "list", "BY", "p" * 1000 + "*", "LIMIT", 0, 1), [b"0"])
+
+
+def test_a_transaction_that_becomes_large_does_not_repeat_its_script_commands():
+    with Server(maxmemory="16mb", shards=4, appendfsync="no") as server, server.client() as r:
+        ask(r, ("SET", "b", b"x" * 2 * MIB), "OK")
+        sha = r("SCRIPT", "LOAD", "return redis.call('INCR', KEYS[1])")
+        same(transact(r, ("EVALSHA", sha, 1, "a"), ("SCRIPT", "FLUSH"),
+                      ("EVAL", "return #redis.call('GET', KEYS[2])", 2, "a", "b")),
+             [1, b"OK", 2 * MIB])
+
+
 def test_each_way_into_the_log_has_the_budget():
     count = 450000
     words, part = ["x"] * count, ["x"] * (count // 6)

@@ -64,6 +64,10 @@ MUST_USE bool txn_lock_declared(struct txn *txn);
 /* Returns whether the transaction has at least this scope. If not, it starts again with it. */
 MUST_USE bool txn_require_scope(struct txn *txn, enum txn_scope scope);
 
+/* To be called before a command whose effect does not end with the attempt. From then on, the
+ * transaction does not start again to save memory. */
+void txn_note_lasting_effect(struct txn *txn);
+
 /* To be called before a function is looked up. Keys that are locked later may have changed together
  * with its library, so the attempt is repeated if a library changes before the votes are in. */
 MUST_USE bool txn_note_function(struct txn *txn);

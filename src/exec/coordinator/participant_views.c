@@ -214,7 +214,7 @@ void txn_fail(struct txn *txn, struct bytes error)
 /* A task that was killed, or has changed another server, cannot start again. */
 bool txn_may_wait_as_large(const struct txn *txn)
 {
-    return txn_task(txn)->lost_text == NULL &&
+    return txn_task(txn)->lost_text == NULL && !txn->has_lasting_effects &&
            large_requests_may_delay(txn->coordinators->exec, txn->request);
 }
 

@@ -57,6 +57,11 @@ bool txn_require_scope(struct txn *txn, enum txn_scope scope)
     return false;
 }
 
+void txn_note_lasting_effect(struct txn *txn)
+{
+    txn->has_lasting_effects = txn->is_serial = true;
+}
+
 void txn_add_step_flags(struct txn *txn, uint16_t flags)
 {
     txn->step_flags |= flags;

@@ -122,6 +122,7 @@ struct txn {
     bool had_old_time; /* An earlier attempt of this task has ended because its time was too old. */
     bool is_serial;    /* Each round of commands has one step, which may use the whole limit of
                           results. */
+    bool has_lasting_effects; /* see txn_note_lasting_effect */
     struct buf contended;   /* (shard:le32 lock)*: the locks at which earlier attempts have died */
     uint64_t conflict_hash; /* of the last one of these, and of the first shard */
     struct txn_waiters waiters;

@@ -155,12 +155,21 @@ static void append_event(struct scratch *scratch, struct scratch_event event, st
     buf_append(&scratch->events, key);
 }
 
+static bool has_too_many_names(const struct scratch *scratch)
+{
+    enum { NAME_COPIES = 8 }; /* as an event, a key, a command, a message and a lock */
+    uint64_t max = scratch->env.limits.request_memory_max;
+    return max != 0 && scratch->added_names_size + scratch->missed_names_size > max / NAME_COPIES;
+}
+
 /* Each command reports each key that it changes, so the events also find the changed keys. A head
  * has another type in scratch memory than in its shard, so "type_changed" is decided here. */
 static void record_event(struct call *c, char event_class, const char *name, struct bytes key)
 {
     struct scratch *scratch = CONTAINER_OF(c->env, struct scratch, env);
-    if (event_class != 'c')
+    if (event_class == 'm' && find_key(scratch, c->database, key) == NULL)
+        scratch->missed_names_size += key.size;
+    if (event_class != 'c' && !has_too_many_names(scratch))
         append_event(scratch, (struct scratch_event){name, key.size, c->database, event_class},
                      key);
     if (event_class == 'm')
@@ -243,6 +252,7 @@ static void prepare_call(struct scratch *scratch, struct object_cache *cache)
     struct reply reply = {&scratch->reply, outer->reply.protocol, &scratch->bound};
     buf_clear(&scratch->reply);
     buf_clear(&scratch->events);
+    scratch->missed_names_size = 0;
     buf_clear(&scratch->block_state);
     buf_append(&scratch->block_state, outer->block.state);
     call_init(c, &(struct call_setup){
@@ -309,7 +319,7 @@ bool scratch_run(struct scratch *scratch)
     }
     if (bound != NULL && scratch->bound.is_exceeded)
         bound->is_exceeded = true;
-    if (scratch->load_err == RDB_TOO_LARGE) {
+    if (scratch->load_err == RDB_TOO_LARGE || has_too_many_names(scratch)) {
         txn_fail(scratch->multikey->txn, BYTES_LITERAL(CALL_NO_MEMORY));
         return false;
     }
@@ -329,6 +339,7 @@ size_t scratch_add_missed_keys(struct scratch *scratch, struct scratch_need need
         memcpy(copy, key.data, key.size);
         need.key = bytes_of(copy, key.size);
         scratch_add_key(scratch, need);
+        scratch->added_names_size += key.size;
         count++;
     }
     return count;

@@ -45,6 +45,9 @@ struct scratch {
     struct hash_index keys;
     struct scratch_key *first, **end;
     uint64_t fetched_size;
+    /* Bytes of the names that the command has made up, such as those of the patterns of SORT: of
+     * the added keys, and of the keys that the present run has missed. */
+    uint64_t added_names_size, missed_names_size;
 
     struct call_env env;
     struct type_env types;

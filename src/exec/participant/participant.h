@@ -41,6 +41,7 @@ struct participant {
     uint64_t gap_size;         /* call.gap_size */
     struct call_budget budget; /* of its commands */
     uint64_t lock_count;       /* of the keys that its steps have locked */
+    uint64_t locked_size;      /* their names, as locks and as keys in memory */
     struct lock_user locks;
     struct held_changes held;
     struct staging staging;

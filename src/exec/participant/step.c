@@ -407,12 +407,14 @@ static bool has_memory_for_locks(const struct step *step)
     struct txn_lock lock;
     for (struct bytes rest = buf_bytes(&step->input.locks); txn_lock_next(&rest, &lock);)
         size += LOCK_SIZE;
-    if (step->participant->held.is_whole || size + exec->locking.lock_count * LOCK_SIZE <= max)
+    uint64_t earlier =
+        exec->locking.lock_count * LOCK_SIZE + step->participant->locked_size * exec->shard_count;
+    if (step->participant->held.is_whole || size + earlier <= max)
         return true;
     for (uint32_t shard = 0; shard < exec->shard_count; shard++) {
         const struct participant *other =
             participant_find(participants, step->participant->id, shard);
-        size += other == NULL ? 0 : other->lock_count * LOCK_SIZE;
+        size += other == NULL ? 0 : other->lock_count * LOCK_SIZE + other->locked_size;
     }
     return size <= max;
 }
@@ -439,8 +441,10 @@ bool step_take_locks(struct request *request, enum exec_result *result)
     enum lock_verdict verdict = step->is_open ? acquire_locks(step, &conflict) : LOCK_DIES;
     step->input.has_locks = verdict == LOCK_GRANTED;
     uint64_t added = step->is_open ? locks_count(es->locks.table) - count : 0;
-    if (added > 0)
+    if (added > 0) {
         step->participant->lock_count += added;
+        step->participant->locked_size += 2 * step->input.locks.size;
+    }
     if (verdict == LOCK_GRANTED && (step->traits.is_whole || added > 0))
         step->input.locked_us = es->now_us;
     if (verdict == LOCK_GRANTED)

@@ -35,10 +35,14 @@ bool local_commands_prepare(struct task *task)
     struct txn *txn = task_txn(task);
     if (!needs_all_shards(&task->call) || task->is_replica || !exec_has_transactions(task->exec))
         return true;
-    if (txn != NULL)
-        return txn_require_scope(txn, TXN_SCOPE_ALL_SHARDS) && txn_lock_declared(txn);
-    undo_start_task_again(task);
-    return false;
+    if (txn == NULL) {
+        undo_start_task_again(task);
+        return false;
+    }
+    if (!txn_require_scope(txn, TXN_SCOPE_ALL_SHARDS) || !txn_lock_declared(txn))
+        return false;
+    txn_note_lasting_effect(txn);
+    return true;
 }
 
 /* ---- deferred commands ---- */

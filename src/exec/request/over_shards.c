@@ -164,6 +164,21 @@ static void run_on_database(struct task *task, const struct queued *command)
         replace_changes(task, changes_begin);
 }
 
+static size_t size_of_command(const struct queued *command)
+{
+    size_t size = sizeof(struct txn_call);
+    for (int i = 0; i < command->argc; i++)
+        size += command->argv[i].size;
+    return size;
+}
+
+/* A script can pass one long string thousands of times, and a step has a copy of each. */
+static bool has_too_large_arguments(const struct task *task, const struct queued *command)
+{
+    uint64_t max = exec_request_memory_max(task->exec) / 2;
+    return task->call.in_script && max != 0 && size_of_command(command) > max;
+}
+
 void over_shards_run_command(struct task *task)
 {
     struct txn *txn = task_txn(task);
@@ -174,6 +189,8 @@ void over_shards_run_command(struct task *task)
     if ((c->command->runs & (RUN_SCRIPT | RUN_LOCAL)) != 0 ||
         following_is_joint_batch(c->command)) {
         call_run(c);
+    } else if (has_too_large_arguments(task, &command)) {
+        txn_fail(txn, BYTES_LITERAL(CALL_NO_MEMORY));
     } else if ((c->command->runs & RUN_ALL_SHARDS) != 0) {
         run_on_database(task, &command);
     } else if (command_is_service(c->command)) {
@@ -185,14 +202,6 @@ void over_shards_run_command(struct task *task)
         run_on_shard(task, shard, &command);
     }
     txn_end_command(txn);
-}
-
-static size_t size_of_command(const struct queued *command)
-{
-    size_t size = sizeof(struct txn_call);
-    for (int i = 0; i < command->argc; i++)
-        size += command->argv[i].size;
-    return size;
 }
 
 int over_shards_run_queued(struct task *task, const struct queued *queue, int count,

@@ -24,9 +24,20 @@ static void send_report(const struct exec_sessions *sessions, enum inner_report 
         sessions->report(kind == INNER_SCRIPT ? EXEC_BEFORE_SCRIPT : EXEC_AFTER_COMMAND, inner);
 }
 
+/* A script can pass one long string thousands of times. */
+static bool is_too_large_to_hold(const struct exec_inner *inner)
+{
+    size_t size = 0;
+    for (int i = 0; inner->in_script && i < inner->argc; i++)
+        size += inner->argv[i].size;
+    return size > HELD_REPORTS_MAX;
+}
+
 void reports_add(struct task *task, enum inner_report kind, const struct exec_inner *inner)
 {
-    if (!task->undo.may_start_again) {
+    if (!task->undo.may_start_again || is_too_large_to_hold(inner)) {
+        if (task->reports.size > 0)
+            reports_send_held(task);
         send_report(&task->exec->sessions, kind, inner);
         return;
     }
