@@ -272,6 +272,12 @@ void exec_free(struct exec *exec)
     exec_state_free(exec);
 }
 
+enum catalog_view exec_catalog_view(const struct call *c)
+{
+    const struct task *task = c->env == NULL ? NULL : task_of(c);
+    return task != NULL && task->changes_catalog ? CATALOG_NEWEST : CATALOG_APPLIED;
+}
+
 void exec_apply_catalog(struct exec *exec)
 {
     /* Otherwise the followers would apply the change only after the next heartbeat. */

@@ -4,10 +4,15 @@
  * of a turn. README.md lists the other components. Only the loop thread calls them. */
 #pragma once
 
+#include "data/keyspace/catalog.h"
 #include "exec/state/settings.h"
 
 /* Return the owner of the catalog (exec/catalog/owner.h), and the scripts in it. */
 struct catalog_owner *exec_catalog_owner(const struct exec *exec);
+
+/* Returns the state of the catalog that a command with TRAIT_SHOWS_CATALOG must show: the newest
+ * one in a transaction that changes the catalog. */
+enum catalog_view exec_catalog_view(const struct call *c);
 struct stored_scripts *exec_stored_scripts(const struct exec *exec);
 
 /* Passes the catalog entries that applied entries have changed to their handlers. To be called in

@@ -389,6 +389,12 @@ struct exec *exec_of_call(const struct call *c)
     UNREACHABLE();
 }
 
+enum catalog_view exec_catalog_view(const struct call *c)
+{
+    (void)c;
+    return CATALOG_APPLIED;
+}
+
 bool route_may_write_several_shards(const struct exec *exec, const struct request *request)
 {
     (void)exec, (void)request;

@@ -23,6 +23,30 @@ def anna(r, *rules):
     same(r("ACL", "SETUSER", "anna", "reset", "on", ">pw", *rules), b"OK")
 
 
+@pytest.mark.parametrize("keys", [[], ["a", "b", "c"]], ids=["alone", "with_keys"])
+def test_a_transaction_shows_its_own_changes_of_users_at_their_place(r, keys):
+    shows = [["ACL", "USERS"], ["ACL", "LIST"], ["ACL", "GETUSER", "bert"],
+             ["ACL", "DRYRUN", "bert", "GET", "k"]]
+    requests = [*shows, ["ACL", "SETUSER", "bert", "on", ">pw", "+get"], *shows,
+                *(["SET", key, 1] for key in keys), ["ACL", "SETUSER", "bert", "~k", "(+set &c)"],
+                *shows, ["ACL", "DELUSER", "bert"], *shows]
+    expected = r.pipeline(*requests)
+    same(r.pipeline(["MULTI"], *requests, ["EXEC"])[-1], expected)
+
+
+@pytest.mark.quoin_only
+def test_a_transaction_saves_its_new_user_and_lists_its_new_access_key(tmp_path):
+    path = tmp_path / "users.acl"
+    path.write_text("")
+    with Server(aclfile=str(path)) as server, server.client() as r:
+        replies = r.pipeline(["MULTI"], ["ACL", "SETUSER", "bert", "on"], ["MSET", "a", 1, "b", 1],
+                             ["ACCESSKEY", "CREATE", "bert"], ["ACCESSKEY", "LIST"],
+                             ["ACL", "SAVE"], ["EXEC"])[-1]
+        same(replies[3:], [r("ACCESSKEY", "LIST"), b"OK"])
+        same(replies[3][1:], [b"bert"])
+        same(path.read_bytes().splitlines(), r("ACL", "LIST"))
+
+
 def test_rules_are_shown_as_they_hold(r):
     anna(r, "~k*", "%R~r*", "%W~w*", "%RW~b*", "&c*", "+get", "+@string", "-@dangerous",
          "+config|get", "+select|0")

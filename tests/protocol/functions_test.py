@@ -96,6 +96,17 @@ def test_a_transaction_can_load_and_call(r):
          [b"OK", Error(b"ERR Function not found"), b"counter", 4])
 
 
+@pytest.mark.parametrize("keys", [[], ["a", "b", "c"]], ids=["alone", "with_keys"])
+def test_a_transaction_shows_its_own_changes_of_libraries_at_their_place(r, keys):
+    shows = [["FUNCTION", "LIST", "WITHCODE"], ["FUNCTION", "DUMP"], ["FUNCTION", "STATS"]]
+    requests = [*shows, ["FUNCTION", "LOAD", COUNTER], *shows, *(["SET", key, 1] for key in keys),
+                ["FUNCTION", "LOAD", "REPLACE", library("counter", function("one", "return 1"))],
+                *shows, ["FUNCTION", "FLUSH"], *shows]
+    ask(r, "FUNCTION FLUSH", "OK")
+    expected = r.pipeline(*requests)
+    same(r.pipeline(["MULTI"], *requests, ["EXEC"])[-1], expected)
+
+
 def test_the_first_line_has_quotes_and_errors_as_in_redis(r):
     ask(r, "FUNCTION FLUSH", "OK")
     code = "\n" + function("f", "")

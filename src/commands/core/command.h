@@ -102,6 +102,9 @@ enum command_trait {
     TRAIT_REPORTS = 1 << 19,
     TRAIT_LISTS_PERMITTED = 1 << 20, /* its reply depends on call_permits_key */
     TRAIT_RUNS_REPORT = 1 << 21,     /* runs the command that begins at COMMAND_REPORT_AT */
+    /* RUN_LOCAL, and only shows catalog entries. In a transaction, it keeps its place among the
+     * commands that change them (ACL LIST). */
+    TRAIT_SHOWS_CATALOG = 1 << 22,
 };
 
 enum { COMMAND_REPORT_AT = 3 }; /* the argument after OBSERVE NODE id */

@@ -23,7 +23,7 @@ struct catalog {
     uint64_t applied_index;
     struct buf open_rows; /* rows of the open entry */
     uint64_t library_version, library_index, applied_library_version;
-    uint64_t rule_index; /* of the last applied entry that changed a library or a user */
+    uint64_t library_or_user_index; /* of the last applied entry that changed one */
     enum upstream_mode upstream_mode;
 };
 
@@ -167,6 +167,19 @@ const struct catalog_entry *catalog_next_applied(const struct catalog *catalog,
     return NULL;
 }
 
+const struct catalog_entry *catalog_next_in_view(const struct catalog *catalog,
+                                                 enum catalog_view view, enum catalog_kind kind,
+                                                 const struct catalog_entry *entry)
+{
+    return view == CATALOG_APPLIED ? catalog_next_applied(catalog, kind, entry)
+                                   : catalog_next(catalog, kind, entry);
+}
+
+struct bytes catalog_entry_data_in_view(const struct catalog_entry *entry, enum catalog_view view)
+{
+    return view == CATALOG_APPLIED ? buf_bytes(&entry->data) : catalog_entry_newest_data(entry);
+}
+
 uint64_t catalog_library_version(const struct catalog *catalog)
 {
     return catalog->library_version;
@@ -182,10 +195,10 @@ uint64_t catalog_applied_library_version(const struct catalog *catalog)
     return catalog->applied_library_version;
 }
 
-uint64_t catalog_rule_index(const struct catalog *catalog)
+uint64_t catalog_library_or_user_index(const struct catalog *catalog)
 {
-    return catalog->library_index > catalog->rule_index ? catalog->library_index
-                                                        : catalog->rule_index;
+    return catalog->library_index > catalog->library_or_user_index ? catalog->library_index
+                                                                   : catalog->library_or_user_index;
 }
 
 enum upstream_mode catalog_upstream_mode(const struct catalog *catalog)
@@ -310,7 +323,7 @@ static void note_applied_change(struct catalog *catalog, const struct catalog_en
     enum catalog_kind kind = catalog_kind(entry);
     catalog->applied_library_version += kind == CATALOG_LIBRARY;
     if (kind == CATALOG_LIBRARY || kind == CATALOG_USER)
-        catalog->rule_index = index;
+        catalog->library_or_user_index = index;
 }
 
 static void add_to_changed_entries(struct catalog *catalog, struct catalog_entry *entry)

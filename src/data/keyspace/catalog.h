@@ -139,15 +139,22 @@ uint64_t catalog_applied_library_version(const struct catalog *catalog);
 /* On the leader: returns the index of the newest log entry that changed a function library, whether
  * it is applied or not; 0: there was none in this term. */
 uint64_t catalog_library_index(const struct catalog *catalog);
-/* Returns the index of the newest log entry that changed a *rule* by which requests run: a library,
- * or, if the entry is applied, a user. 0: there was none since the start or the last snapshot. */
-uint64_t catalog_rule_index(const struct catalog *catalog);
+/* Returns the index of the newest log entry that changed a library or, if the entry is applied, a
+ * user. 0: there was none since the start or the last snapshot. */
+uint64_t catalog_library_or_user_index(const struct catalog *catalog);
 
 /* Returns the catalog entry of this kind that follows `entry` and exists in the applied state, or
  * NULL at the end. entry NULL: returns the first one. */
 const struct catalog_entry *catalog_next_applied(const struct catalog *catalog,
                                                  enum catalog_kind kind,
                                                  const struct catalog_entry *entry);
+
+/* The same for code that works with both states. */
+enum catalog_view { CATALOG_APPLIED, CATALOG_NEWEST };
+const struct catalog_entry *catalog_next_in_view(const struct catalog *catalog,
+                                                 enum catalog_view view, enum catalog_kind kind,
+                                                 const struct catalog_entry *entry);
+struct bytes catalog_entry_data_in_view(const struct catalog_entry *entry, enum catalog_view view);
 
 /* Appends the range of row keys that contains all catalog entries: from (inclusive) and to
  * (exclusive). */

@@ -21,8 +21,8 @@ struct functions {
     struct hash_index libraries_by_name, by_name;
     /* Version of the catalog entries from which the libraries were last updated. */
     uint64_t version;
-    bool are_applied; /* They lack the changes that are not applied. */
-    bool have_newer;  /* There were such changes at the last update. */
+    enum catalog_view view; /* of the last update */
+    bool have_newer;        /* The views differed then. */
 };
 
 static uint64_t hash_name(struct bytes name)
@@ -106,13 +106,7 @@ static void remove_old_libraries(struct functions *functions)
 static const struct catalog_entry *next_library(const struct functions *functions,
                                                 const struct catalog_entry *entry)
 {
-    return functions->are_applied ? catalog_next_applied(functions->catalog, CATALOG_LIBRARY, entry)
-                                  : catalog_next(functions->catalog, CATALOG_LIBRARY, entry);
-}
-
-static struct bytes data_of(const struct functions *functions, const struct catalog_entry *entry)
-{
-    return functions->are_applied ? buf_bytes(&entry->data) : catalog_entry_newest_data(entry);
+    return catalog_next_in_view(functions->catalog, functions->view, CATALOG_LIBRARY, entry);
 }
 
 /* An unapplied deletion is found only among the applied libraries, and a new one only among the
@@ -142,12 +136,14 @@ static void update_libraries(void *context)
     while ((entry = next_library(functions, entry)) != NULL) {
         struct library *library = find_library(functions, buf_bytes(&entry->name));
         if (library != NULL)
-            library->is_current = bytes_equal(buf_bytes(&library->data), data_of(functions, entry));
+            library->is_current = bytes_equal(buf_bytes(&library->data),
+                                              catalog_entry_data_in_view(entry, functions->view));
     }
     remove_old_libraries(functions);
     while ((entry = next_library(functions, entry)) != NULL) {
         if (find_library(functions, buf_bytes(&entry->name)) == NULL)
-            add_library(functions, buf_bytes(&entry->name), data_of(functions, entry));
+            add_library(functions, buf_bytes(&entry->name),
+                        catalog_entry_data_in_view(entry, functions->view));
     }
     ASSERT(functions->libraries_by_name.count > 0 || functions->by_name.count == 0);
 }
@@ -158,6 +154,7 @@ struct functions *functions_new(struct catalog_owner *owner, const struct catalo
     struct functions *functions = mem_zero(sizeof(*functions));
     functions->catalog = catalog;
     functions->engine = engine;
+    functions->view = CATALOG_NEWEST;
     list_init(&functions->libraries);
     catalog_owner_set_handler(
         owner, CATALOG_LIBRARY,
@@ -187,24 +184,24 @@ static const struct function *find_function(const struct functions *functions, s
     return NULL;
 }
 
-static void use_libraries(struct functions *functions, bool are_applied)
+static void use_libraries(struct functions *functions, enum catalog_view view)
 {
     bool is_stale = functions->version != catalog_library_version(functions->catalog) ||
-                    (functions->have_newer && functions->are_applied != are_applied);
-    functions->are_applied = are_applied;
+                    (functions->have_newer && functions->view != view);
+    functions->view = view;
     if (is_stale)
         update_libraries(functions);
 }
 
 const struct function *functions_find_newest(struct functions *functions, struct bytes name)
 {
-    use_libraries(functions, false);
+    use_libraries(functions, CATALOG_NEWEST);
     return find_function(functions, name);
 }
 
 const struct function *functions_find_applied(struct functions *functions, struct bytes name)
 {
-    use_libraries(functions, true);
+    use_libraries(functions, CATALOG_APPLIED);
     return find_function(functions, name);
 }
 

@@ -109,7 +109,7 @@ bool catalog_owner_is_unchanged_since(const struct catalog_owner *owner, uint64_
 
 struct catalog_rollout catalog_owner_track_rollout(struct catalog_owner *owner, uint64_t now_us)
 {
-    uint64_t index = catalog_rule_index(owner->catalog);
+    uint64_t index = catalog_library_or_user_index(owner->catalog);
     if (index != owner->rollout.index)
         owner->rollout = (struct catalog_rollout){index, now_us + CATALOG_CONFIRM_MAX_US};
     return owner->rollout;

@@ -41,7 +41,7 @@ bool catalog_owner_is_unchanged_since(const struct catalog_owner *owner, uint64_
 /* The time in which a changed library or user reaches the other nodes. A transaction waits for it,
  * so that no request finds its keys with the function or the permission of before (README.md). */
 struct catalog_rollout {
-    uint64_t index;    /* catalog_rule_index */
+    uint64_t index;    /* catalog_library_or_user_index */
     uint64_t until_us; /* since boot; a node that has not confirmed the index by then is left out */
 };
 

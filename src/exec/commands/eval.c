@@ -467,7 +467,7 @@ static const struct function *find_function(struct task *task, struct bytes name
 {
     const struct exec_shard *first = &task->exec->shards[0];
     bool is_txn = task_txn(task) != NULL;
-    if (is_txn ? !request_changes_catalog(task->request) : task->shard != first)
+    if (is_txn ? !task->changes_catalog : task->shard != first)
         return functions_find_applied(task->exec->functions, name);
     uint64_t index = catalog_library_index(first->catalog);
     if (!is_txn && exec_leads(first) && index > shard_applied_index(first->shard))

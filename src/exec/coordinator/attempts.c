@@ -90,7 +90,7 @@ bool txn_note_function(struct txn *txn)
 {
     if (txn->has_function || txn_exec(txn)->is_memory_only)
         return true;
-    if (request_changes_catalog(txn->request))
+    if (txn_task(txn)->changes_catalog)
         return txn_lock_first_shard(txn);
     txn->library_version = library_version(txn);
     txn->has_function = true;

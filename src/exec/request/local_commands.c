@@ -4,6 +4,7 @@
 #include "commands/core/call_run.h"
 #include "commands/core/hello.h"
 #include "exec/coordinator/attempts.h"
+#include "exec/task/outcome.h"
 #include "exec/task/reports.h"
 #include "exec/task/undo.h"
 
@@ -30,10 +31,11 @@ static bool needs_all_shards(const struct call *c)
     return (c->command->flags & CMD_ADMIN) != 0 && !command_has_trait(c->command, TRAIT_REPORTS);
 }
 
-bool local_commands_prepare(struct task *task)
+static bool lock_all_shards_if_needed(struct task *task)
 {
     struct txn *txn = task_txn(task);
-    if (!needs_all_shards(&task->call) || task->is_replica || !exec_has_transactions(task->exec))
+    if (!task->undo.may_start_again || !needs_all_shards(&task->call) || task->is_replica ||
+        !exec_has_transactions(task->exec))
         return true;
     if (txn == NULL) {
         undo_start_task_again(task);
@@ -45,12 +47,32 @@ bool local_commands_prepare(struct task *task)
     return true;
 }
 
+/* The newest catalog may have changes of other requests. A coordinator gets shard 0 only when they
+ * are applied, and the reply of another task waits for them (L1). */
+static bool prepare_newest_catalog(struct task *task)
+{
+    if (task_txn(task) != NULL)
+        return txn_lock_first_shard(task_txn(task));
+    const struct exec_shard *first = &task->exec->shards[0];
+    if (shard_last_index(first->shard) > shard_applied_index(first->shard))
+        outcome_add_gate(task, first, shard_last_index(first->shard));
+    return true;
+}
+
+bool local_commands_prepare(struct task *task)
+{
+    if (!lock_all_shards_if_needed(task))
+        return false;
+    return !task->changes_catalog || !command_has_trait(task->call.command, TRAIT_SHOWS_CATALOG) ||
+           prepare_newest_catalog(task);
+}
+
 /* ---- deferred commands ---- */
 
 /* WAIT would count no copies after the transaction, whose entry is still open then. */
 bool local_commands_must_defer(const struct task *task, const struct command *command)
 {
-    const uint32_t in_place = TRAIT_SELECTS | TRAIT_WAITS_FOR_REPLICAS;
+    const uint32_t in_place = TRAIT_SELECTS | TRAIT_WAITS_FOR_REPLICAS | TRAIT_SHOWS_CATALOG;
     return task->undo.may_start_again && (command->runs & RUN_LOCAL) != 0 &&
            !command_has_trait(command, in_place) && !command_publishes(command) &&
            !uses_stored_scripts(command);

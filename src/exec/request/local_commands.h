@@ -5,7 +5,7 @@
  *     replies are inserted at their places. The origin node of a forwarded EXEC does the same.
  *   - A script needs each reply at once, and EVALSHA needs the SCRIPT LOAD before it. Such a
  *     command runs at its place, but only when the request has locked all shards.
- *   - The effects of SELECT and PUBLISH end with the attempt. */
+ *   - The effects of SELECT and PUBLISH end with the attempt, and ACL LIST has none. */
 #pragma once
 
 #include "exec/task/task.h"
@@ -27,7 +27,6 @@ void local_commands_defer(struct task *task, struct deferred_commands *deferred,
  * or was aborted, and frees them. Never suspends the task. */
 void local_commands_end_deferred(struct task *task, struct deferred_commands *deferred);
 
-/* To be called before the present command of a task that may start again, if it has RUN_LOCAL and
- * is not deferred. Returns false if the task has failed instead, for instance to lock all
- * shards. */
+/* To be called before the present command of any task, if it has RUN_LOCAL and is not deferred.
+ * Returns false if the task has failed instead, for instance to lock all shards. */
 MUST_USE bool local_commands_prepare(struct task *task);

@@ -89,8 +89,7 @@ void multi_run_inner_command(struct task *task, const struct command *container)
     if (c->in_script && task->is_exclusive && task->undo.may_start_again &&
         !over_shards_check_command(task))
         return;
-    if ((c->command->runs & RUN_LOCAL) != 0 && task->undo.may_start_again &&
-        !local_commands_prepare(task))
+    if ((c->command->runs & RUN_LOCAL) != 0 && !local_commands_prepare(task))
         return;
     multi_report_script(task);
     bool may_continue = multi_execute_inner_command(task);

@@ -40,7 +40,8 @@ struct task {
     struct call call;
     struct task_suspicion suspicion;
     struct task_memory memory;
-    bool has_scripts; /* request_runs_scripts, which is O(queued commands) */
+    /* request_runs_scripts and request_changes_catalog, which are O(queued commands) */
+    bool has_scripts, changes_catalog;
 
     /* If this node loses the leadership of one of these shards, the task is aborted. */
     struct shard_set shards;

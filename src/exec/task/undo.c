@@ -17,7 +17,7 @@ void undo_set_savepoint(struct task *task)
     if (es->cache->is_only_copy)
         return;
     /* A log entry that changes the catalog or databases cannot be divided later. */
-    if (cache_may_set_savepoint(es->cache) && !request_changes_catalog(task->request)) {
+    if (cache_may_set_savepoint(es->cache) && !task->changes_catalog) {
         cache_set_savepoint(es->cache);
     } else {
         open_entry_close(es);

@@ -4,6 +4,7 @@
 #include "base/os/random.h"
 #include "commands/core/call.h"
 #include "commands/core/help.h"
+#include "exec/exec.h"
 #include "exec/state/settings.h"
 #include "server/access/access_keys.h"
 #include "server/commands/acl_commands.h"
@@ -119,8 +120,9 @@ static void access_key_list(struct call *c)
     size_t mark = reply_defer(&c->reply), count = 0;
     const struct catalog_entry *entry = NULL;
     struct access_key key;
-    while ((entry = catalog_next_applied(catalog_of(c), CATALOG_ACCESS_KEY, entry)) != NULL) {
-        if (!access_key_parse(buf_bytes(&entry->data), &key))
+    enum catalog_view view = exec_catalog_view(c);
+    while ((entry = catalog_next_in_view(catalog_of(c), view, CATALOG_ACCESS_KEY, entry)) != NULL) {
+        if (!access_key_parse(catalog_entry_data_in_view(entry, view), &key))
             continue;
         reply_bulk(&c->reply, buf_bytes(&entry->name));
         reply_bulk(&c->reply, key.user);
@@ -183,6 +185,7 @@ static const struct command subcommands[] = {
         .arity = 2,
         .flags = KEY_FLAGS,
         .runs = RUN_LOCAL,
+        .traits = TRAIT_SHOWS_CATALOG,
         .function = access_key_list,
     },
     {

@@ -237,6 +237,7 @@ static const struct command acl_subcommands[] = {
         .secrets = SECRETS_ARGUMENTS,
         /* The command that is tried may be AUTH. */
         .secrets_at = 4,
+        .traits = TRAIT_SHOWS_CATALOG,
         .function = acl_dryrun,
         .syntax = "username command [arg [arg ...]]",
     },
@@ -263,6 +264,7 @@ static const struct command acl_subcommands[] = {
         .runs = RUN_LOCAL,
         .secrets = SECRETS_ARGUMENTS,
         .secrets_at = 2,
+        .traits = TRAIT_SHOWS_CATALOG,
         .function = acl_getuser,
         .syntax = "username",
     },
@@ -275,6 +277,7 @@ static const struct command acl_subcommands[] = {
         .arity = 2,
         .flags = ACL_FLAGS | CMD_ADMIN,
         .runs = RUN_LOCAL,
+        .traits = TRAIT_SHOWS_CATALOG,
         .function = acl_list,
     },
     {
@@ -334,6 +337,7 @@ static const struct command acl_subcommands[] = {
         .arity = 2,
         .flags = ACL_FLAGS | CMD_ADMIN,
         .runs = RUN_LOCAL,
+        .traits = TRAIT_SHOWS_CATALOG,
         .function = acl_users,
     },
     {

@@ -1,12 +1,14 @@
 /* The subcommands of ACL that concern users: SETUSER, GETUSER, DELUSER, LIST, USERS, DRYRUN, LOAD
  * and SAVE. */
 #include <errno.h>
+#include <stdlib.h>
 
 #include "base/os/text_file.h"
 #include "base/util/mem.h"
 #include "commands/acl/file.h"
 #include "commands/core/call.h"
 #include "data/keyspace/catalog.h"
+#include "exec/exec.h"
 #include "exec/state/settings.h"
 #include "server/commands/acl_commands.h"
 #include "server/request/once.h"
@@ -163,6 +165,75 @@ void acl_deluser(struct call *c)
 
 /* ---- GETUSER, LIST, USERS ---- */
 
+/* Returns the permissions of the user as the command must show them, or NULL if there is no such
+ * user. They may be in *copy, for which the caller must always call acl_user_fini. */
+static const struct acl_user *find_shown_user(const struct call *c, struct bytes name,
+                                              struct acl_user *copy)
+{
+    const struct users *users = &c->session->sessions->users;
+    const struct user *applied = users_find(users, name);
+    const struct acl_user *shown = applied == NULL ? NULL : &applied->permissions;
+    acl_user_init(copy, users->catalogue, false);
+    if (exec_catalog_view(c) == CATALOG_APPLIED)
+        return shown;
+    struct buf rules = {0};
+    struct bytes bad;
+    enum acl_err err;
+    if (!users_append_newest_rules(users, name, &rules))
+        shown = NULL;
+    else if (acl_user_apply_rules(copy, users->catalogue, buf_bytes(&rules), false, &bad, &err))
+        shown = copy;
+    buf_free(&rules);
+    return shown;
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
+}
+
+/* Appends a struct bytes for each name that find_shown_user may find, in ascending order. */
+static void list_user_names(const struct call *c, struct buf *names)
+{
+    const struct sessions *sessions = c->session->sessions;
+    for (size_t i = 0; i < sessions->users.count; i++) {
+        struct bytes name = buf_bytes(&sessions->users.all[i]->name);
+        if (sessions->users.all[i]->exists)
+            buf_append(names, bytes_of(&name, sizeof(name)));
+    }
+    if (exec_catalog_view(c) == CATALOG_APPLIED)
+        return;
+    const struct catalog_entry *entry = NULL;
+    while ((entry = catalog_next(exec_catalog(sessions->exec), CATALOG_USER, entry)) != NULL) {
+        struct bytes name = buf_bytes(&entry->name);
+        if (users_find(&sessions->users, name) == NULL)
+            buf_append(names, bytes_of(&name, sizeof(name)));
+    }
+    ASSERT(names->data != NULL); /* The default user always exists. */
+    qsort(names->data, names->size / sizeof(struct bytes), sizeof(struct bytes), compare_names);
+}
+
+typedef void visit_user_fn(void *context, struct bytes name, const struct acl_user *user);
+
+/* Returns the number of users. */
+static size_t visit_shown_users(const struct call *c, visit_user_fn *visit, void *context)
+{
+    struct buf list = {0};
+    size_t count = 0;
+    list_user_names(c, &list);
+    const struct bytes *names = (const void *)list.data;
+    for (size_t i = 0; i < list.size / sizeof(*names); i++) {
+        struct acl_user copy;
+        const struct acl_user *user = find_shown_user(c, names[i], &copy);
+        if (user != NULL)
+            visit(context, names[i], user);
+        count += user != NULL;
+        acl_user_fini(&copy);
+    }
+    buf_free(&list);
+    return count;
+}
+
 typedef void append_fn(const struct acl_selector *selector, struct buf *out);
 
 static void reply_permissions(struct call *c, const char *name, const struct acl_selector *selector,
@@ -182,14 +253,8 @@ static void reply_selector(struct call *c, const struct acl_selector *selector)
     reply_permissions(c, "channels", selector, acl_selector_append_channels);
 }
 
-void acl_getuser(struct call *c)
+static void reply_user(struct call *c, const struct acl_user *permissions)
 {
-    const struct user *user = users_find(&c->session->sessions->users, c->argv[2]);
-    if (user == NULL) {
-        reply_null(&c->reply);
-        return;
-    }
-    const struct acl_user *permissions = &user->permissions;
     ASSERT(permissions->selector_count > 0);
     reply_map(&c->reply, 6);
     reply_bulk_string(&c->reply, "flags");
@@ -212,49 +277,57 @@ void acl_getuser(struct call *c)
     }
 }
 
-/* Appends the user in the format of an ACL file: "user NAME RULE …". */
-static void append_user_line(const struct user *user, struct buf *out)
+void acl_getuser(struct call *c)
 {
-    ASSERT(user->exists);
-    buf_append_string(out, "user ");
-    buf_append(out, buf_bytes(&user->name));
-    buf_append_u8(out, ' ');
-    acl_user_append_rules(&user->permissions, false, out);
+    struct acl_user copy;
+    const struct acl_user *user = find_shown_user(c, c->argv[2], &copy);
+    if (user == NULL)
+        reply_null(&c->reply);
+    else
+        reply_user(c, user);
+    acl_user_fini(&copy);
 }
 
-static void reply_users(struct call *c, bool has_rules)
+/* Appends the user in the format of an ACL file: "user NAME RULE …". */
+static void append_user_line(struct bytes name, const struct acl_user *user, struct buf *out)
 {
-    const struct users *users = &c->session->sessions->users;
-    size_t mark = reply_defer(&c->reply), count = 0;
-    for (size_t i = 0; i < users->count; i++) {
-        const struct user *user = users->all[i];
-        struct buf line = {0};
-        if (!user->exists)
-            continue;
-        if (has_rules)
-            append_user_line(user, &line);
-        reply_bulk(&c->reply, has_rules ? buf_bytes(&line) : buf_bytes(&user->name));
-        buf_free(&line);
-        count++;
-    }
-    reply_defer_array(&c->reply, mark, count);
+    buf_append_string(out, "user ");
+    buf_append(out, name);
+    buf_append_u8(out, ' ');
+    acl_user_append_rules(user, false, out);
+}
+
+static void reply_user_line(void *reply, struct bytes name, const struct acl_user *user)
+{
+    struct buf line = {0};
+    append_user_line(name, user, &line);
+    reply_bulk(reply, buf_bytes(&line));
+    buf_free(&line);
+}
+
+static void reply_user_name(void *reply, struct bytes name, const struct acl_user *user)
+{
+    (void)user;
+    reply_bulk(reply, name);
 }
 
 void acl_list(struct call *c)
 {
-    reply_users(c, true);
+    size_t mark = reply_defer(&c->reply);
+    reply_defer_array(&c->reply, mark, visit_shown_users(c, reply_user_line, &c->reply));
 }
 
 void acl_users(struct call *c)
 {
-    reply_users(c, false);
+    size_t mark = reply_defer(&c->reply);
+    reply_defer_array(&c->reply, mark, visit_shown_users(c, reply_user_name, &c->reply));
 }
 
 /* ---- DRYRUN ---- */
 
 /* Checks the permission for one command. If it is denied or the command is invalid, writes the
  * reply and returns false. */
-static bool check_dry_run(struct call *c, const struct user *user, struct acl_request *request)
+static bool check_dry_run(struct call *c, const struct acl_user *user, struct acl_request *request)
 {
     const struct sessions *sessions = c->session->sessions;
     request->command =
@@ -270,25 +343,19 @@ static bool check_dry_run(struct call *c, const struct user *user, struct acl_re
     }
     int position;
     enum acl_denial denial =
-        acl_user_check_request(&user->permissions, sessions->users.catalogue, request, &position);
+        acl_user_check_request(user, sessions->users.catalogue, request, &position);
     if (denial == ACL_PERMITTED)
         return true;
     struct buf text = {0};
-    users_append_denial_text(buf_bytes(&user->name), request, denial, position, true, &text);
+    users_append_denial_text(c->argv[2], request, denial, position, true, &text);
     reply_bulk(&c->reply, buf_bytes(&text));
     buf_free(&text);
     return false;
 }
 
-void acl_dryrun(struct call *c)
+static void reply_dry_run(struct call *c, const struct acl_user *user)
 {
-    const struct user *user = users_find(&c->session->sessions->users, c->argv[2]);
     struct acl_request request = {.argv = c->argv + 3, .argc = c->argc - 3};
-    if (user == NULL) {
-        call_error(c, "ERR User '%.*s' not found", (int)c->argv[2].size,
-                   (const char *)c->argv[2].data);
-        return;
-    }
     const struct command_table *table = c->session->sessions->table;
     bool is_free = once_is_for_service(table, request.argv, request.argc);
     if (!is_free && !check_dry_run(c, user, &request))
@@ -300,6 +367,18 @@ void acl_dryrun(struct call *c)
             return;
     }
     reply_ok(&c->reply);
+}
+
+void acl_dryrun(struct call *c)
+{
+    struct acl_user copy;
+    const struct acl_user *user = find_shown_user(c, c->argv[2], &copy);
+    if (user == NULL)
+        call_error(c, "ERR User '%.*s' not found", (int)c->argv[2].size,
+                   (const char *)c->argv[2].data);
+    else
+        reply_dry_run(c, user);
+    acl_user_fini(&copy);
 }
 
 /* ---- LOAD and SAVE ---- */
@@ -434,18 +513,19 @@ void acl_load(struct call *c)
     buf_free(&error);
 }
 
+static void append_file_line(void *text, struct bytes name, const struct acl_user *user)
+{
+    append_user_line(name, user, text);
+    buf_append_u8(text, '\n');
+}
+
 void acl_save(struct call *c)
 {
     const struct sessions *sessions = c->session->sessions;
     struct buf text = {0};
     if (!require_acl_file(c))
         return;
-    for (size_t i = 0; i < sessions->users.count; i++) {
-        if (!sessions->users.all[i]->exists)
-            continue;
-        append_user_line(sessions->users.all[i], &text);
-        buf_append_u8(&text, '\n');
-    }
+    (void)visit_shown_users(c, append_file_line, &text);
     if (text_file_replace(sessions->config->aclfile, buf_bytes(&text)))
         reply_ok(&c->reply);
     else

@@ -1,7 +1,7 @@
 /* The command FUNCTION. Each library is a catalog entry (data/keyspace/catalog.h), so
  * all nodes have it, snapshots contain it, and FLUSHALL keeps it. LOAD, DELETE, FLUSH and RESTORE
  * run on the leader of the first shard. The other subcommands show the libraries that this node has
- * applied.
+ * applied, and the changes of their own transaction.
  */
 #include "server/commands/function_commands.h"
 
@@ -16,6 +16,7 @@
 #include "data/rdb/rdb.h"
 #include "exec/commands/check_library.h"
 #include "exec/commands/eval.h"
+#include "exec/exec.h"
 #include "exec/state/settings.h"
 #include "server/request/requests.h"
 #include "server/session/session.h"
@@ -245,9 +246,10 @@ static void function_dump(struct call *c)
 {
     struct buf payload = {0};
     const struct catalog_entry *entry = NULL;
-    while ((entry = catalog_next_applied(catalog_of(c), CATALOG_LIBRARY, entry)) != NULL) {
+    enum catalog_view view = exec_catalog_view(c);
+    while ((entry = catalog_next_in_view(catalog_of(c), view, CATALOG_LIBRARY, entry)) != NULL) {
         buf_append_u8(&payload, RDB_OPCODE_FUNCTION);
-        rdb_put_string(&payload, script_read_library_code(buf_bytes(&entry->data)));
+        rdb_put_string(&payload, script_read_library_code(catalog_entry_data_in_view(entry, view)));
     }
     rdb_put_footer(&payload, RDB_VERSION_WRITTEN);
     reply_bulk(&c->reply, buf_bytes(&payload));
@@ -361,15 +363,14 @@ static void reply_function(struct reply *reply, const struct script_function *fu
     reply_defer_set(reply, mark, count);
 }
 
-static void reply_library(struct reply *reply, const struct catalog_entry *entry, bool has_code)
+static void reply_library(struct reply *reply, struct bytes name, struct bytes data, bool has_code)
 {
     struct script_function function;
-    struct bytes data = buf_bytes(&entry->data);
     struct script_library_reader reader = script_read_library(data);
     size_t count = 0;
     reply_map(reply, has_code ? 4 : 3);
     reply_bulk_string(reply, "library_name");
-    reply_bulk(reply, buf_bytes(&entry->name));
+    reply_bulk(reply, name);
     reply_bulk_string(reply, "engine");
     reply_bulk_string(reply, "LUA");
     reply_bulk_string(reply, "functions");
@@ -405,10 +406,12 @@ static void function_list(struct call *c)
     }
     size_t mark = reply_defer(&c->reply), count = 0;
     const struct catalog_entry *entry = NULL;
-    while ((entry = catalog_next_applied(catalog_of(c), CATALOG_LIBRARY, entry)) != NULL) {
+    enum catalog_view view = exec_catalog_view(c);
+    while ((entry = catalog_next_in_view(catalog_of(c), view, CATALOG_LIBRARY, entry)) != NULL) {
         if (has_pattern && !glob_match(pattern, buf_bytes(&entry->name), true))
             continue;
-        reply_library(&c->reply, entry, has_code);
+        reply_library(&c->reply, buf_bytes(&entry->name), catalog_entry_data_in_view(entry, view),
+                      has_code);
         count++;
     }
     reply_defer_array(&c->reply, mark, count);
@@ -432,23 +435,28 @@ static void reply_running_function(struct call *c)
     reply_int(&c->reply, (int64_t)(running.busy_us / 1000));
 }
 
-struct function_counts function_count_all(struct exec *exec)
+static struct function_counts count_functions(const struct catalog *catalog, enum catalog_view view)
 {
     struct function_counts counts = {0};
-    const struct catalog *catalog = exec_catalog(exec);
     const struct catalog_entry *entry = NULL;
     while (catalog != NULL &&
-           (entry = catalog_next_applied(catalog, CATALOG_LIBRARY, entry)) != NULL) {
-        struct script_library_reader reader = script_read_library(buf_bytes(&entry->data));
+           (entry = catalog_next_in_view(catalog, view, CATALOG_LIBRARY, entry)) != NULL) {
+        struct script_library_reader reader =
+            script_read_library(catalog_entry_data_in_view(entry, view));
         counts.libraries++;
         counts.functions += reader.functions_left;
     }
     return counts;
 }
 
+struct function_counts function_count_all(struct exec *exec)
+{
+    return count_functions(exec_catalog(exec), CATALOG_APPLIED);
+}
+
 static void function_stats(struct call *c)
 {
-    struct function_counts counts = function_count_all(c->session->sessions->exec);
+    struct function_counts counts = count_functions(catalog_of(c), exec_catalog_view(c));
     reply_map(&c->reply, 2);
     reply_bulk_string(&c->reply, "running_script");
     reply_running_function(c);
@@ -512,7 +520,8 @@ static const struct command function_subcommands[] = {
      .syntax = "library-name"},
     {SUBCOMMAND("dump", 2, CMD_NOSCRIPT, RUN_LOCAL, function_dump,
                 "O(N) where N is the number of functions",
-                "Returns all libraries in a form for FUNCTION RESTORE.")},
+                "Returns all libraries in a form for FUNCTION RESTORE."),
+     .traits = TRAIT_SHOWS_CATALOG},
     {SUBCOMMAND("flush", -2, CHANGE, RUN_CHANGES_CATALOG | RUN_MAKES_ROOM, function_flush,
                 "O(N) where N is the number of functions deleted", "Deletes all libraries."),
      .syntax = "[ASYNC | SYNC]"},
@@ -524,7 +533,8 @@ static const struct command function_subcommands[] = {
     {SUBCOMMAND("list", -2, CMD_NOSCRIPT, RUN_LOCAL, function_list,
                 "O(N) where N is the number of functions",
                 "Returns the libraries and their functions."),
-     .syntax = "[LIBRARYNAME library-name-pattern] [WITHCODE]", .tips = list_tips},
+     .syntax = "[LIBRARYNAME library-name-pattern] [WITHCODE]", .tips = list_tips,
+     .traits = TRAIT_SHOWS_CATALOG},
     {SUBCOMMAND("load", -3, CHANGE | CMD_DENYOOM, RUN_CHANGES_CATALOG | RUN_SUSPENDS, function_load,
                 "O(1) (considering compilation time is redundant)", "Adds a library."),
      .syntax = "[REPLACE] function-code"},
@@ -534,7 +544,7 @@ static const struct command function_subcommands[] = {
      .syntax = "serialized-value [FLUSH | APPEND | REPLACE]"},
     {SUBCOMMAND("stats", 2, CMD_NOSCRIPT | CMD_ALLOW_BUSY, RUN_LOCAL, function_stats, "O(1)",
                 "Returns the running function and the number of libraries."),
-     .tips = stats_tips},
+     .tips = stats_tips, .traits = TRAIT_SHOWS_CATALOG},
     {0},
 };
 

@@ -16,7 +16,8 @@
 static bool runs_here(const struct request *request, const struct command *command)
 {
     return request->token == NULL && (command->runs & RUN_LOCAL) != 0 &&
-           !command_has_trait(command, TRAIT_SELECTS) && !command_publishes(command) &&
+           !command_has_trait(command, TRAIT_SELECTS | TRAIT_SHOWS_CATALOG) &&
+           !command_publishes(command) &&
            command->group != GROUP_SCRIPTING; /* EVALSHA may need the SCRIPT LOAD before it. */
 }
 
