@@ -2,11 +2,13 @@
 random commands.
 """
 
+import time
+
 import pytest
 
 from cluster import Cluster
 from differential import Draw
-from quoin import IS_OLD_REFERENCE, Server, ask, asks, same
+from quoin import IS_OLD_REFERENCE, PAGED, Server, ask, asks, flush, same
 from resp import NULL_ARRAY
 
 pytestmark = pytest.mark.modes(memory_only="full")
@@ -104,6 +106,33 @@ def test_every_read_of_a_missing_key_is_an_event(r, server):
     same(listener.events(), [])
     same(r("CONFIG", "SET", "notify-keyspace-events", ""), b"OK")
     listener.close()
+
+
+@pytest.mark.quoin_only
+@pytest.mark.modes(follower="soak", shards="soak")
+def test_a_command_that_starts_again_for_its_pages_sends_each_event_once():
+    requests = ["SUNION {k}none {k}set%d", "SUNIONSTORE {k}to {k}none {k}set%d",
+                "SINTERSTORE {k}to {k}none {k}set%d", "ZUNIONSTORE {k}to 2 {k}none {k}set%d"]
+    with Server(notify_keyspace_events="Exm", enable_debug_command="yes", warm_keys="no",
+                **PAGED) as server:
+        with server.client() as r:
+            for number in range(2 * len(requests)):
+                same(r("SADD", "{k}set%d" % number, *range(1000)), 1000)
+            flush(r)
+        server.restart()
+        with server.client() as r:
+            listener = Listener(server)
+            ask(r, "DEBUG SET-ACTIVE-EXPIRE 0", "OK")
+            for number, request in enumerate(2 * requests):
+                expected = [("__keyevent@0__:keymiss", "{k}none")]
+                if number >= len(requests):
+                    ask(r, "SET {k}none 1 PX 1", "OK")
+                    time.sleep(0.002)
+                    expected.insert(0, ("__keyevent@0__:expired", "{k}none"))
+                r(*(request % number).split())
+                same((request, listener.events()), (request, expected))
+            assert server.total("page_faults") > 0
+            listener.close()
 
 
 @pytest.mark.quoin_only

@@ -335,7 +335,7 @@ static void count_result(struct call *c, bool exists)
 static void count_lookup(struct call *c, bool exists, struct bytes key)
 {
     count_result(c, exists);
-    if (!exists)
+    if (!exists && !c->is_aborted && c->miss_count++ >= c->sent_miss_count)
         call_notify(c, 'm', "keymiss", key);
 }
 

@@ -205,6 +205,8 @@ struct call {
     /* The types before and after the last replacement of a value; see call_notify_overwrite. */
     uint8_t old_type, new_type;
     bool has_moved; /* call_expect_work has moved the command to a helper thread */
+    /* The events "keymiss" of this start, and how many of them earlier starts have sent. */
+    uint32_t miss_count, sent_miss_count;
     struct call_counts counts;
     struct call_pages pages;
     struct call_budget budget;

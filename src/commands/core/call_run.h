@@ -28,6 +28,7 @@ struct call_setup {
     /* A command without keys needs none of the fields below. */
     struct call_env *env;
     uint64_t entry_size_max, gap_size;
+    uint32_t sent_miss_count;
     bool was_blocked, is_timed_out;
     struct buf *block_state; /* is read and replaced; NULL: the command must not block */
     struct bytes hashed_key;
@@ -54,6 +55,7 @@ static inline void call_init(struct call *c, const struct call_setup *setup)
     c->in_transaction = setup->in_transaction;
     c->in_script = setup->in_script;
     c->gap_size = setup->gap_size;
+    c->sent_miss_count = setup->sent_miss_count;
     c->is_replica = setup->is_replica;
     c->keeps_access = setup->keeps_access;
     c->env = setup->env;
@@ -129,6 +131,12 @@ void call_wait_for_all_changes(struct call *c);
 static inline bool call_starts_again(const struct call *c)
 {
     return c->pages.result == CALL_STARTS_AGAIN;
+}
+
+/* Returns call_setup.sent_miss_count for the next start of the command. */
+static inline uint32_t call_count_sent_misses(const struct call *c)
+{
+    return c->miss_count > c->sent_miss_count ? c->miss_count : c->sent_miss_count;
 }
 
 /* ---- while a command runs ---- */

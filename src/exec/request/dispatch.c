@@ -139,6 +139,7 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
     once_end(&once, es, request, &c);
     if (c.needs_fiber) {
         counters_add_expired(exec, c.counts); /* The next start repeats the hits and misses. */
+        request->wait.sent_miss_count = call_count_sent_misses(&c);
         return run_on_fiber(es, request);
     }
     counters_add_call(exec, request, &c);
@@ -146,8 +147,10 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
         exec->counters.changes += c.changes;
     if (c.block.is_blocked)
         return wait_for_key_change(es, request, &c);
-    if (call_starts_again(&c))
+    if (call_starts_again(&c)) {
+        request->wait.sent_miss_count = call_count_sent_misses(&c);
         return schedule_after_pages(request, c.random);
+    }
     if (exec->loader->has_read_now)
         loader_drop_key_read_now(es, &c);
     request_note_call(request, &c);

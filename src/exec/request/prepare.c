@@ -43,6 +43,7 @@ void prepare_call_without_shard(struct exec *exec, struct call *c, struct reques
         .keeps_access = request->keeps_access,
         .env = &exec->env,
         .entry_size_max = exec->limits.entry_size_max,
+        .sent_miss_count = request->wait.sent_miss_count,
         .was_blocked = block->is_waiting,
         .is_timed_out = block->is_timed_out,
         .block_state = request->queue == NULL ? &request->block_state : NULL,

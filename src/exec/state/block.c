@@ -273,6 +273,7 @@ enum exec_result block_request(struct exec_shard *es, struct request *request, c
     ASSERT(block->deadline_us <= block->timeout_us);
     request->wait.load_rounds = 0;
     request->wait.kept_random = 0;
+    request->wait.sent_miss_count = 0;
     request->wait.stage = STAGE_BLOCKED;
     list_push_back(&es->exec->blocked.all, &request->wait.link);
     return EXEC_WAITING;

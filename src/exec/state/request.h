@@ -110,7 +110,8 @@ struct request_wait {
         *lock_user; /* its place among those that wait for locks (locking.h), or NULL */
     /* When a replica first checked the request, in microseconds since boot; 0: never. */
     uint64_t replica_since_us;
-    uint32_t load_rounds; /* how often the request has waited until cold keys were loaded */
+    uint32_t load_rounds;     /* how often the request has waited until cold keys were loaded */
+    uint32_t sent_miss_count; /* for a command that starts again; see call_count_sent_misses */
     /* call.random of a command that starts again after a page fault; 0: none. With another number
      * it would choose other elements, which need other pages. */
     uint64_t kept_random;
