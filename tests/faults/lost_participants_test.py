@@ -190,6 +190,21 @@ def test_a_single_node_loses_no_participant_so_requests_wait_for_a_slow_one():
         same(waiting.read(), None)
 
 
+def test_a_script_that_has_waited_once_for_another_shard_is_not_slow():
+    script = "redis.call('MGET', unpack(KEYS)) for i = 1, 100000 do end return 1"
+    with Server(shards=3, busy_reply_threshold=1000) as server, server.client() as r, \
+            server.client() as migrating, socket.create_server(("127.0.0.1", 0)) as target:
+        ask(r, ["SET", B, 1], "OK")
+        migrating.send("MIGRATE", *target.getsockname(), B, 0, 1000 * PATIENCE)
+        target.settimeout(PATIENCE)
+        with target.accept()[0]:
+            r.send("EVAL", script, 2, A, B)
+            assert not select.select([r.socket], [], [], 1.1)[0], r.read()
+            target.close()
+        same(r.read(), 1)
+        assert "no other node will repeat" not in server.log()
+
+
 def library(version):
     return """#!lua name=lagging
         redis.register_function{function_name = 'versions', flags = {'no-writes'},
@@ -244,6 +259,26 @@ def test_a_function_runs_once_although_a_replacement_of_its_library_is_aborted_m
         same([loader.read() for _ in range(4)][-1], [b"slow", b"OK"])
 
 
+def test_a_function_ends_although_a_library_changes_during_each_attempt():
+    code = """#!lua name=slow
+        redis.register_function('slow', function(keys)
+            redis.call('MGET', unpack(keys))
+            redis.log(3, 'it has its locks')
+            for i = 1, 10000000 do end
+            return 1
+        end)"""
+    with Server(shards=3, busy_reply_threshold=0, appendfsync="no") as server, \
+            server.client() as r, server.client() as caller:
+        ask(r, ["FUNCTION", "LOAD", code], b"slow")
+        caller.send("FCALL", "slow", 2, B, C)
+        for version in itertools.count():
+            ask(r, ["FUNCTION", "LOAD", "REPLACE", library(version)], b"lagging")
+            assert server.log().count("it has its locks") <= 3
+            if caller.has_input(0):
+                break
+        same(caller.read(), 1)
+
+
 @pytest.mark.soak
 def test_functions_stay_whole_while_conflicts_abort_their_replacements():
     """The writes make all three kinds of transactions conflict, and start again."""
@@ -282,7 +317,7 @@ def commit_while_node_2_lags(key, change, observe):
     """Commits the change together with a 1 in the key. Node 2 gets this entry of shard 0 a moment
     later, and meanwhile observe(client) is called there. Returns its result, from a try in which no
     node was late by a second."""
-    while True:
+    def try_in_time():
         with placed_cluster() as (cluster, connect):
             r, writer, observer = connect(1), connect(1), connect(2)
             asks(r, (["FUNCTION", "LOAD", "REPLACE", library(0)], b"lagging"),
@@ -300,8 +335,8 @@ def commit_while_node_2_lags(key, change, observe):
             is_late = time.monotonic() - began >= 1
             healing.join()
             same([writer.read() for _ in range(5)][-1][1:], [b"OK", b"OK"])
-            if not is_late:
-                return result
+            return [] if is_late else [result]
+    return wait_for(try_in_time, PATIENCE, "a try without a late node")[0]
 
 
 @pytest.mark.parametrize("keys", [[B], [B, C], [B, A]], ids=["alone", "elsewhere", "shard_0"])

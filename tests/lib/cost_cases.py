@@ -41,6 +41,11 @@ def strings(n):
     return [["MSET", *mixed(names("k", n), names("v", n))]]
 
 
+def a_function(_):
+    return [["FUNCTION", "LOAD", "REPLACE",
+             "#!lua name=one\nredis.register_function('one', function() return 1 end)"]]
+
+
 def a_list(n):
     return [["RPUSH", "l", *names("e", n)]]
 
@@ -434,6 +439,8 @@ TRANSACTIONS = [
      lambda n: [["MULTI"], *mixed(each(n // 4, "SET k{} v"), [["RANDOMKEY"]] * (n // 4)),
                 ["EXEC"]]),
     ("exec: cold keys", strings, lambda n: [["MULTI"], *each(n, "GET k{}"), ["EXEC"]]),
+    ("exec: functions", a_function,
+     lambda n: [["MULTI"], ["MGET", *names("k", 4)], *each(n, "FCALL one 0"), ["EXEC"]]),
     ("discard", nothing, lambda n: [["MULTI"], *each(n, "SET k{} v"), ["DISCARD"]]),
     ("once", nothing, lambda n: [["ONCE", next(TOKENS), "INCR", "k"] for i in range(n)]),
     ("once: keys", nothing, lambda n: [["ONCE", next(TOKENS), *strings(n)[0]]]),

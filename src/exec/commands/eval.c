@@ -28,6 +28,7 @@
 #include "router/slots/router.h"
 
 enum {
+    SLOW_WAITS = 16,             /* So many long waits for other shards make a script slow. */
     SLICE_US = 5000,             /* After this time a script is suspended for one turn. */
     UNPUBLISHED_MAX = 256 << 20, /* bytes of events and messages that wait for the end of a task */
 };
@@ -41,6 +42,7 @@ struct evaluation {
     struct task *task;
     /* When the script started, and when it was last resumed (clock measure_us). */
     uint64_t began_us, slice_us;
+    uint64_t excused_us; /* does not count for busy-reply-threshold; see excuse_long_wait */
     /* The busy time of the request when a command last caused a check of the clock. */
     uint64_t checked_busy_us;
     const struct bytes *argv; /* of EVAL or FCALL */
@@ -242,7 +244,8 @@ static bool suspend_long_script(struct script_run *script)
     ASSERT(exec->measure_us != NULL && task->shard != NULL);
     ASSERT(task->shard->holder == task || !task->is_exclusive || NODE_MUTANT(holder_is_ignored));
     uint64_t threshold_us = exec->limits.busy_threshold_us;
-    bool is_late = threshold_us != 0 && now_us - evaluation->began_us >= threshold_us;
+    bool is_late =
+        threshold_us != 0 && now_us - evaluation->began_us >= threshold_us + evaluation->excused_us;
     if (is_late && task_txn(task) != NULL && !evaluation->is_killed) {
         poison_blame_task(task, now_us - evaluation->began_us);
         txn_report_slow_script(task_txn(task), evaluation->is_function);
@@ -256,6 +259,15 @@ static bool suspend_long_script(struct script_run *script)
     if (task_wait_for_next_turn(task, TASK_KEEPS_NOTHING) == TASK_WOKEN)
         evaluation->slice_us = exec->measure_us();
     return script_may_continue(evaluation);
+}
+
+/* A script over several shards is not slow because a command has waited for a lock or a leader. A
+ * part of each wait counts, so that an endless loop of such commands is still reported. */
+static void excuse_long_wait(struct evaluation *evaluation, uint64_t took_us, uint64_t busy_us)
+{
+    uint64_t counted_us = busy_us + evaluation->task->exec->limits.busy_threshold_us / SLOW_WAITS;
+    if (task_txn(evaluation->task) != NULL && took_us > counted_us)
+        evaluation->excused_us += took_us - counted_us;
 }
 
 /* Implements redis.call and redis.pcall. An error of the command is returned to the script, which
@@ -275,7 +287,7 @@ static bool call_command_for_script(struct script_run *script, const struct byte
         refusal = get_other_shard_error(evaluation->task, command, argv, argc);
         if (refusal == NULL)
             refusal = get_unpublished_error(evaluation->task);
-        if (refusal != NULL && request_may_write(evaluation->task->request))
+        if (refusal != NULL && evaluation->task->may_write)
             undo_fail_task(evaluation->task, bytes_of_string(refusal));
     }
     if (refusal != NULL) {
@@ -283,8 +295,12 @@ static bool call_command_for_script(struct script_run *script, const struct byte
         report_refused_command(evaluation, command, container, argv, argc, refusal);
     } else if (script_may_continue(evaluation)) {
         wait_before_large_reply(evaluation, command, argv, argc);
+        const struct task *task = evaluation->task;
+        uint64_t before_us = task->exec->now.boot_us, busy_us = task->request->result.busy_us;
         if (script_may_continue(evaluation))
             run_command(evaluation, command, container, argv, argc, reply);
+        excuse_long_wait(evaluation, task->exec->now.boot_us - before_us,
+                         task->request->result.busy_us - busy_us);
     }
     if (bound.is_exceeded) {
         buf_free(reply.out);

@@ -92,6 +92,8 @@ bool txn_note_function(struct txn *txn)
         return true;
     if (txn_task(txn)->changes_catalog)
         return txn_lock_first_shard(txn);
+    if (txn->scope == TXN_SCOPE_ALL_SHARDS && !txn_lock_declared(txn))
+        return false;
     txn->library_version = library_version(txn);
     txn->has_function = true;
     return true;
@@ -146,6 +148,9 @@ bool txn_collect_votes(struct txn *txn, bool needs_entry)
     if (!txn_await_answers(txn) || !await_libraries(txn))
         return false;
     if (has_run_old_function(txn)) {
+        if (txn->had_old_function) /* No library can change during the next attempt. */
+            txn->scope = TXN_SCOPE_ALL_SHARDS;
+        txn->had_old_function = true;
         txn_end_attempt(txn, TXN_END_REPEAT, txn->first->id);
         return false;
     }

@@ -69,7 +69,8 @@ MUST_USE bool txn_require_scope(struct txn *txn, enum txn_scope scope);
 void txn_note_lasting_effect(struct txn *txn);
 
 /* To be called before a function is looked up. Keys that are locked later may have changed together
- * with its library, so the attempt is repeated if a library changes before the votes are in. */
+ * with its library, so the attempt is repeated if a library changes before the votes are in. After
+ * two such attempts, the transaction locks all shards. */
 MUST_USE bool txn_note_function(struct txn *txn);
 
 /* Adds TXN_WRITES or TXN_ADDS_DATA to all later steps. */

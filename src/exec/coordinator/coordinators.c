@@ -247,7 +247,7 @@ struct txn *txn_new(struct exec_shard *first, struct request *request, enum txn_
     txn->request = request;
     txn->first = first;
     txn->scope = scope;
-    txn->is_serial = txn->has_lasting_effects = false;
+    txn->is_serial = txn->has_lasting_effects = txn->had_old_function = false;
     txn->age = (struct txn_age){.time_us = exec->now.wall_us,
                                 .tie = ++coordinators->last_number * EXEC_SHARDS_MAX + first->id};
     txn->leaderless_since_us = 0;

@@ -119,6 +119,7 @@ struct txn {
     uint64_t next_busy_us; /* since boot; no BUSY message is sent before this time */
     uint16_t step_flags;   /* of each STEP */
     enum txn_scope scope;
+    bool had_old_function; /* An earlier attempt has ended because a library had changed. */
     bool had_old_time; /* An earlier attempt of this task has ended because its time was too old. */
     bool is_serial;    /* Each round of commands has one step, which may use the whole limit of
                           results. */

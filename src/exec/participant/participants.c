@@ -259,19 +259,25 @@ enum participants_commit_verdict participants_commit(struct participants *partic
     return PARTICIPANTS_COMMITTED;
 }
 
+struct lock_check {
+    const struct exec_shard *es;
+    bool is_locked;
+};
+
+static void check_lock(void *context, struct txn_lock lock)
+{
+    struct lock_check *check = context;
+    check->is_locked = check->is_locked || locks_conflict(check->es->locks.table, NULL, lock);
+}
+
+/* The keys are not copied, because a script can pass one long string any number of times. */
 bool participants_lock_key_of_call(const struct exec_shard *es, const struct call *c)
 {
-    if (!es->locks.is_used)
-        return false;
-    struct buf locks = {0};
-    struct txn_lock lock;
-    bool is_locked = false;
-    locking_append(&locks, &(struct queued){c->command, c->argv, c->argc},
-                   request_command_writes(c->command));
-    for (struct bytes rest = buf_bytes(&locks); !is_locked && txn_lock_next(&rest, &lock);)
-        is_locked = locks_conflict(es->locks.table, NULL, lock);
-    buf_free(&locks);
-    return is_locked;
+    struct lock_check check = {.es = es};
+    if (es->locks.is_used)
+        locking_visit(&(struct queued){c->command, c->argv, c->argc},
+                      request_command_writes(c->command), check_lock, &check);
+    return check.is_locked;
 }
 
 /* ---- each turn ---- */

@@ -94,8 +94,8 @@ void multi_run_inner_command(struct task *task, const struct command *container)
     multi_report_script(task);
     bool may_continue = multi_execute_inner_command(task);
     ASSERT(task_of(c) == task); /* task_suspend restores the current task. */
-    if (!may_continue && (request_may_write(task->request) || c->changes > 0 ||
-                          call_has_exceeded_budget(c, reply_begin)))
+    if (!may_continue &&
+        (task->may_write || c->changes > 0 || call_has_exceeded_budget(c, reply_begin)))
         undo_fail_task_with_reply(task, reply_begin);
     if (command_publishes(c->command))
         task->has_published = true;

@@ -34,26 +34,37 @@ struct txn_lock locking_lock_of_key(int keyspace, struct bytes key, bool is_excl
         .key = keyspace_is_of_service(keyspace) ? service_subject_of_key(keyspace, key) : key};
 }
 
-void locking_append(struct buf *out, const struct queued *command, bool is_exclusive)
+void locking_visit(const struct queued *command, bool is_exclusive,
+                   void (*visit)(void *context, struct txn_lock lock), void *context)
 {
     if (command_is_service(command->command)) {
         struct command_key key;
         bool has_key =
             command_find_keys(command->command, command->argv, command->argc, &key, 1) > 0;
         /* Even a read may remove expired elements. */
-        txn_lock_append(out, locking_lock_of_key(
-                                 command->command->service->keyspace,
-                                 has_key ? command->argv[key.position] : BYTES_LITERAL(""), true));
+        visit(context,
+              locking_lock_of_key(command->command->service->keyspace,
+                                  has_key ? command->argv[key.position] : BYTES_LITERAL(""), true));
         return;
     }
     struct command_key_list list;
     command_key_list_init(&list, command->command, command->argv, command->argc);
     for (int i = 0; i < list.count; i++) {
         if ((list.keys[i].flags & KEY_NOT_KEY) == 0)
-            txn_lock_append(
-                out, locking_lock_of_key(0, command->argv[list.keys[i].position], is_exclusive));
+            visit(context,
+                  locking_lock_of_key(0, command->argv[list.keys[i].position], is_exclusive));
     }
     command_key_list_fini(&list);
+}
+
+static void append_lock(void *out, struct txn_lock lock)
+{
+    txn_lock_append(out, lock);
+}
+
+void locking_append(struct buf *out, const struct queued *command, bool is_exclusive)
+{
+    locking_visit(command, is_exclusive, append_lock, out);
 }
 
 static void append_watched_key(void *context, int database, struct bytes key)

@@ -55,7 +55,9 @@ void locking_free(struct exec_shard *es);
 /* Returns the lock that protects the key. `keyspace` is a number (keyspaces.h). */
 struct txn_lock locking_lock_of_key(int keyspace, struct bytes key, bool is_exclusive);
 
-/* Appends the locks of the declared keys of the command. */
+/* These functions visit or append the locks of the declared keys of the command. */
+void locking_visit(const struct queued *command, bool is_exclusive,
+                   void (*visit)(void *context, struct txn_lock lock), void *context);
 void locking_append(struct buf *out, const struct queued *command, bool is_exclusive);
 
 /* ---- participants ---- */

@@ -281,6 +281,7 @@ struct task *task_new(struct exec *exec, struct request *request, struct exec_sh
     task->request = request;
     task->shard = shard;
     task->execute = execute;
+    task->may_write = request_may_write(request);
     task->changes_catalog = request_changes_catalog(request);
     bool coordinates = request->wait.txn != NULL;
     task->is_exclusive = !coordinates && (request->command->runs & RUN_INTERLEAVED) == 0;

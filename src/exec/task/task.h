@@ -40,8 +40,9 @@ struct task {
     struct call call;
     struct task_suspicion suspicion;
     struct task_memory memory;
-    /* request_runs_scripts and request_changes_catalog, which are O(queued commands) */
-    bool has_scripts, changes_catalog;
+    /* request_runs_scripts, request_may_write and request_changes_catalog are O(queued commands).
+     */
+    bool has_scripts, may_write, changes_catalog;
 
     /* If this node loses the leadership of one of these shards, the task is aborted. */
     struct shard_set shards;
