@@ -47,6 +47,20 @@ def test_a_transaction_saves_its_new_user_and_lists_its_new_access_key(tmp_path)
         same(path.read_bytes().splitlines(), r("ACL", "LIST"))
 
 
+@pytest.mark.quoin_only
+@pytest.mark.parametrize("key", ["a", "b"])
+def test_a_transaction_that_is_undone_saves_no_user(tmp_path, key):
+    path = tmp_path / "users.acl"
+    path.write_text("")
+    with Server(aclfile=str(path), maxmemory="16mb") as server, server.client() as r:
+        reply = r.pipeline(["MULTI"], ["ACL", "SETUSER", "undone", "on"], ["ACL", "SAVE"],
+                           ["SETBIT", key, 4000000000, 1], ["EXEC"])[-1]
+        assert reply.startswith(b"EXECABORT"), reply
+        asks(r, ("SET k v", "OK"), ("ACL SETUSER later", "OK"),
+             ("ACL USERS", [b"default", b"later"]))
+        assert "undone" not in path.read_text() and "later" not in path.read_text()
+
+
 def test_rules_are_shown_as_they_hold(r):
     anna(r, "~k*", "%R~r*", "%W~w*", "%RW~b*", "&c*", "+get", "+@string", "-@dangerous",
          "+config|get", "+select|0")

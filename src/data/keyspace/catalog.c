@@ -297,6 +297,17 @@ void catalog_append_changes(struct catalog *catalog, struct buf *rows)
     buf_free(&catalog->open_rows);
 }
 
+uint64_t catalog_unapplied_index(const struct catalog *catalog, enum catalog_kind kind)
+{
+    uint64_t index = 0;
+    for (const struct list *at = catalog->all.next; at != &catalog->all; at = at->next) {
+        const struct catalog_entry *entry = CONTAINER_OF(at, struct catalog_entry, link);
+        if (catalog_kind(entry) == kind && entry->newest_index > index)
+            index = entry->newest_index;
+    }
+    return index;
+}
+
 void catalog_drop_unapplied_changes(struct catalog *catalog)
 {
     struct list *at, *after;

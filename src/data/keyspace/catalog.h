@@ -105,6 +105,10 @@ void catalog_append_put_row(struct buf *rows, enum catalog_kind kind, struct byt
 bool catalog_has_changes(const struct catalog *catalog);
 void catalog_append_changes(struct catalog *catalog, struct buf *rows);
 
+/* Returns the index of the newest log entry that changes a catalog entry of this kind and is not
+ * applied; 0: there is none. O(catalog entries). */
+uint64_t catalog_unapplied_index(const struct catalog *catalog, enum catalog_kind kind);
+
 /* Drops all changes that are not applied, because leadership was lost. */
 void catalog_drop_unapplied_changes(struct catalog *catalog);
 

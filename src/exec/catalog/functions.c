@@ -109,22 +109,6 @@ static const struct catalog_entry *next_library(const struct functions *function
     return catalog_next_in_view(functions->catalog, functions->view, CATALOG_LIBRARY, entry);
 }
 
-/* An unapplied deletion is found only among the applied libraries, and a new one only among the
- * newest. */
-static bool has_unapplied_library(const struct catalog *catalog)
-{
-    const struct catalog_entry *entry = NULL;
-    while ((entry = catalog_next(catalog, CATALOG_LIBRARY, entry)) != NULL) {
-        if (entry->newest_index != 0)
-            return true;
-    }
-    while ((entry = catalog_next_applied(catalog, CATALOG_LIBRARY, entry)) != NULL) {
-        if (entry->newest_index != 0)
-            return true;
-    }
-    return false;
-}
-
 /* Removes the libraries whose catalog entries have changed or were deleted, and adds the new ones.
  */
 static void update_libraries(void *context)
@@ -132,7 +116,7 @@ static void update_libraries(void *context)
     struct functions *functions = context;
     const struct catalog_entry *entry = NULL;
     functions->version = catalog_library_version(functions->catalog);
-    functions->have_newer = has_unapplied_library(functions->catalog);
+    functions->have_newer = catalog_unapplied_index(functions->catalog, CATALOG_LIBRARY) != 0;
     while ((entry = next_library(functions, entry)) != NULL) {
         struct library *library = find_library(functions, buf_bytes(&entry->name));
         if (library != NULL)

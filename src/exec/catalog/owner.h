@@ -32,7 +32,7 @@ void catalog_owner_set_handler(struct catalog_owner *owner, enum catalog_kind ki
  * whether there were any. applied_index is that of shard 0. No command may be running. */
 bool catalog_owner_apply(struct catalog_owner *owner, uint64_t applied_index);
 
-/* Returns the applied_index of the last catalog_owner_apply. */
+/* Returns the applied_index of the last catalog_owner_apply that has returned. */
 uint64_t catalog_owner_applied_index(const struct catalog_owner *owner);
 /* Returns whether this entry is applied, and neither it nor a later one has changed a catalog
  * entry. */

@@ -141,6 +141,7 @@ static void apply_user_changes(void *context)
             end_connection(session);
     }
     users_forget_changes(&sessions->users);
+    users_continue_saving(&sessions->users);
 }
 
 static void apply_user_entry(void *context, const struct catalog_entry *entry)

@@ -213,27 +213,6 @@ static void list_user_names(const struct call *c, struct buf *names)
     qsort(names->data, names->size / sizeof(struct bytes), sizeof(struct bytes), compare_names);
 }
 
-typedef void visit_user_fn(void *context, struct bytes name, const struct acl_user *user);
-
-/* Returns the number of users. */
-static size_t visit_shown_users(const struct call *c, visit_user_fn *visit, void *context)
-{
-    struct buf list = {0};
-    size_t count = 0;
-    list_user_names(c, &list);
-    const struct bytes *names = (const void *)list.data;
-    for (size_t i = 0; i < list.size / sizeof(*names); i++) {
-        struct acl_user copy;
-        const struct acl_user *user = find_shown_user(c, names[i], &copy);
-        if (user != NULL)
-            visit(context, names[i], user);
-        count += user != NULL;
-        acl_user_fini(&copy);
-    }
-    buf_free(&list);
-    return count;
-}
-
 typedef void append_fn(const struct acl_selector *selector, struct buf *out);
 
 static void reply_permissions(struct call *c, const char *name, const struct acl_selector *selector,
@@ -288,39 +267,41 @@ void acl_getuser(struct call *c)
     acl_user_fini(&copy);
 }
 
-/* Appends the user in the format of an ACL file: "user NAME RULE …". */
-static void append_user_line(struct bytes name, const struct acl_user *user, struct buf *out)
+/* Returns false if there is no such user. */
+static bool reply_listed_user(struct call *c, struct bytes name, bool has_rules)
 {
-    buf_append_string(out, "user ");
-    buf_append(out, name);
-    buf_append_u8(out, ' ');
-    acl_user_append_rules(user, false, out);
-}
-
-static void reply_user_line(void *reply, struct bytes name, const struct acl_user *user)
-{
+    struct acl_user copy;
     struct buf line = {0};
-    append_user_line(name, user, &line);
-    reply_bulk(reply, buf_bytes(&line));
+    const struct acl_user *user = find_shown_user(c, name, &copy);
+    if (user != NULL && has_rules)
+        users_append_line(name, user, &line);
+    if (user != NULL)
+        reply_bulk(&c->reply, has_rules ? buf_bytes(&line) : name);
     buf_free(&line);
+    acl_user_fini(&copy);
+    return user != NULL;
 }
 
-static void reply_user_name(void *reply, struct bytes name, const struct acl_user *user)
+static void reply_users(struct call *c, bool has_rules)
 {
-    (void)user;
-    reply_bulk(reply, name);
+    struct buf list = {0};
+    size_t mark = reply_defer(&c->reply), count = 0;
+    list_user_names(c, &list);
+    const struct bytes *names = (const void *)list.data;
+    for (size_t i = 0; i < list.size / sizeof(*names); i++)
+        count += reply_listed_user(c, names[i], has_rules);
+    reply_defer_array(&c->reply, mark, count);
+    buf_free(&list);
 }
 
 void acl_list(struct call *c)
 {
-    size_t mark = reply_defer(&c->reply);
-    reply_defer_array(&c->reply, mark, visit_shown_users(c, reply_user_line, &c->reply));
+    reply_users(c, true);
 }
 
 void acl_users(struct call *c)
 {
-    size_t mark = reply_defer(&c->reply);
-    reply_defer_array(&c->reply, mark, visit_shown_users(c, reply_user_name, &c->reply));
+    reply_users(c, false);
 }
 
 /* ---- DRYRUN ---- */
@@ -513,23 +494,14 @@ void acl_load(struct call *c)
     buf_free(&error);
 }
 
-static void append_file_line(void *text, struct bytes name, const struct acl_user *user)
-{
-    append_user_line(name, user, text);
-    buf_append_u8(text, '\n');
-}
-
 void acl_save(struct call *c)
 {
-    const struct sessions *sessions = c->session->sessions;
-    struct buf text = {0};
+    struct sessions *sessions = c->session->sessions;
     if (!require_acl_file(c))
         return;
-    (void)visit_shown_users(c, append_file_line, &text);
-    if (text_file_replace(sessions->config->aclfile, buf_bytes(&text)))
+    if (users_save(&sessions->users))
         reply_ok(&c->reply);
     else
         call_error(c, "ERR There was an error trying to save the ACLs. %s: %s",
                    sessions->config->aclfile, strerror(errno));
-    buf_free(&text);
 }

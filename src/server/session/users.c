@@ -8,6 +8,8 @@
 #include "commands/acl/file.h"
 #include "commands/acl/log.h"
 #include "data/keyspace/catalog.h"
+#include "exec/catalog/owner.h"
+#include "exec/exec.h"
 #include "exec/state/settings.h"
 #include "server/session/session.h"
 
@@ -416,6 +418,50 @@ bool users_is_configured(const struct users *users, struct bytes name)
     bool is_there;
     size_t at = find_user_position(users, name, &is_there);
     return is_there && users->all[at]->is_configured;
+}
+
+/* ---- saving ---- */
+
+void users_append_line(struct bytes name, const struct acl_user *user, struct buf *out)
+{
+    buf_append_string(out, "user ");
+    buf_append(out, name);
+    buf_append_u8(out, ' ');
+    acl_user_append_rules(user, false, out);
+}
+
+static bool write_acl_file(const struct users *users)
+{
+    struct buf text = {0};
+    for (size_t i = 0; i < users->count; i++) {
+        const struct user *user = users->all[i];
+        if (!user->exists)
+            continue;
+        users_append_line(buf_bytes(&user->name), &user->permissions, &text);
+        buf_append_u8(&text, '\n');
+    }
+    bool is_written = text_file_replace(users->config->aclfile, buf_bytes(&text));
+    int error = errno;
+    buf_free(&text);
+    errno = error;
+    return is_written;
+}
+
+bool users_save(struct users *users)
+{
+    if (!write_acl_file(users))
+        return false;
+    users->save_index = catalog_unapplied_index(exec_catalog(users->exec), CATALOG_USER);
+    return true;
+}
+
+void users_continue_saving(const struct users *users)
+{
+    if (catalog_owner_applied_index(exec_catalog_owner(users->exec)) < users->save_index &&
+        !write_acl_file(users))
+        log_write(users->server_log, LOG_LEVEL_WARNING,
+                  "ACL SAVE could not add the changes of its transaction to %s: %s",
+                  users->config->aclfile, strerror(errno));
 }
 
 /* ---- changes, denials and clients ---- */

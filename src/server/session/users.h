@@ -57,6 +57,7 @@ struct users {
     struct user sentinel;
     struct acl_log *log;
     struct buf password; /* the value of requirepass that was applied last */
+    uint64_t save_index; /* Changes up to this entry of shard 0 belong in the aclfile. */
     uint64_t denied_commands, denied_keys, denied_channels;
 };
 
@@ -121,6 +122,15 @@ extern const char users_deleted[];
  * until users_forget_changes. */
 void users_apply_entry(struct users *users, const struct catalog_entry *entry);
 void users_forget_changes(struct users *users);
+
+/* Appends the user in the format of an ACL file, without a line break: "user NAME RULE …". */
+void users_append_line(struct bytes name, const struct acl_user *user, struct buf *out);
+
+/* Writes the applied users to the aclfile. Returns false and sets errno if this fails. A change
+ * that is not committed must not reach the file, so users_continue_saving writes it again for
+ * these. That function is to be called by the handler, and logs a failure. */
+MUST_USE bool users_save(struct users *users);
+void users_continue_saving(const struct users *users);
 
 /* Set has_unapplied_entry of a user, if it exists, and reset it for all users. */
 void users_doubt_user(struct users *users, struct bytes name);
