@@ -272,6 +272,11 @@ def test_arguments_and_names_that_a_short_request_multiplies_stay_in_the_bound()
             is_refused(r("EVAL_RO", names, 0))
             is_refused(r("SORT_RO", "list", "BY", "p" * 60000 + "*"))
             same(r("SORT_RO", "list", "BY", "p" * 1000 + "*", "LIMIT", 0, 1), [b"0"])
+            is_refused(r("SORT_RO", "list", "GET", "p*->" + "f" * 100000))
+            same(r("SORT_RO", "list", "GET", "p*->" + "f" * 10000), [None] * 2000)
+            gets = [word for number in range(300) for word in ("GET", f"p{number}:*")]
+            is_refused(r("SORT_RO", "list", *gets))
+            same(r("SORT_RO", "list", *gets[:2 * 45]), [None] * 2000 * 45)
 
 
 def test_a_transaction_that_becomes_large_does_not_repeat_its_script_commands():

@@ -101,10 +101,11 @@ static struct scratch_need find_need_of_patterns(const struct multikey *multikey
  * BY, the second one those of GET within LIMIT, and the third one misses no new key. */
 static bool fetch_keys_of_patterns(struct scratch *scratch, struct scratch_need need)
 {
-    do {
-        if (!scratch_fetch(scratch) || !scratch_run(scratch))
+    for (bool has_added = true; has_added;) {
+        if (!scratch_fetch(scratch) || !scratch_run(scratch) ||
+            !scratch_add_missed_keys(scratch, need, &has_added))
             return false;
-    } while (scratch_add_missed_keys(scratch, need) > 0);
+    }
     return true;
 }
 

@@ -8,6 +8,13 @@
 /* The loop decodes and encodes about this many bytes of values in a millisecond. */
 enum { LOOP_SIZE_MAX = 64 << 10 };
 
+/* The memory for a key that a pattern names. */
+enum {
+    MISSED_KEY_SIZE = 640,
+    NAME_COPIES = 8,     /* as an event, a key, a command, a message and a lock */
+    ARGUMENT_COPIES = 3, /* of a field: in a command, a message and a step */
+};
+
 /* In scratch->events, the key follows this struct. */
 struct scratch_event {
     const char *name;
@@ -157,9 +164,8 @@ static void append_event(struct scratch *scratch, struct scratch_event event, st
 
 static bool has_too_many_names(const struct scratch *scratch)
 {
-    enum { NAME_COPIES = 8 }; /* as an event, a key, a command, a message and a lock */
     uint64_t max = scratch->env.limits.request_memory_max;
-    return max != 0 && scratch->added_names_size + scratch->missed_names_size > max / NAME_COPIES;
+    return max != 0 && scratch->added_names_size + scratch->missed_names_size > max;
 }
 
 /* Each command reports each key that it changes, so the events also find the changed keys. A head
@@ -168,7 +174,7 @@ static void record_event(struct call *c, char event_class, const char *name, str
 {
     struct scratch *scratch = CONTAINER_OF(c->env, struct scratch, env);
     if (event_class == 'm' && find_key(scratch, c->database, key) == NULL)
-        scratch->missed_names_size += key.size;
+        scratch->missed_names_size += sizeof(struct scratch_event) + NAME_COPIES * key.size;
     if (event_class != 'c' && !has_too_many_names(scratch))
         append_event(scratch, (struct scratch_event){name, key.size, c->database, event_class},
                      key);
@@ -328,21 +334,29 @@ bool scratch_run(struct scratch *scratch)
 
 /* ---- the result ---- */
 
-size_t scratch_add_missed_keys(struct scratch *scratch, struct scratch_need need)
+bool scratch_add_missed_keys(struct scratch *scratch, struct scratch_need need, bool *has_added)
 {
     struct bytes rest = buf_bytes(&scratch->events), key;
-    size_t count = 0;
+    size_t key_size = MISSED_KEY_SIZE;
+    *has_added = false;
+    for (int i = 0; i < need.argument_count; i++)
+        key_size += ARGUMENT_COPIES * (sizeof(struct bytes) + need.arguments[i].size);
+    scratch->missed_names_size = 0;
     for (struct scratch_event event; next_event(&rest, &event, &key);) {
         if (find_key(scratch, event.database, key) != NULL)
             continue;
+        scratch->added_names_size += key_size + NAME_COPIES * key.size;
+        if (has_too_many_names(scratch)) {
+            txn_fail(scratch->multikey->txn, BYTES_LITERAL(CALL_NO_MEMORY));
+            return false;
+        }
         uint8_t *copy = txn_allocate(scratch->multikey->txn, key.size);
         memcpy(copy, key.data, key.size);
         need.key = bytes_of(copy, key.size);
         scratch_add_key(scratch, need);
-        scratch->added_names_size += key.size;
-        count++;
+        *has_added = true;
     }
-    return count;
+    return true;
 }
 
 bool scratch_report(struct scratch *scratch)

@@ -45,8 +45,8 @@ struct scratch {
     struct hash_index keys;
     struct scratch_key *first, **end;
     uint64_t fetched_size;
-    /* Bytes of the names that the command has made up, such as those of the patterns of SORT: of
-     * the added keys, and of the keys that the present run has missed. */
+    /* Bytes of memory for the names that the command has made up, as from the patterns of SORT: for
+     * the added keys, and for the keys that the present run has missed. */
     uint64_t added_names_size, missed_names_size;
 
     struct call_env env;
@@ -86,8 +86,9 @@ MUST_USE bool scratch_fetch(struct scratch *scratch);
 MUST_USE bool scratch_run(struct scratch *scratch);
 
 /* Adds each key that the last run has missed and that was not added before, with the other fields
- * of `need`. Returns their number. */
-size_t scratch_add_missed_keys(struct scratch *scratch, struct scratch_need need);
+ * of `need`. Returns false if the attempt has ended, because they exceed the budget. */
+MUST_USE bool scratch_add_missed_keys(struct scratch *scratch, struct scratch_need need,
+                                      bool *has_added);
 
 /* Makes the result of the last run that of the command: its events and hits, and its reply or its
  * wait. The caller must change the keys accordingly. */
