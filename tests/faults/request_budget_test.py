@@ -273,10 +273,43 @@ def test_arguments_and_names_that_a_short_request_multiplies_stay_in_the_bound()
             is_refused(r("SORT_RO", "list", "BY", "p" * 60000 + "*"))
             same(r("SORT_RO", "list", "BY", "p" * 1000 + "*", "LIMIT", 0, 1), [b"0"])
             is_refused(r("SORT_RO", "list", "GET", "p*->" + "f" * 100000))
-            same(r("SORT_RO", "list", "GET", "p*->" + "f" * 10000), [None] * 2000)
+            same(r("SORT_RO", "list", "GET", "p*->" + "f" * 8000), [None] * 2000)
             gets = [word for number in range(300) for word in ("GET", f"p{number}:*")]
             is_refused(r("SORT_RO", "list", *gets))
             same(r("SORT_RO", "list", *gets[:2 * 45]), [None] * 2000 * 45)
+
+
+@pytest.mark.parametrize("shards", [1, 4])
+def test_an_argument_that_each_key_needs_stays_in_the_bound(shards):
+    streams, name = [f"stream:{number}" for number in range(300)], "n" * 500000
+
+    def read(group, consumer, count):
+        return r("XREADGROUP", "GROUP", group, consumer, "STREAMS", *streams[:count], *">" * count)
+    with Server(maxmemory="16mb", shards=shards, appendfsync="no") as server, \
+            server.client(timeout=120) as r:
+        r.pipeline(("SET", "text", name),
+                   *[("XGROUP", "CREATE", stream, "g", 0, "MKSTREAM") for stream in streams])
+        with stays_below(bound(16), server):
+            is_refused(read("g", name, 300))
+            assert read(name, "c", 300).startswith((b"NOGROUP ", b"OOM "))
+            same(r.pipeline(*[("XINFO", "CONSUMERS", stream, "g") for stream in streams]),
+                 [[]] * len(streams))
+            reply = r("XREAD", *["COUNT", 1] * 50000, "STREAMS", *streams, *"$" * len(streams))
+            assert reply is NULL_ARRAY or (shards > 1 and reply.startswith(b"OOM ")), reply
+            is_refused(r("MIGRATE", "127.0.0.1", server.port, "", 0, 1, "KEYS", *["text"] * 600))
+            same(read("g", name, 18), NULL_ARRAY)
+
+
+def test_long_names_count_for_the_limit_of_the_keys_that_tracking_remembers():
+    script = "for i = 1, 3000 do redis.call('GET', KEYS[1] .. i) end"
+    with Server(maxmemory="16mb", tracking_table_max_keys=100000) as server, \
+            server.client(timeout=120) as r, server.client() as receiver:
+        ask(r, ("CLIENT", "TRACKING", "ON", "REDIRECT", receiver("CLIENT", "ID")), "OK")
+        receiver("SUBSCRIBE", "__redis__:invalidate")
+        with stays_below(bound(16), server):
+            ask(r, ("EVAL_RO", script, 1, "n" * 60000), None)
+        same(int(server.info("stats")["tracking_total_keys"]), 100000 // (1 + 60004 // 128))
+        assert receiver.read()[2] in (None, NULL_ARRAY)
 
 
 def test_a_transaction_that_becomes_large_does_not_repeat_its_script_commands():

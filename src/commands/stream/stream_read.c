@@ -534,6 +534,14 @@ static bool expect_deliveries(struct call *c, const struct read *read)
     return call_expect_changes(c, total);
 }
 
+/* Each stream stores the names of the group and of the consumer, but the request has them once. */
+static bool check_copies_of_names(struct call *c, const struct read *read)
+{
+    enum { COPIES = 8 }; /* measured at the peak: 5 in one shard, and 7.5 over several */
+    uint64_t size = read->group.size + read->consumer.size;
+    return size == 0 || call_check_memory(c, COPIES * size * (uint64_t)(read->stream_count - 1));
+}
+
 /* Blocks the request, unless it must not wait. */
 static bool block(struct call *c, const struct read *read)
 {
@@ -552,7 +560,7 @@ static void reply_or_block(struct call *c, struct read *read, bool *is_ready)
 {
     int count = 0;
     if (must_examine_streams(c, read)) {
-        if (!parse_sources(c, read))
+        if (!parse_sources(c, read) || !check_copies_of_names(c, read))
             return;
         if (read->claims)
             find_claimable_entries(c, read);

@@ -316,10 +316,13 @@ static bool prepare_payloads(struct call *c, struct migration *migration, const 
 {
     ASSERT(count >= 0 && migration->payloads == NULL);
     migration->payloads = mem_zero(((size_t)count + 1) * sizeof(*migration->payloads));
+    uint64_t size = 0;
     for (int i = 0; i < count && !c->is_aborted; i++) {
         const struct object *object = call_find(c, keys[i]);
-        if (object != NULL)
-            prepare_payload(c, migration, keys[i], object);
+        if (object == NULL || !call_check_memory(c, size))
+            continue;
+        prepare_payload(c, migration, keys[i], object);
+        size += migration->payloads[migration->count - 1].bytes.size;
     }
     ASSERT(migration->count <= (size_t)count);
     return !c->is_aborted;

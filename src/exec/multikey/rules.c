@@ -36,6 +36,15 @@ struct bytes multikey_format_number(const struct multikey *multikey, int64_t num
     return bytes_of(text, number_format_i64(text, number));
 }
 
+uint64_t multikey_cost_of_arguments(const struct bytes *arguments, int count)
+{
+    enum { COPIES = 4 }; /* measured at the peak, with all shards on one node */
+    uint64_t size = 0;
+    for (int i = 0; i < count; i++)
+        size += sizeof(*arguments) + arguments[i].size;
+    return COPIES * size;
+}
+
 bool multikey_execute_checked(const struct multikey *multikey, struct txn_call *calls, size_t count)
 {
     if (count > 0 && !txn_execute(multikey->txn, calls, count))

@@ -49,6 +49,9 @@ struct txn_call multikey_make_call(const struct multikey *multikey, struct bytes
 /* Returns a text in the memory of the transaction. */
 struct bytes multikey_format_number(const struct multikey *multikey, int64_t number);
 
+/* Returns the bytes of memory that these arguments need each time they are sent to a shard. */
+uint64_t multikey_cost_of_arguments(const struct bytes *arguments, int count);
+
 /* Executes calls that the command has already checked. So any error fails the transaction. */
 MUST_USE bool multikey_execute_checked(const struct multikey *multikey, struct txn_call *calls,
                                        size_t count);

@@ -8,11 +8,10 @@
 /* The loop decodes and encodes about this many bytes of values in a millisecond. */
 enum { LOOP_SIZE_MAX = 64 << 10 };
 
-/* The memory for a key that a pattern names. */
+/* The memory that the fetch of a key needs. */
 enum {
-    MISSED_KEY_SIZE = 640,
-    NAME_COPIES = 8,     /* as an event, a key, a command, a message and a lock */
-    ARGUMENT_COPIES = 3, /* of a field: in a command, a message and a step */
+    MISSED_KEY_SIZE = 640, /* for a key that a pattern names, without its name */
+    NAME_COPIES = 8,       /* as an event, a key, a command, a message and a lock */
 };
 
 /* In scratch->events, the key follows this struct. */
@@ -123,10 +122,28 @@ static struct txn_call make_fetch(const struct multikey *multikey, const struct 
                              .argc = argc};
 }
 
+/* The fetch of each key may repeat the same long argument, such as the name of a group. */
+static bool has_too_large_arguments(const struct scratch *scratch)
+{
+    uint64_t total = 0, largest = 0, max = scratch->env.limits.request_memory_max;
+    for (const struct scratch_key *key = scratch->first; key != NULL; key = key->next) {
+        uint64_t size = key->is_fetched ? 0
+                                        : multikey_cost_of_arguments(key->need.arguments,
+                                                                     key->need.argument_count);
+        total += size;
+        largest = size > largest ? size : largest;
+    }
+    return max != 0 && total - largest > max;
+}
+
 bool scratch_fetch(struct scratch *scratch)
 {
     const struct multikey *multikey = scratch->multikey;
     size_t count = 0;
+    if (has_too_large_arguments(scratch)) {
+        txn_fail(multikey->txn, BYTES_LITERAL(CALL_NO_MEMORY));
+        return false;
+    }
     for (const struct scratch_key *key = scratch->first; key != NULL; key = key->next)
         count += !key->is_fetched;
     struct txn_call *calls = txn_allocate(multikey->txn, count * sizeof(*calls)), *call = calls;
@@ -337,10 +354,9 @@ bool scratch_run(struct scratch *scratch)
 bool scratch_add_missed_keys(struct scratch *scratch, struct scratch_need need, bool *has_added)
 {
     struct bytes rest = buf_bytes(&scratch->events), key;
-    size_t key_size = MISSED_KEY_SIZE;
+    uint64_t key_size =
+        MISSED_KEY_SIZE + multikey_cost_of_arguments(need.arguments, need.argument_count);
     *has_added = false;
-    for (int i = 0; i < need.argument_count; i++)
-        key_size += ARGUMENT_COPIES * (sizeof(struct bytes) + need.arguments[i].size);
     scratch->missed_names_size = 0;
     for (struct scratch_event event; next_event(&rest, &event, &key);) {
         if (find_key(scratch, event.database, key) != NULL)

@@ -10,6 +10,7 @@
 #include "exec/multikey/internal_commands.h"
 #include "exec/multikey/rules.h"
 #include "exec/multikey/scratch.h"
+#include "exec/state/settings.h"
 
 enum {
     STATE_ID_SIZE = 16, /* bytes of an id in the state of a blocked XREAD */
@@ -85,10 +86,23 @@ static bool append_row(struct reply *reply, struct bytes result, int64_t *retry_
     return result.size > 0;
 }
 
+/* The command for each stream repeats the options. Returns false if the attempt has ended. */
+static bool check_copies_of_options(const struct multikey *multikey)
+{
+    uint64_t max = exec_request_memory_max(txn_exec(multikey->txn));
+    uint64_t cost = multikey_cost_of_arguments(multikey->c->argv, multikey->keys[0].position);
+    if (max == 0 || cost * (uint64_t)(multikey->key_count - 1) <= max)
+        return true;
+    txn_fail(multikey->txn, BYTES_LITERAL(CALL_NO_MEMORY));
+    return false;
+}
+
 static bool read_entries(const struct multikey *multikey, struct call_block block)
 {
     struct reply *reply = &multikey->c->reply;
     size_t count = (size_t)multikey->key_count, rows = 0;
+    if (!check_copies_of_options(multikey))
+        return false;
     struct txn_call *calls = txn_allocate(multikey->txn, count * sizeof(*calls));
     for (int i = 0; i < multikey->key_count; i++)
         calls[i] = make_read(multikey, i);

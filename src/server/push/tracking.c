@@ -17,6 +17,11 @@ enum {
     KEYS_FREED_PER_TURN = 10000, /* maximum number of old or surplus keys that a turn frees */
     /* A replica confirms its state once a second, so a shorter lag is no sign of trouble. */
     LAG_MIN_US = 3 * 1000 * 1000,
+    /* For tracking-table-max-keys, so many bytes of a name count as a further key. */
+    NAME_SIZE_PER_KEY = 128,
+    /* The removal of a key with a longer name invalidates all keys of its readers. Otherwise the
+     * name would only move to their output. */
+    REMOVED_NAME_MAX = 1024,
 };
 
 /* A key and the clients that have read it since its last change. */
@@ -75,6 +80,7 @@ static void free_tracked_key(struct tracking *tracking, struct tracked_key *key)
     hash_index_remove(&tracking->keys, &key->by_name);
     list_remove(&key->link);
     tracking->items -= key->clients.count;
+    tracking->further_keys -= key->name_size / NAME_SIZE_PER_KEY;
     client_ids_free(&key->clients);
     mem_free(key);
 }
@@ -148,20 +154,32 @@ static void remove_closed_clients(struct tracking *tracking, struct tracked_key 
     key->clients.count = kept;
 }
 
+static void remove_key(struct tracking *tracking, struct tracked_key *key)
+{
+    bool is_current = key->epoch == tracking->epoch;
+    if (is_current && key->name_size <= REMOVED_NAME_MAX) {
+        invalidate_key(tracking, key, 0);
+        return;
+    }
+    for (size_t i = 0; is_current && i < key->clients.count; i++) {
+        struct session *session =
+            invalidation_find_receiver(tracking->sessions, key->clients.ids[i]);
+        if (session != NULL && session->tracking != NULL && !session->tracking->is_broadcast)
+            invalidation_send(session, invalidation_write_null, NULL);
+    }
+    free_tracked_key(tracking, key);
+}
+
 /* Removes at most count_max of the oldest keys if there are more than tracking-table-max-keys.
  * Their readers would receive no message about a later change, so they receive the invalidation
  * message now. Returns whether the limit is met. */
 static bool remove_keys_above_limit(struct tracking *tracking, int count_max)
 {
     uint64_t keys_max = (uint64_t)tracking->sessions->config->tracking_table_max_keys;
-    for (int i = 0; keys_max > 0 && tracking->keys.count > keys_max; i++) {
-        struct tracked_key *oldest = find_oldest_key(tracking);
+    for (int i = 0; keys_max > 0 && tracking->keys.count + tracking->further_keys > keys_max; i++) {
         if (i == count_max)
             return false;
-        if (oldest->epoch < tracking->epoch)
-            free_tracked_key(tracking, oldest);
-        else
-            invalidate_key(tracking, oldest, 0);
+        remove_key(tracking, find_oldest_key(tracking));
     }
     return true;
 }
@@ -183,13 +201,14 @@ static void record_reader_of_key(struct session *session, struct bytes name, uin
         list_init(&key->link);
         list_push_back(&tracking->by_age, &key->link);
         hash_index_add(&tracking->keys, &key->by_name, hash);
+        tracking->further_keys += name.size / NAME_SIZE_PER_KEY;
     }
     if (seen < key->seen)
         key->seen = seen;
     if (key->clients.count > 2 * tracking->clients)
         remove_closed_clients(tracking, key);
     tracking->items += client_ids_add(&key->clients, session->id);
-    (void)remove_keys_above_limit(tracking, 1);
+    (void)remove_keys_above_limit(tracking, 1 + (int)(name.size / NAME_SIZE_PER_KEY));
 }
 
 /* ---- executed commands ---- */

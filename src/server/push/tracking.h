@@ -38,6 +38,7 @@ struct tracking {
     struct hash_index keys;      /* struct tracked_key: the keys that clients have read */
     struct list by_age;          /* the same keys as a list, the oldest first */
     uint64_t epoch;              /* Keys of earlier epochs are invalid, but not freed yet. */
+    uint64_t further_keys;       /* what long names add to the count for tracking-table-max-keys */
     uint64_t items;              /* total number of clients that are recorded for the keys */
     struct list prefixes;        /* struct tracked_prefix: the prefixes of clients with BCAST */
     uint64_t prefix_count;
