@@ -300,6 +300,40 @@ def test_an_argument_that_each_key_needs_stays_in_the_bound(shards):
             same(read("g", name, 18), NULL_ARRAY)
 
 
+def read_changes_until_end(client, position):
+    """Returns the error that ends the change stream, or None if it reaches the present."""
+    end = [b"SET", b"end", b"%d" % time.time_ns()]
+    ask(client, end, "OK")
+    while not isinstance(reply := client("CHANGES", position, "BLOCK", 0), Error):
+        position, changes = reply
+        if any(command == end for _, _, command in changes):
+            return None
+    return reply
+
+
+@pytest.mark.parametrize("shards", [1, 4])
+def test_names_that_the_change_stream_repeats_stay_in_the_bound(shards):
+    key, name, fields = "k" * 60000, "n" * 200000, range(4000)
+    with Server(maxmemory="16mb", shards=shards, appendfsync="no") as server, \
+            server.client(timeout=120) as r:
+        position = r("CHANGES", "NOW")[0]
+        r.pipeline(("XGROUP", "CREATE", "s", "g", 0, "MKSTREAM"), ("HSET", key, *range(8000)),
+                   *[("XADD", "s", "*", "a", "b")] * 10000)
+        read = ("XREADGROUP", "GROUP", "g", name, "STREAMS", "s", ">")
+        with stays_below(bound(16), server):
+            is_refused(r(*read))
+            is_refused(transact(r, ("MSET", "a", 1, "b", 1), read))
+            is_refused(r("HEXPIRE", key, 1000, "FIELDS", len(fields), *[2 * at for at in fields]))
+            same((r("XPENDING", "s", "g")[0], r("HTTL", key, "FIELDS", 1, 0)), (0, [-1]))
+            same(len(r(*read[:4], "COUNT", 10, *read[4:])[0][1]), 10)
+        same(read_changes_until_end(r, position), None)
+        with stays_below(bound(16), server):
+            r("XGROUP", "CREATE", "s", "g" * 4000, 0)
+            same(len(r("XREADGROUP", "GROUP", "g" * 4000, "c" * 4000, "STREAMS", "s", ">")[0][1]),
+                 10000)
+        assert read_changes_until_end(r, position).startswith(b"LOST ")
+
+
 def test_long_names_count_for_the_limit_of_the_keys_that_tracking_remembers():
     script = "for i = 1, 3000 do redis.call('GET', KEYS[1] .. i) end"
     with Server(maxmemory="16mb", tracking_table_max_keys=100000) as server, \

@@ -27,6 +27,7 @@ void change_writer_select(struct change_writer *writer, int database, struct byt
     writer->key = key;
     limit_size(writer);
     writer->selected_at = writer->command_at = writer->bytes.size;
+    writer->names_size = 0;
     writer->extendable = NULL;
 }
 
@@ -62,6 +63,8 @@ void change_writer_consume(struct change_writer *writer, size_t size)
 
 void change_begin_kind(struct change_writer *writer, enum change_kind kind, const char *name)
 {
+    if (change_writer_is_cut(writer))
+        writer->bytes.size = writer->selected_at;
     limit_size(writer);
     writer->command_at = writer->bytes.size;
     writer->extendable = NULL;
@@ -75,14 +78,14 @@ void change_begin_kind(struct change_writer *writer, enum change_kind kind, cons
 void change_begin(struct change_writer *writer, const char *name)
 {
     change_begin_kind(writer, CHANGE_KEY, name);
-    change_add(writer, writer->key);
+    change_add_name(writer, writer->key);
 }
 
 void change_begin_subcommand(struct change_writer *writer, const char *name, const char *subcommand)
 {
     change_begin_kind(writer, CHANGE_SUBCOMMAND, name);
     change_add_word(writer, subcommand);
-    change_add(writer, writer->key);
+    change_add_name(writer, writer->key);
 }
 
 static bool may_extend(const struct change_writer *writer, const char *name)
@@ -116,6 +119,12 @@ void change_add(struct change_writer *writer, struct bytes argument)
         memcpy(at + head_size, argument.data, argument.size);
     uint8_t *count = writer->bytes.data + writer->command_at + COUNT_OFFSET;
     put_le32(count, get_le32(count) + 1);
+}
+
+void change_add_name(struct change_writer *writer, struct bytes name)
+{
+    writer->names_size += name.size;
+    change_add(writer, name);
 }
 
 void change_add_word(struct change_writer *writer, const char *word)

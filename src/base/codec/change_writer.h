@@ -23,9 +23,18 @@ struct change_writer {
     const char *extendable;
     struct bytes key;
     uint16_t database;
+    /* Bytes of change_add_name since the last select, and their limit; 0: none. */
+    uint64_t names_size, names_size_max;
 };
 
 void change_writer_fini(struct change_writer *writer);
+
+/* Returns whether the names of the selected key exceed their limit. Each command then replaces
+ * those before it, so the caller must discard them. */
+static inline bool change_writer_is_cut(const struct change_writer *writer)
+{
+    return writer->names_size_max != 0 && writer->names_size > writer->names_size_max;
+}
 
 /* Sets the database and the key of the next commands. Borrows the key until the next call. */
 void change_writer_select(struct change_writer *writer, int database, struct bytes key);
@@ -52,7 +61,9 @@ void change_begin_subcommand(struct change_writer *writer, const char *name,
  * is borrowed. */
 void change_extend(struct change_writer *writer, const char *name);
 
-/* These functions add an argument to the last command. */
+/* These functions add an argument to the last command. change_add_name is for a name that the
+ * commands repeat for each element, such as that of a consumer. */
 void change_add(struct change_writer *writer, struct bytes argument);
+void change_add_name(struct change_writer *writer, struct bytes name);
 void change_add_word(struct change_writer *writer, const char *word);
 void change_add_int(struct change_writer *writer, int64_t number);

@@ -571,6 +571,12 @@ void call_set_int(struct call *c, struct bytes key, int64_t value)
     finish_change(c);
 }
 
+static void limit_descriptions(const struct call *c)
+{
+    if (cache_has_change_stream(c->shard.cache))
+        cache_limit_descriptions(c->shard.cache, c->env->limits.request_memory_max);
+}
+
 bool call_edit_begin(struct call *c, struct bytes key, enum object_type type, struct edit *edit)
 {
     uint64_t order;
@@ -583,6 +589,7 @@ bool call_edit_begin(struct call *c, struct bytes key, enum object_type type, st
     }
     if (!call_check_edit_size(c))
         return false;
+    limit_descriptions(c);
     cache_edit_begin(c->shard.cache, c->shard.keyspace, order, key, object, type, edit);
     return true;
 }
@@ -628,6 +635,7 @@ void call_set_value(struct call *c, struct bytes key, struct value *value, int64
         return;
     }
     note_types(c, object, value->type);
+    limit_descriptions(c);
     object =
         cache_set_value(c->shard.cache, c->shard.keyspace, order, key, object, value, expire_ms);
     note_expiry(c, object);

@@ -59,15 +59,30 @@ bool call_check_value_size(struct call *c, const struct value *value)
                                  : call_check_entry_size(c, value_rows_size(value));
 }
 
+/* The change stream may repeat a long name for each element. If that exceeds the budget, only a
+ * command on a fiber can be undone. */
+static bool may_repeat_long_names(const struct call *c, size_t longest)
+{
+    enum { SHORT_NAME_MAX = 4096 };
+    return longest > SHORT_NAME_MAX && c->env->context == NULL && c->changes == 0 &&
+           cache_has_change_stream(c->shard.cache) && !command_is_service(c->command);
+}
+
 bool call_check_edit_size(struct call *c)
 {
-    size_t size = 0;
+    size_t size = 0, longest = 0;
     if (c->has_reserved)
         return true;
     if (!call_expect_work(c, (uint64_t)c->argc))
         return false;
-    for (int i = 1; i < c->argc; i++)
+    for (int i = 1; i < c->argc; i++) {
         size += c->argv[i].size + VALUE_ROW_OVERHEAD;
+        longest = c->argv[i].size > longest ? c->argv[i].size : longest;
+    }
+    if (may_repeat_long_names(c, longest)) {
+        call_fail_pages(c, CALL_PAGES_NEED_FIBER);
+        return false;
+    }
     c->has_reserved = call_check_entry_size(c, size);
     return c->has_reserved;
 }

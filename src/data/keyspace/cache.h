@@ -354,6 +354,11 @@ void cache_open_entry(struct object_cache *cache, uint64_t index);
  * one K row for each key. If nothing changed, appends at most an empty C row. */
 void cache_close_entry(struct object_cache *cache, struct buf *rows);
 
+/* Limits the names that the commands for one change repeat for its elements; 0: no limit. Beyond
+ * it, the change costs more than cost_max, and its entry gets no C row. REQUIRES: the change stream
+ * is on. */
+void cache_limit_descriptions(struct object_cache *cache, uint64_t cost_max);
+
 /* Sets whether entries get a C row (base/codec/changes.h). Its commands count in open_size.
  * REQUIRES: no entry is open, and not is_only_copy. */
 void cache_set_change_stream(struct object_cache *cache, bool is_on);

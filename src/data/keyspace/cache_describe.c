@@ -6,6 +6,7 @@
 #include "base/codec/row_key.h"
 #include "base/util/mem.h"
 #include "data/keyspace/cache_held.h"
+#include "data/keyspace/change_cost.h"
 #include "data/rdb/value.h"
 #include "data/registry/types.h"
 #include "data/string/hyperloglog.h"
@@ -56,11 +57,28 @@ static struct change_writer *begin_without_key(struct object_cache *cache, int d
     return writer;
 }
 
+void cache_limit_descriptions(struct object_cache *cache, uint64_t cost_max)
+{
+    cache->changes->writer.names_size_max = cost_max / CHANGE_COST_OF_BYTE;
+}
+
+/* A cut description has more than the cost that its request may have, so a task is undone. Changes
+ * that remain make their entry a gap. Only the size tells this apart from the part of the entry
+ * before a savepoint, or outside of a participant. */
 static void count_in_entry(struct object_cache *cache)
 {
-    const struct change_writer *writer = &cache->changes->writer;
-    cache->open_size += writer->bytes.size - writer->selected_at;
-    cache->change_cost += writer->bytes.size - writer->selected_at;
+    struct change_writer *writer = &cache->changes->writer;
+    if (!change_writer_is_cut(writer)) {
+        cache->open_size += writer->bytes.size - writer->selected_at;
+        cache->change_cost += writer->bytes.size - writer->selected_at;
+        return;
+    }
+    cache->change_cost += CHANGE_COST_OF_BYTE * writer->names_size;
+    change_writer_truncate(writer, writer->selected_at);
+    if (cache_has_savepoint(cache) || cache_is_holding(cache))
+        cache->open_size += CHANGES_SIZE_MAX + 1;
+    else
+        cache->changes->is_incomplete = true;
 }
 
 /* ---- keys ---- */

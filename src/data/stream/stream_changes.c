@@ -60,9 +60,9 @@ void stream_describe_membership(struct edit *edit, const char *subcommand,
                                 const struct stream_consumer *consumer)
 {
     change_begin_subcommand(edit->changes, "XGROUP", subcommand);
-    change_add(edit->changes, buf_bytes(&group->name));
+    change_add_name(edit->changes, buf_bytes(&group->name));
     if (consumer != NULL)
-        change_add(edit->changes, buf_bytes(&consumer->name));
+        change_add_name(edit->changes, buf_bytes(&consumer->name));
 }
 
 void stream_describe_group(struct edit *edit, const char *subcommand,
@@ -82,8 +82,8 @@ void stream_describe_pending(struct edit *edit, const struct stream_group *group
 {
     struct change_writer *changes = edit->changes;
     change_begin(changes, "XCLAIM");
-    change_add(changes, buf_bytes(&group->name));
-    change_add(changes, consumer == NULL ? bytes_of(NULL, 0) : buf_bytes(&consumer->name));
+    change_add_name(changes, buf_bytes(&group->name));
+    change_add_name(changes, consumer == NULL ? bytes_of(NULL, 0) : buf_bytes(&consumer->name));
     change_add_int(changes, 0);
     add_id(changes, pending->id);
     change_add_word(changes, "TIME");
@@ -98,6 +98,6 @@ void stream_describe_acknowledgement(struct edit *edit, const struct stream_grou
                                      struct stream_id id)
 {
     change_begin(edit->changes, "XACK");
-    change_add(edit->changes, buf_bytes(&group->name));
+    change_add_name(edit->changes, buf_bytes(&group->name));
     add_id(edit->changes, id);
 }
