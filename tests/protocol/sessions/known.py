@@ -213,13 +213,6 @@ def waits_for_nodes(found):
         sorted(map(repr, found.left)) == sorted(map(repr, found.right))
 
 
-def lists_own_functions(found):
-    text = [" ".join(map(str, words[:2])).upper() for words in found.step]
-    is_late = found.words[0] == "EXEC" and found.right == []  # the reply waits for all nodes
-    return "FUNCTION LIST" in text and len(text) > 1 and not is_late and \
-        any(one in ("FUNCTION LOAD", "FUNCTION DELETE", "FUNCTION FLUSH") for one in text)
-
-
 def configures_cluster(found):
     if len(found.step) > 1 and "is not allowed inside MULTI" in repr(found.right):
         raise families.Undefined
@@ -318,8 +311,6 @@ ROWS = [
      "as before: PFCOUNT stores its result in the key that it has read", stores_its_count),
     ("1 HELLO 3; 1 CLIENT TRACKING ON; 1 XREAD BLOCK 0 STREAMS a $; 0 XADD a 1-1 f v",
      "as before: the change is reported after the read that waited for it", waits_for_value),
-    ("0 MULTI; 0 FUNCTION LOAD #!lua~name=a|redis.register_function('a',function()return(1)end); "
-     "0 FUNCTION LIST; 0 EXEC", "FUNCTION LIST shows committed libraries", lists_own_functions),
 ]
 
 
