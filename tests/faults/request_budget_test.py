@@ -9,6 +9,7 @@ import pytest
 
 import rdb
 from cluster import Cluster
+from changes import read_changes_until_end
 from following import FakeMaster, encoded, follow, full_sync, wait_for_problem
 from options import OPTIONS
 from peak_memory import PeakMemory
@@ -300,17 +301,6 @@ def test_an_argument_that_each_key_needs_stays_in_the_bound(shards):
             same(read("g", name, 18), NULL_ARRAY)
 
 
-def read_changes_until_end(client, position):
-    """Returns the error that ends the change stream, or None if it reaches the present."""
-    end = [b"SET", b"end", b"%d" % time.time_ns()]
-    ask(client, end, "OK")
-    while not isinstance(reply := client("CHANGES", position, "BLOCK", 0), Error):
-        position, changes = reply
-        if any(command == end for _, _, command in changes):
-            return None
-    return reply
-
-
 @pytest.mark.parametrize("shards", [1, 4])
 def test_names_that_the_change_stream_repeats_stay_in_the_bound(shards):
     key, name, fields = "k" * 60000, "n" * 200000, range(4000)
@@ -326,12 +316,30 @@ def test_names_that_the_change_stream_repeats_stay_in_the_bound(shards):
             is_refused(r("HEXPIRE", key, 1000, "FIELDS", len(fields), *[2 * at for at in fields]))
             same((r("XPENDING", "s", "g")[0], r("HTTL", key, "FIELDS", 1, 0)), (0, [-1]))
             same(len(r(*read[:4], "COUNT", 10, *read[4:])[0][1]), 10)
-        same(read_changes_until_end(r, position), None)
-        with stays_below(bound(16), server):
             r("XGROUP", "CREATE", "s", "g" * 4000, 0)
-            same(len(r("XREADGROUP", "GROUP", "g" * 4000, "c" * 4000, "STREAMS", "s", ">")[0][1]),
-                 10000)
-        assert read_changes_until_end(r, position).startswith(b"LOST ")
+            is_refused(r("XREADGROUP", "GROUP", "g" * 4000, "c" * 4000, "STREAMS", "s", ">"))
+        same(read_changes_until_end(r, position), None)
+
+
+@pytest.mark.parametrize("shards", [1, 4])
+def test_a_short_command_with_too_many_repeated_names_leaves_no_gap_in_the_change_stream(shards):
+    """These commands do too little work for a helper thread, and some have no long argument."""
+    key, group, ids = "{h}" + "k" * 60000, "g" * 100000, range(1, 1001)
+    with Server(maxmemory="16mb", shards=shards, appendfsync="no") as server, \
+            server.client(timeout=120) as r:
+        r.pipeline(("XGROUP", "CREATE", "s", group, 0, "MKSTREAM"), ("HSET", "{h}", *range(2000)),
+                   *[("XADD", "s", number, "a", "b") for number in ids],
+                   ("XREADGROUP", "GROUP", group, "c", "STREAMS", "s", ">"),
+                   ("HEXPIRE", "{h}", 1000, "FIELDS", 1000, *range(0, 2000, 2)))
+        position = r("CHANGES", "NOW")[0]
+        for request in (("XDELEX", "s", "DELREF", "IDS", len(ids), *ids),
+                        ("XTRIM", "s", "MAXLEN", 1, "DELREF"),
+                        ("XADD", "s", "DELREF", "MAXLEN", 1, "*", "a", "b"),
+                        ("COPY", "{h}", key), ("RESTORE", key, 0, r("DUMP", "{h}"))):
+            is_refused(r(*request))
+        is_refused(r("BITFIELD", key, *["INCRBY", "u8", 0, 1] * 900))
+        same((r("XLEN", "s"), r("XPENDING", "s", group)[0], r("EXISTS", key)), (1000, 1000, 0))
+        same(read_changes_until_end(r, position), None)
 
 
 def test_long_names_count_for_the_limit_of_the_keys_that_tracking_remembers():

@@ -63,7 +63,7 @@ void change_writer_consume(struct change_writer *writer, size_t size)
 
 void change_begin_kind(struct change_writer *writer, enum change_kind kind, const char *name)
 {
-    if (change_writer_is_cut(writer))
+    if (change_writer_has_too_many_names(writer))
         writer->bytes.size = writer->selected_at;
     limit_size(writer);
     writer->command_at = writer->bytes.size;

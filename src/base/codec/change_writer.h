@@ -31,7 +31,7 @@ void change_writer_fini(struct change_writer *writer);
 
 /* Returns whether the names of the selected key exceed their limit. Each command then replaces
  * those before it, so the caller must discard them. */
-static inline bool change_writer_is_cut(const struct change_writer *writer)
+static inline bool change_writer_has_too_many_names(const struct change_writer *writer)
 {
     return writer->names_size_max != 0 && writer->names_size > writer->names_size_max;
 }

@@ -448,7 +448,7 @@ bool call_expect_string_writes(struct call *c, const struct object *string)
 {
     if (string != NULL && string->state == OBJECT_HEAD && c->env->context == NULL)
         call_fail_pages(c, CALL_PAGES_NEED_FIBER);
-    return !c->is_aborted;
+    return !c->is_aborted && call_expect_repeated_arguments(c, (uint64_t)c->argc);
 }
 
 bool call_find_value(struct call *c, struct bytes key, enum object_type type,
@@ -550,7 +550,7 @@ void call_write_string(struct call *c, struct bytes key, size_t offset, struct b
 {
     uint64_t order;
     struct object *object = use_bytes(c, find_object(c, key, true, &order));
-    if (c->is_aborted)
+    if (c->is_aborted || c->budget.is_exceeded) /* A command may write thousands of parts. */
         return;
     ASSERT(object != NULL && object_is_present(object));
     if (object->state == OBJECT_HEAD &&
@@ -577,6 +577,14 @@ static void limit_descriptions(const struct call *c)
         cache_limit_descriptions(c->shard.cache, c->env->limits.request_memory_max);
 }
 
+static bool describes_stored_names(const struct call *c, const struct object *object)
+{
+    if (!cache_has_change_stream(c->shard.cache) || object == NULL || !object_is_present(object))
+        return false;
+    const struct type *type = type_of(object->type);
+    return type->has_named_parts != NULL && type->has_named_parts(object_tail_pointer(object));
+}
+
 bool call_edit_begin(struct call *c, struct bytes key, enum object_type type, struct edit *edit)
 {
     uint64_t order;
@@ -587,7 +595,8 @@ bool call_edit_begin(struct call *c, struct bytes key, enum object_type type, st
         call_error_wrong_type(c);
         return false;
     }
-    if (!call_check_edit_size(c))
+    if (!call_check_edit_size(c) ||
+        (describes_stored_names(c, object) && !call_expect_repeated_names(c)))
         return false;
     limit_descriptions(c);
     cache_edit_begin(c->shard.cache, c->shard.keyspace, order, key, object, type, edit);

@@ -52,37 +52,47 @@ bool call_has_exceeded_entry_size(const struct call *c)
            bytes_start_with(buf_bytes(c->reply.out), BYTES_LITERAL("-" ENTRY_TOO_LARGE));
 }
 
+/* The names that the change stream repeats are counted only as they are written. If they exceed the
+ * budget, the command must be undone, which needs a fiber. */
+bool call_expect_repeated_names(struct call *c)
+{
+    if (c->env->context != NULL || c->changes > 0 || c->env->limits.request_memory_max == 0 ||
+        command_is_service(c->command))
+        return true;
+    call_fail_pages(c, CALL_PAGES_NEED_FIBER);
+    return false;
+}
+
+bool call_expect_repeated_arguments(struct call *c, uint64_t count)
+{
+    uint64_t longest = 0;
+    if (!cache_has_change_stream(c->shard.cache))
+        return true;
+    for (int i = 1; i < c->argc; i++)
+        longest = c->argv[i].size > longest ? c->argv[i].size : longest;
+    uint64_t cost = 2 * longest * count * (1 + CHANGE_COST_OF_NAME_BYTE);
+    return cost <= c->env->limits.request_memory_max || call_expect_repeated_names(c);
+}
+
 /* The limit of pages ends the copy of a paged value early, with an error that says more. */
 bool call_check_value_size(struct call *c, const struct value *value)
 {
+    if (!call_expect_repeated_arguments(c, value->count))
+        return false;
     return value_is_paged(value) ? fits_into_entry(c, value_rows_size(value))
                                  : call_check_entry_size(c, value_rows_size(value));
 }
 
-/* The change stream may repeat a long name for each element. If that exceeds the budget, only a
- * command on a fiber can be undone. */
-static bool may_repeat_long_names(const struct call *c, size_t longest)
-{
-    enum { SHORT_NAME_MAX = 4096 };
-    return longest > SHORT_NAME_MAX && c->env->context == NULL && c->changes == 0 &&
-           cache_has_change_stream(c->shard.cache) && !command_is_service(c->command);
-}
-
 bool call_check_edit_size(struct call *c)
 {
-    size_t size = 0, longest = 0;
+    size_t size = 0;
     if (c->has_reserved)
         return true;
-    if (!call_expect_work(c, (uint64_t)c->argc))
+    if (!call_expect_work(c, (uint64_t)c->argc) ||
+        !call_expect_repeated_arguments(c, (uint64_t)c->argc))
         return false;
-    for (int i = 1; i < c->argc; i++) {
+    for (int i = 1; i < c->argc; i++)
         size += c->argv[i].size + VALUE_ROW_OVERHEAD;
-        longest = c->argv[i].size > longest ? c->argv[i].size : longest;
-    }
-    if (may_repeat_long_names(c, longest)) {
-        call_fail_pages(c, CALL_PAGES_NEED_FIBER);
-        return false;
-    }
     c->has_reserved = call_check_entry_size(c, size);
     return c->has_reserved;
 }

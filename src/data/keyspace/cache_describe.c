@@ -59,21 +59,22 @@ static struct change_writer *begin_without_key(struct object_cache *cache, int d
 
 void cache_limit_descriptions(struct object_cache *cache, uint64_t cost_max)
 {
-    cache->changes->writer.names_size_max = cost_max / CHANGE_COST_OF_BYTE;
+    cache->changes->writer.names_size_max = cost_max / (1 + CHANGE_COST_OF_NAME_BYTE);
 }
 
-/* A cut description has more than the cost that its request may have, so a task is undone. Changes
+/* With too many names, a description costs more than its request may, so a task is undone. Changes
  * that remain make their entry a gap. Only the size tells this apart from the part of the entry
  * before a savepoint, or outside of a participant. */
 static void count_in_entry(struct object_cache *cache)
 {
     struct change_writer *writer = &cache->changes->writer;
-    if (!change_writer_is_cut(writer)) {
+    cache->change_cost += CHANGE_COST_OF_NAME_BYTE * writer->names_size;
+    if (!change_writer_has_too_many_names(writer)) {
         cache->open_size += writer->bytes.size - writer->selected_at;
         cache->change_cost += writer->bytes.size - writer->selected_at;
         return;
     }
-    cache->change_cost += CHANGE_COST_OF_BYTE * writer->names_size;
+    cache->change_cost += writer->names_size;
     change_writer_truncate(writer, writer->selected_at);
     if (cache_has_savepoint(cache) || cache_is_holding(cache))
         cache->open_size += CHANGES_SIZE_MAX + 1;

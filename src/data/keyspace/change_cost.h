@@ -14,6 +14,9 @@ enum {
     CHANGE_COST_OF_BYTE = 2,
     CHANGE_COST_OF_SMALL_BYTE = 2, /* in addition, for the bytes that LevelDB gets */
     CHANGE_COST_OF_ROW = 64,
+    /* In addition, for a name in the change stream. Its buffer grows in many steps, and is then in
+     * memory twice, before it is copied to the entry and to the log. */
+    CHANGE_COST_OF_NAME_BYTE = 3,
     CHANGE_SMALL_ROW_MAX = 512, /* LevelDB has only a pointer to a larger value. */
     CHANGE_SHORT_ROW_SIZE = 36, /* of a short element, or of a key without its name and value */
 };

@@ -414,6 +414,11 @@ static void check_invariants(const struct value *value)
     message_history_check(stream->history);
 }
 
+static bool may_have_groups(const struct value *value)
+{
+    return as_stream(value)->group_count > 0 || value_is_paged(value);
+}
+
 const struct type stream_type = {
     .name = "stream",
     .may_be_empty = true,
@@ -430,6 +435,7 @@ const struct type stream_type = {
     .decode_head = decode_head,
     .create_head = create_head,
     .emit = append_element_rows,
+    .has_named_parts = may_have_groups,
     .append_piece = stream_append_piece,
     .begin_load = begin_load,
     .load_row = load_row,

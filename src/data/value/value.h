@@ -201,6 +201,10 @@ struct type {
      * the value is described by RESTORE. */
     void (*describe)(const struct value *value, struct change_writer *changes);
 
+    /* Returns whether an edit may repeat names that the value stores (change_add_name), such as
+     * those of the groups of a stream. NULL: never. */
+    bool (*has_named_parts)(const struct value *value);
+
     /* Adds the next piece of a large value, as an RDB file is read in pieces (data/rdb/file.h).
      * Returns false, without a change, if the piece does not continue the value. NULL if the codec
      * of the type always reads a whole value. */

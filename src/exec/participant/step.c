@@ -648,6 +648,8 @@ static void append_result(struct task *task, uint8_t flags)
         events_encode_held(&step->request, &step->events);
     events_drop_held(&step->request);
     cache_take_descriptions(task->shard->cache, &step->changes);
+    if (c->fails_task)
+        buf_free(&step->changes);
     name_limit_of_participant(task);
     if (step->bound.is_exceeded && !step->bound.is_server_limit &&
         (flags & TXN_COMMAND_IN_SCRIPT) != 0) {
@@ -677,6 +679,8 @@ static void append_result(struct task *task, uint8_t flags)
                                                            .changes = buf_bytes(&step->changes)});
     if (step->reply.capacity > REPLY_KEPT_MAX)
         buf_free(&step->reply);
+    if (step->changes.capacity > REPLY_KEPT_MAX)
+        buf_free(&step->changes);
     if (c->block.is_blocked)
         leave_waiter(step->participant, c);
     step->participant->gap_size = c->gap_size;
