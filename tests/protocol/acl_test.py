@@ -196,6 +196,33 @@ def test_users_come_from_the_configuration_and_from_a_file():
 
 
 @pytest.mark.quoin_only
+def test_a_file_without_the_default_user_keeps_requirepass(tmp_path):
+    path = tmp_path / "users.acl"
+    path.write_text("user anna on >pw +@all\n")
+    with Server(aclfile=str(path), requirepass="secret") as server:
+        with server.client() as r:
+            asks(r, ("AUTH anna pw", "OK"), ("ACL SETUSER default nopass", "OK"),
+                 ("ACL LOAD", "OK"), ("ACL LOAD", "OK"))
+        for _ in range(2):
+            with server.client() as r:
+                asks(r, ("PING", E("NOAUTH …")), ("AUTH secret", "OK"), ("GET k", None))
+            server.restart()
+
+
+@pytest.mark.quoin_only
+def test_no_file_is_written_that_the_next_start_would_refuse(tmp_path):
+    path = tmp_path / "users.acl"
+    path.write_text("")
+    with Server(aclfile=str(path)) as server:
+        with server.client() as r:
+            ask(r, ["ACL", "SETUSER", "big", *(f"~{number:01000}" for number in range(1100))], "OK")
+            assert r("ACL", "SAVE").endswith(b"File too large")
+        server.restart()
+        with server.client() as r:
+            ask(r, "ACL USERS", [b"big", b"default"])
+
+
+@pytest.mark.quoin_only
 def test_a_password_that_would_be_lost_at_a_restart_is_refused():
     with Server(requirepass="one") as server:
         with server.client() as r:

@@ -330,8 +330,32 @@ def test_acl_load_revokes_like_acl_setuser_and_acl_save_keeps_who_may_read_the_f
             asks(r, ("ACL LOAD", "OK"), ("RPUSH l e", 1), ("LLEN l", 1), ("ACL SAVE", "OK"))
             is_error(anna.read(), "NOPERM …")
             queue(r, "ACL SETUSER bob on", "ACL LOAD")
-            asks(r, ("EXEC", ["OK", "OK"]), ("ACL USERS", [b"anna", b"default"]))
+            is_error(r("EXEC")[1], "ERR ACL LOAD is not allowed inside MULTI, …")
+            asks(r, ("ACL LOAD", "OK"), ("ACL USERS", [b"anna", b"default"]))
         same((os.stat(path).st_mode, os.stat(path).st_gid), (before.st_mode, before.st_gid))
+
+
+@pytest.mark.quoin_only
+def test_acl_load_reads_the_file_of_its_node_and_gives_its_users_to_all_nodes(tmp_path):
+    with Cluster(3, start=False) as cluster:
+        for number, node in cluster.servers.items():
+            (tmp_path / f"{number}.acl").write_text("user old on >pw +@all\n")
+            node.directives["aclfile"] = str(tmp_path / f"{number}.acl")
+        cluster.start_all()
+        follower = cluster.followers(cluster.leader())[0]
+        with cluster.client(follower) as r:
+            asks(r, ("ACL SETUSER saved on", "OK"), ("ACL SAVE", "OK"), ("ACL SETUSER not", "OK"))
+            kept = r("ACCESSKEY", "CREATE", "saved")[0]
+            r("ACCESSKEY", "CREATE", "not")
+            asks(r, ("ACL LOAD", "OK"), ("ACL USERS", [b"default", b"old", b"saved"]),
+                 ("ACCESSKEY LIST", [kept, b"saved"]))
+            (tmp_path / f"{follower}.acl").write_text("user new on\n")
+            asks(r, ("AUTH old pw", "OK"), ("ACL LOAD", "OK"))
+        for number in cluster.formed:
+            cluster.restart(number)
+            cluster.leader()
+            with cluster.client(number) as r:
+                asks(r, ("GET a", None), ("ACL USERS", [b"default", b"new"]))
 
 
 @pytest.mark.quoin_only

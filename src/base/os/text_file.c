@@ -139,6 +139,10 @@ static bool sync_parent(char *path)
 
 bool text_file_replace(const char *path, struct bytes content)
 {
+    if (content.size > TEXT_FILE_MAX) {
+        errno = EFBIG;
+        return false;
+    }
     struct stat status;
     char *target = text_file_real_path(path);
     if (target == NULL)

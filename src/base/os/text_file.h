@@ -15,7 +15,7 @@ MUST_USE bool text_file_read_stdin(struct buf *out);
 
 /* Replaces a file atomically: after a crash it has either the old or the new content. Keeps the
  * permissions. If path is a symbolic link, the file that it points to is replaced. The file must
- * exist. */
+ * exist. Content that could not be read again is refused with EFBIG. */
 MUST_USE bool text_file_replace(const char *path, struct bytes content);
 
 /* Returns the absolute path without symbolic links, allocated with mem_alloc; NULL, with errno set,

@@ -38,6 +38,69 @@ static const char *write_settings(struct catalog_edit *edit, struct bytes argume
     return NULL;
 }
 
+/* ---- users ---- */
+
+void catalog_change_append_user(struct buf *argument, struct bytes name, struct bytes data)
+{
+    put_u8(argument, true);
+    catalog_change_append_setting(argument, name, data);
+}
+
+void catalog_change_append_revoked_key(struct buf *argument, struct bytes name)
+{
+    put_u8(argument, false);
+    catalog_change_append_setting(argument, name, bytes_of(NULL, 0));
+}
+
+struct user_item {
+    bool is_user; /* otherwise an access key */
+    struct bytes name, data;
+};
+
+static bool read_user_item(struct fields *fields, struct user_item *item)
+{
+    item->is_user = read_u8(fields) != 0;
+    return read_setting(fields, &item->name, &item->data);
+}
+
+static bool has_user(struct bytes argument, struct bytes name)
+{
+    struct user_item item;
+    for (struct fields fields = fields_of(argument); read_user_item(&fields, &item);) {
+        if (item.is_user && bytes_equal(item.name, name))
+            return true;
+    }
+    return false;
+}
+
+/* The leader finds the other users, because the sender may not know the newest ones. */
+static const char *write_users(struct catalog_edit *edit, struct bytes argument)
+{
+    struct user_item item;
+    struct bytes old;
+    size_t size = argument.size;
+    for (struct fields fields = fields_of(argument); fields.rest.size > 0;) {
+        if (!read_user_item(&fields, &item))
+            return MALFORMED;
+        size += CATALOG_OVERHEAD;
+    }
+    if (size > edit->size_max)
+        return "ERR the users do not fit into one log entry (entry-max)";
+    const struct catalog_entry *entry = NULL;
+    while ((entry = catalog_next(edit->catalog, CATALOG_USER, entry)) != NULL) {
+        struct bytes name = buf_bytes(&entry->name);
+        if (catalog_find(edit->catalog, CATALOG_USER, name, &old) && !has_user(argument, name))
+            catalog_edit_delete(edit, CATALOG_USER, name);
+    }
+    for (struct fields fields = fields_of(argument); read_user_item(&fields, &item);) {
+        if (item.is_user)
+            catalog_edit_put(edit, CATALOG_USER, item.name, item.data);
+        else if (catalog_find(edit->catalog, CATALOG_ACCESS_KEY, item.name, &old))
+            catalog_edit_delete(edit, CATALOG_ACCESS_KEY, item.name);
+    }
+    return NULL;
+}
+
 /* ---- the pause ---- */
 
 void catalog_change_append_pause(struct buf *argument, uint64_t duration_us, bool is_all,
@@ -190,6 +253,8 @@ const char *catalog_change_execute(struct catalog_edit *edit, struct stored_scri
         return write_upstream(edit, argument);
     case CATALOG_CHANGE_BACKUP:
         return write_backup(edit, argument);
+    case CATALOG_CHANGE_USERS:
+        return write_users(edit, argument);
     case CATALOG_CHANGE_SETTINGS:
         return write_settings(edit, argument);
     case CATALOG_CHANGE_PAUSE:

@@ -8,6 +8,12 @@
 /* Appends a directive and its value to the argument of CATALOG_CHANGE_SETTINGS. */
 void catalog_change_append_setting(struct buf *argument, struct bytes name, struct bytes value);
 
+/* These functions append to the argument of CATALOG_CHANGE_USERS: the data of a user's catalog
+ * entry, and the name of an access key to delete. The write deletes the entries of all other
+ * users. */
+void catalog_change_append_user(struct buf *argument, struct bytes name, struct bytes data);
+void catalog_change_append_revoked_key(struct buf *argument, struct bytes name);
+
 /* Appends the argument of CATALOG_CHANGE_PAUSE. A pause that has not ended can only become longer
  * or stricter. With ends_pause, the other parameters are not used. */
 void catalog_change_append_pause(struct buf *argument, uint64_t duration_us, bool is_all,

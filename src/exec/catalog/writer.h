@@ -1,7 +1,7 @@
 /* Changes the catalog on behalf of this node. ACL SETUSER and FUNCTION LOAD are executed by the
- * leader of shard 0, like any write. But SCRIPT LOAD, EVAL, CONFIG SET and CLIENT PAUSE are
- * executed by another node, and only a part of their work changes a catalog entry. They submit this
- * part as a *catalog write*.
+ * leader of shard 0, like any write. But SCRIPT LOAD, EVAL, ACL LOAD, CONFIG SET and CLIENT PAUSE
+ * are executed by another node, and only a part of their work changes a catalog entry. They submit
+ * this part as a *catalog write*.
  *
  * The writer only keeps the writes and their states. One internal client sends them
  * (server/internal/internal_client.h), so they take effect once (L8), and in the order of
@@ -33,6 +33,7 @@ enum catalog_change {
     CATALOG_CHANGE_BACKUP,
     CATALOG_CHANGE_READER,
     CATALOG_CHANGE_UPSTREAM,
+    CATALOG_CHANGE_USERS,
     CATALOG_CHANGE_SETTINGS,
     CATALOG_CHANGE_PAUSE,
 };

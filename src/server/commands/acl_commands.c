@@ -288,7 +288,7 @@ static const struct command acl_subcommands[] = {
         .group = GROUP_SERVER,
         .arity = 2,
         .flags = ACL_FLAGS | CMD_ADMIN,
-        .runs = RUN_CHANGES_CATALOG,
+        .runs = RUN_LOCAL,
         .function = acl_load,
     },
     {

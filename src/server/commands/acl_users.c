@@ -8,9 +8,12 @@
 #include "commands/acl/file.h"
 #include "commands/core/call.h"
 #include "data/keyspace/catalog.h"
+#include "exec/catalog/changes.h"
+#include "exec/catalog/owner.h"
 #include "exec/exec.h"
 #include "exec/state/settings.h"
 #include "server/commands/acl_commands.h"
+#include "server/request/catalog_wait.h"
 #include "server/request/once.h"
 #include "server/session/session.h"
 
@@ -421,11 +424,15 @@ static bool parse_acl_file(const struct sessions *sessions, struct bytes text,
         bool has_all_channels = sessions->config->acl_pubsub_default == CONFIG_CHANNELS_ALL;
         added->name = name;
         acl_user_init(&added->user, sessions->users.catalogue, has_all_channels);
-        if (!is_double && acl_user_apply_rules(&added->user, sessions->users.catalogue, rules,
-                                               has_all_channels, &bad, &err))
+        bool is_long = name.size > CATALOG_NAME_MAX;
+        if (!is_double && !is_long &&
+            acl_user_apply_rules(&added->user, sessions->users.catalogue, rules, has_all_channels,
+                                 &bad, &err))
             continue;
         buf_printf(error, "%s:%d: ", sessions->config->aclfile, number);
-        if (is_double)
+        if (is_long)
+            buf_printf(error, "a name has at most %d bytes", CATALOG_NAME_MAX);
+        else if (is_double)
             buf_printf(error, "user '%.*s' is defined twice", (int)name.size,
                        (const char *)name.data);
         else
@@ -436,37 +443,58 @@ static bool parse_acl_file(const struct sessions *sessions, struct bytes text,
     return true;
 }
 
-/* Replaces the users of the cluster by those of the file. If the file does not contain the default
- * user, this user gets its initial rules. */
-static void replace_all_users(struct call *c, const struct file_users *found)
+/* As in write_user_entry, a new user inherits no access keys. */
+static void append_user(const struct call *c, struct bytes name, const struct acl_user *user,
+                        struct buf *argument)
+{
+    struct buf rules = {0};
+    if (!users_append_newest_rules(&c->session->sessions->users, name, &rules))
+        acl_append_revoked_keys(c, name, argument);
+    buf_clear(&rules);
+    acl_user_append_rules(user, true, &rules);
+    catalog_change_append_user(argument, name, buf_bytes(&rules));
+    buf_free(&rules);
+}
+
+/* As in delete_user, users of the configuration are marked as deleted. Earlier marks remain. */
+static void append_missing_users(const struct call *c, const struct file_users *found,
+                                 struct buf *argument)
 {
     const struct users *users = &c->session->sessions->users;
-    for (size_t i = 0; i < users->count && !c->has_failed; i++) {
+    struct bytes deleted = bytes_of_string(users_deleted);
+    for (size_t i = 0; i < users->count; i++) {
         const struct user *user = users->all[i];
-        if (user != users->standard && !is_user_in_file(found, buf_bytes(&user->name)))
-            (void)delete_user(c, buf_bytes(&user->name));
+        struct bytes name = buf_bytes(&user->name);
+        if (user == users->standard || is_user_in_file(found, name))
+            continue;
+        acl_append_revoked_keys(c, name, argument);
+        if (user->exists && user->is_configured)
+            catalog_change_append_user(argument, name, deleted);
     }
-    /* A user whose catalog entry is not applied yet has no struct user. */
-    const struct catalog *catalog = exec_catalog(c->session->sessions->exec);
+    const struct catalog *catalog = exec_catalog(users->exec);
     const struct catalog_entry *entry = NULL;
-    while (!c->has_failed && (entry = catalog_next(catalog, CATALOG_USER, entry)) != NULL) {
+    while ((entry = catalog_next(catalog, CATALOG_USER, entry)) != NULL) {
         struct bytes name = buf_bytes(&entry->name);
-        if (!bytes_equal(name, buf_bytes(&users->standard->name)) && !is_user_in_file(found, name))
-            (void)delete_user(c, name);
+        if (bytes_equal(catalog_entry_newest_data(entry), deleted) && !is_user_in_file(found, name))
+            catalog_change_append_user(argument, name, deleted);
     }
-    for (size_t i = 0; i < found->count && !c->has_failed; i++)
-        write_user_entry(c, found->all[i].name, &found->all[i].user);
-    if (c->has_failed || is_user_in_file(found, buf_bytes(&users->standard->name)))
-        return;
-    struct acl_user permissions;
-    struct bytes bad;
-    enum acl_err err;
-    acl_user_init(&permissions, users->catalogue, false);
-    bool is_good = acl_user_apply_rules(&permissions, users->catalogue,
-                                        BYTES_LITERAL("on nopass ~* &* +@all"), false, &bad, &err);
-    ASSERT(is_good);
-    write_user_entry(c, buf_bytes(&users->standard->name), &permissions);
-    acl_user_fini(&permissions);
+}
+
+/* Replaces the users of the cluster by those of this node's file. If it lacks the default user,
+ * this user loses its catalog entry, so that the configuration and requirepass apply again. */
+static void replace_all_users(struct call *c, const struct file_users *found)
+{
+    const struct sessions *sessions = c->session->sessions;
+    struct buf argument = {0};
+    append_missing_users(c, found, &argument);
+    for (size_t i = 0; i < found->count; i++)
+        append_user(c, found->all[i].name, &found->all[i].user, &argument);
+    struct catalog_author author = catalog_wait_get_author(c, "acl");
+    struct catalog_write *write = catalog_writer_submit(
+        catalog_owner_writer(exec_catalog_owner(sessions->exec)), CATALOG_CHANGE_USERS,
+        BYTES_LITERAL(""), buf_bytes(&argument), &author);
+    catalog_wait_for_write(c, write, (struct write_wait_options){0});
+    buf_free(&argument);
 }
 
 void acl_load(struct call *c)
@@ -474,7 +502,7 @@ void acl_load(struct call *c)
     const struct sessions *sessions = c->session->sessions;
     struct buf text = {0}, error = {0};
     struct file_users found = {0};
-    if (!require_acl_file(c))
+    if (!require_acl_file(c) || !catalog_wait_may_change_cluster(c, "ACL LOAD"))
         return;
     bool is_good = text_file_read(sessions->config->aclfile, &text);
     if (!is_good)
@@ -487,8 +515,6 @@ void acl_load(struct call *c)
                    "ERR %.*s. WARNING: ACL errors detected, no change to the previously active ACL "
                    "rules was performed",
                    (int)error.size, (const char *)error.data);
-    if (!c->has_failed)
-        reply_ok(&c->reply);
     free_file_users(&found);
     buf_free(&text);
     buf_free(&error);

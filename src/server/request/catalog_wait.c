@@ -156,7 +156,8 @@ static void continue_after_write(struct session *session, void *state)
     static const struct wait_kind kind = {.name = "record-confirmation",
                                           .is_over = is_write_confirmed,
                                           .resume = complete_write,
-                                          .cancel = free_write_wait};
+                                          .cancel = free_write_wait,
+                                          .outlives_user = true};
     struct catalog_write *write = ((struct write_wait *)state)->write;
     if (write->state == CATALOG_WRITE_QUEUED)
         catalog_writer_cancel(catalog_owner_writer(owner_of(session)), write, NOT_SENT);
@@ -172,7 +173,8 @@ void catalog_wait_for_write(struct call *c, struct catalog_write *write,
     static const struct wait_kind kind = {.name = "record-write",
                                           .is_over = has_write_ended,
                                           .resume = continue_after_write,
-                                          .cancel = free_write_wait};
+                                          .cancel = free_write_wait,
+                                          .outlives_user = true};
     if (write == NULL) {
         call_error(c, "ERR the scripts that wait to be stored are too large%s",
                    options.note == NULL ? "" : options.note);

@@ -191,8 +191,10 @@ static void malformed_writes_change_nothing(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(1);
-    struct buf settings = {0};
+    struct buf settings = {0}, users = {0};
     uint64_t index = last_index(f);
+    catalog_change_append_user(&users, BYTES_LITERAL("anna"), BYTES_LITERAL("on"));
+    catalog_change_append_revoked_key(&users, BYTES_LITERAL("KEY"));
     catalog_change_append_setting(&settings, BYTES_LITERAL("a"), BYTES_LITERAL("1"));
     catalog_change_append_setting(&settings, BYTES_LITERAL("b"), BYTES_LITERAL("2"));
     for (size_t size = 0; size < 8; size++) {
@@ -202,11 +204,14 @@ static void malformed_writes_change_nothing(void **state)
         expect_result(f, CATALOG_CHANGE_READER, part, "malformed");
         expect_result(f, CATALOG_CHANGE_SETTINGS, bytes_of(settings.data, settings.size - 1 - size),
                       "malformed");
+        expect_result(f, CATALOG_CHANGE_USERS, bytes_of(users.data, users.size - 1 - size),
+                      "malformed");
     }
     expect_result(f, CATALOG_CHANGE_PAUSE, bytes_of("\3\0\0\0\0\0\0\0\0", 9), "malformed");
     expect_result(f, CATALOG_CHANGE_PAUSE, bytes_of("\1\0\0\0\0\0\0\0\377", 9), "malformed");
     assert_int_equal(last_index(f), index);
     buf_free(&settings);
+    buf_free(&users);
     fixture_free(f);
 }
 
