@@ -329,6 +329,10 @@ bool call_check_disk_room(struct call *c, bool deletes);
  * the same meaning as that of call_expect_work. */
 bool call_expect_changes(struct call *c, uint64_t count_max);
 
+/* The same before a change for which the change stream may repeat names without a known limit.
+ * call_edit_begin calls it where necessary. An earlier call only saves the work before that. */
+bool call_expect_repeated_names(struct call *c);
+
 /* Returns true if the argument at `position` exists and equals `word`, ignoring case. */
 bool call_is_word(const struct call *c, int position, const char *word);
 

@@ -56,8 +56,8 @@ bool call_has_exceeded_entry_size(const struct call *c)
  * budget, the command must be undone, which needs a fiber. */
 bool call_expect_repeated_names(struct call *c)
 {
-    if (c->env->context != NULL || c->changes > 0 || c->env->limits.request_memory_max == 0 ||
-        command_is_service(c->command))
+    if (!cache_has_change_stream(c->shard.cache) || c->env->context != NULL || c->changes > 0 ||
+        c->env->limits.request_memory_max == 0 || command_is_service(c->command))
         return true;
     call_fail_pages(c, CALL_PAGES_NEED_FIBER);
     return false;

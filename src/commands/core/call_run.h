@@ -149,12 +149,8 @@ void call_end_page_use(struct call *c);
 /* Aborts the call, and fails its paged values. The first reason counts. */
 void call_fail_pages(struct call *c, enum call_page_result result);
 
-/* Before a change whose description may repeat names without a known limit. The result has the same
- * meaning as that of call_expect_work. REQUIRES: the change stream is on. */
-bool call_expect_repeated_names(struct call *c);
-
-/* The same if the description of each of `count` elements may name an argument, at most twice. The
- * change stream may be off. */
+/* Like call_expect_repeated_names, if the description of each of `count` elements may name an
+ * argument, at most twice. */
 bool call_expect_repeated_arguments(struct call *c, uint64_t count);
 
 /* Clears the cached lookups. Necessary after anything that may move or free an object: a change, a

@@ -586,7 +586,7 @@ static void run_read(struct call *c, struct read read)
         reply_null_array(&c->reply);
         return;
     }
-    if (!parse_read(c, &read))
+    if (!parse_read(c, &read) || (read.is_group && !call_expect_repeated_names(c)))
         return;
     bool *is_ready = mem_alloc((size_t)read.stream_count * sizeof(bool));
     read.sources = mem_alloc((size_t)read.stream_count * sizeof(*read.sources));
