@@ -714,7 +714,7 @@ void io_link_read(struct io_link *link, struct input *input, size_t size_max)
     ASSERT(input->next == input->count);
     link->input = *input;
     link->input_max = size_max;
-    *input = (struct input){0};
+    *input = (struct input){.rules = link->input.rules};
     (void)give_order(link, ORDER_READ);
 }
 

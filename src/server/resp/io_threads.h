@@ -73,8 +73,9 @@ struct io_link *io_link_new(struct io_threads *io, struct connection *connection
 /* Closes the connection. Output that is not written is lost. No report about it follows. */
 void io_link_close(struct io_link *link);
 
-/* Passes the input on to the thread, and empties *input. The thread returns the input when it has a
- * request or more than size_max bytes. REQUIRES: no parsed request is left. */
+/* Passes the input on to the thread, and empties *input except for its rules. The thread returns
+ * the input when it has a request or more than size_max bytes. REQUIRES: no parsed request is left.
+ */
 void io_link_read(struct io_link *link, struct input *input, size_t size_max);
 void io_link_take_input(struct io_link *link, struct input *input); /* after IO_HAS_INPUT */
 
