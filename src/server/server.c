@@ -295,6 +295,9 @@ void server_empty_outbox(struct server *server)
 
 void server_write(struct server *server)
 {
+    client_eviction_update_limit(&server->connections);
+    if (client_eviction_is_due(&server->connections.eviction))
+        client_eviction_run(&server->connections);
     connections_write(&server->connections);
     gateway_sessions_reply(&server->gateway_sessions);
     /* The reply to a change of users may just have been sent. The next turn accepts connections and

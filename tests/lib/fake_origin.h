@@ -168,6 +168,12 @@ bool origin_awaits_poison_request(struct origin *origin, uint64_t client)
     return false;
 }
 
+size_t origin_client_size(const struct origin *origin, uint64_t client)
+{
+    (void)origin, (void)client;
+    return 0;
+}
+
 uint64_t origin_answered_index(const struct origin *origin, uint32_t shard)
 {
     (void)origin, (void)shard;

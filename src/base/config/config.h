@@ -97,7 +97,6 @@ union config_ignored {
     int choice;
     int64_t number;
     uint64_t size;
-    struct config_amount amount;
     char *text;
     struct config_list list;
 };
@@ -251,6 +250,7 @@ struct config {
     uint64_t paged_value_min; /* 0: the size depends on maxmemory and on the data */
     int64_t page_max_elements;
     uint64_t proto_max_bulk_len;
+    struct config_amount maxmemory_clients; /* A percentage is one of maxmemory. */
     uint64_t client_query_buffer_limit;
     struct config_output_limit client_output_buffer_limit[CONFIG_CLIENT_CLASSES];
 

@@ -167,7 +167,6 @@ enum scope {
 #define AOF_CHOICE   "only chooses the files to import. To store nothing, use memory-only yes"
 #define RAFT         "no effect: Quoin replicates by Raft"
 #define OWN_MEMORY   "no effect: Quoin manages memory in its own way"
-#define NOT_EVICTED  "no effect: only the limits of each client's buffers apply"
 #define ALWAYS_LAZY  "no effect: large values are always freed in the background"
 #define CLUSTER_ONLY "no effect: only Redis Cluster uses it"
 #define TLS_DIALLER  "no effect: a node uses tls-cert-file also for its own connections"
@@ -238,8 +237,6 @@ enum { IGNORED_FROM = __COUNTER__ + 1 };
     IGNORED(name, alias, CONFIG_KIND_INT, scope, min, max, NULL, NULL, initial, why)
 #define IGNORED_MEMORY(name, scope, min, initial, why)                                             \
     IGNORED(name, NULL, CONFIG_KIND_MEMORY, scope, min, INT64_MAX, NULL, NULL, initial, why)
-#define IGNORED_AMOUNT(name, scope, initial, why)                                                  \
-    IGNORED(name, NULL, CONFIG_KIND_AMOUNT, scope, 0, INT64_MAX, NULL, NULL, initial, why)
 #define IGNORED_CHOICE(name, scope, choices, initial, why)                                         \
     IGNORED(name, NULL, CONFIG_KIND_CHOICE, scope, 0, 0, choices, NULL, initial, why)
 #define IGNORED_STRING(name, alias, scope, initial, why)                                           \
@@ -478,6 +475,8 @@ static const struct config_directive table[] = {
         "number of keys that are compared to choose the next victim"),
     MEMORY("proto-max-bulk-len", CLUSTER, proto_max_bulk_len, MB, INT64_MAX, "512mb",
            "largest size of one argument"),
+    AMOUNT("maxmemory-clients", NODE, maxmemory_clients, "0",
+           "memory of all clients above which the largest ones are disconnected"),
     MEMORY("client-query-buffer-limit", NODE, client_query_buffer_limit, MB, INT64_MAX, "1gb",
            "largest size of the requests that are buffered for a client"),
     LIMITS("client-output-buffer-limit", NODE, client_output_buffer_limit,
@@ -606,7 +605,6 @@ static const struct config_directive table[] = {
     IGNORED_BOOL("lazyfree-lazy-user-del", NULL, NODE, "yes", ALWAYS_LAZY),
     IGNORED_BOOL("lazyfree-lazy-user-flush", NULL, NODE, "yes", ALWAYS_LAZY),
     IGNORED_STRING("locale-collate", NULL, NODE, "", NO_USE),
-    IGNORED_AMOUNT("maxmemory-clients", NODE, "0", NOT_EVICTED),
     IGNORED_INT("maxmemory-eviction-tenacity", NULL, NODE, 0, 100, "10",
                 "no effect: writes wait until enough keys are evicted"),
     IGNORED_BOOL("no-appendfsync-on-rewrite", NULL, NODE, "no", NO_AOF),

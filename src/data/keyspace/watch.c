@@ -21,6 +21,7 @@ struct watch {
     bool is_notified;
     /* Valid in table->held: whether the key has changed, and the earlier value of was_expired. */
     bool has_held_change, was_expired_before;
+    size_t memory_sum; /* of this watch, and of the earlier ones of its connection */
     size_t key_size;
     uint8_t key[];
 };
@@ -83,6 +84,7 @@ void watch_add(struct watch_table *table, struct list *watches, bool *is_dirty, 
                             .is_dirty = is_dirty,
                             .database = database,
                             .was_expired = was_expired,
+                            .memory_sum = watch_memory(watches) + mem_size(watch),
                             .key_size = key.size};
     list_init(&watch->held_link);
     if (key.size > 0)
@@ -105,6 +107,12 @@ void watch_remove_all(struct list *watches)
         mem_free(watch);
     }
     ASSERT(list_is_empty(watches));
+}
+
+size_t watch_memory(const struct list *watches)
+{
+    return list_is_empty(watches) ? 0
+                                  : CONTAINER_OF(watches->prev, struct watch, in_set)->memory_sum;
 }
 
 /* To be called before the state of a watch changes, so that the change can be undone. */

@@ -19,6 +19,8 @@ void watch_add(struct watch_table *table, struct list *watches, bool *is_dirty, 
                struct bytes key, bool was_expired);
 /* Removes all watches of one connection, in all shards. */
 void watch_remove_all(struct list *watches);
+/* Returns the memory of these watches in bytes. O(1). */
+size_t watch_memory(const struct list *watches);
 
 bool watch_is_empty(const struct watch_table *table);
 /* Notifies the connections that watch a changed key. */

@@ -64,7 +64,6 @@ static const struct metric stats_rows[] = {
     FIXED("unexpected_error_replies", "0", NO_STREAM),
     FIXED("latest_fork_usec", "0", NO_FORK),
     FIXED("total_forks", "0", NO_FORK),
-    FIXED("evicted_clients", "0", NO_FEATURE),
     FIXED("migrate_cached_sockets", "0", NO_FEATURE),
     FIXED("reply_buffer_shrinks", "0", NO_FEATURE),
     FIXED("reply_buffer_expands", "0", NO_FEATURE),

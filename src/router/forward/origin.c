@@ -329,6 +329,12 @@ uint64_t origin_request_count(const struct origin *origin)
     return origin->last_number;
 }
 
+size_t origin_client_size(const struct origin *origin, uint64_t id)
+{
+    const struct origin_client *client = origin_find_client(origin, id);
+    return client == NULL ? 0 : client->size;
+}
+
 size_t origin_open_count(const struct origin *origin)
 {
     return origin->requests.count;

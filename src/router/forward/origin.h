@@ -144,6 +144,9 @@ uint64_t origin_answered_index(const struct origin *origin, uint32_t shard);
 void origin_set_barrier(struct origin *origin);
 bool origin_has_passed_barrier(const struct origin *origin);
 
+/* Returns the bytes of the client's requests that have no result yet. */
+size_t origin_client_size(const struct origin *origin, uint64_t client);
+
 /* Returns the number of requests that have no result yet. */
 size_t origin_open_count(const struct origin *origin);
 uint64_t origin_request_count(const struct origin *origin); /* calls of origin_send so far */

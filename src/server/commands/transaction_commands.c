@@ -57,7 +57,7 @@ static void watch_at_leader(struct call *c, const struct exec_redirect *redirect
                 redirect->shard != pipeline_of(session)->forwarded.watch_shard)) {
         call_error(c, CALL_CROSS_SLOT);
     } else {
-        forwarding_send_local_command(session, redirect->shard);
+        forwarding_watch_at_leader(session, redirect->shard, c->argv + 1, c->argc - 1);
     }
 }
 

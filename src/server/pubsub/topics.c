@@ -151,6 +151,11 @@ struct subscription *subscriber_find_subscription(const struct topics *topics,
     return topic == NULL ? NULL : find_subscription(subscriber, topic);
 }
 
+static size_t subscription_memory(const struct subscription *subscription)
+{
+    return mem_size(subscription) + mem_size(subscription->topic);
+}
+
 struct subscription *topics_subscribe(struct topics *topics, struct subscriber *subscriber,
                                       enum topic_kind kind, struct bytes name)
 {
@@ -169,6 +174,7 @@ struct subscription *topics_subscribe(struct topics *topics, struct subscriber *
     list_push_back(&subscriber->topics[kind], &own->by_subscriber);
     hash_index_add(&subscriber->by_name, &own->by_name, topic->by_name.hash);
     subscriber->counts[kind]++;
+    subscriber->memory += subscription_memory(own);
     mark_topic_changed(topics, topic);
     return own;
 }
@@ -188,6 +194,7 @@ void topics_unsubscribe(struct topics *topics, struct subscription *subscription
     ASSERT(subscriber->counts[topic->kind] > 0 && topic->count > 0);
     ASSERT(topic->active_count >= subscription->is_active);
     subscriber->counts[topic->kind]--;
+    subscriber->memory -= subscription_memory(subscription);
     topic->count--;
     topic->active_count -= subscription->is_active;
     hash_index_remove(&subscriber->by_name, &subscription->by_name);

@@ -55,6 +55,7 @@ struct subscriber {
     struct hash_index by_name;
     struct list topics[TOPIC_KINDS]; /* list of struct subscription, oldest first */
     uint32_t counts[TOPIC_KINDS];    /* number of subscriptions, including inactive ones */
+    size_t memory; /* of the subscriptions and their topics, even if others share these */
 };
 
 struct topics {

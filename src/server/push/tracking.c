@@ -575,7 +575,10 @@ void tracking_add_prefix(struct session *session, struct bytes text)
         list_push_back(&tracking->prefixes, &prefix->link);
         tracking->prefix_count++;
     }
-    session->tracking->prefix_count += client_ids_add(&prefix->clients, session->id);
+    if (!client_ids_add(&prefix->clients, session->id))
+        return;
+    session->tracking->prefix_count++;
+    session->prefix_memory += sizeof(*prefix) + prefix->text.capacity;
 }
 
 bool tracking_next_prefix(const struct session *session, const struct list **at, struct bytes *text)
@@ -613,6 +616,7 @@ static void remove_client_from_prefixes(struct session *session)
         if (prefix->clients.count == 0)
             free_prefix(tracking, prefix);
     }
+    session->prefix_memory = 0;
 }
 
 /* ---- turning tracking on and off ---- */

@@ -69,10 +69,17 @@ void forwarding_stop(struct requests *requests)
     requests->forwarding.is_stopping = true;
 }
 
+size_t forwarding_memory(const struct session *session)
+{
+    const struct forwarded *forwarded = forwarded_of(session);
+    return forwarded->watches.ended_memory +
+           (forwarded->origin == NULL ? 0 : origin_client_size(forwarded->origin, session->id));
+}
+
 void forwarding_end_watches(struct session *session)
 {
     forwarded_of(session)->watch = 0;
-    watches_end(&forwarded_of(session)->watches);
+    watches_end(&forwarded_of(session)->watches, session);
 }
 
 bool forwarding_unblock_repeated(struct session *session, bool with_error)
@@ -587,6 +594,15 @@ bool forwarding_watch_keys(struct session *session, const struct bytes *keys, in
         return true;
     forwarding_send_local_command(session, shard);
     return false;
+}
+
+void forwarding_watch_at_leader(struct session *session, uint32_t shard, const struct bytes *keys,
+                                int count)
+{
+    for (int i = 0; i < count; i++)
+        watches_add_remote_key(&forwarded_of(session)->watches, session,
+                               requests_of(session)->forwarding.watched_keys, keys[i]);
+    forwarding_send_local_command(session, shard);
 }
 
 void forwarding_attach_watches(struct session *session)

@@ -116,8 +116,16 @@ void forwarding_end_blocked_request(struct session *session);
  * like forwarding_send_local_command. */
 MUST_USE bool forwarding_watch_keys(struct session *session, const struct bytes *keys, int count);
 
+/* Executes WATCH without exec_has_transactions, if another node leads the shard. */
+void forwarding_watch_at_leader(struct session *session, uint32_t shard, const struct bytes *keys,
+                                int count);
+
 /* To be called before EXEC is passed to exec. */
 void forwarding_attach_watches(struct session *session);
+
+/* Returns the bytes of the client's open requests at other nodes, and of the ended watches that
+ * these nodes still have. */
+size_t forwarding_memory(const struct session *session);
 
 /* Ends the watches at another node. That node learns this with the next WATCH or EXEC. */
 void forwarding_end_watches(struct session *session);

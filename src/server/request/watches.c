@@ -54,16 +54,13 @@ bool watches_add(struct watches *watches, struct session *session, struct watch_
 {
     struct exec *exec = session->sessions->exec;
     bool is_complete = true;
-    if (watches->shards.size == 0)
-        list_init(&watches->keys);
     (void)watched_keys_name(exec, &session->watches);
     for (int i = 0; i < count; i++) {
         uint32_t shard = exec_find_shard_of_key(exec, keys[i]);
         struct watched_shard *watched = find_or_add_shard(watches, shard);
         watched->is_pending = session_is_forwarded(session) && !leader_is_here(exec, shard);
         if (watched->is_pending) {
-            watch_add(table, &watches->keys, &watches->has_other_nodes, session->database, keys[i],
-                      false);
+            watches_add_remote_key(watches, session, table, keys[i]);
             watches->has_other_nodes = true;
             is_complete = false;
         } else {
@@ -72,6 +69,14 @@ bool watches_add(struct watches *watches, struct session *session, struct watch_
         }
     }
     return is_complete;
+}
+
+void watches_add_remote_key(struct watches *watches, struct session *session,
+                            struct watch_table *table, struct bytes key)
+{
+    watches->ended_memory = 0;
+    watch_add(table, &session->remote_watches, &watches->has_other_nodes, session->database, key,
+              false);
 }
 
 void watches_add_for_origin(struct session *proxy, const struct bytes *keys, int count)
@@ -128,15 +133,16 @@ bool watches_are_only_at(const struct watches *watches, const struct session *se
 void watches_attach_list(struct watches *watches, struct session *session)
 {
     struct request *request = session->request;
-    watched_keys_list(&session->watches, watches->has_other_nodes ? &watches->keys : NULL,
+    watched_keys_list(&session->watches, watches->has_other_nodes ? &session->remote_watches : NULL,
                       &request->block_state);
     request->watches = NULL;
 }
 
-void watches_end(struct watches *watches)
+void watches_end(struct watches *watches, struct session *session)
 {
-    if (watches->has_other_nodes)
-        watch_remove_all(&watches->keys);
+    if (session->request->queue == NULL)
+        watches->ended_memory += watch_memory(&session->remote_watches);
+    watch_remove_all(&session->remote_watches);
     watches->has_other_nodes = false;
     buf_free(&watches->shards);
 }

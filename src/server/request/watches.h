@@ -13,9 +13,9 @@ struct watch_table;
 
 /* The watches of one client. All zero is valid. */
 struct watches {
-    struct list keys;     /* the keys on other nodes (data/keyspace/watch.h) */
     struct buf shards;    /* struct watched_shard: each shard with a watched key */
-    bool has_other_nodes; /* `keys` is not empty. Its address identifies them in their table. */
+    bool has_other_nodes; /* Its address identifies session->remote_watches in their table. */
+    size_t ended_memory;  /* of the last watches that have ended without EXEC (watches_end) */
 };
 
 /* Executes WATCH for a client of this node. Returns false if other leaders must receive the
@@ -23,6 +23,11 @@ struct watches {
  * clients, and nothing notifies it. */
 MUST_USE bool watches_add(struct watches *watches, struct session *session,
                           struct watch_table *table, const struct bytes *keys, int count);
+
+/* Adds a key to session->remote_watches. Without exec_has_transactions, EXEC needs no such list,
+ * and it only makes the key count for the memory of the client. */
+void watches_add_remote_key(struct watches *watches, struct session *session,
+                            struct watch_table *table, struct bytes key);
 
 /* Executes WATCH for a proxy: watches the keys of its shard. */
 void watches_add_for_origin(struct session *proxy, const struct bytes *keys, int count);
@@ -45,4 +50,4 @@ bool watches_are_only_at(const struct watches *watches, const struct session *se
 void watches_attach_list(struct watches *watches, struct session *session);
 
 /* The other nodes keep their watches until the client's next WATCH or EXEC in their shard. */
-void watches_end(struct watches *watches);
+void watches_end(struct watches *watches, struct session *session);

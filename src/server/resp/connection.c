@@ -13,6 +13,9 @@ enum {
     WRITE_MAX = 4 * 1024 * 1024, /* maximum bytes that are written to a client per turn */
     /* If an I/O thread has this much unwritten output of a client, no more is passed on. */
     PASSED_MAX = 256 * 1024,
+    /* An I/O thread returns an incomplete request whenever it has grown by half, so that the loop
+     * can count its memory. Without maxmemory-clients, it must also grow by this size. */
+    PASSED_INPUT_STEP = 128 * 1024,
     /* The limits of a client without a login. Its longest useful request is a HELLO with a user
      * and a password of RESP_UNAUTHENTICATED_BULK_MAX each. */
     UNTRUSTED_QUERY_MAX = 2 * RESP_UNAUTHENTICATED_BULK_MAX + 2 * INPUT_UNTRUSTED_READ_MAX,
@@ -27,6 +30,11 @@ static size_t query_size(const struct connection *connection)
     const struct transaction *transaction = connection->session->transaction;
     return input_size(&connection->input) +
            (transaction == NULL ? 0 : transaction_memory(transaction));
+}
+
+static size_t input_memory(const struct input *input)
+{
+    return input->bytes.capacity + input_argument_memory(input);
 }
 
 static bool is_untrusted(const struct connection *connection)
@@ -143,7 +151,8 @@ static bool is_write_blocked(const struct connection *connection)
 
 /* The I/O thread does not report each reply that it has written. It does so only if the client
  * waits for this: to be closed, to execute further requests, or to pass more output on. A
- * replica gets more output only when there is room.
+ * replica gets more output only when there is room, and maxmemory-clients must not count output
+ * that is written.
  *
  * The thread may write while the loop examines the size of the unwritten output. So this size must
  * not decide whether a report is needed: the client could wait for a report that nobody has
@@ -151,12 +160,24 @@ static bool is_write_blocked(const struct connection *connection)
 static void request_written_report(struct connection *connection, bool is_blocked)
 {
     bool waits = is_blocked || connection->session->is_closing || connection->is_stalled ||
-                 !list_is_empty(&connection->soft_link) ||
+                 !list_is_empty(&connection->soft_link) || connection->counted_memory > 0 ||
                  session_has_option(connection->session, SESSION_REPLICA);
     if (!waits || connection->awaits_written || !io_link_has_unreported_output(connection->link))
         return;
     connection->awaits_written = true;
     io_link_notify_written(connection->link);
+}
+
+/* Buffers that are only kept for the next request must not cause an eviction. */
+static void free_empty_buffers(struct connection *connection)
+{
+    struct session *session = connection->session;
+    if (session->request_state != REQUEST_NONE)
+        return;
+    if (output_memory(&session->output) > OUTPUT_STEP)
+        output_free_if_empty(&session->output);
+    if (connection->input.bytes.size == 0)
+        buf_pool_release(&session->sessions->pool, &connection->input.bytes);
 }
 
 static void handle_output_change(struct connection *connection)
@@ -166,6 +187,9 @@ static void handle_output_change(struct connection *connection)
         check_output_limits(connection);
     if (session->is_closing_soon)
         return;
+    if (connection->counted_memory > 0)
+        free_empty_buffers(connection);
+    connection_count_memory(connection);
     update_stalled_state(connection);
     bool has_output =
         (connection->has_socket || connection->is_abandoned || connection->batch != NULL) &&
@@ -201,19 +225,28 @@ static bool is_in_blocking_command(const struct connection *connection)
            ((session->request->command->flags & CMD_BLOCKING) != 0 || session_is_blocked(session));
 }
 
+static void pass_input(struct connection *connection)
+{
+    struct input *input = &connection->input;
+    uint64_t limit = query_limit(connection);
+    size_t queued = query_size(connection) - input_size(input);
+    size_t room = limit > queued ? limit - queued : 0;
+    size_t step = (input_size(input) + input_positions_size(input)) / 2 * 3;
+    step += connection->counted_memory > 0 ? 0 : PASSED_INPUT_STEP;
+    connection->is_reading = true;
+    connection->passed_input_memory = input_size(input) > 0 ? input_memory(input) : 0;
+    io_link_read(connection->link, input, step < room ? step : room);
+}
+
 /* Passes the input on to the I/O thread if the client can execute its next request. */
 static void update_link(struct connection *connection)
 {
     if (connection->is_reading)
         return;
-    uint64_t limit = query_limit(connection);
-    size_t used = query_size(connection) - input_size(&connection->input);
-    if (accepts_input(connection)) {
-        connection->is_reading = true;
-        io_link_read(connection->link, &connection->input, limit > used ? limit - used : 0);
-    } else if (is_in_blocking_command(connection)) {
+    if (accepts_input(connection))
+        pass_input(connection);
+    else if (is_in_blocking_command(connection))
         io_link_watch_hangup(connection->link);
-    }
 }
 
 void connection_update_events(struct connection *connection)
@@ -344,6 +377,7 @@ void connection_handle_report(struct connection *connection, uint32_t events)
     if ((events & IO_HAS_INPUT) != 0) {
         ASSERT(connection->is_reading);
         io_link_take_input(connection->link, &connection->input);
+        connection->passed_input_memory = 0;
         connection->is_reading = false;
         handle_input(connection, input_size(&connection->input),
                      (events & IO_INPUT_ENDED) != 0 ? CONN_ENDED : CONN_OK);
@@ -437,6 +471,7 @@ void connection_free_idle_buffers(struct connection *connection)
         input_shrink(&connection->input);
     if (connection->link != NULL)
         io_link_shrink(connection->link);
+    connection_count_memory(connection);
 }
 
 void connection_stall_if_full(struct connection *connection)
@@ -539,7 +574,8 @@ static void describe(const struct session *session, struct connection_figures *f
         .input_capacity = input->bytes.capacity,
         .argument_size = input->arg_capacity * sizeof(struct bytes),
         .output_memory = connection->link == NULL ? 0 : io_link_output_memory(connection->link),
-        .memory = sizeof(*connection) + input->bytes.capacity + input_argument_memory(input),
+        .memory = sizeof(*connection) + input_memory(input) + connection->passed_input_memory +
+                  forwarding_memory(session),
     };
 }
 
@@ -593,6 +629,7 @@ static struct connection *create_connection(struct connections *connections,
     connection->batch = batch;
     list_init(&connection->age_link);
     list_init(&connection->soft_link);
+    list_init(&connection->size_link);
     connection->session =
         session_open(connections->requests, &connections->front_end, connection, peer);
     enum forwarding_mode mode = batch != NULL ? FORWARDING_ALWAYS : FORWARDING_UNLESS_CLUSTER;
@@ -628,7 +665,9 @@ static void end_connection(struct connection *connection)
     if (batch != NULL)
         batch_decide_result(batch);
     connection->batch = NULL;
-    if (session_disconnect(connection->session) && !connection->is_owned) {
+    bool is_complete = session_disconnect(connection->session);
+    connection_count_memory(connection);
+    if (is_complete && !connection->is_owned) {
         session_close(connection->session);
         input_free(&connection->input);
         mem_free(connection);
@@ -654,6 +693,7 @@ void connections_init(struct connections *connections, struct requests *requests
     list_init(&connections->active);
     list_init(&connections->idle);
     list_init(&connections->over_soft);
+    client_eviction_init(&connections->eviction);
 }
 
 void connections_fini(struct connections *connections)

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "base/net/conn.h"
+#include "server/resp/client_eviction.h"
 #include "server/resp/input.h"
 #include "server/resp/io_threads.h"
 #include "server/session/session.h"
@@ -31,6 +32,8 @@ struct connection {
     struct session *session;
     struct list age_link;    /* on connections->active or connections->idle */
     struct list soft_link;   /* on connections->over_soft */
+    struct list size_link;   /* on a list of connections->eviction */
+    size_t counted_memory;   /* its part of connections->eviction.memory */
     uint64_t last_active_us; /* in microseconds since boot */
     uint64_t over_soft_us; /* when the output exceeded the soft limit, in microseconds since boot */
     uint64_t known_pause_us; /* the value of sessions->paused_until_us at the last check */
@@ -41,7 +44,8 @@ struct connection {
     /* With io-threads, the socket belongs to an I/O thread, and `conn` is only a copy for its
      * addresses. NULL: the loop uses `conn`. */
     struct io_link *link;
-    bool awaits_written; /* the I/O thread will report when all output is written */
+    size_t passed_input_memory; /* of the input when it was passed to the I/O thread, or 0 */
+    bool awaits_written;        /* the I/O thread will report when all output is written */
     bool has_socket;
     bool has_kernel_limit; /* conn_limit_unsent_size, until the login */
     bool is_owned;         /* The caller of server_client_new frees the connection. */
@@ -75,6 +79,7 @@ struct connections {
     struct list idle;      /* idle connections without buffers, ordered by last activity */
     /* Connections above the soft output limit, in the order in which they exceeded it. */
     struct list over_soft;
+    struct client_eviction eviction;
     uint64_t next_maintenance_us; /* in microseconds since boot */
     /* When a client with another protocol, such as HTTP, was last logged, in microseconds since
      * boot; 0: never. */
@@ -142,6 +147,13 @@ static inline bool connection_may_execute(const struct connection *connection)
 {
     return !connection->is_stalled && !connection->awaits_hang_up &&
            session_may_execute_request(connection->session);
+}
+
+/* To be called after the memory of the connection has changed. */
+static inline void connection_count_memory(struct connection *connection)
+{
+    if (connection->connections->eviction.memory_max > 0)
+        client_eviction_count(connection);
 }
 
 /* Stops executing requests if too much output is unsent. */

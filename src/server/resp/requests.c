@@ -262,11 +262,13 @@ static void execute_requests(struct connection *connection)
         connection->doubt_began_us != 0)
         connection_check_old_input(connection);
     int count = 0;
-    while (count < CONNECTION_REQUESTS_PER_TURN && execute_next_request(connection))
-        count++;
+    bool must_yield = false;
+    while (!must_yield && execute_next_request(connection))
+        must_yield = ++count == CONNECTION_REQUESTS_PER_TURN ||
+                     client_eviction_is_due(&connection->connections->eviction);
     if (count > 0)
         connection->doubt_began_us = 0;
-    if (count == CONNECTION_REQUESTS_PER_TURN && connection_may_execute(connection))
+    if (must_yield && connection_may_execute(connection))
         session_make_runnable(session);
     session_handle_output_change(session);
     if (!connection->is_reading)
@@ -287,6 +289,8 @@ void connections_execute(struct connections *connections)
             struct session *session = CONTAINER_OF(batch.next, struct session, run_link);
             list_remove(&session->run_link);
             execute_requests(connection_of(session));
+            if (client_eviction_is_due(&connections->eviction))
+                client_eviction_run(connections);
         }
     }
 }

@@ -650,7 +650,7 @@ void output_explain(const struct output *output, const struct exec *exec, struct
 size_t output_memory(const struct output *output)
 {
     return output->front.capacity + output->buf.capacity + output->kept.bytes.capacity +
-           output->repeated.capacity + output->ahead.capacity +
+           output->repeated.capacity + output->ahead.capacity + output->held.capacity +
            output->barrier_capacity * sizeof(*output->barriers);
 }
 

@@ -2,6 +2,11 @@
 
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
+#include "data/keyspace/watch.h"
+
+/* What the leader needs for a key of a blocked command, apart from its name. Measured with BLPOP.
+ */
+enum { BLOCKED_KEY_MEMORY = 300 };
 
 void front_end_init(struct front_end *front_end, const struct front_end_functions *functions,
                     bool has_remote_clients)
@@ -56,6 +61,7 @@ static void init_list_links(struct session *session)
     list_init(&session->monitor_link);
     list_init(&session->wait.link);
     list_init(&session->watches.watches);
+    list_init(&session->remote_watches);
 }
 
 void session_init(struct session *session, struct sessions *sessions, struct request *request,
@@ -252,25 +258,22 @@ void session_discard_transaction(struct session *session)
         watch_set_clear(session->sessions->exec, &session->watches);
 }
 
-/* Returns the memory of the subscriptions, and of the messages of a running transaction. */
-static size_t message_memory(const struct session *session)
-{
-    size_t size = session->request->result.unpublished.capacity;
-    if (session->subscriber != NULL)
-        size += sizeof(*session->subscriber) +
-                session->subscriber->by_name.count * sizeof(struct subscription);
-    return size;
-}
-
 size_t session_memory(const struct session *session)
 {
-    size_t transaction =
-        session->transaction == NULL
-            ? 0
-            : sizeof(struct transaction) + transaction_memory(session->transaction);
-    return sizeof(*session) + sizeof(*session->request) +
-           session_describe_connection(session).memory + session_output_memory(session) +
-           transaction + message_memory(session);
+    struct connection_figures figures = session_describe_connection(session);
+    size_t size = sizeof(*session) + sizeof(*session->request) + figures.memory +
+                  figures.output_memory + output_memory(&session->output) +
+                  session->request->result.unpublished.capacity + session->prefix_memory +
+                  watch_memory(&session->watches.watches) + watch_memory(&session->remote_watches);
+    if (session_is_blocked(session))
+        size += (size_t)session->request->argc * BLOCKED_KEY_MEMORY;
+    if (session->transaction != NULL)
+        size += sizeof(*session->transaction) + transaction_memory(session->transaction);
+    if (session->subscriber != NULL)
+        size += sizeof(*session->subscriber) + session->subscriber->memory;
+    for (int label = 0; label < LABEL_COUNT; label++)
+        size += mem_size(session->labels[label]);
+    return size;
 }
 
 /* ---- requests ---- */

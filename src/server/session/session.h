@@ -141,12 +141,14 @@ struct session {
     char *labels[LABEL_COUNT];       /* NULL: not set */
     struct transaction *transaction; /* the commands since MULTI; NULL: no transaction is open */
     struct watch_set watches;
+    struct list remote_watches; /* the keys that other nodes watch (server/request/watches.h) */
     /* For WAIT: bit N is set if the client has written to a shard whose id modulo 64 is N. */
     uint64_t written_shards;
 
     /* What the client receives. */
     struct output output;
     struct client_tracking *tracking; /* CLIENT TRACKING (server/push/tracking.h); NULL: off */
+    size_t prefix_memory;             /* of its prefixes for BCAST, even if others share them */
     struct subscriber *subscriber;    /* NULL until the first SUBSCRIBE, because it is large */
     struct list monitor_link;         /* on monitors->all (server/push/monitor.h) */
     /* Total size of the invalidation messages and MONITOR lines since the output was last empty. */
@@ -321,7 +323,8 @@ void session_discard_transaction(struct session *session);
 /* Returns the output limits of the client's class: normal, replica, or pubsub. */
 const struct config_output_limit *session_output_limit(const struct session *session);
 
-/* Returns the memory that the client takes, in bytes. */
+/* Returns the memory that the client takes, in bytes: its buffers, and all that it has set. O(1).
+ */
 size_t session_memory(const struct session *session);
 
 /* session_format_peer_address writes the client's address to `text`, such as "127.0.0.1:50123".

@@ -42,6 +42,8 @@ const struct metric stats_metric_rows[] = {
     {"client_output_buffer_limit_disconnections", METRIC_COUNTER, UNIT_COUNT,
      AT(counters[STAT_OUTPUT_LIMIT_CLOSES]),
      "Clients closed because of client-output-buffer-limit."},
+    {"evicted_clients", METRIC_COUNTER, UNIT_COUNT, AT(counters[STAT_EVICTED_CLIENTS]),
+     "Clients closed because of maxmemory-clients."},
     {"client_timeouts", METRIC_COUNTER, UNIT_COUNT, AT(counters[STAT_TIMEOUT_CLOSES]),
      "Clients closed because they were idle for too long."},
     {0},

@@ -110,8 +110,8 @@ static void values_without_effect_are_written_too(void **state)
     set(f, "latency-tracking-info-percentiles", "50 99");
     check_rewritten(f, text,
                     "repl-backlog-ttl 33\nsave 900 1 300 10\nreplica-priority 7\n"
-                    "# Written by CONFIG REWRITE\nlatency-tracking-info-percentiles 50 99\n"
-                    "locale-collate \"a b\"\nmaxmemory-clients 5%\n");
+                    "# Written by CONFIG REWRITE\nmaxmemory-clients 5%\n"
+                    "latency-tracking-info-percentiles 50 99\nlocale-collate \"a b\"\n");
 }
 
 static void the_shipped_file_is_not_changed(void **state)
