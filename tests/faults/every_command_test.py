@@ -235,20 +235,21 @@ def size_of(reply):
 
 def send(server, requests):
     """Returns the last reply, and the memory that the guide excludes: the copies of the requests,
-    their parsed arguments, and the reply, which is there twice while its buffer grows."""
+    and their parsed arguments."""
     data = b"".join(encode(*words) for words in requests)
     with server.client(timeout=600) as client:
         client.send_raw(data)
         reply = [client.read() for _ in requests][-1]
-    return reply, 3 * len(data) + 64 * sum(map(len, requests)) + 2 * size_of(reply)
+    return reply, 3 * len(data) + 64 * sum(map(len, requests))
 
 
 def send_observed(server, client, requests):
-    """Like send, with the change stream and with tracking."""
+    """Like send, with the change stream and with tracking. Also excludes the reply, which is
+    there twice while its buffer grows."""
     position = client("CHANGES", "NOW")[0]
-    result = send(server, [("CLIENT", "TRACKING", "ON"), *requests])
+    reply, excluded = send(server, [("CLIENT", "TRACKING", "ON"), *requests])
     same(read_changes_until_end(client, position), None)
-    return result
+    return reply, excluded + 2 * size_of(reply)
 
 
 @pytest.mark.parametrize("shards, shapes", [
