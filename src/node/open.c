@@ -516,6 +516,8 @@ static bool open_server(struct node *node, struct buf *error)
         .slot_rules = node->slot_map.rules,
         .first_shard = node_shard(node, 0),
         .node_id = node_id(node),
+        .store_id = node->directory.identity.store_id,
+        .start_id = node->options.seed,
         .log = node->log,
         .rpc = peers_rpc(node->peers),
         .loop = node->options.has_sockets ? node->loop : NULL,

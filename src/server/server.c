@@ -98,6 +98,7 @@ void server_open(struct server *server, const struct server_options *options)
     command_logs_init(&server->logs);
     sessions_init(sessions, options->config, options->table, options->exec, options->log,
                   &server->stats);
+    sessions->users.self = (struct acl_loader){options->store_id, options->start_id};
     users_apply_requirepass(&sessions->users);
     pubsub_init(&server->pubsub, sessions, options->rpc, options->seed);
     tracking_init(&server->tracking, sessions, ~options->seed);

@@ -48,7 +48,8 @@ struct server_options {
     struct exec *exec;
     const struct slot_rules *slot_rules; /* of the cluster; may be NULL */
     const struct shard *first_shard;     /* has the members; NULL: there are never other members */
-    uint64_t node_id;
+    uint64_t node_id, store_id;
+    uint64_t start_id; /* differs at each start */
     struct log *log;
     struct rpc *rpc;   /* NULL: there are no other nodes */
     struct loop *loop; /* NULL: without sockets (simulator, unit tests) */

@@ -210,6 +210,88 @@ def test_a_file_without_the_default_user_keeps_requirepass(tmp_path):
 
 
 @pytest.mark.quoin_only
+def test_a_file_without_the_default_user_does_not_restore_its_first_password(tmp_path):
+    path = tmp_path / "users.acl"
+    path.write_text("user default on >first +@all\n")
+    with Server(aclfile=str(path), requirepass="secret") as server, server.client() as r:
+        asks(r, ("AUTH first", "OK"), ("ACL SETUSER default resetpass >second", "OK"))
+        path.write_text("")
+        for change in ("ACL LOAD", "ACL SETUSER default on"):
+            asks(r, (change, "OK"), ("AUTH first", WRONG), ("AUTH second", WRONG),
+                 ("AUTH secret", "OK"))
+
+
+def expect_users(server, *names):
+    with server.client() as r:
+        wait_for(lambda: r("ACL", "USERS") == list(names), 10, f"the users {names}")
+
+
+@pytest.mark.quoin_only
+def test_acl_load_removes_the_users_that_only_other_nodes_have_configured(tmp_path):
+    path = tmp_path / "users.acl"
+    path.write_text("user anna on\n")
+    with Cluster(3, start=False) as nodes:
+        nodes[1].directives["aclfile"] = str(path)
+        for number in (2, 3):
+            nodes[number].directives["user"] = f"only{number} on >pw +@all"
+        nodes.start_all()
+        nodes.transfer(2)
+        nodes.kill(3)
+        with nodes.client(1) as r, nodes.client(2) as removed:
+            ask(removed, "AUTH only2 pw", "OK")
+            ask(r, "ACL LOAD", "OK")
+            expect_users(nodes[2], b"anna", b"default")
+            with pytest.raises((ConnectionClosed, ConnectionError)):
+                removed("PING")
+        nodes.start(3)
+        expect_users(nodes[3], b"anna", b"default")
+        nodes.restart(2)
+        expect_users(nodes[2], b"anna", b"default")
+        assert "ACL user only2: its configured rules are ignored" in nodes[2].log()
+        nodes.transfer(3)
+        with nodes.client(3) as r:
+            asks(r, ("ACL SETUSER only3 on", "OK"), ("AUTH only3 pw", WRONG))
+
+
+@pytest.mark.quoin_only
+def test_acl_load_reaches_a_new_member_in_a_snapshot(tmp_path):
+    path = tmp_path / "users.acl"
+    path.write_text("")
+    with Cluster(2, count=3, aclfile=str(path), log_tail=0) as nodes:
+        same(nodes.on_leader("ACL", "LOAD"), b"OK")
+        for number in (1, 2):
+            with nodes.client(number) as r:
+                ask(r, "RAFT SNAPSHOT", "OK")
+            wait_for(lambda: int(nodes.shard(number)["base"]) > 0, what="compaction")
+        path.write_text("user anna on\n")
+        nodes.add(3, [1, 2])
+        same(int(nodes.raft(3)["snapshots_received"]), 1)
+        expect_users(nodes[3], b"default")
+        with nodes.client(3) as r:
+            ask(r, "ACL LOAD", "OK")
+        for number in (1, 2, 3):
+            expect_users(nodes[number], b"anna", b"default")
+
+
+@pytest.mark.quoin_only
+def test_a_restart_adds_new_users_of_the_file_that_was_loaded(tmp_path):
+    """So an operator can return after loading a file without an administrator."""
+    path = tmp_path / "users.acl"
+    path.write_text("")
+    with Cluster(3, aclfile=str(path)) as nodes:
+        path.write_text("user default on nopass +@all -acl\n")
+        with nodes.client(1) as r:
+            ask(r, "ACL LOAD", "OK")
+        path.write_text("user anna on >pw +@all\n")
+        nodes.restart(1)
+        nodes.wait_for_leaders()
+        with nodes.stable_leaders(), nodes.client(1) as r:
+            nodes.transfer(1)
+            asks(r, ("AUTH anna pw", "OK"), ("ACL LOAD", "OK"))
+        expect_users(nodes[2], b"anna", b"default")
+
+
+@pytest.mark.quoin_only
 def test_no_file_is_written_that_the_next_start_would_refuse(tmp_path):
     path = tmp_path / "users.acl"
     path.write_text("")

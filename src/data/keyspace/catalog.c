@@ -333,7 +333,7 @@ static void note_applied_change(struct catalog *catalog, const struct catalog_en
 {
     enum catalog_kind kind = catalog_kind(entry);
     catalog->applied_library_version += kind == CATALOG_LIBRARY;
-    if (kind == CATALOG_LIBRARY || kind == CATALOG_USER)
+    if (kind == CATALOG_LIBRARY || kind == CATALOG_USER || kind == CATALOG_ACL_LOAD)
         catalog->library_or_user_index = index;
 }
 

@@ -37,8 +37,9 @@ enum catalog_kind {
     CATALOG_UPSTREAM = 'U',
     CATALOG_UPSTREAM_POSITION = 'P',
     CATALOG_ACCESS_KEY = 'k', /* server/access/access_keys.h */
+    CATALOG_ACL_LOAD = 'l',   /* the last ACL LOAD (server/session/users.h); the name is empty */
 };
-enum { CATALOG_KIND_COUNT = 12 };
+enum { CATALOG_KIND_COUNT = 13 };
 
 enum { CATALOG_NAME_MAX = 64 * 1024 };
 

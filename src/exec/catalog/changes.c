@@ -40,6 +40,11 @@ static const char *write_settings(struct catalog_edit *edit, struct bytes argume
 
 /* ---- users ---- */
 
+void catalog_change_begin_users(struct buf *argument, struct bytes load_entry)
+{
+    put_sized(argument, load_entry);
+}
+
 void catalog_change_append_user(struct buf *argument, struct bytes name, struct bytes data)
 {
     put_u8(argument, true);
@@ -77,22 +82,26 @@ static bool has_user(struct bytes argument, struct bytes name)
 static const char *write_users(struct catalog_edit *edit, struct bytes argument)
 {
     struct user_item item;
-    struct bytes old;
-    size_t size = argument.size;
-    for (struct fields fields = fields_of(argument); fields.rest.size > 0;) {
+    struct fields items = fields_of(argument);
+    struct bytes load_entry = read_sized(&items), old;
+    if (items.is_short)
+        return MALFORMED;
+    size_t size = argument.size + CATALOG_OVERHEAD;
+    for (struct fields fields = items; fields.rest.size > 0;) {
         if (!read_user_item(&fields, &item))
             return MALFORMED;
         size += CATALOG_OVERHEAD;
     }
     if (size > edit->size_max)
         return "ERR the users do not fit into one log entry (entry-max)";
+    catalog_edit_put(edit, CATALOG_ACL_LOAD, BYTES_LITERAL(""), load_entry);
     const struct catalog_entry *entry = NULL;
     while ((entry = catalog_next(edit->catalog, CATALOG_USER, entry)) != NULL) {
         struct bytes name = buf_bytes(&entry->name);
-        if (catalog_find(edit->catalog, CATALOG_USER, name, &old) && !has_user(argument, name))
+        if (catalog_find(edit->catalog, CATALOG_USER, name, &old) && !has_user(items.rest, name))
             catalog_edit_delete(edit, CATALOG_USER, name);
     }
-    for (struct fields fields = fields_of(argument); read_user_item(&fields, &item);) {
+    for (struct fields fields = items; read_user_item(&fields, &item);) {
         if (item.is_user)
             catalog_edit_put(edit, CATALOG_USER, item.name, item.data);
         else if (catalog_find(edit->catalog, CATALOG_ACCESS_KEY, item.name, &old))

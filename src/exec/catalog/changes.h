@@ -8,9 +8,10 @@
 /* Appends a directive and its value to the argument of CATALOG_CHANGE_SETTINGS. */
 void catalog_change_append_setting(struct buf *argument, struct bytes name, struct bytes value);
 
-/* These functions append to the argument of CATALOG_CHANGE_USERS: the data of a user's catalog
- * entry, and the name of an access key to delete. The write deletes the entries of all other
- * users. */
+/* These functions append to the argument of CATALOG_CHANGE_USERS: first the data of
+ * CATALOG_ACL_LOAD, then the data of users' catalog entries, and the names of access keys to
+ * delete. The write deletes the entries of all other users. */
+void catalog_change_begin_users(struct buf *argument, struct bytes load_entry);
 void catalog_change_append_user(struct buf *argument, struct bytes name, struct bytes data);
 void catalog_change_append_revoked_key(struct buf *argument, struct bytes name);
 

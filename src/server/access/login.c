@@ -150,12 +150,21 @@ static void apply_user_entry(void *context, const struct catalog_entry *entry)
     users_apply_entry(&logins->sessions->users, entry);
 }
 
+static void apply_load_entry(void *context, const struct catalog_entry *entry)
+{
+    struct logins *logins = context;
+    users_apply_load_entry(&logins->sessions->users, entry);
+}
+
 void logins_init(struct logins *logins, struct sessions *sessions, struct pubsub *pubsub)
 {
     *logins = (struct logins){.sessions = sessions, .pubsub = pubsub};
     catalog_owner_set_handler(
         exec_catalog_owner(sessions->exec), CATALOG_USER,
         (struct catalog_handler){apply_user_entry, apply_user_changes, logins});
+    catalog_owner_set_handler(
+        exec_catalog_owner(sessions->exec), CATALOG_ACL_LOAD,
+        (struct catalog_handler){apply_load_entry, apply_user_changes, logins});
 }
 
 /* ---- stale users ---- */

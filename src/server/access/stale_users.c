@@ -38,6 +38,8 @@ void stale_users_doubt(struct logins *logins, struct catalog *unapplied)
     while ((entry = catalog_take_next_change(unapplied)) != NULL) {
         if (catalog_kind(entry) == CATALOG_USER)
             users_doubt_user(&logins->sessions->users, buf_bytes(&entry->name));
+        else if (catalog_kind(entry) == CATALOG_ACL_LOAD)
+            users_doubt_configured(&logins->sessions->users);
     }
 }
 

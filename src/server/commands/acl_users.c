@@ -468,7 +468,7 @@ static void append_missing_users(const struct call *c, const struct file_users *
         if (user == users->standard || is_user_in_file(found, name))
             continue;
         acl_append_revoked_keys(c, name, argument);
-        if (user->exists && user->is_configured)
+        if (user->is_configured)
             catalog_change_append_user(argument, name, deleted);
     }
     const struct catalog *catalog = exec_catalog(users->exec);
@@ -481,11 +481,14 @@ static void append_missing_users(const struct call *c, const struct file_users *
 }
 
 /* Replaces the users of the cluster by those of this node's file. If it lacks the default user,
- * this user loses its catalog entry, so that the configuration and requirepass apply again. */
+ * this user loses its catalog entry, so that its built-in rules and requirepass apply. */
 static void replace_all_users(struct call *c, const struct file_users *found)
 {
     const struct sessions *sessions = c->session->sessions;
-    struct buf argument = {0};
+    struct buf argument = {0}, load_entry = {0};
+    users_append_load_entry(&sessions->users, &load_entry);
+    catalog_change_begin_users(&argument, buf_bytes(&load_entry));
+    buf_free(&load_entry);
     append_missing_users(c, found, &argument);
     for (size_t i = 0; i < found->count; i++)
         append_user(c, found->all[i].name, &found->all[i].user, &argument);

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 
+#include "base/codec/fields.h"
 #include "base/os/text_file.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
@@ -140,18 +141,15 @@ static bool has_requirepass(const struct users *users)
     return users->config->requirepass[0] != '\0';
 }
 
-/* The default user can always log in with requirepass, even if its catalog entry has other
- * passwords. */
-static void add_configured_password(struct users *users)
+/* Adds requirepass to the permissions of the default user. */
+static void add_configured_password(const struct users *users, struct acl_user *permissions)
 {
-    struct user *user = users->standard;
     struct buf rule = {0};
-    if (!has_requirepass(users) || !user->exists)
+    if (!has_requirepass(users))
         return;
     buf_append_u8(&rule, '>');
     buf_append_string(&rule, users->config->requirepass);
-    enum acl_err err =
-        acl_user_apply_rule(&user->permissions, users->catalogue, buf_bytes(&rule), false);
+    enum acl_err err = acl_user_apply_rule(permissions, users->catalogue, buf_bytes(&rule), false);
     ASSERT(err == ACL_OK);
     buf_free(&rule);
 }
@@ -169,7 +167,7 @@ void users_apply_requirepass(struct users *users)
         &user->permissions, users->catalogue,
         bytes_of_string(has_requirepass(users) ? "resetpass" : "nopass"), false);
     ASSERT(err == ACL_OK);
-    add_configured_password(users);
+    add_configured_password(users, &user->permissions);
 }
 
 bool users_is_standard_user_stored(const struct users *users)
@@ -191,6 +189,32 @@ static void log_override(struct users *users, struct user *user)
               (int)user->name.size, (const char *)user->name.data);
 }
 
+/* Appends the rules that a user has without a catalog entry. Returns false if the user does not
+ * exist then. */
+static bool append_configured_rules(const struct users *users, const struct user *user,
+                                    bool is_superseded, struct buf *out)
+{
+    if (!user->is_configured || (is_superseded && user != users->standard))
+        return false;
+    buf_append(out, is_superseded ? BYTES_LITERAL(DEFAULT_RULES) : buf_bytes(&user->configured));
+    if (user == users->standard && has_requirepass(users)) {
+        char hash[ACL_HASH_SIZE];
+        acl_hash_password(bytes_of_string(users->config->requirepass), hash);
+        buf_printf(out, " #%.*s", ACL_HASH_SIZE, hash);
+    }
+    return true;
+}
+
+static void apply_configured_rules(struct users *users, struct user *user)
+{
+    struct buf rules = {0};
+    if (append_configured_rules(users, user, users->is_superseded, &rules))
+        set_user_rules(users, user, buf_bytes(&rules));
+    else
+        replace_user(user, NULL);
+    buf_free(&rules);
+}
+
 void users_apply_entry(struct users *users, const struct catalog_entry *entry)
 {
     struct user *user = find_or_add_user(users, buf_bytes(&entry->name));
@@ -198,18 +222,53 @@ void users_apply_entry(struct users *users, const struct catalog_entry *entry)
     user->is_overridden = entry->exists && !bytes_equal(data, buf_bytes(&user->configured));
     if (user->is_overridden)
         log_override(users, user);
-    if (entry->exists && !bytes_equal(data, bytes_of_string(users_deleted)))
-        set_user_rules(users, user, data);
-    else if (!entry->exists && user->is_configured)
-        set_user_rules(users, user, buf_bytes(&user->configured));
-    else
+    if (!entry->exists)
+        apply_configured_rules(users, user);
+    else if (bytes_equal(data, bytes_of_string(users_deleted)))
         replace_user(user, NULL);
-    if (!entry->exists && user == users->standard)
-        add_configured_password(users);
+    else
+        set_user_rules(users, user, data);
     /* This node has not seen all states of the user, for instance because it has received a
      * snapshot. So the user may have been deleted and created again with another password. */
     if (entry->change_count > 1 && user->change.has_lost_password && user != users->standard)
         user->change.is_deleted = true;
+}
+
+/* ---- ACL LOAD ---- */
+
+void users_append_load_entry(const struct users *users, struct buf *out)
+{
+    put_u64(out, users->self.store_id);
+    put_u64(out, users->self.start_id);
+}
+
+static bool supersedes_configuration(const struct users *users, struct bytes load_entry)
+{
+    struct fields fields = fields_of(load_entry);
+    uint64_t store_id = read_u64(&fields);
+    uint64_t start_id = read_u64(&fields);
+    return store_id != users->self.store_id || start_id == users->self.start_id;
+}
+
+void users_apply_load_entry(struct users *users, const struct catalog_entry *entry)
+{
+    bool is_superseded = entry->exists && supersedes_configuration(users, buf_bytes(&entry->data));
+    if (is_superseded == users->is_superseded)
+        return;
+    users->is_superseded = is_superseded;
+    for (size_t i = 0; i < users->count; i++) {
+        struct user *user = users->all[i];
+        struct bytes name = buf_bytes(&user->name), data;
+        if (!user->has_line ||
+            catalog_find_applied(exec_catalog(users->exec), CATALOG_USER, name, &data))
+            continue;
+        apply_configured_rules(users, user);
+        if (is_superseded)
+            log_write(users->server_log, LOG_LEVEL_WARNING,
+                      "ACL user %.*s: its configured rules are ignored, because the file of the "
+                      "last ACL LOAD lacked this user. To use them, load a file that has them",
+                      (int)name.size, (const char *)name.data);
+    }
 }
 
 /* ---- users of the configuration ---- */
@@ -230,7 +289,7 @@ static bool add_configured_user(struct users *users, struct bytes name, struct b
         return false;
     }
     struct user *user = find_or_add_user(users, name);
-    user->is_configured = true;
+    user->is_configured = user->has_line = true;
     buf_clear(&user->configured);
     acl_user_append_rules(&permissions, true, &user->configured);
     replace_user(user, &permissions);
@@ -281,7 +340,7 @@ bool users_create_configured(struct users *users, struct buf *error)
     }
     if (has_file && !load_acl_file(users, error))
         return false;
-    add_configured_password(users);
+    add_configured_password(users, &users->standard->permissions);
     return true;
 }
 
@@ -299,6 +358,7 @@ void users_init(struct users *users, const struct sessions *sessions)
     bool is_good = add_configured_user(users, DEFAULT_NAME, bytes_of_string(DEFAULT_RULES), &error);
     ASSERT(is_good);
     users->standard = users_find(users, DEFAULT_NAME);
+    users->standard->has_line = false;
     users->sentinel = (struct user){.exists = true, .is_unrestricted = true};
     buf_append_string(&users->sentinel.name, "(sentinel)");
 }
@@ -400,16 +460,19 @@ bool users_append_newest_rules(const struct users *users, struct bytes name, str
     bool is_there;
     size_t at = find_user_position(users, name, &is_there);
     const struct user *user = is_there ? users->all[at] : NULL;
-    bool has_entry = catalog_find(exec_catalog(users->exec), CATALOG_USER, name, &data);
-    if (has_entry && bytes_equal(data, bytes_of_string(users_deleted)))
-        return false;
-    if (has_entry)
+    const struct catalog *catalog = exec_catalog(users->exec);
+    if (catalog_find(catalog, CATALOG_USER, name, &data)) {
+        if (bytes_equal(data, bytes_of_string(users_deleted)))
+            return false;
         buf_append(out, data);
-    else if (user != NULL && user->is_configured && user->exists)
-        acl_user_append_rules(&user->permissions, true,
-                              out); /* including the password of requirepass */
-    else
+        return true;
+    }
+    if (user == NULL || !user->is_configured || !user->exists)
         return false;
+    if (catalog_find(catalog, CATALOG_ACL_LOAD, BYTES_LITERAL(""), &data) &&
+        supersedes_configuration(users, data))
+        return append_configured_rules(users, user, true, out);
+    acl_user_append_rules(&user->permissions, true, out); /* with the password of requirepass */
     return true;
 }
 
@@ -477,6 +540,12 @@ void users_doubt_user(struct users *users, struct bytes name)
     struct user *user = users_find(users, name);
     if (user != NULL)
         user->has_unapplied_entry = true;
+}
+
+void users_doubt_configured(struct users *users)
+{
+    for (size_t i = 0; i < users->count; i++)
+        users->all[i]->has_unapplied_entry |= users->all[i]->has_line;
 }
 
 void users_end_doubts(struct users *users)

@@ -3,7 +3,12 @@
  * A user is defined by the configuration (`user` lines, aclfile, requirepass) or by a catalog
  * entry (ACL SETUSER; data/keyspace/catalog.h). A catalog entry has precedence over the
  * configuration. All nodes apply the same catalog entries, so a change by ACL SETUSER is valid on
- * every node. */
+ * every node.
+ *
+ * ACL LOAD cannot name the users that other nodes have configured. So its entry CATALOG_ACL_LOAD
+ * *supersedes* the `user` lines and the aclfile of each node: only users with catalog entries
+ * exist, and the built-in default user with requirepass. The exception is a later start of the node
+ * whose file was loaded, because this file is then known to be at least as new as the ACL LOAD. */
 #pragma once
 
 #include "base/config/config.h"
@@ -35,6 +40,7 @@ struct user {
     uint64_t digest;         /* a hash of the permissions; 0: is_unrestricted is true */
     struct buf configured;   /* rules from the configuration, if is_configured is true */
     bool is_configured;      /* The configuration defines the user. */
+    bool has_line;           /* Like is_configured, but false for the built-in default user. */
     bool is_override_logged; /* The log says that a catalog entry replaces the configured user. */
     bool is_overridden;      /* A catalog entry has other rules than the configuration. */
     /* At the start, the log had a change of this user that was not applied. Set only while the
@@ -42,6 +48,11 @@ struct user {
     bool has_unapplied_entry;
     struct user_change change;
     size_t clients; /* number of clients that are logged in as this user */
+};
+
+/* The process that has executed ACL LOAD. */
+struct acl_loader {
+    uint64_t store_id, start_id;
 };
 
 struct users {
@@ -58,6 +69,8 @@ struct users {
     struct acl_log *log;
     struct buf password; /* the value of requirepass that was applied last */
     uint64_t save_index; /* Changes up to this entry of shard 0 belong in the aclfile. */
+    struct acl_loader self;
+    bool is_superseded; /* An applied ACL LOAD supersedes the configuration. */
     uint64_t denied_commands, denied_keys, denied_channels;
 };
 
@@ -123,6 +136,11 @@ extern const char users_deleted[];
 void users_apply_entry(struct users *users, const struct catalog_entry *entry);
 void users_forget_changes(struct users *users);
 
+/* users_append_load_entry appends the data of CATALOG_ACL_LOAD for an ACL LOAD on this node.
+ * users_apply_load_entry is like users_apply_entry for this catalog entry. O(users). */
+void users_append_load_entry(const struct users *users, struct buf *out);
+void users_apply_load_entry(struct users *users, const struct catalog_entry *entry);
+
 /* Appends the user in the format of an ACL file, without a line break: "user NAME RULE …". */
 void users_append_line(struct bytes name, const struct acl_user *user, struct buf *out);
 
@@ -135,6 +153,9 @@ void users_continue_saving(const struct users *users);
 /* Set has_unapplied_entry of a user, if it exists, and reset it for all users. */
 void users_doubt_user(struct users *users, struct bytes name);
 void users_end_doubts(struct users *users);
+
+/* Sets has_unapplied_entry of the users that `user` lines or the aclfile define. */
+void users_doubt_configured(struct users *users);
 
 /* Counts a denial, and adds it to ACL LOG. */
 void users_log_event(struct users *users, const struct acl_event *event);

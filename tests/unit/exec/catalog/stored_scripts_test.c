@@ -193,6 +193,7 @@ static void malformed_writes_change_nothing(void **state)
     struct fixture *f = fixture_new(1);
     struct buf settings = {0}, users = {0};
     uint64_t index = last_index(f);
+    catalog_change_begin_users(&users, BYTES_LITERAL("loader"));
     catalog_change_append_user(&users, BYTES_LITERAL("anna"), BYTES_LITERAL("on"));
     catalog_change_append_revoked_key(&users, BYTES_LITERAL("KEY"));
     catalog_change_append_setting(&settings, BYTES_LITERAL("a"), BYTES_LITERAL("1"));
@@ -204,6 +205,7 @@ static void malformed_writes_change_nothing(void **state)
         expect_result(f, CATALOG_CHANGE_READER, part, "malformed");
         expect_result(f, CATALOG_CHANGE_SETTINGS, bytes_of(settings.data, settings.size - 1 - size),
                       "malformed");
+        expect_result(f, CATALOG_CHANGE_USERS, bytes_of(users.data, size), "malformed");
         expect_result(f, CATALOG_CHANGE_USERS, bytes_of(users.data, users.size - 1 - size),
                       "malformed");
     }
