@@ -239,7 +239,8 @@ def test_acl_load_removes_the_users_that_only_other_nodes_have_configured(tmp_pa
         nodes.kill(3)
         with nodes.client(1) as r, nodes.client(2) as removed:
             ask(removed, "AUTH only2 pw", "OK")
-            ask(r, "ACL LOAD", "OK")
+            ask(removed, "ACCESSKEY CREATE only2 id secret", [b"id", b"secret"])
+            asks(r, ("ACL LOAD", "OK"), ("ACCESSKEY LIST", []))
             expect_users(nodes[2], b"anna", b"default")
             with pytest.raises((ConnectionClosed, ConnectionError)):
                 removed("PING")

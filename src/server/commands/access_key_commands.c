@@ -4,7 +4,6 @@
 #include "base/os/random.h"
 #include "commands/core/call.h"
 #include "commands/core/help.h"
-#include "exec/catalog/changes.h"
 #include "exec/exec.h"
 #include "exec/state/settings.h"
 #include "server/access/access_keys.h"
@@ -33,13 +32,6 @@ void acl_delete_access_keys(struct call *c, struct bytes user)
     const struct catalog_entry *entry = NULL;
     while ((entry = next_key_of_user(c, user, entry)) != NULL)
         call_delete_catalog_entry(c, CATALOG_ACCESS_KEY, buf_bytes(&entry->name));
-}
-
-void acl_append_revoked_keys(const struct call *c, struct bytes user, struct buf *argument)
-{
-    const struct catalog_entry *entry = NULL;
-    while ((entry = next_key_of_user(c, user, entry)) != NULL)
-        catalog_change_append_revoked_key(argument, buf_bytes(&entry->name));
 }
 
 /* ---- CREATE ---- */

@@ -9,9 +9,6 @@ extern const struct command acl_commands[], access_key_commands[];
 /* Deletes the access keys of a user, in a command with RUN_CHANGES_CATALOG. O(catalog entries). */
 void acl_delete_access_keys(struct call *c, struct bytes user);
 
-/* Adds them to the argument of CATALOG_CHANGE_USERS instead. */
-void acl_append_revoked_keys(const struct call *c, struct bytes user, struct buf *argument);
-
 /* These subcommands change ACL users, which are catalog entries. The first shard stores all
  * catalog entries, so the subcommands run on that shard. */
 void acl_setuser(struct call *c);

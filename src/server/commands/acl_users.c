@@ -12,6 +12,7 @@
 #include "exec/catalog/owner.h"
 #include "exec/exec.h"
 #include "exec/state/settings.h"
+#include "server/access/access_keys.h"
 #include "server/commands/acl_commands.h"
 #include "server/request/catalog_wait.h"
 #include "server/request/once.h"
@@ -19,14 +20,31 @@
 
 /* ---- catalog ---- */
 
+static bool user_exists(const struct call *c, struct bytes name)
+{
+    struct buf rules = {0};
+    bool exists = users_append_newest_rules(&c->session->sessions->users, name, &rules);
+    buf_free(&rules);
+    return exists;
+}
+
+/* Returns whether a removed user needs the catalog entry users_deleted, because a configuration
+ * could define the user again. An earlier mark may concern the configuration of another node. */
+static bool needs_deletion_mark(const struct users *users, struct bytes name)
+{
+    struct bytes data;
+    return users_is_configured(users, name) ||
+           (catalog_find(exec_catalog(users->exec), CATALOG_USER, name, &data) &&
+            bytes_equal(data, bytes_of_string(users_deleted)));
+}
+
 /* A new user inherits no access keys. They remain if an earlier user with this name was only
  * removed from the configuration. */
 static void write_user_entry(struct call *c, struct bytes name, const struct acl_user *user)
 {
     ASSERT(!c->has_failed);
     struct buf rules = {0};
-    bool is_new = !users_append_newest_rules(&c->session->sessions->users, name, &rules);
-    buf_clear(&rules);
+    bool is_new = !user_exists(c, name);
     acl_user_append_rules(user, true, &rules);
     if (call_put_catalog_entry(c, CATALOG_USER, name, buf_bytes(&rules)) && is_new)
         acl_delete_access_keys(c, name);
@@ -129,19 +147,15 @@ void acl_setuser(struct call *c)
 
 /* ---- DELUSER ---- */
 
-/* Deletes the user and its access keys. Returns false if there is no such user. If the
- * configuration defines the user, writes a catalog entry that marks the user as deleted. */
+/* Deletes the user and its access keys. Returns false if there is no such user. */
 static bool delete_user(struct call *c, struct bytes name)
 {
     ASSERT(!c->has_failed);
     const struct sessions *sessions = c->session->sessions;
-    struct buf rules = {0};
     struct bytes data;
-    bool exists = users_append_newest_rules(&sessions->users, name, &rules);
-    buf_free(&rules);
-    if (!exists)
+    if (!user_exists(c, name))
         return false;
-    if (users_is_configured(&sessions->users, name)) {
+    if (needs_deletion_mark(&sessions->users, name)) {
         if (!call_put_catalog_entry(c, CATALOG_USER, name, bytes_of_string(users_deleted)))
             return false;
     } else if (catalog_find(exec_catalog(sessions->exec), CATALOG_USER, name, &data)) {
@@ -443,40 +457,39 @@ static bool parse_acl_file(const struct sessions *sessions, struct bytes text,
     return true;
 }
 
-/* As in write_user_entry, a new user inherits no access keys. */
-static void append_user(const struct call *c, struct bytes name, const struct acl_user *user,
-                        struct buf *argument)
+static bool is_removed(const struct file_users *found, struct bytes name)
 {
-    struct buf rules = {0};
-    if (!users_append_newest_rules(&c->session->sessions->users, name, &rules))
-        acl_append_revoked_keys(c, name, argument);
-    buf_clear(&rules);
-    acl_user_append_rules(user, true, &rules);
-    catalog_change_append_user(argument, name, buf_bytes(&rules));
-    buf_free(&rules);
+    return !bytes_equal(name, BYTES_LITERAL("default")) && !is_user_in_file(found, name);
 }
 
-/* As in delete_user, users of the configuration are marked as deleted. Earlier marks remain. */
-static void append_missing_users(const struct call *c, const struct file_users *found,
-                                 struct buf *argument)
+static void append_user_entries(const struct users *users, const struct file_users *found,
+                                struct buf *argument)
 {
-    const struct users *users = &c->session->sessions->users;
-    struct bytes deleted = bytes_of_string(users_deleted);
-    for (size_t i = 0; i < users->count; i++) {
-        const struct user *user = users->all[i];
-        struct bytes name = buf_bytes(&user->name);
-        if (user == users->standard || is_user_in_file(found, name))
-            continue;
-        acl_append_revoked_keys(c, name, argument);
-        if (user->is_configured)
-            catalog_change_append_user(argument, name, deleted);
+    struct buf rules = {0};
+    for (size_t i = 0; i < found->count; i++) {
+        buf_clear(&rules);
+        acl_user_append_rules(&found->all[i].user, true, &rules);
+        catalog_change_append_user(argument, found->all[i].name, buf_bytes(&rules));
     }
-    const struct catalog *catalog = exec_catalog(users->exec);
+    buf_free(&rules);
+    for (size_t i = 0; i < users->count; i++) {
+        struct bytes name = buf_bytes(&users->all[i]->name);
+        if (is_removed(found, name) && needs_deletion_mark(users, name))
+            catalog_change_append_user(argument, name, bytes_of_string(users_deleted));
+    }
+}
+
+/* An access key is kept only if its user exists both before and after ACL LOAD. */
+static void append_revoked_keys(const struct call *c, const struct file_users *found,
+                                struct buf *argument)
+{
+    const struct catalog *catalog = exec_catalog(c->session->sessions->exec);
     const struct catalog_entry *entry = NULL;
-    while ((entry = catalog_next(catalog, CATALOG_USER, entry)) != NULL) {
-        struct bytes name = buf_bytes(&entry->name);
-        if (bytes_equal(catalog_entry_newest_data(entry), deleted) && !is_user_in_file(found, name))
-            catalog_change_append_user(argument, name, deleted);
+    struct access_key key;
+    while ((entry = catalog_next(catalog, CATALOG_ACCESS_KEY, entry)) != NULL) {
+        if (access_key_parse(catalog_entry_newest_data(entry), &key) &&
+            (is_removed(found, key.user) || !user_exists(c, key.user)))
+            catalog_change_append_revoked_key(argument, buf_bytes(&entry->name));
     }
 }
 
@@ -489,9 +502,8 @@ static void replace_all_users(struct call *c, const struct file_users *found)
     users_append_load_entry(&sessions->users, &load_entry);
     catalog_change_begin_users(&argument, buf_bytes(&load_entry));
     buf_free(&load_entry);
-    append_missing_users(c, found, &argument);
-    for (size_t i = 0; i < found->count; i++)
-        append_user(c, found->all[i].name, &found->all[i].user, &argument);
+    append_user_entries(&sessions->users, found, &argument);
+    append_revoked_keys(c, found, &argument);
     struct catalog_author author = catalog_wait_get_author(c, "acl");
     struct catalog_write *write = catalog_writer_submit(
         catalog_owner_writer(exec_catalog_owner(sessions->exec)), CATALOG_CHANGE_USERS,
