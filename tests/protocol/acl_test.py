@@ -299,7 +299,7 @@ def test_no_file_is_written_that_the_next_start_would_refuse(tmp_path):
     with Server(aclfile=str(path)) as server:
         with server.client() as r:
             ask(r, ["ACL", "SETUSER", "big", *(f"~{number:01000}" for number in range(1100))], "OK")
-            assert r("ACL", "SAVE").endswith(b"File too large")
+            asks(r, ("ACL SAVE", "OK"), ("ACL DELUSER big", 1), ("ACL LOAD", "OK"))
         server.restart()
         with server.client() as r:
             ask(r, "ACL USERS", [b"big", b"default"])

@@ -172,6 +172,10 @@ enum config_err config_rewrite(const struct config *config, struct buf *error)
         err = fail_with_errno(error);
     else
         err = config_rewrite_text(config, config->path, buf_bytes(&old_text), &new_text, error);
+    if (err == CONFIG_OK && new_text.size > TEXT_FILE_MAX) { /* The next start would refuse it. */
+        errno = EFBIG;
+        err = fail_with_errno(error);
+    }
     bool has_changed = !bytes_equal(buf_bytes(&old_text), buf_bytes(&new_text));
     if (err == CONFIG_OK && has_changed && !text_file_replace(config->path, buf_bytes(&new_text)))
         err = fail_with_errno(error);

@@ -1,21 +1,25 @@
 /* Configuration files: read completely, found by pattern, replaced atomically. All functions may
- * block, so they are used only at the start and for CONFIG REWRITE. On false, errno has the
+ * block, so they are used only at the start and for commands of operators. On false, errno has the
  * reason. */
 #pragma once
 
 #include "base/util/assert.h"
 #include "base/util/buf.h"
 
-enum { TEXT_FILE_MAX = 1 << 20 }; /* a larger file is refused with EFBIG */
+enum { TEXT_FILE_MAX = 64 << 20 }; /* a larger file is refused with EFBIG */
 
 /* Appends the content of a regular file or a pipe; any other kind of file is refused with EINVAL.
  * On false, out may contain a part of the content. */
 MUST_USE bool text_file_read(const char *path, struct buf *out);
 MUST_USE bool text_file_read_stdin(struct buf *out);
 
+/* Like text_file_read, but without TEXT_FILE_MAX. For a file of data that the server has in memory.
+ */
+MUST_USE bool text_file_read_any_size(const char *path, struct buf *out);
+
 /* Replaces a file atomically: after a crash it has either the old or the new content. Keeps the
  * permissions. If path is a symbolic link, the file that it points to is replaced. The file must
- * exist. Content that could not be read again is refused with EFBIG. */
+ * exist. */
 MUST_USE bool text_file_replace(const char *path, struct bytes content);
 
 /* Returns the absolute path without symbolic links, allocated with mem_alloc; NULL, with errno set,

@@ -310,7 +310,7 @@ static bool load_acl_file(struct users *users, struct buf *error)
 {
     const char *path = users->config->aclfile;
     struct buf text = {0}, why = {0};
-    bool is_good = text_file_read(path, &text);
+    bool is_good = text_file_read_any_size(path, &text);
     if (!is_good)
         buf_printf(error, "aclfile: %s: %s", path, strerror(errno));
     struct bytes rest = buf_bytes(&text), line;

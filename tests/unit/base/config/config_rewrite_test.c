@@ -221,6 +221,19 @@ static void the_file_is_replaced_with_its_permissions_and_through_links(void **s
     assert_true(S_ISLNK(status.st_mode));
 }
 
+static void no_file_is_written_that_the_next_start_would_refuse(void **state)
+{
+    struct fixture *f = *state;
+    write_file(f->path, "#");
+    assert_int_equal(config_load_file(&f->config, f->path, &f->messages), CONFIG_OK);
+    assert_int_equal(truncate(f->path, (64 << 20) - 1), 0); /* A line break will be added. */
+    assert_int_equal(config_rewrite(&f->config, &f->error), CONFIG_OK);
+    set(f, "timeout", "2");
+    assert_int_equal(config_rewrite(&f->config, &f->error), CONFIG_BAD);
+    assert_true(bytes_equal(buf_bytes(&f->error),
+                            BYTES_LITERAL("ERR Rewriting config file: File too large")));
+}
+
 static void a_value_overridden_by_an_include_is_repeated_at_the_end(void **state)
 {
     struct fixture *f = *state;
@@ -316,6 +329,7 @@ int main(void)
         TEST(lines_that_end_with_a_carriage_return_are_kept),
         TEST(rewriting_without_a_file_is_an_error),
         TEST(the_file_is_replaced_with_its_permissions_and_through_links),
+        TEST(no_file_is_written_that_the_next_start_would_refuse),
         TEST(a_value_overridden_by_an_include_is_repeated_at_the_end),
         TEST(a_file_that_cannot_be_loaded_is_not_changed),
         TEST(every_rewritten_file_loads_to_the_same_configuration),
