@@ -306,6 +306,17 @@ def test_no_file_is_written_that_the_next_start_would_refuse(tmp_path):
 
 
 @pytest.mark.quoin_only
+def test_acl_load_refuses_more_than_64_mib_of_rules(tmp_path):
+    path = tmp_path / "users.acl"
+    path.write_text("")
+    with Server(aclfile=str(path)) as server, server.client() as r:
+        path.write_text(f"user big ~{'k' * 2**26}\n")
+        asks(r, ("ACL LOAD", E("ERR the changes that wait to be stored are too large")),
+             ("ACL USERS", [b"default"]))
+    path.unlink()
+
+
+@pytest.mark.quoin_only
 def test_a_password_that_would_be_lost_at_a_restart_is_refused():
     with Server(requirepass="one") as server:
         with server.client() as r:

@@ -176,7 +176,8 @@ void catalog_wait_for_write(struct call *c, struct catalog_write *write,
                                           .cancel = free_write_wait,
                                           .outlives_user = true};
     if (write == NULL) {
-        call_error(c, "ERR the scripts that wait to be stored are too large%s",
+        call_error(c, "ERR the %s that wait to be stored are too large%s",
+                   c->command->group == GROUP_SCRIPTING ? "scripts" : "changes",
                    options.note == NULL ? "" : options.note);
         return;
     }
