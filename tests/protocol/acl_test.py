@@ -8,6 +8,7 @@ import pytest
 from cluster import Cluster
 from quoin import E, Server, ask, asks, same, wait_for
 from resp import ConnectionClosed, Error
+from work import steps
 
 PW = "30c952fab122c3f9759f02a6d95c3758b246b4fee239957b2d4fee46e26170c4"  # sha256 of "pw"
 WRONG = E("WRONGPASS invalid username-password pair or user is disabled.")
@@ -314,6 +315,20 @@ def test_acl_load_refuses_more_than_64_mib_of_rules(tmp_path):
         asks(r, ("ACL LOAD", E("ERR the changes that wait to be stored are too large")),
              ("ACL USERS", [b"default"]))
     path.unlink()
+
+
+@pytest.mark.quoin_only
+@pytest.mark.full
+def test_the_work_of_acl_load_is_not_quadratic(tmp_path):
+    def count_steps(count):
+        path = tmp_path / "users.acl"
+        path.write_text("")
+        with Server(aclfile=str(path), counting=True) as server, server.client() as r:
+            path.write_text("".join(f"user {count - number:05} on\n" for number in range(count)))
+            asks(r, ("CONFIG RESETSTAT", "OK"), ("ACL LOAD", "OK"), ("ACL LOAD", "OK"))
+            same(len(r("ACL", "USERS")), count + 1)
+            return steps(r)
+    assert count_steps(8000) < 12 * count_steps(1000)
 
 
 @pytest.mark.quoin_only

@@ -2,7 +2,10 @@
  * none. */
 #include "exec/catalog/changes.h"
 
+#include <stdlib.h>
+
 #include "base/codec/fields.h"
+#include "base/util/mem.h"
 #include "exec/catalog/edit.h"
 #include "exec/catalog/stored_scripts.h"
 #include "exec/catalog/writer.h"
@@ -68,17 +71,30 @@ static bool read_user_item(struct fields *fields, struct user_item *item)
     return read_setting(fields, &item->name, &item->data);
 }
 
-static bool has_user(struct bytes argument, struct bytes name)
+static int compare_names(const void *a, const void *b)
 {
-    struct user_item item;
-    for (struct fields fields = fields_of(argument); read_user_item(&fields, &item);) {
-        if (item.is_user && bytes_equal(item.name, name))
-            return true;
-    }
-    return false;
+    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
 }
 
 /* The leader finds the other users, because the sender may not know the newest ones. */
+static void delete_other_users(struct catalog_edit *edit, struct fields items, size_t item_count)
+{
+    struct bytes *kept = mem_alloc((item_count + 1) * sizeof(*kept));
+    size_t count = 0;
+    for (struct user_item item; read_user_item(&items, &item);) {
+        if (item.is_user)
+            kept[count++] = item.name;
+    }
+    qsort(kept, count, sizeof(*kept), compare_names);
+    const struct catalog_entry *entry = NULL;
+    while ((entry = catalog_next(edit->catalog, CATALOG_USER, entry)) != NULL) {
+        struct bytes name = buf_bytes(&entry->name);
+        if (bsearch(&name, kept, count, sizeof(*kept), compare_names) == NULL)
+            catalog_edit_delete(edit, CATALOG_USER, name);
+    }
+    mem_free(kept);
+}
+
 static const char *write_users(struct catalog_edit *edit, struct bytes argument)
 {
     struct user_item item;
@@ -86,21 +102,16 @@ static const char *write_users(struct catalog_edit *edit, struct bytes argument)
     struct bytes load_entry = read_sized(&items), old;
     if (items.is_short)
         return MALFORMED;
-    size_t size = argument.size + CATALOG_OVERHEAD;
+    size_t count = 0;
     for (struct fields fields = items; fields.rest.size > 0;) {
         if (!read_user_item(&fields, &item))
             return MALFORMED;
-        size += CATALOG_OVERHEAD;
+        count++;
     }
-    if (size > edit->size_max)
+    if (argument.size + (count + 1) * CATALOG_OVERHEAD > edit->size_max)
         return "ERR the users do not fit into one log entry (entry-max)";
     catalog_edit_put(edit, CATALOG_ACL_LOAD, BYTES_LITERAL(""), load_entry);
-    const struct catalog_entry *entry = NULL;
-    while ((entry = catalog_next(edit->catalog, CATALOG_USER, entry)) != NULL) {
-        struct bytes name = buf_bytes(&entry->name);
-        if (catalog_find(edit->catalog, CATALOG_USER, name, &old) && !has_user(items.rest, name))
-            catalog_edit_delete(edit, CATALOG_USER, name);
-    }
+    delete_other_users(edit, items, count);
     for (struct fields fields = items; read_user_item(&fields, &item);) {
         if (item.is_user)
             catalog_edit_put(edit, CATALOG_USER, item.name, item.data);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/os/text_file.h"
+#include "base/util/hash.h"
 #include "base/util/mem.h"
 #include "commands/acl/file.h"
 #include "commands/core/call.h"
@@ -218,10 +219,10 @@ static void list_user_names(const struct call *c, struct buf *names)
         if (sessions->users.all[i]->exists)
             buf_append(names, bytes_of(&name, sizeof(name)));
     }
-    if (exec_catalog_view(c) == CATALOG_APPLIED)
-        return;
+    bool shows_newest = exec_catalog_view(c) == CATALOG_NEWEST;
     const struct catalog_entry *entry = NULL;
-    while ((entry = catalog_next(exec_catalog(sessions->exec), CATALOG_USER, entry)) != NULL) {
+    while (shows_newest &&
+           (entry = catalog_next(exec_catalog(sessions->exec), CATALOG_USER, entry)) != NULL) {
         struct bytes name = buf_bytes(&entry->name);
         if (users_find(&sessions->users, name) == NULL)
             buf_append(names, bytes_of(&name, sizeof(name)));
@@ -394,26 +395,33 @@ static bool require_acl_file(struct call *c)
 }
 
 struct file_user {
+    struct hash_node by_name;
     struct bytes name;
     struct acl_user user;
 };
 
 struct file_users {
-    struct file_user *all;
+    struct hash_index by_name;
+    struct file_user **all;
     size_t count;
 };
 
 static void free_file_users(struct file_users *found)
 {
-    for (size_t i = 0; i < found->count; i++)
-        acl_user_fini(&found->all[i].user);
+    for (size_t i = 0; i < found->count; i++) {
+        hash_index_remove(&found->by_name, &found->all[i]->by_name);
+        acl_user_fini(&found->all[i]->user);
+        mem_free(found->all[i]);
+    }
+    hash_index_fini(&found->by_name);
     mem_free(found->all);
 }
 
 static bool is_user_in_file(const struct file_users *found, struct bytes name)
 {
-    for (size_t i = 0; i < found->count; i++) {
-        if (bytes_equal(found->all[i].name, name))
+    struct hash_node *node = hash_index_find(&found->by_name, hash_bytes(name, 0));
+    for (; node != NULL; node = hash_index_find_next(&found->by_name, node)) {
+        if (bytes_equal(CONTAINER_OF(node, struct file_user, by_name)->name, name))
             return true;
     }
     return false;
@@ -433,8 +441,10 @@ static bool parse_acl_file(const struct sessions *sessions, struct bytes text,
         struct bytes name = bytes_of(line.data, size);
         struct bytes rules = bytes_of(line.data + size, line.size - size);
         bool is_double = is_user_in_file(found, name);
-        found->all = mem_realloc(found->all, (found->count + 1) * sizeof(*found->all));
-        struct file_user *added = &found->all[found->count++];
+        found->all = mem_realloc(found->all, (found->count + 1) * sizeof(struct file_user *));
+        struct file_user *added = mem_zero(sizeof(*added));
+        found->all[found->count++] = added;
+        hash_index_add(&found->by_name, &added->by_name, hash_bytes(name, 0));
         bool has_all_channels = sessions->config->acl_pubsub_default == CONFIG_CHANNELS_ALL;
         added->name = name;
         acl_user_init(&added->user, sessions->users.catalogue, has_all_channels);
@@ -468,8 +478,8 @@ static void append_user_entries(const struct users *users, const struct file_use
     struct buf rules = {0};
     for (size_t i = 0; i < found->count; i++) {
         buf_clear(&rules);
-        acl_user_append_rules(&found->all[i].user, true, &rules);
-        catalog_change_append_user(argument, found->all[i].name, buf_bytes(&rules));
+        acl_user_append_rules(&found->all[i]->user, true, &rules);
+        catalog_change_append_user(argument, found->all[i]->name, buf_bytes(&rules));
     }
     buf_free(&rules);
     for (size_t i = 0; i < users->count; i++) {

@@ -1,6 +1,7 @@
 #include "server/session/users.h"
 
 #include <errno.h>
+#include <stdlib.h>
 
 #include "base/codec/fields.h"
 #include "base/os/text_file.h"
@@ -22,39 +23,28 @@ const char users_deleted[] = "deleted";
 
 /* ---- users ---- */
 
-/* Returns the position of the name in the sorted list, or the position where it must be
- * inserted. */
-static size_t find_user_position(const struct users *users, struct bytes name, bool *is_there)
+/* Also finds a deleted user. */
+static struct user *find_user(const struct users *users, struct bytes name)
 {
-    size_t from = 0, to = users->count;
-    while (from < to) {
-        size_t middle = (from + to) / 2;
-        int order = bytes_compare(buf_bytes(&users->all[middle]->name), name);
-        if (order == 0) {
-            *is_there = true;
-            return middle;
-        }
-        if (order < 0)
-            from = middle + 1;
-        else
-            to = middle;
+    struct hash_node *node = hash_index_find(&users->by_name, hash_bytes(name, 0));
+    for (; node != NULL; node = hash_index_find_next(&users->by_name, node)) {
+        struct user *user = CONTAINER_OF(node, struct user, by_name);
+        if (bytes_equal(buf_bytes(&user->name), name))
+            return user;
     }
-    *is_there = false;
-    return from;
+    return NULL;
 }
 
 static struct user *find_or_add_user(struct users *users, struct bytes name)
 {
-    bool is_there;
-    size_t at = find_user_position(users, name, &is_there);
-    if (is_there)
-        return users->all[at];
-    struct user *user = mem_zero(sizeof(*user));
+    struct user *user = find_user(users, name);
+    if (user != NULL)
+        return user;
+    user = mem_zero(sizeof(*user));
     buf_append(&user->name, name);
+    hash_index_add(&users->by_name, &user->by_name, hash_bytes(name, 0));
     users->all = mem_realloc(users->all, (users->count + 1) * sizeof(struct user *));
-    memmove(users->all + at + 1, users->all + at, (users->count - at) * sizeof(struct user *));
-    users->all[at] = user;
-    users->count++;
+    users->all[users->count++] = user;
     return user;
 }
 
@@ -70,9 +60,7 @@ static void user_free(struct user *user)
 
 struct user *users_find(const struct users *users, struct bytes name)
 {
-    bool is_there;
-    size_t at = find_user_position(users, name, &is_there);
-    struct user *user = is_there ? users->all[at] : NULL;
+    struct user *user = find_user(users, name);
     return user != NULL && user->exists ? user : NULL;
 }
 
@@ -365,8 +353,11 @@ void users_init(struct users *users, const struct sessions *sessions)
 
 void users_fini(struct users *users)
 {
-    for (size_t i = 0; i < users->count; i++)
+    for (size_t i = 0; i < users->count; i++) {
+        hash_index_remove(&users->by_name, &users->all[i]->by_name);
         user_free(users->all[i]);
+    }
+    hash_index_fini(&users->by_name);
     mem_free(users->all);
     buf_free(&users->password);
     buf_free(&users->sentinel.name);
@@ -457,9 +448,7 @@ void users_append_denial_text(struct bytes user, const struct acl_request *reque
 bool users_append_newest_rules(const struct users *users, struct bytes name, struct buf *out)
 {
     struct bytes data;
-    bool is_there;
-    size_t at = find_user_position(users, name, &is_there);
-    const struct user *user = is_there ? users->all[at] : NULL;
+    const struct user *user = find_user(users, name);
     const struct catalog *catalog = exec_catalog(users->exec);
     if (catalog_find(catalog, CATALOG_USER, name, &data)) {
         if (bytes_equal(data, bytes_of_string(users_deleted)))
@@ -478,9 +467,8 @@ bool users_append_newest_rules(const struct users *users, struct bytes name, str
 
 bool users_is_configured(const struct users *users, struct bytes name)
 {
-    bool is_there;
-    size_t at = find_user_position(users, name, &is_there);
-    return is_there && users->all[at]->is_configured;
+    const struct user *user = find_user(users, name);
+    return user != NULL && user->is_configured;
 }
 
 /* ---- saving ---- */
@@ -493,16 +481,26 @@ void users_append_line(struct bytes name, const struct acl_user *user, struct bu
     acl_user_append_rules(user, false, out);
 }
 
+static int compare_users(const void *a, const void *b)
+{
+    const struct user *const *first = a, *const *second = b;
+    return bytes_compare(buf_bytes(&(*first)->name), buf_bytes(&(*second)->name));
+}
+
 static bool write_acl_file(const struct users *users)
 {
     struct buf text = {0};
+    struct user **sorted = mem_alloc(users->count * sizeof(struct user *));
+    memcpy(sorted, users->all, users->count * sizeof(struct user *));
+    qsort(sorted, users->count, sizeof(struct user *), compare_users);
     for (size_t i = 0; i < users->count; i++) {
-        const struct user *user = users->all[i];
+        const struct user *user = sorted[i];
         if (!user->exists)
             continue;
         users_append_line(buf_bytes(&user->name), &user->permissions, &text);
         buf_append_u8(&text, '\n');
     }
+    mem_free(sorted);
     bool is_written = text_file_replace(users->config->aclfile, buf_bytes(&text));
     int error = errno;
     buf_free(&text);

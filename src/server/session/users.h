@@ -12,6 +12,7 @@
 #pragma once
 
 #include "base/config/config.h"
+#include "base/util/hash_index.h"
 #include "base/util/log.h"
 #include "commands/acl/user.h"
 #include "exec/state/request.h"
@@ -33,6 +34,7 @@ struct user_change {
 /* A user name and what is known about it. Clients keep a pointer to this struct, which stays the
  * same when the user is changed or deleted. */
 struct user {
+    struct hash_node by_name;
     struct buf name;
     struct acl_user permissions; /* valid only if the user exists */
     bool exists;
@@ -61,7 +63,8 @@ struct users {
     struct exec *exec;
     struct log *server_log;
     struct acl_catalogue *catalogue;
-    struct user **all; /* sorted by name */
+    struct hash_index by_name;
+    struct user **all; /* in the order of creation */
     size_t count;
     struct user *standard; /* the user "default", which new connections have */
     /* The user of all clients of sentinel-port. It is not in `all`, so no ACL command finds it. */
