@@ -47,7 +47,7 @@ FORM_DIRECTIVES = {
 FURTHER_DIRECTIVES = 8
 # Only CONFIG SET draws these: most of their values refuse or end everything, and stage.py sets the
 # values of the start again after a moment.
-NOT_AT_THE_START = {"disk-reserve", "requirepass", "min-replicas-to-write"}
+NOT_AT_THE_START = {"disk-reserve", "requirepass", "min-replicas-to-write", "maxmemory-clients"}
 
 Configuration = namedtuple("Configuration", "nodes directives")
 

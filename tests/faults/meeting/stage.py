@@ -26,7 +26,7 @@ SETTINGS_SECONDS = 0.7   # until the effects of CONFIG SET are taken back
 EXPIRY_SECONDS = 1.1     # until all keys with a short life have expired (values.duration)
 # With these settings, nothing changes the data or closes a connection.
 CALM = {"maxmemory-policy": "noeviction", "maxdata": 0, "maxmemory": 0, "timeout": 0,
-        "balance-leaders": "no"}
+        "maxmemory-clients": 0, "balance-leaders": "no"}
 
 
 class Stage:
