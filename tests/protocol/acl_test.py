@@ -236,11 +236,12 @@ def test_acl_load_removes_the_users_that_only_other_nodes_have_configured(tmp_pa
         for number in (2, 3):
             nodes[number].directives["user"] = f"only{number} on >pw +@all"
         nodes.start_all()
-        nodes.transfer(2)
-        nodes.kill(3)
         with nodes.client(1) as r, nodes.client(2) as removed:
-            ask(removed, "AUTH only2 pw", "OK")
-            ask(removed, "ACCESSKEY CREATE only2 id secret", [b"id", b"secret"])
+            with nodes.stable_leaders():
+                nodes.transfer(2)
+                ask(removed, "AUTH only2 pw", "OK")
+                ask(removed, "ACCESSKEY CREATE only2 id secret", [b"id", b"secret"])
+            nodes.kill(3)
             asks(r, ("ACL LOAD", "OK"), ("ACCESSKEY LIST", []))
             expect_users(nodes[2], b"anna", b"default")
             with pytest.raises((ConnectionClosed, ConnectionError)):
@@ -253,6 +254,33 @@ def test_acl_load_removes_the_users_that_only_other_nodes_have_configured(tmp_pa
         nodes.transfer(3)
         with nodes.client(3) as r:
             asks(r, ("ACL SETUSER only3 on", "OK"), ("AUTH only3 pw", WRONG))
+
+
+@pytest.mark.quoin_only
+def test_a_file_without_the_default_user_opens_no_other_node(tmp_path):
+    path = tmp_path / "users.acl"
+    path.write_text("")
+    with Cluster(3, aclfile=str(path)) as nodes:
+        with nodes.client(1) as r:
+            ask(r, "ACL LOAD", "OK")
+        path.write_text("user default on >pw ~* +@all\n")
+        nodes[2].restart()
+        with nodes.client(2) as r:
+            wait_for(lambda: r("AUTH", "default", "pw") == r("SET", "a", 1) == b"OK", 30, "a write")
+        with nodes.client(2) as stranger:
+            ask(stranger, "GET a", E("NOAUTH Authentication required."))
+
+
+@pytest.mark.quoin_only
+def test_a_loaded_user_stays_deleted_after_a_restart(tmp_path):
+    path = tmp_path / "users.acl"
+    path.write_text("")
+    with Server(aclfile=str(path)) as server:
+        path.write_text("user anna on >pw\n")
+        with server.client() as r:
+            asks(r, ("ACL LOAD", "OK"), ("ACL DELUSER anna", 1))
+        server.restart()
+        expect_users(server, b"default")
 
 
 @pytest.mark.quoin_only
@@ -307,6 +335,8 @@ def test_no_file_is_written_that_the_next_start_would_refuse(tmp_path):
 
 
 @pytest.mark.quoin_only
+@pytest.mark.full
+@pytest.mark.modes(follower="soak", shards="soak")
 def test_acl_load_refuses_more_than_64_mib_of_rules(tmp_path):
     path = tmp_path / "users.acl"
     path.write_text("")

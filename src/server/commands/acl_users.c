@@ -156,7 +156,9 @@ static bool delete_user(struct call *c, struct bytes name)
     struct bytes data;
     if (!user_exists(c, name))
         return false;
-    if (needs_deletion_mark(&sessions->users, name)) {
+    /* After ACL LOAD, a file may have the user although no start has found it there. */
+    if (needs_deletion_mark(&sessions->users, name) ||
+        catalog_find(exec_catalog(sessions->exec), CATALOG_ACL_LOAD, BYTES_LITERAL(""), &data)) {
         if (!call_put_catalog_entry(c, CATALOG_USER, name, bytes_of_string(users_deleted)))
             return false;
     } else if (catalog_find(exec_catalog(sessions->exec), CATALOG_USER, name, &data)) {
@@ -504,7 +506,7 @@ static void append_revoked_keys(const struct call *c, const struct file_users *f
 }
 
 /* Replaces the users of the cluster by those of this node's file. If it lacks the default user,
- * this user loses its catalog entry, so that its built-in rules and requirepass apply. */
+ * this user loses its catalog entry, so that the configuration of each node applies. */
 static void replace_all_users(struct call *c, const struct file_users *found)
 {
     const struct sessions *sessions = c->session->sessions;

@@ -180,11 +180,11 @@ static void log_override(struct users *users, struct user *user)
 /* Appends the rules that a user has without a catalog entry. Returns false if the user does not
  * exist then. */
 static bool append_configured_rules(const struct users *users, const struct user *user,
-                                    bool is_superseded, struct buf *out)
+                                    struct buf *out)
 {
-    if (!user->is_configured || (is_superseded && user != users->standard))
+    if (!user->is_configured || (users->is_superseded && user != users->standard))
         return false;
-    buf_append(out, is_superseded ? BYTES_LITERAL(DEFAULT_RULES) : buf_bytes(&user->configured));
+    buf_append(out, buf_bytes(&user->configured));
     if (user == users->standard && has_requirepass(users)) {
         char hash[ACL_HASH_SIZE];
         acl_hash_password(bytes_of_string(users->config->requirepass), hash);
@@ -196,7 +196,7 @@ static bool append_configured_rules(const struct users *users, const struct user
 static void apply_configured_rules(struct users *users, struct user *user)
 {
     struct buf rules = {0};
-    if (append_configured_rules(users, user, users->is_superseded, &rules))
+    if (append_configured_rules(users, user, &rules))
         set_user_rules(users, user, buf_bytes(&rules));
     else
         replace_user(user, NULL);
@@ -230,16 +230,39 @@ void users_append_load_entry(const struct users *users, struct buf *out)
     put_u64(out, users->self.start_id);
 }
 
-static bool supersedes_configuration(const struct users *users, struct bytes load_entry)
+static struct acl_loader loader_of(struct bytes load_entry)
 {
     struct fields fields = fields_of(load_entry);
     uint64_t store_id = read_u64(&fields);
-    uint64_t start_id = read_u64(&fields);
-    return store_id != users->self.store_id || start_id == users->self.start_id;
+    return (struct acl_loader){store_id, read_u64(&fields)};
+}
+
+static bool supersedes_configuration(const struct users *users, struct bytes load_entry)
+{
+    struct acl_loader loader = loader_of(load_entry);
+    return loader.store_id != users->self.store_id || loader.start_id == users->self.start_id;
+}
+
+/* If this process has loaded a file without the default user, the line that this file had at the
+ * start no longer applies. */
+static void drop_removed_default_line(struct users *users, struct acl_loader loader)
+{
+    struct user *user = users->standard;
+    struct bytes data;
+    if (loader.store_id != users->self.store_id || loader.start_id != users->self.start_id ||
+        !user->has_line ||
+        catalog_find_applied(exec_catalog(users->exec), CATALOG_USER, DEFAULT_NAME, &data))
+        return;
+    user->has_line = false;
+    buf_clear(&user->configured);
+    buf_append_string(&user->configured, DEFAULT_RULES);
+    apply_configured_rules(users, user);
 }
 
 void users_apply_load_entry(struct users *users, const struct catalog_entry *entry)
 {
+    if (entry->exists)
+        drop_removed_default_line(users, loader_of(buf_bytes(&entry->data)));
     bool is_superseded = entry->exists && supersedes_configuration(users, buf_bytes(&entry->data));
     if (is_superseded == users->is_superseded)
         return;
@@ -247,7 +270,7 @@ void users_apply_load_entry(struct users *users, const struct catalog_entry *ent
     for (size_t i = 0; i < users->count; i++) {
         struct user *user = users->all[i];
         struct bytes name = buf_bytes(&user->name), data;
-        if (!user->has_line ||
+        if (!user->has_line || user == users->standard ||
             catalog_find_applied(exec_catalog(users->exec), CATALOG_USER, name, &data))
             continue;
         apply_configured_rules(users, user);
@@ -458,9 +481,10 @@ bool users_append_newest_rules(const struct users *users, struct bytes name, str
     }
     if (user == NULL || !user->is_configured || !user->exists)
         return false;
-    if (catalog_find(catalog, CATALOG_ACL_LOAD, BYTES_LITERAL(""), &data) &&
+    if (user != users->standard &&
+        catalog_find(catalog, CATALOG_ACL_LOAD, BYTES_LITERAL(""), &data) &&
         supersedes_configuration(users, data))
-        return append_configured_rules(users, user, true, out);
+        return false;
     acl_user_append_rules(&user->permissions, true, out); /* with the password of requirepass */
     return true;
 }

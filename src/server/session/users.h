@@ -7,8 +7,9 @@
  *
  * ACL LOAD cannot name the users that other nodes have configured. So its entry CATALOG_ACL_LOAD
  * *supersedes* the `user` lines and the aclfile of each node: only users with catalog entries
- * exist, and the built-in default user with requirepass. The exception is a later start of the node
- * whose file was loaded, because this file is then known to be at least as new as the ACL LOAD. */
+ * exist. The exception is a later start of the node
+ * whose file was loaded, because this file is then known to be at least as new as the ACL LOAD.
+ * The default user is never superseded, because its built-in rules would open the node. */
 #pragma once
 
 #include "base/config/config.h"
