@@ -243,16 +243,24 @@ static bool supersedes_configuration(const struct users *users, struct bytes loa
     return loader.store_id != users->self.store_id || loader.start_id == users->self.start_id;
 }
 
-/* If this process has loaded a file without the default user, the line that this file had at the
- * start no longer applies. */
-static void drop_removed_default_line(struct users *users, struct acl_loader loader)
+static void log_superseded(const struct users *users, struct bytes name)
+{
+    log_write(users->server_log, LOG_LEVEL_WARNING,
+              "ACL user %.*s: its configured rules are ignored, because the file of the "
+              "last ACL LOAD lacked this user. To use them, load a file that has them",
+              (int)name.size, (const char *)name.data);
+}
+
+/* A loaded file without the default user supersedes the line of this user only in the process that
+ * has read the file, and where requirepass still protects the node. */
+static void supersede_default_line(struct users *users, struct acl_loader loader)
 {
     struct user *user = users->standard;
     struct bytes data;
-    if (loader.store_id != users->self.store_id || loader.start_id != users->self.start_id ||
-        !user->has_line ||
+    if ((loader.store_id != users->self.store_id && !has_requirepass(users)) || !user->has_line ||
         catalog_find_applied(exec_catalog(users->exec), CATALOG_USER, DEFAULT_NAME, &data))
         return;
+    log_superseded(users, DEFAULT_NAME);
     user->has_line = false;
     buf_clear(&user->configured);
     buf_append_string(&user->configured, DEFAULT_RULES);
@@ -261,9 +269,9 @@ static void drop_removed_default_line(struct users *users, struct acl_loader loa
 
 void users_apply_load_entry(struct users *users, const struct catalog_entry *entry)
 {
-    if (entry->exists)
-        drop_removed_default_line(users, loader_of(buf_bytes(&entry->data)));
     bool is_superseded = entry->exists && supersedes_configuration(users, buf_bytes(&entry->data));
+    if (is_superseded)
+        supersede_default_line(users, loader_of(buf_bytes(&entry->data)));
     if (is_superseded == users->is_superseded)
         return;
     users->is_superseded = is_superseded;
@@ -275,10 +283,7 @@ void users_apply_load_entry(struct users *users, const struct catalog_entry *ent
             continue;
         apply_configured_rules(users, user);
         if (is_superseded)
-            log_write(users->server_log, LOG_LEVEL_WARNING,
-                      "ACL user %.*s: its configured rules are ignored, because the file of the "
-                      "last ACL LOAD lacked this user. To use them, load a file that has them",
-                      (int)name.size, (const char *)name.data);
+            log_superseded(users, name);
     }
 }
 

@@ -9,7 +9,7 @@
  * *supersedes* the `user` lines and the aclfile of each node: only users with catalog entries
  * exist. The exception is a later start of the node
  * whose file was loaded, because this file is then known to be at least as new as the ACL LOAD.
- * The default user is never superseded, because its built-in rules would open the node. */
+ * Another node without requirepass keeps its line for the default user, or it would be open. */
 #pragma once
 
 #include "base/config/config.h"
