@@ -5,8 +5,12 @@ The worker and its clients run under Debian's own Python, for which python3-cele
 
 import os
 
+import pytest
+
 from programs import Background, holding_file
 from quoin import wait_for
+
+pytestmark = pytest.mark.modes(shards="soak")
 
 PROCESSES = 2
 

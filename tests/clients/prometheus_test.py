@@ -24,7 +24,8 @@ from programs import PROGRAMS, Background, find, run
 from quoin import Server, free_port, free_ports, same, shared, wait_for
 from web import get
 
-pytestmark = [pytest.mark.quoin_only, pytest.mark.namespaces("mount")]
+pytestmark = [pytest.mark.quoin_only, pytest.mark.namespaces("mount"),
+              pytest.mark.modes(shards="soak")]
 
 SPEED = 60  # a minute of the shipped files is a second here
 PATIENCE = 90

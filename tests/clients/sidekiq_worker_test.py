@@ -3,8 +3,12 @@
 
 import os
 
+import pytest
+
 from programs import Background, holding_file
 from quoin import Server, same, wait_for
+
+pytestmark = pytest.mark.modes(shards="soak")
 
 THREADS = 2
 

@@ -5,6 +5,8 @@ import pytest
 
 from programs import balanced_cluster, node_tests, run_node
 
+pytestmark = pytest.mark.modes(shards="soak")
+
 
 @pytest.mark.parametrize("name", node_tests("socket_io.mjs"))
 def test_the_program_passes(server, r, name):

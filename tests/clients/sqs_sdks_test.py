@@ -10,6 +10,8 @@ from programs import Background, check_node_packages, run
 from quoin import ask, same, wait_for
 from sqs import SqsServer, port_of
 
+pytestmark = pytest.mark.modes(shards="soak")
+
 KEY = ("app", "a/secret+of=app")
 
 

@@ -189,6 +189,7 @@ def test_commands_that_read_a_whole_value_do_not_stop_the_loop():
             ask(client, "DEL k", 1)
 
 
+@pytest.mark.soak
 def test_big_values_leave_memory_without_stopping_the_loop():
     with new_server(maxmemory="4gb") as server, server.client(timeout=120) as client:
         for kind in TYPES:
@@ -200,6 +201,7 @@ def test_big_values_leave_memory_without_stopping_the_loop():
                      "the end of paging")
 
 
+@pytest.mark.soak
 def test_a_follower_applies_big_values_without_stopping_its_loop():
     with Cluster(3, counting=True, appendfsync="everysec") as cluster:
         leader = cluster.leader()

@@ -9,6 +9,8 @@ import glob
 import os
 import random
 
+import pytest
+
 from cluster import info_of
 from lives import Alone, Three
 from quoin import Server, same, wait_for
@@ -81,6 +83,7 @@ def test_strings_of_a_single_server_are_the_newest():
             pass
 
 
+@pytest.mark.soak
 def test_strings_of_leaders_and_followers_are_the_newest():
     with Three() as world:
         for strings in live_through(world):

@@ -543,6 +543,15 @@ static bool is_worth_it(const struct result *first, const struct plan *plan)
     return plan->strike != STRIKE_FAIL || plan->crash != SIM_CRASH_TEAR;
 }
 
+/* Runs of three nodes are long. So their short form chooses one way of losing unsynced data for
+ * each step and strike. The runs of a single node try all ways. */
+static bool is_left_to_long_form(const struct run_kind *kind, const struct plan *plan)
+{
+    unsigned ways = plan->strike == STRIKE_FAIL ? SIM_CRASH_TEAR : SIM_CRASH_TEAR + 1;
+    return kind->run == run_three && !is_soak() &&
+           ((unsigned)plan->step + plan->strike) % ways != plan->crash;
+}
+
 static int try_passing(const struct run_kind *kind, const struct result *first,
                        enum durable_step step, uint32_t passing, int *tried)
 {
@@ -550,7 +559,7 @@ static int try_passing(const struct run_kind *kind, const struct result *first,
     for (int strike = STRIKE_BEFORE; strike <= STRIKE_FAIL; strike++) {
         for (int crash = SIM_CRASH_LOSE; crash <= SIM_CRASH_TEAR; crash++) {
             struct plan plan = {step, passing, (enum strike)strike, (enum sim_crash)crash};
-            if (!is_worth_it(first, &plan))
+            if (!is_worth_it(first, &plan) || is_left_to_long_form(kind, &plan))
                 continue;
             failures += judge_plan(kind, &plan);
             ++*tried;

@@ -253,7 +253,7 @@ def send_observed(server, client, requests):
 
 
 @pytest.mark.parametrize("shards, shapes", [
-    (1, "many+same"), (4, "many+same"), (1, "long"),
+    (1, "many+same"), (1, "long"), pytest.param(4, "many+same", marks=pytest.mark.soak),
     pytest.param(4, "long", marks=pytest.mark.soak)])
 def test_no_command_ends_a_node_or_exceeds_its_memory(shards, shapes):
     draw, end, excesses, errors = random.Random(OPTIONS.seed), time.monotonic() + 600, [], 0

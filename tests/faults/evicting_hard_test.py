@@ -56,6 +56,7 @@ def check_limit(server, seconds):
     assert highest < LIMIT + 4 * MB, f"{highest / MB:.1f} MB"
 
 
+@pytest.mark.soak
 def test_many_clients_write_at_once():
     for mode in MODES:
         for shards in [1, 4]:

@@ -6,6 +6,8 @@ import os
 import signal
 import time
 
+import pytest
+
 from cluster import Cluster
 from quoin import same, wait_for
 from storm import Worker
@@ -81,6 +83,7 @@ def keeps_up(cluster, number):
     return own and leader and int(own["applied"]) + 50 > int(leader["last"])
 
 
+@pytest.mark.soak
 def test_no_turn_is_long_because_of_an_install():
     """Rows leave in chunks, and what was written meanwhile does not follow them all at once."""
     with Cluster(3, has_links=True, counting=True, log_tail="1mb") as cluster:
@@ -148,6 +151,7 @@ def test_a_member_that_pauses_under_load_gets_entries_and_no_rows():
         assert installs(cluster, "received") <= long_pauses, f"pauses of {pauses} s"
 
 
+@pytest.mark.soak
 def test_the_log_tail_does_not_count_towards_install_log_max():
     with Cluster(3, has_links=True, log_tail="64mb", install_log_max="16mb") as cluster:
         away = leave_behind(cluster, 90)

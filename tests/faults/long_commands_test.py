@@ -127,6 +127,7 @@ def run_table(kind):
     check_failures()
 
 
+@pytest.mark.soak
 def test_commands_on_big_sorted_sets_do_not_block_the_loop():
     run_table("zset")
 
@@ -144,10 +145,12 @@ def test_commands_on_big_hashes_do_not_block_the_loop():
     run_table("hash")
 
 
+@pytest.mark.soak
 def test_commands_on_big_geo_sets_do_not_block_the_loop():
     run_table("geo")
 
 
+@pytest.mark.soak
 def test_commands_on_big_streams_do_not_block_the_loop():
     run_table("stream")
 

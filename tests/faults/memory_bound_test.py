@@ -120,6 +120,7 @@ def write(client, curve, kind, total, first=0):
     return number
 
 
+@pytest.mark.soak
 def test_every_type_stays_below_the_limit():
     with Server(maxmemory=f"{MEMORY}mb", appendfsync="everysec") as server:
         curve = Curve(server, only_new_rows=True)

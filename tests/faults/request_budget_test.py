@@ -454,7 +454,7 @@ def test_commands_whose_work_is_a_product_of_their_inputs_stay_in_the_bound():
         ask(r, "DBSIZE", 3)
 
 
-@pytest.mark.parametrize("shards", [1, 2])
+@pytest.mark.parametrize("shards", [1, pytest.param(2, marks=pytest.mark.soak)])
 def test_a_request_may_have_more_cold_keys_than_can_be_loaded_in_advance(shards):
     count = 60000
     keys = [f"key:{number}" for number in range(count)]

@@ -10,4 +10,4 @@ from options import OPTIONS, built
 @pytest.mark.parametrize("name", tap.programs("fuzz/*_fuzz.c"))
 def test_no_input_crashes(name):
     tap.check(built(f"fuzz/{name}"), "--seed", OPTIONS.seed,
-              "--inputs", 100_000 if OPTIONS.soak else 8_000, computes=True)
+              "--inputs", 100_000 if OPTIONS.soak else 3_000, computes=True)

@@ -15,7 +15,7 @@ from differential import cases, fail
 from options import OPTIONS
 from quoin import Server
 
-pytestmark = pytest.mark.modes(follower="soak")
+pytestmark = pytest.mark.modes(follower="soak", shards="soak")
 
 CASES = 400 * (20 if OPTIONS.soak else 1)
 WORDS = ["a", "b", "ab", "key:1", "x", "news"]  # the reference finds no pattern that covers ""

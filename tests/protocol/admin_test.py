@@ -12,7 +12,7 @@ from options import ROOT
 from quoin import E, Server, StartFailed, ask, asks, free_port, parse_info, same, wait_for
 from resp import Client, Error, Map, encode
 
-pytestmark = pytest.mark.modes(follower="soak")
+pytestmark = pytest.mark.modes(follower="soak", shards="soak")
 
 NOT_INT = E("ERR value is not an integer or out of range")
 SYNTAX = E("ERR syntax error")

@@ -64,6 +64,7 @@ def run_case(server, consumer, seed, families, makers):
             consumer.check(f"seed {seed}", makers is FIELD_EXPIRY_MAKERS)
 
 
+@pytest.mark.modes(shards="soak")
 def test_each_family_of_commands_gives_the_same_data():
     with ExitStack() as stack:
         server = stack.enter_context(Server())

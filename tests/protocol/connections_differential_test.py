@@ -22,6 +22,8 @@ from sessions.draw import Draw
 from sessions.known import demanded
 from sessions.talk import PATIENCE, Talk
 
+pytestmark = pytest.mark.modes(follower="soak", shards="soak")
+
 SHRINKING_PATIENCE = 0.3
 
 

@@ -168,6 +168,7 @@ def test_what_has_left_memory_costs_no_more_than_linear(server, part):
 
 
 @pytest.mark.single_node("Each node reports its own work")
+@pytest.mark.soak
 def test_large_tables_cost_no_more_than_linear(server):
     """What a table with too few places costs shows only when a great many keys are in it."""
     meter = Meter(server)

@@ -9,6 +9,8 @@ from options import OPTIONS
 from quoin import Server, ask, free_port, same
 from resp import ConnectionClosed, Error
 
+pytestmark = pytest.mark.modes(follower="soak", shards="soak")
+
 LIMIT = 1024
 FILES_PER_SHARD = 8
 

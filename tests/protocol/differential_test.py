@@ -44,7 +44,7 @@ def test_random_commands_are_answered_alike(pair, mode):
 
 
 @pytest.mark.full
-@pytest.mark.modes(direct="soak", memory_only="soak")
+@pytest.mark.modes(direct="soak", memory_only="soak", paged="soak")
 def test_many_more_random_commands_are_answered_alike(pair, mode):
     compare(pair, MORE_CASES[mode] * (9 if OPTIONS.soak else 1), "")
 

@@ -12,6 +12,8 @@ import redis
 
 from quoin import Server, same
 
+pytestmark = pytest.mark.modes(follower="soak", shards="soak")
+
 
 def connect(server, **how):
     return redis.Redis(port=server.port, socket_timeout=20, **how)

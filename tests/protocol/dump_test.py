@@ -9,7 +9,7 @@ import families
 import rdb
 from quoin import E, Server, ask, asks, same, wait_for
 
-pytestmark = pytest.mark.modes(follower="soak", memory_only="full")
+pytestmark = pytest.mark.modes(follower="soak", shards="soak", memory_only="full")
 
 READERS = families.readers()
 WRONG = E("ERR DUMP payload version or checksum are wrong")

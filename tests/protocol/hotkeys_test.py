@@ -10,7 +10,7 @@ from quoin import E, Server, ask, asks, flush, free_port, parse_info, same, wait
 from references import newest
 from resp import Error, encode
 
-pytestmark = [pytest.mark.quoin_only, pytest.mark.modes(follower="soak")]
+pytestmark = [pytest.mark.quoin_only, pytest.mark.modes(follower="soak", shards="soak")]
 
 
 def pairs(flat):

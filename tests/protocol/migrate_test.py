@@ -12,7 +12,7 @@ from cluster import Cluster
 from quoin import E, Server, ask, asks, free_port, same, wait_for
 from resp import Error
 
-pytestmark = pytest.mark.modes(follower="soak")
+pytestmark = pytest.mark.modes(follower="soak", shards="soak")
 
 CONNECTING = E("IOERR error or timeout connecting to the client")
 WRITING = E("IOERR error or timeout writing to target instance")

@@ -233,7 +233,7 @@ static uint64_t compare_with_model(uint64_t seed)
 static void paged_values_reply_like_values_in_memory_and_leave_no_rows(void **state)
 {
     (void)state;
-    uint64_t seeds = is_soak() ? 500 : 12, faults = 0;
+    uint64_t seeds = is_soak() ? 500 : 6, faults = 0;
     for (uint64_t seed = soak_first_seed(); seed < soak_first_seed() + seeds; seed++)
         faults += compare_with_model(soak_log_seed(seed));
     assert_true(faults > 100 * seeds);

@@ -349,7 +349,7 @@ static void compare_with_model(uint64_t seed)
 static void participants_leave_the_same_data_as_their_committed_transactions(void **state)
 {
     (void)state;
-    uint64_t seeds = is_soak() ? 600 : 16;
+    uint64_t seeds = is_soak() ? 600 : 8;
     for (uint64_t seed = soak_first_seed(); seed < soak_first_seed() + seeds; seed++)
         compare_with_model(soak_log_seed(seed));
 }

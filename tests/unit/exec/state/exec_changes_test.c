@@ -391,7 +391,7 @@ static void restart_source(struct world *w)
 static void the_consumer_gets_the_same_data(void **state)
 {
     (void)state;
-    uint64_t seeds = is_soak() ? 150 : 10;
+    uint64_t seeds = is_soak() ? 150 : 4;
     for (uint64_t seed = soak_first_seed(); seed < soak_first_seed() + seeds; seed++) {
         struct world *w = world_with_stream(soak_log_seed(seed) % 4 == 3 ? 3 : 1);
         w->prng = prng_init(seed);

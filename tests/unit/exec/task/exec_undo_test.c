@@ -218,7 +218,7 @@ static void compare_with_model(uint64_t seed)
 static void undone_requests_leave_the_same_data_as_if_they_had_never_been_sent(void **state)
 {
     (void)state;
-    uint64_t seeds = is_soak() ? 300 : 15;
+    uint64_t seeds = is_soak() ? 300 : 6;
     for (uint64_t seed = soak_first_seed(); seed < soak_first_seed() + seeds; seed++)
         compare_with_model(soak_log_seed(seed));
 }
