@@ -192,6 +192,21 @@ def test_the_work_of_large_requests_does_not_add_up(prepare):
             same([client.read() for client in clients], [reply for _, reply in requests])
 
 
+def test_a_large_script_over_shards_keeps_its_turn_while_it_computes():
+    """Each script would slow down the others, so that ever more of them ran together."""
+    hold = "local t = {} for i = 1, 220 do t[i] = string.rep(string.char(i), 100000) end "
+    with Server(maxmemory="16mb", shards=2, forward_timeout=60000, busy_reply_threshold=0) as \
+            server, server.client() as endless, server.client() as r:
+        keys = key_of_each_shard(r, 2)
+        memory, begin = int(server.info("memory")["used_memory"]), time.monotonic()
+        endless.send("EVAL_RO", hold + "while true do end", 2, *keys)
+        wait_for(lambda: int(server.info("memory")["used_memory"]) > memory + 22000000, 30,
+                 "the memory of the script")
+        ask(r, ("EVAL_RO", hold + "for i = 1, 1e6 do end return #t", 2, *keys), 220)
+        assert time.monotonic() - begin > 4.9  # The guide says that it waits for 5 seconds.
+        ask(r, "SCRIPT KILL", "OK")
+
+
 @pytest.mark.parametrize("shards", [pytest.param(1, marks=pytest.mark.soak), 12])
 def test_the_cold_keys_that_a_transaction_changes_in_all_shards_share_one_budget(shards):
     keys = [f"key:{number}" for number in range(2400)]

@@ -238,6 +238,7 @@ static bool suspend_long_script(struct script_run *script)
     struct exec *exec = task->exec;
     ASSERT(task_of(evaluation->call) == task);
     wait_if_large(evaluation);
+    large_requests_note_progress(task);
     uint64_t now_us = exec_measure_us(exec);
     if (now_us - evaluation->slice_us < SLICE_US || task->is_aborted || task_has_failed(task))
         return script_may_continue(evaluation);

@@ -13,7 +13,8 @@ enum {
     EXCESS_SHARE = 16,
     /* A task or a flush that takes longer may never end, so the next one begins regardless. */
     SLOW_US = 5 * 1000 * 1000,
-    /* The same for a request that holds no shard. It probably waits for a lock or a leader. */
+    /* The same for a request that holds no shard and executes no Lua. It probably waits for a lock
+       or a leader. */
     SLOW_OWNER_US = 1000 * 1000,
 };
 
@@ -133,7 +134,7 @@ static bool try_to_begin(struct exec *exec, struct request *request)
     struct request_large *large = &request->wait.large;
     uint64_t now_us = exec->now.boot_us;
     large_requests_enqueue(exec, request);
-    if (now_us - requests->began_us >= SLOW_OWNER_US)
+    if (now_us - requests->active_us >= SLOW_OWNER_US || now_us - requests->began_us >= SLOW_US)
         requests->owner = NULL;
     bool is_idle = !has_shard_with_large_request(exec);
     bool is_late = now_us - large->since_us >= SLOW_US && now_us - requests->began_us >= SLOW_US;
@@ -150,7 +151,7 @@ static bool try_to_begin(struct exec *exec, struct request *request)
     }
     if (is_next) {
         requests->owner = request;
-        requests->began_us = now_us;
+        requests->began_us = requests->active_us = now_us;
     }
     large->since_us = now_us;
     large->has_begun = true;
@@ -185,6 +186,13 @@ uint64_t large_requests_result_max(const struct task *task)
 {
     uint64_t budget = exec_request_memory_max(task->exec);
     return task->memory.may_fail && budget != 0 ? budget / SMALL_SHARE : UINT64_MAX;
+}
+
+void large_requests_note_progress(const struct task *task)
+{
+    struct large_requests *requests = &task->exec->tasks->large_requests;
+    if (requests->owner == task->request)
+        requests->active_us = task->exec->now.boot_us;
 }
 
 void large_requests_start_again(struct exec *exec, struct request *request)

@@ -29,6 +29,7 @@ struct task;
 struct large_requests {
     const struct request *owner; /* has begun last, and has not ended; only compared */
     uint64_t began_us;           /* when the last one began, since boot */
+    uint64_t active_us;          /* when it began, or last executed Lua */
     uint64_t last_ticket;
     /* The lowest ticket that had to wait in the last turn, and in this one; 0: none. */
     uint64_t first_ticket, next_first_ticket;
@@ -70,6 +71,10 @@ bool large_requests_delay_task(struct task *task);
 /* Returns the bytes of the largest reply that a step may send to a script; beyond them it fails.
  * Any number of results may be under way, and no task counts them yet. */
 uint64_t large_requests_result_max(const struct task *task);
+
+/* To be called while a script executes Lua. A coordinator holds no shard, so it would otherwise
+ * lose its turn like one that waits for a lock. */
+void large_requests_note_progress(const struct task *task);
 
 /* For a task that has ended without an effect. If it has begun out of turn because it held a shard,
  * its request waits again. */
