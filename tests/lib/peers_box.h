@@ -46,7 +46,8 @@ struct box_node {
     uint16_t port;
     struct box_note notes[BOX_NOTES_MAX];
     size_t note_count;
-    bool keeps_chunks; /* does not grant credit for received chunks */
+    bool notes_only_messages; /* Any number of keepalives may arrive in one turn. */
+    bool keeps_chunks;        /* does not grant credit for received chunks */
 };
 
 struct box {
@@ -185,7 +186,8 @@ static inline void box_turn(struct box *box, size_t at)
     peers_process_events(node->peers, net_poll(node->loop, 100));
     peers_tick(node->peers, box_now(box));
     while (peers_next_input(node->peers, &input)) {
-        box_note(node, &input);
+        if (!node->notes_only_messages || input.kind == PEERS_IN_MESSAGE)
+            box_note(node, &input);
         if (input.kind == PEERS_IN_STREAM_CHUNK && !node->keeps_chunks)
             peers_stream_confirm_bytes(node->peers, input.node, input.stream.stream,
                                        input.stream.payload.size);

@@ -395,6 +395,7 @@ static void keepalives_and_turns_do_not_mix_their_frames(void **state)
     for (size_t i = 0; i < 2; i++) {
         box.nodes[i].options.has_thread = true;
         box.nodes[i].options.tick_us = TICK_US;
+        box.nodes[i].notes_only_messages = true;
     }
     box_open_all(&box);
     UNTIL(box_all_linked(&box));
