@@ -32,6 +32,8 @@ enum {
     TIMEOUT_DOUBLINGS_MAX = 2,
     ENTRIES_MAX = 600,
     GIVE_UP_CHANCE = 20000,
+    /* In the liveness phase, no snapshot transfer takes more election timeouts than this. */
+    TRANSFER_ELECTIONS_MAX = 20,
     LOSSES_MAX = 3,
     LOSS_ACTIONS_MAX = 60, /* between two losses */
     TAIL_ENTRIES = 5,      /* kept for slow followers in the liveness phase */
@@ -648,7 +650,12 @@ static void run_liveness(struct sim *sim)
     uint64_t timeout_us = net->options.config.election_max_us
                           << (sim->varies_timeouts ? TIMEOUT_DOUBLINGS_MAX : 0);
     uint64_t end_us = net->now_us + LIVENESS_ELECTIONS_MAX * timeout_us;
+    uint64_t given_up_us = net->now_us;
     while (!has_proposed || !has_converged(sim, through)) {
+        if (net->now_us - given_up_us > TRANSFER_ELECTIONS_MAX * timeout_us) {
+            give_up_installs(sim, MILLION);
+            given_up_us = net->now_us;
+        }
         if (net->now_us > end_us - LIVENESS_ELECTIONS_MAX / 2 * timeout_us && is_undecidable(sim))
             return;
         if (net->now_us > end_us) {

@@ -98,9 +98,10 @@ static void report_snapshots(struct raft *raft, struct raft_ready *out)
         return;
     for (uint32_t i = 0; i < raft->membership.members.count; i++) {
         const struct raft_peer *peer = &raft->peers[i];
+        /* A snapshot has only applied entries, and a diverged peer refuses a shorter one. */
         bool is_due = peer->install_wanted && !peer->is_installing &&
                       raft->now_us >= peer->install_not_before_us &&
-                      raft->commit >= raft_peer_repair_index(raft, peer);
+                      raft->applied >= raft_peer_repair_index(raft, peer);
         bool is_reachable = raft->now_us - peer->contact_us < raft->config.election_max_us;
         if (is_due && is_reachable)
             out->installs[out->install_count++] = peer->id;

@@ -865,10 +865,37 @@ static void a_leader_pads_its_log_for_a_diverged_follower_up_to_a_limit(void **s
     }
 }
 
+static void the_snapshot_for_a_diverged_follower_waits_until_the_padding_is_applied(void **state)
+{
+    struct raft_net *net = form_led(state, 3, 3);
+    raft_index end = last(net, 0) + 5;
+    struct raft_message answer = {
+        .kind = RAFT_HEARTBEAT_ANSWER,
+        .from = 2,
+        .term = term(net, 0),
+        .heartbeat_answer = {send_heartbeat(net), end, .has_diverged = true}};
+    net->options.applies_at_once = false;
+    (void)give(net, 0, answer);
+    raft_net_collect(net, 0);
+    while (commit(net, 0) <= end) {
+        deliver_one(net, RAFT_APPEND, 1, 3);
+        deliver_one(net, RAFT_APPEND_ANSWER, 3, 1);
+    }
+    assert_true(raft_net_find(net, RAFT_INSTALL, 1, 2) < 0);
+
+    raft_net_apply(net, 0);
+    (void)give(net, 0, answer);
+    raft_net_collect(net, 0);
+    int32_t at = raft_net_find(net, RAFT_INSTALL, 1, 2);
+    assert_true(at >= 0);
+    assert_int_equal(net->messages[at].message.install.index, end + 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_follower_compares_each_position_with_its_committed_entries),
+        TEST(the_snapshot_for_a_diverged_follower_waits_until_the_padding_is_applied),
         TEST(a_leader_pads_its_log_for_a_diverged_follower_up_to_a_limit),
         TEST(a_follower_that_has_lost_acknowledged_entries_receives_them_again),
         TEST(only_a_refusal_that_is_newer_than_an_acknowledgement_withdraws_it),
