@@ -272,6 +272,25 @@ def test_a_file_without_the_default_user_opens_no_other_node(tmp_path):
 
 
 @pytest.mark.quoin_only
+def test_a_file_without_the_default_user_adds_no_permissions_on_other_nodes(tmp_path):
+    path = tmp_path / "users.acl"
+    path.write_text("")
+    with Cluster(3, aclfile=str(path)) as nodes:
+        nodes.transfer(1)
+        path.write_text("user default on >old +@all -get ~*\n")
+        nodes[2].directives["requirepass"] = "secret"
+        nodes[2].restart()
+        path.write_text("user anna on\n")
+        with nodes.client(1) as r:
+            ask(r, "ACL LOAD", "OK")
+        with nodes.client(2) as r:
+            wait_for(lambda: r("AUTH", "secret") == b"OK" and
+                     r("ACL", "USERS") == [b"anna", b"default"], 30, "the loaded user")
+            asks(r, ("AUTH old", WRONG), ("AUTH secret", "OK"),
+                 ("GET a", E("NOPERM User default has no permissions to run the 'get' command")))
+
+
+@pytest.mark.quoin_only
 def test_a_loaded_user_stays_deleted_after_a_restart(tmp_path):
     path = tmp_path / "users.acl"
     path.write_text("")

@@ -188,6 +188,8 @@ static bool append_configured_rules(const struct users *users, const struct user
     if (user == users->standard && has_requirepass(users)) {
         char hash[ACL_HASH_SIZE];
         acl_hash_password(bytes_of_string(users->config->requirepass), hash);
+        if (users->is_superseded)
+            buf_append_string(out, " resetpass");
         buf_printf(out, " #%.*s", ACL_HASH_SIZE, hash);
     }
     return true;
@@ -252,12 +254,12 @@ static void log_superseded(const struct users *users, struct bytes name)
 }
 
 /* A loaded file without the default user supersedes the line of this user only in the process that
- * has read the file, and where requirepass still protects the node. */
+ * has read the file. Elsewhere that would add permissions which nobody has given. */
 static void supersede_default_line(struct users *users, struct acl_loader loader)
 {
     struct user *user = users->standard;
     struct bytes data;
-    if ((loader.store_id != users->self.store_id && !has_requirepass(users)) || !user->has_line ||
+    if (loader.store_id != users->self.store_id || !user->has_line ||
         catalog_find_applied(exec_catalog(users->exec), CATALOG_USER, DEFAULT_NAME, &data))
         return;
     log_superseded(users, DEFAULT_NAME);
@@ -278,11 +280,11 @@ void users_apply_load_entry(struct users *users, const struct catalog_entry *ent
     for (size_t i = 0; i < users->count; i++) {
         struct user *user = users->all[i];
         struct bytes name = buf_bytes(&user->name), data;
-        if (!user->has_line || user == users->standard ||
+        if (!user->has_line || (user == users->standard && !has_requirepass(users)) ||
             catalog_find_applied(exec_catalog(users->exec), CATALOG_USER, name, &data))
             continue;
         apply_configured_rules(users, user);
-        if (is_superseded)
+        if (!user->exists)
             log_superseded(users, name);
     }
 }

@@ -7,9 +7,9 @@
  *
  * ACL LOAD cannot name the users that other nodes have configured. So its entry CATALOG_ACL_LOAD
  * *supersedes* the `user` lines and the aclfile of each node: only users with catalog entries
- * exist. The exception is a later start of the node
- * whose file was loaded, because this file is then known to be at least as new as the ACL LOAD.
- * Another node without requirepass keeps its line for the default user, or it would be open. */
+ * exist. The exception is a later start of the node whose file was loaded, because this file is
+ * then known to be at least as new as the ACL LOAD. Another node keeps its line for the default
+ * user, or it would be open. Only the passwords of this line give way to requirepass. */
 #pragma once
 
 #include "base/config/config.h"
