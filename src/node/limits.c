@@ -257,6 +257,7 @@ void limits_update(struct limits *limits)
     limits->shard_flush_rows =
         flush_limit_of_shard(limits, (uint64_t)config->flush_rows, FLUSH_ROWS_MIN);
     limits->backlog_max = backlog_max_of(limits);
+    limits->backlog_excess_max = exec_least_request_budget(limits->memory_max) / 2;
     limits->log_tail = log_tail_of(limits);
     limits->sync = sync_mode_of(config);
     limits->election_timeout_us = (uint64_t)config->election_timeout_ms * 1000;

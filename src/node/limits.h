@@ -17,8 +17,9 @@ struct limits {
     uint64_t memory_max;                          /* of all objects */
     uint64_t flush_bytes;                         /* flush-bytes, for all shards together */
     uint64_t shard_flush_bytes, shard_flush_rows; /* a shard with so much unflushed data flushes */
-    uint64_t backlog_max; /* with more unflushed data, the writes of a shard wait */
-    uint64_t log_tail;    /* old log entries that all shards keep for slow followers */
+    uint64_t backlog_max;        /* with more unflushed data, the writes of a shard wait */
+    uint64_t backlog_excess_max; /* see struct replicas */
+    uint64_t log_tail;           /* old log entries that all shards keep for slow followers */
     enum wal_sync sync;
     uint64_t election_timeout_us;
     struct snapshots_limits snapshots;

@@ -62,6 +62,7 @@ void node_apply_config(struct node *node)
     configure_membership(node);
     limits_update(&node->limits);
     exec_set_limits(node->exec, limits_for_exec(&node->limits, node->options.long_work_min));
+    node->replicas.backlog_excess_max = node->limits.backlog_excess_max;
     REPLICAS_FOR_EACH(&node->replicas, id) {
         shard_set_apply_backlog_max(node_shard(node, id), node->limits.backlog_max);
         shard_set_election_timeout(node_shard(node, id), node->limits.election_timeout_us);
@@ -276,6 +277,7 @@ static bool open_shards(struct node *node, struct wal_recovery *recovery, uint64
         shard_open_tables(&node->replicas, OPEN_TABLES_US, node->options.measure_us);
     if (node->shard_count > 1)
         active_set_attach(&node->replicas);
+    node->replicas.backlog_excess_max = node->limits.backlog_excess_max;
     return true;
 }
 

@@ -13,6 +13,7 @@ from changes import read_changes_until_end
 from following import FakeMaster, encoded, follow, full_sync, wait_for_problem
 from options import OPTIONS
 from peak_memory import PeakMemory
+from preload import preloaded, rule
 from quoin import E, Server, ask, asks, flush, same, wait_for
 from resp import NULL_ARRAY, Error, encode
 
@@ -80,23 +81,27 @@ LARGE_CHANGES = {
     pytest.param(kind, marks=[pytest.mark.soak] * (kind not in ("arguments", "script")))
     for kind in LARGE_CHANGES])
 def test_large_changes_of_many_shards_do_not_add_up(kind):
-    """The node that is measured only follows, so the guide excludes none of its memory."""
+    """The nodes that are measured only follow, so the guide excludes none of their memory. One of
+    them flushes nothing until all changes are committed."""
     shards = 12
-    with Cluster(3, maxmemory="32mb", shards=shards, balance_leaders="no", appendfsync="no",
-                 warm_keys="no", forward_timeout=60000) as cluster, cluster.stable_leaders():
+    with preloaded("broken_disk.so", "BROKEN_DISK", has_links=False, maxmemory="32mb",
+                   shards=shards, balance_leaders="no", appendfsync="no", warm_keys="no",
+                   forward_timeout=60000) as (cluster, rules), cluster.stable_leaders():
         for shard in range(shards):
             cluster.transfer(1, shard)
         clients = [cluster.client(1, timeout=280) for _ in range(shards)]
         keys = key_of_each_shard(clients[0], shards)
         for key in keys if kind == "result" else []:
             same(clients[0]("SET", key, b"x" * 20 * MIB), b"OK")
-        with stays_below(bound(32) + (shards - 4) * 4 * MIB, cluster[2]):
+        with stays_below(bound(32) + (shards - 4) * 4 * MIB, cluster[2], cluster[3]):
+            rule(rules[3], "sync /shard- 0")
             for client, key in zip(clients, keys):
                 client.send_raw(encode(*LARGE_CHANGES[kind](key))[:-1])
             for client in clients:
                 client.send_raw(b"\n")
             for client in clients:
                 assert not isinstance(reply := client.read(), Error), reply
+            rule(rules[3], "")
             cluster.wait_until_equal(120)
 
 

@@ -48,7 +48,7 @@ void exec_update_request_budget(struct exec *exec)
 {
     uint64_t memory_max = exec->limits.memory_max, data_size = counters_data_size(exec);
     uint64_t unused = memory_max > data_size ? memory_max - data_size : 0;
-    exec->env.limits.request_memory_max = EXEC_REQUEST_MEMORY_MIN + memory_max / 8 + unused / 2;
+    exec->env.limits.request_memory_max = exec_least_request_budget(memory_max) + unused / 2;
 }
 
 uint64_t exec_request_memory_max(const struct exec *exec)

@@ -28,6 +28,12 @@ struct exec *exec_of_call(const struct call *c);
 
 enum { EXEC_REQUEST_MEMORY_MIN = 64 << 20 }; /* the budget of a request with a tiny maxmemory */
 
+/* Returns the bytes that a request may use if the data fill all of maxmemory. */
+static inline uint64_t exec_least_request_budget(uint64_t memory_max)
+{
+    return EXEC_REQUEST_MEMORY_MIN + memory_max / 8;
+}
+
 /* Computes env.limits.request_memory_max. To be called in each turn. O(active shards). */
 void exec_update_request_budget(struct exec *exec);
 uint64_t exec_request_memory_max(const struct exec *exec); /* in bytes; 0: not computed yet */

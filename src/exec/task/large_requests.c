@@ -14,7 +14,7 @@ enum {
     /* A task or a flush that takes longer may never end, so the next one begins regardless. */
     SLOW_US = 5 * 1000 * 1000,
     /* The same for a request that holds no shard and executes no Lua. It probably waits for a lock
-       or a leader. */
+     * or a leader. */
     SLOW_OWNER_US = 1000 * 1000,
 };
 

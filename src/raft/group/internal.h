@@ -109,6 +109,13 @@ void shard_note_truncation(struct shard *shard, uint64_t first);
 /* Call this after the Raft core has received input that may cause output or commit entries. */
 void shard_note_core_input(struct shard *shard);
 
+/* ---- backlog.c ---- */
+
+/* True if a follower must not yet apply, or not yet store, an entry with `size` bytes of payload,
+ * because the large entries of other shards are not flushed. */
+bool shard_must_delay_large_entry(const struct shard *shard, uint64_t size);
+bool shard_must_refuse_large_entry(const struct shard *shard, uint64_t size);
+
 /* ---- compaction.c ---- */
 
 /* True if compaction has a step to do, other than those that wait for a sync of the WAL. */

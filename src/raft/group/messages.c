@@ -99,14 +99,26 @@ static bool needs_noop(const struct shard *shard, const struct raft_message *mes
            raft_term_at(shard->raft, raft_last_index(shard->raft)) < message->term;
 }
 
+static uint64_t largest_payload_size(const struct entry_view *entries, uint32_t count)
+{
+    uint64_t size = 0;
+    for (uint32_t i = 0; i < count; i++)
+        size = entries[i].payload.size > size ? entries[i].payload.size : size;
+    return size;
+}
+
 /* True if this follower must refuse the entries because its log is full (L12): LevelDB is too slow,
  * or the entries are not committed yet. The leader tries again later. Uncommitted entries free
  * their space only when they are replaced or committed, so what this needs is never refused.
  *
  * On a full disk, waiting entries would need their space before a snapshot could free any. */
-static bool must_refuse_entries(const struct shard *shard, const struct raft_message *message)
+static bool must_refuse_entries(const struct shard *shard, const struct raft_message *message,
+                                const struct entry_view *entries)
 {
-    return message->append.count > 0 && (shard_log_is_full(shard) || wal_is_full(shard->wal)) &&
+    uint32_t count = message->append.count;
+    return count > 0 &&
+           (shard_log_is_full(shard) || wal_is_full(shard->wal) ||
+            shard_must_refuse_large_entry(shard, largest_payload_size(entries, count))) &&
            !replaces_entries(shard, message) && !needs_noop(shard, message);
 }
 
@@ -157,7 +169,7 @@ static void handle_append(struct shard *shard, uint64_t boot_us, struct raft_mes
         count += entries[i].kind == ENTRY_MEMBERS;
     if (count > 0)
         changes = mem_alloc(count * sizeof(*changes));
-    bool is_full_now = must_refuse_entries(shard, message);
+    bool is_full_now = must_refuse_entries(shard, message, entries);
     if (is_full_now && (raises_commit(shard, message) || needs_acknowledgement(shard, message))) {
         shard->refused_entries++;
         message->append.count = count = 0;

@@ -10,6 +10,9 @@
 struct replicas {
     uint32_t shard_count;          /* of the cluster; the ids are below this number */
     struct active_set *active_set; /* NULL: each turn visits all replicas (active_set.h) */
+    /* Followers take no further large entries while the backlogs together exceed their limits by
+     * more bytes than this (backlog.c). 0: no limit. The owner may change it at any time. */
+    uint64_t backlog_excess_max;
     struct shard *by_id[SHARD_SET_MAX];
 };
 

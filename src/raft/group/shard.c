@@ -278,12 +278,13 @@ void shard_set_apply_backlog_max(struct shard *shard, uint64_t size)
 /* True if this follower must stop applying until LevelDB has caught up. A leader never stops,
  * because it reserved the space when it admitted the write (L6). If it has lost the leadership, it
  * still applies an entry that it has prepared, because LevelDB receives no rows before that. */
-static bool must_pause_applying(const struct shard *shard)
+static bool must_pause_applying(const struct shard *shard, const struct entry *next)
 {
     ASSERT(!shard->has_lost_rows); /* A shard without rows applies nothing. */
     return shard->lead_term == 0 && shard->apply_backlog_max != 0 &&
            !store_has_preparation(shard->fsm.store) &&
-           store_buffered_bytes(shard->fsm.store) >= shard->apply_backlog_max;
+           (store_buffered_bytes(shard->fsm.store) >= shard->apply_backlog_max ||
+            shard_must_delay_large_entry(shard, next->size));
 }
 
 /* Records the duration of the replay. The replay ends when the last entry that the start found is
@@ -303,11 +304,11 @@ struct entry *shard_next_committed(struct shard *shard)
     uint64_t next = shard_applied_index(shard) + 1;
     if (next > raft_commit_index(shard->raft) || shard->is_frozen || shard_has_lost_rows(shard))
         return NULL;
-    bool is_paused = must_pause_applying(shard);
+    struct entry *entry = entry_log_at(&shard->log, next);
+    bool is_paused = must_pause_applying(shard, entry);
     raft_set_electable(shard->raft, !is_paused && !shard->is_not_electable);
     if (is_paused)
         return NULL;
-    struct entry *entry = entry_log_at(&shard->log, next);
     if (shard->helper != NULL && !fsm_prepare_entry(&shard->fsm, entry, shard->helper))
         return NULL;
     return entry;
