@@ -167,6 +167,24 @@ def test_a_request_that_waits_for_its_leader_counts():
         assert memory_of(r, number) < 100000
 
 
+@pytest.mark.quoin_only
+@pytest.mark.modes(direct=None, shards=None)
+def test_the_requests_of_an_evicted_client_leave_the_queue_to_the_leader():
+    request = encode("SET", "a", "v" * 900000)
+    with Server(maxmemory_clients="8mb") as server, server.client() as r, \
+            contextlib.ExitStack() as stack:
+        before = server.rss_bytes("RssAnon")
+        os.kill(server.leader.pid, signal.SIGSTOP)
+        stack.callback(os.kill, server.leader.pid, signal.SIGCONT)
+        with PeakMemory(server) as peak:
+            for _ in range(200):
+                with contextlib.suppress(ConnectionError):
+                    stack.enter_context(server.client()).send_raw(request)
+                for _ in range(20):  # Each turn reads a part of the request.
+                    ask(r, "PING", "PONG")
+        assert OPTIONS.is_sanitized or peak.size < before + 60 * MIB
+
+
 def test_the_smallest_limit_can_be_raised_again():
     with Server(maxmemory_clients=1) as server, server.client() as r:
         asks(r, ("SET a 1", "OK"), ("CONFIG SET maxmemory-clients 0", "OK"))

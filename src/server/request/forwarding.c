@@ -830,6 +830,8 @@ void forwarding_handle_answers(struct requests *requests)
 void forwarding_forget_client(struct session *session)
 {
     struct forwarded *forwarded = forwarded_of(session);
+    if (forwarded->origin != NULL && session->is_evicted)
+        (void)origin_withdraw_requests(forwarded->origin, session->id);
     if (forwarded->origin != NULL && !NODE_MUTANT(closed_connections_stay_blocked))
         origin_forget_client(forwarded->origin, session->id);
     retry_if_full(requests_of(session));

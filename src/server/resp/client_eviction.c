@@ -85,6 +85,7 @@ void client_eviction_run(struct connections *connections)
         stats_count(connections->sessions->stats, STAT_EVICTED_CLIENTS, 1);
         session_log_close_reason(victim->session, LOG_LEVEL_WARNING,
                                  "it is among the largest clients, which exceed maxmemory-clients");
+        victim->session->is_evicted = true;
         session_close_soon(victim->session);
         connections_close_marked(connections);
     }

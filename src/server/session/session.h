@@ -121,6 +121,7 @@ struct session {
     bool is_closing;        /* Executes no more requests, and is closed when all output is sent. */
     bool is_closing_soon;   /* Is disconnected at the end of the current phase. */
     bool is_closed;         /* disconnected, but not freed yet */
+    bool is_evicted;        /* Its requests must free their memory, even if none is executed. */
     bool has_left_in_pause; /* No request is sent to another node any more (pauses.h). */
 
     /* The current request. */
