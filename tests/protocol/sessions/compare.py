@@ -5,6 +5,7 @@ confirmations of subscriptions, invalidations, and the lines of MONITOR. Both mu
 order. Only what has no order is sorted: the names that an unsubscription without names ends, the
 patterns that match one message, and the keys that one request invalidates."""
 
+import collections
 import itertools
 import re
 
@@ -52,6 +53,7 @@ class Judge:
         self.step = []    # the last request, and those that it executes
         self.monitors = set()
         self.spoiled = set()  # connections with a changed watched key, as the reference lists them
+        self.dropped = collections.defaultdict(set)  # connection: see known.dropped_after_exec
         self.has_noloop = False
         self.has_script = self.has_wrong_read = False
         self.has_stopped = False  # A connection has turned tracking off.
@@ -72,6 +74,7 @@ class Judge:
     def forget(self, who):
         self.asked.pop(who, None)
         self.queued.pop(who, None)
+        self.dropped.pop(who, None)
         self.monitors.discard(who)
 
     def is_avoided(self, who, words):
@@ -96,6 +99,7 @@ class Judge:
             if not same and self.is_known(who, left[who], right[who]):
                 same = is_known = True
             self.note(who, words, left[who])
+            self.dropped[who] |= known.dropped_after_exec(self.step, right[who])
             if not same:
                 return {f"connection {who}": left[who]}, {f"connection {who}": right[who]}
         if self.forgives and known.may_differ_later(self):
@@ -112,7 +116,7 @@ class Judge:
                  for items in (left, right)]
         found = known.Received(words, self.step, left, right, self.has_noloop, self.has_stopped,
                                self.has_wrong_read, self.has_script, self.spans_shards,
-                               self.alike(words, *rests))
+                               self.alike(words, *rests), self.dropped[who])
         return self.forgives and known.forgives(found)
 
     def note(self, who, words, items):

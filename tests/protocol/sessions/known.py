@@ -4,6 +4,7 @@ valkey-server 8 is the reference, and Quoin follows Redis 7.2. So most rows are 
 these two."""
 
 import functools
+import itertools
 from collections import namedtuple
 
 import families
@@ -21,9 +22,10 @@ GROUP_COMMANDS = {"XGROUP", "XREADGROUP", "XACK", "XCLAIM", "XAUTOCLAIM"}
 # connection's, and the requests that it executes if it is EXEC. has_noloop: a client has used
 # CLIENT TRACKING with NOLOOP. has_stopped: a client has turned tracking off. has_wrong_read: an
 # XREAD had a syntax error. has_script: the step runs a script. spans_shards: it has committed a
-# transaction over shards. has_same_rest: only the invalidations differ.
+# transaction over shards. has_same_rest: only the invalidations differ. dropped: the results of
+# dropped_after_exec for this connection.
 Received = namedtuple("Received", "words step left right has_noloop has_stopped has_wrong_read "
-                                  "has_script spans_shards has_same_rest")
+                                  "has_script spans_shards has_same_rest dropped")
 
 
 def has_no_subscription(found):
@@ -155,6 +157,23 @@ def swaps_databases(found):
 def reads_own_write(found):
     """The reference then still sends the next invalidation of the key, and Quoin does not."""
     if len(found.step) > 2 and names(found)[0] == "EXEC" and has_further_invalidations(found):
+        raise families.Undefined
+    return False
+
+
+def dropped_after_exec(step, items):
+    """The keys that a transaction names in several requests, and whose invalidations follow its
+    reply. So the client has not cached them, even if the last of these requests is a read."""
+    named = [{word if isinstance(word, bytes) else str(word).encode() for word in words[1:]}
+             for words in step[1:]]
+    return {key for item in itertools.takewhile(names_keys, reversed(items)) for key in item[-1]
+            if sum(key in words for words in named) > 1}
+
+
+def invalidates_dropped_key(found):
+    rest = [item for item in found.left
+            if not (names_keys(item) and found.dropped.issuperset(item[-1]))]
+    if rest == found.right != found.left:
         raise families.Undefined
     return False
 
@@ -307,6 +326,8 @@ ROWS = [
      "all cached values may be wrong now, but the reference does not report it", swaps_databases),
     ("0 HELLO 3; 0 CLIENT TRACKING ON; 0 MULTI; 0 SET k v; 0 GET k; 0 EXEC",
      "changes are reported when they are committed, which is after the read", reads_own_write),
+    ("0 HELLO 3; 0 CLIENT TRACKING ON; 0 MULTI; 0 GET k; 0 SET k v; 0 GET k; 0 EXEC; 1 SET k w",
+     "as before: the invalidation after EXEC also ends the second read", invalidates_dropped_key),
     ("0 HELLO 3; 1 PFADD k a; 0 CLIENT TRACKING ON; 0 PFCOUNT k",
      "as before: PFCOUNT stores its result in the key that it has read", stores_its_count),
     ("1 HELLO 3; 1 CLIENT TRACKING ON; 1 XREAD BLOCK 0 STREAMS a $; 0 XADD a 1-1 f v",
