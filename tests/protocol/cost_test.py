@@ -74,9 +74,17 @@ class Meter:
 
     def cost(self, data):
         """Steps of the loop's thread, the end of the turn included."""
-        before = sum(map(work.steps, self.measured))
+        before = self.settled_steps()
         self.run(data)
-        return sum(map(work.steps, self.measured)) - before
+        return self.settled_steps() - before
+
+    def settled_steps(self):
+        """Followers apply a change after its reply, which may cost more than its execution."""
+        if self.server.companions:
+            self.server.settle(self.client)
+            for client in self.measured:
+                self.server.companions.wait_until_applied(client)
+        return sum(map(work.steps, self.measured))
 
     def prepare(self, before, n, is_cold):
         self.run(encode([["FLUSHALL"]]))
