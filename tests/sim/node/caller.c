@@ -197,6 +197,10 @@ static enum fate fate_of(struct caller *caller, const struct caller_due *due, st
         return FATE_UNKNOWN;
     if (due->act.is_script && reply_has_refused_writes(reply) && cluster->had_full)
         return FATE_NOTHING_HAPPENED;
+    /* Only the writes of a script that has written nothing yet get this error. */
+    bool lacks_room = memmem(reply.data, reply.size, "\r\n-OOM ", 7) != NULL;
+    if (due->act.is_script && lacks_room && cluster->history.has_evictions)
+        return FATE_NOTHING_HAPPENED;
     if (reply.data[0] != '-')
         return FATE_ANSWERED;
     /* A script that has run for longer than busy-reply-threshold is not repeated. In some runs, the
