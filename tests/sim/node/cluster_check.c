@@ -268,22 +268,28 @@ static bool is_compared(const struct cluster *cluster, uint32_t id, int node)
     return !cluster->nodes[node].stays_down && cluster_is_member(cluster, id, node);
 }
 
+/* After a power cut without syncs, a node that returns may have applied as many entries as the new
+ * leader, but other ones. So the terms are compared, too. */
 bool cluster_has_converged(const struct cluster *cluster)
 {
     for (uint32_t id = 0; id < cluster->shards; id++) {
-        uint64_t last = UINT64_MAX, leaders = 0;
+        uint64_t last = UINT64_MAX, last_term = 0, leaders = 0;
         for (int i = 0; i < cluster->node_count; i++) {
             const struct cluster_node *n = &cluster->nodes[i];
             if (!is_compared(cluster, id, i))
                 continue;
             if (!n->is_running)
                 return false;
-            struct shard_status s = shard_status(node_shard(n->world.node, id));
-            last = last == UINT64_MAX ? s.last : last;
-            if (s.last != last || s.applied != last ||
-                shard_has_lost_rows(node_shard(n->world.node, id)))
+            const struct shard *shard = node_shard(n->world.node, id);
+            struct shard_status s = shard_status(shard);
+            if (last == UINT64_MAX) {
+                last = s.last;
+                last_term = shard_last_term(shard);
+            }
+            if (s.last != last || s.applied != last || shard_last_term(shard) != last_term ||
+                shard_has_lost_rows(shard))
                 return false;
-            leaders += shard_may_execute(node_shard(n->world.node, id));
+            leaders += shard_may_execute(shard);
         }
         if (leaders != 1)
             return false;
