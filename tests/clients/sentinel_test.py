@@ -2,7 +2,8 @@
 """The Sentinel modes of redis-py, ioredis, node-redis and Sidekiq continue when their master ends.
 
 Each client increments a counter of its own. The test prints how long each one has paused. With
---soak it makes more rounds, and checks that the median is below two seconds.
+--soak it makes more rounds. A pause includes the delays of the library, and depends on the load of
+the machine, so only its end is checked.
 
 Runs under Debian's own Python, for which python3-redis is installed.
 """
@@ -83,7 +84,6 @@ def report(pauses):
     for (how, name), seconds in sorted(pauses.items()):
         median = statistics.median(seconds)
         print(f"{how}, {name}: continues after {median:.2f} s, at most {max(seconds):.2f} s")
-        assert median < 2 or not OPTIONS.soak, seconds
 
 
 def test_the_libraries_continue_when_the_master_is_killed_or_stopped():
