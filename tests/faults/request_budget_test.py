@@ -105,6 +105,28 @@ def test_large_changes_of_many_shards_do_not_add_up(kind):
             cluster.wait_until_equal(120)
 
 
+def test_a_follower_that_delays_large_changes_leads_only_when_it_has_caught_up():
+    shards = 4
+    with preloaded("broken_disk.so", "BROKEN_DISK", has_links=False, maxmemory="32mb",
+                   shards=shards, balance_leaders="no", forward_timeout=60000) as (cluster, rules):
+        with cluster.stable_leaders(), cluster.client(1, timeout=120) as r:
+            for shard in range(shards):
+                cluster.transfer(1, shard)
+            keys = key_of_each_shard(r, shards)
+            rule(rules[3], "sync /shard- 0")
+            for key in keys:
+                same(r(*LARGE_CHANGES["arguments"](key)), b"OK")
+            last = r("OBSERVE", "KEYSHARD", keys[-1])
+        assert int(cluster.shard(3, last)["applied"]) < int(cluster.shard(1, last)["applied"])
+        cluster.kill(1)
+        same(wait_for(lambda: cluster.claimed_leader(last), 60, "a new leader"), 2)
+        rule(rules[3], "")
+        cluster.wait_until_caught_up(3, shard=last)
+        cluster.transfer(3, last)
+        with cluster.client(3, timeout=120) as r:
+            same([r("STRLEN", key) for key in keys], [20 * MIB] * shards)
+
+
 HOLD = "local text = string.rep('x', 12 * 2^20) for i = 1, 4e6 do end return #text"
 
 

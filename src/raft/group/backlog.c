@@ -6,7 +6,8 @@
  * size of short rows. Only later does it refuse them, because the leader must then send them again.
  *
  * An entry waits only for rows that will be flushed without it, and without any other node. So
- * uncommitted entries do not count, nor do shards that cannot apply. Small entries never wait. */
+ * uncommitted entries do not count, nor do shards that cannot apply. A small entry waits only
+ * behind a large one of its own shard. */
 #include "raft/group/internal.h"
 
 enum { APPLIED_SHARE = 8 };
