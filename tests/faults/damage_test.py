@@ -3,7 +3,6 @@
 A refusal exits with an error and names the file (and the offset, inside the log).
 """
 
-import ctypes
 import os
 import shutil
 import struct
@@ -11,7 +10,7 @@ import subprocess
 
 import pytest
 
-from data_files import batches, files, flip, is_refused, last_segment
+from data_files import batches, files, flip, is_refused, last_segment, xxh3
 from quoin import Server, StartFailed, ask, program, same
 from resp import ConnectionClosed, Error
 
@@ -77,13 +76,10 @@ def test_garbage_behind_the_last_batch_is_no_batch():
 
 def forged_batch(segment, offset, version):
     """An empty batch with a correct checksum. It claims that a million batches were synced."""
-    xxh3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits_withSeed
-    xxh3.restype = ctypes.c_uint64
-    xxh3.argtypes = [ctypes.c_char_p, ctypes.c_size_t, ctypes.c_uint64]
     secret = b"" if version == 1 else struct.pack("<Q", 1)
     head = b"QWAL" + struct.pack("<HHQQQQ", version, 0, segment, 1000001, 1000000, 48 + len(secret))
     plain = head + bytes(8) + secret
-    return head + struct.pack("<Q", xxh3(plain, len(plain), offset)) + secret
+    return head + struct.pack("<Q", xxh3(plain, offset)) + secret
 
 
 def test_a_value_that_looks_like_a_batch_does_not_keep_the_server_from_starting():

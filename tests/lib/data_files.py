@@ -1,5 +1,7 @@
 """Files of a data directory: finding them, damaging them, and a start that refuses them."""
 
+import ctypes
+import functools
 import contextlib
 import glob
 import io
@@ -117,3 +119,15 @@ def is_refused(server, *words):
         return failure.output
     server.kill()
     raise AssertionError(f"started, although {words}; its log:\n{server.log()}")
+
+
+@functools.cache
+def load_xxh3():
+    function = ctypes.CDLL("libxxhash.so.0").XXH3_64bits_withSeed
+    function.restype = ctypes.c_uint64
+    function.argtypes = [ctypes.c_char_p, ctypes.c_size_t, ctypes.c_uint64]
+    return function
+
+
+def xxh3(data, seed):
+    return load_xxh3()(data, len(data), seed)

@@ -1,10 +1,13 @@
 """Keys of any type: deleting, renaming, copying, listing and walking them."""
 
+import itertools
 import os
 import random
+import re
 
 import pytest
 
+from data_files import xxh3
 from quoin import E, Server, ask, asks, same
 
 pytestmark = pytest.mark.modes(memory_only="full")
@@ -298,6 +301,7 @@ def test_small_hashes_and_sets_keep_their_order():
 
 
 def test_a_scan_is_complete_if_the_client_keeps_its_cursor_in_a_double(r):
+    """Lua and PHP print 14 digits of it."""
     names = [b"n%d" % n for n in range(600)]
     pairs = [word for name in names for word in (name, 1)]
     for request, step in ((["SCAN"], 1), (["SSCAN", "s"], 1), (["HSCAN", "h"], 2),
@@ -308,7 +312,30 @@ def test_a_scan_is_complete_if_the_client_keeps_its_cursor_in_a_double(r):
         cursor, found = None, set()
         while cursor != 0:
             text, elements = r(*request, cursor or 0, "COUNT", 7)
-            cursor = int(float(text))
+            cursor = int(f"{float(text):.14g}")
             same(cursor, int(text))
             found.update(elements[::step])
         same(found, set(names))
+
+
+def find_keys_with_one_cursor(server):
+    """Returns two keys of one slot whose hashes have the same upper 32 bits."""
+    with open(os.path.join(server.data, "quoin.id")) as file:
+        seed = int(re.search(r"^seed (\w+)$", file.read(), re.MULTILINE)[1], 16)
+    seen = {}
+    for key in (b"{a}%d" % number for number in itertools.count()):
+        if (other := seen.setdefault(xxh3(key, seed) >> 32, key)) != key:
+            return [other, key]
+
+
+@pytest.mark.quoin_only
+@pytest.mark.modes(follower=None, shards=None, memory_only=None)
+def test_a_scan_returns_keys_with_the_same_cursor_once(server, r):
+    keys = find_keys_with_one_cursor(server) + [b"%d" % number for number in range(20)]
+    r("MSET", *sorted(keys * 2))
+    for count in range(1, len(keys)):
+        cursor, found = None, []
+        while cursor != b"0":
+            cursor, more = r("SCAN", cursor or 0, "COUNT", count)
+            found += more
+        same(sorted(found), sorted(keys))

@@ -190,3 +190,15 @@ def test_the_ids_of_a_node_do_not_reveal_its_hash_seed():
             derived = {number | 1 for name in ("store", "cluster") for bit in (0, 1)
                        for number in successors(ids[name] ^ bit, 4)}
             assert ids["seed"] | 1 not in derived
+
+
+@pytest.mark.parametrize("words", ["SCAN", "CLUSTERSCAN", "SSCAN {a}"])
+def test_cursors_are_no_hashes(words):
+    """A scan follows the order of the hashes, and two hashes of short names reveal the seed."""
+    with Server(cluster_enabled="yes") as server, server.client() as r:
+        names, cursor, positions = [f"{{a}}{number}" for number in range(600)], 0, []
+        r("SADD", "{a}", *names)
+        r("MSET", *sorted(names * 2))
+        while (cursor := r(*words.split(), cursor, "COUNT", 5)[0]) != b"0":
+            positions.append(int(cursor.split(b"-")[-1]))
+        assert sum(a > b for a, b in zip(positions, positions[1:])) > len(positions) / 5

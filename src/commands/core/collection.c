@@ -5,10 +5,12 @@
 
 #include "base/util/glob.h"
 #include "base/util/number.h"
+#include "base/util/permutation.h"
+#include "data/containers/elements.h"
 #include "data/rdb/value.h"
 #include "data/registry/types.h"
 
-enum { SCAN_COUNT = 10, CURSOR_BITS = 48 };
+enum { SCAN_COUNT = 10 };
 
 bool collection_parse_cursor(struct bytes text, uint64_t *cursor)
 {
@@ -81,16 +83,21 @@ static void reply_scan(struct call *c, uint64_t next, size_t count, struct bytes
 
 /* Performs one step of the scan, and returns the next cursor. A cursor of the paged form means
  * nothing in the other forms, and the reverse. So the scan begins again if the form has changed. No
- * scan returns any other cursor with more than CURSOR_BITS, so such a cursor ends the scan. */
+ * scan returns any other cursor with more than ELEMENTS_CURSOR_BITS, so such a cursor ends the
+ * scan. */
 static uint64_t run_step(const struct value *value, struct collection_scan *scan,
                          uint64_t (*step)(const struct value *value, struct collection_scan *scan))
 {
     bool is_paged_cursor = paged_is_scan_cursor(scan->cursor);
-    if (!is_paged_cursor && scan->cursor >> CURSOR_BITS != 0)
+    if (!is_paged_cursor && scan->cursor >> ELEMENTS_CURSOR_BITS != 0)
         return 0;
     if (is_paged_cursor != value_is_paged(value))
         scan->cursor = 0;
-    return step(value, scan);
+    if (value_is_paged(value))
+        return step(value, scan);
+    uint64_t seed = scan->c->types->hash_seed;
+    scan->cursor = permutation_invert(seed, ELEMENTS_CURSOR_BITS, scan->cursor);
+    return permutation_apply(seed, ELEMENTS_CURSOR_BITS, step(value, scan));
 }
 
 /* Runs HSCAN, SSCAN or ZSCAN. As in Redis, the cursor is checked before the key is looked up, and

@@ -7,7 +7,7 @@
 #include "base/util/mem.h"
 
 enum {
-    HASH_BITS = 48,
+    HASH_BITS = ELEMENTS_CURSOR_BITS,
     CAPACITY_MIN = 6,
     /* Maximum number of home slots. A full segment of this size is split. */
     CAPACITY_MAX = 2048,

@@ -53,6 +53,9 @@ static inline int64_t element_expire_ms(const struct element *element)
     return expire_ms;
 }
 
+/* Lua and PHP print only 14 digits of a double, and paged values need cursors of their own. */
+enum { ELEMENTS_CURSOR_BITS = 45 };
+
 struct elements;
 
 /* Creates an empty table. The seed must be the same on every node and must never change, because
@@ -117,7 +120,7 @@ struct element *elements_next(const struct elements *elements, uint64_t *cursor)
 /* Performs one step of a SCAN. Appends pointers (struct element *) to the next elements, which have
  * hashes at or above the cursor: at least `count` pointers, or fewer at the end of the table.
  * Returns the next cursor, or 0 at the end. An element that is in the table during the whole scan
- * is returned at least once. Cursors are below 2^48. O(count). */
+ * is returned at least once. A cursor has ELEMENTS_CURSOR_BITS. O(count). */
 struct buf;
 uint64_t elements_scan(const struct elements *elements, uint64_t cursor, uint64_t count,
                        struct buf *out);

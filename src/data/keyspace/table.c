@@ -13,7 +13,8 @@ enum {
     CACHE_LINE_SIZE = 64,
     PLACES_MAX = 32,
     FEW_OBJECTS = 128,
-    CURSOR_SPARE_BITS = TABLE_CURSOR_BITS - PART_BITS - 32,
+    /* enough for 4 * 10^9 positions in all parts */
+    UPPER_BITS = TABLE_CURSOR_BITS - PART_BITS - TABLE_CURSOR_ZERO_BITS,
 };
 
 #define HASH_MASK    ((1ULL << 48) - 1)
@@ -48,18 +49,18 @@ static uint64_t make_slot(const struct object *object)
     return address | slot_tag(object->order);
 }
 
-/* Returns the upper 32 bits of the hash. Keys with a lower number come first in a part of any size,
+/* Returns the UPPER_BITS of the hash. Keys with a lower number come first in a part of any size,
  * so table_read_slice can continue at such a number after the part was resized. */
 static uint32_t upper_hash(uint64_t order)
 {
-    return (uint32_t)((order & HASH_MASK) >> 16);
+    return (uint32_t)((order & HASH_MASK) >> (48 - UPPER_BITS));
 }
 
 /* Returns the position in the part at which the search for a key begins. The positions divide the
  * range of upper_hash into equal intervals. */
 static uint32_t first_position(uint32_t capacity, uint64_t order)
 {
-    return (uint32_t)(((uint64_t)upper_hash(order) * capacity) >> 32);
+    return (uint32_t)(((uint64_t)upper_hash(order) * capacity) >> UPPER_BITS);
 }
 
 static uint32_t next_position(uint32_t capacity, uint32_t position)
@@ -386,17 +387,16 @@ bool table_read_slice(const struct table *table, uint64_t *cursor, size_t count_
 {
     ASSERT(*cursor >> TABLE_CURSOR_BITS == 0 && objects->size == 0);
     uint64_t number = *cursor >> (TABLE_CURSOR_BITS - PART_BITS);
-    uint32_t from = (uint32_t)(*cursor >> CURSOR_SPARE_BITS);
+    uint32_t from = (uint32_t)(*cursor >> TABLE_CURSOR_ZERO_BITS) % (1U << UPPER_BITS);
     for (; table->roots != NULL && number < TABLE_PARTS; number++, from = 0) {
         const struct table_part *part = table->roots[number].part;
         if (part == NULL || part->count == 0)
             continue;
         uint64_t capacity = (uint64_t)part->capacity;
-        for (uint64_t home = from * capacity >> 32; home < capacity; home++) {
+        for (uint64_t home = from * capacity >> UPPER_BITS; home < capacity; home++) {
             if (objects->size >= count_min * sizeof(struct object *)) {
-                uint64_t first_hash = ((home << 32) + capacity - 1) / capacity;
-                *cursor = number << (TABLE_CURSOR_BITS - PART_BITS) | first_hash
-                                                                          << CURSOR_SPARE_BITS;
+                uint64_t first_hash = ((home << UPPER_BITS) + capacity - 1) / capacity;
+                *cursor = (number << UPPER_BITS | first_hash) << TABLE_CURSOR_ZERO_BITS;
                 return true;
             }
             append_objects_of_position(part, (uint32_t)home, from, objects);

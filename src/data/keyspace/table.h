@@ -16,6 +16,7 @@
 enum {
     TABLE_PARTS = 512,
     TABLE_CURSOR_BITS = 48,
+    TABLE_CURSOR_ZERO_BITS = 16, /* the lowest bits of a cursor from table_read_slice */
 };
 
 struct table_part;

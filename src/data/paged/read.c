@@ -1,5 +1,6 @@
 /* Lookups, cursors and scans. */
 #include "base/util/hash.h"
+#include "data/containers/elements.h"
 #include "data/paged/descent.h"
 
 static const struct descriptor *root_of(const struct paged *paged, int order)
@@ -142,20 +143,26 @@ bool paged_prev(struct paged_cursor *cursor, struct paged_row *row)
 /* ---- scans ---- */
 
 /* A scan visits the leaves in the order of their ids. Rows only move to higher ids (page_tree.c),
- * so it misses none. Its cursor is a bit 1, 12 bits of a hash of the index id, and the next id. */
+ * so it misses none. FORMAT.md describes its cursor. */
 enum { CURSOR_ID_BITS = 40, CURSOR_INDEX_BITS = 12 };
+#define CURSOR_MIN (UINT64_C(1) << ELEMENTS_CURSOR_BITS)
+
+static uint64_t id_of_cursor(uint64_t cursor)
+{
+    return (cursor - CURSOR_MIN) >> CURSOR_INDEX_BITS;
+}
 
 bool paged_is_scan_cursor(uint64_t cursor)
 {
-    return cursor >> (CURSOR_ID_BITS + CURSOR_INDEX_BITS) == 1;
+    return cursor >= CURSOR_MIN && id_of_cursor(cursor) >> CURSOR_ID_BITS == 0;
 }
 
-static uint64_t cursor_prefix(const struct paged *paged)
+static uint64_t make_cursor(const struct paged *paged, uint64_t id)
 {
     uint8_t index_id[sizeof(uint64_t)];
     put_le64(index_id, paged->index_id);
     uint64_t hash = hash_bytes(bytes_of(index_id, sizeof(index_id)), 0);
-    return (UINT64_C(1) << CURSOR_INDEX_BITS | hash >> (64 - CURSOR_INDEX_BITS)) << CURSOR_ID_BITS;
+    return CURSOR_MIN + (id << CURSOR_INDEX_BITS | hash >> (64 - CURSOR_INDEX_BITS));
 }
 
 /* Returns the leaf that a row of the directory names, or NULL if the command has failed. */
@@ -173,9 +180,10 @@ uint64_t paged_scan(struct paged *paged, uint64_t cursor, uint64_t count,
                     void (*visit)(void *context, struct paged_row row), void *context)
 {
     ASSERT(paged->type->is_scanned);
-    uint64_t prefix = cursor_prefix(paged);
+    bool is_own =
+        paged_is_scan_cursor(cursor) && cursor == make_cursor(paged, id_of_cursor(cursor));
     uint8_t first_id[sizeof(uint64_t)];
-    put_be64(first_id, (cursor ^ prefix) >> CURSOR_ID_BITS == 0 ? cursor ^ prefix : 0);
+    put_be64(first_id, is_own ? id_of_cursor(cursor) : 0);
     struct paged_cursor directory =
         paged_seek(paged, directory_order(paged), bytes_of(first_id, sizeof(first_id)));
     struct paged_row listed;
@@ -189,7 +197,9 @@ uint64_t paged_scan(struct paged *paged, uint64_t cursor, uint64_t count,
         uint64_t next_id = get_be64(listed.key.data) + 1;
         /* If the ids have outgrown the cursor, this step visits all remaining leaves. */
         if (visited >= count && next_id >> CURSOR_ID_BITS == 0)
-            return directory.rank < paged_count(paged, directory.order) ? prefix | next_id : 0;
+            return directory.rank < paged_count(paged, directory.order)
+                       ? make_cursor(paged, next_id)
+                       : 0;
     }
     return 0;
 }

@@ -6,6 +6,7 @@
 #include "base/codec/slot.h"
 #include "base/util/glob.h"
 #include "base/util/number.h"
+#include "base/util/permutation.h"
 #include "commands/core/collection.h"
 #include "data/registry/types.h"
 #include "exec/commands/tables.h"
@@ -26,6 +27,9 @@ enum {
     RANDOM_TRIES = 16,
     CURSOR_SHIFT = 48 - SCAN_CURSOR_HASH_BITS, /* A cursor lacks these bits of an order number. */
 };
+
+_Static_assert((int)CURSOR_SHIFT <= (int)TABLE_CURSOR_ZERO_BITS,
+               "a position in the table of objects is not rounded");
 
 /* Returns the first order number of the shard. An order number is the slot of a key, followed by
  * its hash. */
@@ -219,8 +223,7 @@ static uint32_t shard_of_cursor(const struct exec *exec, uint64_t cursor)
 
 /* Examines about scan->count keys of the shards of the task, and advances the cursor. Returns false
  * after it has replied an error. */
-static bool scan_shards(struct call *c, const struct scan *scan, uint64_t *cursor,
-                        struct key_list *list)
+static bool scan_shards(struct call *c, struct scan *scan, uint64_t *cursor, struct key_list *list)
 {
     struct task *task = task_of(c);
     struct exec *exec = task->exec;
@@ -234,11 +237,15 @@ static bool scan_shards(struct call *c, const struct scan *scan, uint64_t *curso
             key_slice_reply_error(c, &exec->shards[shard]);
             return false;
         }
-        add_scanned_keys(c, scan, &slice, list);
         size_t examined = slice.count;
         from = slice.is_complete ? 0 : slice.next;
+        bool is_last = from >> CURSOR_SHIFT > *cursor;
+        uint64_t rounded = from >> CURSOR_SHIFT << CURSOR_SHIFT;
+        if (is_last && rounded != from) /* The next call returns the keys in between. */
+            scan->end = rounded;
+        add_scanned_keys(c, scan, &slice, list);
         key_slice_free(&slice);
-        if (from >> CURSOR_SHIFT > *cursor) {
+        if (is_last) {
             *cursor = from >> CURSOR_SHIFT;
             return true;
         }
@@ -271,25 +278,29 @@ static void scan_command(struct call *c)
         return;
     struct key_list list;
     init_key_list(&list, c);
-    if (scan_shards(c, &scan, &cursor, &list))
-        reply_scan(c, &list, bytes_of(text, number_format_u64(text, cursor)));
-    else
+    uint64_t seed = task_of(c)->exec->hash_seed;
+    cursor = permutation_invert(seed, SCAN_CURSOR_HASH_BITS, cursor);
+    if (!scan_shards(c, &scan, &cursor, &list)) {
         buf_free(&list.out);
+        return;
+    }
+    cursor = permutation_apply(seed, SCAN_CURSOR_HASH_BITS, cursor);
+    reply_scan(c, &list, bytes_of(text, number_format_u64(text, cursor)));
 }
 
 /* ---- CLUSTERSCAN, a command of Valkey 9.1 (valkey.io/commands/clusterscan) ---- */
 
 /* The first and the last cursor is "0". All others have the form "0-{tag}-hash". The hash tag has
- * the slot, so cluster clients find the node as for a key. The hash is the position within the
- * slot. Valkey writes another text than "0" if the position has its own meaning; then the scan of
- * the slot begins again. */
+ * the slot, so cluster clients find the node as for a key. The hash is the permuted position within
+ * the slot. Valkey writes another text than "0" if the position has its own meaning; then the scan
+ * of the slot begins again. */
 #define CURSOR_LIMIT BYTES_LITERAL("0")
 
 enum { CLUSTER_CURSOR_SIZE_MAX = SLOT_TAG_SIZE + NUMBER_INTEGER_SIZE_MAX + 8 };
 
 /* Converts a cursor to the order number at which the scan continues. Returns false if the cursor is
  * invalid. */
-static bool parse_cluster_cursor(struct bytes text, uint64_t *from)
+static bool parse_cluster_cursor(const struct exec *exec, struct bytes text, uint64_t *from)
 {
     const uint8_t *end = text.data + text.size;
     const uint8_t *tag = text.size == 0 ? NULL : memchr(text.data, '-', text.size);
@@ -300,18 +311,21 @@ static bool parse_cluster_cursor(struct bytes text, uint64_t *from)
         position > ROW_KEY_HASH_MAX)
         return false;
     bool is_own = bytes_equal(bytes_of(text.data, (size_t)(tag - text.data)), CURSOR_LIMIT);
-    *from = (uint64_t)slot_of_key(NULL, text) << 48 | (is_own ? position : 0);
+    *from = (uint64_t)slot_of_key(NULL, text) << 48 |
+            (is_own ? permutation_invert(exec->hash_seed, 48, position) : 0);
     ASSERT(*from < (uint64_t)SLOT_COUNT << 48);
     return true;
 }
 
-static struct bytes format_cluster_cursor(uint64_t from, char text[static CLUSTER_CURSOR_SIZE_MAX])
+static struct bytes format_cluster_cursor(const struct exec *exec, uint64_t from,
+                                          char text[static CLUSTER_CURSOR_SIZE_MAX])
 {
     ASSERT(from < (uint64_t)SLOT_COUNT << 48);
     char tag[SLOT_TAG_SIZE];
     slot_write_tag((uint16_t)(from >> 48), tag);
+    uint64_t position = permutation_apply(exec->hash_seed, 48, from & ROW_KEY_HASH_MAX);
     int size = snprintf(text, CLUSTER_CURSOR_SIZE_MAX, "0-{%.*s}-%llu", SLOT_TAG_SIZE, tag,
-                        (unsigned long long)(from & ROW_KEY_HASH_MAX));
+                        (unsigned long long)position);
     ASSERT(size > 0 && size < CLUSTER_CURSOR_SIZE_MAX);
     return bytes_of(text, (size_t)size);
 }
@@ -354,7 +368,8 @@ static void scan_one_shard(struct call *c, const struct scan *scan, uint64_t fro
     struct key_list list;
     init_key_list(&list, c);
     add_scanned_keys(c, scan, &slice, &list);
-    reply_scan(c, &list, next >= scan->end ? CURSOR_LIMIT : format_cluster_cursor(next, text));
+    reply_scan(c, &list,
+               next >= scan->end ? CURSOR_LIMIT : format_cluster_cursor(exec, next, text));
     key_slice_free(&slice);
 }
 
@@ -371,10 +386,10 @@ static void cluster_scan_command(struct call *c)
         return;
     if (is_start) {
         from = scan.slot < 0 ? 0 : (uint64_t)scan.slot << 48;
-        reply_scan(c, &(struct key_list){0}, format_cluster_cursor(from, text));
+        reply_scan(c, &(struct key_list){0}, format_cluster_cursor(task_of(c)->exec, from, text));
         return;
     }
-    if (!parse_cluster_cursor(c->argv[1], &from)) {
+    if (!parse_cluster_cursor(task_of(c)->exec, c->argv[1], &from)) {
         call_error(c, "ERR Invalid cursor");
         return;
     }

@@ -8,9 +8,9 @@
 /* The option COUNT of SCAN. A larger COUNT has the same effect as the maximum. */
 enum { GATHER_SCAN_COUNT_DEFAULT = 10, GATHER_SCAN_COUNT_MAX = 100000 };
 
-/* A cursor of SCAN is a slot, followed by the upper bits of the hash of a key. It has 53 bits,
- * because some clients keep it in a double. */
-enum { SCAN_CURSOR_HASH_BITS = 39 };
+/* A cursor of SCAN is a slot, followed by a permutation of the upper bits of the hash of a key. It
+ * has 46 bits, because Lua and PHP print only 14 digits of a double. */
+enum { SCAN_CURSOR_HASH_BITS = 32 };
 
 enum gather_rule {
     /* Numbers are added up (DBSIZE), and arrays are appended to each other (KEYS). The first bulk

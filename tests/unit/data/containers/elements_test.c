@@ -98,7 +98,7 @@ static void check_scan(struct world *world, uint64_t step, bool changes)
     do {
         struct buf out = {0};
         cursor = elements_scan(world->elements, cursor, step, &out);
-        assert_true(cursor < UINT64_C(1) << 48);
+        assert_true(cursor < UINT64_C(1) << ELEMENTS_CURSOR_BITS);
         for (size_t at = 0; at < out.size; at += sizeof(struct element *)) {
             struct element *element;
             memcpy(&element, out.data + at, sizeof(struct element *));

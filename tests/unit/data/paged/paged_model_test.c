@@ -253,7 +253,7 @@ static void run_scan_step(struct world *world)
     if (cursor == 0)
         assert_int_equal(world->unvisited.count, 0);
     else
-        assert_true(paged_is_scan_cursor(cursor) && cursor < UINT64_C(1) << 53);
+        assert_true(paged_is_scan_cursor(cursor) && cursor < UINT64_C(100000000000000));
 }
 
 static void compare_everything(struct world *world)
