@@ -3,6 +3,7 @@ runs for all ports of PORTS."""
 
 import collections
 import contextlib
+import hashlib
 import os
 import re
 
@@ -202,3 +203,15 @@ def test_cursors_are_no_hashes(words):
         while (cursor := r(*words.split(), cursor, "COUNT", 5)[0]) != b"0":
             positions.append(int(cursor.split(b"-")[-1]))
         assert sum(a > b for a, b in zip(positions, positions[1:])) > len(positions) / 5
+
+
+def test_the_id_of_a_node_does_not_reveal_the_secret_of_a_queue():
+    with guarded() as (server, _), Sqs(server.ports["sqs-port"], key=server.key) as sqs:
+        url = sqs("CreateQueue", QueueName="q")["QueueUrl"]
+        sqs("SendMessage", QueueUrl=url, MessageBody="x")
+        handle = bytes.fromhex(sqs("ReceiveMessage", QueueUrl=url)["Messages"][0]["ReceiptHandle"])
+        with Client(server.ports["sentinel-port"]) as sentinel:
+            store = int(sentinel.pipeline(("AUTH", PASSWORD), ("SENTINEL", "MYID"))[1][:16], 16)
+        for secret in (*successors(store, 5000), *successors(store ^ 1, 5000)):
+            signature = hashlib.md5(secret.to_bytes(8, "little") + handle[:20]).digest()
+            assert not signature.startswith(handle[20:])

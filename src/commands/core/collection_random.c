@@ -101,7 +101,7 @@ static void reply_distinct_by_sampling(struct call *c, const struct collection_t
     struct seen seen;
     struct collection_member member;
     collection_load_samples(value, prng, count, COLLECTION_READ);
-    seen_init(&seen, count, c->random);
+    seen_init(&seen, count, c->random ^ c->types->hash_seed);
     while (count > 0 && type->sample(value, prng_next(&prng), &member)) {
         if (!seen_add(&seen, member.name))
             continue;

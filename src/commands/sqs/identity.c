@@ -53,6 +53,16 @@ void sqs_make_content_id(struct bytes body, uint8_t id[SQS_CONTENT_ID_SIZE])
 
 /* ---- ids ---- */
 
+/* Clients can predict c->random, but not the hash seed. */
+uint64_t sqs_make_secret(const struct call *c)
+{
+    uint8_t source[2 * sizeof(uint64_t)], digest[SHA256_DIGEST_LENGTH];
+    put_le64(source, c->types->hash_seed);
+    put_le64(source + 8, c->random);
+    (void)SHA256(source, sizeof(source), digest);
+    return get_le64(digest);
+}
+
 void sqs_make_id(const struct call *c, const struct value *queue, uint8_t id[QUEUE_ID_SIZE])
 {
     uint8_t source[4 * sizeof(uint64_t)];

@@ -33,3 +33,6 @@ void sqs_reply_handle(struct reply *reply, const struct value *queue,
 /* Returns false if this queue has not made the handle. */
 MUST_USE bool sqs_parse_handle(const struct value *queue, struct bytes handle,
                                struct sqs_receipt *receipt);
+
+/* Returns the secret for a new queue, which signs its receipt handles. */
+uint64_t sqs_make_secret(const struct call *c);

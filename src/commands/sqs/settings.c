@@ -5,6 +5,7 @@
 
 #include "base/json/json_writer.h"
 #include "base/util/number.h"
+#include "commands/sqs/identity.h"
 #include "commands/sqs/json.h"
 #include "commands/sqs/queue_commands.h"
 
@@ -327,7 +328,7 @@ static void store_in_queue(const struct sqs_settings *settings, const struct cal
     struct queue_attributes attributes = settings->attributes;
     attributes.modified_ms = c->now_ms;
     if (is_new)
-        queue_init(edit, &attributes, c->random);
+        queue_init(edit, &attributes, sqs_make_secret(c));
     else
         queue_set_attributes(edit, &attributes);
     store_text(edit, QUEUE_DEAD_LETTER_TARGET, sqs_name_bytes(&settings->redrive.target));
