@@ -4,6 +4,7 @@ runs for all ports of PORTS."""
 import collections
 import contextlib
 import hashlib
+import http.client
 import os
 import re
 
@@ -13,7 +14,7 @@ from cluster import Cluster
 from quoin import Server, ask, free_port, parse_info, same, wait_for
 from resp import Client, encode
 from sqs import Sqs
-from web import basic, post, resp
+from web import RESP_TYPE, basic, post, resp
 
 pytestmark = [pytest.mark.quoin_only, pytest.mark.modes(follower=None, shards=None)]
 
@@ -42,6 +43,7 @@ def use_sqs(server, port):
 
 
 UNREAD_REPLIES = b"GET a\r\n" * 300000
+UNREAD_RESPONSES = b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n" * 3000
 ENDLESS_REQUEST = encode(*["x" * 16000] * 10)[:-1]
 
 # use: what a client with a login does. floods: what clients without one send,
@@ -50,9 +52,10 @@ Port = collections.namedtuple("Port", "use floods counts_as_client")
 PORTS = {
     "port": Port(use_resp, [UNREAD_REPLIES, ENDLESS_REQUEST], True),
     "sentinel-port": Port(use_resp, [UNREAD_REPLIES, ENDLESS_REQUEST], True),
-    "sqs-port": Port(use_sqs, [http_head("/", 7 * MIB) + bytes(MIB)], True),
-    "http-port": Port(use_http, [http_head("/resp", MIB, *login) + bytes(MIB - 1) for login in
-                                 ([], ["Authorization: " + basic("default", "wrong")])], False),
+    "sqs-port": Port(use_sqs, [UNREAD_RESPONSES, http_head("/", 7 * MIB) + bytes(MIB)], True),
+    "http-port": Port(use_http, [UNREAD_RESPONSES] + [
+        http_head("/resp", MIB, *login) + bytes(MIB - 1)
+        for login in ([], ["Authorization: " + basic("default", "wrong")])], False),
 }
 # tls-port has the connections of `port`; peers_test.c limits the handshakes of cluster-port.
 OTHER_PORTS = {"tls-port", "cluster-port", "rdma-port"}
@@ -109,7 +112,7 @@ def unsent_in_kernel(port):
 @pytest.mark.parametrize("io_threads", [1, 2])
 @pytest.mark.parametrize("name, flood", [
     ("port", UNREAD_REPLIES), ("sentinel-port", UNREAD_REPLIES),
-    ("http-port", b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n" * 3000)],
+    ("http-port", UNREAD_RESPONSES)],
     ids=["port", "sentinel-port", "http-port"])
 def test_the_kernel_keeps_few_replies_for_a_client_without_a_login(name, flood, io_threads):
     with guarded(io_threads=io_threads, login_timeout=0) as (server, operator), \
@@ -159,6 +162,55 @@ def test_only_clients_without_a_login_time_out():
         ask(operator, "CONFIG SET login-timeout 1", "OK")
         assert all(guest.is_closed() for guest in guests)
         same(number(operator, "client_timeouts"), len(guests))
+
+
+def count_sockets(server, port):
+    """The connections of this port for which the server has a descriptor."""
+    with open(f"/proc/{server.pid}/net/tcp") as file:
+        rows = [line.split() for line in file]
+    return sum(row[1].endswith(f":{port:04X}") and row[3] != "0A" and row[9] != "0" for row in rows)
+
+
+@pytest.mark.parametrize("name", PORTS)
+def test_no_descriptor_outlasts_the_login_timeout(name):
+    """The other time limits are 30 seconds or more."""
+    with guarded(login_timeout=0) as (server, operator), contextlib.ExitStack() as stack:
+        port = server.ports[name]
+        for flood in [b"", *PORTS[name].floods]:
+            guest = stack.enter_context(Client(port, receive_buffer=4096))
+            guest.socket.setblocking(False)
+            with contextlib.suppress(OSError):
+                guest.socket.send(flood)
+        for _ in range(1000):
+            ask(operator, "PING", "PONG")
+        assert count_sockets(server, port) > 1
+        ask(operator, "CONFIG SET login-timeout 1", "OK")
+        wait_for(lambda: count_sockets(server, port) == (name == "port"), 15)
+
+
+def test_http_connections_with_a_login_outlast_those_without_one():
+    body = encode("SET", "k", "x" * 20000)
+    whole = http_head("/resp", len(body), "Authorization: " + basic("default", PASSWORD),
+                      "Content-Type: " + RESP_TYPE) + body
+
+    def finish(client, rest):
+        client.send_raw(rest)
+        with http.client.HTTPResponse(client.socket) as response:
+            response.begin()
+            same((response.status, response.read()), (200, b"+OK\r\n"))
+
+    with guarded(login_timeout=0) as (server, operator), contextlib.ExitStack() as stack:
+        def connect(count):
+            return [stack.enter_context(Client(server.ports["http-port"])) for _ in range(count)]
+        uploading, idle = connect(2)
+        uploading.send_raw(whole[:10000])
+        finish(idle, whole)
+        guests = connect(140)
+        assert guests[0].is_closed()
+        ask(operator, "CONFIG SET login-timeout 1", "OK")
+        assert guests[-1].is_closed()
+        finish(uploading, whole[10000:])
+        finish(idle, whole)
 
 
 def test_a_large_request_without_a_login_gets_the_usual_refusal():

@@ -23,7 +23,7 @@ struct http_connection {
     struct conn conn;
     enum state state;
     enum state after_writing;
-    uint64_t deadline_us; /* in microseconds since boot */
+    uint64_t since_us; /* the start of the state, in microseconds since boot */
     struct http_parser *parser;
     struct buf input;                   /* received, but not parsed; at most READ_SIZE bytes */
     struct buf head, body;              /* the output, in this order */
@@ -34,6 +34,8 @@ struct http_connection {
     size_t memory;    /* its part of counters.memory */
     bool is_screened; /* The present request may send its body. */
     bool is_last;     /* No request follows the one that is being handled. */
+    bool is_aborted;  /* The connection does not wait until its client takes the response. */
+    bool has_logged_in;
 };
 
 /* ---- buffers ---- */
@@ -90,11 +92,25 @@ static uint64_t time_limit_us(const struct http_limits *limits, enum state state
     UNREACHABLE();
 }
 
+static bool is_anonymous(const struct http_connection *connection)
+{
+    return !connection->has_logged_in && !connection->is_screened;
+}
+
+static bool is_overdue(const struct http_connection *connection)
+{
+    const struct http_connections *connections = connection->connections;
+    uint64_t limit_us = time_limit_us(&connections->limits, connection->state);
+    if (is_anonymous(connection) && connections->login_us != 0 && connections->login_us < limit_us)
+        limit_us = connections->login_us;
+    return connection->state != HANDLING && connection->since_us + limit_us <= connections->now_us;
+}
+
 static void enter(struct http_connection *connection, enum state state)
 {
     struct http_connections *connections = connection->connections;
     connection->state = state;
-    connection->deadline_us = connections->now_us + time_limit_us(&connections->limits, state);
+    connection->since_us = connections->now_us;
     list_remove(&connection->link);
     list_push_back(state == CLOSED ? &connections->closed : &connections->open, &connection->link);
 }
@@ -236,6 +252,8 @@ void http_respond(struct http_connection *connection, struct http_response respo
     bool keeps_alive = request->keeps_alive && !connection->is_last;
     enum state last = connection->input.size > 0 || request->lacks_body ? DRAINING : CLOSED;
     send_response(connection, response, body, keeps_alive ? IDLE : last);
+    if (connection->is_aborted && connection->state != CLOSED)
+        close_connection(connection);
 }
 
 void http_respond_text(struct http_connection *connection, struct http_response response,
@@ -294,12 +312,11 @@ static void refuse_slow_request(struct http_connection *connection)
 static bool reclaim_memory(struct http_connection *needy)
 {
     struct http_connections *connections = needy->connections;
-    uint64_t late_us = connections->now_us + connections->limits.request_us - SLOW_BODY_US;
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &connections->open) {
         struct http_connection *other = connection_at(at);
         if (other == needy || other->state != READING || other->memory <= UNSCREENED_MAX ||
-            other->deadline_us > late_us)
+            other->since_us + SLOW_BODY_US > connections->now_us)
             continue;
         refuse_slow_request(other);
         if (count_memory(needy))
@@ -502,28 +519,44 @@ void http_close(struct http_connection *connection)
         close_connection(connection);
 }
 
+void http_note_login(struct http_connection *connection)
+{
+    connection->has_logged_in = true;
+}
+
+void http_evict(struct http_connection *connection)
+{
+    if (connection->has_logged_in)
+        http_close(connection);
+    else if (connection->state == HANDLING)
+        connection->is_last = connection->is_aborted = true;
+    else
+        close_connection(connection);
+}
+
 /* ---- all connections ---- */
 
-/* Closes the oldest connection of the larger group: those that wait for input, or those that write.
- * So idle clients cannot cut off a response, and clients that do not read cannot make each new
- * connection replace the one before it. */
+/* Closes the oldest connection of the largest of four groups: with or without a login, and waiting
+ * for input or writing. So idle clients cannot cut off a response, nor anonymous ones a request
+ * with a login. And no group can make each new connection replace the one before it. */
 static bool make_room(struct http_connections *connections)
 {
     struct group {
         struct http_connection *oldest;
         size_t count;
-    } readers = {0}, writers = {0};
+    } groups[4] = {0}, *largest = groups;
     for (struct list *at = connections->open.next; at != &connections->open; at = at->next) {
         struct http_connection *connection = connection_at(at);
-        struct group *group = connection->state == WRITING ? &writers : &readers;
+        struct group *group =
+            &groups[2 * !is_anonymous(connection) + (connection->state == WRITING)];
         if (connection->state != HANDLING && group->count++ == 0)
             group->oldest = connection;
     }
-    struct http_connection *victim =
-        writers.count > readers.count ? writers.oldest : readers.oldest;
-    if (victim != NULL)
-        drop_connection(victim);
-    return victim != NULL;
+    for (size_t i = 1; i < COUNT_OF(groups); i++)
+        largest = groups[i].count > largest->count ? &groups[i] : largest;
+    if (largest->oldest != NULL)
+        drop_connection(largest->oldest);
+    return largest->oldest != NULL;
 }
 
 static bool has_room(const struct http_connections *connections)
@@ -572,7 +605,7 @@ void http_connections_close_overdue(struct http_connections *connections)
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &connections->open) {
         struct http_connection *connection = connection_at(at);
-        if (connection->state != HANDLING && connection->deadline_us <= connections->now_us)
+        if (is_overdue(connection))
             close_overdue(connection);
     }
 }

@@ -75,6 +75,14 @@ void *http_connection_state(const struct http_connection *connection);
 /* Ends the connection after its response, or at once if it has no complete request. */
 void http_close(struct http_connection *connection);
 
+/* To be called when a request had valid credentials, or the user needs none. From then on the
+ * connection has the full time limits, and does not give way to a flood of anonymous ones. */
+void http_note_login(struct http_connection *connection);
+
+/* Like http_close, for a connection that the owner no longer counts. A client that has never logged
+ * in receives only what its socket takes at once, so it cannot keep the descriptor. */
+void http_evict(struct http_connection *connection);
+
 /* ---- for base/http/server.c ---- */
 
 enum { HTTP_SOURCE_CONNECTION = 1, HTTP_SOURCE_LISTENER, HTTP_SOURCE_TIMER };
@@ -91,6 +99,7 @@ struct http_counters {
 struct http_connections {
     struct loop *loop;
     struct http_limits limits;
+    uint64_t login_us;   /* http_server_set_login_timeout */
     struct tls *tls;     /* for new connections; NULL: plain HTTP */
     const char *headers; /* lines for every response */
     http_handler_fn *handle;

@@ -26,6 +26,13 @@ static bool listen_on_bind(const struct http_port *port, struct buf *error)
     return http_server_listen(port->server, options, error);
 }
 
+static void apply_login_timeout(const struct http_port *port)
+{
+    if (!port->kind->has_sessions)
+        http_server_set_login_timeout(port->server,
+                                      (uint64_t)port->config->login_timeout_s * 1000000);
+}
+
 bool http_port_open(struct http_port *port, const struct http_options *options, struct buf *error)
 {
     uint16_t number = http_port_number(port->kind, port->config);
@@ -38,6 +45,7 @@ bool http_port_open(struct http_port *port, const struct http_options *options, 
     if (!http_port_load_certificates(port, error))
         return false;
     http_port_finish_certificates(port, true);
+    apply_login_timeout(port);
     if (!listen_on_bind(port, error))
         return false;
     log_write(port->log, LOG_LEVEL_NOTICE, "%s: listening on port %u%s", port->kind->component,
@@ -68,6 +76,7 @@ void http_port_serve(struct http_port *port)
 void http_port_apply_config(struct http_port *port)
 {
     struct buf error = {0};
+    apply_login_timeout(port);
     if (!port->is_stopping && !listen_on_bind(port, &error))
         log_write(port->log, LOG_LEVEL_WARNING,
                   "%s: %s accepts no new connections: %.*s. Change bind with CONFIG SET",

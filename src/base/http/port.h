@@ -12,6 +12,7 @@ struct http_port_kind {
     size_t number_at, tls_at; /* offsets in struct config, of an int64_t and of a bool */
     /* How many descriptors the port needs, besides connections that maxclients limits. */
     uint64_t descriptors;
+    bool has_sessions; /* Each connection has a session, to which login-timeout applies. */
     /* Reads the files of the tls directives. Returns NULL with an error if one is invalid. */
     struct tls *(*load_certificates)(const struct config *config, struct buf *error);
     struct metric_table metrics; /* HTTP_PORT_METRICS */

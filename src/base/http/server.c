@@ -132,6 +132,11 @@ void http_server_use_tls(struct http_server *server, struct tls *tls)
     server->connections.tls = tls;
 }
 
+void http_server_set_login_timeout(struct http_server *server, uint64_t timeout_us)
+{
+    server->connections.login_us = timeout_us;
+}
+
 int http_server_fd(const struct http_server *server)
 {
     return loop_fd(server->connections.loop);

@@ -46,6 +46,9 @@ void http_server_close_listeners(struct http_server *server); /* not for handler
 /* New connections use TLS with these settings. Takes `tls`. */
 void http_server_use_tls(struct http_server *server, struct tls *tls);
 
+/* Shortens each time limit of the connections without http_note_login to this one; 0: none. */
+void http_server_set_login_timeout(struct http_server *server, uint64_t timeout_us);
+
 /* Returns the descriptor that is readable while http_server_serve has work. */
 int http_server_fd(const struct http_server *server);
 

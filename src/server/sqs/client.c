@@ -140,6 +140,8 @@ static const char *log_in(void *owner, struct session *session)
 {
     struct sqs_client *client = owner;
     const char *error = sqs_log_in(client, session);
+    if (error == NULL)
+        http_note_login(client->connection);
     return error != NULL || client->call_error.size == 0 ? error
                                                          : (const char *)client->call_error.data;
 }
@@ -153,7 +155,7 @@ static void end_session(void *owner)
         free_if_ended(client);
         return;
     }
-    http_close(client->connection); /* Without a request, this may free the client. */
+    http_evict(client->connection); /* Without a request, this may free the client. */
     if (has_request)
         respond(client,
                 BYTES_LITERAL("-SQS ServiceUnavailable The session was closed, for example because "

@@ -36,6 +36,7 @@ static const struct http_port_kind port_kind = {
     .number_at = offsetof(struct config, sqs_port),
     .tls_at = offsetof(struct config, sqs_tls),
     .descriptors = HTTP_OWN_DESCRIPTORS,
+    .has_sessions = true,
     .load_certificates = load_certificates,
     .metrics = HTTP_PORT_METRICS(rows),
 };

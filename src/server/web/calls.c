@@ -98,6 +98,7 @@ static void finish_call(void *context, enum batch_result result, struct buf *rep
     struct web_call *call = context;
     switch (result) {
     case BATCH_ANSWERED:
+        http_note_login(call->connection);
         if (call->lacks_body)
             http_respond_text(call->connection, refusal(call, 503),
                               "The users have just changed. Nothing was executed.");
