@@ -156,6 +156,16 @@ def test_clients_of_a_sentinel_port_without_a_password_give_way_but_do_not_time_
         ask(guests[1], "PING", "PONG")
 
 
+def test_the_connections_of_a_pool_do_not_replace_each_other_before_their_login():
+    port = free_port()
+    with Server(requirepass=PASSWORD, sentinel_port=port, maxclients=10) as server, \
+            contextlib.ExitStack() as stack:
+        guests = [stack.enter_context(Client(port)) for _ in range(10)]
+        ask(guests[-1], "PING", "PONG")
+        pool = [stack.enter_context(server.client()) for _ in range(5)]
+        same([client("AUTH", PASSWORD) for client in reversed(pool)], [b"OK"] * 5)
+
+
 def test_only_clients_without_a_login_time_out():
     with guarded() as (server, operator), contextlib.ExitStack() as stack:
         guests = [stack.enter_context(Client(server.ports[name])) for name in CLIENT_PORTS]

@@ -48,26 +48,34 @@ bool unauthenticated_may_time_out(const struct sessions *sessions)
 
 /* Everybody may use a side port without a password. Its clients stay as long as they like, but must
  * not keep out those who have the password for the data. */
-static bool close_oldest_of_open_side_port(struct sessions *sessions)
+static struct session *find_oldest_of_open_side_port(struct sessions *sessions)
 {
     if (list_is_empty(&sessions->of_side_ports) || users_is_login_optional(&sessions->users))
-        return false;
+        return NULL;
     struct session *session =
         CONTAINER_OF(sessions->of_side_ports.next, struct session, side_port_link);
-    if (login_is_required(session))
-        return false;
-    close_client(session, "its port has no password, and maxclients is reached");
-    return true;
+    return login_is_required(session) ? NULL : session;
 }
 
-bool unauthenticated_close_oldest(struct sessions *sessions)
+static struct session *find_oldest_without_login(struct sessions *sessions)
 {
     for (struct list *at = sessions->unauthenticated.next; at != &sessions->unauthenticated;
          at = at->next) {
-        if (login_is_required(session_of(at))) {
-            close_client(session_of(at), "it has not logged in, and maxclients is reached");
-            return true;
-        }
+        if (login_is_required(session_of(at)))
+            return session_of(at);
     }
-    return close_oldest_of_open_side_port(sessions);
+    return NULL;
+}
+
+/* Only the age decides. A pool opens its connections before it logs in, so each of them would
+ * otherwise replace the one before it. */
+bool unauthenticated_close_oldest(struct sessions *sessions)
+{
+    struct session *waiting = find_oldest_without_login(sessions);
+    struct session *open = find_oldest_of_open_side_port(sessions);
+    if (waiting != NULL && (open == NULL || waiting->id < open->id))
+        close_client(waiting, "it has not logged in, and maxclients is reached");
+    else if (open != NULL)
+        close_client(open, "its port has no password, and maxclients is reached");
+    return waiting != NULL || open != NULL;
 }

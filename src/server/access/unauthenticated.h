@@ -15,6 +15,6 @@ void unauthenticated_close_overdue(struct sessions *sessions);
 /* Returns whether the loop must wake up for unauthenticated_close_overdue. */
 bool unauthenticated_may_time_out(const struct sessions *sessions);
 
-/* Marks the oldest such client for closing, or else the oldest one of a side port that has no
+/* Marks the oldest such client for closing. Those of a side port count, too, if it has no
  * password although the data have one. Returns false if there is none. */
 MUST_USE bool unauthenticated_close_oldest(struct sessions *sessions);
