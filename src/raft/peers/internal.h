@@ -29,9 +29,8 @@
 #include "raft/peers/message.h"
 
 enum {
-    /* Maximum number of accepted connections whose handshake is not finished. At the limit, the
-     * next connection is refused and the oldest handshake is aborted, so that connections that send
-     * nothing cannot block the port. */
+    /* Maximum number of accepted connections whose handshake is not finished. At the limit, a new
+     * one replaces an old one, so that connections that send nothing cannot block the port. */
     PENDING_MAX = 64,
     ACCEPTS_PER_TURN = 32,
     HANDSHAKE_US = 3000000, /* timeout of a handshake */
@@ -222,7 +221,9 @@ struct peers {
 
     struct listeners listeners;
     bool is_listening;
-    struct link *pending[PENDING_MAX]; /* accepted connections in the handshake, oldest first */
+    /* Accepted connections in the handshake, oldest first. Aborted ones stay until the next tick.
+     */
+    struct link *pending[PENDING_MAX + ACCEPTS_PER_TURN];
     size_t pending_count;
     struct worker *resolver; /* created when the first host name is needed */
     struct list resolutions; /* name lookups that were submitted to the resolver */

@@ -41,23 +41,29 @@ static void set_user_timeout(const struct peers *peers, int fd)
     dial_set_user_timeout(fd, (uint32_t)(timeout_us / 1000));
 }
 
-/* Adds an accepted connection to the unfinished handshakes. If there are too many, refuses the
- * connection and aborts the oldest handshake, which makes room for the next connection. */
+/* At the limit, aborts the oldest handshake of the state that most handshakes have. So connections
+ * that never continue displace each other, and not a node that has got further. */
+static void make_room_for_handshake(struct peers *peers)
+{
+    struct link *oldest[LINK_UP] = {0};
+    size_t counts[LINK_UP] = {0}, total = 0, largest = 0;
+    for (size_t i = 0; i < peers->pending_count; i++) {
+        struct link *link = peers->pending[i];
+        ASSERT(link->state < LINK_UP);
+        if (link->reason != LINK_OK)
+            continue;
+        total++;
+        if (counts[link->state]++ == 0)
+            oldest[link->state] = link;
+        largest = counts[link->state] > counts[largest] ? link->state : largest;
+    }
+    if (total == PENDING_MAX)
+        link_fail(oldest[largest], LINK_LIMIT_EXCEEDED, "too many unfinished handshakes");
+}
+
 static void add_accepted_connection(struct peers *peers, int fd)
 {
-    if (peers->pending_count == PENDING_MAX) {
-        struct conn turned_away;
-        conn_init(&turned_away, fd, peers->options.link_kind, 0);
-        conn_close(&turned_away);
-        peers->counters.connections_refused++;
-        for (size_t i = 0; i < PENDING_MAX; i++) {
-            if (peers->pending[i]->reason != LINK_OK)
-                continue;
-            link_fail(peers->pending[i], LINK_LIMIT_EXCEEDED, "too many unfinished handshakes");
-            return;
-        }
-        return;
-    }
+    make_room_for_handshake(peers);
     struct link *link = link_new(peers->loop, fd, peers->options.link_kind, LINK_CONNECTING);
     if (link == NULL)
         return;
@@ -69,7 +75,7 @@ static void add_accepted_connection(struct peers *peers, int fd)
 
 static void accept_connections(struct peers *peers, struct listener *listener)
 {
-    for (int i = 0; i < ACCEPTS_PER_TURN; i++) {
+    for (int i = 0; i < ACCEPTS_PER_TURN && peers->pending_count < COUNT_OF(peers->pending); i++) {
         int fd;
         if (listeners_accept(&peers->listeners, listener, &fd) != LISTENER_OK)
             return;

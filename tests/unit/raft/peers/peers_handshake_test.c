@@ -486,8 +486,7 @@ static void a_silent_handshake_times_out(void **state)
     expect_closed(fd, "the handshake timed out");
 }
 
-/* Tests max - 1, max and max + 1 connections. At the limit the newest is refused and the oldest
- * is aborted. */
+/* Tests max - 1, max and max + 1 connections. At the limit the oldest silent one is aborted. */
 static void unfinished_handshakes_are_limited(void **state)
 {
     (void)state;
@@ -496,21 +495,18 @@ static void unfinished_handshakes_are_limited(void **state)
     int fds[MAX + 1];
     for (int i = 0; i < MAX; i++)
         fds[i] = connect_to(1);
+    struct hello hello = hello_of_node_1();
+    say_hello(fds[0], &hello);
     for (int i = 0; i < 10; i++)
         box_turns(&box);
     for (int i = 0; i < MAX; i++)
         assert_false(has_been_closed(fds[i]));
     fds[MAX] = connect_to(1);
-    BOX_UNTIL(&box, has_been_closed(fds[MAX]));
-    BOX_UNTIL(&box, has_been_closed(fds[0]));
-    assert_false(has_been_closed(fds[1]));
-    (void)close(fds[MAX]);
-    fds[MAX] = connect_to(1);
-    for (int i = 0; i < 10; i++)
-        box_turns(&box);
-    assert_false(has_been_closed(fds[MAX]));
-    for (int i = 0; i <= MAX; i++)
+    BOX_UNTIL(&box, has_been_closed(fds[1]));
+    for (int i = 0; i <= MAX; i++) {
+        assert_true(i == 1 || !has_been_closed(fds[i]));
         (void)close(fds[i]);
+    }
 }
 
 /* ---- functions without sockets ---- */
