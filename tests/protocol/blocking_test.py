@@ -181,3 +181,16 @@ def test_a_request_with_a_count_takes_the_available_elements(server, r):
     client, = park(server, r, "BLMOVEM k to LEFT RIGHT 0 COUNT 3 BULK")
     ask(r, "RPUSH k a b", 2)
     same(client.read(), [b"a", b"b"])
+
+
+@pytest.mark.parametrize("waits, replies", [
+    (["BLMOVE {k}a {k}b LEFT RIGHT 0", "BLMOVE {k}b {k}a LEFT RIGHT 0",
+      "BLMPOP 0 1 {k}a LEFT COUNT 2"], [b"1", b"1", [b"{k}a", [b"2"]]]),
+    (["BLPOP {k}c {k}b 0"] * 2 + ["BLMOVE {k}a {k}b LEFT RIGHT 0", "BLMOVE {k}a {k}c LEFT RIGHT 0"],
+     [[b"{k}c", b"2"], [b"{k}b", b"1"], b"1", b"2"]),
+    (["BLMOVE {k}a {k}b LEFT RIGHT 0"] * 2 + ["BLMPOP 0 1 {k}b LEFT COUNT 2"],
+     [b"1", b"2", [b"{k}b", [b"1", b"2"]]])])
+def test_all_clients_of_a_key_are_served_before_those_that_they_wake(server, r, waits, replies):
+    clients = park(server, r, *waits)
+    ask(r, "RPUSH {k}a 1 2", 2)
+    same([client.read() for client in clients], replies)

@@ -31,6 +31,7 @@ struct place {
 struct waiters {
     struct hash_index by_key, by_awaited; /* these contain queues */
     struct list woken;                    /* queues in which a waiter must check the key */
+    const struct queue *served;           /* of the last waiters_take_woken; may be NULL */
     uint64_t hash_seed;
 };
 
@@ -130,16 +131,23 @@ static void queue_free(struct waiters *waiters, struct queue *queue)
     hash_index_remove(&waiters->by_key, &queue->by_key);
     hash_index_remove(&waiters->by_awaited, &queue->by_awaited);
     list_remove(&queue->woken);
+    if (waiters->served == queue)
+        waiters->served = NULL;
     mem_free(queue);
 }
 
 /* Adds the queue to the list of woken queues. A queue is in the list only once, however many
- * changes follow before its first waiter runs. */
+ * changes follow before its first waiter runs. As in Redis, all waiters of a key are served
+ * before those of the keys that they change. */
 static void wake_queue(struct waiters *waiters, struct queue *queue)
 {
     ASSERT(!list_is_empty(&queue->places));
     queue->next = NULL;
-    if (list_is_empty(&queue->woken))
+    if (!list_is_empty(&queue->woken))
+        return;
+    if (queue == waiters->served)
+        list_push_front(&waiters->woken, &queue->woken);
+    else
         list_push_back(&waiters->woken, &queue->woken);
 }
 
@@ -269,11 +277,13 @@ void waiters_wake_database(struct waiters *waiters, int database)
  * queue. A later change of the key then adds the queue to the list again. */
 struct waiter *waiters_take_woken(struct waiters *waiters, struct awaited *awaited)
 {
+    waiters->served = NULL;
     if (list_is_empty(&waiters->woken))
         return NULL;
     struct queue *queue = CONTAINER_OF(waiters->woken.next, struct queue, woken);
     ASSERT(!list_is_empty(&queue->places));
     list_remove(&queue->woken);
+    waiters->served = queue;
     *awaited = queue->awaited;
     struct place *first = CONTAINER_OF(queue->places.next, struct place, in_queue);
     struct place *place = queue->next == NULL ? first : queue->next;
