@@ -410,3 +410,46 @@ def test_wrong_requests_get_errors(r):
          ("PSYNC ? 1 FAILOVER", E("ERR PSYNC FAILOVER is not supported…")))
     r.send("REPLCONF", "ACK", 5)
     same(r("PING"), b"PONG")
+
+
+def renames(**names):
+    return [word for pair in names.items() for word in ("--rename-command", *pair)]
+
+
+@pytest.mark.parametrize("directives", [{}, {"shards": 2, "cluster_enabled": "yes"}])
+def test_a_replica_with_the_same_renamed_commands_has_the_same_data(directives):
+    builds_cluster()
+    words = renames(FLUSHALL="hidden1", RPUSH="hidden2", MULTI="hidden3", EVAL="hidden4")
+    with Server(*words, **directives) as server, server.client() as r, \
+            debian_redis().server(*words) as redis, redis.client() as client:
+        follow(redis, server.port)
+        catch_up(r, client)
+        asks(r, ("SET a 1", "OK"), ("hidden1", "OK"), ("hidden2 l x", 1),
+             ("MSET {b}1 1 {b}2 2", "OK"))
+        catch_up(r, client)
+        asks(client, ("EXISTS a", 0), ("EXISTS l {b}1 {b}2", 3))
+        wait_for(lambda: "receives RPUSH by its new name" in server.log())
+        assert "hidden" not in server.log()
+
+
+def test_a_removed_command_is_avoided_or_sent_with_one_warning():
+    with Server(*renames(RESTORE="", EVAL="")) as server, server.client() as r, \
+            online(server) as replica:
+        asks(r, ("XADD {x} 1 f v", b"1-0"), ("COPY {x} {x}1", 1), ("COPY {x} {x}2", 1),
+             ("HSETEX h EX 999 FIELDS 1 f v", 1), ("SET a end", "OK"))
+        names = [words[0] for words in replica.commands_until(b"SET", b"a", b"end")]
+        same([names.count(name) for name in (b"RESTORE", b"HPEXPIREAT", b"EVAL")], [2, 1, 0])
+        wait_for(lambda: server.log().count("receives RESTORE by this name") == 1)
+
+
+def test_an_offset_is_valid_only_with_the_same_names_of_commands():
+    builds_cluster()
+    with Server(*renames(DEL="remove"), appendfsync="always") as server:
+        with server.client() as r, online(server) as old:
+            r("SET", "a", "end")
+            old.commands_until(b"SET", b"a", b"end")
+        for name, reply in (("remove", b"+CONTINUE"), ("rm", b"+FULLRESYNC")):
+            server.words = renames(DEL=name)
+            server.restart()
+            with Replica(server.port, *MODERN) as replica:
+                same(replica.psync(old.id, old.offset), reply)

@@ -3,9 +3,11 @@
 #include <stdio.h>
 
 #include "base/codec/hex.h"
+#include "base/resp/resp_reader.h"
 #include "base/resp/resp_reply.h"
 #include "base/util/endian.h"
 #include "base/util/hash.h"
+#include "commands/core/command.h"
 
 enum {
     PART_SIZE = 64 * 1024,
@@ -20,43 +22,103 @@ static uint64_t low_digits(uint64_t number, int digits)
     return number & ((UINT64_C(1) << 4 * digits) - 1);
 }
 
-static uint64_t check_of(uint64_t history)
+/* Other names give other offsets. The sum does not depend on the order of the table. */
+static uint64_t hash_new_names(const struct command_table *table)
+{
+    const struct command_table *all = command_table_before_renames(table);
+    uint64_t sum = 0;
+    for (size_t i = 0; i < command_table_count(all); i++) {
+        struct bytes declared = bytes_of_string(command_table_at(all, i)->name);
+        struct bytes name = command_table_present_name(table, declared);
+        if (!bytes_equal(name, declared))
+            sum += hash_bytes(name, hash_bytes(declared, 0));
+    }
+    return sum;
+}
+
+static uint64_t check_of(const struct command_table *table, uint64_t history)
 {
     uint8_t bytes[8];
-    put_le64(bytes, history);
+    put_le64(bytes, history + hash_new_names(table));
     return low_digits(hash_bytes(bytes_of(bytes, sizeof(bytes)), FEED_VERSION), CHECK_DIGITS);
 }
 
-void feed_format_id(uint64_t history, struct feed_point anchor, char out[static FEED_ID_SIZE + 1])
+void feed_format_id(const struct command_table *table, uint64_t history, struct feed_point anchor,
+                    char out[static FEED_ID_SIZE + 1])
 {
     (void)snprintf(out, FEED_ID_SIZE + 1, "%012llx%014llx%014llx",
-                   (unsigned long long)check_of(history),
+                   (unsigned long long)check_of(table, history),
                    (unsigned long long)low_digits(anchor.time_us, NUMBER_DIGITS),
                    (unsigned long long)low_digits(anchor.offset, NUMBER_DIGITS));
 }
 
-bool feed_parse_id(uint64_t history, struct bytes text, struct feed_point *anchor)
+bool feed_parse_id(const struct command_table *table, uint64_t history, struct bytes text,
+                   struct feed_point *anchor)
 {
     uint64_t check;
     return text.size == FEED_ID_SIZE && hex_parse_u64(bytes_of(text.data, CHECK_DIGITS), &check) &&
-           check == check_of(history) &&
+           check == check_of(table, history) &&
            hex_parse_u64(bytes_of(text.data + CHECK_DIGITS, NUMBER_DIGITS), &anchor->time_us) &&
            hex_parse_u64(bytes_of(text.data + CHECK_DIGITS + NUMBER_DIGITS, NUMBER_DIGITS),
                          &anchor->offset);
 }
 
-/* ---- the stream ---- */
+/* ---- the names of commands ---- */
 
-void feed_open(struct feed *feed, struct archive *archive, struct feed_point from)
+static void add_risk(struct feed *feed, enum feed_risk_kind kind, struct bytes name)
 {
-    *feed = (struct feed){
-        .offset = from.offset, .point = from, .stream = archive_stream_new(archive, from.time_us)};
+    struct feed_risk risk = {.kind = kind};
+    memcpy(risk.name, name.data, name.size < FEED_RISK_NAME_MAX ? name.size : FEED_RISK_NAME_MAX);
+    for (uint32_t i = 0; i < feed->risk_count; i++) {
+        if (feed->risks[i].kind == kind && strcmp(feed->risks[i].name, risk.name) == 0)
+            return;
+    }
+    if (feed->risk_count < FEED_RISKS_MAX)
+        feed->risks[feed->risk_count++] = risk;
 }
 
-void feed_open_unverified(struct feed *feed, struct archive *archive, struct feed_point from)
+static bool is_renamed(const struct feed *feed, struct bytes declared)
+{
+    return !bytes_equal(command_table_present_name(feed->table, declared), declared);
+}
+
+static void append_bulk_string(struct buf *out, struct bytes text)
+{
+    reply_bulk(&(struct reply){.out = out, .protocol = 2}, text);
+}
+
+/* A removed command keeps its declared name, because the replica may still have it. */
+static void append_name(struct feed *feed, struct bytes declared, struct buf *out)
+{
+    struct bytes name = command_table_present_name(feed->table, declared);
+    if (!bytes_equal(name, declared))
+        add_risk(feed, name.size > 0 ? FEED_NEW_NAME : FEED_OLD_NAME, declared);
+    append_bulk_string(out, name.size > 0 ? name : declared);
+}
+
+/* `count` includes the name. */
+static void begin_command(struct feed *feed, struct bytes declared, size_t count, struct buf *out)
+{
+    reply_array(&(struct reply){.out = out, .protocol = 2}, count);
+    append_name(feed, declared, out);
+}
+
+/* ---- the stream ---- */
+
+void feed_open(struct feed *feed, struct archive *archive, const struct command_table *table,
+               struct feed_point from)
+{
+    *feed = (struct feed){.offset = from.offset,
+                          .point = from,
+                          .table = table,
+                          .stream = archive_stream_new(archive, from.time_us)};
+}
+
+void feed_open_unverified(struct feed *feed, struct archive *archive,
+                          const struct command_table *table, struct feed_point from)
 {
     ASSERT(from.time_us > 0);
-    feed_open(feed, archive, (struct feed_point){from.time_us - 1, from.offset});
+    feed_open(feed, archive, table, (struct feed_point){from.time_us - 1, from.offset});
     feed->point = from;
     feed->is_unverified = true;
 }
@@ -107,9 +169,9 @@ static enum archive_status begin_step(struct feed *feed, struct buf *out)
     feed->next_item = 0;
     feed->is_transaction = count > 1;
     if (count == 0)
-        buf_append(out, BYTES_LITERAL("*1\r\n$4\r\nPING\r\n"));
+        begin_command(feed, BYTES_LITERAL("PING"), 1, out);
     if (feed->is_transaction)
-        buf_append(out, BYTES_LITERAL("*1\r\n$5\r\nMULTI\r\n"));
+        begin_command(feed, BYTES_LITERAL("MULTI"), 1, out);
     return ARCHIVE_OK;
 }
 
@@ -117,7 +179,7 @@ static void select_database(struct feed *feed, int database, struct buf *out)
 {
     if (database == feed->database)
         return;
-    buf_append(out, BYTES_LITERAL("*2\r\n$6\r\nSELECT\r\n"));
+    begin_command(feed, BYTES_LITERAL("SELECT"), 2, out);
     reply_bulk_int(&(struct reply){.out = out, .protocol = 2}, database);
     feed->database = database;
 }
@@ -126,42 +188,68 @@ static void end_step(struct feed *feed, struct buf *out)
 {
     select_database(feed, 0, out);
     if (feed->is_transaction)
-        buf_append(out, BYTES_LITERAL("*1\r\n$4\r\nEXEC\r\n"));
+        begin_command(feed, BYTES_LITERAL("EXEC"), 1, out);
     feed->step.count = 0;
 }
 
-static void append_bulk_string(struct buf *out, struct bytes text)
+static void append_arguments(const struct change *change, uint32_t first, struct buf *out)
 {
-    buf_printf(out, "$%zu\r\n", text.size);
-    buf_append(out, text);
-    buf_append(out, BYTES_LITERAL("\r\n"));
+    struct bytes rest = change->arguments, argument;
+    for (uint32_t i = 0; change_next_argument(&rest, &argument); i++) {
+        if (i >= first)
+            append_bulk_string(out, argument);
+    }
 }
 
 /* A replica discards a transaction that has an unknown command, and a step has the writes of many
  * clients. In a script, only the unknown command fails. */
-static void append_as_script(const struct change *change, struct buf *out)
+static void append_as_script(struct feed *feed, const struct change *change, struct buf *out)
 {
     ASSERT(change->kind == CHANGE_KEY);
-    buf_printf(out, "*%llu\r\n", change->argument_count + 3ULL);
-    append_bulk_string(out, BYTES_LITERAL("EVAL"));
+    begin_command(feed, BYTES_LITERAL("EVAL"), (size_t)change->argument_count + 3, out);
     append_bulk_string(out, BYTES_LITERAL("redis.pcall(ARGV[1], KEYS[1], unpack(ARGV, 2))"));
     append_bulk_string(out, BYTES_LITERAL("1"));
     append_bulk_string(out, change->keys[0]);
-    struct bytes rest = change->arguments, argument;
-    for (uint32_t i = 0; change_next_argument(&rest, &argument); i++) {
-        if (i != 1)
-            append_bulk_string(out, argument);
+    append_name(feed, change->name, out);
+    append_arguments(change, 2, out);
+}
+
+/* The names in the text of the script are fixed. */
+static void append_flush_of_slots(struct feed *feed, const struct change *change, struct buf *out)
+{
+    static const char *const called[] = {"SCAN", "UNLINK", "SELECT"};
+    for (size_t i = 0; i < COUNT_OF(called); i++) {
+        if (is_renamed(feed, bytes_of_string(called[i])))
+            add_risk(feed, FEED_OLD_NAME, bytes_of_string(called[i]));
     }
+    struct buf command = {0};
+    change_append_resp(change, &command);
+    struct bytes rest = buf_bytes(&command), name;
+    size_t count;
+    bool is_read = resp_read_head(&rest, RESP_ARRAY, &count) && resp_read_bulk(&rest, &name);
+    ASSERT(is_read);
+    begin_command(feed, name, count, out);
+    buf_append(out, rest);
+    buf_free(&command);
+}
+
+static bool has_scripts(const struct feed *feed)
+{
+    return command_table_present_name(feed->table, BYTES_LITERAL("EVAL")).size > 0;
 }
 
 static void append_change(struct feed *feed, const struct change *change, struct buf *out)
 {
     bool sets_ttl = bytes_equal(change->name, BYTES_LITERAL("HPEXPIREAT"));
     select_database(feed, change->database, out);
-    if (feed->is_transaction && change->kind == CHANGE_KEY && sets_ttl)
-        append_as_script(change, out);
-    else
-        change_append_resp(change, out);
+    if (feed->is_transaction && change->kind == CHANGE_KEY && sets_ttl && has_scripts(feed)) {
+        append_as_script(feed, change, out);
+    } else if (change->kind == CHANGE_FLUSH_SLOTS) {
+        append_flush_of_slots(feed, change, out);
+    } else {
+        begin_command(feed, change->name, change->argument_count, out);
+        append_arguments(change, 1, out);
+    }
     feed->has_field_ttl |= sets_ttl;
 }
 

@@ -64,6 +64,7 @@ struct replica {
     bool has_more; /* The feed has stopped because of a limit, and not for lack of entries. */
     bool is_at_end;
     bool has_logged_field_ttl;
+    uint32_t logged_risk_count; /* of feed.risks */
 
     struct buf pending; /* bytes that are not in the output of the session yet */
     size_t pending_at;

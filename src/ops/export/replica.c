@@ -29,6 +29,11 @@ static const struct sessions *sessions_of(const struct replica *replica)
     return replica->all->options.sessions;
 }
 
+static const struct command_table *table_of(const struct replica *replica)
+{
+    return sessions_of(replica)->table;
+}
+
 static uint64_t now_us(const struct replica *replica)
 {
     return sessions_of(replica)->now.boot_us;
@@ -183,11 +188,11 @@ void replica_begin_psync(struct replica *replica, struct bytes id, int64_t offse
     replica_begin_sync(replica);
     if (bytes_equal(id, BYTES_LITERAL("?")) || replica->handshake.wants_only_file)
         return;
-    replica->history = feed_parse_id(options->cluster_id, id, &replica->anchor)
+    replica->history = feed_parse_id(table_of(replica), options->cluster_id, id, &replica->anchor)
                            ? options->cluster_id
                            : replica->all->process_history;
-    if (!feed_parse_id(replica->history, id, &replica->anchor) || replica->anchor.time_us == 0 ||
-        offset <= (int64_t)replica->anchor.offset) {
+    if (!feed_parse_id(table_of(replica), replica->history, id, &replica->anchor) ||
+        replica->anchor.time_us == 0 || offset <= (int64_t)replica->anchor.offset) {
         give_up_search(replica, "its replication id and offset are unknown");
         return;
     }
@@ -197,7 +202,7 @@ void replica_begin_psync(struct replica *replica, struct bytes id, int64_t offse
         give_up_search(replica, "its offset is too far from the start of its replication id");
         return;
     }
-    feed_open_unverified(&replica->feed, options->archive, replica->confirmed);
+    feed_open_unverified(&replica->feed, options->archive, table_of(replica), replica->confirmed);
     enter(replica, REPLICA_SEARCHING);
 }
 
@@ -211,7 +216,7 @@ static void accept_offset(struct replica *replica)
     if (replica->handshake.accepts_new_id) {
         replica->anchor = replica->confirmed;
         replica->history = replica->all->history;
-        feed_format_id(replica->history, replica->anchor, id);
+        feed_format_id(table_of(replica), replica->history, replica->anchor, id);
         (void)snprintf(line, sizeof(line), "+CONTINUE %s\r\n", id);
     }
     output_push(&replica->session->output, bytes_of_string(line), NULL);
@@ -308,7 +313,7 @@ static void announce_file(struct replica *replica)
         (struct feed_point){facts.time_us, 0};
     replica->acknowledged = 0;
     replica->history = all->history;
-    feed_format_id(replica->history, replica->anchor, id);
+    feed_format_id(table_of(replica), replica->history, replica->anchor, id);
     if (replica->uses_psync)
         buf_printf(&replica->pending, "+FULLRESYNC %s 0\r\n", id);
     if (replica->handshake.accepts_mark) {
@@ -347,7 +352,7 @@ static void complete_file(struct replica *replica)
         end(replica);
         return;
     }
-    feed_open(&replica->feed, replica->all->options.archive, replica->anchor);
+    feed_open(&replica->feed, replica->all->options.archive, table_of(replica), replica->anchor);
     replica->has_more = !replica->handshake.accepts_mark;
     enter(replica, replica->handshake.accepts_mark ? REPLICA_LOADING : REPLICA_ONLINE);
 }
@@ -427,6 +432,19 @@ static void log_field_ttl(struct replica *replica)
     replica->has_logged_field_ttl = true;
 }
 
+static void log_risk(const struct replica *replica, const struct feed_risk *risk)
+{
+    static const char *const texts[] = {
+        [FEED_NEW_NAME] = "by its new name, so it needs the same line rename-command",
+        [FEED_OLD_NAME] = "by this name, so it must have no line rename-command for it",
+    };
+    char address[NET_ADDRESS_TEXT_SIZE];
+    session_format_peer_address(replica->session, address);
+    log_write_limited(sessions_of(replica)->log, now_us(replica), LOG_LEVEL_WARNING,
+                      "Replica %s: it receives %s %s. Otherwise its data now differ", address,
+                      risk->name, texts[risk->kind]);
+}
+
 static void stream(struct replica *replica)
 {
     if (needs_new_id(replica)) {
@@ -440,6 +458,8 @@ static void stream(struct replica *replica)
         replica->progress_us = now_us(replica);
     if (replica->feed.has_field_ttl && !replica->has_logged_field_ttl)
         log_field_ttl(replica);
+    while (replica->logged_risk_count < replica->feed.risk_count)
+        log_risk(replica, &replica->feed.risks[replica->logged_risk_count++]);
     if (status == ARCHIVE_GAP || status == ARCHIVE_STREAM_WAS_OFF)
         disconnect(replica, LOG_LEVEL_WARNING,
                    "the archive of this node lacks its next changes (archive-max-size)");
@@ -450,7 +470,7 @@ static void stream(struct replica *replica)
 static bool has_permission(const struct replica *replica)
 {
     const struct bytes name = replica->uses_psync ? BYTES_LITERAL("psync") : BYTES_LITERAL("sync");
-    const struct command_table *table = command_table_before_renames(sessions_of(replica)->table);
+    const struct command_table *table = command_table_before_renames(table_of(replica));
     struct acl_request request = {command_table_find(table, name), NULL, &name, 1};
     int position;
     return users_check_permission(replica->session, &request, &position) == ACL_PERMITTED;

@@ -131,8 +131,8 @@ static bool parse_offer(const struct follower *follower, struct bytes line, stru
 static bool check_not_own_replica(struct follower *follower, const struct offer *offer)
 {
     struct feed_point anchor;
-    return !feed_parse_id(follower->attempt->settings.cluster_id, bytes_of_string(offer->history),
-                          &anchor) ||
+    return !feed_parse_id(follower->attempt->table, follower->attempt->settings.cluster_id,
+                          bytes_of_string(offer->history), &anchor) ||
            attempt_fail(follower->attempt, "the master is a replica of this cluster");
 }
 
