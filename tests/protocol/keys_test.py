@@ -222,6 +222,14 @@ def test_sort_alpha_compares_all_bytes(r):
     ask(r, "SORT l ALPHA", ordered)
 
 
+def test_sort_by_equal_texts_keeps_the_order_of_the_source(r):
+    asks(r, ("RPUSH l c f a d b e", 6), ("MSET wa 1 wb 1 wc 1", "OK"))
+    for options, order in (("ALPHA", b"fdecab"), ("ALPHA DESC", b"cabfde"), ("ASC", b"defabc")):
+        ask(r, f"SORT l BY w* {options} STORE out", 6)
+        same(b"".join(r("LRANGE", "out", 0, -1)), order)
+        same(b"".join(r("SORT", "l", "BY", "w*", *options.split())), order)
+
+
 def test_sort_by_nothing_keeps_the_order_that_a_value_has(r):
     r("RPUSH", "l", "1", "b", "26")
     r("ZADD", "z", 1, "x", 2, "a")

@@ -33,7 +33,10 @@ struct text {
 
 struct item {
     struct text element, by;
-    double score;
+    union {
+        double score;
+        size_t position; /* with ALPHA: in the source */
+    };
 };
 
 struct items {
@@ -268,6 +271,8 @@ static bool compute_sort_keys(struct call *c, const struct sort *sort, struct it
         if (sort->by_at != 0)
             by = find_value_by_pattern(c, items, c->argv[sort->by_at], by);
         items->list[i].by = by;
+        if (sort->is_alpha)
+            items->list[i].position = i;
         if (!check_memory(c, items, 0))
             return false;
         if (sort->is_alpha || !by.exists)
@@ -300,6 +305,9 @@ static int compare_items(const void *a, const void *b, void *context)
     const struct item *first = a, *second = b;
     int result = order->is_alpha ? compare_text(order->items, first->by, second->by)
                                  : (first->score > second->score) - (first->score < second->score);
+    /* As in Redis, equal texts keep the order of the source, also with DESC. */
+    if (result == 0 && order->is_alpha)
+        return (first->position > second->position) - (first->position < second->position);
     if (result == 0)
         result = compare_text(order->items, first->element, second->element);
     return order->is_descending ? -result : result;
