@@ -453,3 +453,17 @@ def test_an_offset_is_valid_only_with_the_same_names_of_commands():
             server.restart()
             with Replica(server.port, *MODERN) as replica:
                 same(replica.psync(old.id, old.offset), reply)
+
+
+def test_a_library_that_needs_valkey_is_named_in_a_warning():
+    with Server() as server, server.client() as r, online(server), \
+            online(server, "version", "9.0.0"):
+        for name in ("redis", "server"):
+            r("FUNCTION", "LOAD", f"#!lua name=of_{name}\n-- The server. An observer.x\n"
+              f"{name}.register_function('{name}', function() end)")
+        wait_for(lambda: "receives of_server as a library" in server.log())
+        for family in ("valkey", "redis"):
+            asks(r, (f"CONFIG SET rdb-format {family}", "OK"), ("SAVE", "OK"))
+            download(server.port)
+        wait_for(lambda: server.log().count('"of_server" seems to use') == 2)
+        same(server.log().count("seems to use"), 3)

@@ -17,6 +17,7 @@
 #include "data/rdb/rdb.h"
 #include "data/registry/types.h"
 #include "ops/export/dump_value.h"
+#include "ops/export/valkey_api.h"
 
 enum {
     OPCODE_LIBRARY = 245,
@@ -51,8 +52,8 @@ struct dump {
     struct dump_value value;
     int version;
     uint64_t crc, key_count;
-    size_t read_size;              /* in this slice */
-    struct buf error, requirement; /* texts that end with a zero byte; empty: none */
+    size_t read_size;                       /* in this slice */
+    struct buf error, requirement, warning; /* texts that end with a zero byte; empty: none */
 };
 
 struct dump *dump_new(struct row_source *const *sources, uint32_t shard_count,
@@ -75,6 +76,7 @@ void dump_free(struct dump *dump)
     dataset_free(dump->walk);
     buf_free(&dump->error);
     buf_free(&dump->requirement);
+    buf_free(&dump->warning);
     mem_free(dump);
 }
 
@@ -92,6 +94,14 @@ static void describe_key(const struct dump *dump, const char *problem, struct bu
     buf_append_string(text, "the key ");
     append_name(text, dump->key.name);
     buf_printf(text, " in database %d %s", dump->database, problem);
+    buf_append_u8(text, 0);
+}
+
+static void describe_library(struct bytes name, const char *problem, struct buf *text)
+{
+    buf_append_string(text, "the function library ");
+    append_name(text, name);
+    buf_printf(text, " %s", problem);
     buf_append_u8(text, 0);
 }
 
@@ -148,13 +158,16 @@ static bool survey_library(struct dump *dump)
     struct dataset_catalog_entry entry;
     bool is_library;
     enum row_step step = next_library(dump, dump->survey, &entry, &is_library);
-    if (is_library) {
+    if (is_library && dump->version == VERSION_PLAIN) {
         dump->version = RDB_VERSION_WRITTEN;
-        buf_append_string(&dump->requirement, "the function library ");
-        append_name(&dump->requirement, entry.name);
-        buf_append(&dump->requirement, BYTES_LITERAL(" needs Redis 7.0 or later\0"));
+        describe_library(entry.name, "needs Redis 7.0 or later", &dump->requirement);
     }
-    if (is_library || step == ROW_STEP_END) {
+    if (is_library && !dump->options.is_for_valkey && dump->warning.size == 0 &&
+        valkey_api_is_used(script_read_library_code(entry.data)))
+        describe_library(entry.name,
+                         "seems to use `server.` instead of `redis.`, so Redis may refuse the file",
+                         &dump->warning);
+    if (step == ROW_STEP_END) {
         begin_database(dump, dump->survey, 0);
         dump->phase = SURVEY_KEYS;
     }
@@ -374,4 +387,9 @@ uint64_t dump_key_count(const struct dump *dump)
 const char *dump_requirement(const struct dump *dump)
 {
     return dump->requirement.size == 0 ? NULL : (const char *)dump->requirement.data;
+}
+
+const char *dump_warning(const struct dump *dump)
+{
+    return dump->warning.size == 0 ? NULL : (const char *)dump->warning.data;
 }

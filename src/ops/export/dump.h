@@ -56,3 +56,7 @@ uint64_t dump_key_count(const struct dump *dump); /* the keys that were written 
 /* After the survey: NULL if Redis 6.2 can read the file. Otherwise a phrase for the log that names
  * the oldest server that can read it, and the first key or library that needs this server. */
 const char *dump_requirement(const struct dump *dump);
+
+/* After the survey: NULL, or a phrase for the log that names the first library which seems to need
+ * Valkey, although the file is for Redis. */
+const char *dump_warning(const struct dump *dump);

@@ -8,6 +8,8 @@
 #include "base/util/endian.h"
 #include "base/util/hash.h"
 #include "commands/core/command.h"
+#include "commands/lua/library.h"
+#include "ops/export/valkey_api.h"
 
 enum {
     PART_SIZE = 64 * 1024,
@@ -238,6 +240,19 @@ static bool has_scripts(const struct feed *feed)
     return command_table_present_name(feed->table, BYTES_LITERAL("EVAL")).size > 0;
 }
 
+/* The code is the last argument of FUNCTION LOAD. */
+static void check_library(struct feed *feed, const struct change *change)
+{
+    struct bytes rest = change->arguments, code = {0};
+    struct buf name = {0}, error = {0};
+    for (struct bytes argument; change_next_argument(&rest, &argument);)
+        code = argument;
+    if (valkey_api_is_used(code) && script_parse_library_name(code, &name, &error))
+        add_risk(feed, FEED_VALKEY_API, buf_bytes(&name));
+    buf_free(&name);
+    buf_free(&error);
+}
+
 static void append_change(struct feed *feed, const struct change *change, struct buf *out)
 {
     bool sets_ttl = bytes_equal(change->name, BYTES_LITERAL("HPEXPIREAT"));
@@ -251,6 +266,8 @@ static void append_change(struct feed *feed, const struct change *change, struct
         append_arguments(change, 1, out);
     }
     feed->has_field_ttl |= sets_ttl;
+    if (change->kind == CHANGE_FUNCTIONS)
+        check_library(feed, change);
 }
 
 /* Appends the next change, moves to the next item, or ends the step. */

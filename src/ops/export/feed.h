@@ -49,8 +49,9 @@ MUST_USE bool feed_parse_id(const struct command_table *table, uint64_t history,
 /* A reason why a replica may be unable to execute a command that the feed has produced. */
 struct feed_risk {
     enum feed_risk_kind {
-        FEED_NEW_NAME, /* A command has the name that rename-command has given to it. */
-        FEED_OLD_NAME, /* A command has a name that rename-command has removed. */
+        FEED_NEW_NAME,   /* A command has the name that rename-command has given to it. */
+        FEED_OLD_NAME,   /* A command has a name that rename-command has removed. */
+        FEED_VALKEY_API, /* for a function library: see valkey_api.h */
     } kind;
     char name[FEED_RISK_NAME_MAX + 1]; /* never a new name, which may be a secret */
 };

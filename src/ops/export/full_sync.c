@@ -106,7 +106,7 @@ struct full_sync_facts full_sync_facts(const struct full_sync *sync)
 {
     ASSERT(full_sync_has_slice(sync));
     return (struct full_sync_facts){cut_time_us(sync->cut), sync->size,
-                                    dump_requirement(sync->dump)};
+                                    dump_requirement(sync->dump), dump_warning(sync->dump)};
 }
 
 const char *full_sync_error(const struct full_sync *sync)

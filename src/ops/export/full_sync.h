@@ -36,6 +36,7 @@ struct full_sync_facts {
     uint64_t time_us;        /* of the cut */
     uint64_t size;           /* of the file; only with needs_size */
     const char *requirement; /* see dump_requirement */
+    const char *warning;     /* see dump_warning */
 };
 
 /* REQUIRES: full_sync_has_slice. */

@@ -328,6 +328,8 @@ static void announce_file(struct replica *replica)
         log_event(replica, LOG_LEVEL_NOTICE, "it receives a copy of all data", "");
     else
         log_event(replica, LOG_LEVEL_NOTICE, "it receives a copy of all data; ", facts.requirement);
+    if (facts.warning != NULL)
+        log_event(replica, LOG_LEVEL_WARNING, facts.warning, "");
     enter(replica, REPLICA_COPYING);
 }
 
@@ -437,7 +439,10 @@ static void log_risk(const struct replica *replica, const struct feed_risk *risk
     static const char *const texts[] = {
         [FEED_NEW_NAME] = "by its new name, so it needs the same line rename-command",
         [FEED_OLD_NAME] = "by this name, so it must have no line rename-command for it",
+        [FEED_VALKEY_API] = "as a library that seems to use `server.`, so it must be Valkey",
     };
+    if (risk->kind == FEED_VALKEY_API && is_for_valkey(replica))
+        return;
     char address[NET_ADDRESS_TEXT_SIZE];
     session_format_peer_address(replica->session, address);
     log_write_limited(sessions_of(replica)->log, now_us(replica), LOG_LEVEL_WARNING,

@@ -216,6 +216,8 @@ static void record_success(struct saves *saves)
         (unsigned long long)save->key_count, (unsigned long long)save->file.size, own->config->dir,
         own->config->dbfilename, (unsigned long long)(own->now->boot_us - save->begun_us) / 1000,
         requirement == NULL ? "" : "; ", requirement == NULL ? "" : requirement);
+    if (dump_warning(save->dump) != NULL)
+        log_write(own->log, LOG_LEVEL_WARNING, "Save: %s", dump_warning(save->dump));
 }
 
 static void end_save(struct saves *saves)
