@@ -570,3 +570,17 @@ def test_replicaof_ends_a_blocked_command_as_in_redis(shards, words):
         wait_for(lambda: server.info()["blocked_clients"] == "1")
         same(r("REPLICAOF", "127.0.0.1", master.port), b"OK")
         assert waiter.read().startswith(b"UNBLOCKED force unblock")
+
+
+@pytest.mark.parametrize("family", ["redis", "valkey"])
+def test_waitaof_of_the_master_counts_only_synced_commits(family):
+    builds_cluster()
+    peer = newest(family)
+    if peer is None or peer.version < (7, 2):
+        pytest.skip(f"no {family}-server with WAITAOF is installed")
+    with master_of(peer) as master, master.client() as m, \
+            Server(appendfsync="always", shards=2) as server, server.client() as r:
+        follow(server, master)
+        asks(m, ("SET a 1", "OK"), ("WAITAOF 0 1 0", [0, 1]))
+        ask(r, "CONFIG SET appendfsync no", "OK")
+        asks(m, ("SET a 2", "OK"), ("WAIT 1 0", 1), ("WAITAOF 0 1 1", [0, 0]))

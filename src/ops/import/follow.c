@@ -78,8 +78,19 @@ void follow_nobody(struct attempt *attempt, struct shard_queues *queues)
 
 /* ---- acknowledgements ---- */
 
-/* Only committed commands are acknowledged, so WAIT on the master counts a durable copy. During a
- * full sync, empty lines keep the connection alive. */
+/* An earlier attempt may have left unsynced entries. The commit with which a shard stores that the
+ * link is up syncs them, too. */
+static bool are_all_commits_synced(const struct follower *follower)
+{
+    for (uint32_t shard = 0; shard < shard_queues_count(follower->queues); shard++) {
+        if (shard_queues_position(follower->queues, shard)->link != UPSTREAM_UP)
+            return false;
+    }
+    return follower->attempt->mailbox->are_commits_synced;
+}
+
+/* Only committed commands are acknowledged, so WAIT on the master counts a durable copy. FACK is
+ * for WAITAOF. During a full sync, empty lines keep the connection alive. */
 static void acknowledge(void *context)
 {
     struct follower *follower = context;
@@ -93,7 +104,10 @@ static void acknowledge(void *context)
     follower->acknowledged_us = now_us;
     follower->acknowledged_offset = offset > old ? offset : old;
     (void)number_format_u64(digits, follower->acknowledged_offset);
-    if (follower->is_streaming)
+    if (follower->is_streaming && are_all_commits_synced(follower))
+        master_send_command(&follower->master,
+                            (const char *[]){"REPLCONF", "ACK", digits, "FACK", digits, NULL});
+    else if (follower->is_streaming)
         master_send_command(&follower->master, (const char *[]){"REPLCONF", "ACK", digits, NULL});
     else
         master_send(&follower->master, BYTES_LITERAL("\n"));

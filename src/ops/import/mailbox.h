@@ -37,6 +37,8 @@ struct mailbox {
     _Atomic int order; /* enum mailbox_order */
     /* The directive import-skip-unsupported. An attempt may run for weeks, so it uses no copy. */
     atomic_bool skips_unsupported;
+    /* All voters have had appendfsync always since the attempt began. */
+    atomic_bool are_commits_synced;
     bool has_transactions;  /* exec_has_transactions, which never changes */
     int loop_fd, thread_fd; /* the eventfds that wake the two threads */
 };

@@ -15,6 +15,7 @@
 #include "ops/import/relay.h"
 #include "ops/import/replay.h"
 #include "ops/import/replicaof.h"
+#include "raft/membership/membership.h"
 #include "server/request/requests.h"
 #include "server/resp/tls_settings.h"
 #include "server/server.h"
@@ -135,6 +136,12 @@ static void update_skipping(struct upstream *upstream)
     upstream->has_new_skipping = true;
 }
 
+static void check_sync_mode(struct upstream *upstream)
+{
+    if (membership_weakest_sync(upstream->cluster.membership) != WAL_SYNC_ALWAYS)
+        upstream->mailbox.are_commits_synced = false;
+}
+
 static void begin_attempt(struct upstream *upstream, const struct upstream_target *target)
 {
     if ((upstream->worker == NULL && !create_thread(upstream)) ||
@@ -147,6 +154,8 @@ static void begin_attempt(struct upstream *upstream, const struct upstream_targe
     update_skipping(upstream);
     upstream->has_new_skipping = false;
     upstream->mailbox.has_transactions = exec_has_transactions(upstream->cluster.exec);
+    upstream->mailbox.are_commits_synced = true;
+    check_sync_mode(upstream);
     upstream->job = (struct job){.run = run_attempt, .done = end_attempt};
     copy_settings(&upstream->attempt, upstream->cluster.config, target);
     upstream->attempt.settings.cluster_id = upstream->cluster.identity->cluster_id;
@@ -365,13 +374,17 @@ void upstream_execute(struct upstream *upstream, bool is_stopping)
         (void)worker_complete_jobs(upstream->worker);
     if (upstream->is_running || upstream->epoch != upstream->finished_epoch)
         update_attempt(upstream, &target, is_stopping);
-    if (upstream->is_running)
+    if (upstream->is_running) {
+        check_sync_mode(upstream);
         relay_send(upstream->relay);
+    }
 }
 
 void upstream_handle_applied_entries(struct upstream *upstream)
 {
     if (upstream->relay != NULL)
         update_skipping(upstream);
+    if (upstream->is_running)
+        check_sync_mode(upstream);
     update_loading_error(upstream);
 }
