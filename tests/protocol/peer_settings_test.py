@@ -52,11 +52,17 @@ def test_lines_of_newer_and_older_versions_are_accepted():
              ("CONFIG SET import-mode yes", E("ERR CONFIG SET failed…")))
 
 
-@pytest.mark.parametrize("line", ["tls-auth-clients-user CN", "user u on db=1", "user u resetdbs"])
+@pytest.mark.parametrize("line", ["tls-auth-clients-user CN", "user u on db=1", "user u resetdbs",
+                                  "notify-keyspace-events KEhSTIV"])
 def test_a_line_whose_meaning_is_missing_is_refused_by_name(line):
     with pytest.raises(StartFailed, match="not supported") as failure:
         start_with(line)
     assert line.split()[0] in failure.value.output
+
+
+def test_a_line_save_without_a_value_changes_nothing():
+    with start_with("save", "save 100 1", "save") as server, server.client() as r:
+        ask(r, "CONFIG GET save", [b"save", b"100 1"])
 
 
 def test_only_writes_are_uses_with_the_policy_lrm():

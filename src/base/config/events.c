@@ -25,6 +25,15 @@ bool config_events_parse(struct bytes text, uint32_t *events)
     return true;
 }
 
+bool config_events_have_subkeys(struct bytes text)
+{
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] != 0 && strchr("STIV", text.data[i]) != NULL)
+            return true;
+    }
+    return false;
+}
+
 void config_events_append(struct buf *out, uint32_t events)
 {
     ASSERT(events >> (sizeof(letters) - 1) == 0);

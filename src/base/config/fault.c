@@ -23,6 +23,7 @@ static void append_choices(struct buf *out, const struct config_choice *choices)
 }
 
 #define LIMITS_FORM "class hard soft seconds, such as: normal 0 0 0"
+#define NO_SUBKEYS  "subkey notifications (the letters S, T, I and V) are not supported"
 
 _Static_assert(CONFIG_LIST_MAX == 16, "the text for CONFIG_FAULT_LONG names the limit");
 
@@ -59,6 +60,8 @@ static const char *plain_fault_text(enum config_fault_kind kind)
         return " is not a valid limit; expected " LIMITS_FORM;
     case CONFIG_FAULT_EVENTS:
         return " contains other letters than Ag$lshzxeKEtmdnoca";
+    case CONFIG_FAULT_SUBKEY_EVENTS:
+        return ": " NO_SUBKEYS;
     case CONFIG_FAULT_FORMAT:
     case CONFIG_FAULT_NONE:
         break;
@@ -117,6 +120,8 @@ static const char *reply_fault_text(enum config_fault_kind kind)
         return "Error in hard, soft or soft_seconds setting in buffer limit configuration.";
     case CONFIG_FAULT_EVENTS:
         return "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.";
+    case CONFIG_FAULT_SUBKEY_EVENTS:
+        return NO_SUBKEYS;
     case CONFIG_FAULT_FORMAT:
     case CONFIG_FAULT_NONE:
         break;

@@ -104,11 +104,13 @@ static enum config_err apply_include(const struct source *source, const struct b
 }
 
 /* Each line of a cumulative directive (save) adds its words to the value of the lines before. An
- * empty value clears the list. */
+ * empty value clears the list, and a line without a value adds nothing. */
 static bool parse_cumulative_value(const struct config_directive *directive, struct config *config,
                                    const struct bytes *words, size_t word_count,
                                    struct config_fault *fault)
 {
+    if (word_count == 0)
+        return true;
     struct buf list = {0};
     if (word_count != 1 || words[0].size > 0) {
         config_value_append(&list, directive, config);
@@ -118,11 +120,9 @@ static bool parse_cumulative_value(const struct config_directive *directive, str
         }
     }
     struct bytes value = buf_bytes(&list);
-    bool is_parsed = word_count > 0 && config_value_parse(directive, config, &value, 1, fault);
+    bool is_parsed = config_value_parse(directive, config, &value, 1, fault);
     if (!is_parsed)
-        *fault = (struct config_fault){.kind = CONFIG_FAULT_FORMAT};
-    if (!is_parsed && word_count > 0)
-        fault->word = words[0];
+        *fault = (struct config_fault){.kind = CONFIG_FAULT_FORMAT, .word = words[0]};
     buf_free(&list);
     return is_parsed;
 }

@@ -269,7 +269,11 @@ static bool parse_word(const struct config_directive *directive, struct config *
     case CONFIG_KIND_STRING:
         return parse_string(word, field, fault);
     case CONFIG_KIND_EVENTS:
-        return config_events_parse(word, field) || set_fault(fault, CONFIG_FAULT_EVENTS, word);
+        return config_events_parse(word, field) ||
+               set_fault(fault,
+                         config_events_have_subkeys(word) ? CONFIG_FAULT_SUBKEY_EVENTS
+                                                          : CONFIG_FAULT_EVENTS,
+                         word);
     case CONFIG_KIND_LIST:
     case CONFIG_KIND_LIMITS:
         break;

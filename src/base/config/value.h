@@ -24,6 +24,7 @@ struct config_fault {
         CONFIG_FAULT_LIMITS_CLASS,
         CONFIG_FAULT_LIMITS_VALUE,
         CONFIG_FAULT_EVENTS,
+        CONFIG_FAULT_SUBKEY_EVENTS,
         CONFIG_FAULT_FORMAT, /* the directive's list_format does not accept the words */
     } kind;
     struct bytes word; /* the invalid word; borrowed from the caller's words */
