@@ -268,7 +268,7 @@ static int on_may_run(struct script_run *run, const struct bytes *argv, int argc
     return (int)prng_below(&play->prng, 3) - (argc > 0);
 }
 
-static const struct script_host host = {on_call, on_tick, on_log, on_may_run};
+static const struct script_host host = {on_call, on_tick, on_log, on_may_run, NULL};
 
 static void run_text(struct script_engine *engine, struct bytes text, struct buf *out)
 {

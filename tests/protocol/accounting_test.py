@@ -167,6 +167,33 @@ def test_a_key_that_a_command_reads_is_a_hit_or_a_miss(r):
              (request, hits, misses))
 
 
+def test_migrate_and_xread_count_their_lookups(server, r):
+    def take_counts():
+        found = parse_info(r("INFO", "stats"))
+        ask(r, "CONFIG RESETSTAT", "OK")
+        return int(found["keyspace_hits"]), int(found["keyspace_misses"])
+
+    asks(r, ("XADD {x}1 1 f v", b"1-0"), ("XADD {x}2 1 f v", b"1-0"), ("CONFIG RESETSTAT", "OK"))
+    r("MIGRATE", "127.0.0.1", 1, "", 0, 100, "KEYS", "{x}1", "{x}no")
+    same(take_counts(), (1, 1))
+    r("XREAD", "STREAMS", "{x}1", "{x}2", 0, 0)
+    same(take_counts(), (4, 0))
+    with server.client() as reader:
+        reader.send("XREAD", "BLOCK", 0, "STREAMS", "{x}3", 0)
+        wait_for(lambda: parse_info(r("INFO", "clients"))["blocked_clients"] == "1")
+        r("XADD", "{x}3", 1, "f", "v")
+        reader.read()
+    same(take_counts()[0], 2)
+
+
+def test_each_error_in_the_reply_of_a_script_is_counted_once(r):
+    ask(r, "CONFIG RESETSTAT", "OK")
+    r("EVAL", "return {{err='MY x'}, {{err='YO x'}}, redis.pcall('get')}", 0)
+    r("EVAL", "return {err='MY x'}", 0)
+    same(parse_info(r("INFO", "errorstats")),
+         {"errorstat_MY": "count=2", "errorstat_YO": "count=1", "errorstat_ERR": "count=1"})
+
+
 def test_info_reports_blocked_clients_and_their_keys(server, r):
     requests = ("BLPOP q q2 0", "BLPOP q 600", "XREAD BLOCK 0 STREAMS s $",
                 "XREADGROUP GROUP g c BLOCK 0 STREAMS st >", "WAIT 9 600000",

@@ -8,7 +8,7 @@ bool call_should_examine_keys(struct call *c, int first, int count, enum object_
     c->block.awaited_type = (uint8_t)type;
     bool is_answered = !c->block.was_blocked;
     for (int i = first; i < first + count && !is_answered && !c->block.is_timed_out; i++) {
-        const struct object *object = call_find(c, c->argv[i]);
+        const struct object *object = call_peek(c, c->argv[i]);
         is_answered = object != NULL && object->type == (uint8_t)type;
     }
     return is_answered;

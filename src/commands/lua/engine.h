@@ -68,6 +68,9 @@ struct script_host {
     /* For redis.acl_check_cmd: returns 1 if the user may run the command, 0 if not, and -1 if there
      * is no such command. */
     int (*may_run)(struct script_run *run, const struct bytes *argv, int argc);
+
+    /* Counts an error nested in the reply of the script that no command has caused. May be NULL. */
+    void (*count_error)(struct script_run *run, struct bytes text);
 };
 
 /* One run of a script. The caller sets the first group of fields. The struct must exist until

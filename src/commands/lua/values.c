@@ -180,10 +180,24 @@ void script_read_counted_field(lua_State *lua, int table)
 
 /* ---- writing tables such as {double = 1.5}; the value of the field is on top of the stack ---- */
 
+/* A reply may have any number of errors inside of arrays, where the server does not find them. */
+static void count_error(struct script_run *run, const char *text)
+{
+    enum { PREFIX_SIZE = 128 }; /* Only the code at the beginning is counted. */
+    bool is_nested = run->out.out->size > run->reply_begin;
+    if (!is_nested || run->is_error_counted || run->host->count_error == NULL || text[0] == 0)
+        return;
+    struct buf line = {0};
+    append_line_text(&line, bytes_of(text, strnlen(text, PREFIX_SIZE)));
+    run->host->count_error(run, buf_bytes(&line));
+    buf_free(&line);
+}
+
 static bool write_error(lua_State *lua, struct reply *out, uint8_t protocol)
 {
     (void)protocol;
     script_read_counted_field(lua, -2);
+    count_error(script_run_of(lua), lua_tostring(lua, -1));
     write_line(out, '-', lua_tostring(lua, -1));
     return true;
 }

@@ -113,6 +113,13 @@ static bool find_stream(struct call *c, const struct read *read, int index,
     return call_find_value(c, c->argv[read->first + index], TYPE_STREAM, stream);
 }
 
+/* Does not count the lookup. Redis counts two for each stream: for its id, and for its entries. */
+static const struct value *find_stream_again(struct call *c, const struct read *read, int index)
+{
+    const struct object *object = call_peek(c, c->argv[read->first + index]);
+    return object != NULL && object->type == TYPE_STREAM ? object_tail_pointer(object) : NULL;
+}
+
 static bool check_group(struct call *c, struct bytes key, const struct value *stream,
                         struct bytes group)
 {
@@ -240,10 +247,10 @@ static void load_delivery_in_advance(const struct call *c, const struct value *s
     stream_await_expected(stream);
 }
 
-static bool has_entries(struct call *c, const struct read *read, int index)
+static bool has_entries(struct call *c, const struct read *read, int index,
+                        const struct value *stream)
 {
-    const struct value *stream;
-    if (!find_stream(c, read, index, &stream) || stream == NULL)
+    if (stream == NULL)
         return false;
     if (read->is_group && (!read->sources[index].is_new || read->sources[index].has_claims))
         return true; /* the reply is a list of pending entries, which may be empty */
@@ -311,9 +318,9 @@ static void reply_stream_key(struct call *c, const struct read *read, int index)
 
 static void reply_stream_entries(struct call *c, const struct read *read, int index)
 {
-    const struct value *stream;
+    const struct value *stream = find_stream_again(c, read, index);
     struct stream_id from = read->sources[index].after;
-    if (!find_stream(c, read, index, &stream) || stream == NULL)
+    if (stream == NULL)
         return;
     reply_stream_key(c, read, index);
     (void)stream_id_increment(&from);
@@ -478,7 +485,8 @@ static int find_ready_streams(struct call *c, const struct read *read, bool *is_
 {
     int count = 0;
     for (int i = 0; i < read->stream_count; i++) {
-        is_ready[i] = has_entries(c, read, i);
+        const struct value *stream;
+        is_ready[i] = find_stream(c, read, i, &stream) && has_entries(c, read, i, stream);
         count += is_ready[i];
     }
     return count;
@@ -490,7 +498,7 @@ static void reply_ready_streams(struct call *c, const struct read *read, const b
 {
     size_t mark = reply_defer(&c->reply), given = 0;
     for (int i = 0; i < read->stream_count; i++) {
-        if (!is_ready[i] || (given > 0 && !has_entries(c, read, i)))
+        if (!is_ready[i] || (given > 0 && !has_entries(c, read, i, find_stream_again(c, read, i))))
             continue;
         given++;
         if (read->is_group)

@@ -345,8 +345,25 @@ static int check_permission_for_script(struct script_run *script, const struct b
                evaluation->call->session, command, container, argv, argc, true) == NULL;
 }
 
+/* The report is that of an unknown command, which counts only the error. */
+static void count_error_for_script(struct script_run *run, struct bytes text)
+{
+    const struct evaluation *evaluation = run->context;
+    struct exec_inner inner = {
+        .session = evaluation->call->session,
+        .argv = evaluation->argv,
+        .argc = 1,
+        .in_script = true,
+        .is_refused = true,
+        .has_failed = true,
+        .error = text,
+    };
+    reports_add(evaluation->task, INNER_COMMAND, &inner);
+}
+
 static const struct script_host host = {call_command_for_script, suspend_long_script,
-                                        write_log_for_script, check_permission_for_script};
+                                        write_log_for_script, check_permission_for_script,
+                                        count_error_for_script};
 
 /* ---- EVAL, EVALSHA and the read-only forms ---- */
 

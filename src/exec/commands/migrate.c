@@ -284,7 +284,7 @@ static bool parse_arguments(struct call *c, struct migration *migration, int *fi
 static bool wait_until_committed(struct call *c, const struct bytes *keys, int count)
 {
     for (int i = 0; i < count && !c->is_aborted; i++)
-        (void)call_find(c, keys[i]);
+        (void)call_find_without_event(c, keys[i]); /* counts the hit or miss */
     if (c->is_aborted || task_wait_until_committed(task_of(c)) != TASK_WOKEN)
         return false;
     const struct exec_stall *stall = &task_of(c)->shard->stall;

@@ -98,7 +98,7 @@ static int on_may_run(struct script_run *run, const struct bytes *argv, int argc
     return argc > 1;
 }
 
-static const struct script_host host = {on_call, on_tick, on_log, on_may_run};
+static const struct script_host host = {on_call, on_tick, on_log, on_may_run, NULL};
 
 static int set_up(void **state)
 {
