@@ -267,6 +267,8 @@
     /* ---- bugs that only the scenario in their prefix can show ---- */                           \
     /* L4: Two entries with the same index and term count as the same entry. */                    \
     X(copies_with_equal_terms_match)                                                               \
+    /* L9: Older copies confirm a leader that lacks what they have committed since. */             \
+    X(copies_confirm_paused_leaders)                                                               \
     /* L4: A snapshot with a later term and time counts as having all writes of the follower. */   \
     X(copies_accept_any_later_snapshot)                                                            \
     /* L4: A replica that has diverged continues to serve reads. */                                \

@@ -10,6 +10,8 @@
  * (L3). So a leader with a shorter log first appends no-ops: the padding. */
 #include "raft/core/internal.h"
 
+#include "base/util/mutants.h"
+
 enum { PADDING_STEP = 1024 }; /* the most no-ops that are uncommitted at one time */
 
 /* ---- the follower's half ---- */
@@ -62,6 +64,25 @@ bool raft_is_verified(const struct raft *raft)
 
 /* ---- the leader's half ---- */
 
+/* While this leader was paused, a majority may have started from older copies, and have committed
+ * writes in a term that is not higher. They then follow this leader, until an append shows that
+ * they have diverged. No such election fits into a lease, and one before the no-op prevents its
+ * commit. */
+bool raft_answer_confirms_round(const struct raft *raft, const struct raft_heartbeat_answer *answer)
+{
+    return !answer->is_unverified || raft->commit < raft->leadership.noop ||
+           raft->now_us - raft_leadership_confirmed_us(raft, raft->now_us) < raft->lease_us ||
+           NODE_MUTANT(copies_confirm_paused_leaders);
+}
+
+/* The quorum that has committed the index may consist of earlier lives of diverged members. */
+bool raft_peer_may_be_repaired(const struct raft *raft, const struct raft_peer *peer,
+                               raft_index index)
+{
+    return peer->diverged_last == 0 || (index >= raft_peer_repair_index(raft, peer) &&
+                                        raft->rounds.confirmed >= peer->diverged_round);
+}
+
 /* If a term was used twice, the log of the leader can be a prefix of the committed entries of the
  * peer. No message contradicts them then, so only the leader can detect the divergence. Its
  * heartbeats report that to the peer. */
@@ -72,6 +93,8 @@ void raft_peer_note_history(struct raft *raft, struct raft_peer *peer,
     peer->excess_commit = answer->received > raft->log.last ? answer->received : 0;
     if (answer->round <= peer->match_round)
         return; /* an acknowledgement may be newer than this answer */
+    if (peer->diverged_last == 0)
+        peer->diverged_round = answer->round;
     peer->diverged_last = answer->has_diverged ? answer->received : 0;
     if (peer->diverged_last == 0)
         return;

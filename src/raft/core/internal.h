@@ -110,6 +110,7 @@ struct raft_peer {
     raft_index lost_match;  /* `match` before the loss; the peer has recovered at this index */
     bool loss_report_due;   /* no raft_ready has reported the loss yet */
     raft_index diverged_last; /* the end of the peer's log if the peer has diverged; otherwise 0 */
+    uint64_t diverged_round;  /* of the first answer that has reported this */
     raft_index excess_commit; /* see struct raft_heartbeat */
     /* The next fields describe the transfer of a snapshot to this peer. */
     bool rows_lost;          /* the peer's last answer reported that its rows are lost */
@@ -328,6 +329,13 @@ bool raft_has_given_up_lease(const struct raft *raft);
 /* Returns whether a log with the entry (index, term) lacks a committed entry of this node. */
 bool raft_contradicts_committed(const struct raft *raft, raft_index index, raft_term term);
 bool raft_append_contradicts(const struct raft *raft, const struct raft_append *append);
+/* Returns whether the answer counts for reads and for the lease. */
+bool raft_answer_confirms_round(const struct raft *raft,
+                                const struct raft_heartbeat_answer *answer);
+/* Returns whether a snapshot with this index may repair the peer now; true if it has not diverged.
+ */
+bool raft_peer_may_be_repaired(const struct raft *raft, const struct raft_peer *peer,
+                               raft_index index);
 /* Sets or clears peer->diverged_last. */
 void raft_peer_note_history(struct raft *raft, struct raft_peer *peer,
                             const struct raft_heartbeat_answer *answer);

@@ -71,7 +71,7 @@ void raft_confirm_rounds(struct raft *raft)
  * for a quorum, the leader must step down, so that a node with another history can be elected. */
 static uint64_t last_contact_us(const struct raft *raft, const struct raft_peer *peer)
 {
-    return raft->commit >= raft_peer_repair_index(raft, peer) ? peer->contact_us : 0;
+    return raft_peer_may_be_repaired(raft, peer, raft->commit) ? peer->contact_us : 0;
 }
 
 /* Returns whether a quorum has answered within the last `within_us`. A leader without such contact

@@ -237,6 +237,7 @@ struct raft_heartbeat_answer {
     bool has_diverged; /* see raft_has_diverged */
     bool rows_lost;
     uint8_t health_level; /* see raft_set_health_level */
+    bool is_unverified;   /* see raft_is_verified */
 };
 
 /* The content of INSTALL.

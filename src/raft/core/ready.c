@@ -101,7 +101,7 @@ static void report_snapshots(struct raft *raft, struct raft_ready *out)
         /* A snapshot has only applied entries, and a diverged peer refuses a shorter one. */
         bool is_due = peer->install_wanted && !peer->is_installing &&
                       raft->now_us >= peer->install_not_before_us &&
-                      raft->applied >= raft_peer_repair_index(raft, peer);
+                      raft_peer_may_be_repaired(raft, peer, raft->applied);
         bool is_reachable = raft->now_us - peer->contact_us < raft->config.election_max_us;
         if (is_due && is_reachable)
             out->installs[out->install_count++] = peer->id;

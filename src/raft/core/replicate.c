@@ -521,6 +521,7 @@ void raft_on_heartbeat(struct raft *raft, const struct raft_message *message)
                 .health_level = raft->health_level,
                 .received = find_received_index(raft),
                 .has_diverged = raft->follower.has_diverged,
+                .is_unverified = !raft_is_verified(raft),
                 .rows_lost = raft->rows_lost,
             },
     };
@@ -590,7 +591,8 @@ void raft_on_heartbeat_answer(struct raft *raft, const struct raft_message *mess
     bool is_slow = peer->is_append_slow;
     peer->is_append_slow = false;
     peer->contact_us = raft->now_us;
-    if (answer->round > peer->round_acked)
+    bool confirms = raft_answer_confirms_round(raft, answer);
+    if (confirms && answer->round > peer->round_acked)
         peer->round_acked = answer->round;
     raft_confirm_rounds(raft);
     note_condition(peer, answer->rows_lost, answer->health_level);
@@ -602,6 +604,8 @@ void raft_on_heartbeat_answer(struct raft *raft, const struct raft_message *mess
         peer->is_waiting = peer->is_waiting && is_slow;
         break;
     case RAFT_REPLICATE:
+        peer->append_due |=
+            !confirms; /* Only an append verifies the peer, also in an idle shard. */
         detect_lost_messages(peer, answer->received);
         break;
     case RAFT_SNAPSHOT: /* the peer has installed the snapshot, but its acknowledgement was lost */

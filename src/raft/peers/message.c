@@ -6,6 +6,7 @@ enum {
     /* a granted vote, accepted entries, a transfer of leadership, lost entries, or divergence */
     FLAG_YES = 1 << 0,
     FLAG_ROWS_LOST = 1 << 1,
+    FLAG_UNVERIFIED = 1 << 2,
     /* The upper bits of the flags of an answer are the sender's health level. */
     HEALTH_LEVEL_SHIFT = 4,
 };
@@ -32,6 +33,7 @@ static uint8_t message_flags(const struct raft_message *message)
     case RAFT_HEARTBEAT_ANSWER:
         return (uint8_t)((message->heartbeat_answer.has_diverged ? FLAG_YES : 0) |
                          (message->heartbeat_answer.rows_lost ? FLAG_ROWS_LOST : 0) |
+                         (message->heartbeat_answer.is_unverified ? FLAG_UNVERIFIED : 0) |
                          message->heartbeat_answer.health_level << HEALTH_LEVEL_SHIFT);
     case RAFT_HEARTBEAT:
         return message->heartbeat.entries_lost ? FLAG_YES : 0;
@@ -225,6 +227,7 @@ static bool decode_body(struct fields *in, uint8_t flags, struct message_scratch
     case RAFT_HEARTBEAT_ANSWER:
         message->heartbeat_answer.has_diverged = (flags & FLAG_YES) != 0;
         message->heartbeat_answer.rows_lost = (flags & FLAG_ROWS_LOST) != 0;
+        message->heartbeat_answer.is_unverified = (flags & FLAG_UNVERIFIED) != 0;
         message->heartbeat_answer.health_level = flags >> HEALTH_LEVEL_SHIFT;
         message->heartbeat_answer.round = read_u64(in);
         message->heartbeat_answer.received = read_u64(in);

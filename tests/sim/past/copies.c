@@ -261,11 +261,9 @@ static void make_past(struct copies *copies)
 }
 
 /* A node that is away has either ended, or stands still with all that it has in memory. */
-static void send_away(struct cluster *cluster, int at)
+static void keep_away(struct cluster *cluster, int at)
 {
     struct cluster_node *node = &cluster->nodes[at];
-    if (prng_chance(&cluster->prng, MILLION / 2))
-        cluster_stop(cluster, at);
     node->paused_until_us = node->start_at_us = UINT64_MAX;
     cluster->wires.is_paused[at] = node->is_running;
 }
@@ -333,7 +331,9 @@ static void go_back_together(struct copies *copies)
     for (int i = 0; i < count; i++) {
         int at = (first + i) % count;
         if (i >= returning) {
-            send_away(cluster, at);
+            if (prng_chance(&cluster->prng, MILLION / 2))
+                cluster_stop(cluster, at);
+            keep_away(cluster, at);
             continue;
         }
         return_to_copy(copies, at);
@@ -342,6 +342,24 @@ static void go_back_together(struct copies *copies)
     write_for(copies, are_images ? 100000 : 3000000);
     if (returning > count / 2 && prng_below(&cluster->prng, 3) > 0)
         write_new_keys(copies);
+    cluster_calm(cluster);
+    write_for(copies, 2000000);
+}
+
+/* The leader of shard 0 has a long election timeout, so that it still leads when it returns. */
+static void go_back_behind_leader(struct copies *copies)
+{
+    struct cluster *cluster = copies->cluster;
+    cluster_wait_for(cluster, cluster_has_converged, "to agree on a leader");
+    for (int at = 0; at < cluster->node_count; at++) {
+        if (shard_lead_term(shard_of(cluster, at, 0)) == 0) {
+            return_to_copy(copies, at);
+            continue;
+        }
+        shard_set_election_timeout(shard_of(cluster, at, 0), MILLION);
+        keep_away(cluster, at);
+    }
+    write_new_keys(copies);
     cluster_calm(cluster);
     write_for(copies, 2000000);
 }
@@ -364,7 +382,10 @@ void copies_run(uint64_t seed, bool is_traced)
     for (int at = 0; at < cluster->node_count; at++)
         cluster->nodes[at].world.config.flush_age_ms = prng_below(&cluster->prng, 2) ? 1 : 60000;
     make_past(&copies);
-    go_back_together(&copies);
+    if (seed % 7 == 2)
+        go_back_behind_leader(&copies);
+    else
+        go_back_together(&copies);
     cluster_check_agreement(cluster);
     cluster_trace(cluster, "done: %llu returns to a copy, %llu steps with a divergence, %llu reads",
                   (unsigned long long)copies.returns, (unsigned long long)copies.divergences,

@@ -891,9 +891,64 @@ static void the_snapshot_for_a_diverged_follower_waits_until_the_padding_is_appl
     assert_int_equal(net->messages[at].message.install.index, end + 1);
 }
 
+static void answer_heartbeat(struct raft_net *net, raft_node from,
+                             struct raft_heartbeat_answer answer)
+{
+    (void)give(net, 0,
+               (struct raft_message){.kind = RAFT_HEARTBEAT_ANSWER,
+                                     .from = from,
+                                     .term = term(net, 0),
+                                     .heartbeat_answer = answer});
+    raft_net_collect(net, 0);
+}
+
+static void after_a_gap_in_its_lease_a_leader_needs_verified_followers(void **state)
+{
+    struct raft_net *net = form_led(state, 3, 3);
+    struct raft *leader = raft_net_raft(net, 0);
+    assert_true(raft_net_propose(net, 0) > 1);
+    raft_net_deliver_all(net);
+    for (int i = 0; i < 20; i++) {
+        answer_heartbeat(
+            net, 2, (struct raft_heartbeat_answer){send_heartbeat(net), .is_unverified = true});
+        assert_true(raft_has_lease(leader, raft_net_clock(net, 0)));
+    }
+    uint64_t round = 0;
+    while (raft_has_lease(leader, raft_net_clock(net, 0)))
+        round = send_heartbeat(net);
+    answer_heartbeat(net, 3, (struct raft_heartbeat_answer){round, .is_unverified = true});
+    answer_heartbeat(net, 2,
+                     (struct raft_heartbeat_answer){round, last(net, 0) - 1, .has_diverged = true,
+                                                    .is_unverified = true});
+    assert_false(raft_has_lease(leader, raft_net_clock(net, 0)));
+    assert_true(raft_net_find(net, RAFT_INSTALL, 1, 2) < 0);
+
+    answer_heartbeat(net, 3, (struct raft_heartbeat_answer){round, .received = last(net, 0)});
+    assert_true(raft_has_lease(leader, raft_net_clock(net, 0)));
+    assert_true(raft_net_find(net, RAFT_INSTALL, 1, 2) >= 0);
+}
+
+static void an_idle_leader_verifies_the_followers_that_have_timed_out(void **state)
+{
+    struct raft_net *net = form_led(state, 3, 3);
+    struct raft *leader = raft_net_raft(net, 0);
+    uint64_t timeout_us = net->options.config.election_max_us;
+    raft_term first = term(net, 0);
+    raft_net_run(net, timeout_us, 0);
+    raft_set_election_timeout(leader, 10 * timeout_us);
+    raft_set_electable(raft_net_raft(net, 1), false);
+    raft_net_run(net, 2 * timeout_us, 1 << 1 | 1 << 2);
+    assert_false(raft_has_lease(leader, raft_net_clock(net, 0)));
+    raft_net_run(net, timeout_us, 1 << 2);
+    assert_true(raft_has_lease(leader, raft_net_clock(net, 0)));
+    assert_int_equal(term(net, 0), first);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(an_idle_leader_verifies_the_followers_that_have_timed_out),
+        TEST(after_a_gap_in_its_lease_a_leader_needs_verified_followers),
         TEST(a_follower_compares_each_position_with_its_committed_entries),
         TEST(the_snapshot_for_a_diverged_follower_waits_until_the_padding_is_applied),
         TEST(a_leader_pads_its_log_for_a_diverged_follower_up_to_a_limit),

@@ -48,6 +48,7 @@ static void draw(struct prng *prng, enum raft_message_kind kind, struct raft_mes
             .round = prng_next(prng),
             .received = prng_next(prng),
             .has_diverged = prng_chance(prng, 500000),
+            .is_unverified = prng_chance(prng, 500000),
             .health_level = (uint8_t)prng_below(prng, RAFT_HEALTH_LEVEL_MAX + 1),
             .rows_lost = prng_chance(prng, 500000),
         };
