@@ -14,7 +14,7 @@ from data_files import examine_files
 from managing_queues import create, drain, send
 from options import OPTIONS
 from preload import rule, start_preloaded
-from quoin import E, Server, ask, asks, same, wait_for
+from quoin import E, Server, ask, asks, flush, same, wait_for
 from resp import Error
 from small_disk import MIB, SmallDisk
 
@@ -96,6 +96,14 @@ def evict(client):
     run(client, [("CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxdata", COUNT * 40)])
 
 
+def fill_in_a_pattern(client):
+    """Each flush writes a large block for the long string, and a small one for the others."""
+    for n in range(14):
+        run(client, [("MSET", n, noise(n, 1000000),
+                      *(word for m in range(20) for word in (f"{n}:{m}", noise(m, 4200))))])
+        flush(client)
+
+
 CASES = {  # name: (fill, delete at least nine tenths, directives)
     "DEL": (STRINGS, DELETE),
     "DEL with shards": (STRINGS, DELETE, {"shards": 16}),
@@ -106,6 +114,7 @@ CASES = {  # name: (fill, delete at least nine tenths, directives)
     "DEL of long strings": (LONG, DELETE, {"shards": 4}),
     "DEL of long keys": (adding("MSET", words=lambda n: (noise(n, 40000), 1), count=COUNT // 40),
                          each(lambda n: ("DEL", noise(n, 40000)), range(COUNT // 40))),
+    "DEL of each second block": (fill_in_a_pattern, once("DEL", *range(14))),
     "DEL of a list": (LIST, once("DEL", "k")),
     "FLUSHALL with shards": (STRINGS, once("FLUSHALL"), {"shards": 16}),
     "shorter values": (STRINGS, adding("MSET", words=lambda n: (n, "x"))),
@@ -171,6 +180,17 @@ def test_an_idle_node_returns_the_space_of_each_type_after_each_way_to_delete():
                 with server.client() as client:
                     same(client("MGET", *range(0, COUNT, 10)),
                          [noise(n) for n in range(0, COUNT, 10)])
+
+
+def test_few_large_values_among_many_small_ones_return_their_space():
+    """The first delete only shows when the vacuum for the writes has ended."""
+    with Server(flush_age_ms=100, appendfsync="no") as server, server.client() as client:
+        adding("HSET", "k", words=lambda n: (n, noise(n, 600)), count=4000)(client)
+        run(client, [("HSET", "k", name, noise(0, 5 * MIB)) for name in "ab"])
+        flush(client)
+        for name, size_max in (("a", 9 * MIB), ("b", 4 * MIB)):
+            ask(client, f"HDEL k {name}", 1)
+            wait_for(lambda: rows_size(server) < size_max, PATIENCE, "the space")
 
 
 # --- A full disk ----------------------------------------------------------------------------------

@@ -225,6 +225,7 @@ static void op_batch_put(struct kv_batch *base, struct bytes key, struct bytes v
     /* Most small rows replace other small rows. */
     self->reclaim.replaced += is_large ? 8 : 1;
     if (is_large) {
+        value_reclaim_note_size(&self->reclaim, value.size);
         put_large_value(batch, key, value);
         return;
     }

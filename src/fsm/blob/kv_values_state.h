@@ -14,8 +14,14 @@ struct value_reclaim {
     /* Estimates of the number of values that puts and deletes have replaced, in eighths. */
     uint64_t replaced;
     uint64_t deleted;
-    uint64_t vacuumed_at; /* their sum when the last vacuum began */
+    uint64_t vacuumed_at;    /* their sum when the last vacuum began */
+    uint64_t value_size_max; /* of the values that this process has written or sampled */
 };
+
+static inline void value_reclaim_note_size(struct value_reclaim *reclaim, uint64_t size)
+{
+    reclaim->value_size_max = size > reclaim->value_size_max ? size : reclaim->value_size_max;
+}
 
 struct values_kv {
     struct kv kv;

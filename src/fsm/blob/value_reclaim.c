@@ -8,12 +8,13 @@
  * A value must never replace a newer one. So one slice looks up the keys and writes the batch, and
  * no other batch is written in between (REQUIRES of kv_ops.reclaim_values). */
 #include "base/util/mutants.h"
+#include "base/util/prng.h"
 #include "base/util/steps.h"
 #include "fsm/blob/kv_values_state.h"
 
 enum {
     SAMPLE_SIZE = 128,
-    BLOCKS_PER_SAMPLE = 16, /* the blocks from which the sample comes */
+    BLOCKS_PER_SAMPLE = 32, /* So a file of the usual size has each full block in its sample. */
     /* A file is rewritten if this part of its values is dead, in percent. While clients write new
      * values, each copy adds to the load of the disk, so it must free much. While they mostly
      * delete, the disk may be full, so every freed byte counts. Small files on a large disk can
@@ -22,7 +23,7 @@ enum {
     DEAD_WHEN_DELETING = 50,
     DEAD_WHEN_SMALL = 95,
     /* A vacuum runs when the disk has nothing else to do, or is full. It examines the files if a
-     * sixteenth of the values may have died. */
+     * sixteenth of the values, or of their bytes, may have died. */
     DEAD_IN_VACUUM = 25,
     DEAD_IN_THOROUGH_VACUUM = 5,
     VACUUM_CHANGED_SHARE = 16,
@@ -129,7 +130,10 @@ void value_reclaim_begin_vacuum(struct values_kv *self, bool is_thorough)
     struct blob_files *files = &self->files;
     uint64_t changes = self->reclaim.replaced + self->reclaim.deleted;
     uint64_t row_count_max = changes - self->reclaim.vacuumed_at; /* A small put counts 1. */
-    if (!is_thorough && row_count_max < blob_files_total_count(files) / VACUUM_CHANGED_SHARE)
+    uint64_t count = blob_files_total_count(files);
+    uint64_t count_if_largest = blob_files_total_size(files) / (self->reclaim.value_size_max + 1);
+    count = count_if_largest < count ? count_if_largest : count;
+    if (!is_thorough && row_count_max < count / VACUUM_CHANGED_SHARE)
         return;
     self->reclaim.vacuumed_at = changes;
     for (size_t i = 0; i < files->count; i++)
@@ -174,56 +178,76 @@ static struct blob_file *choose_file(struct values_kv *self)
 }
 
 struct sample {
-    uint64_t size; /* bytes of the values in the sample */
+    uint64_t size; /* bytes that the values in the sample stand for */
     uint64_t dead;
+    uint64_t value_size_max; /* in the blocks of the sample, of a value that may be alive */
 };
 
+/* Stratified sampling of items by their sizes: one random byte of each stratum chooses its item.
+ * Equal distances could match a pattern of the writes, and then always miss the dead values. */
+struct strata {
+    struct prng *prng;
+    uint64_t size;   /* of a stratum */
+    uint64_t passed; /* bytes of the items so far */
+    uint64_t next;   /* the next chosen byte */
+};
+
+static struct strata strata_new(struct prng *prng, uint64_t size)
+{
+    return (struct strata){.prng = prng, .size = size + 1, .next = prng_below(prng, size + 1)};
+}
+
+/* Returns the bytes that the next item stands for; 0: it is not in the sample. */
+static uint64_t weigh_item(struct strata *strata, uint64_t size)
+{
+    if (size >= strata->size)
+        return size;
+    uint64_t weight = 0;
+    for (strata->passed += size; strata->next < strata->passed; weight += strata->size)
+        strata->next = (strata->next / strata->size + 1) * strata->size +
+                       prng_below(strata->prng, strata->size);
+    return weight;
+}
+
+/* Each byte of the block stands for `factor` bytes of the file. */
 static void sample_index(struct finder *finder, uint32_t file, struct value_index *index,
-                         uint32_t step, struct sample *sample)
+                         double factor, struct strata *values, struct sample *sample)
 {
     struct value_entry entry;
     finder->last = (struct bytes){0};
-    for (uint32_t i = 0; value_index_next(index, &entry); i++) {
-        if (i % step != 0)
-            continue;
-        sample->size += entry.size;
-        if (!is_alive(finder, file, &entry))
-            sample->dead += entry.size;
+    while (value_index_next(index, &entry)) {
+        uint64_t weight =
+            weigh_item(values, (uint64_t)((double)(entry.size + entry.key.size) * factor));
+        sample->size += weight;
+        if (weight > 0 && !is_alive(finder, file, &entry))
+            sample->dead += weight;
+        else if (entry.size > sample->value_size_max)
+            sample->value_size_max = entry.size;
     }
 }
 
-/* Counts the blocks of a file. */
-static enum kv_err count_blocks(const struct blob_file *file, uint64_t *count)
-{
-    enum kv_err err = KV_OK;
-    *count = 0;
-    for (uint64_t end = file->size; end > 0 && err == KV_OK; ++*count)
-        err = value_block_find_begin(file->handle, end, &end);
-    return err;
-}
-
-/* Looks up about SAMPLE_SIZE values, which come from blocks at equal distances. */
+/* Looks up about SAMPLE_SIZE values, which come from up to BLOCKS_PER_SAMPLE blocks. */
 static enum kv_err take_sample(struct values_kv *self, const struct blob_file *file,
                                struct sample *sample, struct buf *error)
 {
-    uint64_t blocks = 0;
-    enum kv_err err = count_blocks(file, &blocks);
-    uint64_t block_step = (blocks + BLOCKS_PER_SAMPLE - 1) / BLOCKS_PER_SAMPLE;
-    uint64_t step = file->count / block_step / SAMPLE_SIZE + 1;
+    struct prng prng = prng_init(file->number + self->reclaim.replaced + self->reclaim.deleted);
+    struct strata blocks = strata_new(&prng, file->size / BLOCKS_PER_SAMPLE);
+    struct strata values = strata_new(&prng, file->size / SAMPLE_SIZE);
     struct value_index index = {0};
     struct finder finder = finder_new(self);
-    uint64_t end = file->size;
-    for (uint64_t i = 0; end > 0 && err == KV_OK; i++) {
-        if (i % block_step == 0) {
-            self->reclaim.spent += INDEX_COST;
-            err = value_index_read(file->handle, end, &index);
-            if (err == KV_OK)
-                sample_index(&finder, file->number, &index, (uint32_t)step, sample);
-            end = index.begin;
-        } else {
-            err = value_block_find_begin(file->handle, end, &end);
-        }
+    enum kv_err err = KV_OK;
+    for (uint64_t end = file->size, begin = 0; end > 0 && err == KV_OK; end = begin) {
+        err = value_block_find_begin(file->handle, end, &begin);
+        uint64_t weight = err == KV_OK ? weigh_item(&blocks, end - begin) : 0;
+        if (weight == 0)
+            continue;
+        self->reclaim.spent += INDEX_COST;
+        err = value_index_read(file->handle, end, &index);
+        if (err == KV_OK)
+            sample_index(&finder, file->number, &index, (double)weight / (double)(end - begin),
+                         &values, sample);
     }
+    value_reclaim_note_size(&self->reclaim, sample->value_size_max);
     value_index_free(&index);
     err = report_damage(self, file, err, error);
     return finder_free(&finder, err, error);
