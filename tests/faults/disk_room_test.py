@@ -475,3 +475,15 @@ def test_without_a_reserve_writes_are_refused_instead_of_waiting():
         ask(client, ("DEL", keys[0]), 1)
         ask(client, "FLUSHALL", "OK")
         resumes(client)
+
+
+def test_a_stalled_backup_does_not_keep_the_disk_full():
+    with SmallDisk(64 * MIB) as disk, Server(directory=disk.root, appendfsync="no") as server, \
+            server.client() as client, server.client() as backup:
+        fill_until_refused(client, 2000)
+        wait_until_flushed(server)
+        disk.take(leave=int(server.info()["disk_reserve"]) - 8 * MIB)
+        run(backup, [("BACKUP", "BEGIN"), ("BACKUP", "BASE")])
+        ask(client, "FLUSHALL", "OK")
+        resumes(client)
+        assert b"the copy has stalled" in backup("BACKUP", "READ")

@@ -146,6 +146,7 @@ void store_export_begin_reading(struct store_export *export)
     ASSERT(!export->is_reading && export->err == STORE_OK && export->snapshot != NULL);
     export->is_reading = true;
     export->store->users++;
+    export->store->vacuum.blocked_ms = 0;
 }
 
 bool store_export_prepare_read(struct store_export *export, size_t bytes_max)

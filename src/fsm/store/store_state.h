@@ -128,6 +128,7 @@ struct store_vacuum {
     uint64_t memtable_size; /* kv.memtable_size before the current step */
     bool has_deletes;       /* since the last thorough vacuum began, while space was scarce */
     bool follows_deletes;   /* has_deletes was set when the last vacuum began */
+    uint64_t blocked_ms;    /* since when only idle exports keep deleted rows; 0: none do */
     uint64_t ended_ms;      /* when the last vacuum ended; 0: there was none */
     uint32_t failures;      /* consecutive vacuums that ended with an error */
 };
@@ -250,6 +251,8 @@ void store_vacuum_note_changes(struct store *store, uint64_t row_count,
                                uint64_t size); /* of a flush */
 /* Ends the vacuum in progress, and makes a new one due. REQUIRES: no step is running. */
 void store_vacuum_reset(struct store *store);
+/* Returns true if idle exports have kept deleted rows on a full disk for too long. */
+MUST_USE bool store_vacuum_is_stalled_by_exports(struct store *store);
 /* Returns true if a job should call kv_ops.vacuum now. store_vacuum_finish_step takes its
  * result. */
 MUST_USE bool store_vacuum_prepare_step(struct store *store);

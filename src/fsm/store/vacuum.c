@@ -9,6 +9,7 @@
 enum {
     IDLE_PAUSE_MS = 20000, /* between two vacuums, so that a few writes do not cause many reads */
     SCARCE_PAUSE_MS = 500,
+    STALLED_EXPORT_MS = 20000,
 };
 
 void store_set_pace(struct store *store, enum store_pace pace)
@@ -62,6 +63,17 @@ static bool begin_vacuum_if_due(struct store *store)
     /* Blob files are deleted only after a flush, and an idle follower has none after its start. */
     store->is_doubted |= store->counters.flushes == 0;
     return true;
+}
+
+/* An export keeps all that was deleted since it began. One that advances may end by itself. */
+bool store_vacuum_is_stalled_by_exports(struct store *store)
+{
+    struct store_vacuum *vacuum = &store->vacuum;
+    if (vacuum->pace != STORE_PACE_SCARCE || !vacuum->has_deletes || list_is_empty(&store->exports))
+        vacuum->blocked_ms = 0;
+    else if (vacuum->blocked_ms == 0)
+        vacuum->blocked_ms = store->now_ms;
+    return vacuum->blocked_ms != 0 && store->now_ms - vacuum->blocked_ms >= STALLED_EXPORT_MS;
 }
 
 /* A compaction would keep the rows that an export needs. Without room, a vacuum only reads. */

@@ -346,6 +346,9 @@ static struct job *prepare_freeing_job(struct store *store)
         store->values_pending = false;
         return prepare_job(store, WORK_RECLAIM_VALUES, run_reclaim_values_job);
     }
+    if (store_vacuum_is_stalled_by_exports(store))
+        store_abort_exports(store, STORE_FULL,
+                            BYTES_LITERAL("the copy has stalled, and the disk is full; repeat it"));
     return store_vacuum_prepare_step(store) ? prepare_job(store, WORK_VACUUM, run_vacuum_job)
                                             : NULL;
 }
