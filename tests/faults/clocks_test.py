@@ -9,7 +9,7 @@ import pytest
 from admin import admin, url
 from observing import codes, observe, wait_for_finding, wait_for_health
 from preload import in_front, preloaded, rule, start_preloaded
-from quoin import Server, ask, asks, same, wait_for
+from quoin import Server, ask, asks, flush, same, wait_for
 
 DAY = 86400
 YEAR = 365 * DAY
@@ -109,6 +109,27 @@ def test_a_restore_takes_the_time_of_the_log_back():
         asks(copy.client(), (f"SET k v EXAT {int(time.time()) + 3600}", "OK"), ("EXISTS k kept", 2))
         same(clock_findings(observe(copy, "HEALTH")), set())
         wait_for_finding(server, "log-time-ahead", None)
+
+
+@pytest.mark.parametrize("reboots", [False, True])
+def test_the_archive_outlasts_a_wrong_time_that_was_accepted(reboots):
+    with skewed() as (server, path), Server(start=False) as copy, \
+            tempfile.TemporaryDirectory(prefix="quoin-test-") as dest:
+        admin("backup", "-u", url(server), dest, code=0)
+        asks(server.client(), ("SET session v EX 3600", "OK"),
+             ("CONFIG SET clock-jump-max 0", "OK"))
+        flush(server.client())
+        before = f"{time.time():.6f}"
+        if reboots:
+            restart(server, path, 3 * DAY, reboots=True)
+        rule(path, str(3 * DAY))
+        wait_for(lambda: days_ahead(server) == 3, what="the wrong time")
+        ask(server.client(), "EXISTS session", 0)
+        flush(server.client())
+        rule(path, "0")
+        admin("backup", "-u", url(server), dest, code=0)
+        admin("restore", dest, "--dir", copy.data, "--time", before, code=0)
+        ask(copy.start().client(), "GET session", b"v")
 
 
 def test_a_cluster_ignores_a_jump_of_all_clocks_until_a_majority_accepts_it():

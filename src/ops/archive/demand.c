@@ -21,6 +21,7 @@
 enum {
     RENEW_MAX_US = 60 * 1000 * 1000,
     MESSAGES_KEEP_MAX_US = 120 * 1000 * 1000,
+    LEAP_MIN_US = 60 * 1000 * 1000, /* much longer than the time between two turns */
     RESUBMIT_US = 500 * 1000,
     /* The log times of two shards differ by less, unless clock-skew-max is larger. */
     SKEW_US = 1000 * 1000,
@@ -60,8 +61,12 @@ void archive_open_demand(struct archive *archive)
     catalog_owner_set_handler(
         exec_catalog_owner(archive->options.exec), CATALOG_READER,
         (struct catalog_handler){.apply = apply_catalog_entry, .context = archive});
-    REPLICAS_FOR_EACH(archive->options.replicas, id)
+    REPLICAS_FOR_EACH(archive->options.replicas, id) {
+        uint64_t time_us = shard_watermark_us(archive->shards[id].shard);
         archive->demand.had_files |= archive->shards[id].files.count > 0;
+        if (time_us > archive->demand.wall_us)
+            archive->demand.wall_us = time_us;
+    }
     archive_observe(archive, archive->options.keep_us);
 }
 
@@ -235,12 +240,29 @@ static bool may_lack_catalog_entry(struct archive *archive, const struct archive
     return true;
 }
 
+/* Readers have had no chance during a downtime. And if the clock is wrong instead, the operator
+ * needs the entries before its jump (conf/guide/clocks.md). */
+static void update_grace_period(struct archive *archive)
+{
+    struct archive_demand *demand = &archive->demand;
+    const struct turn_time *now = archive->options.now;
+    bool was_on = archive->shards[0].is_on || archive->shards[0].files.count > 0;
+    if (was_on && now->wall_us > demand->wall_us + archive->keep_us / 2 + LEAP_MIN_US) {
+        demand->has_grace = true;
+        demand->grace_since_us = now->boot_us;
+    }
+    demand->has_grace &= now->boot_us - demand->grace_since_us < archive->keep_us / 2;
+    demand->wall_us = now->wall_us;
+}
+
 void archive_observe(struct archive *archive, uint64_t keep_us)
 {
     archive->keep_us = archive->options.is_memory_only ? 0 : keep_us;
     update_known_state(archive);
     shorten_catalog_entries(archive);
-    bool has_reader = archive_has_reader(archive, ARCHIVE_FOR_BACKUP) ||
+    update_grace_period(archive);
+    bool has_reader = archive->demand.has_grace ||
+                      archive_has_reader(archive, ARCHIVE_FOR_BACKUP) ||
                       archive_has_reader(archive, ARCHIVE_FOR_STREAM);
     if (has_reader && !archive->shards[0].is_on)
         active_set_request_turn_of_all(archive->options.replicas->active_set);

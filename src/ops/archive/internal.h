@@ -37,7 +37,11 @@ struct archive_demand {
         uint64_t index, watermark_us;
         bool has_caught_up;
     } known, next;
-    bool had_files; /* at the start */
+    bool had_files;   /* at the start */
+    uint64_t wall_us; /* of the last turn; before the first one, the time of the log */
+    /* The wall clock has leapt at this time since boot, so no file expires for a while. */
+    uint64_t grace_since_us;
+    bool has_grace;
 };
 
 struct archive_writer {

@@ -170,7 +170,7 @@ static bool is_oldest_file_expired(const struct archive *archive, const struct a
 {
     if (!as->is_on)
         return as->files.count > 0;
-    if (as->files.count <= 1)
+    if (as->files.count <= 1 || archive->demand.has_grace)
         return false;
     uint64_t expiry_us = oldest_file_end_us(as) + archive->keep_us;
     return expiry_us < archive->options.now->wall_us &&
