@@ -512,6 +512,15 @@ def test_silent_handshakes_do_not_keep_clients_out():
         wait_for(is_served, what="a place for a client")
 
 
+def test_silent_handshakes_give_way_before_newer_clients_without_a_login():
+    with Server(**directives(maxclients=10, requirepass="secret")) as server, \
+            contextlib.ExitStack() as stack:
+        silent = [stack.enter_context(Client(server.directives["tls-port"])) for _ in range(11)]
+        assert silent[0].is_closed()
+        pool = [stack.enter_context(server.client()) for _ in range(5)]
+        same([client("AUTH", "secret") for client in reversed(pool)], [b"OK"] * 5)
+
+
 def test_migrate_is_encrypted_with_tls_cluster():
     large = os.urandom(8 << 20)  # more than the buffers of the sockets
     strange = directives(tls_cert_file=FILES["stranger.crt"], tls_key_file=FILES["stranger.key"])

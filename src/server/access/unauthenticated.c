@@ -79,3 +79,9 @@ bool unauthenticated_close_oldest(struct sessions *sessions)
         close_client(open, "its port has no password, and maxclients is reached");
     return waiting != NULL || open != NULL;
 }
+
+uint64_t unauthenticated_oldest_us(struct sessions *sessions)
+{
+    const struct session *oldest = find_oldest_without_login(sessions);
+    return oldest == NULL || oldest->created_us == 0 ? UINT64_MAX : oldest->created_us;
+}

@@ -18,3 +18,7 @@ bool unauthenticated_may_time_out(const struct sessions *sessions);
 /* Marks the oldest such client for closing. Those of a side port count, too, if it has no
  * password although the data have one. Returns false if there is none. */
 MUST_USE bool unauthenticated_close_oldest(struct sessions *sessions);
+
+/* Returns when the oldest such client has connected, in microseconds since boot. UINT64_MAX: there
+ * is none, or it has connected in this turn. */
+uint64_t unauthenticated_oldest_us(struct sessions *sessions);

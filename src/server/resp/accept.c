@@ -36,8 +36,12 @@ static int64_t count_free_places(const struct acceptor *acceptor)
 
 static bool make_room_for_client(struct acceptor *acceptor)
 {
-    return count_free_places(acceptor) > 0 || unauthenticated_close_oldest(acceptor->sessions) ||
-           handshakes_close_slowest(acceptor);
+    if (count_free_places(acceptor) > 0)
+        return true;
+    if (handshakes_are_older(acceptor, unauthenticated_oldest_us(acceptor->sessions)) &&
+        handshakes_close_slowest(acceptor))
+        return true;
+    return unauthenticated_close_oldest(acceptor->sessions) || handshakes_close_slowest(acceptor);
 }
 
 /* A replaced client keeps its descriptor until the end of the phase, so the next connection

@@ -214,6 +214,12 @@ static struct handshake *oldest_silent_handshake(struct acceptor *acceptor)
     return oldest != NULL && conn_unread_size(&oldest->conn) == 0 ? oldest : NULL;
 }
 
+bool handshakes_are_older(struct acceptor *acceptor, uint64_t time_us)
+{
+    const struct handshake *oldest = oldest_handshake(acceptor);
+    return oldest != NULL && oldest->begun_us != 0 && oldest->begun_us < time_us;
+}
+
 bool handshakes_close_slowest(struct acceptor *acceptor)
 {
     struct handshake *silent = oldest_silent_handshake(acceptor);

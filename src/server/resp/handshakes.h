@@ -68,6 +68,9 @@ void handshakes_continue(struct acceptor *acceptor);
 void handshakes_close_overdue(struct acceptor *acceptor);
 void handshakes_close_all(struct acceptor *acceptor);
 
+/* Returns whether a handshake has begun before this time, in microseconds since boot. */
+bool handshakes_are_older(struct acceptor *acceptor, uint64_t time_us);
+
 /* Closes the oldest silent handshake, or else the oldest one if it has taken a second. Otherwise
  * returns false. */
 MUST_USE bool handshakes_close_slowest(struct acceptor *acceptor);
