@@ -552,3 +552,14 @@ def test_a_script_can_catch_a_reply_that_is_too_large_for_it(shards):
              (("XADD", "log", "1-1", "f", "x" * 1000000), b"1-1"),
              (("EVAL", script, 0, "XREAD", "STREAMS", *range(30), *["log"] * 40, *[0] * 70),
               [too_big, b"2"]))
+
+
+@pytest.mark.parametrize("second", [("INCR", "b"), ("EVAL", "return 1", 1, "a")],
+                         ids=["shards", "script"])
+def test_a_deferred_command_with_too_large_a_reply_fails_alone(second):
+    with Server(maxmemory="1mb", shards=2) as server, server.client(timeout=120) as r:
+        same(r("CLIENT", "SETNAME", "x" * MIB), b"OK")
+        replies = transact(r, ("INCR", "a"), second, *[("CLIENT", "GETNAME")] * 70, ("PING",))
+        same((replies[:2], len(replies[2]), replies[-1]), ([1, 1], MIB, b"PONG"))
+        is_refused(replies[-2])
+        ask(r, "GET a", b"1")
