@@ -563,3 +563,13 @@ def test_a_deferred_command_with_too_large_a_reply_fails_alone(second):
         same((replies[:2], len(replies[2]), replies[-1]), ([1, 1], MIB, b"PONG"))
         is_refused(replies[-2])
         ask(r, "GET a", b"1")
+
+
+def test_the_large_reply_of_a_forwarded_write_costs_other_followers_no_memory():
+    with Cluster(3, maxmemory="16mb") as cluster, cluster.stable_leaders():
+        origin, other = cluster.followers(cluster.leader())
+        with stays_below(bound(16), cluster[other]), cluster.client(origin, timeout=120) as r:
+            same(r("SET", "v", bytes(MIB)), b"OK")
+            assert transact(r, ("INCR", "a"), *[("GET", "v")] * 60) == [1] + [bytes(MIB)] * 60
+            cluster.wait_until_equal()
+            flush(cluster.client(other))

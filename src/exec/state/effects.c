@@ -77,6 +77,17 @@ static void add_report(const struct exec_shard *es, struct request *request, str
         effect_set_report(effect, report_writer_finish(writer), used < max ? max - used : 0);
 }
 
+/* Each member has a receipt about four times while it flushes it, besides the changes of the
+ * request, and all shards may have one at the same time. */
+static bool has_room_for_reply(const struct exec_shard *es, size_t size)
+{
+    enum { BUDGET_SHARE = 16, SMALL_SIZE = 1 << 20 };
+    const struct exec *exec = es->exec;
+    return es->cache->open_size + size <= exec->limits.entry_size_max &&
+           (size <= SMALL_SIZE ||
+            size <= exec->env.limits.request_memory_max / BUDGET_SHARE / exec->shard_count);
+}
+
 void effects_add(struct exec_shard *es, struct request *request, uint64_t index,
                  struct effect_facts facts)
 {
@@ -110,9 +121,7 @@ void effects_add(struct exec_shard *es, struct request *request, uint64_t index,
      * origin node may return the reply as soon as the entry is committed, so the reply must not
      * show entries of other shards (L1). */
     bool is_truncated = request->reply.bound != NULL && request->reply.bound->is_exceeded;
-    if (is_truncated ||
-        es->cache->open_size + effect.reply.size > es->exec->limits.entry_size_max ||
-        facts.shows_other_shards) {
+    if (is_truncated || !has_room_for_reply(es, effect.reply.size) || facts.shows_other_shards) {
         effect.flags |= EFFECT_LACKS_REPLY;
         effect.reply = bytes_of(NULL, 0);
     }
