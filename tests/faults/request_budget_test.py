@@ -573,3 +573,12 @@ def test_the_large_reply_of_a_forwarded_write_costs_other_followers_no_memory():
             assert transact(r, ("INCR", "a"), *[("GET", "v")] * 60) == [1] + [bytes(MIB)] * 60
             cluster.wait_until_equal()
             flush(cluster.client(other))
+
+
+def test_exec_over_shards_checks_the_memory_for_its_watched_keys_first():
+    with Server(maxmemory="16mb", shards=4) as server, server.client(timeout=120) as r, \
+            stays_below(bound(16), server):
+        same(r("WATCH", *range(200000)), b"OK")
+        is_refused(transact(r, ("INCR", "a")))
+        same(r("WATCH", *range(60000)), b"OK")
+        same(transact(r, ("INCR", "a")), [1])

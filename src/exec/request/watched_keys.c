@@ -110,10 +110,25 @@ const struct command *watched_keys_find_command(struct bytes name)
 
 /* ---- EXEC ---- */
 
+/* The participants check their locks only when this node has prepared a command for each key. */
+static bool has_memory_for_keys(struct txn *txn, struct bytes keys)
+{
+    enum { KEY_COST = 1024, NAME_COPIES = 4 };
+    uint64_t max = txn_exec(txn)->env.limits.request_memory_max, size = keys.size * NAME_COPIES;
+    for (struct txn_lock lock; txn_lock_next(&keys, &lock);)
+        size += KEY_COST;
+    if (max == 0 || size <= max)
+        return true;
+    txn_fail(txn, BYTES_LITERAL(CALL_NO_MEMORY));
+    return false;
+}
+
 /* The list may come from another node, so invalid bytes count as a change (L11). */
 static bool has_listed_key_changed(struct txn *txn, struct bytes list)
 {
     struct bytes rest = bytes_of(list.data + NAME_SIZE, list.size - NAME_SIZE);
+    if (!has_memory_for_keys(txn, rest))
+        return true;
     struct buf memory = {0};
     struct txn_lock lock;
     while (txn_lock_next(&rest, &lock) && lock.keyspace < DATABASE_MAX) {
