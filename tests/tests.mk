@@ -88,7 +88,7 @@ FORWARD_TRACE_CALLS := origin_new origin_send origin_receive origin_forget_clien
                        origin_store_result forward_server_new forward_server_set_leadership forward_server_receive \
                        forward_server_next_work forward_server_finish_request transport_send effects_record \
                        outcome_record_effect origin_handle_dropped_requests forward_server_welcome_origins \
-                       gate_record_applied_term
+                       gate_record_applied_term open_entry_propose
 cluster_trace  = $(call programs,faults,tests/faults/$1.c,steps,$(call objects,tests/faults/trace/events.c,steps) \
                      $(call objects,$(SIM_SRC)) $(STEPS_OBJ) $(TESTLIB),$(call wrap,$2) $(TEST_LIBS))
 FORWARD_TRACE := $(call cluster_trace,forward_trace,$(FORWARD_TRACE_CALLS))

@@ -17,8 +17,8 @@ const PARTS = 12; // of a run
 // [planted bug, a seed in which it has an effect]. If the simulator draws other faults from this
 // seed one day, the next seeds are tried.
 const BUGS = [['effects_are_not_recorded', 1], ['forwarded_results_ignore_gates', 1],
-  ['receipts_are_ignored', 4], ['requests_are_repeated_at_once', 2], ['receipts_are_sent_at_once', 38],
-  ['earlier_results_are_lost', 11], ['origins_learn_the_commit_index', 38], ['older_epochs_continue', 38],
+  ['receipts_are_ignored', 4], ['requests_are_repeated_at_once', 2], ['receipts_are_sent_at_once', 42],
+  ['earlier_results_are_lost', 11], ['origins_learn_the_commit_index', 51], ['older_epochs_continue', 54],
   ['dropped_effects_are_forgotten', 48]];
 const TRIES = 40;
 
@@ -62,6 +62,17 @@ function indexOf(events) {
     }
   }
   return { commits, clients };
+}
+
+// A leader that is deposed while a helper encodes an entry discards it. If it then drops the write,
+// this has never had an effect.
+function markDiscardedEffects(events) {
+  for (const effect of events.filter((_, at) => events[at + 1]?.e === 'encode')) {
+    const later = events.slice(effect.at);
+    const follows = (e, ...fields) => later.some((other) => other.e === e
+      && fields.every((field) => other[field] === effect[field]));
+    if (!follows('propose', 's', 't', 'i') && follows('drop', 'r', 'n')) effect.e = 'discarded';
+  }
 }
 
 // ---- a part
@@ -216,6 +227,7 @@ function worthOf({ steps }) {
 
 export function translate(events) {
   const { commits, clients } = indexOf(events);
+  markDiscardedEffects(events);
   const parts = [];
   for (const writes of clients.values()) {
     for (let at = 0; at < writes.length; at += WRITES - 1) {

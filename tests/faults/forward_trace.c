@@ -22,6 +22,8 @@
  *   {"e":"effect","l","h","r","s","n","t","i","with":[n,...]}
  *                                         the leader has executed the request. Its changes are in
  *                                         the entry at index i, together with earlier results
+ *   {"e":"encode"}                        a helper encodes the entry of the preceding effect
+ *   {"e":"propose","s","t","i"}           the leader appends such an entry to its log
  *   {"e":"none","l","h","r","s","n","t"}  the leader has executed a request without changes
  *   {"e":"apply","h","s","i","t","rows":[[h,r,n,flags],...]}
  *                                         a node applies an entry with these S rows (effect.h)
@@ -405,8 +407,17 @@ REPLACED(void, outcome_record_effect, struct task *task)
     bool has_changed = has_effect(es, task->request, es->cache->open_index);
     size_t before = es->effects.rows.size;
     __real_outcome_record_effect(task);
-    if (has_changed || es->effects.rows.size > before)
-        tell_effect(es, task->request, before);
+    if (!has_changed && es->effects.rows.size == before)
+        return;
+    tell_effect(es, task->request, before);
+    tell("{'e':'encode'}\n");
+}
+
+REPLACED(void, open_entry_propose, struct exec_shard *es, struct buf *payload)
+{
+    __real_open_entry_propose(es, payload);
+    tell("{'e':'propose','s':%u,'t':%llu,'i':%llu}\n", es->id, U(es->leadership.term),
+         U(shard_last_index(es->shard)));
 }
 
 /* ---- the program ---- */
