@@ -572,6 +572,7 @@ def test_replicaof_ends_a_blocked_command_as_in_redis(shards, words):
         assert waiter.read().startswith(b"UNBLOCKED force unblock")
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("family", ["redis", "valkey"])
 def test_waitaof_of_the_master_counts_only_synced_commits(family):
     builds_cluster()
