@@ -299,6 +299,10 @@ def test_commands_with_small_and_large_sources_have_the_results_of_one_shard():
                  "ZINTER 2 K K AGGREGATE MIN WITHSCORES", "ZDIFF 2 K K WITHSCORES",
                  "ZINTERCARD 3 K K K", "ZINTERSTORE K 3 K K K WEIGHTS 0.1 3 1e16",
                  "ZDIFFSTORE K 2 K K", "RENAME K K", "RENAMENX K K", "COPY K K REPLACE"]
+    with_limit = ["SINTERCARD 2 K K LIMIT {}", "SDIFFCARD 3 K K K LIMIT {}",
+                  "SUNIONCARD 2 K K LIMIT {}", "ZINTERCARD 3 K K K LIMIT {}",
+                  "SORT K BY none LIMIT 2 {} GET # GET w* STORE K",
+                  "SORT K GET w* BY none DESC GET asc LIMIT {} 3 GET # STORE K"]
     settings = {"notify_keyspace_events": "EAmnoc", "appendfsync": "no"}
     with Server(shards=1, **settings) as one, Server(shards=SHARDS, **settings) as many:
         pair = [Observed(one), Observed(many)]
@@ -314,7 +318,8 @@ def test_commands_with_small_and_large_sources_have_the_results_of_one_shard():
                 fill += [[kind, key, *members]] * (count > 0)
             for observed in pair:
                 observed.client.pipeline(["HELLO", 3], *fill)
-            for template in chance.sample(templates, 8):
+            limited = [text.format(chance.choice([0, 1, 3, 8, 20, 100])) for text in with_limit]
+            for template in limited[:4] + chance.sample(templates + limited[4:] * 2, 10):
                 command = draw_keys(chance, template, KEYS).split()
                 expected, found = (observed.run([command], True) for observed in pair)
                 assert found == expected, (number, command)
@@ -326,7 +331,9 @@ def test_a_small_and_a_huge_source_cost_about_the_small_one():
     commands = ["SINTER a b", "SINTERCARD 2 b a", "SDIFF a b", "SDIFFCARD 2 a b",
                 "SINTERSTORE e b a", "SDIFFSTORE e a b", "SINTER b missing", "ZINTER 2 c a",
                 "ZINTERCARD 3 b c a", "ZDIFF 2 a c", "ZINTERSTORE e 2 a c", "ZDIFFSTORE e 2 a c",
-                "RENAMENX b a", "COPY c a"]
+                "RENAMENX b a", "COPY c a", "SINTERCARD 2 b d LIMIT 2", "ZINTERCARD 2 c b LIMIT 2",
+                "SDIFFCARD 2 b a LIMIT 2", "SUNIONCARD 2 a b LIMIT 5",
+                "SORT c BY none LIMIT 3 5 GET w*", "SORT l BY none DESC LIMIT 3 5 GET w*"]
 
     def count_loads(server, client, command):
         client("DEBUG", "RELOAD")
@@ -339,8 +346,9 @@ def test_a_small_and_a_huge_source_cost_about_the_small_one():
                 as server, server.client() as r:
             members = [f"m{number:010}" for number in range(4000)]
             r.pipeline(["SADD", "a", members[7], "x"], ["SADD", "b", *members],
+                       ["SADD", "d", *members], ["RPUSH", "l", *members],
                        ["ZADD", "c", *(word for member in members for word in (1, member))])
-            wait_for(lambda: server.total("page_index_builds") == 2, 60, "page indexes")
+            wait_for(lambda: server.total("page_index_builds") == 4, 60, "page indexes")
             return [count_loads(server, r, command) for command in commands]
     for command, one, many in zip(commands, measure(1), measure(SHARDS)):
         assert many <= 2 * one + 10, command  # Each large value has 500 pages.

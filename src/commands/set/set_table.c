@@ -263,7 +263,7 @@ const struct command set_commands[] = {
         .arity = -3,
         .flags = CMD_READONLY,
         .function = set_sunioncard,
-        .multikey = MULTIKEY_COPY_SOURCES,
+        .multikey = MULTIKEY_COUNT_UNION,
         .key_specs = {KEYS_COUNTED_AT(1, KEY_RO | KEY_ACCESS)},
         .syntax = "numkeys key [key ...] [APPROX] [LIMIT limit]",
     },

@@ -109,15 +109,70 @@ static bool fetch_keys_of_patterns(struct scratch *scratch, struct scratch_need 
     return true;
 }
 
+static bool is_pattern(struct bytes text)
+{
+    return text.size > 0 && memchr(text.data, '*', text.size) != NULL;
+}
+
+/* Returns how many elements the LIMIT at this argument reaches, or 0 for all. */
+static uint64_t find_end_of_limit(const struct call *c, int at)
+{
+    int64_t offset, count;
+    if (!number_parse_i64(c->argv[at + 1], &offset) || !number_parse_i64(c->argv[at + 2], &count) ||
+        count < 0 || count > UINT32_MAX || offset > UINT32_MAX)
+        return 0;
+    return count == 0 ? 1 : (uint64_t)(count + (offset > 0 ? offset : 0));
+}
+
+/* Returns how many elements of which end the command uses, or 0 for all. Without sorting, it uses
+ * no element of a list or a sorted set beyond its LIMIT. Invalid options give any result. */
+static uint64_t find_used_part(const struct call *c, enum excerpt_kind *end)
+{
+    bool is_unsorted = false;
+    uint64_t count = 0;
+    *end = EXCERPT_FIRST;
+    for (int at = 2; at < c->argc; at++) {
+        if (call_is_word(c, at, "asc") || call_is_word(c, at, "desc")) {
+            *end = call_is_word(c, at, "asc") ? EXCERPT_FIRST : EXCERPT_LAST;
+        } else if (call_is_word(c, at, "limit") && at + 2 < c->argc) {
+            count = find_end_of_limit(c, at);
+            at += 2;
+        } else if (!call_is_word(c, at, "alpha") && ++at < c->argc) { /* BY, GET or STORE */
+            is_unsorted |= call_is_word(c, at - 1, "by") && !is_pattern(c->argv[at]);
+        }
+    }
+    return is_unsorted ? count : 0;
+}
+
+/* A part needs a copy in the shard of the source, so only a small part is cheaper than the whole.
+ */
+static bool request_source(struct scratch *scratch, struct scratch_key *source)
+{
+    enum excerpt_kind end;
+    uint64_t count = find_used_part(scratch->multikey->c, &end);
+    const struct excerpt *excerpt = &source->excerpt;
+    if (count == 0)
+        return true;
+    scratch_request_again(source, EXCERPT_SMALL, NULL, 0);
+    if (!scratch_fetch(scratch))
+        return false;
+    if (excerpt->is_whole || excerpt->type == TYPE_NONE)
+        return true;
+    if (excerpt->type == TYPE_SET || count > excerpt->count / 2)
+        scratch_request_again(source, EXCERPT_WHOLE, NULL, 0);
+    else
+        scratch_request_part(scratch, source, end, count);
+    return true;
+}
+
 bool multikey_has_undeclared_keys(const struct command *command, const struct bytes *argv, int argc)
 {
     if (!command_has_trait(command, TRAIT_KEY_PATTERNS))
         return false;
     for (int at = command->options_at, option;
          (option = multikey_next_option(command, argv, argc, &at)) != 0;) {
-        struct bytes value = argv[option + 1];
         if ((bytes_is_word(argv[option], "by") || bytes_is_word(argv[option], "get")) &&
-            value.size > 0 && memchr(value.data, '*', value.size) != NULL)
+            is_pattern(argv[option + 1]))
             return true;
     }
     return false;
@@ -132,15 +187,16 @@ bool multikey_sort(struct multikey *multikey)
     struct scratch_need need = find_need_of_patterns(multikey);
     scratch_init(&scratch, multikey);
     scratch.keeps_changes = true;
-    scratch_add_key(&scratch, scratch_need_of(multikey, 0, EXCERPT_WHOLE));
+    struct scratch_key *source =
+        scratch_add_key(&scratch, scratch_need_of(multikey, 0, EXCERPT_WHOLE));
     if (multikey->key_count > 1) { /* A pattern may name the destination, too. */
         struct scratch_need target = need;
         target.key = multikey_key(multikey, 1);
         target.is_exclusive = true;
         scratch_add_key(&scratch, target);
     }
-    bool continues = fetch_keys_of_patterns(&scratch, need) && scratch_report(&scratch) &&
-                     scratch_write_back(&scratch);
+    bool continues = request_source(&scratch, source) && fetch_keys_of_patterns(&scratch, need) &&
+                     scratch_report(&scratch) && scratch_write_back(&scratch);
     scratch_fini(&scratch);
     return continues;
 }

@@ -31,6 +31,11 @@ bool excerpt_needs_values(const struct bytes *argv, int argc)
 
 /* ---- cutting values; each function returns a new value, or NULL for an empty string ---- */
 
+static bool may_grow(struct call *c, const struct edit *part)
+{
+    return call_check_memory(c, value_memory(part->value));
+}
+
 static struct value *make_short_list(const struct call *c)
 {
     struct edit list = edit_begin_detached(TYPE_LIST, c->types);
@@ -170,6 +175,28 @@ static struct value *cut_common(struct call *c, const struct value *value)
     return part.value;
 }
 
+static struct value *cut_members(struct call *c, const struct value *value, bool at_head)
+{
+    int64_t wanted;
+    if (!call_parse_int_range(c, ARGUMENTS_AT, 1, INT64_MAX, &wanted, NULL))
+        return NULL;
+    uint64_t count = (uint64_t)wanted < value->count ? (uint64_t)wanted : value->count;
+    if (!call_expect_work(c, count))
+        return NULL;
+    struct edit part = edit_begin_detached(value->type, c->types);
+    if (value->type == TYPE_SET) {
+        struct set_walk walk = set_walk_begin(value);
+        for (struct set_item item;
+             part.value->count < count && may_grow(c, &part) && set_next(&walk, &item);)
+            add_member(&part, item.member, 0);
+        return part.value;
+    }
+    struct zset_walk walk = zset_walk_begin(value, 0, count, !at_head);
+    for (struct zset_item item; may_grow(c, &part) && zset_next(&walk, &item);)
+        add_member(&part, item.member, item.score);
+    return part.value;
+}
+
 static struct value *cut_value(struct call *c, const struct object *object, enum excerpt_kind kind)
 {
     if (object->type == TYPE_STRING)
@@ -181,6 +208,11 @@ static struct value *cut_value(struct call *c, const struct object *object, enum
     if (object->type == TYPE_LIST && (kind == EXCERPT_LEFT || kind == EXCERPT_RIGHT) &&
         has_argument)
         return cut_list(c, value, kind == EXCERPT_LEFT);
+    bool is_end = (kind == EXCERPT_FIRST || kind == EXCERPT_LAST) && has_argument;
+    if (is_end && object->type == TYPE_LIST)
+        return cut_list(c, value, kind == EXCERPT_FIRST);
+    if (is_end && is_set_or_zset(value))
+        return cut_members(c, value, kind == EXCERPT_FIRST);
     if (object->type == TYPE_SET && kind == EXCERPT_MEMBER && has_argument)
         return cut_set(c, value);
     if (kind == EXCERPT_COMMON && c->argc > ARGUMENTS_AT + 1 && is_set_or_zset(value))

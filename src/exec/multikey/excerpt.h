@@ -33,6 +33,10 @@ enum excerpt_kind {
     /* As many elements of one end of a list as the argument says, and one more if there is one. */
     EXCERPT_LEFT = 'l',
     EXCERPT_RIGHT = 'r',
+    /* At least as many elements as the argument says, or all: from one end of a list or a sorted
+     * set, or any of a set. */
+    EXCERPT_FIRST = 'a',
+    EXCERPT_LAST = 'b',
     /* A set that has the argument if the value has it, and one more member if there is one. */
     EXCERPT_MEMBER = 'm',
     /* A stream without entries, with its last id, and with the group that an argument may name. */

@@ -15,6 +15,7 @@ static multikey_rule_fn *const RULES[] = {
     [MULTIKEY_COPY_SOURCES] = multikey_copy_sources,
     [MULTIKEY_INTERSECTION] = multikey_intersect,
     [MULTIKEY_DIFFERENCE] = multikey_subtract,
+    [MULTIKEY_COUNT_UNION] = multikey_count_union,
     [MULTIKEY_RENAME] = multikey_rename,
     [MULTIKEY_COPY] = multikey_copy_command,
     [MULTIKEY_SORT] = multikey_sort,

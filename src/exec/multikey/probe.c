@@ -4,13 +4,21 @@
  *
  *   small sources, and the counts of the others -> the driver, if it is large -> common members
  *
- * Usually all sources are small, and the first round is the only one. */
+ * Usually all sources are small, and the first round is the only one.
+ *
+ * A command that counts up to a LIMIT first tries growing parts of the driver. The count of a part
+ * is at most that of the whole, so it is the result if it reaches the limit. */
 #include <stdlib.h>
 
+#include "base/resp/resp_reader.h"
+#include "base/util/number.h"
 #include "exec/multikey/rules.h"
 #include "exec/multikey/scratch.h"
 
-enum { ROUND_SIZE_MAX = 1 << 20 }; /* of the copies of the driver, one for each probe */
+enum {
+    ROUND_SIZE_MAX = 1 << 20, /* of the copies of the driver, one for each probe */
+    PART_GROWTH = 8,          /* So all parts together have less than a seventh of the driver. */
+};
 
 /* In the memory of the transaction. */
 struct sources {
@@ -92,7 +100,7 @@ static bool fetch_common_members(struct scratch *scratch, const struct sources *
     size_t round_size = 0;
     for (size_t i = 0; i < sources->count; i++) {
         struct scratch_key *key = sources->keys[i];
-        if (!is_incomplete(key))
+        if (!is_incomplete(key) || key == sources->driver)
             continue;
         count += key->excerpt.count != previous;
         previous = key->excerpt.count;
@@ -111,14 +119,55 @@ static bool fetch_common_members(struct scratch *scratch, const struct sources *
     return scratch_fetch(scratch);
 }
 
-static bool fetch_sources(struct scratch *scratch, bool is_intersection)
+/* Returns the value of LIMIT if that is the only option, and otherwise 0. */
+static uint64_t find_limit(const struct multikey *multikey)
+{
+    const struct call *c = multikey->c;
+    int at = multikey->keys[multikey->key_count - 1].position + 1;
+    int64_t limit;
+    bool has_limit = at + 2 == c->argc && call_is_word(c, at, "limit") &&
+                     number_parse_i64(c->argv[at + 1], &limit) && limit > 0;
+    return has_limit ? (uint64_t)limit : 0;
+}
+
+static bool has_counted(const struct scratch *scratch, uint64_t count)
+{
+    struct bytes reply = buf_bytes(&scratch->reply);
+    struct resp_item item;
+    return resp_read(&reply, &item) && item.type == RESP_INTEGER && item.number == (int64_t)count;
+}
+
+static bool count_in_parts(struct scratch *scratch, const struct sources *sources, bool *has_result)
+{
+    uint64_t limit = find_limit(scratch->multikey);
+    struct scratch_key *driver = sources->driver;
+    if (limit == 0 || driver == NULL || !is_incomplete(driver))
+        return true;
+    for (uint64_t count = limit; !*has_result && count <= driver->excerpt.count / PART_GROWTH;
+         count *= PART_GROWTH) {
+        scratch_request_part(scratch, driver, EXCERPT_FIRST, count);
+        if (!scratch_fetch(scratch) || !fetch_common_members(scratch, sources, 0) ||
+            !scratch_run(scratch))
+            return false;
+        *has_result = scratch->call.has_failed || has_counted(scratch, limit);
+    }
+    return true;
+}
+
+static bool fetch_and_run(struct scratch *scratch, bool is_intersection)
 {
     struct sources sources = add_keys(scratch);
+    bool has_result = false;
     if (!scratch_fetch(scratch))
         return false;
     choose_driver(&sources, is_intersection);
+    if (!count_in_parts(scratch, &sources, &has_result))
+        return false;
+    if (has_result)
+        return true;
     uint64_t largest = request_whole_sources(&sources);
-    return scratch_fetch(scratch) && fetch_common_members(scratch, &sources, largest);
+    return scratch_fetch(scratch) && fetch_common_members(scratch, &sources, largest) &&
+           scratch_run(scratch);
 }
 
 static bool run_with_probes(struct multikey *multikey, bool is_intersection)
@@ -126,8 +175,8 @@ static bool run_with_probes(struct multikey *multikey, bool is_intersection)
     struct scratch scratch;
     scratch_init(&scratch, multikey);
     scratch.keeps_changes = true;
-    bool continues = fetch_sources(&scratch, is_intersection) && scratch_run(&scratch) &&
-                     scratch_report(&scratch) && scratch_write_back(&scratch);
+    bool continues = fetch_and_run(&scratch, is_intersection) && scratch_report(&scratch) &&
+                     scratch_write_back(&scratch);
     scratch_fini(&scratch);
     return continues;
 }
@@ -140,4 +189,20 @@ bool multikey_intersect(struct multikey *multikey)
 bool multikey_subtract(struct multikey *multikey)
 {
     return run_with_probes(multikey, false);
+}
+
+/* A source with at least LIMIT members decides the result alone, and the others are complete. */
+bool multikey_count_union(struct multikey *multikey)
+{
+    uint64_t limit = find_limit(multikey);
+    if (limit == 0)
+        return multikey_copy_sources(multikey);
+    struct scratch scratch;
+    scratch_init(&scratch, multikey);
+    struct sources sources = add_keys(&scratch);
+    for (size_t i = 0; i < sources.count; i++)
+        scratch_request_part(&scratch, sources.keys[i], EXCERPT_FIRST, limit);
+    bool continues = scratch_fetch(&scratch) && scratch_run(&scratch) && scratch_report(&scratch);
+    scratch_fini(&scratch);
+    return continues;
 }

@@ -27,7 +27,7 @@ multikey_rule_fn multikey_move_elements, multikey_move_member, multikey_store_re
 /* copy.c: the command runs in scratch memory, with copies of its keys. */
 multikey_rule_fn multikey_copy_sources, multikey_rename, multikey_copy_command, multikey_sort;
 /* probe.c: the members of one source are looked up in the shards of the larger ones. */
-multikey_rule_fn multikey_intersect, multikey_subtract;
+multikey_rule_fn multikey_intersect, multikey_subtract, multikey_count_union;
 
 static inline struct bytes multikey_key(const struct multikey *multikey, int index)
 {

@@ -94,6 +94,14 @@ void scratch_request_again(struct scratch_key *key, enum excerpt_kind kind,
     key->is_fetched = false;
 }
 
+void scratch_request_part(const struct scratch *scratch, struct scratch_key *key,
+                          enum excerpt_kind kind, uint64_t count)
+{
+    struct bytes *argument = txn_allocate(scratch->multikey->txn, sizeof(*argument));
+    *argument = multikey_format_number(scratch->multikey, (int64_t)count);
+    scratch_request_again(key, kind, argument, 1);
+}
+
 struct scratch_need scratch_need_of(const struct multikey *multikey, int index,
                                     enum excerpt_kind kind)
 {

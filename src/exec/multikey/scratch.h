@@ -73,6 +73,10 @@ struct scratch_key *scratch_add_key(struct scratch *scratch, struct scratch_need
 void scratch_request_again(struct scratch_key *key, enum excerpt_kind kind,
                            const struct bytes *arguments, int argument_count);
 
+/* The same for a kind whose argument is a count of elements, which is at least 1. */
+void scratch_request_part(const struct scratch *scratch, struct scratch_key *key,
+                          enum excerpt_kind kind, uint64_t count);
+
 /* Returns the need for a declared key, without arguments. */
 struct scratch_need scratch_need_of(const struct multikey *multikey, int index,
                                     enum excerpt_kind kind);
