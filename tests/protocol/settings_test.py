@@ -365,6 +365,27 @@ def test_a_pause_can_be_ended_while_the_disk_is_full():
              ("SET k v", E("MISCONF …")))
 
 
+@pytest.mark.parametrize("shards", [1, 3])
+def test_access_can_be_revoked_while_the_disk_is_full(shards):
+    with plain(shards=shards) as nodes, clients_of(nodes) as clients:
+        asks(clients[0], *((f"ACL SETUSER {name} on >old +@all", "OK") for name in "abc"))
+        clients[0]("ACCESSKEY", "CREATE", "b", "K" * 20, "s" * 40)
+        for client in clients:
+            ask(client, "CONFIG SET disk-reserve 1000000gb", "OK")
+        for client in clients:
+            wait_for(lambda: client("SCRIPT", "LOAD", f"return {time.monotonic()}")
+                     .startswith(b"MISCONF"), what="refused writes")
+            asks(client, ("ACL SETUSER d", E("MISCONF …")),
+                 (f"ACL SETUSER a ~{'k' * 1023}", "OK"),
+                 (f"ACL SETUSER a ~{'k' * 1024}", E("MISCONF …")))
+        asks(clients[0], ("ACL DELUSER a", 1), (f"ACCESSKEY DELETE {'K' * 20}", 1))
+        asks(clients[1], ("MULTI", "OK"), ("ACL SETUSER b off", "QUEUED"), ("EXEC", ["OK"]))
+        asks(clients[2], ("ACL SETUSER c <old >new", "OK"), ("ACL SETUSER default >new", "OK"))
+        for client in clients:
+            asks(client, *((f"AUTH {name} old", E("WRONGPASS …")) for name in [*"abc", "default"]),
+                 ("AUTH c new", "OK"), ("AUTH new", "OK"), ("SET k v", E("MISCONF …")))
+
+
 def test_catalog_writes_count_as_no_keys_and_their_errors_count_once():
     with Server() as server, server.client() as client:
         asks(client, (["EVAL", "return 1", 0], 1), ("SCRIPT FLUSH", "OK"), ("ACL SETUSER u", "OK"))

@@ -57,8 +57,9 @@ enum command_run {
     RUN_HEAD_ONLY = 1 << 6,   /* needs only type, expiry and size of its keys, not their values */
     RUN_PARTS = 1 << 7,       /* uses a long string in pages (string/string_parts.h) */
     RUN_NO_TOUCH = 1 << 8,    /* does not update the access time of its keys */
-    RUN_MAKES_ROOM =
-        1 << 9, /* is accepted on a full disk: it only deletes, or calls call_check_disk_room */
+    /* Accepted on a full disk: it only deletes, calls call_check_disk_room, or cannot wait, like
+     * the revocation of a password. */
+    RUN_MAKES_ROOM = 1 << 9,
     RUN_UNQUEUED = 1 << 10,        /* executed immediately between MULTI and EXEC, not queued */
     RUN_IN_CLUSTER = 1 << 11,      /* refused if the directive cluster-enabled is no */
     RUN_CHANGES_CATALOG = 1 << 12, /* changes the catalog of the cluster, like ACL SETUSER */

@@ -19,12 +19,12 @@ static command_fn catalog_write_command;
         .runs = RUN_CHANGES_CATALOG | RUN_INTERNAL | (runs_),                                      \
     }
 
-/* An operator needs settings, CLIENT UNPAUSE and backups also while the disk is full. */
+/* An operator needs users, settings, CLIENT UNPAUSE and backups also while the disk is full. */
 static const struct command rows[CATALOG_CHANGE_COUNT] = {
     [CATALOG_CHANGE_EVAL_SCRIPT] = ROW(0),
     [CATALOG_CHANGE_LOAD_SCRIPT] = ROW(0),
     [CATALOG_CHANGE_FLUSH_SCRIPTS] = ROW(RUN_MAKES_ROOM),
-    [CATALOG_CHANGE_USERS] = ROW(0),
+    [CATALOG_CHANGE_USERS] = ROW(RUN_MAKES_ROOM),
     [CATALOG_CHANGE_SETTINGS] = ROW(RUN_MAKES_ROOM),
     [CATALOG_CHANGE_PAUSE] = ROW(RUN_MAKES_ROOM),
     [CATALOG_CHANGE_READER] = ROW(RUN_MAKES_ROOM),

@@ -172,7 +172,7 @@ static const struct command subcommands[] = {
         .group = GROUP_SERVER,
         .arity = 3,
         .flags = KEY_FLAGS,
-        .runs = RUN_CHANGES_CATALOG,
+        .runs = RUN_CHANGES_CATALOG | RUN_MAKES_ROOM,
         .function = access_key_delete,
         .syntax = "id",
     },

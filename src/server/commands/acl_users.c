@@ -132,6 +132,17 @@ static bool load_newest_rules(struct call *c, struct acl_user *user)
     return is_good;
 }
 
+/* On a full disk, a revocation uses the room of deletes, which new users and long rules would use
+ * up. */
+static bool check_disk_room(struct call *c)
+{
+    enum { RULES_SIZE_MAX = 1024 };
+    size_t size = 0;
+    for (int at = 3; at < c->argc; at++)
+        size += c->argv[at].size;
+    return call_check_disk_room(c, size <= RULES_SIZE_MAX && user_exists(c, c->argv[2]));
+}
+
 void acl_setuser(struct call *c)
 {
     struct acl_user user;
@@ -139,7 +150,7 @@ void acl_setuser(struct call *c)
         call_error(c, "ERR Usernames can't contain spaces or null characters");
         return;
     }
-    if (load_newest_rules(c, &user) && apply_rules(c, &user))
+    if (load_newest_rules(c, &user) && apply_rules(c, &user) && check_disk_room(c))
         write_user_entry(c, c->argv[2], &user);
     if (!c->has_failed)
         reply_ok(&c->reply);
