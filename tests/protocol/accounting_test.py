@@ -288,7 +288,8 @@ def test_the_secrets_of_the_cluster_are_not_in_the_log(r):
 def test_passwords_in_invalid_requests_are_not_in_the_log(r):
     log_everything(r)
     for request in ("HELLO AUTH joe hunter2", "MIGRATE 127.0.0.1 1 0 50 AUTH hunter2",
-                    "ACL DRYRUN default AUTH joe hunter2"):
+                    "ACL DRYRUN default AUTH joe hunter2", "OBSERVE NODE 1 AUTH hunter2",
+                    "OBSERVE NODE 1 CONFIG SET masterauth hunter2", "ONCE t AUTH hunter2"):
         r(*request.split())
     text = "\n".join(logged(r))
     assert "hunter2" not in text, text

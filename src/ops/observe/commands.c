@@ -115,6 +115,7 @@ static const struct command observe_subcommands[] = {
      .complexity = "O(N) where N is the number of samples returned",
      .summary = "Returns samples of the metrics of this node from the last hour."},
     {SHOWING_ROW("node", -4, observe_node_command), .traits = TRAIT_RUNS_REPORT,
+     .secrets = SECRETS_ARGUMENTS, .secrets_at = COMMAND_REPORT_AT + 1,
      .syntax = "node:integer command [argument [argument ...]]",
      .complexity = "That of the command",
      .summary = "Runs a command that shows the state of a node on any member."},
