@@ -374,6 +374,7 @@ size_t server_client_count(const struct server *server)
     return server->sessions.count;
 }
 
+/* Unlike the acceptor, this closes no TLS handshake: the events of the turn still point to it. */
 bool server_make_room_for_client(struct server *server)
 {
     struct sessions *sessions = &server->sessions;

@@ -66,8 +66,8 @@ bool raft_is_verified(const struct raft *raft)
 
 /* While this leader was paused, a majority may have started from older copies, and have committed
  * writes in a term that is not higher. They then follow this leader, until an append shows that
- * they have diverged. No such election fits into a lease, and one before the no-op prevents its
- * commit. */
+ * they have diverged. No such election fits into a lease, unless the copies have started with a
+ * shorter election-timeout. One before the no-op prevents its commit. */
 bool raft_answer_confirms_round(const struct raft *raft, const struct raft_heartbeat_answer *answer)
 {
     return !answer->is_unverified || raft->commit < raft->leadership.noop ||

@@ -604,8 +604,8 @@ void raft_on_heartbeat_answer(struct raft *raft, const struct raft_message *mess
         peer->is_waiting = peer->is_waiting && is_slow;
         break;
     case RAFT_REPLICATE:
-        peer->append_due |=
-            !confirms; /* Only an append verifies the peer, also in an idle shard. */
+        /* Only an append verifies the peer, also in an idle shard. */
+        peer->append_due |= !confirms;
         detect_lost_messages(peer, answer->received);
         break;
     case RAFT_SNAPSHOT: /* the peer has installed the snapshot, but its acknowledgement was lost */
