@@ -582,3 +582,15 @@ def test_exec_over_shards_checks_the_memory_for_its_watched_keys_first():
         is_refused(transact(r, ("INCR", "a")))
         same(r("WATCH", *range(60000)), b"OK")
         same(transact(r, ("INCR", "a")), [1])
+
+
+def test_the_replies_of_commands_without_keys_have_the_limit_on_each_node():
+    with Cluster(2, maxmemory="1mb") as nodes, \
+            nodes[3 - nodes.leader()].client(timeout=120) as r:
+        same(r("CLIENT", "SETNAME", "x" * MIB), b"OK")
+        replies = transact(r, ("INCR", "a"), *[("CLIENT", "GETNAME")] * 70, ("INCR", "a"),
+                           ("CONFIG", "RESETSTAT"))
+        same((replies[0], len(replies[1]), replies[-2:]), (1, MIB, [2, b"OK"]))
+        is_refused(replies[-3])
+        is_refused(r("COMMAND", "DOCS", *["client"] * 20000))
+        same(len(r("ECHO", "x" * 70 * MIB)), 70 * MIB)

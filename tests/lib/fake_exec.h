@@ -382,6 +382,12 @@ bool exec_has_transactions(const struct exec *exec)
     return false;
 }
 
+size_t exec_reply_size_max(const struct exec *exec)
+{
+    (void)exec;
+    return SIZE_MAX / 4;
+}
+
 /* The calls of this exec have no environment. */
 struct exec *exec_of_call(const struct call *c)
 {

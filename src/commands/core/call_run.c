@@ -98,6 +98,23 @@ void call_run(struct call *c)
         call_check_reply(c, begin);
 }
 
+void call_run_local(struct call *c, size_t size_max)
+{
+    enum { ANSWER_SIZE = 128 };
+    struct reply_bound *bound = c->reply.bound;
+    size_t begin = c->reply.out->size, size_max_of_client = bound->size_max;
+    for (int i = 0; i < c->argc; i++)
+        size_max += c->argv[i].size + ANSWER_SIZE;
+    if (!bound->is_exceeded)
+        reply_limit_size(&c->reply, size_max);
+    c->command->function(c);
+    if (!bound->is_server_limit) /* The command may also have begun another reply. */
+        return;
+    call_check_reply(c, begin);
+    bound->size_max = size_max_of_client;
+    bound->is_server_limit = false;
+}
+
 /* ---- while a command runs ---- */
 
 void call_add_lookups(struct call *c, uint32_t hits, uint32_t misses)

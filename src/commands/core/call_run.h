@@ -121,6 +121,11 @@ void call_run(struct call *c);
  * function. */
 void call_check_reply(struct call *c, size_t reply_begin);
 
+/* Runs a command without a shard. If its reply needs more than `size_max` bytes, besides room for
+ * a short answer to each argument, it is replaced by CALL_NO_MEMORY. So a command with an effect,
+ * such as SUBSCRIBE, keeps its reply. REQUIRES: the reply has a bound. */
+void call_run_local(struct call *c, size_t size_max);
+
 /* Makes the reply wait until all present changes of the shard are committed and applied. Needed for
  * replies that depend on the whole shard, such as that of DBSIZE. Also needed when EXEC fails
  * because a watched key has changed, because this reply reveals the change. */

@@ -160,3 +160,10 @@ bool exec_take_room_for_deletes(struct exec *exec, size_t size)
     exec->refusal.took_deletes = true;
     return true;
 }
+
+size_t exec_reply_size_max(const struct exec *exec)
+{
+    uint64_t memory_max = exec->limits.memory_max;
+    return (size_t)(memory_max < SIZE_MAX / 4 ? memory_max : SIZE_MAX / 4) +
+           EXEC_REQUEST_MEMORY_MIN;
+}

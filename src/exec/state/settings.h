@@ -156,3 +156,6 @@ size_t exec_log_size_of_deletes(const struct bytes *argv, int argc);
 /* Returns whether the log has room for expiry and eviction, which go on while writes are
  * refused. */
 bool exec_accepts_deletes(const struct exec *exec);
+
+/* Returns the maximum size of one reply. It has room for the largest value that can be loaded. */
+size_t exec_reply_size_max(const struct exec *exec);

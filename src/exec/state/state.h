@@ -232,11 +232,3 @@ static inline void exec_add_busy_time(struct exec *exec, struct request *request
     if (exec->sessions.stopwatch != NULL)
         request->result.busy_us += stopwatch_lap_us(exec->sessions.stopwatch);
 }
-
-/* Returns the maximum size of one reply. It has room for the largest value that can be loaded. */
-static inline size_t exec_reply_size_max(const struct exec *exec)
-{
-    uint64_t memory_max = exec->limits.memory_max;
-    return (size_t)(memory_max < SIZE_MAX / 4 ? memory_max : SIZE_MAX / 4) +
-           EXEC_REQUEST_MEMORY_MIN;
-}

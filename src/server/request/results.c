@@ -342,9 +342,9 @@ void results_record_awaited(struct session *session, const struct origin_answer 
 }
 
 /* Executes a command of a forwarded transaction on this node. is_recorded: the leader's report has
- * counted it already. */
+ * counted it already. `end_max` is the offset at which the reply of EXEC reaches its limit. */
 static void run_queued_command(struct session *session, const struct queued *queued,
-                               bool is_recorded, struct reply *reply)
+                               bool is_recorded, struct reply *reply, size_t end_max)
 {
     struct requests *requests = requests_of(session);
     if (permissions_refuse_queued_command(session, queued, reply))
@@ -365,7 +365,7 @@ static void run_queued_command(struct session *session, const struct queued *que
     const struct buf *out = reply->out;
     size_t begin = out->size;
     (void)stopwatch_lap_us(&requests->stopwatch);
-    queued->command->function(&call);
+    call_run_local(&call, begin < end_max ? end_max - begin : 0);
     reply->protocol = session->protocol; /* HELLO also applies to the next commands. */
     if (is_recorded)
         return;
@@ -400,7 +400,7 @@ bool results_complete_transaction(struct session *session, const struct origin_a
     const struct request *request = session->request;
     struct bytes from_leader = answer->reply;
     struct replay replay = begin_awaited_replay(session, answer);
-    size_t count;
+    size_t count, end_max = reply->out->size + exec_reply_size_max(session->sessions->exec);
     bool is_executed = resp_read_head(&from_leader, RESP_ARRAY, &count);
     if (is_executed)
         reply_array(reply, (size_t)request->queue_count);
@@ -416,7 +416,7 @@ bool results_complete_transaction(struct session *session, const struct origin_a
         if (!is_here)
             buf_append(reply->out, element);
         if (is_here)
-            run_queued_command(session, queued, is_at_leader, reply);
+            run_queued_command(session, queued, is_at_leader, reply, end_max);
         else if (element.size == 0)
             reply_error(reply, "INDETERMINATE The reply of the leader is incomplete");
         else

@@ -43,7 +43,7 @@ static void execute_without_shard(struct session *session, const struct command 
     request_clear_result(session->request);
     struct call call;
     call_init(&call, &setup);
-    command->function(&call);
+    call_run_local(&call, exec_reply_size_max(sessions->exec));
     session->database = call.database;
 }
 
