@@ -180,6 +180,25 @@ def test_keys_and_fields_expire_only_when_the_master_says_so():
         wait_for(lambda: r("DBSIZE") == 4)
 
 
+@pytest.mark.parametrize("is_cluster", ["no", "yes"])
+def test_commands_that_may_change_keys_of_several_shards_are_followed(is_cluster):
+    with FakeMaster(full_sync()) as master, \
+            quoin(shards=4, cluster_enabled=is_cluster) as server, server.client() as r:
+        follow(server, master)
+        play(server, master, "GEOADD a 1 1 m", "SET b kept", "RPUSH {a}l 1 2 3",
+             "GEORADIUSBYMEMBER a m 5 km STORE b STOREDIST c",
+             "GEORADIUS a 1 1 5 km STOREDIST b STORE d")
+        asks(r, ("GET b", b"kept"), ("ZSCORE c m", b"0"), ("ZSCORE d m", r("ZSCORE", "a", "m")),
+             ("DBSIZE", 5))
+        move = "LMOVEM {a}l {b}l LEFT RIGHT COUNT 2 BULK"
+        if is_cluster == "yes":
+            master.send(encoded(move))
+            wait_for_problem(server, "LMOVEM {a}l has keys of several shards")
+        else:
+            play(server, master, move)
+            asks(r, ("LRANGE {a}l 0 -1", [b"3"]), ("LRANGE {b}l 0 -1", [b"1", b"2"]))
+
+
 def test_nothing_is_evicted_while_the_master_needs_it():
     with FakeMaster(full_sync()) as master, \
             quoin(maxdata="1mb", maxmemory_policy="allkeys-lru") as server, server.client() as r:

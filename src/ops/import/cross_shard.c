@@ -253,23 +253,35 @@ static bool rename_key(struct crossing *crossing)
     return true;
 }
 
-/* For commands that change one key, and only read the others, such as SUNIONSTORE. */
-static bool store_result(struct crossing *crossing)
+/* Sets the destination to the last key that the command may change. Returns whether it changes no
+ * other key: of the options STORE and STOREDIST of GEORADIUS, only the last one counts. */
+static bool find_destination(struct crossing *crossing)
 {
-    int changed = 0;
+    int changed = 0, last = 0;
     for (int i = 0; i < crossing->keys.count; i++) {
-        if ((crossing->keys.keys[i].flags & KEY_RO) != 0)
+        const struct command_key *key = &crossing->keys.keys[i];
+        if ((key->flags & KEY_RO) != 0)
             continue;
-        crossing->destination = crossing->argv[crossing->keys.keys[i].position];
+        last = key->position > last ? key->position : last;
         changed++;
     }
+    crossing->destination = crossing->argv[last > 0 ? last : crossing->keys.keys[0].position];
+    return changed == 1 ||
+           (changed > 1 && crossing->in->command->multikey == MULTIKEY_STORE_RESULT);
+}
+
+/* Without a unit, this needs a command that changes one key, such as SUNIONSTORE. */
+static bool store_result(struct crossing *crossing)
+{
     if ((crossing->in->command->flags & CMD_READONLY) != 0)
         return true; /* PFCOUNT stores no count if it has several keys. */
-    if (changed > 0 && has_applied(crossing, crossing->destination))
+    bool changes_one_key = find_destination(crossing);
+    if (has_applied(crossing, crossing->destination))
         return true; /* A script has taken effect in all its shards, or in none. */
-    return changed == 1 && (crossing->in->command->runs & RUN_SCRIPT) == 0
-               ? add_to_unit(crossing) || apply_at_destination(crossing)
-               : skip_command(crossing);
+    if ((crossing->in->command->runs & RUN_SCRIPT) != 0)
+        return skip_command(crossing);
+    return add_to_unit(crossing) ||
+           (changes_one_key ? apply_at_destination(crossing) : skip_command(crossing));
 }
 
 /* The key specs do not show how these commands relate their keys. */
