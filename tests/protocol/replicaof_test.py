@@ -1,6 +1,7 @@
 """REPLICAOF: a single node follows real Redis and Valkey servers, and a master that the test plays.
 faults/import_faults_test.py has clusters and crashes."""
 
+import itertools
 import os
 
 import pytest
@@ -185,18 +186,21 @@ def test_commands_that_may_change_keys_of_several_shards_are_followed(is_cluster
     with FakeMaster(full_sync()) as master, \
             quoin(shards=4, cluster_enabled=is_cluster) as server, server.client() as r:
         follow(server, master)
-        play(server, master, "GEOADD a 1 1 m", "SET b kept", "RPUSH {a}l 1 2 3",
+        play(server, master, "GEOADD a 1 1 m", "SET b kept",
              "GEORADIUSBYMEMBER a m 5 km STORE b STOREDIST c",
              "GEORADIUS a 1 1 5 km STOREDIST b STORE d")
         asks(r, ("GET b", b"kept"), ("ZSCORE c m", b"0"), ("ZSCORE d m", r("ZSCORE", "a", "m")),
-             ("DBSIZE", 5))
-        move = "LMOVEM {a}l {b}l LEFT RIGHT COUNT 2 BULK"
-        if is_cluster == "yes":
-            master.send(encoded(move))
-            wait_for_problem(server, "LMOVEM {a}l has keys of several shards")
-        else:
-            play(server, master, move)
-            asks(r, ("LRANGE {a}l 0 -1", [b"3"]), ("LRANGE {b}l 0 -1", [b"1", b"2"]))
+             ("DBSIZE", 4))
+        for start, end, order, amount in itertools.product(
+                ["LEFT", "RIGHT"], ["LEFT", "RIGHT"], ["OBO", "BULK"], ["EXACTLY 3", "COUNT 9"]):
+            for source, target in (("{a}l", "{b}l"), ("{c}from", "{c}to")):
+                play(server, master, f"DEL {source} {target}", f"RPUSH {source} 1 2 3 4 5 6 7 8",
+                     f"LMOVEM {source} {target} {start} {end}",
+                     f"BLMOVEM {source} {target} {start} {end} 0 COUNT 2 {order}",
+                     f"LMOVEM {source} {target} {start} {end} {amount} {order}")
+            asks(r, ("LRANGE {a}l 0 -1", r("LRANGE", "{c}from", 0, -1)),
+                 ("LRANGE {b}l 0 -1", r("LRANGE", "{c}to", 0, -1)),
+                 ("LLEN {b}l", 6 if amount == "EXACTLY 3" else 8))
 
 
 def test_nothing_is_evicted_while_the_master_needs_it():

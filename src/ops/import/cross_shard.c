@@ -2,6 +2,7 @@
 
 #include "base/resp/resp_reader.h"
 #include "base/util/mem.h"
+#include "base/util/number.h"
 #include "ops/import/shard_tag.h"
 #include "ops/import/words.h"
 #include "router/slots/slot_map.h"
@@ -149,29 +150,76 @@ static bool take_reply(struct crossing *crossing, struct bytes key, struct buf *
     return exists;
 }
 
-/* LMOVE and RPOPLPUSH read only one element. */
-static bool move_element(struct crossing *crossing)
+/* What RPOPLPUSH, LMOVE, LMOVEM or a blocking form does. A master sends EXACTLY only if the source
+ * had enough elements. */
+struct move {
+    bool from_left, to_left;
+    bool is_bulk; /* The elements keep their order. Otherwise they move one by one. */
+    int64_t count;
+};
+
+static bool parse_move(const struct cross_command *in, struct move *move)
 {
-    const struct bytes *argv = crossing->argv;
-    bool from_left = crossing->in->argc > 4 && bytes_is_word(argv[3], "left");
-    bool to_left = crossing->in->argc <= 4 || bytes_is_word(argv[4], "left");
+    bool has_sides = in->argc > 4, has_count = in->argc > 6;
+    *move = (struct move){.from_left = has_sides && bytes_is_word(in->argv[3], "left"),
+                          .to_left = !has_sides || bytes_is_word(in->argv[4], "left"),
+                          .is_bulk = has_count && bytes_is_word(in->argv[in->argc - 1], "bulk"),
+                          .count = 1};
+    return !has_count ||
+           (number_parse_i64(in->argv[in->argc - 2], &move->count) && move->count > 0);
+}
+
+static void read_moved_elements(struct crossing *crossing, const struct move *move)
+{
+    char text[NUMBER_INTEGER_SIZE_MAX];
+    struct bytes inner =
+        bytes_of(text, number_format_i64(text, move->from_left ? move->count - 1 : -move->count));
+    add_read(crossing,
+             ARGUMENTS(WORD("LRANGE"), crossing->argv[1], move->from_left ? WORD("0") : inner,
+                       move->from_left ? inner : WORD("-1")));
+}
+
+static void push_moved_elements(struct crossing *crossing, const struct move *move)
+{
+    struct bytes rest =
+        buf_bytes(shard_queues_replies(crossing->queues, shard_of(crossing, crossing->argv[1])));
+    size_t count, read = 0;
+    if (!resp_read_head(&rest, RESP_ARRAY, &count) || count == 0 || count > rest.size)
+        return;
+    bool is_last_first = move->is_bulk ? move->to_left : !move->from_left;
+    struct bytes *argv = mem_alloc((2 + count) * sizeof(*argv));
+    argv[0] = move->to_left ? WORD("LPUSH") : WORD("RPUSH");
+    argv[1] = crossing->argv[2];
+    while (read < count &&
+           resp_read_bulk(&rest, &argv[2 + (is_last_first ? count - 1 - read : read)]))
+        read++;
+    if (read == count)
+        add_command(crossing, argv, 2 + (int)count);
+    mem_free(argv);
+}
+
+/* Reads only the elements that move. */
+static bool move_elements(struct crossing *crossing)
+{
+    struct move move;
+    char text[NUMBER_INTEGER_SIZE_MAX];
     if (add_to_unit(crossing))
         return true;
-    if (!has_applied(crossing, argv[2])) {
+    if (!parse_move(crossing->in, &move))
+        return skip_command(crossing);
+    if (!has_applied(crossing, crossing->argv[2])) {
         if (!begin_reads(crossing))
             return false;
-        add_read(crossing, ARGUMENTS(WORD("LINDEX"), argv[1], from_left ? WORD("0") : WORD("-1")));
+        read_moved_elements(crossing, &move);
         if (!finish_step(crossing, crossing->in->begin))
             return false;
-        struct buf element = {0};
-        if (take_reply(crossing, argv[1], &element))
-            add_command(crossing, ARGUMENTS(to_left ? WORD("LPUSH") : WORD("RPUSH"), argv[2],
-                                            buf_bytes(&element)));
-        buf_free(&element);
+        push_moved_elements(crossing, &move);
         if (!finish_step(crossing, crossing->in->end))
             return false;
     }
-    add_command(crossing, ARGUMENTS(from_left ? WORD("LPOP") : WORD("RPOP"), argv[1]));
+    struct bytes count = bytes_of(text, number_format_i64(text, move.count));
+    add_command(crossing,
+                ARGUMENTS(move.from_left ? WORD("LPOP") : WORD("RPOP"), crossing->argv[1], count));
     return true;
 }
 
@@ -289,11 +337,11 @@ static const struct rule {
     const char *name;
     bool (*apply)(struct crossing *crossing);
 } rules[] = {
-    {"del", divide_deletion},     {"unlink", divide_deletion}, {"mset", divide_mset},
-    {"msetnx", divide_mset},      {"msetex", divide_msetex},   {"smove", divide_smove},
-    {"lmove", move_element},      {"rpoplpush", move_element}, {"blmove", move_element},
-    {"brpoplpush", move_element}, {"rename", rename_key},      {"renamenx", rename_key},
-    {NULL, store_result},
+    {"del", divide_deletion},      {"unlink", divide_deletion},  {"mset", divide_mset},
+    {"msetnx", divide_mset},       {"msetex", divide_msetex},    {"smove", divide_smove},
+    {"lmove", move_elements},      {"rpoplpush", move_elements}, {"blmove", move_elements},
+    {"brpoplpush", move_elements}, {"lmovem", move_elements},    {"blmovem", move_elements},
+    {"rename", rename_key},        {"renamenx", rename_key},     {NULL, store_result},
 };
 
 bool cross_shard_apply(struct attempt *attempt, struct shard_queues *queues,
