@@ -313,21 +313,70 @@ def test_writes_resume_after_deletes_on_a_disk_that_the_data_has_filled(shards, 
             same(client("EXISTS", *keys[3::4]), len(keys[3::4]))
 
 
-@pytest.mark.parametrize("name, words, delete", [
-    ("ZADD", lambda n: (n, noise(n)), lambda count: ("ZREMRANGEBYRANK", "k", 0, count)),
-    ("SADD", lambda n: [noise(n)], lambda count: ("SPOP", "k", count))], ids=["zset", "set"])
-def test_no_delete_needs_more_space_than_a_full_disk_has(name, words, delete):
-    with SmallDisk(64 * MIB) as disk, Server(directory=disk.root, appendfsync="no") as server, \
-            server.client(timeout=120) as client:
-        count = 30000
-        adding(name, "k", words=words, count=count)(client)
-        wait_until_flushed(server)
-        leave = int(server.info()["disk_reserve"]) - MIB  # A compaction may still free some space.
-        wait_for(lambda: disk.take(leave) or is_refused(client), PATIENCE, "a refusal")
-        ask(client, delete(count - 100), E("MISCONF The disk is too full to record…"))
-        assert not isinstance(client(*delete(500)), Error)
+@contextlib.contextmanager
+def server_with_small_reserve(**directives):
+    """Its full disk can record about 3 MB of deletes."""
+    with SmallDisk(128 * MIB) as disk, \
+            Server(directory=disk.root, appendfsync="no", disk_reserve="8mb",
+                   wal_segment_size=SEGMENT, **directives) as server:
+        yield disk, server
+
+
+def take_reserve(disk, server, client):
+    wait_until_flushed(server)
+    leave = int(server.info()["disk_reserve"]) - MIB  # A compaction may still free some space.
+    wait_for(lambda: disk.take(leave) or is_refused(client), PATIENCE, "a refusal")
+
+
+def test_no_delete_needs_more_space_than_a_full_disk_has():
+    with server_with_small_reserve() as (disk, server), server.client(timeout=120) as client:
+        adding("SADD", "k", words=lambda n: [noise(n)], count=24000)(client)
+        take_reserve(disk, server, client)
+        ask(client, "SPOP k 12000", E("MISCONF The disk is too full to record…"))
+        same(len(client("SPOP", "k", 500)), 500)
         ask(client, "DEL k", 1)
         resumes(client)
+
+
+def fill_long_stream(client):
+    script = "for n = ARGV[1] + 1, ARGV[1] + 1000 do redis.call('XADD', KEYS[1], n, 'f', " \
+             "redis.sha1hex(n)) end"
+    run(client, [("EVAL", script, 1, "k", n) for n in range(0, 200000, 1000)])
+    run(client, ["XGROUP CREATE k g 199950".split(), "XREADGROUP GROUP g c STREAMS k >".split()])
+
+
+TRIMS = {  # name: (fill, trim, count, its result)
+    "zset": (adding("ZADD", "k", words=lambda n: (n, noise(n, 400) * 2), count=8000),
+             "ZREMRANGEBYRANK k 50 -51", "ZCARD", 100),
+    "set": (adding("SADD", "k", words=lambda n: [noise(n)], count=14000),
+            "SPOP k 13900", "SCARD", 100),
+    "list": (adding("RPUSH", "k", words=lambda n: [os.urandom(20)], count=200000),
+             "LTRIM k 1000 1099", "LLEN", 100),
+    "stream": (fill_long_stream, "XTRIM k MAXLEN 100", "XLEN", 100),
+}
+
+
+@pytest.mark.parametrize("name, is_paged", [
+    (name, is_paged) for name in TRIMS for is_paged in (False, True)
+    if OPTIONS.soak or is_paged == (name in ("zset", "stream"))])
+def test_a_huge_trim_works_on_a_full_disk(name, is_paged):
+    fill, trim, count, left = TRIMS[name]
+    directives = dict(paged_value_min="64kb", shards=2) if is_paged else {}
+    with server_with_small_reserve(**directives) as (disk, server):
+        with server.client(timeout=120) as client:
+            fill(client)
+            asks(client, ("PEXPIREAT k 9000000000000", 1), ("MSET a 1 b 2", "OK"))
+            wait_for(lambda: int(server.info()["paged_values"]) == is_paged, PATIENCE, "the pages")
+            take_reserve(disk, server, client)
+            run(client, [["MULTI"], trim.split(), ["DEL", "a", "b"], ["EXEC"]])
+            digest = client("DEBUG", "DIGEST-VALUE", "k")
+            resumes(client)
+        server.restart(hard=True)
+        with server.client() as client:
+            asks(client, (f"{count} k", left), ("PEXPIRETIME k", 9000000000000),
+                 ("DEBUG DIGEST-VALUE k", digest))
+            if name == "stream":
+                same(client("XPENDING", "k", "g")[0], 50)
 
 
 def test_a_cluster_whose_disks_are_full_to_the_last_byte_frees_space_on_each_node():

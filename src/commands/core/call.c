@@ -612,8 +612,12 @@ void call_edit_end(struct call *c, struct bytes key, struct edit *edit, bool has
     if (!existed)
         object =
             table_find(&c->shard.keyspace->table, edit->order, key); /* a deleted key, or NULL */
-    object = cache_edit_end(c->shard.cache, c->shard.keyspace, edit->order, key, object, edit,
-                            has_changed);
+    if (has_changed && c->env->write_refusal != NULL && c->env->context != NULL &&
+        cache_edit_needs_rewrite(c->shard.cache, edit, c->env->deletes_size_max))
+        object = cache_edit_end_with_rewrite(c->shard.cache, c->shard.keyspace, key, edit);
+    else
+        object = cache_edit_end(c->shard.cache, c->shard.keyspace, edit->order, key, object, edit,
+                                has_changed);
     /* A key that did not exist before and does not exist now has no rows, so nothing has
      * changed. */
     bool exists = object != NULL && object_is_present(object);

@@ -426,6 +426,15 @@ struct object *cache_edit_end(struct object_cache *cache, struct keyspace *keysp
                               struct bytes key, struct object *object, struct edit *edit,
                               bool has_changed);
 
+/* An edit has a row for each element that it removes. A *rewrite* logs the remaining elements as a
+ * new value instead, and leaves the old rows to a sweep. The first function returns whether only a
+ * rewrite keeps the open entry within this size. The second one then replaces cache_edit_end. It is
+ * O(remaining elements), and may load their pages. */
+bool cache_edit_needs_rewrite(const struct object_cache *cache, const struct edit *edit,
+                              size_t entry_size_max);
+struct object *cache_edit_end_with_rewrite(struct object_cache *cache, struct keyspace *keyspace,
+                                           struct bytes key, struct edit *edit);
+
 /* Sets a key to a value that is not a string. Takes ownership of the value. REQUIRES: all elements
  * of the value are in memory, none has a row yet, and value_must_be_deleted is false. */
 struct object *cache_set_value(struct object_cache *cache, struct keyspace *keyspace,

@@ -1,7 +1,9 @@
 /* Changes values that are not strings. Between cache_edit_begin and cache_edit_end, the functions
  * of the type own the value. They may replace it, and they append the rows of changed elements
  * directly to the open entry. */
+#include "base/codec/change_writer.h"
 #include "data/keyspace/cache_describe.h"
+#include "data/keyspace/cache_unfinished.h"
 #include "data/keyspace/cache_internal.h"
 #include "data/keyspace/change_cost.h"
 #include "data/registry/types.h"
@@ -152,6 +154,40 @@ struct object *cache_edit_end(struct object_cache *cache, struct keyspace *keysp
         return object;
     cache_delete_key(cache, keyspace, object);
     return NULL;
+}
+
+bool cache_edit_needs_rewrite(const struct object_cache *cache, const struct edit *edit,
+                              size_t entry_size_max)
+{
+    if (edit->rows == NULL || type_is_always_paged(edit->value->type) ||
+        cache_has_page_failure(cache))
+        return false;
+    size_t others = cache->open_size;
+    if (edit->changes != NULL)
+        others += edit->changes->bytes.size - edit->changes->selected_at;
+    return others + estimate_change_size(cache, edit) > entry_size_max &&
+           others + value_rows_size(edit->value) <= entry_size_max;
+}
+
+struct object *cache_edit_end_with_rewrite(struct object_cache *cache, struct keyspace *keyspace,
+                                           struct bytes key, struct edit *edit)
+{
+    ASSERT(edit->rows == &cache->open_rows);
+    const struct value *value = edit->value;
+    struct value *rest = value_must_be_deleted(value) ? NULL : type_of(value->type)->copy(value);
+    if (cache_has_page_failure(cache)) {
+        value_free(rest);
+        return cache_edit_end(cache, keyspace, edit->order, key, edit->object, edit, true);
+    }
+    cache->open_rows.size = edit->rows_before;
+    edit->row_count = 0;
+    if (rest == NULL) /* The deletion of an empty value assumes that it has no rows. */
+        cache_sweep_object(cache, value->object_id);
+    struct object *object =
+        cache_edit_end(cache, keyspace, edit->order, key, edit->object, edit, true);
+    if (rest == NULL)
+        return object;
+    return set_value(cache, keyspace, edit->order, key, object, rest, object_expire_ms(object));
 }
 
 struct object *cache_set_value(struct object_cache *cache, struct keyspace *keyspace,
