@@ -4,6 +4,7 @@ import contextlib
 import functools
 import itertools
 import random
+import re
 import threading
 
 import pytest
@@ -77,6 +78,19 @@ def test_commands_for_the_whole_database_work_inside_transactions_and_scripts(r)
     ask(r, ["EVAL", "redis.call('SET', 'a', 1) return redis.call('DBSIZE')", 0], 2)
     asks(r, ("SWAPDB 0 1", "OK"), ("DBSIZE", 0), ("SELECT 1", "OK"), ("MGET a c", [b"1", b"5"]),
          ("SWAPDB 0 99", E("ERR DB index is out of range")), ("FLUSHALL", "OK"), ("DBSIZE", 0))
+
+
+def test_info_counts_the_keys_at_its_place_in_a_transaction_or_script(r):
+    def counts(text):
+        return b" ".join(re.findall(rb"db\d+:keys=\d+,expires=\d+", text)).decode()
+
+    replies = transact(r, "MSET a 1 b 2", "INFO keyspace", "SET c 3 EX 100", "INFO",
+                       "MOVE a 7", "INFO all", "FLUSHALL", "INFO keyspace")
+    same([counts(text) for text in replies[1::2]],
+         ["db0:keys=2,expires=0", "db0:keys=3,expires=1",
+          "db0:keys=2,expires=1 db7:keys=1,expires=0", ""])
+    same(counts(r("EVAL", "redis.call('MSET', 'a', 1, 'b', 2) return redis.call('INFO')", 0)),
+         "db0:keys=2,expires=0")
 
 
 def test_a_transaction_changes_records_together_with_keys(r):

@@ -223,16 +223,18 @@ def test_the_origin_does_not_log_the_denial_of_a_blocked_request():
 
 
 @needs_stable_leaders(nodes)
-def test_info_keyspace_may_lack_only_the_writes_of_its_own_forwarded_transaction():
-    """A follower that was busy may have applied the transaction before it reads the answer."""
+@pytest.mark.parametrize("protocol", [2, 3])
+def test_info_in_a_forwarded_transaction_counts_the_keys_at_its_place(protocol):
     def scenario(port):
         with Client(port) as client:
-            replies = client.pipeline(("SET", "before", 1), ("MULTI",), ("SET", "inside", 1),
-                                      ("INFO", "keyspace"), ("EXEC",), ("INFO", "keyspace"))
-            return [int(re.search(rb"db0:keys=(\d+)", text)[1])
-                    for text in (replies[-2][1], replies[-1])]
-    assert run(follower_port(), scenario, {}) in ([1, 2], [2, 2])
-    same(run(single().port, scenario, {}), [2, 2])
+            client("HELLO", protocol)
+            texts = client.pipeline(("SET", "before", 1), ("MULTI",), ("INFO",), ("EXEC",))[-1]
+            texts += client.pipeline(("MULTI",), ("SET", "a", 1), ("INFO", "keyspace"),
+                                     ("SET", "b", 1), ("INFO",), ("DEL", "a"), ("EXEC",))[-1][1::2]
+            assert b"tcp_port:%d\r\n" % port in texts[2] and b"\r\n\r\n# Raft" in texts[2]
+            return [int(re.search(rb"db0:keys=(\d+)", text)[1]) for text in texts]
+    same(run(follower_port(), scenario, {}), [1, 2, 3])
+    same(run(single().port, scenario, {}), [1, 2, 3])
 
 
 def test_a_long_user_name_does_not_get_the_rights_of_its_prefix():

@@ -159,7 +159,7 @@ void metrics_append_section(const struct metrics *metrics, enum metric_section s
                   (struct writer){.out = out, .label = label, .value = value});
 }
 
-static bool is_requested(enum metric_section section, const struct bytes *words, int count)
+bool metrics_is_requested(enum metric_section section, const struct bytes *words, int count)
 {
     bool is_default = !sections[section].is_on_request;
     for (int i = 0; i < count; i++) {
@@ -175,9 +175,25 @@ void metrics_append_info(const struct metrics *metrics, const struct metric_audi
                          const struct bytes *words, int count, struct buf *out)
 {
     for (enum metric_section section = 0; (int)section < SECTION_COUNT; section++) {
-        if (!is_requested(section, words, count))
+        if (!metrics_is_requested(section, words, count))
             continue;
         buf_printf(out, "%s# %s\r\n", out->size > 0 ? "\r\n" : "", sections[section].heading);
         write_section(metrics, section, audience, (struct writer){.out = out});
     }
+}
+
+struct bytes metrics_find_section(struct bytes info, enum metric_section section)
+{
+    struct buf heading = {0};
+    struct bytes found = {0};
+    buf_printf(&heading, "# %s\r\n", sections[section].heading);
+    while (info.size > 0 && found.size == 0) {
+        const uint8_t *gap = memmem(info.data, info.size, "\r\n\r\n", 4);
+        size_t size = gap == NULL ? info.size : (size_t)(gap - info.data) + 2;
+        if (bytes_start_with(info, buf_bytes(&heading)))
+            found = bytes_of(info.data, size);
+        info = gap == NULL ? (struct bytes){0} : bytes_of(gap + 4, info.size - size - 2);
+    }
+    buf_free(&heading);
+    return found;
 }

@@ -19,3 +19,9 @@ void metrics_append_info(const struct metrics *metrics, const struct metric_audi
  * objects whose first label has this name and this value. */
 void metrics_append_section(const struct metrics *metrics, enum metric_section section,
                             const char *label, const char *value, struct buf *out);
+
+/* Returns whether these arguments of INFO include the section. */
+bool metrics_is_requested(enum metric_section section, const struct bytes *words, int count);
+
+/* Returns the heading and the lines of a section in a text of metrics_append_info, or no bytes. */
+struct bytes metrics_find_section(struct bytes info, enum metric_section section);

@@ -106,6 +106,7 @@ enum command_trait {
     /* RUN_LOCAL, and only shows catalog entries. In a transaction, it keeps its place among the
      * commands that change them (ACL LIST). */
     TRAIT_SHOWS_CATALOG = 1 << 22,
+    TRAIT_SECTIONS = 1 << 23, /* RUN_LOCAL; its arguments name sections of the metrics (INFO) */
 };
 
 enum { COMMAND_REPORT_AT = 3 }; /* the argument after OBSERVE NODE id */

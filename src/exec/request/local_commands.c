@@ -4,6 +4,7 @@
 #include "commands/core/call_run.h"
 #include "commands/core/hello.h"
 #include "exec/coordinator/attempts.h"
+#include "exec/request/key_counts.h"
 #include "exec/task/outcome.h"
 #include "exec/task/reports.h"
 #include "exec/task/undo.h"
@@ -70,12 +71,13 @@ bool local_commands_prepare(struct task *task)
 /* ---- deferred commands ---- */
 
 /* WAIT would count no copies after the transaction, whose entry is still open then. */
-bool local_commands_must_defer(const struct task *task, const struct command *command)
+bool local_commands_must_defer(const struct task *task, const struct queued *queued)
 {
+    const struct command *command = queued->command;
     const uint32_t in_place = TRAIT_SELECTS | TRAIT_WAITS_FOR_REPLICAS | TRAIT_SHOWS_CATALOG;
     return task->undo.may_start_again && (command->runs & RUN_LOCAL) != 0 &&
            !command_has_trait(command, in_place) && !command_publishes(command) &&
-           !uses_stored_scripts(command);
+           !uses_stored_scripts(command) && !key_counts_are_shown(queued);
 }
 
 void local_commands_defer(struct task *task, struct deferred_commands *deferred,

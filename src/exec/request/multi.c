@@ -133,7 +133,7 @@ static int run_next_commands(struct task *task, struct deferred_commands *deferr
                              int count)
 {
     const struct queued *queue = task->request->queue + done;
-    if (local_commands_must_defer(task, queue->command)) {
+    if (local_commands_must_defer(task, queue)) {
         defer_queued_command(task, deferred, queue);
         return 1;
     }

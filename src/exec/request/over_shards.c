@@ -12,6 +12,7 @@
 #include "exec/participant/remote_waiters.h"
 #include "exec/participant/upstream_position.h"
 #include "exec/request/gather_plan.h"
+#include "exec/request/key_counts.h"
 #include "exec/request/multi.h"
 #include "exec/request/once.h"
 #include "exec/request/prepare.h"
@@ -186,8 +187,10 @@ void over_shards_run_command(struct task *task)
     const struct queued command = {c->command, c->argv, c->argc};
     uint32_t shard;
     announce_read(task, &command);
-    if ((c->command->runs & (RUN_SCRIPT | RUN_LOCAL)) != 0 ||
-        following_is_joint_batch(c->command)) {
+    if (key_counts_are_shown(&command)) {
+        key_counts_run_command(task);
+    } else if ((c->command->runs & (RUN_SCRIPT | RUN_LOCAL)) != 0 ||
+               following_is_joint_batch(c->command)) {
         call_run(c);
     } else if (has_too_large_arguments(task, &command)) {
         txn_fail(txn, BYTES_LITERAL(CALL_NO_MEMORY));
@@ -273,7 +276,7 @@ static void declare_locks(struct task *task)
 
 static enum txn_scope find_scope(const struct request *request)
 {
-    if (request_lists_keys(request))
+    if (request_lists_keys(request) || key_counts_are_queued(request))
         return TXN_SCOPE_ALL_SHARDS;
     bool is_whole = request_changes_catalog(request) && !following_is_joint_batch(request->command);
     return is_whole ? TXN_SCOPE_FIRST_SHARD : TXN_SCOPE_KEYS;
@@ -304,7 +307,7 @@ static bool may_share_attempts(const struct task *task)
         (watches != NULL && !list_is_empty(&watches->watches)))
         return false;
     for (int i = 0; request->queue != NULL && i < request->queue_count; i++) {
-        if (local_commands_must_defer(task, request->queue[i].command))
+        if (local_commands_must_defer(task, &request->queue[i]))
             return false;
     }
     return true;
@@ -541,5 +544,7 @@ const struct command *over_shards_find_step_command(struct bytes name)
     const struct command *command = multikey_find_internal_command(name);
     if (command == NULL && bytes_is_word(name, participant_position_command.name))
         return &participant_position_command;
+    if (command == NULL && bytes_is_word(name, key_counts_command.name))
+        return &key_counts_command;
     return command != NULL ? command : watched_keys_find_command(name);
 }

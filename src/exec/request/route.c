@@ -8,6 +8,7 @@
 #include "exec/catalog/functions.h"
 #include "exec/catalog/stored_scripts.h"
 #include "exec/multikey/multikey.h"
+#include "exec/request/key_counts.h"
 #include "exec/request/prefetch.h"
 #include "exec/request/watched_keys.h"
 #include "exec/state/state.h"
@@ -156,7 +157,9 @@ static bool route_transaction(const struct exec *exec, const struct request *req
 static enum route_kind choose_kind(const struct exec *exec, const struct request *request,
                                    bool has_one_shard)
 {
-    bool uses_database = request->queue != NULL && request_lists_keys(request);
+    bool uses_database =
+        request->queue != NULL && (request_lists_keys(request) ||
+                                   (exec_has_transactions(exec) && key_counts_are_queued(request)));
     if (has_one_shard && !uses_database)
         return ROUTE_ONE;
     if (exec_has_transactions(exec))

@@ -109,6 +109,11 @@ static void add_sampled_ttls(const struct exec_shard *es, const struct keyspace 
 
 int counters_next_database(const struct exec *exec, int from)
 {
+    if (exec->counted_keys != NULL) {
+        while (from < DATABASE_MAX && exec->counted_keys[from].keys == 0)
+            from++;
+        return from;
+    }
     int first = DATABASE_MAX;
     for (uint32_t id = 0; id < exec->shard_count && first > from; id++) {
         int database = loan_shard_next_database(&exec->shards[id], from);
@@ -134,6 +139,10 @@ struct exec_database_counts counters_of_database(const struct exec *exec, int da
         counts.table_memory += part.table_memory;
         if (!exec_is_lent(es) && part.expiring > 0)
             add_sampled_ttls(es, cache_keyspace(es->cache, database), &sum_ms, &sampled);
+    }
+    if (exec->counted_keys != NULL) {
+        counts.keys = (int64_t)exec->counted_keys[database].keys;
+        counts.expiring = (int64_t)exec->counted_keys[database].expiring;
     }
     double average_ms = sampled == 0 ? 0 : sum_ms / (double)sampled;
     counts.ttl_ms = average_ms < (double)INT64_MAX ? (int64_t)average_ms : INT64_MAX;

@@ -10,6 +10,12 @@ void counters_add_lookups(struct exec *exec, uint64_t hits, uint64_t misses);
 /* CONFIG RESETSTAT: sets struct exec_counters to zero. */
 void counters_reset(struct exec *exec);
 
+/* While a coordinator runs INFO, exec->counted_keys has an element for each database. They replace
+ * the numbers of this node (exec/request/key_counts.h). */
+struct counted_keys {
+    uint64_t keys, expiring;
+};
+
 struct exec_database_counts {
     int64_t keys, expiring, in_memory;
     /* Average time to live of some sampled keys in memory; 0: no sampled key expires. */

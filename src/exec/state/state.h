@@ -137,6 +137,7 @@ struct exec {
 
     uint64_t lost_leaderships; /* how often this node has lost the leadership of a shard */
     struct exec_counters counters;
+    const struct counted_keys *counted_keys; /* state/counters.h */
     struct exec_delays delays;
     struct exec_histograms histograms;
 };

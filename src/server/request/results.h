@@ -18,9 +18,10 @@ struct session;
 
 /* Returns whether the leader executes a queued command of a forwarded transaction. The others run
  * on this node, because they use the connection or the state of this node, like CLIENT. SELECT also
- * applies to the commands after it, so the leader executes it, and HELLO runs on both nodes. The
- * leader also publishes the messages, in the order of the keyspace events. With a token, it
- * executes all commands, because it stores their replies together (once_find_refused_command). */
+ * applies to the commands after it, so the leader executes it. HELLO and INFO keyspace run on both
+ * nodes. The leader also publishes the messages, in the order of the keyspace events. With a token,
+ * it executes all commands, because it stores their replies together (once_find_refused_command).
+ */
 bool results_command_runs_at_leader(const struct request *request, const struct queued *queued);
 
 /* Returns whether the session must wait for the answer to this command before its next request,

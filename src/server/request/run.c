@@ -206,6 +206,8 @@ static void execute_transaction(struct session *session, const struct command *c
 
 static void queue_request(struct session *session, const struct command *command)
 {
+    if (command_has_trait(command, TRAIT_USES_APPLIED) && order_delay_until_applied(session))
+        return;
     const struct request *request = session->request;
     struct reply reply = session_begin_reply(session);
     struct exec_redirect redirect = {.reason = EXEC_REDIRECT_NONE};
