@@ -106,7 +106,7 @@ static void put_hard_state(struct shard *shard, const struct raft_ready *ready)
  * members (L13). A single node needs no sync, because its one log keeps the order of all shards. */
 static bool must_outlast_power_cut(const struct shard *shard, const struct entry *entry)
 {
-    if (wal_sync_mode(shard->wal) != WAL_SYNC_EVERYSEC || wal_group_count(shard->wal) == 1 ||
+    if (wal_sync_mode(shard->wal) == WAL_SYNC_ALWAYS || wal_group_count(shard->wal) == 1 ||
         shard->members.count == 1 || entry->kind != ENTRY_ROWS ||
         NODE_MUTANT(outages_lose_steps_of_transactions))
         return false;

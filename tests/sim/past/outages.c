@@ -1,6 +1,7 @@
-/* Power cuts of all nodes with appendfsync everysec, while clients write to several shards. Any of
- * the last writes may be lost, but only as a whole (L13): each transaction increments both counters
- * of a pair, so every reply must show two equal numbers. In the end all nodes have the same rows.
+/* Power cuts of all nodes with appendfsync everysec or no, while clients write to several shards.
+ * Any of the last writes may be lost, but only as a whole (L13): each transaction increments both
+ * counters of a pair, so every reply must show two equal numbers. In the end all nodes have the
+ * same rows.
  */
 #include "../node/cluster.h"
 #include "../node/op.h"
@@ -88,13 +89,14 @@ static void hang_up(struct scenario *scenario, int node)
     }
 }
 
-static void restart_with_everysec(struct cluster *cluster)
+static void restart_without_syncs(struct cluster *cluster)
 {
     for (int at = 0; at < cluster->node_count; at++) {
         struct world *world = &cluster->nodes[at].world;
         cluster_stop(cluster, at);
         world->options.lose_rows = 0;
-        world->options.appendfsync = world->config.appendfsync = CONFIG_FSYNC_EVERYSEC;
+        world->options.appendfsync = world->config.appendfsync =
+            prng_chance(&cluster->prng, MILLION / 2) ? CONFIG_FSYNC_EVERYSEC : CONFIG_FSYNC_NO;
         world->config.maxdata = 0;
         world->config.maxmemory_policy = CONFIG_POLICY_NOEVICTION;
         world->config.flush_age_ms = prng_chance(&cluster->prng, MILLION / 3) ? 1 : 60000;
@@ -134,7 +136,7 @@ void outages_run(uint64_t seed, bool is_traced)
     cluster->loses_writes = true;
     cluster_calm(cluster);
     cluster->options.step_us_max = 10000;
-    restart_with_everysec(cluster);
+    restart_without_syncs(cluster);
     for (int i = 0; i < OUTAGES; i++) {
         outages.checks_before_outage = outages.checks + prng_between(&cluster->prng, 1, CHECKS_MAX);
         cluster_wait_for(cluster, is_outage_due, "to commit transactions");

@@ -7,6 +7,6 @@
 #include <stdint.h>
 
 void copies_run(uint64_t seed, bool is_traced);  /* older copies of data directories */
-void outages_run(uint64_t seed, bool is_traced); /* power cuts of all nodes with everysec */
+void outages_run(uint64_t seed, bool is_traced); /* power cuts of all nodes without syncs */
 void backups_run(uint64_t seed, bool is_traced); /* the archive, backups and restores */
 void import_run(uint64_t seed, bool is_traced);  /* REPLICAOF */
