@@ -325,14 +325,16 @@ def server_with_small_reserve(**directives):
 def take_reserve(disk, server, client):
     wait_until_flushed(server)
     leave = int(server.info()["disk_reserve"]) - MIB  # A compaction may still free some space.
+    wait_for(lambda: disk.take(leave) or len(glob.glob(f"{server.data}/wal/*.spare")) <= 2,
+             PATIENCE, "a log with few spare files")
     wait_for(lambda: disk.take(leave) or is_refused(client), PATIENCE, "a refusal")
 
 
 def test_no_delete_needs_more_space_than_a_full_disk_has():
     with server_with_small_reserve() as (disk, server), server.client(timeout=120) as client:
-        adding("SADD", "k", words=lambda n: [noise(n)], count=24000)(client)
+        adding("SADD", "k", words=lambda n: [noise(n, 300) * 3], count=18000)(client)
         take_reserve(disk, server, client)
-        ask(client, "SPOP k 12000", E("MISCONF The disk is too full to record…"))
+        ask(client, "SPOP k 9000", E("MISCONF The disk is too full to record…"))
         same(len(client("SPOP", "k", 500)), 500)
         ask(client, "DEL k", 1)
         resumes(client)

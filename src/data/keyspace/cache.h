@@ -427,9 +427,9 @@ struct object *cache_edit_end(struct object_cache *cache, struct keyspace *keysp
                               bool has_changed);
 
 /* An edit has a row for each element that it removes. A *rewrite* logs the remaining elements as a
- * new value instead, and leaves the old rows to a sweep. The first function returns whether only a
- * rewrite keeps the open entry within this size. The second one then replaces cache_edit_end. It is
- * O(remaining elements), and may load their pages. */
+ * new value instead, and leaves the old rows to a sweep. The first function returns whether a
+ * rewrite helps to keep the open entry within this size. The second one then replaces
+ * cache_edit_end. It is O(remaining elements), and may load their pages. */
 bool cache_edit_needs_rewrite(const struct object_cache *cache, const struct edit *edit,
                               size_t entry_size_max);
 struct object *cache_edit_end_with_rewrite(struct object_cache *cache, struct keyspace *keyspace,

@@ -159,14 +159,16 @@ struct object *cache_edit_end(struct object_cache *cache, struct keyspace *keysp
 bool cache_edit_needs_rewrite(const struct object_cache *cache, const struct edit *edit,
                               size_t entry_size_max)
 {
+    enum { EARLY_SHARE = 8 }; /* Later commands of the request need room, too, and it may shrink. */
     if (edit->rows == NULL || type_is_always_paged(edit->value->type) ||
         cache_has_page_failure(cache))
         return false;
     size_t others = cache->open_size;
     if (edit->changes != NULL)
         others += edit->changes->bytes.size - edit->changes->selected_at;
-    return others + estimate_change_size(cache, edit) > entry_size_max &&
-           others + value_rows_size(edit->value) <= entry_size_max;
+    size_t removals = estimate_change_size(cache, edit), rest = value_rows_size(edit->value);
+    return rest < removals && others + removals > entry_size_max / EARLY_SHARE &&
+           others + rest <= entry_size_max;
 }
 
 struct object *cache_edit_end_with_rewrite(struct object_cache *cache, struct keyspace *keyspace,
