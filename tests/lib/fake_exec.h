@@ -12,6 +12,7 @@
 #include "base/util/number.h"
 #include "base/util/stopwatch.h"
 #include "commands/core/call_run.h"
+#include "exec/request/key_counts.h"
 #include "exec/background/evict.h"
 #include "exec/catalog/upstream_entries.h"
 #include "exec/commands/check_library.h"
@@ -346,6 +347,11 @@ bool route_script_is_readonly(struct exec *exec, const struct command *command,
 {
     (void)exec, (void)command, (void)argv;
     return false;
+}
+
+void key_counts_replace(struct reply *reply, size_t begin, struct bytes earlier)
+{
+    (void)reply, (void)begin, (void)earlier;
 }
 
 void counters_add_lookups(struct exec *exec, uint64_t hits, uint64_t misses)

@@ -89,6 +89,8 @@ def test_info_counts_the_keys_at_its_place_in_a_transaction_or_script(r):
     same([counts(text) for text in replies[1::2]],
          ["db0:keys=2,expires=0", "db0:keys=3,expires=1",
           "db0:keys=2,expires=1 db7:keys=1,expires=0", ""])
+    ask(r, "ECHO counted", b"counted")
+    assert b"cmdstat_echo" not in transact(r, "CONFIG RESETSTAT", "GET a", "INFO all")[2]
     same(counts(r("EVAL", "redis.call('MSET', 'a', 1, 'b', 2) return redis.call('INFO')", 0)),
          "db0:keys=2,expires=0")
 

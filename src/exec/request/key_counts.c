@@ -84,3 +84,30 @@ void key_counts_run_command(struct task *task)
     else if (txn_require_scope(task_txn(task), TXN_SCOPE_ALL_SHARDS))
         run_with_counts(task);
 }
+
+/* Returns the text of a bulk or verbatim string, and no bytes for any other reply. */
+static struct bytes read_text(struct bytes reply)
+{
+    struct resp_item item;
+    if (!resp_read(&reply, &item) || (item.type != RESP_BULK && item.type != RESP_VERBATIM))
+        return (struct bytes){0};
+    size_t format_size = item.type == RESP_VERBATIM ? RESP_FORMAT_SIZE : 0;
+    return bytes_of(item.text.data + format_size, item.text.size - format_size);
+}
+
+void key_counts_replace(struct reply *reply, size_t begin, struct bytes earlier)
+{
+    struct bytes own = buf_bytes_from(reply->out, begin);
+    struct bytes text = read_text(own), old = metrics_find_section(text, SECTION_KEYSPACE);
+    struct bytes counts = metrics_find_section(read_text(earlier), SECTION_KEYSPACE);
+    if (old.size == 0 || counts.size == 0)
+        return;
+    size_t before = (size_t)(old.data - text.data);
+    struct buf merged = {0};
+    buf_append(&merged, bytes_of(text.data, before));
+    buf_append(&merged, counts);
+    buf_append(&merged, bytes_of(old.data + old.size, text.size - before - old.size));
+    reply->out->size = begin;
+    reply_verbatim(reply, "txt", buf_bytes(&merged));
+    buf_free(&merged);
+}

@@ -1,7 +1,7 @@
-/* INFO keyspace inside a transaction counts the keys at its place, as DBSIZE does. The node of the
- * client cannot do this, because the changes are not committed yet, and may be on other nodes. So a
- * coordinator locks all shards and adds up their counts, and an origin node takes this section from
- * the reply of the leader (server/request/results.h). */
+/* INFO keyspace inside a transaction counts the keys at its place, as DBSIZE does. For this, a
+ * coordinator locks all shards and adds up their counts. The other sections must show the node of
+ * the client, after its deferred commands (local_commands.h, server/request/results.h). So INFO
+ * runs a second time among these, and takes only the counts from its first reply. */
 #pragma once
 
 #include "base/metrics/info.h"
@@ -21,6 +21,10 @@ bool key_counts_are_queued(const struct request *request);
 /* Runs the present command of a coordinator, which shows the counts. The attempt may end instead.
  */
 void key_counts_run_command(struct task *task);
+
+/* Gives the last reply, which is at `begin`, the counts of an earlier one. Has no effect if either
+ * is an error. */
+void key_counts_replace(struct reply *reply, size_t begin, struct bytes earlier);
 
 /* The internal command with which a participant replies its counts. */
 extern const struct command key_counts_command;

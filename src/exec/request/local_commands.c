@@ -71,13 +71,12 @@ bool local_commands_prepare(struct task *task)
 /* ---- deferred commands ---- */
 
 /* WAIT would count no copies after the transaction, whose entry is still open then. */
-bool local_commands_must_defer(const struct task *task, const struct queued *queued)
+bool local_commands_must_defer(const struct task *task, const struct command *command)
 {
-    const struct command *command = queued->command;
     const uint32_t in_place = TRAIT_SELECTS | TRAIT_WAITS_FOR_REPLICAS | TRAIT_SHOWS_CATALOG;
     return task->undo.may_start_again && (command->runs & RUN_LOCAL) != 0 &&
            !command_has_trait(command, in_place) && !command_publishes(command) &&
-           !uses_stored_scripts(command) && !key_counts_are_shown(queued);
+           !uses_stored_scripts(command);
 }
 
 void local_commands_defer(struct task *task, struct deferred_commands *deferred,
@@ -126,6 +125,7 @@ static void run_commands(struct task *task, const struct deferred_command *comma
     task->call.reply.protocol = commands[0].protocol;
     for (size_t i = 0; i < count; i++) {
         const struct queued *queued = commands[i].queued;
+        size_t reply_begin = out->size;
         if (has_new_user && task->exec->sessions.permissions->refuse_queued(
                                 task->request->session, queued, &task->call.reply))
             reports_complete(task, &report_at, queued->argv, NULL);
@@ -134,8 +134,12 @@ static void run_commands(struct task *task, const struct deferred_command *comma
         has_new_user |= (queued->command->flags & CMD_NO_AUTH) != 0;
         size_t from = commands[i].reply_at - begin;
         size_t to = i + 1 < count ? commands[i + 1].reply_at - begin : rest.size;
-        if (to > from)
-            buf_append(out, bytes_of(rest.data + from, to - from));
+        if (to <= from)
+            continue;
+        struct bytes following = bytes_of(rest.data + from, to - from);
+        if (key_counts_are_shown(queued))
+            key_counts_replace(&task->call.reply, reply_begin, resp_read_reply(&following));
+        buf_append(out, following);
     }
     buf_free(&rest);
 }

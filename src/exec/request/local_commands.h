@@ -5,8 +5,7 @@
  *     replies are inserted at their places. The origin node of a forwarded EXEC does the same.
  *   - A script needs each reply at once, and EVALSHA needs the SCRIPT LOAD before it. Such a
  *     command runs at its place, but only when the request has locked all shards.
- *   - The effects of SELECT and PUBLISH end with the attempt, and ACL LIST and INFO keyspace have
- *     none. */
+ *   - The effects of SELECT and PUBLISH end with the attempt, and ACL LIST has none. */
 #pragma once
 
 #include "exec/task/task.h"
@@ -17,7 +16,7 @@ struct deferred_commands {
 };
 
 /* Returns whether the queued command must be deferred. */
-bool local_commands_must_defer(const struct task *task, const struct queued *queued);
+bool local_commands_must_defer(const struct task *task, const struct command *command);
 
 /* Defers the command, whose reply belongs at the present end of the reply. The caller reports it as
  * INNER_DEFERRED. */

@@ -3,6 +3,7 @@
 #include "base/resp/resp_reader.h"
 #include "commands/core/call_run.h"
 #include "exec/background/budget.h"
+#include "exec/request/key_counts.h"
 #include "exec/request/over_shards.h"
 #include "exec/request/watched_keys.h"
 #include "exec/state/open_entry.h"
@@ -119,7 +120,10 @@ static void defer_queued_command(struct task *task, struct deferred_commands *de
 {
     local_commands_defer(task, deferred, queued);
     call_set_command(&task->call, queued->command, queued->argv, queued->argc);
-    report_inner_command(task, INNER_DEFERRED, NULL, task->call.reply.out->size, 0);
+    size_t reply_begin = task->call.reply.out->size;
+    report_inner_command(task, INNER_DEFERRED, NULL, reply_begin, 0);
+    if (key_counts_are_shown(queued) && !multi_execute_inner_command(task))
+        undo_fail_task_with_reply(task, reply_begin);
 }
 
 static void report_queued_step(struct task *task, size_t reply_begin, uint64_t busy_us)
@@ -133,7 +137,7 @@ static int run_next_commands(struct task *task, struct deferred_commands *deferr
                              int count)
 {
     const struct queued *queue = task->request->queue + done;
-    if (local_commands_must_defer(task, queue)) {
+    if (local_commands_must_defer(task, queue->command)) {
         defer_queued_command(task, deferred, queue);
         return 1;
     }

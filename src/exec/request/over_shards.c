@@ -307,7 +307,7 @@ static bool may_share_attempts(const struct task *task)
         (watches != NULL && !list_is_empty(&watches->watches)))
         return false;
     for (int i = 0; request->queue != NULL && i < request->queue_count; i++) {
-        if (local_commands_must_defer(task, &request->queue[i]))
+        if (local_commands_must_defer(task, request->queue[i].command))
             return false;
     }
     return true;

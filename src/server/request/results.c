@@ -383,35 +383,6 @@ static void run_queued_command(struct session *session, const struct queued *que
     command_stats_record_inner(&inner);
 }
 
-/* Returns the text of a bulk or verbatim string, and no bytes for any other reply. */
-static struct bytes read_text(struct bytes reply)
-{
-    struct resp_item item;
-    if (!resp_read(&reply, &item) || (item.type != RESP_BULK && item.type != RESP_VERBATIM))
-        return (struct bytes){0};
-    size_t format_size = item.type == RESP_VERBATIM ? RESP_FORMAT_SIZE : 0;
-    return bytes_of(item.text.data + format_size, item.text.size - format_size);
-}
-
-/* Replaces the section with the counts of keys in this node's reply to INFO, which is at `begin`.
- */
-static void take_key_counts(struct reply *reply, size_t begin, struct bytes from_leader)
-{
-    struct bytes own = buf_bytes_from(reply->out, begin);
-    struct bytes text = read_text(own), old = metrics_find_section(text, SECTION_KEYSPACE);
-    struct bytes counts = metrics_find_section(read_text(from_leader), SECTION_KEYSPACE);
-    if (old.size == 0 || counts.size == 0)
-        return;
-    size_t before = (size_t)(old.data - text.data);
-    struct buf merged = {0};
-    buf_append(&merged, bytes_of(text.data, before));
-    buf_append(&merged, counts);
-    buf_append(&merged, bytes_of(old.data + old.size, text.size - before - old.size));
-    reply->out->size = begin;
-    reply_verbatim(reply, "txt", buf_bytes(&merged));
-    buf_free(&merged);
-}
-
 /* Repeats a SELECT that the leader has executed, for the commands of this node that follow it. */
 static void follow_select(struct session *session, const struct queued *queued, struct bytes reply)
 {
@@ -453,7 +424,7 @@ bool results_complete_transaction(struct session *session, const struct origin_a
         else
             follow_select(session, queued, element);
         if (is_here && key_counts_are_shown(queued))
-            take_key_counts(reply, begin, element);
+            key_counts_replace(reply, begin, element);
     }
     end_replay(&replay, NULL);
     record_outcome(&replay);
