@@ -313,3 +313,14 @@ def test_errors_of_the_archive_delay_no_write_and_lose_nothing_if_they_end_soon(
                 wait_for_compaction(server)
             consumer.expect_lists_of(client, [b"list"])
         assert "Archive: cannot change the files" in server.log()
+
+
+def test_a_new_leader_turns_off_the_unused_archive_of_all_nodes():
+    with Cluster(shards=2, archive_keep=4) as cluster:
+        def states():
+            return {(cluster.info(number) or {}).get("archive_state") for number in (1, 2, 3)}
+
+        cluster.on_leader("CHANGES", "NOW")
+        wait_for(lambda: "on" in states(), what="the archive")
+        cluster.restart(cluster.leader())
+        wait_for(lambda: states() == {"off"}, 30, "the end of the archive")

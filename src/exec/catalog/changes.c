@@ -168,9 +168,9 @@ static const char *write_pause(struct catalog_edit *edit, struct bytes argument)
 /* ---- readers of the archive ---- */
 
 void catalog_change_append_reader(struct buf *argument, struct bytes name, uint64_t lifetime_us,
-                                  bool is_use)
+                                  enum reader_change change)
 {
-    put_u8(argument, is_use);
+    put_u8(argument, (uint8_t)change);
     put_u64(argument, lifetime_us);
     buf_append(argument, name);
 }
@@ -191,14 +191,18 @@ struct reader_entry reader_entry_parse(struct bytes data)
 static const char *write_reader(struct catalog_edit *edit, struct bytes argument)
 {
     struct fields fields = fields_of(argument);
-    bool is_use = read_u8(&fields) != 0;
+    uint8_t change = read_u8(&fields);
+    bool is_use = change == READER_USE;
     uint64_t lifetime_us = read_u64(&fields);
     struct bytes name = fields.rest, old_data = {0};
-    if (fields.is_short || lifetime_us > INT64_MAX / 2 || name.size > CATALOG_NAME_MAX)
+    if (fields.is_short || change > READER_CLOSE || lifetime_us > INT64_MAX / 2 ||
+        name.size > CATALOG_NAME_MAX)
         return MALFORMED;
     (void)catalog_find(edit->catalog, CATALOG_READER, name, &old_data);
     struct reader_entry old = reader_entry_parse(old_data);
     if (!is_use && old.until_us <= old.used_us + lifetime_us)
+        return NULL;
+    if (change == READER_CLOSE && old.until_us > edit->now_us)
         return NULL;
     uint64_t used_us = is_use ? edit->now_us : old.used_us;
     struct buf data = {0};

@@ -35,17 +35,23 @@ struct pause_entry {
 /* Returns a pause that has ended if the data are malformed. */
 struct pause_entry pause_entry_parse(struct bytes data);
 
+enum reader_change {
+    READER_SHORTEN = 0, /* The catalog entry can only end earlier. */
+    READER_USE = 1,     /* The last use is now. */
+    /* As READER_SHORTEN, but only if the end has passed. So it cannot undo a concurrent use. */
+    READER_CLOSE = 2,
+};
+
 /* Appends the argument of CATALOG_CHANGE_READER. The catalog entry `name` then ends lifetime_us
- * after its last use. With is_use, this use is now. Without, the catalog entry can only end
- * earlier. */
+ * after its last use. */
 void catalog_change_append_reader(struct buf *argument, struct bytes name, uint64_t lifetime_us,
-                                  bool is_use);
+                                  enum reader_change change);
 
 /* The data of a catalog entry CATALOG_READER. Times are those of the log, in microseconds. */
 struct reader_entry {
-    uint64_t written_us; /* increases with each change */
-    uint64_t since_us;   /* the catalog entry has been valid without a break since then */
-    uint64_t used_us, until_us;
+    uint64_t written_us;        /* increases with each change */
+    uint64_t since_us;          /* the catalog entry has been valid without a break since then */
+    uint64_t used_us, until_us; /* equal: the reader is closed */
 };
 
 /* Returns all zero if the data are malformed. */

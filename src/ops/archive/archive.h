@@ -26,8 +26,9 @@ enum archive_kind {
     /* A reader of the stream also needs published messages (exec/state/logged_messages.h). They
      * are logged only for two minutes after the last use. */
     ARCHIVE_FOR_MESSAGES,
+    ARCHIVE_FOR_GRACE, /* the archive itself, after a leap of the wall clock (demand.c) */
 };
-enum { ARCHIVE_KIND_COUNT = ARCHIVE_FOR_MESSAGES + 1 };
+enum { ARCHIVE_KIND_COUNT = ARCHIVE_FOR_GRACE + 1 };
 
 /* ---- for readers ---- */
 

@@ -8,7 +8,10 @@
  *   - when entries of the shard begin to have C rows, until shard 0 has passed their time.
  *
  * Without these rules, this node would compact entries that a reader needs. The reader would get
- * an error and not wrong data, so the rules need not cover every case. */
+ * an error and not wrong data, so the rules need not cover every case.
+ *
+ * A clock alone turns nothing off. A reader whose end has passed stays open until the leader of
+ * shard 0 closes its catalog entry. After a leap of the wall clock, a grace period delays this. */
 #include "base/codec/changes.h"
 #include "exec/catalog/owner.h"
 #include "exec/exec.h"
@@ -31,11 +34,17 @@ static struct bytes name_of_kind(enum archive_kind kind)
 {
     static const char *const NAMES[ARCHIVE_KIND_COUNT] = {[ARCHIVE_FOR_BACKUP] = "backup",
                                                           [ARCHIVE_FOR_STREAM] = "stream",
-                                                          [ARCHIVE_FOR_MESSAGES] = "messages"};
+                                                          [ARCHIVE_FOR_MESSAGES] = "messages",
+                                                          [ARCHIVE_FOR_GRACE] = "grace"};
     return bytes_of_string(NAMES[kind]);
 }
 
 /* ---- the catalog entries ---- */
+
+static bool is_open(const struct reader_entry *reader)
+{
+    return reader->until_us > reader->used_us;
+}
 
 /* No catalog entry is ever deleted, so a deletion only means that the rows of shard 0 are
  * replaced. */
@@ -49,9 +58,9 @@ static void apply_catalog_entry(void *context, const struct catalog_entry *catal
     }
     const struct reader_entry *stream = &archive->demand.reader_entries[ARCHIVE_FOR_STREAM];
     if (stream->written_us != 0)
-        change_stream_set(archive->options.exec,
-                          (struct change_stream_setting){.version = stream->written_us,
-                                                         .until_us = stream->until_us});
+        change_stream_set(archive->options.exec, (struct change_stream_setting){
+                                                     .version = stream->written_us,
+                                                     .until_us = is_open(stream) ? INT64_MAX : 0});
     logged_messages_set_end(archive->options.exec,
                             archive->demand.reader_entries[ARCHIVE_FOR_MESSAGES].until_us);
 }
@@ -85,6 +94,8 @@ static uint64_t renewal_interval_us(const struct archive *archive, enum archive_
 /* The last use may be one interval later than the time in the catalog entry. */
 static uint64_t lifetime_us(const struct archive *archive, enum archive_kind kind)
 {
+    if (kind == ARCHIVE_FOR_GRACE)
+        return archive->keep_us / 2;
     return keep_us_of(archive, kind) + renewal_interval_us(archive, kind);
 }
 
@@ -104,7 +115,8 @@ const char *archive_refusal(const struct archive *archive)
                                  : NULL;
 }
 
-static void submit_catalog_entry(struct archive *archive, enum archive_kind kind, bool is_use)
+static void submit_catalog_entry(struct archive *archive, enum archive_kind kind,
+                                 enum reader_change change)
 {
     struct catalog_writer *writer = catalog_owner_writer(exec_catalog_owner(archive->options.exec));
     uint64_t now_us = archive->options.now->boot_us, last_us = archive->demand.submitted_us[kind];
@@ -113,7 +125,8 @@ static void submit_catalog_entry(struct archive *archive, enum archive_kind kind
         return;
     archive->demand.submitted_us[kind] = now_us;
     struct buf argument = {0};
-    catalog_change_append_reader(&argument, name_of_kind(kind), lifetime_us(archive, kind), is_use);
+    catalog_change_append_reader(&argument, name_of_kind(kind),
+                                 change == READER_CLOSE ? 0 : lifetime_us(archive, kind), change);
     catalog_write_release(catalog_writer_submit(writer, CATALOG_CHANGE_READER, name_of_kind(kind),
                                                 buf_bytes(&argument), NULL));
     buf_free(&argument);
@@ -146,7 +159,7 @@ bool archive_use(struct archive *archive, enum archive_kind kind)
      * watermark. This is necessary if the log time is ahead of the wall clock. */
     if (!is_ready || now_us >= catalog_entry->used_us + interval_us ||
         now_us + interval_us >= catalog_entry->until_us)
-        submit_catalog_entry(archive, kind, true);
+        submit_catalog_entry(archive, kind, READER_USE);
     return is_ready;
 }
 
@@ -177,7 +190,7 @@ static void shorten_catalog_entries(struct archive *archive)
         if (catalog_entry->until_us > archive->options.now->wall_us &&
             catalog_entry->until_us >
                 catalog_entry->used_us + lifetime_us(archive, (enum archive_kind)kind))
-            submit_catalog_entry(archive, (enum archive_kind)kind, false);
+            submit_catalog_entry(archive, (enum archive_kind)kind, READER_SHORTEN);
     }
 }
 
@@ -240,19 +253,70 @@ static bool may_lack_catalog_entry(struct archive *archive, const struct archive
     return true;
 }
 
+static bool is_in_use(const struct archive *archive)
+{
+    return archive->shards[0].is_on || archive->shards[0].files.count > 0;
+}
+
+static bool needs_entries(const struct archive *archive, enum archive_kind kind)
+{
+    return archive_has_reader(archive, kind) || (archive->keep_us != 0 && is_in_use(archive) &&
+                                                 is_open(&archive->demand.reader_entries[kind]));
+}
+
+/* Returns whether the reader would have been closed if the time had passed steadily. This also
+ * reveals a leap after a crash that has come before the catalog entry of its grace period. */
+static bool is_overdue(const struct archive *archive, enum archive_kind kind)
+{
+    const struct reader_entry *reader = &archive->demand.reader_entries[kind];
+    uint64_t now_us = archive->options.now->wall_us;
+    return is_open(reader) && now_us > reader->until_us + LEAP_MIN_US &&
+           now_us > reader->written_us + LEAP_MIN_US &&
+           now_us > archive->demand.reader_entries[ARCHIVE_FOR_GRACE].until_us + LEAP_MIN_US;
+}
+
+static bool has_leapt(const struct archive *archive)
+{
+    const struct archive_demand *demand = &archive->demand;
+    if (archive->options.now->wall_us > demand->wall_us + archive->keep_us / 2 + LEAP_MIN_US)
+        return true;
+    return demand->leap.wall_us == 0 && demand->known.has_caught_up &&
+           (is_overdue(archive, ARCHIVE_FOR_BACKUP) || is_overdue(archive, ARCHIVE_FOR_STREAM));
+}
+
 /* Readers have had no chance during a downtime. And if the clock is wrong instead, the operator
  * needs the entries before its jump (conf/guide/clocks.md). */
 static void update_grace_period(struct archive *archive)
 {
     struct archive_demand *demand = &archive->demand;
     const struct turn_time *now = archive->options.now;
-    bool was_on = archive->shards[0].is_on || archive->shards[0].files.count > 0;
-    if (was_on && now->wall_us > demand->wall_us + archive->keep_us / 2 + LEAP_MIN_US) {
-        demand->has_grace = true;
-        demand->grace_since_us = now->boot_us;
-    }
-    demand->has_grace &= now->boot_us - demand->grace_since_us < archive->keep_us / 2;
+    if (is_in_use(archive) && has_leapt(archive))
+        demand->leap = *now;
+    if (now->boot_us - demand->leap.boot_us >= lifetime_us(archive, ARCHIVE_FOR_GRACE))
+        demand->leap = (struct turn_time){0};
+    demand->has_grace = demand->leap.wall_us != 0 || archive_has_reader(archive, ARCHIVE_FOR_GRACE);
     demand->wall_us = now->wall_us;
+}
+
+static void close_if_ended(struct archive *archive, enum archive_kind kind)
+{
+    const struct reader_entry *reader = &archive->demand.reader_entries[kind];
+    if (is_open(reader) && reader->until_us <= archive->options.now->wall_us)
+        submit_catalog_entry(archive, kind, READER_CLOSE);
+}
+
+/* The catalog entry of a grace period carries it over restarts, and to later leaders. */
+static void store_grace_or_close_readers(struct archive *archive)
+{
+    const struct archive_demand *demand = &archive->demand;
+    if (shard_lead_term(archive->shards[0].shard) == 0 || !demand->known.has_caught_up)
+        return;
+    if (demand->leap.wall_us > demand->reader_entries[ARCHIVE_FOR_GRACE].used_us + LEAP_MIN_US)
+        submit_catalog_entry(archive, ARCHIVE_FOR_GRACE, READER_USE);
+    if (demand->has_grace)
+        return;
+    close_if_ended(archive, ARCHIVE_FOR_BACKUP);
+    close_if_ended(archive, ARCHIVE_FOR_STREAM);
 }
 
 void archive_observe(struct archive *archive, uint64_t keep_us)
@@ -261,9 +325,9 @@ void archive_observe(struct archive *archive, uint64_t keep_us)
     update_known_state(archive);
     shorten_catalog_entries(archive);
     update_grace_period(archive);
-    bool has_reader = archive->demand.has_grace ||
-                      archive_has_reader(archive, ARCHIVE_FOR_BACKUP) ||
-                      archive_has_reader(archive, ARCHIVE_FOR_STREAM);
+    store_grace_or_close_readers(archive);
+    bool has_reader =
+        needs_entries(archive, ARCHIVE_FOR_BACKUP) || needs_entries(archive, ARCHIVE_FOR_STREAM);
     if (has_reader && !archive->shards[0].is_on)
         active_set_request_turn_of_all(archive->options.replicas->active_set);
     ACTIVE_SET_FOR_EACH(archive->options.replicas, id) {

@@ -39,9 +39,9 @@ struct archive_demand {
     } known, next;
     bool had_files;   /* at the start */
     uint64_t wall_us; /* of the last turn; before the first one, the time of the log */
-    /* The wall clock has leapt at this time since boot, so no file expires for a while. */
-    uint64_t grace_since_us;
-    bool has_grace;
+    /* The first turn after the last leap of the wall clock; all zero: its grace period is over. */
+    struct turn_time leap;
+    bool has_grace; /* of this node or of the cluster: no file expires, and no reader is closed */
 };
 
 struct archive_writer {

@@ -165,12 +165,12 @@ static void drop_oldest_file(struct archive *archive, struct archive_shard *as)
 }
 
 /* After a start, the wall clock is not yet compared with other clocks, and may be far ahead. So a
- * file expires only when the time of the log agrees (L10). */
+ * file expires only when the time of the log agrees (L10), and a grace period would be known. */
 static bool is_oldest_file_expired(const struct archive *archive, const struct archive_shard *as)
 {
     if (!as->is_on)
         return as->files.count > 0;
-    if (as->files.count <= 1 || archive->demand.has_grace)
+    if (as->files.count <= 1 || archive->demand.has_grace || !archive->demand.known.has_caught_up)
         return false;
     uint64_t expiry_us = oldest_file_end_us(as) + archive->keep_us;
     return expiry_us < archive->options.now->wall_us &&

@@ -282,6 +282,65 @@ static void a_start_with_a_clock_that_is_ahead_deletes_no_file(void **state)
     assert_int_equal(f->node->archive->shards[1].files.at[0].id.first_index, first_index);
 }
 
+/* Writes 8 values into several files, and restarts with a clock that is ahead. Returns the position
+ * before the values. */
+static unsigned long long write_and_leap(struct fixture *f, uint64_t idle_s, uint64_t leap_s)
+{
+    unsigned long long position = position_of(ask(f, "changes now"));
+    for (int i = 0; i < 4; i++) {
+        write_values(f, i * 2, 2);
+        pass(f, idle_s * SECOND_US / 4);
+    }
+    stop(f);
+    f->config.clock_jump_max_s = 0;
+    f->now.wall_us += leap_s * SECOND_US;
+    start(f);
+    return position;
+}
+
+static void the_stream_and_its_files_survive_a_leap_and_restarts(void **state)
+{
+    struct fixture *f = *state;
+    unsigned long long position = write_and_leap(f, 600, 5000);
+    for (int count = 8; count < 14; count += 2) {
+        write_values(f, count, 2);
+        stop(f);
+        start(f);
+        pass(f, 100 * SECOND_US);
+        (void)expect_values(f, position, 0, count + 2);
+    }
+    pass(f, 110 * SECOND_US);
+    expect_error(f, position, "-GAP ");
+}
+
+static void a_short_leap_over_the_end_of_a_reader_deletes_nothing(void **state)
+{
+    struct fixture *f = *state;
+    unsigned long long position = write_and_leap(f, 800, 200);
+    write_values(f, 8, 2);
+    pass(f, 100 * SECOND_US);
+    (void)expect_values(f, position, 0, 10);
+}
+
+static void a_restart_neither_ends_nor_extends_the_grace_period(void **state)
+{
+    struct fixture *f = *state;
+    (void)write_and_leap(f, 600, 5000);
+    size_t count = count_files(f);
+    write_values(f, 8, 2);
+    pass(f, 200 * SECOND_US);
+    stop(f);
+    start(f);
+    pass(f, 190 * SECOND_US);
+    assert_true(count_files(f) >= count);
+    pass(f, 20 * SECOND_US);
+    assert_int_equal(count_files(f), 0);
+    f->config.flush_age_ms = 100000;
+    write_values(f, 0, 1);
+    struct shard *shard = node_shard(f->node, 1);
+    assert_false(archive_entry_has_stream(shard_applied_entry(shard, shard_applied_index(shard))));
+}
+
 static void a_lower_archive_keep_applies_without_a_further_use(void **state)
 {
     struct fixture *f = *state;
@@ -480,6 +539,9 @@ int main(void)
         TEST(the_archive_ends_after_the_last_use_and_later_writes_are_not_skipped),
         TEST(old_files_are_deleted_while_a_reader_continues),
         TEST(a_start_with_a_clock_that_is_ahead_deletes_no_file),
+        TEST(the_stream_and_its_files_survive_a_leap_and_restarts),
+        TEST(a_short_leap_over_the_end_of_a_reader_deletes_nothing),
+        TEST(a_restart_neither_ends_nor_extends_the_grace_period),
         TEST(a_lower_archive_keep_applies_without_a_further_use),
         TEST(the_log_waits_for_a_slow_archive),
         TEST(a_stalled_disk_leaves_a_gap_and_does_not_stop_the_log),
