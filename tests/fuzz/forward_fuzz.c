@@ -67,7 +67,7 @@ static void execute_requests(struct forward_server *forward_server)
     struct forward_server_work task;
     while (forward_server_next_work(forward_server, &task)) {
         struct forward_server_result result = {.reply = task.request.commands};
-        if (task.is_unblock)
+        if (task.is_unblock || task.is_unwatch)
             continue;
         forward_server_finish_request(forward_server, task.client, &result);
         forward_server_answer(forward_server, task.client, task.number, &result);

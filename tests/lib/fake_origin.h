@@ -143,6 +143,11 @@ bool origin_unblock(struct origin *origin, uint64_t client, bool with_error)
     return true;
 }
 
+void origin_unwatch(struct origin *origin, uint32_t shard, uint64_t client, uint64_t watch)
+{
+    (void)origin, (void)shard, (void)client, (void)watch;
+}
+
 uint64_t origin_find_writer(const struct origin *origin, uint32_t shard, uint64_t index,
                             bool *runs_script)
 {

@@ -140,15 +140,25 @@ def test_small_amounts_add_up(data):
 
 
 @pytest.mark.quoin_only
-@pytest.mark.modes(direct=None, shards=None)
-def test_the_watches_that_a_leader_keeps_after_unwatch_count():
-    with Server(maxmemory_clients="1mb") as server, server.client() as r, \
-            contextlib.ExitStack() as stack:
-        ask(r, "CLIENT NO-EVICT ON", "OK")
-        for _ in range(60):
-            with contextlib.suppress(ConnectionClosed, ConnectionError):
-                stack.enter_context(server.client()).pipeline(("WATCH", NAMES[0]), ["UNWATCH"])
-        wait_until_half_are_evicted(r)
+@pytest.mark.modes(direct=None, shards="full")
+@pytest.mark.parametrize("end", ["UNWATCH", "RESET", "MULTI,DISCARD", "MULTI,GET,EXEC",
+                                 "MULTI,GET a,EXEC"])
+def test_a_leader_frees_the_watches_that_have_ended(end):
+    end = [request.split() for request in end.split(",")]
+    with Server() as server, server.client() as r, server.client() as other:
+        def growth():
+            return server.total("used_memory") - before
+
+        before = server.total("used_memory")
+        r.pipeline(*(("WATCH", f"{number:050000}") for number in range(600)))
+        wait_for(lambda: growth() > 25 * MIB, 10, "the memory of the watches")
+        r.pipeline(*end, ("GET", "a"))  # A leader keeps its last request, and EXEC lists the keys.
+        wait_for(lambda: growth() < 10 * MIB, 10, "the end of the watches")
+        for key in "abcd":  # A later watch does not end with them.
+            for is_changed in (False, True):
+                r.pipeline(("WATCH", key), *end, ("WATCH", key))
+                other("INCR" if is_changed else "GET", key)
+                same(r.pipeline(["MULTI"], ("SET", key, 1), ["EXEC"])[-1] != [b"OK"], is_changed)
 
 
 @pytest.mark.quoin_only

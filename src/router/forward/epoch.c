@@ -649,6 +649,16 @@ bool origin_unblock(struct origin *origin, uint64_t client_id, bool with_error)
     return request->suspicion.may_block;
 }
 
+void origin_unwatch(struct origin *origin, uint32_t shard_id, uint64_t client, uint64_t watch)
+{
+    const struct origin_shard *shard = &origin->shards[shard_id];
+    if (watch == 0 || watch != shard->epoch || origin_find_client(origin, client) == NULL)
+        return;
+    struct forward_message message = {
+        .kind = FORWARD_UNWATCH, .shard = shard_id, .epoch = watch, .client = client};
+    transport_send(origin->options.transport, shard->leader, client, &message);
+}
+
 /* ---- time ---- */
 
 /* Ends the requests that have waited for too long without a leader. A request that the leader has

@@ -57,6 +57,7 @@ struct forward_server_client {
     uint64_t finished;   /* number of the last request that was executed */
     uint64_t unblock;    /* number of the request that UNBLOCK names; 0: none */
     bool unblock_with_error;
+    bool must_unwatch; /* before the next request, which may be a new WATCH */
     /* The origin has the results of all requests with smaller numbers than this. */
     uint64_t confirmed;
     /* Rows with the results that exist only in answers and that the origin has not confirmed. */
@@ -535,7 +536,7 @@ bool forward_server_receive(struct forward_server *server, uint64_t node,
         return handle_reads(server, message);
     bool is_for_leader = message->kind == FORWARD_ENTER || message->kind == FORWARD_REQUEST ||
                          message->kind == FORWARD_UNBLOCK || message->kind == FORWARD_CONFIRM ||
-                         message->kind == FORWARD_OPEN;
+                         message->kind == FORWARD_OPEN || message->kind == FORWARD_UNWATCH;
     if (!is_for_leader || message->shard >= server->shard_count || message->epoch == 0)
         return false;
     if (message->kind == FORWARD_ENTER) {
@@ -556,6 +557,10 @@ bool forward_server_receive(struct forward_server *server, uint64_t node,
     struct forward_server_client *client = find_client(server, visit, message->client);
     if (client != NULL && message->kind == FORWARD_UNBLOCK)
         handle_unblock(server, client, message);
+    if (client != NULL && message->kind == FORWARD_UNWATCH) {
+        client->must_unwatch = true;
+        make_ready(server, client);
+    }
     if (client != NULL && message->kind == FORWARD_CONFIRM) {
         if (client->confirmed < message->confirmed)
             client->confirmed = message->confirmed;
@@ -611,7 +616,7 @@ static void start_request(struct forward_server *server, struct forward_server_c
     client->running = work->number = pending->number;
     free_pending(pending);
     work->client = client;
-    work->is_unblock = work->with_error = false;
+    work->is_unwatch = work->is_unblock = work->with_error = false;
     work->earlier = buf_bytes(&client->unconfirmed);
     if (client->unblock == client->running)
         make_ready(server, client);
@@ -627,6 +632,12 @@ static bool find_work_of_client(struct forward_server *server, struct forward_se
                                              .is_unblock = true,
                                              .with_error = client->unblock_with_error};
         client->unblock = 0;
+        return true;
+    }
+    if (client->running == 0 && client->must_unwatch) {
+        *work = (struct forward_server_work){.client = client, .is_unwatch = true};
+        client->must_unwatch = false;
+        make_ready(server, client);
         return true;
     }
     struct pending *pending = next_pending(server, client);

@@ -116,7 +116,8 @@ void forward_server_release_client(struct forward_server *server,
 struct forward_server_work {
     struct forward_server_client *client;
     uint64_t number; /* number of the request */
-    bool is_unblock; /* CLIENT UNBLOCK for the running request; otherwise a new request */
+    bool is_unwatch; /* The watches of the client end. It has no running request. */
+    bool is_unblock; /* CLIENT UNBLOCK for the running request; neither: a new request */
     bool with_error; /* for is_unblock */
     struct forward_received request; /* valid until the next call of this function */
     /* Rows with earlier results. If the request has an effect, its entry must contain them. Valid

@@ -9,12 +9,13 @@
 /* Each kind has only some of the fields of struct forward_message. */
 enum forward_kind {
     /* From the origin. */
-    FORWARD_ENTER = 1,   /* shard, epoch, term, incarnation */
-    FORWARD_REQUEST = 2, /* shard, epoch, client, number, confirmed, payload */
-    FORWARD_FORGET = 3,  /* client */
-    FORWARD_UNBLOCK = 4, /* shard, epoch, client, number, flags */
-    FORWARD_CONFIRM = 5, /* shard, epoch, client, confirmed */
-    FORWARD_READS = 11,  /* shard, payload: a sample (read_sample.h) */
+    FORWARD_ENTER = 1,    /* shard, epoch, term, incarnation */
+    FORWARD_REQUEST = 2,  /* shard, epoch, client, number, confirmed, payload */
+    FORWARD_FORGET = 3,   /* client */
+    FORWARD_UNBLOCK = 4,  /* shard, epoch, client, number, flags */
+    FORWARD_CONFIRM = 5,  /* shard, epoch, client, confirmed */
+    FORWARD_READS = 11,   /* shard, payload: a sample (read_sample.h) */
+    FORWARD_UNWATCH = 16, /* shard, epoch, client */
     FORWARD_OPEN =
         14, /* shard, epoch, number, payload: struct open_requests (base/codec/receipts.h) */
     /* From the leader. */
@@ -28,7 +29,7 @@ enum forward_kind {
     /* From both sides: the causal time of the sender; see transport.h. */
     FORWARD_TIME = 12, /* number */
     FORWARD_TXN = 13,  /* payload; only in the batches of exec/txn/wire.h */
-    FORWARD_KINDS = 16,
+    FORWARD_KINDS = 17,
 };
 
 struct forward_message {

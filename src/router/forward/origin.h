@@ -118,6 +118,10 @@ bool origin_withdraw_requests(struct origin *origin, uint64_t client);
  * there is such a request, and it may block. */
 bool origin_unblock(struct origin *origin, uint64_t client, bool with_error);
 
+/* Lets the leader free the watches of the client. `watch` is origin_answer.watch of its WATCH; no
+ * effect if that epoch has ended. REQUIRES: the client has no open WATCH, or EXEC with watches. */
+void origin_unwatch(struct origin *origin, uint32_t shard, uint64_t client, uint64_t watch);
+
 /* SCRIPT KILL: the open requests with a script that were sent already are not sent again. If their
  * leader fails before they have taken effect, their result is ORIGIN_NOT_REPEATED. O(open
  * requests). */

@@ -269,8 +269,8 @@ static bool read_command(struct proxy *proxy, struct bytes *rest, bool ends_tran
 /* Queues the commands of a transaction, and reads the last command, which is the request itself.
  * Returns false if the bytes are invalid.
  *
- * The origin node does not forward DISCARD and UNWATCH. It marks the next WATCH or EXEC instead:
- * without FORWARD_HAS_WATCHES, these end the earlier watches. */
+ * A WATCH or EXEC without FORWARD_HAS_WATCHES ends the earlier watches. So no result depends on
+ * FORWARD_UNWATCH, which only frees their memory. */
 static bool read_commands(struct proxy *proxy, const struct forward_received *request,
                           struct forward_command *last)
 {
@@ -371,8 +371,10 @@ void proxies_execute_requests(struct proxies *proxies)
     while (proxies->forward_server != NULL &&
            forward_server_next_work(proxies->forward_server, &work)) {
         struct proxy *proxy = *forward_server_executor_data(work.client);
-        if (!work.is_unblock) {
+        if (!work.is_unblock && !work.is_unwatch) {
             start_request(proxies, &work);
+        } else if (proxy != NULL && work.is_unwatch) {
+            pipeline_end_transaction(proxy->session);
         } else if (proxy != NULL) {
             list_remove(&proxy->unblock_link);
             list_push_back(&proxies->unblocking, &proxy->unblock_link);

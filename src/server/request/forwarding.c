@@ -72,14 +72,17 @@ void forwarding_stop(struct requests *requests)
 size_t forwarding_memory(const struct session *session)
 {
     const struct forwarded *forwarded = forwarded_of(session);
-    return forwarded->watches.ended_memory +
-           (forwarded->origin == NULL ? 0 : origin_client_size(forwarded->origin, session->id));
+    return forwarded->origin == NULL ? 0 : origin_client_size(forwarded->origin, session->id);
 }
 
 void forwarding_end_watches(struct session *session)
 {
-    forwarded_of(session)->watch = 0;
-    watches_end(&forwarded_of(session)->watches, session);
+    struct forwarded *forwarded = forwarded_of(session);
+    struct origin *origin = requests_of(session)->forwarding.origin;
+    if (forwarded->watch != 0)
+        origin_unwatch(origin, forwarded->watch_shard, session->id, forwarded->watch);
+    forwarded->watch = 0;
+    watches_end(&forwarded->watches, session, origin);
 }
 
 bool forwarding_unblock_repeated(struct session *session, bool with_error)
@@ -758,6 +761,10 @@ static void complete_request(struct session *session, const struct origin_answer
         session->database = (int)answer->database;
     if (request->queue != NULL) {
         key_stats_add_queue_sizes(session);
+        if (!answer->has_failed) { /* This leader needs no FORWARD_UNWATCH. */
+            forwarded->watch = 0;
+            watches_note_exec(&forwarded->watches, forwarded->shard);
+        }
         pipeline_end_transaction(session);
         request->queue = NULL;
     } else if (is_watch(request->command) && !answer->has_failed &&

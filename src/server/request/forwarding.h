@@ -123,11 +123,10 @@ void forwarding_watch_at_leader(struct session *session, uint32_t shard, const s
 /* To be called before EXEC is passed to exec. */
 void forwarding_attach_watches(struct session *session);
 
-/* Returns the bytes of the client's open requests at other nodes, and of the ended watches that
- * these nodes still have. */
+/* Returns the bytes of the client's open requests at other nodes. */
 size_t forwarding_memory(const struct session *session);
 
-/* Ends the watches at another node. That node learns this with the next WATCH or EXEC. */
+/* Ends the watches at other nodes, without waiting for them. */
 void forwarding_end_watches(struct session *session);
 
 /* CLIENT UNBLOCK for a request that was lost with the leadership, and is now blocked at the next

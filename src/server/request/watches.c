@@ -3,6 +3,7 @@
 #include "data/keyspace/watch.h"
 #include "exec/request/watched_keys.h"
 #include "exec/state/leader.h"
+#include "router/forward/origin.h"
 
 /* Stands for this node where an epoch is expected. */
 #define HERE UINT64_MAX
@@ -74,7 +75,6 @@ bool watches_add(struct watches *watches, struct session *session, struct watch_
 void watches_add_remote_key(struct watches *watches, struct session *session,
                             struct watch_table *table, struct bytes key)
 {
-    watches->ended_memory = 0;
     watch_add(table, &session->remote_watches, &watches->has_other_nodes, session->database, key,
               false);
 }
@@ -138,10 +138,18 @@ void watches_attach_list(struct watches *watches, struct session *session)
     request->watches = NULL;
 }
 
-void watches_end(struct watches *watches, struct session *session)
+void watches_note_exec(struct watches *watches, uint32_t shard)
 {
-    if (session->request->queue == NULL)
-        watches->ended_memory += watch_memory(&session->remote_watches);
+    struct watched_shard *watched = find_shard(watches, shard);
+    if (watched != NULL)
+        watched->epoch = 0;
+}
+
+void watches_end(struct watches *watches, struct session *session, struct origin *origin)
+{
+    for (size_t i = 0; watches->has_other_nodes && i < count_shards(watches); i++)
+        origin_unwatch(origin, shard_at(watches, i)->shard, session->id,
+                       shard_at(watches, i)->epoch);
     watch_remove_all(&session->remote_watches);
     watches->has_other_nodes = false;
     buf_free(&watches->shards);

@@ -9,13 +9,13 @@
 
 #include "server/session/session.h"
 
+struct origin;
 struct watch_table;
 
 /* The watches of one client. All zero is valid. */
 struct watches {
     struct buf shards;    /* struct watched_shard: each shard with a watched key */
     bool has_other_nodes; /* Its address identifies session->remote_watches in their table. */
-    size_t ended_memory;  /* of the last watches that have ended without EXEC (watches_end) */
 };
 
 /* Executes WATCH for a client of this node. Returns false if other leaders must receive the
@@ -49,5 +49,8 @@ bool watches_are_only_at(const struct watches *watches, const struct session *se
 /* Replaces request->watches of the client's EXEC by a list that any node can examine. */
 void watches_attach_list(struct watches *watches, struct session *session);
 
-/* The other nodes keep their watches until the client's next WATCH or EXEC in their shard. */
-void watches_end(struct watches *watches, struct session *session);
+/* Records that the proxy for this shard has executed EXEC, which has ended its watches. */
+void watches_note_exec(struct watches *watches, uint32_t shard);
+
+/* Ends the watches on other nodes. */
+void watches_end(struct watches *watches, struct session *session, struct origin *origin);
