@@ -194,6 +194,19 @@ def test_each_error_in_the_reply_of_a_script_is_counted_once(r):
          {"errorstat_MY": "count=2", "errorstat_YO": "count=1", "errorstat_ERR": "count=1"})
 
 
+def test_errors_in_the_reply_of_a_script_are_failed_calls(r):
+    for items, failed, errors in (("{err='MY x'}, {{err='YO x'}}", 1, 2), ("{err=''}", 1, 1),
+                                  ("redis.pcall('get'), redis.pcall('get'), {err='MY x'}", 3, 3),
+                                  ("redis.pcall('get').err", 0, 1)):
+        request = ("EVAL", f"return {{redis.call('MGET', unpack(KEYS)), {items}}}", 2, "a", "b")
+        for requests in ([request], [["MULTI"], request, ["EXEC"]]):
+            r.pipeline(("CONFIG", "RESETSTAT"), *requests)
+            info = parse_info(r("INFO", "everything"))
+            assert {"calls=1", "rejected_calls=0", f"failed_calls={failed}"} <= \
+                set(info["cmdstat_eval"].split(",")), (requests, info["cmdstat_eval"])
+            same(int(info["total_error_replies"]), errors)
+
+
 def test_info_reports_blocked_clients_and_their_keys(server, r):
     requests = ("BLPOP q q2 0", "BLPOP q 600", "XREAD BLOCK 0 STREAMS s $",
                 "XREADGROUP GROUP g c BLOCK 0 STREAMS st >", "WAIT 9 600000",

@@ -69,7 +69,8 @@ struct script_host {
      * is no such command. */
     int (*may_run)(struct script_run *run, const struct bytes *argv, int argc);
 
-    /* Counts an error nested in the reply of the script that no command has caused. May be NULL. */
+    /* Counts an error nested in the reply of the script. The text is empty if the error was
+     * counted for the command that has caused it. May be NULL. */
     void (*count_error)(struct script_run *run, struct bytes text);
 };
 

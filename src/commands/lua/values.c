@@ -185,10 +185,13 @@ static void count_error(struct script_run *run, const char *text)
 {
     enum { PREFIX_SIZE = 128 }; /* Only the code at the beginning is counted. */
     bool is_nested = run->out.out->size > run->reply_begin;
-    if (!is_nested || run->is_error_counted || run->host->count_error == NULL || text[0] == 0)
+    if (!is_nested || run->host->count_error == NULL)
         return;
+    if (text[0] == 0)
+        text = "ERR";
     struct buf line = {0};
-    append_line_text(&line, bytes_of(text, strnlen(text, PREFIX_SIZE)));
+    if (!run->is_error_counted)
+        append_line_text(&line, bytes_of(text, strnlen(text, PREFIX_SIZE)));
     run->host->count_error(run, buf_bytes(&line));
     buf_free(&line);
 }

@@ -54,6 +54,7 @@ struct evaluation {
     bool allows_oom; /* the flag allow-oom */
     bool has_written;
     bool is_killed;
+    bool has_own_error; /* The reply has a nested error that no command has caused. */
 };
 
 /* ---- callbacks of the script engine ---- */
@@ -345,17 +346,20 @@ static int check_permission_for_script(struct script_run *script, const struct b
                evaluation->call->session, command, container, argv, argc, true) == NULL;
 }
 
-/* The report is that of an unknown command, which counts only the error. */
+/* As in Redis, each error of a command is a failed call of the script, and all its own errors
+ * together are one. A report without a command counts only the error. */
 static void count_error_for_script(struct script_run *run, struct bytes text)
 {
-    const struct evaluation *evaluation = run->context;
+    struct evaluation *evaluation = run->context;
+    bool is_failed_call = text.size == 0 || !evaluation->has_own_error;
+    evaluation->has_own_error |= text.size > 0;
     struct exec_inner inner = {
         .session = evaluation->call->session,
+        .command = is_failed_call ? evaluation->call->command : NULL,
         .argv = evaluation->argv,
         .argc = 1,
         .in_script = true,
         .is_refused = true,
-        .has_failed = true,
         .error = text,
     };
     reports_add(evaluation->task, INNER_COMMAND, &inner);

@@ -41,6 +41,8 @@ struct exec_inner {
     int database; /* the selected database after the command */
     uint64_t busy_us;
     bool in_script; /* a script has called the command */
+    /* No call is counted. Without has_failed, the report is about an error that is nested in the
+     * reply of `command`, which runs a script. */
     bool is_refused;
     bool has_failed; /* the reply is an error */
     /* The error text without '-'; empty: no error, or one that was counted before. */

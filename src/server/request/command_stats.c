@@ -384,7 +384,10 @@ static struct command_stats *count_outcomes(const struct exec_inner *inner, uint
     struct command_stats *entry =
         stats_find_or_add_command(stats, inner->command, inner->container);
     if (inner->is_refused) {
-        entry->rejected += count;
+        if (inner->has_failed)
+            entry->rejected += count;
+        else /* The reply of this script contains an error. */
+            entry->failed += count;
         return NULL;
     }
     entry->failed += inner->has_failed ? count : 0;

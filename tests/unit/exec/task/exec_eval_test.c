@@ -96,7 +96,7 @@ static void note_inner(enum exec_moment moment, const struct exec_inner *inner)
     if (moment != EXEC_AFTER_COMMAND)
         return;
     if (inner->is_refused)
-        ledger.refused++;
+        ledger.refused += inner->has_failed; /* The others report errors in the reply. */
     else
         ledger.run++;
 }
