@@ -594,3 +594,20 @@ def test_the_replies_of_commands_without_keys_have_the_limit_on_each_node():
         is_refused(replies[-3])
         is_refused(r("COMMAND", "DOCS", *["client"] * 20000))
         same(len(r("ECHO", "x" * 70 * MIB)), 70 * MIB)
+
+
+@pytest.mark.parametrize("memory_only", ["no", "yes"])
+def test_too_large_a_reply_of_a_script_is_an_error(memory_only):
+    large = "local s, t = ('x'):rep(2^20), {} for i = 1, 70 do t[i] = s end return t"
+    request = ("EVAL", "redis.call('INCR', 'n') " + large, 0)
+    with Server(maxmemory="4mb", memory_only=memory_only) as server, server.client() as r:
+        is_refused(r("EVAL", large, 0))
+        replies = [r(*request), r("ONCE", "token", *request), transact(r, request, ("PING",))]
+        if memory_only == "yes":
+            error = (b"ERR The script was executed, but its reply needs more memory than maxmemory "
+                     b"allows for one request")
+            same([*replies, r("GET", "n")], [error, error, [error, b"PONG"], b"3"])
+        else:
+            for reply in replies:
+                is_refused(reply)
+            ask(r, "EXISTS n", 0)

@@ -380,6 +380,19 @@ struct callable {
     bool has_flags; /* false for a script without the line "#!lua", which may do anything */
 };
 
+/* In the memory-only mode, call_check_reply cannot undo the changes, and would leave the reply
+ * truncated, which disconnects the client. */
+static void replace_truncated_reply(struct call *c, size_t reply_begin)
+{
+    if (!reply_is_truncated(&c->reply) || !c->reply.bound->is_server_limit || c->changes == 0)
+        return;
+    c->reply.bound->is_exceeded = c->is_error_counted = false;
+    c->reply.bound->size_max += REPLY_ERROR_MAX;
+    c->reply.out->size = reply_begin;
+    reply_error(&c->reply, "ERR The script was executed, but its reply needs more memory than "
+                           "maxmemory allows for one request");
+}
+
 static void execute_callable(struct call *c, const struct callable *callable, int key_count)
 {
     ASSERT(key_count >= 0 && key_count <= c->argc - 3);
@@ -413,6 +426,7 @@ static void execute_callable(struct call *c, const struct callable *callable, in
     };
     int database = c->database;
     size_t reply_begin = c->reply.out->size;
+    bool was_truncated = reply_is_truncated(&c->reply);
     task->evaluation = &evaluation;
     if (callable->script != NULL)
         script_run(callable->script, &evaluation.script);
@@ -424,6 +438,8 @@ static void execute_callable(struct call *c, const struct callable *callable, in
     if (evaluation.is_killed)
         undo_fail_task_with_reply(task, reply_begin);
     c->is_error_counted = evaluation.script.is_error_counted;
+    if (exec->is_memory_only && !was_truncated)
+        replace_truncated_reply(c, reply_begin);
     call_use_database(c, database); /* A SELECT in the script has no effect after the script. */
 }
 
