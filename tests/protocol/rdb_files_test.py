@@ -104,6 +104,22 @@ def test_rdb_format_chooses_the_reader_of_saves_and_payloads():
                 same(redis(*request), [FAR_MS, -1])
 
 
+def test_all_servers_load_a_stream_with_producers_because_it_lacks_their_history():
+    builds_cluster()  # The file is in the directory of this node.
+    request = ("XADD", "s", "IDMP", "producer", "message", "*", "f", "v")
+    with Server() as server, server.client() as r:
+        r.pipeline(("XADD", "s", 1, "f", "v"), ("XCFGSET", "s", "IDMP-DURATION", 9000))
+        first = r(*request)
+        same(r.pipeline(request, ("SAVE",)), [first, b"OK"])
+        for file in (pathlib.Path(server.data, "dump.rdb").read_bytes(), download(server.port)):
+            for reference in references():
+                with loaded(reference, file) as redis:
+                    same(redis("XRANGE", "s", "-", "+"), r("XRANGE", "s", "-", "+"))
+                    if reference.family == "redis" and reference.version >= (8, 6):
+                        assert 9000 not in redis("XINFO", "STREAM", "s")
+                        same(redis.pipeline(request, ("XLEN", "s"))[1], 3)
+
+
 def test_redis_cli_fetches_all_data_or_only_the_functions(server, r):
     r("SET", "k", "v")
     r("FUNCTION", "LOAD", "REPLACE", LIBRARY.format("fetched", 7))
