@@ -9,6 +9,7 @@ import pytest
 from admin import admin, url
 from all_types import FAR_MS, fill
 from certificates import Certificates
+from cluster import Cluster
 from following import (ID, OFFER, CrossWrites, FakeMaster, catch_up, check_copy, encoded, follow,
                        full_sync, full_syncs, master_of, rdb_file, replication, string_item,
                        wait_for_link, wait_for_problem)
@@ -608,3 +609,17 @@ def test_waitaof_of_the_master_counts_only_synced_commits(family):
         asks(m, ("SET a 1", "OK"), ("WAITAOF 0 1 0", [0, 1]))
         ask(r, "CONFIG SET appendfsync no", "OK")
         asks(m, ("SET a 2", "OK"), ("WAIT 1 0", 1), ("WAITAOF 0 1 1", [0, 0]))
+
+
+@pytest.mark.full
+def test_waitaof_of_the_master_waits_until_each_voter_has_reported_its_appendfsync():
+    if newest().version < (7, 2):
+        pytest.skip("no redis-server with WAITAOF is installed")
+    with Cluster(appendfsync="always") as nodes, master_of(newest()) as master, \
+            master.client() as m:
+        nodes.stop(1, 2, 3)
+        nodes.start(1, 2)
+        follow(nodes[nodes.leader()], master)
+        asks(m, ("SET a 1", "OK"), ("WAIT 1 0", 1), ("WAITAOF 0 1 1", [0, 0]))
+        nodes.start(3)
+        ask(m, "WAITAOF 0 1 0", [0, 1])

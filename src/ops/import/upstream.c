@@ -39,6 +39,7 @@ struct upstream {
     struct job job;
     bool is_running;
     struct attempt attempt; /* the running one, or the result of the last one */
+    bool had_weak_sync;     /* A voter has had another appendfsync than always in this attempt. */
     bool has_new_skipping;  /* import-skip-unsupported has changed since this attempt began */
     uint64_t retry_us, retry_delay_us;
     struct last_load last_load;
@@ -138,8 +139,10 @@ static void update_skipping(struct upstream *upstream)
 
 static void check_sync_mode(struct upstream *upstream)
 {
-    if (membership_weakest_sync(upstream->cluster.membership) != WAL_SYNC_ALWAYS)
-        upstream->mailbox.are_commits_synced = false;
+    const struct membership *membership = upstream->cluster.membership;
+    upstream->had_weak_sync |= membership_weakest_sync(membership) != WAL_SYNC_ALWAYS;
+    upstream->mailbox.are_commits_synced =
+        !upstream->had_weak_sync && membership_has_all_sync_modes(membership);
 }
 
 static void begin_attempt(struct upstream *upstream, const struct upstream_target *target)
@@ -154,7 +157,7 @@ static void begin_attempt(struct upstream *upstream, const struct upstream_targe
     update_skipping(upstream);
     upstream->has_new_skipping = false;
     upstream->mailbox.has_transactions = exec_has_transactions(upstream->cluster.exec);
-    upstream->mailbox.are_commits_synced = true;
+    upstream->had_weak_sync = false;
     check_sync_mode(upstream);
     upstream->job = (struct job){.run = run_attempt, .done = end_attempt};
     copy_settings(&upstream->attempt, upstream->cluster.config, target);

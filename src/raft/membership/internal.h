@@ -23,6 +23,7 @@ struct leaving {
 struct report {
     uint64_t node; /* 0: this element is unused */
     enum wal_sync mode;
+    bool has_mode;     /* The node has reported a mode that this version knows. */
     uint16_t tls_port; /* for clients; 0: none */
 };
 

@@ -97,8 +97,10 @@ bool membership_can_reach(const struct membership *membership, uint64_t boot_us,
 uint32_t membership_count_led_shards(const struct membership *membership, uint64_t node);
 
 /* Returns the weakest appendfsync mode of all voters of shard 0. An acknowledged write may be no
- * more durable than this mode guarantees. */
+ * more durable than this mode guarantees. Voters that have not reported their mode are left out, so
+ * a promise also needs membership_has_all_sync_modes. */
 enum wal_sync membership_weakest_sync(const struct membership *membership);
+bool membership_has_all_sync_modes(const struct membership *membership);
 
 /* Returns the port on which clients connect to the node with TLS; 0: none, or unknown. */
 uint16_t membership_tls_port(const struct membership *membership, uint64_t node);

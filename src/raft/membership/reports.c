@@ -66,14 +66,20 @@ static struct report *find_or_add_report(struct membership *membership, uint64_t
     return place;
 }
 
+static void set_mode(struct report *report, uint8_t mode)
+{
+    report->has_mode = mode <= WAL_SYNC_NO; /* A later version may have more modes. */
+    if (report->has_mode)
+        report->mode = (enum wal_sync)mode;
+}
+
 static enum rpc_outcome receive_report(void *ctx, const struct rpc_message *request,
                                        struct buf *answer)
 {
     (void)answer;
     struct bytes payload = request->payload;
-    /* A later version may have more modes. */
-    if (request->kind == RPC_SYNC_MODE && payload.size == 1 && payload.data[0] <= WAL_SYNC_NO)
-        find_or_add_report(ctx, request->node)->mode = (enum wal_sync)payload.data[0];
+    if (request->kind == RPC_SYNC_MODE && payload.size == 1)
+        set_mode(find_or_add_report(ctx, request->node), payload.data[0]);
     else if (request->kind == RPC_TLS_PORT && payload.size == sizeof(uint16_t))
         find_or_add_report(ctx, request->node)->tls_port = get_le16(payload.data);
     return RPC_ANSWERED;
@@ -105,6 +111,25 @@ enum wal_sync membership_weakest_sync(const struct membership *membership)
             weakest = known->mode;
     }
     return weakest;
+}
+
+static bool has_sync_mode(const struct membership *membership, uint64_t node)
+{
+    for (size_t i = 0; i < PEERS_MAX; i++) {
+        if (membership->reports[i].node == node)
+            return membership->reports[i].has_mode;
+    }
+    return node == membership->options.identity->node_id;
+}
+
+bool membership_has_all_sync_modes(const struct membership *membership)
+{
+    const struct members *members = membership_first_shard_members(membership);
+    for (uint32_t i = 0; i < members->count; i++) {
+        if (members->at[i].is_voter && !has_sync_mode(membership, members->at[i].node))
+            return false;
+    }
+    return true;
 }
 
 uint16_t membership_tls_port(const struct membership *membership, uint64_t node)

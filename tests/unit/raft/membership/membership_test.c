@@ -308,6 +308,22 @@ static void report_sync_mode(struct world *world, uint64_t node, uint8_t mode)
     assert_int_equal(rpc_receive_request(peers_rpc(world->peers), &request, 0), RPC_ANSWERED);
 }
 
+static void the_sync_modes_are_incomplete_until_each_voter_has_reported(void **state)
+{
+    (void)state;
+    struct world *world = world_new();
+    for (uint64_t node = 1; node <= 3; node++) {
+        if (node == world->leader->node)
+            continue;
+        assert_false(membership_has_all_sync_modes(world->membership));
+        report_sync_mode(world, node, WAL_SYNC_NO + 1);
+        assert_false(membership_has_all_sync_modes(world->membership));
+        report_sync_mode(world, node, WAL_SYNC_ALWAYS);
+    }
+    assert_true(membership_has_all_sync_modes(world->membership));
+    world_free(world);
+}
+
 static void the_weakest_sync_mode_is_that_of_any_voter(void **state)
 {
     (void)state;
@@ -337,6 +353,7 @@ int main(void)
         cmocka_unit_test(nothing_is_proposed_while_an_entry_is_open),
         cmocka_unit_test(requests_are_dropped_when_another_node_leads_the_first_shard),
         cmocka_unit_test(a_voter_is_not_removed_without_a_quorum_of_linked_nodes),
+        cmocka_unit_test(the_sync_modes_are_incomplete_until_each_voter_has_reported),
         cmocka_unit_test(the_weakest_sync_mode_is_that_of_any_voter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
