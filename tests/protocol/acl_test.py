@@ -6,7 +6,7 @@ import os
 import pytest
 
 from cluster import Cluster
-from quoin import E, Server, ask, asks, same, wait_for
+from quoin import E, Server, StartFailed, ask, asks, same, wait_for
 from resp import ConnectionClosed, Error
 from work import steps
 
@@ -360,7 +360,7 @@ def test_acl_load_refuses_more_than_64_mib_of_rules(tmp_path):
     path = tmp_path / "users.acl"
     path.write_text("")
     with Server(aclfile=str(path)) as server, server.client() as r:
-        path.write_text(f"user big ~{'k' * 2**26}\n")
+        path.write_text(f"user big ~{'k' * (2**26 - 11)}\n")
         asks(r, ("ACL LOAD", E("ERR the changes that wait to be stored are too large")),
              ("ACL USERS", [b"default"]))
     path.unlink()
@@ -417,3 +417,19 @@ def test_a_change_holds_on_every_node_when_it_is_answered():
         nodes.start(leader)
         with nodes[leader].client() as back:
             wait_for(lambda: back("ACL", "USERS") == [b"anna", b"bob", b"default"], 30, "the users")
+
+
+@pytest.mark.quoin_only
+@pytest.mark.full
+@pytest.mark.modes(follower="soak", shards="soak")
+def test_the_aclfile_has_at_most_64_mib(tmp_path):
+    path = tmp_path / "users.acl"
+    path.write_text(f"user big ~{'k' * (2**26 - 10)}")
+    with Server(aclfile=str(path)) as server, server.client() as r:
+        assert b"File too large" in r("ACL", "SAVE")
+        same(path.stat().st_size, 2**26)
+        path.write_text("#" * (2**26 + 1))
+        assert b"File too large" in r("ACL", "LOAD")
+        with pytest.raises(StartFailed):
+            server.restart()
+    path.unlink()

@@ -12,7 +12,7 @@
 
 enum { READ_SIZE = 16384 };
 
-static bool read_all(int fd, size_t size_max, struct buf *out)
+static bool read_all(int fd, struct buf *out)
 {
     size_t total = 0;
     while (true) {
@@ -24,7 +24,7 @@ static bool read_all(int fd, size_t size_max, struct buf *out)
             return got == 0;
         out->size += (size_t)got;
         total += (size_t)got;
-        if (total > size_max) {
+        if (total > TEXT_FILE_MAX) {
             errno = EFBIG;
             return false;
         }
@@ -42,31 +42,21 @@ static bool is_readable_kind(int fd)
     return false;
 }
 
-static bool read_file(const char *path, size_t size_max, struct buf *out)
+bool text_file_read(const char *path, struct buf *out)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
     if (fd < 0)
         return false;
-    bool is_read = is_readable_kind(fd) && read_all(fd, size_max, out);
+    bool is_read = is_readable_kind(fd) && read_all(fd, out);
     int saved = errno;
     (void)close(fd);
     errno = saved;
     return is_read;
 }
 
-bool text_file_read(const char *path, struct buf *out)
-{
-    return read_file(path, TEXT_FILE_MAX, out);
-}
-
-bool text_file_read_any_size(const char *path, struct buf *out)
-{
-    return read_file(path, SIZE_MAX, out);
-}
-
 bool text_file_read_stdin(struct buf *out)
 {
-    return read_all(STDIN_FILENO, TEXT_FILE_MAX, out);
+    return read_all(STDIN_FILENO, out);
 }
 
 char *text_file_real_path(const char *path)

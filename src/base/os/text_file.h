@@ -13,10 +13,6 @@ enum { TEXT_FILE_MAX = 64 << 20 }; /* a larger file is refused with EFBIG */
 MUST_USE bool text_file_read(const char *path, struct buf *out);
 MUST_USE bool text_file_read_stdin(struct buf *out);
 
-/* Like text_file_read, but without TEXT_FILE_MAX. For a file of data that the server has in memory.
- */
-MUST_USE bool text_file_read_any_size(const char *path, struct buf *out);
-
 /* Replaces a file atomically: after a crash it has either the old or the new content. Keeps the
  * permissions. If path is a symbolic link, the file that it points to is replaced. The file must
  * exist. */

@@ -542,7 +542,7 @@ void acl_load(struct call *c)
     struct file_users found = {0};
     if (!require_acl_file(c) || !catalog_wait_may_change_cluster(c, "ACL LOAD"))
         return;
-    bool is_good = text_file_read_any_size(sessions->config->aclfile, &text);
+    bool is_good = text_file_read(sessions->config->aclfile, &text);
     if (!is_good)
         buf_printf(&error, "%s: %s", sessions->config->aclfile, strerror(errno));
     is_good = is_good && parse_acl_file(sessions, buf_bytes(&text), &found, &error);

@@ -328,7 +328,7 @@ static bool load_acl_file(struct users *users, struct buf *error)
 {
     const char *path = users->config->aclfile;
     struct buf text = {0}, why = {0};
-    bool is_good = text_file_read_any_size(path, &text);
+    bool is_good = text_file_read(path, &text);
     if (!is_good)
         buf_printf(error, "aclfile: %s: %s", path, strerror(errno));
     struct bytes rest = buf_bytes(&text), line;
@@ -532,7 +532,9 @@ static bool write_acl_file(const struct users *users)
         buf_append_u8(&text, '\n');
     }
     mem_free(sorted);
-    bool is_written = text_file_replace(users->config->aclfile, buf_bytes(&text));
+    errno = EFBIG; /* The next start would refuse a larger file. */
+    bool is_written =
+        text.size <= TEXT_FILE_MAX && text_file_replace(users->config->aclfile, buf_bytes(&text));
     int error = errno;
     buf_free(&text);
     errno = error;
