@@ -267,3 +267,27 @@ def test_a_full_sync_that_fills_the_disk_is_incomplete_and_begins_again():
             disk.give_back()
             wait_for_link(server)
             check_values(client, 4500)
+
+
+def test_a_full_disk_stores_revocations_but_not_many_new_users(tmp_path):
+    def lines(prefix):
+        return "".join(f"user {prefix}{number} on >pw ~{'k' * 900}\n" for number in range(80))
+    path = tmp_path / "users.acl"
+    first = lines("u") + "user anna on >pw\n"
+    path.write_text(first)
+    with SmallDisk() as disk, \
+            Server(directory=disk.root, aclfile=str(path), **DIRECTIVES) as server:
+        with server.client() as client:
+            asks(client, ("SET k v", "OK"), ("ACL LOAD", "OK"))
+            disk.take(leave=1 * MIB)
+            wait_until_refused(server)
+            path.write_text(first + lines("new"))
+            asks(client, *[("ACL LOAD", E("MISCONF …"))] * 20, ("DEL k", 1))
+            path.write_text(lines("u"))
+            asks(client, ("ACL LOAD", "OK"), ("ACL DELUSER u0", 1), ("ACL SETUSER u1 <pw", "OK"))
+        path.write_text(first)
+        with server.restart(hard=True).client() as client:
+            ask(client, "GET k", None)
+            for name in ("anna", "u0", "u1", "new0"):
+                ask(client, f"AUTH {name} pw", E("WRONGPASS …"))
+            ask(client, "AUTH u2 pw", "OK")

@@ -95,27 +95,40 @@ static void delete_other_users(struct catalog_edit *edit, struct fields items, s
     mem_free(kept);
 }
 
+static bool changes_user(const struct catalog_edit *edit, const struct user_item *item)
+{
+    struct bytes old;
+    return item->is_user && !(catalog_find(edit->catalog, CATALOG_USER, item->name, &old) &&
+                              bytes_equal(old, item->data));
+}
+
+/* On a full disk, a revocation uses the room of deletes, which many new rules would use up. */
 static const char *write_users(struct catalog_edit *edit, struct bytes argument)
 {
+    enum { FULL_DISK_SIZE_MAX = 64 << 10 };
     struct user_item item;
     struct fields items = fields_of(argument);
     struct bytes load_entry = read_sized(&items), old;
     if (items.is_short)
         return MALFORMED;
-    size_t count = 0;
+    size_t count = 0, changed_size = 0;
     for (struct fields fields = items; fields.rest.size > 0;) {
         if (!read_user_item(&fields, &item))
             return MALFORMED;
         count++;
+        if (changes_user(edit, &item))
+            changed_size += item.name.size + item.data.size;
     }
+    if (edit->write_refusal != NULL && changed_size > FULL_DISK_SIZE_MAX)
+        return edit->write_refusal;
     if (argument.size + (count + 1) * CATALOG_OVERHEAD > edit->size_max)
         return "ERR the users do not fit into one log entry (entry-max)";
     catalog_edit_put(edit, CATALOG_ACL_LOAD, BYTES_LITERAL(""), load_entry);
     delete_other_users(edit, items, count);
     for (struct fields fields = items; read_user_item(&fields, &item);) {
-        if (item.is_user)
+        if (changes_user(edit, &item))
             catalog_edit_put(edit, CATALOG_USER, item.name, item.data);
-        else if (catalog_find(edit->catalog, CATALOG_ACCESS_KEY, item.name, &old))
+        else if (!item.is_user && catalog_find(edit->catalog, CATALOG_ACCESS_KEY, item.name, &old))
             catalog_edit_delete(edit, CATALOG_ACCESS_KEY, item.name);
     }
     return NULL;

@@ -9,9 +9,10 @@ enum { CATALOG_OVERHEAD = 512 };
 
 struct catalog_edit {
     struct catalog *catalog;
-    uint64_t index, now_us; /* log index and time of the entry */
-    size_t size_max;        /* the directive entry-max */
-    size_t size;            /* bytes that were added; 0: no catalog entry has changed */
+    uint64_t index, now_us;    /* log index and time of the entry */
+    size_t size_max;           /* the directive entry-max */
+    const char *write_refusal; /* the error for writes on a full disk; NULL: there is room */
+    size_t size;               /* bytes that were added; 0: no catalog entry has changed */
 };
 
 static inline void catalog_edit_put(struct catalog_edit *edit, enum catalog_kind kind,

@@ -40,7 +40,8 @@ static void catalog_write_command(struct call *c)
     struct catalog_edit edit = {.catalog = es->catalog,
                                 .index = es->cache->open_index,
                                 .now_us = exec_read_time_us(es),
-                                .size_max = exec->limits.entry_size_max};
+                                .size_max = exec->limits.entry_size_max,
+                                .write_refusal = c->env->write_refusal};
     const char *error = catalog_change_execute(
         &edit, exec->stored_scripts, (enum catalog_change)(c->command - rows), c->argv[1]);
     if (edit.size > 0)
