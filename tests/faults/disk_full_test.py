@@ -291,3 +291,23 @@ def test_a_full_disk_stores_revocations_but_not_many_new_users(tmp_path):
             for name in ("anna", "u0", "u1", "new0"):
                 ask(client, f"AUTH {name} pw", E("WRONGPASS …"))
             ask(client, "AUTH u2 pw", "OK")
+
+
+@pytest.mark.parametrize("shards", [1, 4])
+@pytest.mark.parametrize("keys", ["b", "abc"])
+def test_acl_save_fails_if_the_user_of_its_transaction_does_not_fit(shards, keys):
+    with SmallDisk() as disk:
+        path = os.path.join(disk.root, "users.acl")
+        open(path, "wb").close()
+        disk.take(leave=1 * MIB)
+        with Server(aclfile=path, shards=shards) as server, server.client() as client:
+            def save(size):
+                return client.pipeline(["SET", "b", 0], ["MULTI"],
+                                       *(["SET", key, 1] for key in keys),
+                                       ["ACL", "SETUSER", "big", "reset", "~" + "k" * size],
+                                       ["ACL", "SAVE"], ["GET", "b"], ["EXEC"])[-1][-3:]
+            before, error, after = save(16 * MIB)
+            assert isinstance(error, Error) and b"No space left" in error, error
+            same([before, after], [b"OK", b"1"])
+            ask(client, "ACL DELUSER big", 1)
+            same(save(1), [b"OK", b"OK", b"1"])

@@ -563,9 +563,12 @@ void acl_save(struct call *c)
     struct sessions *sessions = c->session->sessions;
     if (!require_acl_file(c))
         return;
-    if (users_save(&sessions->users))
-        reply_ok(&c->reply);
-    else
+    if (!users_save(&sessions->users)) {
         call_error(c, "ERR There was an error trying to save the ACLs. %s: %s",
                    sessions->config->aclfile, strerror(errno));
+        return;
+    }
+    if (sessions->users.save_index != 0 && exec_catalog_view(c) == CATALOG_NEWEST)
+        catalog_wait_note_save(c->session);
+    reply_ok(&c->reply);
 }

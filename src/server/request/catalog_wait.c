@@ -53,8 +53,37 @@ static bool is_entry_confirmed(struct session *session, void *state)
             catalog_confirmation_is_applied(confirmation_of(session), gate->index, false));
 }
 
+void catalog_wait_note_save(struct session *session)
+{
+    pipeline_of(session)->save_reply_at = output_get_unfinished_reply(&session->output).size;
+}
+
+static void report_failed_save(struct session *session, struct exec_gate gate)
+{
+    const struct sessions *sessions = session->sessions;
+    const struct bytes ok = BYTES_LITERAL("+OK\r\n");
+    size_t at = pipeline_of(session)->save_reply_at;
+    bool is_applied = gate_is_open(sessions->exec, gate);
+    if (at == 0 || (is_applied && sessions->users.save_error == 0))
+        return;
+    struct bytes old = output_get_unfinished_reply(&session->output);
+    if (at > old.size || !bytes_start_with(bytes_of(old.data + at, old.size - at), ok))
+        return; /* The transaction was undone. */
+    struct reply *reply = &session->request->reply;
+    struct buf rest = {0};
+    buf_append(&rest, bytes_of(old.data + at + ok.size, old.size - at - ok.size));
+    reply->out->size -= old.size - at;
+    reply_error(reply, "ERR There was an error trying to save the ACLs. %s: %s",
+                sessions->config->aclfile,
+                is_applied ? strerror(sessions->users.save_error)
+                           : "the commit took too long; repeat ACL SAVE");
+    buf_append(reply->out, buf_bytes(&rest));
+    buf_free(&rest);
+}
+
 static void complete_entry(struct session *session, void *state)
 {
+    report_failed_save(session, *(struct exec_gate *)state);
     session_complete_confirmed_request(session, *(struct exec_gate *)state);
     mem_free(state);
 }

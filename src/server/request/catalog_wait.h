@@ -11,6 +11,10 @@
  * is then completed with the reply that it already has. */
 void catalog_wait_for_entry(struct session *session, struct exec_gate gate);
 
+/* For an ACL SAVE that is about to reply OK, but writes the file again after the commit of its
+ * transaction. catalog_wait_for_entry replaces the last such OK if this write does not succeed. */
+void catalog_wait_note_save(struct session *session);
+
 /* For a command of operators that is about to submit a catalog write. Replies with an error and
  * returns false in a transaction, where a failure could not be reported, and while the permissions
  * of the client may be outdated (server/access/stale_users.h). `what` begins the error. */

@@ -518,7 +518,7 @@ static int compare_users(const void *a, const void *b)
     return bytes_compare(buf_bytes(&(*first)->name), buf_bytes(&(*second)->name));
 }
 
-static bool write_acl_file(const struct users *users)
+static bool write_acl_file(struct users *users)
 {
     struct buf text = {0};
     struct user **sorted = mem_alloc(users->count * sizeof(struct user *));
@@ -535,9 +535,9 @@ static bool write_acl_file(const struct users *users)
     errno = EFBIG; /* The next start would refuse a larger file. */
     bool is_written =
         text.size <= TEXT_FILE_MAX && text_file_replace(users->config->aclfile, buf_bytes(&text));
-    int error = errno;
+    users->save_error = is_written ? 0 : errno;
     buf_free(&text);
-    errno = error;
+    errno = users->save_error;
     return is_written;
 }
 
@@ -549,7 +549,7 @@ bool users_save(struct users *users)
     return true;
 }
 
-void users_continue_saving(const struct users *users)
+void users_continue_saving(struct users *users)
 {
     if (catalog_owner_applied_index(exec_catalog_owner(users->exec)) < users->save_index &&
         !write_acl_file(users))

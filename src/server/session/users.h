@@ -73,6 +73,7 @@ struct users {
     struct acl_log *log;
     struct buf password; /* the value of requirepass that was applied last */
     uint64_t save_index; /* Changes up to this entry of shard 0 belong in the aclfile. */
+    int save_error;      /* errno of the last write of the aclfile; 0: it has succeeded */
     struct acl_loader self;
     bool is_superseded; /* An applied ACL LOAD supersedes the configuration. */
     uint64_t denied_commands, denied_keys, denied_channels;
@@ -150,9 +151,9 @@ void users_append_line(struct bytes name, const struct acl_user *user, struct bu
 
 /* Writes the applied users to the aclfile. Returns false and sets errno if this fails. A change
  * that is not committed must not reach the file, so users_continue_saving writes it again for
- * these. That function is to be called by the handler, and logs a failure. */
+ * these. That function is to be called by the handler, and sets save_error. */
 MUST_USE bool users_save(struct users *users);
-void users_continue_saving(const struct users *users);
+void users_continue_saving(struct users *users);
 
 /* Set has_unapplied_entry of a user, if it exists, and reset it for all users. */
 void users_doubt_user(struct users *users, struct bytes name);
