@@ -787,3 +787,18 @@ def test_high_databases_are_restored_copied_to_a_new_member_and_exported():
                 os.makedirs(importer.data, exist_ok=True)
                 shutil.copy(os.path.join(server.data, "dump.rdb"), importer.data)
                 has_all(importer.start())
+
+
+@pytest.mark.parametrize("revocation", ["ACL LOAD", "ACL DELUSER anna",
+                                        "ACL SETUSER anna resetpass"])
+def test_an_old_file_revives_no_user_of_a_restored_cluster(tmp_path, revocation):
+    path, dest = tmp_path / "users.acl", str(tmp_path / "backup")
+    path.write_text("")
+    with Server(aclfile=str(path)) as server, server.client() as client:
+        ask(client, "ACL SETUSER anna on >pw", "OK")
+        assert client(*revocation.split()) in (1, b"OK")
+        backup(server, dest)
+    path.write_text("user anna on >pw\n")
+    for directives in ({"aclfile": str(path)}, {"user": "anna on >pw"}):
+        with restored(dest, **directives) as server, server.client() as client:
+            ask(client, "AUTH anna pw", E("WRONGPASS …"))

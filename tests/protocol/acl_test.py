@@ -433,3 +433,15 @@ def test_the_aclfile_has_at_most_64_mib(tmp_path):
         with pytest.raises(StartFailed):
             server.restart()
     path.unlink()
+
+
+@pytest.mark.quoin_only
+def test_the_names_of_deleted_users_are_kept_up_to_a_limit(tmp_path):
+    path = tmp_path / "users.acl"
+    path.write_text("".join(f"user u{number}\n" for number in range(9998)))
+    with Server(aclfile=str(path)) as server:
+        with server.client() as r:
+            for name in ("last", "beyond"):
+                asks(r, (f"ACL SETUSER {name}", "OK"), (f"ACL DELUSER {name}", 1))
+        path.write_text("user last\nuser beyond\n")
+        expect_users(server.restart(), b"beyond", b"default")

@@ -30,11 +30,13 @@ static bool user_exists(const struct call *c, struct bytes name)
 }
 
 /* Returns whether a removed user needs the catalog entry users_deleted, because a configuration
- * could define the user again. An earlier mark may concern the configuration of another node. */
+ * could define the user again: that of another node, an old copy, or what ACL SAVE has written. The
+ * limit is for applications that create a user for each session. */
 static bool needs_deletion_mark(const struct users *users, struct bytes name)
 {
+    enum { MARKED_NAMES_MAX = 10 * 1000 };
     struct bytes data;
-    return users_is_configured(users, name) ||
+    return users->count <= MARKED_NAMES_MAX || users_is_configured(users, name) ||
            (catalog_find(exec_catalog(users->exec), CATALOG_USER, name, &data) &&
             bytes_equal(data, bytes_of_string(users_deleted)));
 }
