@@ -659,6 +659,7 @@ bool forward_server_next_work(struct forward_server *server, struct forward_serv
         else if (find_work_of_client(server, client, work))
             return true;
     }
+    buf_free(&server->started);
     return false;
 }
 
