@@ -313,3 +313,13 @@ def test_many_clients_stay_below_the_limit():
         for client in clients:
             client.close()
         curve.check()
+
+
+def test_a_growing_reply_is_not_in_memory_twice():
+    script = """local s, t = string.rep(ARGV[1], 2^20), {}
+                for i = 1, ARGV[2] do t[i] = s end return t"""
+    with Server(maxmemory="80mb") as server, server.client(timeout=120) as client:
+        for letter, count in (("a", 40), ("b", 130)):
+            replies = client("EVAL", script, 0, letter, count)
+            same((len(replies), set(replies)), (count, {letter.encode() * MIB}))
+        assert server.rss_bytes("VmHWM") < (80 * 5 // 4 + 96) * MIB

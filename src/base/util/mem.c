@@ -2,11 +2,13 @@
 
 #include <malloc.h>
 #include <stdlib.h>
+#include <stdint.h>
 #include <string.h>
+#include <sys/mman.h>
 
 #include "base/util/assert.h"
 
-enum { SMALL_SIZE_MAX = 4096 };
+enum { SMALL_SIZE_MAX = 4096, HUGE_SIZE_MIN = 32 << 20 };
 
 /* The control function of jemalloc; NULL if a sanitizer replaces the allocator. */
 extern int mallctl(const char *name, void *old, size_t *old_size, void *new, size_t new_size)
@@ -50,6 +52,22 @@ static void *resize_small_block(void *pointer, size_t old_size, size_t size)
     return moved;
 }
 
+/* realloc would have both copies in memory at once, so each copied slice is released. */
+static void *move_huge_block(uint8_t *pointer, size_t old_size, size_t size)
+{
+    enum { SLICE_SIZE = 2 << 20 }; /* a multiple of each page size */
+    uint8_t *moved = mem_alloc(size);
+    size_t at = SLICE_SIZE - (uintptr_t)pointer % SLICE_SIZE;
+    memcpy(moved, pointer, at);
+    for (; at + SLICE_SIZE <= old_size; at += SLICE_SIZE) {
+        memcpy(moved + at, pointer + at, SLICE_SIZE);
+        (void)madvise(pointer + at, SLICE_SIZE, MADV_DONTNEED);
+    }
+    memcpy(moved + at, pointer + at, old_size - at);
+    free(pointer);
+    return moved;
+}
+
 void *mem_realloc(void *pointer, size_t size)
 {
     ASSERT(size > 0);
@@ -60,6 +78,9 @@ void *mem_realloc(void *pointer, size_t size)
     size_t old_size = mem_size(pointer);
     if (old_size <= SMALL_SIZE_MAX && size <= SMALL_SIZE_MAX)
         return resize_small_block(pointer, old_size, size);
+    /* A block that grows in small steps often stays in place, so it is left to realloc. */
+    if (old_size >= HUGE_SIZE_MIN && size >= 2 * old_size)
+        return move_huge_block(pointer, old_size, size);
     return abort_if_null(realloc(pointer, size), size);
 }
 
