@@ -273,7 +273,7 @@ def test_a_full_disk_stores_revocations_but_not_many_new_users(tmp_path):
     def lines(prefix):
         return "".join(f"user {prefix}{number} on >pw ~{'k' * 900}\n" for number in range(80))
     path = tmp_path / "users.acl"
-    first = lines("u") + "user anna on >pw\n"
+    first = lines("u") + "user anna on >pw\n" + "".join(f"user {n:0100}\n" for n in range(700))
     path.write_text(first)
     with SmallDisk() as disk, \
             Server(directory=disk.root, aclfile=str(path), **DIRECTIVES) as server:

@@ -116,7 +116,8 @@ static const char *write_users(struct catalog_edit *edit, struct bytes argument)
         if (!read_user_item(&fields, &item))
             return MALFORMED;
         count++;
-        if (changes_user(edit, &item))
+        if (changes_user(edit, &item) &&
+            !bytes_equal(item.data, BYTES_LITERAL(CATALOG_DELETED_USER)))
             changed_size += item.name.size + item.data.size;
     }
     if (edit->write_refusal != NULL && changed_size > FULL_DISK_SIZE_MAX)

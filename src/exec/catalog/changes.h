@@ -15,6 +15,8 @@ void catalog_change_begin_users(struct buf *argument, struct bytes load_entry);
 void catalog_change_append_user(struct buf *argument, struct bytes name, struct bytes data);
 void catalog_change_append_revoked_key(struct buf *argument, struct bytes name);
 
+#define CATALOG_DELETED_USER "deleted" /* the data of a user that must not return */
+
 /* Appends the argument of CATALOG_CHANGE_PAUSE. A pause that has not ended can only become longer
  * or stricter. With ends_pause, the other parameters are not used. */
 void catalog_change_append_pause(struct buf *argument, uint64_t duration_us, bool is_all,

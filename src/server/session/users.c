@@ -10,12 +10,13 @@
 #include "commands/acl/file.h"
 #include "commands/acl/log.h"
 #include "data/keyspace/catalog.h"
+#include "exec/catalog/changes.h"
 #include "exec/catalog/owner.h"
 #include "exec/exec.h"
 #include "exec/state/settings.h"
 #include "server/session/session.h"
 
-const char users_deleted[] = "deleted";
+const char users_deleted[] = CATALOG_DELETED_USER;
 
 #define DEFAULT_NAME   BYTES_LITERAL("default")
 #define DEFAULT_RULES  "on nopass ~* &* +@all"
