@@ -115,15 +115,25 @@ static void run_queued_command(struct task *task, const struct queued *queued)
     multi_run_inner_command(task, NULL);
 }
 
+/* The first run of a deferred INFO (key_counts.h). */
+static void reply_key_counts(struct task *task, const struct queued *queued)
+{
+    const struct bytes argv[] = {queued->argv[0], BYTES_LITERAL("keyspace")};
+    size_t reply_begin = task->call.reply.out->size;
+    call_set_command(&task->call, queued->command, argv, COUNT_OF(argv));
+    if (!multi_execute_inner_command(task))
+        undo_fail_task_with_reply(task, reply_begin);
+    call_set_command(&task->call, queued->command, queued->argv, queued->argc);
+}
+
 static void defer_queued_command(struct task *task, struct deferred_commands *deferred,
                                  const struct queued *queued)
 {
     local_commands_defer(task, deferred, queued);
     call_set_command(&task->call, queued->command, queued->argv, queued->argc);
-    size_t reply_begin = task->call.reply.out->size;
-    report_inner_command(task, INNER_DEFERRED, NULL, reply_begin, 0);
-    if (key_counts_are_shown(queued) && !multi_execute_inner_command(task))
-        undo_fail_task_with_reply(task, reply_begin);
+    report_inner_command(task, INNER_DEFERRED, NULL, task->call.reply.out->size, 0);
+    if (key_counts_are_shown(queued))
+        reply_key_counts(task, queued);
 }
 
 static void report_queued_step(struct task *task, size_t reply_begin, uint64_t busy_us)
