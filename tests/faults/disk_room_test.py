@@ -334,9 +334,11 @@ def test_no_delete_needs_more_space_than_a_full_disk_has():
     with server_with_small_reserve() as (disk, server), server.client(timeout=120) as client:
         adding("SADD", "k", words=lambda n: [noise(n, 300) * 3], count=18000)(client)
         take_reserve(disk, server, client)
+        ask(client, "CONFIG SET disk-reserve 1gb", "OK")  # No compaction ends this refusal.
+        wait_for(lambda: is_refused(client), PATIENCE, "a refusal")
         ask(client, "SPOP k 9000", E("MISCONF The disk is too full to record…"))
         same(len(client("SPOP", "k", 500)), 500)
-        ask(client, "DEL k", 1)
+        asks(client, ("DEL k", 1), ("CONFIG SET disk-reserve 8mb", "OK"))
         resumes(client)
 
 
@@ -370,7 +372,7 @@ def test_a_huge_trim_works_on_a_full_disk(name, is_paged):
             asks(client, ("PEXPIREAT k 9000000000000", 1), ("MSET a 1 b 2", "OK"))
             wait_for(lambda: int(server.info()["paged_values"]) == is_paged, PATIENCE, "the pages")
             take_reserve(disk, server, client)
-            run(client, [["MULTI"], trim.split(), ["DEL", "a", "b"], ["EXEC"]])
+            run(client, [["MULTI"], ["DEL", "a", "b"], trim.split(), ["EXEC"]])
             digest = client("DEBUG", "DIGEST-VALUE", "k")
             resumes(client)
         server.restart(hard=True)
