@@ -51,6 +51,7 @@ struct backups_run {
     uint64_t newest_us; /* the highest stamp of these entries */
     uint64_t needed_us; /* newest_us at the beginning of the round */
     uint64_t rounds;
+    uint64_t pause_after_us; /* A node that stops after this time ends the rounds; 0: never. */
 };
 
 /* The rows of all shards. */
@@ -124,7 +125,10 @@ static void step(struct scenario *scenario)
 
 static void hang_up(struct scenario *scenario, int node)
 {
-    admin_tool_hang_up(run_of(scenario)->admin, node);
+    struct backups_run *run = run_of(scenario);
+    admin_tool_hang_up(run->admin, node);
+    if (run->pause_after_us != 0 && run->cluster->now_us > run->pause_after_us)
+        run->round_chance = 0;
 }
 
 static bool has_no_round(const struct cluster *cluster)
@@ -294,6 +298,8 @@ static void back_up_across_lost_writes(struct backups_run *run)
 {
     struct cluster *cluster = run->cluster;
     run->round_chance = 50000;
+    /* Without a pause, a round usually finds the shorter log, or a new base hides a wrong chain. */
+    run->pause_after_us = prng_chance(&cluster->prng, MILLION / 3) ? 0 : cluster->now_us;
     cluster_cut_power_without_syncs(cluster);
     cluster_check_agreement(cluster);
     complete_round(run);
