@@ -9,6 +9,8 @@ import subprocess
 import tempfile
 
 import following
+import pytest
+
 from admin import admin, admin_json, url
 from cluster import Cluster
 from links import APPEND
@@ -609,21 +611,14 @@ def values_after_power_failure(begin_transaction, first=1):
         return values
 
 
-def check_lost_shard(lost, expected):
-    """A flush or an election may sync the logs, so there are several attempts."""
+@pytest.mark.parametrize("lost", [0, 1])
+def test_a_power_failure_keeps_a_decision_together_with_its_part(lost):
     def commit_without_node_3(cluster, r):
         cluster.links.cut_channel(lost + 1, 3, APPEND)
         same(r.pipeline(*RAISE_BOTH)[-1], [1, 1])
         same(r("GET", HIGH), b"1")  # The part is finished.
         cluster.wait_until_caught_up(3, shard=1 - lost)
-    assert any(values_after_power_failure(commit_without_node_3, first=2 - lost) == expected
-               for _ in range(8))
-
-
-def test_a_power_failure_may_keep_a_decision_without_its_part_or_the_reverse():
-    check_lost_shard(1, [b"1", b"0"])
-    if ROUNDS > 1:
-        check_lost_shard(0, [b"0", b"1"])
+    same(values_after_power_failure(commit_without_node_3, first=2 - lost), [b"1", b"1"])
 
 
 def test_a_power_failure_leaves_no_lock_of_a_prepared_part():
