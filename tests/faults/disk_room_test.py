@@ -350,7 +350,7 @@ def fill_long_stream(client):
 
 
 TRIMS = {  # name: (fill, trim, count, its result)
-    "zset": (adding("ZADD", "k", words=lambda n: (n, noise(n, 400) * 2), count=8000),
+    "zset": (adding("ZADD", "k", words=lambda n: (n, noise(n)), count=20000),
              "ZREMRANGEBYRANK k 50 -51", "ZCARD", 100),
     "set": (adding("SADD", "k", words=lambda n: [noise(n)], count=14000),
             "SPOP k 13900", "SCARD", 100),
@@ -372,7 +372,8 @@ def test_a_huge_trim_works_on_a_full_disk(name, is_paged):
             asks(client, ("PEXPIREAT k 9000000000000", 1), ("MSET a 1 b 2", "OK"))
             wait_for(lambda: int(server.info()["paged_values"]) == is_paged, PATIENCE, "the pages")
             take_reserve(disk, server, client)
-            run(client, [["MULTI"], ["DEL", "a", "b"], trim.split(), ["EXEC"]])
+            run(client, [["MULTI"], trim.split(), ["DEL", "a", "b"], ["EXEC"]])
+            ask(client, "EXISTS a b", 0)
             digest = client("DEBUG", "DIGEST-VALUE", "k")
             resumes(client)
         server.restart(hard=True)
@@ -381,6 +382,31 @@ def test_a_huge_trim_works_on_a_full_disk(name, is_paged):
                  ("DEBUG DIGEST-VALUE k", digest))
             if name == "stream":
                 same(client("XPENDING", "k", "g")[0], 50)
+
+
+LONG_NAMES = {  # name: (fill, delete); the deletes in LevelDB are as large as the data
+    "keys": (adding("MSET", words=lambda n: (noise(n, 20000), 1), count=4000), "FLUSHALL"),
+    "set": (adding("SADD", "k", words=lambda n: [noise(n, 1000)], count=70000), "DEL k"),
+    "zset": (adding("ZADD", "k", words=lambda n: (n, noise(n)), count=100000), "DEL k"),
+}
+
+
+@pytest.mark.parametrize("name", LONG_NAMES if OPTIONS.soak else ["set"])
+def test_deletes_get_the_space_of_a_compaction_after_another_program_has_filled_the_disk(name):
+    fill, delete = LONG_NAMES[name]
+    with SmallDisk(600 * MIB) as disk, \
+            Server(directory=disk.root, appendfsync="no", wal_segment_size=SEGMENT, log_tail=0,
+                   flush_age_ms=500, disk_reserve="16mb") as server, \
+            server.client(timeout=120) as client:
+        ballast_size = size_of(server, "ballast")
+        fill(client)
+        take_reserve(disk, server, client)
+        disk.take(leave=0)
+        run(client, [delete.split()])
+        resumes(client)
+        wait_for(lambda: rows_size(server) < 20 * MIB, PATIENCE, "the space")
+        wait_for(lambda: abs(size_of(server, "ballast") - ballast_size) < MIB, PATIENCE,
+                 "the ballast of an empty node")
 
 
 def test_a_cluster_whose_disks_are_full_to_the_last_byte_frees_space_on_each_node():

@@ -2,23 +2,27 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdbool.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-bool ballast_create(const char *path, uint64_t size)
+uint64_t ballast_resize(const char *path, uint64_t size)
 {
+    uint64_t old_size = ballast_size(path);
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0640);
     if (fd < 0)
-        return false;
+        return old_size;
     int result;
     do
-        result = fallocate(fd, 0, 0, (off_t)size);
+        result = size > old_size ? fallocate(fd, 0, 0, (off_t)size) : 0;
     while (result != 0 && errno == EINTR);
-    bool is_held = result == 0 && ftruncate(fd, (off_t)size) == 0;
+    if (result != 0) /* A failed call may have reserved a part of the space. */
+        size = old_size;
+    bool is_held = size > 0 && ftruncate(fd, (off_t)size) == 0;
     (void)close(fd);
     if (!is_held)
         ballast_delete(path);
-    return is_held;
+    return is_held ? size : 0;
 }
 
 void ballast_delete(const char *path)

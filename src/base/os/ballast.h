@@ -2,12 +2,12 @@
  * write the little that it needs to continue. Nothing depends on the existence of the file. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
-/* Creates the file, or changes its size to `size` bytes. Returns false and leaves no file if the
- * disk has no room, or if the file system cannot reserve space. Blocks. */
-bool ballast_create(const char *path, uint64_t size);
+/* Creates the file, or changes its size to `size` bytes. Returns the size that it has then; 0:
+ * there is no file. It does not grow if the disk has no room, or if the file system cannot reserve
+ * space. Blocks. */
+uint64_t ballast_resize(const char *path, uint64_t size);
 
 void ballast_delete(const char *path); /* deletes the file if it exists */
 

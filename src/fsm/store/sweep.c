@@ -47,6 +47,7 @@ static void end_deleted_range(struct sweep *sweep)
     buf_clear(&sweep->first);
     buf_clear(&sweep->last);
     sweep->bytes = 0;
+    sweep->keys_size = 0;
 }
 
 static size_t read_first_range(const struct sweep *sweep, struct row *piece)
@@ -88,6 +89,11 @@ void sweep_discard(struct sweep *sweep)
     sweep->edit_count = 0;
     sweep->names_garbage = false;
     sweep_restart(sweep);
+}
+
+static bool is_slice_full(const struct slice *slice)
+{
+    return slice->row_count >= SWEEP_SLICE_ROWS || slice->sweep->edits.size >= SWEEP_SLICE_SIZE;
 }
 
 static void add_edit(struct slice *slice, enum row_op op, struct bytes key)
@@ -141,6 +147,7 @@ static void extend_deleted_range(struct sweep *sweep, struct bytes key, size_t v
     if (sweep->last.size == 0 || bytes_compare(key, buf_bytes(&sweep->last)) > 0)
         replace_buffer_content(&sweep->last, key);
     sweep->bytes += key.size + value_size;
+    sweep->keys_size += key.size;
     if (sweep->bytes >= SWEEP_PIECE_SIZE)
         end_deleted_range(sweep);
 }
@@ -176,7 +183,7 @@ static bool delete_rows_with_prefix(struct slice *slice, const struct buf *prefi
     struct bytes value;
     while (slice->ops->head(slice->iterator, &key, &value) &&
            bytes_start_with(key, buf_bytes(prefix))) {
-        if (slice->row_count == SWEEP_SLICE_ROWS) {
+        if (is_slice_full(slice)) {
             buf_clear(inside);
             buf_append(inside, key);
             return false;
@@ -243,7 +250,7 @@ void sweep_read_slice(struct sweep *sweep)
     sweep->err = STORE_OK;
     buf_clear(&sweep->error);
     struct row_key named;
-    while (slice.row_count < SWEEP_SLICE_ROWS && find_sweep_row(&slice, &named) &&
+    while (!is_slice_full(&slice) && find_sweep_row(&slice, &named) &&
            delete_named_rows(&slice, &named)) {
         add_edit(&slice, ROW_DELETE, buf_bytes(&sweep->cursor));
         slice.row_count++;

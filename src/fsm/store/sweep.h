@@ -16,7 +16,11 @@
 #include "fsm/store/store.h"
 
 enum {
-    SWEEP_SLICE_ROWS = 2000, /* maximum number of rows that a slice deletes */
+    SWEEP_SLICE_ROWS = 2000,    /* maximum number of rows that a slice deletes */
+    SWEEP_SLICE_SIZE = 1 << 20, /* With long keys, a slice ends at this size of its edits. */
+    /* A delete has the size of its key until it is compacted. On a full disk, a range ends when its
+     * keys have this size. */
+    SWEEP_SCARCE_KEYS_SIZE = 3 << 19,
     /* One job frees the disk space of at most about this many deleted bytes, because flushes wait
      * for the job. */
     SWEEP_PIECE_SIZE = 32 << 20,
@@ -43,7 +47,8 @@ struct sweep {
     struct buf pieces;
     struct buf first; /* first key of the newest range, which still grows */
     struct buf last;
-    uint64_t bytes; /* deleted bytes in the newest range */
+    uint64_t bytes;     /* deleted bytes in the newest range */
+    uint64_t keys_size; /* the part of `bytes` that is in keys */
 
     bool finished; /* the pass has reached the last G row */
     enum store_err err;

@@ -326,8 +326,10 @@ static bool values_are_due(const struct store *store)
  * deletes of a complete pass. */
 static bool range_is_due(struct store *store)
 {
-    bool may_reclaim = !store->sweep_pending ||
-                       (store->vacuum.pace == STORE_PACE_SCARCE && store->sweep.pieces.size > 0);
+    bool has_range =
+        store->sweep.pieces.size > 0 || store->sweep.keys_size >= SWEEP_SCARCE_KEYS_SIZE;
+    bool may_reclaim =
+        !store->sweep_pending || (store->vacuum.pace == STORE_PACE_SCARCE && has_range);
     return may_reclaim && sweep_next_range(&store->sweep, &store->work.first, &store->work.last);
 }
 

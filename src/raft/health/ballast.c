@@ -3,7 +3,11 @@
  * LevelDB cannot be opened without writing. So on a full disk the ballast is deleted when the node
  * starts, when LevelDB has to be opened again, and when keys are deleted and the log or LevelDB
  * needs space for the deletes. The server also works without the file, but then an operator must
- * free disk space in these cases. */
+ * free disk space in these cases.
+ *
+ * A delete frees nothing before LevelDB has merged its levels 0 and 1, whose size has no fixed
+ * limit. So while another program could soon fill the disk, the ballast also has a merge part,
+ * which follows the size of this compaction. */
 #include "base/os/ballast.h"
 #include "raft/health/internal.h"
 
@@ -19,6 +23,9 @@ enum {
     /* After this many failures in a row the node works without a ballast, because some file systems
      * cannot reserve space (EOPNOTSUPP). */
     FAILURES_MAX = 10,
+    MERGE_DISK_SHARE = 6,      /* the merge part takes at most this part of the disk */
+    MERGE_STEP = 2 << 20,      /* and changes in steps of this size */
+    SHRINK_DELAY_US = 5000000, /* Under load, the next flushes need the space again. */
 };
 
 uint64_t ballast_target_size(uint64_t disk_size, uint64_t disk_reserve)
@@ -74,8 +81,8 @@ void ballast_reserve(struct health *health)
     size = size < ballast->size + free_bytes ? size : ballast->size + free_bytes;
     /* The file system needs a few of the free blocks itself. The steps are small, because each
      * start on a full disk may take one, and the ballast must still suffice for a flush. */
-    for (ballast->size = 0; size >= USEFUL_MIN && ballast->size == 0; size -= size / 64)
-        ballast->size = ballast_create(ballast->path, size) ? size : 0;
+    for (; size >= USEFUL_MIN && ballast->size < size; size -= size / 64)
+        ballast->size = ballast_resize(ballast->path, size);
 }
 
 /* ---- on a full disk ---- */
@@ -109,13 +116,19 @@ void ballast_release_half(struct health *health)
         return;
     uint64_t half = ballast->size / 2, last = last_part_size(health);
     half = ballast->size > last && half < last ? last : half;
-    if (half < USEFUL_MIN || !ballast_create(ballast->path, half)) {
+    if (half < USEFUL_MIN || ballast_resize(ballast->path, half) != half) {
         ballast_release(health, WHY);
         return;
     }
     log_ballast_release(health, ballast->size - half, WHY);
     ballast->size = half;
     health->checked_us = 0;
+}
+
+uint64_t ballast_size_without_merge_part(const struct health *health)
+{
+    uint64_t target = ballast_target_now(health);
+    return health->ballast.size < target ? health->ballast.size : target;
 }
 
 bool ballast_exceeds_last_part(const struct health *health)
@@ -135,33 +148,51 @@ void ballast_restore_last_part(struct health *health, uint64_t spare_bytes)
     if (ballast->is_busy || ballast->size >= size || ballast->failures >= FAILURES_MAX ||
         spare_bytes < 2 * (size - ballast->size))
         return;
-    ballast->size = ballast_create(ballast->path, size) ? size : 0;
-    ballast->failures = ballast->size > 0 ? 0 : ballast->failures + 1;
+    ballast->size = ballast_resize(ballast->path, size);
+    ballast->failures = ballast->size == size ? 0 : ballast->failures + 1;
 }
 
-/* Reserves the ballast file again. The store worker runs this job. */
-static void run_reserve_job(struct job *job)
+/* The store worker runs this job. */
+static void run_resize_job(struct job *job)
 {
     struct ballast *ballast = CONTAINER_OF(job, struct ballast, job);
-    ASSERT(ballast->wanted > ballast->size);
-    bool is_reserved = ballast_create(ballast->path, ballast->wanted);
-    ballast->size = is_reserved ? ballast->wanted : 0;
-    ballast->failures = is_reserved ? 0 : ballast->failures + 1;
+    ballast->reached = ballast_resize(ballast->path, ballast->wanted);
 }
 
-static void end_reserve_job(struct job *job)
+static void end_resize_job(struct job *job)
 {
-    CONTAINER_OF(job, struct ballast, job)->is_busy = false;
+    struct ballast *ballast = CONTAINER_OF(job, struct ballast, job);
+    ballast->size = ballast->reached;
+    ballast->failures = ballast->reached == ballast->wanted ? 0 : ballast->failures + 1;
+    ballast->is_busy = false;
 }
 
-void ballast_reserve_again(struct health *health)
+static uint64_t merge_part_size(const struct health *health, uint64_t merge_size)
+{
+    uint64_t size_max = health->options.disk_size / MERGE_DISK_SHARE;
+    if (health->free_bytes > SPACE_AMPLE_SIZE || health->limits.disk_reserve == 0)
+        return 0;
+    return (merge_size < size_max ? merge_size : size_max) / MERGE_STEP * MERGE_STEP;
+}
+
+void ballast_follow_target(struct health *health, uint64_t merge_size, uint64_t pending_size)
 {
     struct ballast *ballast = &health->ballast;
     uint64_t target = ballast_target_now(health), reserve = health->limits.disk_reserve;
-    if (ballast->is_busy || ballast->size >= target || ballast->failures >= FAILURES_MAX ||
-        health->free_bytes < reserve + reserve / 8 + target)
+    uint64_t kept_free = reserve + reserve / 8;
+    kept_free = pending_size > kept_free ? pending_size : kept_free;
+    if (ballast->size >= target)
+        target += merge_part_size(health, merge_size);
+    if (ballast->size <= target)
+        ballast->needed_us = health->boot_us;
+    bool is_due = ballast->size < target
+                      ? ballast->failures < FAILURES_MAX &&
+                            health->free_bytes >= kept_free + MERGE_STEP + target - ballast->size
+                      : health->boot_us - ballast->needed_us >= SHRINK_DELAY_US;
+    if (ballast->is_busy || !is_due)
         return;
     ballast->wanted = target;
-    ballast->job = (struct job){.run = run_reserve_job, .done = end_reserve_job};
+    ballast->needed_us = health->boot_us;
+    ballast->job = (struct job){.run = run_resize_job, .done = end_resize_job};
     ballast->is_busy = worker_submit(health->subjects.store_worker, &ballast->job);
 }

@@ -7,10 +7,12 @@
 struct ballast {
     struct job job;
     char *path;
-    uint64_t size;   /* bytes; 0: there is no file */
-    uint64_t wanted; /* size that the current job reserves */
-    int failures;    /* consecutive attempts that failed */
-    bool is_busy;    /* a job is in progress */
+    uint64_t size;      /* bytes; 0: there is no file */
+    uint64_t wanted;    /* size that the current job reserves */
+    uint64_t reached;   /* the result of this job */
+    uint64_t needed_us; /* when the file was last no larger than its target */
+    int failures;       /* consecutive attempts that failed */
+    bool is_busy;       /* a job is in progress */
 };
 
 enum { HEALTH_TEXT_SIZE = 384 };
@@ -140,9 +142,12 @@ struct space_state {
 /* Returns why writes must be refused, or NULL. Depends only on its argument. */
 const char *space_find_problem(const struct space_state *state);
 
+/* Another program needs seconds to fill this much free space, so the node has time to react. */
+#define SPACE_AMPLE_SIZE (UINT64_C(4) << 30)
+
 /* ---- ballast.c ---- */
 
-/* Returns the size of the ballast for a disk of this size. Depends only on its arguments. */
+/* Returns the size of the ballast without its merge part. Depends only on its arguments. */
 uint64_t ballast_target_size(uint64_t disk_size, uint64_t disk_reserve);
 
 /* Finds the ballast file of an earlier start, and deletes it if the disk is full. Blocks. */
@@ -161,8 +166,11 @@ bool ballast_exceeds_last_part(const struct health *health);
 /* Reserves this part again if it is missing, and `spare_bytes` are enough for it. */
 void ballast_restore_last_part(struct health *health, uint64_t spare_bytes);
 
-/* Reserves the ballast file again as soon as the disk has enough space for it and for writes. */
-void ballast_reserve_again(struct health *health);
+/* Lets the file grow to its target as soon as the disk has enough space for it and for writes, or
+ * shrink to it. `merge_size` is the space that the largest compaction needs, and `pending_size` is
+ * that of space_state. */
+void ballast_follow_target(struct health *health, uint64_t merge_size, uint64_t pending_size);
+uint64_t ballast_size_without_merge_part(const struct health *health);
 
 /* ---- stall.c ---- */
 

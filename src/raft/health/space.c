@@ -86,7 +86,7 @@ size_t health_deletes_max(const struct health *health)
     const struct wal *wal = health->subjects.wal;
     if (health_write_error(health) == NULL)
         return 0;
-    uint64_t ballast = health->ballast.is_busy ? 0 : health->ballast.size;
+    uint64_t ballast = ballast_size_without_merge_part(health);
     uint64_t usable = health->free_bytes + ballast;
     uint64_t room = wal_room_bytes(wal) + wal_spares_size(wal) + usable / 3;
     bool is_stuck = (wal_is_full(wal) && (ballast == 0 || !log_needs_ballast(health))) ||
@@ -103,14 +103,29 @@ struct stores {
     bool need_reopen; /* at least one store cannot be read until it is opened again */
     uint64_t needed;  /* free bytes that the next flush needs; only one shard flushes at a time */
     uint64_t needed_sum; /* of the flushes of all shards */
+    uint64_t merge_size; /* free bytes that the largest compaction needs */
     uint64_t deletions;  /* the sum of store_counters.deletions */
     uint64_t changes;    /* the sum of store_counters.changes */
     bool cannot_reopen;  /* a store has failed on the full disk, and lacks the space to open */
 };
 
+/* LevelDB runs one compaction at a time for all shards. On a disk with much free space, its locks
+ * are not taken, because the limit of the unflushed rows keeps a compaction small enough. */
+static uint64_t find_merge_size(const struct health *health)
+{
+    uint64_t size_max = 0;
+    if (health->free_bytes > health->options.disk_size / 2 && health->free_bytes > SPACE_AMPLE_SIZE)
+        return 0;
+    REPLICAS_FOR_EACH(health->subjects.replicas, id) {
+        uint64_t size = shard_merge_space_needed(replicas_get(health->subjects.replicas, id));
+        size_max = size > size_max ? size : size_max;
+    }
+    return size_max;
+}
+
 static struct stores summarize_stores(const struct health *health)
 {
-    struct stores stores = {0};
+    struct stores stores = {.merge_size = find_merge_size(health)};
     REPLICAS_FOR_EACH(health->subjects.replicas, id) {
         const struct shard *shard = replicas_get(health->subjects.replicas, id);
         const char *text;
@@ -142,20 +157,6 @@ static bool is_active_store_full(const struct health *health)
     return false;
 }
 
-/* LevelDB runs one compaction at a time for all shards. On a disk with much free space, its locks
- * are not taken, because the limit of the unflushed rows keeps a compaction small enough. */
-static uint64_t find_merge_size(const struct health *health)
-{
-    uint64_t size_max = 0;
-    if (health->free_bytes > health->options.disk_size / 2)
-        return 0;
-    REPLICAS_FOR_EACH(health->subjects.replicas, id) {
-        uint64_t size = shard_merge_space_needed(replicas_get(health->subjects.replicas, id));
-        size_max = size > size_max ? size : size_max;
-    }
-    return size_max;
-}
-
 /* Returns the space that the accepted writes may still need: for the flushes of all shards, for
  * their compaction, and for the next log segment. Without it, LevelDB would accept no deletes. It
  * exceeds the automatic reserve only while the compactions lag. */
@@ -166,7 +167,7 @@ static uint64_t find_pending_size(const struct health *health, const struct stor
     bool needs_segment = wal_room_bytes(wal) + wal_spares_size(wal) < segment_size;
     uint64_t spare = 2 * segment_size < DELETES_SPARE_MAX ? 2 * segment_size : DELETES_SPARE_MAX;
     /* Half of what a flush needs is free again when its rows are in a table. */
-    return (stores->needed_sum + stores->needed) / 2 + find_merge_size(health) + spare +
+    return (stores->needed_sum + stores->needed) / 2 + stores->merge_size + spare +
            (needs_segment ? segment_size : 0);
 }
 
@@ -194,7 +195,7 @@ static void update_refusal(struct health *health, bool log_is_full, const struct
     health->space_level = level;
     ASSERT((problem != NULL) == (health_refusal_text(health) != NULL));
     if (!is_full) /* With a quota, the file system reports free space although it is full. */
-        ballast_reserve_again(health);
+        ballast_follow_target(health, stores->merge_size, state.pending_size);
 }
 
 /* Returns whether the log should give its spare files back. A file system with a quota can be full
@@ -214,20 +215,24 @@ static void adjust_ballast(struct health *health, const struct stores *stores)
 {
     bool is_needed =
         stores->are_full ? stores->cannot_reopen : health->lacks_room || log_needs_ballast(health);
-    is_needed &= health->took_deletes || health->found_deletes;
+    bool has_deletes = health->took_deletes || health->found_deletes;
+    bool lacks_merge_space =
+        has_deletes && health->free_bytes < stores->needed + stores->merge_size;
+    is_needed &= has_deletes;
     if (!is_needed)
         health->sufficed_us = health->boot_us;
     uint64_t delay_us = (uint64_t)LAST_PART_DELAY_US << health->last_part_rounds;
     bool may_take_last_part = (stores->are_full || health->took_deletes) &&
                               health->boot_us - health->sufficed_us >= delay_us;
-    uint64_t size = health->ballast.is_busy ? UINT64_MAX : health->ballast.size;
+    uint64_t size = health->ballast.size;
     if (stores->need_reopen)
         ballast_release(health, "so that LevelDB can be opened again");
-    else if (is_needed && (may_take_last_part || ballast_exceeds_last_part(health)))
+    else if (ballast_exceeds_last_part(health) ? is_needed || lacks_merge_space
+                                               : is_needed && may_take_last_part)
         ballast_release_half(health);
     else if (!stores->are_full && !wal_is_full(health->subjects.wal) && !health->lacks_room)
         ballast_restore_last_part(health, health->free_bytes - stores->needed);
-    bool is_restored = !health->ballast.is_busy && health->ballast.size > size;
+    bool is_restored = health->ballast.size > size;
     health->last_part_rounds += is_restored && health->last_part_rounds < LAST_PART_DOUBLINGS_MAX;
 }
 
