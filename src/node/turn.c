@@ -251,12 +251,14 @@ static void deactivate_shards(struct node *node)
 static void check_disk_space(struct node *node)
 {
     bool took_deletes = exec_has_admitted_deletes(node->exec);
-    if (!health_check_disk_space(node->health, node->now.boot_us, &node->limits.health,
-                                 took_deletes))
-        return;
-    log_reopen_if_moved(node->log);
-    exec_refuse_writes(node->exec, health_write_error(node->health),
-                       health_deletes_max(node->health));
+    if (health_check_disk_space(node->health, node->now.boot_us, &node->limits.health,
+                                took_deletes)) {
+        log_reopen_if_moved(node->log);
+        exec_refuse_writes(node->exec, health_write_error(node->health),
+                           health_deletes_max(node->health));
+    }
+    if (exec_get_write_refusal(node->exec) == NULL)
+        exec_limit_changes(node->exec, health_change_size_max(node->health));
 }
 
 /* The archive frees disk space before writes are refused. */

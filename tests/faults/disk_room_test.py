@@ -337,9 +337,34 @@ def test_no_delete_needs_more_space_than_a_full_disk_has():
         ask(client, "CONFIG SET disk-reserve 1gb", "OK")  # No compaction ends this refusal.
         wait_for(lambda: is_refused(client), PATIENCE, "a refusal")
         ask(client, "SPOP k 9000", E("MISCONF The disk is too full to record…"))
+        ask(client, ("SREM", "k", *(noise(n, 300) * 3 for n in range(9000))),
+            E("MISCONF The disk is too full to record…"))
         same(len(client("SPOP", "k", 500)), 500)
         asks(client, ("DEL k", 1), ("CONFIG SET disk-reserve 8mb", "OK"))
         resumes(client)
+
+
+@pytest.mark.parametrize("shards", [1, 4])
+def test_a_request_that_is_larger_than_the_free_space_is_refused_and_others_continue(shards):
+    part = noise(0, 100000)
+    script = "for n = 1, 250 do redis.call('SET', KEYS[1] .. n, ARGV[1]) end"
+    with server_with_small_reserve(shards=shards, flush_age_ms=100) as (disk, server), \
+            server.client() as client:
+        run(client, [("SET", "source", part * 150)])
+        take_reserve(disk, server, client)
+        other = os.path.join(disk.root, "other")
+        os.truncate(other, os.path.getsize(other) - 13 * MIB)
+        resumes(client)
+        for requests in ([("SET", "k", part * 250)], [("RPUSH", "k", *[part] * 250)],
+                         [("MSET", *(word for n in range(200) for word in (n, part)))],
+                         [("COPY", "source", "k")], [("BITOP", "NOT", "k", "source")],
+                         [("EVAL", script, 1, "{k}", part)],
+                         [["MULTI"], *(("SET", n, part) for n in range(200)), ["EXEC"]]):
+            reply = client.pipeline(*requests)[-1]
+            assert isinstance(reply, Error) and b"MISCONF " in reply, (requests[0][0], reply)
+            resumes(client)
+            ask(client, "DBSIZE", 2)
+        ask(client, ("SET", "k", part * 15), "OK")
 
 
 def fill_long_stream(client):
@@ -512,7 +537,7 @@ def test_the_ballast_is_not_reserved_again_while_a_quota_is_exhausted():
 
 @pytest.mark.soak
 def test_a_compaction_that_cannot_succeed_is_repeated_ever_more_rarely():
-    """Cold reads begin a compaction of 25 MB, and the ballast has only half of this size."""
+    """Cold reads begin a compaction of 25 MB, and there is only half of this space."""
     numbers = random.sample(range(60000), 60000)
     with SmallDisk() as disk, \
             Server(directory=disk.root, appendfsync="no", maxmemory="4mb", flush_age_ms=100,
@@ -521,6 +546,10 @@ def test_a_compaction_that_cannot_succeed_is_repeated_ever_more_rarely():
         run(client, [("MSET", *(word for n in batch for word in (n, noise(n))))
                      for batch in batches(numbers)])
         wait_until_flushed(server)
+        wait_for_refusal(server, lambda: disk.take(leave=3 * MIB))
+        while size_of(server, "ballast") > 10 * MIB:  # The other program takes the merge part.
+            disk.take(leave=3 * MIB)
+            ask(client, ("DEL", numbers.pop()), 1)
         wait_for_refusal(server, lambda: disk.take(leave=3 * MIB))
         ask(client, ("DEL", numbers.pop()), 1)
         for batch in batches(numbers[:20000]):

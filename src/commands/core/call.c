@@ -469,13 +469,12 @@ bool call_find_value(struct call *c, struct bytes key, enum object_type type,
 
 /* ---- changing keys ---- */
 
-/* The delete of an element is a row with its name, which needs disk space until it meets the
- * element. Both the cost and the open entry give an upper bound for the bytes of these rows. */
+/* Also the delete of an element needs disk space, because it is a row with the name. Both the cost
+ * and the open entry give an upper bound for the bytes of the rows of this request. */
 static bool exceeds_disk_room(const struct call *c)
 {
-    size_t max = c->env->deletes_size_max;
-    return c->env->write_refusal != NULL && c->shard.cache->open_size > max &&
-           c->budget.used / (CHANGE_COST_OF_BYTE + CHANGE_COST_OF_SMALL_BYTE) > max;
+    size_t max = c->env->change_size_max;
+    return max != 0 && c->shard.cache->open_size > max && c->budget.used > max;
 }
 
 /* The command continues, because it may be in the middle of its changes. call_run fails it. */
@@ -484,6 +483,8 @@ static void charge_change(struct call *c)
     uint64_t cost = cache_take_change_cost(c->shard.cache);
     uint64_t max = c->env->limits.request_memory_max;
     c->budget.used += c->shard.cache->is_only_copy ? 0 : cost;
+    if (c->env->change_size_max != 0)
+        c->env->turn_cost += cost;
     if (c->env->context == NULL)
         return;
     c->budget.lacks_disk_room = exceeds_disk_room(c);
@@ -612,8 +613,9 @@ void call_edit_end(struct call *c, struct bytes key, struct edit *edit, bool has
     if (!existed)
         object =
             table_find(&c->shard.keyspace->table, edit->order, key); /* a deleted key, or NULL */
-    if (has_changed && c->env->write_refusal != NULL && c->env->context != NULL &&
-        cache_edit_needs_rewrite(c->shard.cache, edit, c->env->deletes_size_max))
+    if (has_changed && c->env->change_size_max != 0 && c->env->context != NULL &&
+        (c->command->runs & RUN_MAKES_ROOM) != 0 &&
+        cache_edit_needs_rewrite(c->shard.cache, edit, c->env->change_size_max))
         object = cache_edit_end_with_rewrite(c->shard.cache, c->shard.keyspace, key, edit);
     else
         object = cache_edit_end(c->shard.cache, c->shard.keyspace, edit->order, key, object, edit,

@@ -141,13 +141,13 @@ struct call_env {
     bool (*permits_key)(const struct call *c, struct bytes key, uint32_t key_flags);
     /* See call_check_further_key. Before it returns false, it lets the request start again. */
     bool (*may_use_further_key)(const struct call *c, struct bytes key);
-    void *context;          /* the task, if it can be suspended; otherwise NULL */
-    uint64_t long_work_min; /* see call_expect_work; usually CALL_LONG_WORK */
-    int databases;          /* number of databases that clients can use */
-    /* The error while writes are refused, as on a full disk, or NULL. The changes of a request that
-     * only deletes may then have deletes_size_max bytes. */
-    const char *write_refusal;
-    size_t deletes_size_max;
+    void *context;             /* the task, if it can be suspended; otherwise NULL */
+    uint64_t long_work_min;    /* see call_expect_work; usually CALL_LONG_WORK */
+    int databases;             /* number of databases that clients can use */
+    const char *write_refusal; /* the error while writes are refused, as on a full disk, or NULL */
+    /* The disk has room for changes of this many bytes; 0: there is no such limit. */
+    size_t change_size_max;
+    uint64_t turn_cost;   /* while there is a limit: the cost of all changes of this turn */
     bool has_many_shards; /* there are several shards; a run can use the keys of only one */
     bool keeps_expired;   /* expired keys are not deleted now (CLIENT PAUSE) */
     struct call_limits limits;
@@ -231,8 +231,10 @@ static inline bool call_is_from_upstream(const struct call *c)
     "changed; send it in parts"
 
 #define CALL_NO_DISK_ROOM                                                                          \
-    "MISCONF The disk is too full to record so many deletes at once; nothing was changed; "        \
-    "delete fewer elements, or the whole key"
+    "MISCONF The disk is too full to record so many changes at once; nothing was changed; "        \
+    "send the request in parts, or delete whole keys"
+/* A smaller change is refused in advance only together with all other writes. */
+enum { CALL_LARGE_CHANGE_SIZE = 1 << 20 };
 
 /* Each of these functions writes an error reply and sets has_failed. Clients compare the texts, so
  * they must not change. */

@@ -26,6 +26,18 @@ static bool check_cost(struct call *c, uint64_t cost)
     return false;
 }
 
+/* No byte costs less than 1.5, so turn_cost gives an upper bound for the open entries of all
+ * shards. While writes are refused, admission has taken the room for the arguments. */
+static inline bool fits_on_disk(struct call *c, uint64_t size)
+{
+    if (c->env->change_size_max == 0 || c->env->write_refusal != NULL ||
+        c->budget.used + size < CALL_LARGE_CHANGE_SIZE ||
+        c->env->turn_cost / 3 * 2 + size <= c->env->change_size_max)
+        return true;
+    call_error_and_fail_task(c, CALL_NO_DISK_ROOM);
+    return false;
+}
+
 static inline bool fits_into_entry(struct call *c, size_t size)
 {
     /* Each chunk of a string is a row of its own: 64 bytes are added for its header and its key.
@@ -34,7 +46,7 @@ static inline bool fits_into_entry(struct call *c, size_t size)
     uint64_t rows = (uint64_t)size + (size / STRING_CHUNK_SIZE + 4) * 64;
     bool counts_twice = cache_has_change_stream(c->shard.cache);
     if (c->shard.cache->open_size + (rows << counts_twice) <= c->shard.entry_size_max)
-        return true;
+        return fits_on_disk(c, rows << counts_twice);
     call_error_and_fail_task(c, counts_twice ? ENTRY_TOO_LARGE
                                     "; it counts twice while the change stream is on"
                                              : ENTRY_TOO_LARGE);

@@ -219,6 +219,8 @@ static void read_result(struct txn *txn, struct txn_call *call)
         txn_fail_step(txn, error);
     } else if (txn->cost > txn_exec(txn)->env.limits.request_memory_max) {
         txn_fail(txn, BYTES_LITERAL(CALL_NO_MEMORY));
+    } else if (exec_lacks_room_for_steps(txn_exec(txn), txn->cost)) {
+        txn_fail(txn, BYTES_LITERAL(CALL_NO_DISK_ROOM));
     } else {
         txn_task(txn)->memory.changes = txn->cost;
         txn_repeat_if_large(txn);

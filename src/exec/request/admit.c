@@ -139,24 +139,27 @@ static struct exec_shard *find_first_unready_shard(struct exec *exec, struct req
 
 /* ---- refusing and delaying writes ---- */
 
-/* Returns whether the request gets the error for refused writes, for instance on a full disk.
+/* Returns the error of the request while writes are refused, as on a full disk, or NULL.
  * Requests whose writes only delete are still admitted, up to a limit of log bytes. So is the end
  * of an import, because no client can delete keys before it. The deletes of a step are logged
  * twice: in the P row, and by the finish. */
-static bool is_write_refused(struct exec *exec, const struct request *request)
+static const char *find_refusal(struct exec *exec, const struct request *request)
 {
+    const char *error = exec->refusal.error;
     if (!request_has_write_command(request))
-        return false;
+        return NULL;
     if (request->step == NULL && following_is_end_of_import(exec, request))
-        return !exec_take_room_for_deletes(exec, request->argv[2].size);
+        return exec_take_room_for_deletes(exec, request->argv[2].size) ? NULL : error;
     /* A token alone frees nothing. A step without writes may only lock the keys of a delete. */
     if (request_may_do_more_than_delete(request) ||
         (request->step == NULL && !request_has_deletes(request)))
-        return true;
+        return error;
     size_t size = exec_log_size_of_deletes(request->argv, request->argc);
     for (int i = 0; request->queue != NULL && i < request->queue_count; i++)
         size += exec_log_size_of_deletes(request->queue[i].argv, request->queue[i].argc);
-    return !exec_take_room_for_deletes(exec, request->step != NULL ? 2 * size : size);
+    if (exec_take_room_for_deletes(exec, request->step != NULL ? 2 * size : size))
+        return NULL;
+    return size >= CALL_LARGE_CHANGE_SIZE && exec_accepts_deletes(exec) ? CALL_NO_DISK_ROOM : error;
 }
 
 /* Returns whether min-replicas-to-write forbids the request on one of the shards from `first` to
@@ -178,8 +181,9 @@ static bool lacks_replicas(const struct exec *exec, const struct request *reques
 static inline const char *find_write_error(struct exec *exec, const struct request *request,
                                            uint32_t first, uint32_t last)
 {
-    if (exec->refusal.error != NULL && is_write_refused(exec, request))
-        return exec->refusal.error;
+    const char *refusal = exec->refusal.error != NULL ? find_refusal(exec, request) : NULL;
+    if (refusal != NULL)
+        return refusal;
     return lacks_replicas(exec, request, first, last) ? EXEC_NO_REPLICAS : NULL;
 }
 

@@ -95,7 +95,23 @@ void exec_refuse_writes(struct exec *exec, const char *error, size_t deletes_max
     exec->refusal.deletes_left = deletes_max;
     exec->env.write_refusal = error;
     /* A request that has begun may still make a few deletes. */
-    exec->env.deletes_size_max = deletes_max > DELETES_SIZE_MIN ? deletes_max : DELETES_SIZE_MIN;
+    exec_limit_changes(exec, error == NULL                    ? 0
+                             : deletes_max > DELETES_SIZE_MIN ? deletes_max
+                                                              : DELETES_SIZE_MIN);
+}
+
+void exec_limit_changes(struct exec *exec, size_t size_max)
+{
+    exec->env.change_size_max = exec->is_memory_only ? 0 : size_max;
+    exec->env.turn_cost = 0;
+}
+
+/* The rows of a step are logged twice, and the cost of a row is about twice its size or more. While
+ * writes are refused, the admission of each step takes its room. */
+bool exec_lacks_room_for_steps(const struct exec *exec, uint64_t cost)
+{
+    size_t max = exec->env.change_size_max;
+    return exec->refusal.error == NULL && max != 0 && cost > max;
 }
 
 bool exec_has_admitted_deletes(struct exec *exec)

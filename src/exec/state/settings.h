@@ -125,6 +125,10 @@ void exec_set_limits(struct exec *exec, struct exec_limits limits);
  * have used deletes_max bytes of log. */
 void exec_refuse_writes(struct exec *exec, const char *error, size_t deletes_max);
 
+/* Sets the bytes of changes that the disk has room for; 0: any. A larger request gets
+ * CALL_NO_DISK_ROOM. To be called in each turn while writes are accepted. */
+void exec_limit_changes(struct exec *exec, size_t size_max);
+
 /* Returns whether a deleting command was admitted since the last call although writes are
  * refused. */
 bool exec_has_admitted_deletes(struct exec *exec);
@@ -151,6 +155,8 @@ void exec_set_time(struct exec *exec, struct turn_time now);
 /* While writes are refused: returns whether a command may use this many bytes of log for deletes,
  * and counts them. */
 MUST_USE bool exec_take_room_for_deletes(struct exec *exec, size_t size);
+/* Returns whether the disk is too full for a transaction whose steps have this cost together. */
+bool exec_lacks_room_for_steps(const struct exec *exec, uint64_t cost);
 /* Estimates the log bytes of a deleting command from its arguments. */
 size_t exec_log_size_of_deletes(const struct bytes *argv, int argc);
 /* Returns whether the log has room for expiry and eviction, which go on while writes are

@@ -141,6 +141,10 @@ const char *health_refusal_text(const struct health *health);
  * refused. */
 size_t health_deletes_max(const struct health *health);
 
+/* Returns how many payload bytes can still be logged and flushed while writes are accepted, or 0 if
+ * the space is ample. O(shards) if it is not. */
+size_t health_change_size_max(const struct health *health);
+
 /* True if the disk has no space for the next flush. Then nothing may be written to the LevelDB of
  * the shard. */
 bool health_lacks_flush_space(const struct health *health, uint32_t shard);

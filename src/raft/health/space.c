@@ -22,6 +22,7 @@ enum {
     DELETES_LOG_ROOM = 256 << 10,
     /* While no flush is possible, deletes are accepted until the flush needs this many bytes. */
     STUCK_FLUSH_SIZE_MAX = 2 * ROOM_SPARE,
+    CHANGE_SIZE_MIN = 2 << 20, /* If not even this fits, all writes are about to be refused. */
 };
 
 const char *space_find_problem(const struct space_state *state)
@@ -93,6 +94,24 @@ size_t health_deletes_max(const struct health *health)
                     (health->needed_bytes > usable && health->needed_bytes > STUCK_FLUSH_SIZE_MAX &&
                      !health->had_full_store);
     return is_stuck || room < DELETES_LOG_ROOM ? 0 : (size_t)(room / 2);
+}
+
+/* The reserve covers many small requests, but one request may be larger than the free space. Its
+ * entry would block the log or the flushes, and with them all deletes. */
+size_t health_change_size_max(const struct health *health)
+{
+    if (!health->has_measured_space || health->free_bytes > SPACE_AMPLE_SIZE)
+        return 0;
+    uint64_t owed = ROOM_SPARE;
+    REPLICAS_FOR_EACH(health->subjects.replicas, id) {
+        const struct shard *shard = replicas_get(health->subjects.replicas, id);
+        uint64_t applied = shard_applied_index(shard);
+        owed += shard_disk_space_needed(shard);
+        if (applied < shard_last_index(shard))
+            owed += 3 * shard_log_bytes_above(shard, applied);
+    }
+    uint64_t size = health->free_bytes > owed ? (health->free_bytes - owed) / 3 : 0;
+    return size > CHANGE_SIZE_MIN ? (size_t)size : CHANGE_SIZE_MIN;
 }
 
 /* ---- checking ---- */
