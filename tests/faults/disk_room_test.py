@@ -15,6 +15,8 @@ from managing_queues import create, drain, send
 from options import OPTIONS
 from preload import rule, start_preloaded
 from quoin import E, Server, ask, asks, flush, same, wait_for
+from references import debian_redis
+from replica import catch_up, follow
 from resp import Error
 from small_disk import MIB, SmallDisk
 
@@ -323,6 +325,7 @@ def server_with_small_reserve(**directives):
 
 
 def take_reserve(disk, server, client):
+    flush(client)
     wait_until_flushed(server)
     leave = int(server.info()["disk_reserve"]) - MIB  # A compaction may still free some space.
     wait_for(lambda: disk.take(leave) or len(glob.glob(f"{server.data}/wal/*.spare")) <= 2,
@@ -409,6 +412,43 @@ def test_a_huge_trim_works_on_a_full_disk(name, is_paged):
                 same(client("XPENDING", "k", "g")[0], 50)
 
 
+def test_a_trim_that_logs_the_remaining_elements_is_undone_and_replicated_like_any_other():
+    names = [noise(n) for n in range(8000)]
+    with contextlib.ExitStack() as stack:
+        disks = [stack.enter_context(SmallDisk(64 * MIB)) for _ in range(3)]
+        cluster = stack.enter_context(Cluster(3, start=False, appendfsync="no", disk_reserve=0,
+                                              entry_max="16mb"))
+        for number, disk in enumerate(disks, 1):
+            cluster.make(number, cluster.formed, directory=disk.root)
+        cluster.start_all()
+        client = stack.enter_context(cluster[1].client())
+        adding("HSET", "h", words=lambda n: (names[n], n), count=len(names))(client)
+        adding("ZADD", "z", words=lambda n: (n, names[n]), count=len(names))(client)
+        adding("SADD", "s", words=lambda n: [names[n]], count=len(names))(client)
+        asks(client, ("MULTI", "OK"), ("ZREMRANGEBYRANK z 2 -1", "QUEUED"),
+             (("SET", "k", bytes(16 * MIB)), "QUEUED"), ("EXEC", E("EXECABORT …")),
+             ("ZCARD z", len(names)))
+        cluster.wait_until_equal()
+        written = int(cluster[1].info()["wal_bytes_written"])
+        asks(client, (("HDEL", "h", *names[2:]), len(names) - 2),
+             (("SREM", "s", *names), len(names)))
+        cluster.wait_until_equal()
+        assert int(cluster[1].info()["wal_bytes_written"]) - written < MIB
+
+        def check(reader):
+            asks(reader, ("ZRANGE z 0 -1", names[:2]), ("HLEN h", 2), ("EXISTS s", 0),
+                 (("HMGET", "h", *names[:3]), [b"0", b"1", None]))
+        with debian_redis().server() as redis, redis.client() as reader:
+            follow(redis, cluster.port(1))
+            catch_up(client, reader)
+            ask(client, "ZREMRANGEBYRANK z 2 -1", len(names) - 2)
+            catch_up(client, reader)
+            check(reader)
+        for number in cluster.running():
+            cluster.transfer(number)
+            check(client)
+
+
 LONG_NAMES = {  # name: (fill, delete); the deletes in LevelDB are as large as the data
     "keys": (adding("MSET", words=lambda n: (noise(n, 20000), 1), count=4000), "FLUSHALL"),
     "set": (adding("SADD", "k", words=lambda n: [noise(n, 1000)], count=70000), "DEL k"),
@@ -438,7 +478,8 @@ def test_a_cluster_whose_disks_are_full_to_the_last_byte_frees_space_on_each_nod
     with contextlib.ExitStack() as stack:
         disks = [stack.enter_context(SmallDisk(96 * MIB)) for _ in range(3)]
         cluster = stack.enter_context(Cluster(3, start=False, shards=2, appendfsync="no",
-                                              disk_reserve="8mb", wal_segment_size=SEGMENT))
+                                              disk_reserve="8mb", wal_segment_size=SEGMENT,
+                                              flush_age_ms=1000))
         for number, disk in enumerate(disks, 1):
             cluster.make(number, cluster.formed, directory=disk.root)
         cluster.start_all()

@@ -8,9 +8,9 @@ import shutil
 import subprocess
 import tempfile
 
-import following
 import pytest
 
+import following
 from admin import admin, admin_json, url
 from cluster import Cluster
 from links import APPEND

@@ -437,6 +437,25 @@ static void swept_ranges_are_limited_in_size(void **state)
     mem_free(value);
 }
 
+static void slices_with_long_keys_are_limited_in_size(void **state)
+{
+    enum { NAME_SIZE = 32 << 10, SLICES = 3 };
+    struct fixture *fixture = *state;
+    uint8_t name[NAME_SIZE] = {0};
+    begin_entry(fixture);
+    for (uint32_t i = 1; i < SLICES * SWEEP_SLICE_SIZE / NAME_SIZE; i++) {
+        struct buf key = {0};
+        put_be32(name, i);
+        row_key_append_element(&key, 42, bytes_of(name, sizeof(name)));
+        put(fixture, key, BYTES_LITERAL("value"));
+    }
+    drop_object(fixture, 42);
+    end_entry(fixture);
+    flush(fixture);
+    assert_int_equal(sweep_all(fixture), SLICES);
+    assert_int_equal(rows_left(fixture), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -454,6 +473,7 @@ int main(void)
         TEST(sweep_keeps_rows_that_it_cannot_decode),
         TEST(sweep_of_an_entry_that_puts_the_name_again_keeps_the_name),
         TEST(swept_ranges_are_limited_in_size),
+        TEST(slices_with_long_keys_are_limited_in_size),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
