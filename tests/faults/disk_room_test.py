@@ -474,6 +474,22 @@ def test_deletes_get_the_space_of_a_compaction_after_another_program_has_filled_
                  "the ballast of an empty node")
 
 
+@pytest.mark.parametrize("is_expiry", [False, True], ids=["earlier deletes", "expiry"])
+def test_a_full_disk_gets_space_without_a_further_request(is_expiry):
+    with server_with_small_reserve() as (disk, server), server.client() as client:
+        ask(client, "DEBUG SET-ACTIVE-EXPIRE 0", "OK")
+        run(client, [("SET", noise(n, 300), noise(n, 1000), "PX", 1000) for n in range(25000)])
+        take_reserve(disk, server, client)
+        if not is_expiry:
+            disk.give_back()
+            resumes(client)
+            ask(client, "FLUSHALL", "OK")
+        wait_for_refusal(server, lambda: disk.take(leave=0))
+        ask(client, "DEBUG SET-ACTIVE-EXPIRE 1", "OK")
+        wait_for(lambda: rows_size(server) < 12 * MIB, PATIENCE, "the space")
+        resumes(client)
+
+
 def test_a_cluster_whose_disks_are_full_to_the_last_byte_frees_space_on_each_node():
     with contextlib.ExitStack() as stack:
         disks = [stack.enter_context(SmallDisk(96 * MIB)) for _ in range(3)]

@@ -149,7 +149,7 @@ static void start_task(struct exec_shard *es, struct element_expiry *expiry)
 static bool may_delete_elements(const struct exec_shard *es)
 {
     const struct exec *exec = es->exec;
-    return !exec->env.keeps_expired && exec_accepts_deletes(exec) && !following_is_on(es) &&
+    return !exec->env.keeps_expired && exec_accepts_deletes(es) && !following_is_on(es) &&
            !exec->tasks->poison.is_stopping;
 }
 

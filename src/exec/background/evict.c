@@ -283,7 +283,7 @@ static bool should_search_rows(const struct exec_shard *es, const struct cache_k
 static bool may_evict_now(const struct exec_shard *es)
 {
     const struct exec *exec = es->exec;
-    return leader_may_change_shard(es) && exec_accepts_deletes(exec) && !exec->env.keeps_expired &&
+    return leader_may_change_shard(es) && exec_accepts_deletes(es) && !exec->env.keeps_expired &&
            !following_is_on(es) && !locking_is_whole_shard_locked(es) &&
            shard_backlog_bytes(es->shard) < exec->limits.backlog_max;
 }

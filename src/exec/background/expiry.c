@@ -204,7 +204,7 @@ void expiry_start_reading(struct exec_shard *es)
     struct exec *exec = es->exec;
     struct expiry_scan *scan = get_expiry_scan(es);
     if (scan->rows.is_running || !exec->background->expires_actively || exec->env.keeps_expired ||
-        !exec_accepts_deletes(exec) || following_is_on(es))
+        !exec_accepts_deletes(es) || following_is_on(es))
         return;
     if (scan->due_rows.size > 0)
         delete_due_rows(scan);

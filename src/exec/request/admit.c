@@ -159,7 +159,8 @@ static const char *find_refusal(struct exec *exec, const struct request *request
         size += exec_log_size_of_deletes(request->queue[i].argv, request->queue[i].argc);
     if (exec_take_room_for_deletes(exec, request->step != NULL ? 2 * size : size))
         return NULL;
-    return size >= CALL_LARGE_CHANGE_SIZE && exec_accepts_deletes(exec) ? CALL_NO_DISK_ROOM : error;
+    return size >= CALL_LARGE_CHANGE_SIZE && exec->refusal.deletes_left > 0 ? CALL_NO_DISK_ROOM
+                                                                            : error;
 }
 
 /* Returns whether min-replicas-to-write forbids the request on one of the shards from `first` to

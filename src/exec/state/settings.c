@@ -89,8 +89,11 @@ bool exec_has_transactions(const struct exec *exec)
 void exec_refuse_writes(struct exec *exec, const char *error, size_t deletes_max)
 {
     ASSERT(error == NULL || error[0] != 0);
-    if ((error == NULL) != (exec->refusal.error == NULL))
+    if ((error == NULL) != (exec->refusal.error == NULL)) {
         active_set_request_turn_of_all(exec->replicas->active_set);
+        for (uint32_t id = 0; id < exec->shard_count; id++)
+            exec->shards[id].refusal_index = shard_last_index(exec->shards[id].shard);
+    }
     exec->refusal.error = error;
     exec->refusal.deletes_left = deletes_max;
     exec->env.write_refusal = error;
@@ -153,9 +156,18 @@ struct catalog *exec_catalog(const struct exec *exec)
     return exec->shards[0].catalog;
 }
 
-bool exec_accepts_deletes(const struct exec *exec)
+/* These deletes wait for their flushes, so that no flush becomes too large for the disk. Earlier
+ * writes do not count, because the node makes room for their flush only when it sees deletes. */
+bool exec_accepts_deletes(const struct exec_shard *es)
 {
-    return exec->refusal.error == NULL || exec->refusal.deletes_left > 0;
+    enum { UNFLUSHED_SIZE_MAX = 1 << 20 };
+    if (es->exec->refusal.error == NULL)
+        return true;
+    uint64_t flushed = shard_flushed_index(es->shard);
+    uint64_t index = flushed > es->refusal_index ? flushed : es->refusal_index;
+    return es->exec->refusal.deletes_left > 0 &&
+           (index >= shard_last_index(es->shard) ||
+            shard_log_bytes_above(es->shard, index) < UNFLUSHED_SIZE_MAX);
 }
 
 /* A key has a K row and may have a T row. */

@@ -149,6 +149,8 @@ void exec_set_origin(struct exec *exec, struct origin *origin);
 
 /* ---- for exec/ ---- */
 
+struct exec_shard;
+
 /* Sets the time of the turn, which never decreases. */
 void exec_set_time(struct exec *exec, struct turn_time now);
 
@@ -161,7 +163,7 @@ bool exec_lacks_room_for_steps(const struct exec *exec, uint64_t cost);
 size_t exec_log_size_of_deletes(const struct bytes *argv, int argc);
 /* Returns whether the log has room for expiry and eviction, which go on while writes are
  * refused. */
-bool exec_accepts_deletes(const struct exec *exec);
+bool exec_accepts_deletes(const struct exec_shard *es);
 
 /* Returns the maximum size of one reply. It has room for the largest value that can be loaded. */
 size_t exec_reply_size_max(const struct exec *exec);

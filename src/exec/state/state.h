@@ -42,8 +42,9 @@ struct exec_shard {
     struct watch_table *watches;
     struct waiters *waiters;
 
-    uint64_t now_us;  /* the time that the leader writes into log entries and uses for TTLs */
-    uint64_t read_us; /* time for replica reads; never decreases */
+    uint64_t now_us;        /* the time that the leader writes into log entries and uses for TTLs */
+    uint64_t read_us;       /* time for replica reads; never decreases */
+    uint64_t refusal_index; /* while writes are refused: the last index when this began */
 
     /* The task that has locked the shard, so that no other request runs on it; NULL: none. */
     struct task *holder;

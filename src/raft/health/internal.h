@@ -104,6 +104,8 @@ struct health {
      * store_counters.deletions at the last check. */
     bool found_deletes;
     uint64_t deletions;
+    uint64_t deleted_us;  /* when this sum has last changed; 0: never */
+    uint64_t accepted_us; /* when writes were last accepted */
     /* How often the last part of the ballast was restored since the data last changed; and the sum
      * of store_counters.changes at the last check. */
     uint32_t last_part_rounds;

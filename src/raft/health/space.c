@@ -13,7 +13,9 @@ enum {
     CHECK_PERIOD_US = 100000,
     LAST_PART_DELAY_US = 1000000,
     LAST_PART_DOUBLINGS_MAX = 10, /* of this delay */
-    CHECKS_UNTIL_FULL_MIN = 32,   /* The log receives this part of the free space between checks. */
+    RECENT_DELETES_US = 60000000, /* Older deletes have returned their space. */
+    RECENT_DELETES_DELAY_US = 10000000,
+    CHECKS_UNTIL_FULL_MIN = 32, /* The log receives this part of the free space between checks. */
     /* Free bytes that must remain for LevelDB's manifest and for other writes until the next
      * check. */
     ROOM_SPARE = 1 << 20,
@@ -266,6 +268,25 @@ static bool is_check_due(const struct health *health, uint64_t boot_us, bool too
            health->had_full_store || wal_is_full(wal) || is_active_store_full(health);
 }
 
+/* Deletes count at once if they come during a refusal, or if a start finds them. Those from shortly
+ * before the refusal count after a delay, in which a program that fills the disk may give up. */
+static void find_deletes(struct health *health, const struct stores *stores, uint64_t boot_us)
+{
+    if (health->refusal[0] == 0)
+        health->accepted_us = boot_us;
+    if (stores->deletions != health->deletions) {
+        health->deletions = stores->deletions;
+        health->deleted_us = boot_us;
+        health->found_deletes |=
+            health->refusal[0] != 0 || stores->are_full || !health->has_measured_space;
+    }
+    health->found_deletes |= health->deleted_us != 0 &&
+                             health->deleted_us + RECENT_DELETES_US >= health->accepted_us &&
+                             boot_us - health->accepted_us >= RECENT_DELETES_DELAY_US;
+    /* A follower must store all earlier entries before it can receive any deletes. */
+    health->found_deletes |= log_needs_ballast(health);
+}
+
 bool health_check_disk_space(struct health *health, uint64_t boot_us,
                              const struct health_limits *limits, bool took_deletes)
 {
@@ -284,16 +305,11 @@ bool health_check_disk_space(struct health *health, uint64_t boot_us,
         return true;
     health->free_bytes = free_bytes;
     struct stores stores = summarize_stores(health);
-    /* The deletes of normal operation do not count, but those that a start finds do. */
-    if (health->refusal[0] != 0 || stores.are_full || !health->has_measured_space)
-        health->found_deletes |= stores.deletions != health->deletions;
-    /* A follower must store all earlier entries before it can receive any deletes. */
-    health->found_deletes |= log_needs_ballast(health);
+    find_deletes(health, &stores, boot_us);
     if (health->refusal[0] == 0 || took_deletes || stores.changes != health->changes)
         health->last_part_rounds = 0;
     health->changes = stores.changes;
     health->has_measured_space = true;
-    health->deletions = stores.deletions;
     health->needed_bytes = stores.needed;
     health->had_full_store = stores.are_full;
     health->lacks_room = free_bytes < stores.needed;
