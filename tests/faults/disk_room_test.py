@@ -370,6 +370,24 @@ def test_a_request_that_is_larger_than_the_free_space_is_refused_and_others_cont
         ask(client, ("SET", "k", part * 15), "OK")
 
 
+def test_a_request_must_fit_on_the_disks_of_a_majority():
+    value = noise(0, 100000) * 300
+    with SmallDisk(48 * MIB) as disk, \
+            Cluster(3, start=False, appendfsync="no", disk_reserve=0) as cluster:
+        cluster.make(3, cluster.formed, directory=disk.root)
+        cluster.start_all()
+        cluster.transfer(1)
+        cluster.stop(2)
+        time.sleep(1)  # Node 3 reports its space four times per second.
+        with cluster[1].client() as client:
+            asks(client, ("SET k v", "OK"),
+                 (("SET", "k", value), E("MISCONF The disk is too full to record…")),
+                 ("GETDEL k", b"v"))
+            cluster.start(2)
+            cluster.wait_until_caught_up(2)
+            wait_for(lambda: client("SET", "k", value) == b"OK", PATIENCE, "the large write")
+
+
 def fill_long_stream(client):
     script = "for n = ARGV[1] + 1, ARGV[1] + 1000 do redis.call('XADD', KEYS[1], n, 'f', " \
              "redis.sha1hex(n)) end"

@@ -38,6 +38,7 @@ void health_begin_watching(struct health *health, const struct health_subjects *
     health->subjects = *subjects;
     health->shards = mem_zero(subjects->replicas->shard_count * sizeof(*health->shards));
     broken_link_register(health);
+    voter_space_register(health);
     ballast_reserve(health);
 }
 
@@ -53,6 +54,7 @@ bool health_step(struct health *health, uint64_t boot_us)
     stall_step(health);
     damage_step(health);
     contact_step(health);
+    voter_space_step(health);
     level_step(health);
     commits_step(health);
     return true;

@@ -141,7 +141,7 @@ const char *health_refusal_text(const struct health *health);
  * refused. */
 size_t health_deletes_max(const struct health *health);
 
-/* Returns how many payload bytes can still be logged and flushed while writes are accepted, or 0 if
+/* Returns how many payload bytes this node and a majority can still log and flush, or 0 if
  * the space is ample. O(shards) if it is not. */
 size_t health_change_size_max(const struct health *health);
 

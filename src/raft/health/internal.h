@@ -15,6 +15,16 @@ struct ballast {
     bool is_busy;       /* a job is in progress */
 };
 
+struct voter_space {
+    struct space_report {
+        uint64_t node, size_max;
+        uint64_t valid_us;       /* The report is valid until this time. */
+        uint64_t written;        /* wal_written_bytes of this node when it was received */
+    } reports[RAFT_MEMBERS_MAX]; /* in the order of the members */
+    uint64_t valid_us;           /* of the newest report */
+    uint64_t sent_us;
+};
+
 enum { HEALTH_TEXT_SIZE = 384 };
 
 /* Records whether a disk responds; see stall.c. */
@@ -80,6 +90,7 @@ struct health {
     struct stall log_stall, store_stall;
     struct contact contact;
     struct broken_link broken_link;
+    struct voter_space voter_space;
     struct shard_health *shards; /* one for each shard */
 
     uint64_t boot_us; /* time of the last step */
@@ -146,6 +157,14 @@ const char *space_find_problem(const struct space_state *state);
 
 /* Another program needs seconds to fill this much free space, so the node has time to react. */
 #define SPACE_AMPLE_SIZE (UINT64_C(4) << 30)
+
+/* Returns how many payload bytes this node can still log and flush; UINT64_MAX: space is ample. */
+uint64_t space_change_size_max(const struct health *health);
+
+/* ---- voter_space.c ---- */
+
+void voter_space_register(struct health *health);
+void voter_space_step(struct health *health);
 
 /* ---- ballast.c ---- */
 

@@ -24,7 +24,6 @@ enum {
     DELETES_LOG_ROOM = 256 << 10,
     /* While no flush is possible, deletes are accepted until the flush needs this many bytes. */
     STUCK_FLUSH_SIZE_MAX = 2 * ROOM_SPARE,
-    CHANGE_SIZE_MIN = 2 << 20, /* If not even this fits, all writes are about to be refused. */
 };
 
 const char *space_find_problem(const struct space_state *state)
@@ -100,10 +99,10 @@ size_t health_deletes_max(const struct health *health)
 
 /* The reserve covers many small requests, but one request may be larger than the free space. Its
  * entry would block the log or the flushes, and with them all deletes. */
-size_t health_change_size_max(const struct health *health)
+uint64_t space_change_size_max(const struct health *health)
 {
     if (!health->has_measured_space || health->free_bytes > SPACE_AMPLE_SIZE)
-        return 0;
+        return UINT64_MAX;
     uint64_t owed = ROOM_SPARE;
     REPLICAS_FOR_EACH(health->subjects.replicas, id) {
         const struct shard *shard = replicas_get(health->subjects.replicas, id);
@@ -112,8 +111,7 @@ size_t health_change_size_max(const struct health *health)
         if (applied < shard_last_index(shard))
             owed += 3 * shard_log_bytes_above(shard, applied);
     }
-    uint64_t size = health->free_bytes > owed ? (health->free_bytes - owed) / 3 : 0;
-    return size > CHANGE_SIZE_MIN ? (size_t)size : CHANGE_SIZE_MIN;
+    return health->free_bytes > owed ? (health->free_bytes - owed) / 3 : 0;
 }
 
 /* ---- checking ---- */

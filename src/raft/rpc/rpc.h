@@ -31,6 +31,7 @@ enum rpc_kind {
     RPC_KEY_USES = 16,  /* exec/warm/leader_uses.h */
     RPC_TXN = 17,       /* exec/txn/wire.h */
     RPC_CONTACT = 20,   /* raft/health/broken_link.c */
+    RPC_SPACE = 21,     /* raft/health/voter_space.c */
 };
 
 /* Identifies a request. Its answer has the same id. */
