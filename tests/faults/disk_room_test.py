@@ -383,6 +383,9 @@ def test_a_request_must_fit_on_the_disks_of_a_majority():
             asks(client, ("SET k v", "OK"),
                  (("SET", "k", value), E("MISCONF The disk is too full to record…")),
                  ("GETDEL k", b"v"))
+            replies = client.pipeline(*(("SET", n, value[:6 * MIB]) for n in range(10)))
+            same({reply[:7] for reply in replies}, {b"OK", b"MISCONF"})
+            wait_for(lambda: client("FLUSHALL") == b"OK", PATIENCE, "the deletes")
             cluster.start(2)
             cluster.wait_until_caught_up(2)
             wait_for(lambda: client("SET", "k", value) == b"OK", PATIENCE, "the large write")

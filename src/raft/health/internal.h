@@ -20,6 +20,7 @@ struct voter_space {
         uint64_t node, size_max;
         uint64_t valid_us;       /* The report is valid until this time. */
         uint64_t written;        /* wal_written_bytes of this node when it was received */
+        uint64_t unapplied;      /* space_unapplied_size at this time */
     } reports[RAFT_MEMBERS_MAX]; /* in the order of the members */
     uint64_t valid_us;           /* of the newest report */
     uint64_t sent_us;
@@ -158,6 +159,7 @@ const char *space_find_problem(const struct space_state *state);
 /* Another program needs seconds to fill this much free space, so the node has time to react. */
 #define SPACE_AMPLE_SIZE (UINT64_C(4) << 30)
 
+uint64_t space_unapplied_size(const struct health *health); /* payload bytes, of all shards */
 /* Returns how many payload bytes this node can still log and flush; UINT64_MAX: space is ample. */
 uint64_t space_change_size_max(const struct health *health);
 

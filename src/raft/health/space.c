@@ -97,20 +97,27 @@ size_t health_deletes_max(const struct health *health)
     return is_stuck || room < DELETES_LOG_ROOM ? 0 : (size_t)(room / 2);
 }
 
+uint64_t space_unapplied_size(const struct health *health)
+{
+    uint64_t size = 0;
+    REPLICAS_FOR_EACH(health->subjects.replicas, id) {
+        const struct shard *shard = replicas_get(health->subjects.replicas, id);
+        uint64_t applied = shard_applied_index(shard);
+        if (applied < shard_last_index(shard))
+            size += shard_log_bytes_above(shard, applied);
+    }
+    return size;
+}
+
 /* The reserve covers many small requests, but one request may be larger than the free space. Its
  * entry would block the log or the flushes, and with them all deletes. */
 uint64_t space_change_size_max(const struct health *health)
 {
     if (!health->has_measured_space || health->free_bytes > SPACE_AMPLE_SIZE)
         return UINT64_MAX;
-    uint64_t owed = ROOM_SPARE;
-    REPLICAS_FOR_EACH(health->subjects.replicas, id) {
-        const struct shard *shard = replicas_get(health->subjects.replicas, id);
-        uint64_t applied = shard_applied_index(shard);
-        owed += shard_disk_space_needed(shard);
-        if (applied < shard_last_index(shard))
-            owed += 3 * shard_log_bytes_above(shard, applied);
-    }
+    uint64_t owed = ROOM_SPARE + 3 * space_unapplied_size(health);
+    REPLICAS_FOR_EACH(health->subjects.replicas, id)
+        owed += shard_disk_space_needed(replicas_get(health->subjects.replicas, id));
     return health->free_bytes > owed ? (health->free_bytes - owed) / 3 : 0;
 }
 

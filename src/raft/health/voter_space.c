@@ -25,7 +25,8 @@ static enum rpc_outcome receive_report(void *ctx, const struct rpc_message *repo
         (struct space_report){.node = report->node,
                               .size_max = get_le64(report->payload.data),
                               .valid_us = health->voter_space.valid_us,
-                              .written = wal_written_bytes(health->subjects.wal)};
+                              .written = wal_written_bytes(health->subjects.wal),
+                              .unapplied = space_unapplied_size(health)};
     return RPC_ANSWERED;
 }
 
@@ -51,14 +52,17 @@ void voter_space_step(struct health *health)
     }
 }
 
-/* The voter must also store what this node has logged since the report. */
+/* The voter must also store what was on its way at the time of the report, what this node has
+ * logged since, and what it is about to log. An entry may count more than once until it is applied
+ * and the next report has come. */
 static uint64_t find_room(const struct health *health, const struct space_report *report,
                           uint64_t node)
 {
     if (report->node != node || report->valid_us <= health->now_us)
         return UINT64_MAX;
-    uint64_t written = wal_written_bytes(health->subjects.wal) - report->written;
-    return report->size_max > written ? report->size_max - written : 0;
+    uint64_t owed = report->unapplied + wal_written_bytes(health->subjects.wal) - report->written +
+                    space_unapplied_size(health);
+    return report->size_max > owed ? report->size_max - owed : 0;
 }
 
 /* Returns the largest size for which the other voters of some majority have room. */
