@@ -325,6 +325,14 @@ static enum exec_result end_cancelled_request(struct exec *exec, struct request 
     return EXEC_DONE;
 }
 
+/* While another task has lent the shard, a lost leadership aborts no task yet. A coordinator needs
+ * no objects, so it could continue as if this node still led its first shard (L9). */
+static bool awaits_abort(const struct task *task)
+{
+    return task_txn(task) != NULL && !task->is_aborted && task->shard->holder != task &&
+           exec_has_unprocessed_loss(task->shard);
+}
+
 /* Under many page faults, a task holds the shard at the end of each turn. So the background work
  * that needs the shard is also done between two such runs. */
 static enum exec_result resume_task(struct task *task)
@@ -332,7 +340,7 @@ static enum exec_result resume_task(struct task *task)
     struct exec_shard *es = task->shard;
     struct exec *exec = task->exec;
     struct request *request = task->request;
-    if (task_awaits_transfer(task)) {
+    if (task_awaits_transfer(task) || awaits_abort(task)) {
         schedule_next_turn(exec, request);
         return schedule_wait_in_task(request);
     }
