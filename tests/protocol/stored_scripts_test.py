@@ -298,12 +298,12 @@ def test_a_transaction_reports_the_scripts_that_are_not_stored(r):
 @pytest.mark.full
 def test_without_a_majority_eval_still_runs():
     with Cluster(3, cluster_enabled="yes") as nodes:
-        survivor = followers(nodes)[0]
-        others = set(nodes.running()) - {survivor}
+        leader = nodes.leader()
+        survivor, other = nodes.followers(leader)
         with nodes[survivor].client() as client:
             ask(client, "READONLY", "OK")
             ask(client, ["SCRIPT", "LOAD", LOADED], sha(LOADED).encode())
-            for number in others:
+            for number in (other, leader):  # In the other order, the survivor might be elected.
                 nodes[number].kill()
             ask(client, ["EVAL_RO", EVALUATED, 1, "k"], both()[1])
             ask(client, ["EVALSHA_RO", sha(EVALUATED), 1, "k"], both()[1])
