@@ -216,7 +216,7 @@ static void flush_shards(struct node *node)
                 (is_long && (id == pinning || wal_pinned_bytes(node->wal, id) > wal_max)) ||
                 admin_needs_flush(node->admin, id) || cuts_need_flush(node->cuts, id) ||
                 snapshots_need_flush(node->snapshots, id) ||
-                shard_log_is_full(node_shard(node, id)),
+                exec_disk_needs_flush(node->exec, id) || shard_log_is_full(node_shard(node, id)),
             .lacks_room = health_lacks_flush_space(node->health, id),
             .deletes_lack_room = health_do_deletes_lack_room(node->health),
             .pace = pace,

@@ -156,18 +156,30 @@ struct catalog *exec_catalog(const struct exec *exec)
     return exec->shards[0].catalog;
 }
 
+static uint64_t unflushed_size_above(const struct shard *shard, uint64_t index)
+{
+    uint64_t flushed = shard_flushed_index(shard);
+    index = flushed > index ? flushed : index;
+    return index < shard_last_index(shard) ? shard_log_bytes_above(shard, index) : 0;
+}
+
+/* A compaction may take half of the room at any moment. */
+bool exec_disk_needs_flush(const struct exec *exec, uint32_t shard)
+{
+    size_t max = exec->env.change_size_max;
+    return max != 0 && exec->refusal.error == NULL &&
+           unflushed_size_above(exec->shards[shard].shard, 0) >= max / 2;
+}
+
 /* These deletes wait for their flushes, so that no flush becomes too large for the disk. Earlier
  * writes do not count, because the node makes room for their flush only when it sees deletes. */
 bool exec_accepts_deletes(const struct exec_shard *es)
 {
     enum { UNFLUSHED_SIZE_MAX = 1 << 20 };
     if (es->exec->refusal.error == NULL)
-        return true;
-    uint64_t flushed = shard_flushed_index(es->shard);
-    uint64_t index = flushed > es->refusal_index ? flushed : es->refusal_index;
+        return !exec_disk_needs_flush(es->exec, es->id);
     return es->exec->refusal.deletes_left > 0 &&
-           (index >= shard_last_index(es->shard) ||
-            shard_log_bytes_above(es->shard, index) < UNFLUSHED_SIZE_MAX);
+           unflushed_size_above(es->shard, es->refusal_index) < UNFLUSHED_SIZE_MAX;
 }
 
 /* A key has a K row and may have a T row. */

@@ -128,6 +128,8 @@ void exec_refuse_writes(struct exec *exec, const char *error, size_t deletes_max
 /* Sets the bytes of changes that the disk has room for; 0: any. A larger request gets
  * CALL_NO_DISK_ROOM. To be called in each turn while writes are accepted. */
 void exec_limit_changes(struct exec *exec, size_t size_max);
+/* Returns whether the unflushed rows approach this limit. Expiry and eviction then wait. */
+bool exec_disk_needs_flush(const struct exec *exec, uint32_t shard);
 
 /* Returns whether a deleting command was admitted since the last call although writes are
  * refused. */
