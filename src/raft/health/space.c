@@ -233,10 +233,11 @@ static bool is_space_low(const struct health *health, const struct stores *store
 }
 
 /* Gives deletes the space that they need. The last part of the ballast is released only for
- * LevelDB to open, or for a client: other deletes, such as those of a leader that still accepts
- * writes, may only feed a program that fills the disk. A running compaction would use up this part,
- * too, so it gets the time to end or to fail. If this part is needed again for the same data, it
- * only feeds a compaction that fails each time, so the delay doubles. */
+ * LevelDB to open, for a client, or if it ends the shortage: other deletes, such as those of a
+ * leader that still accepts writes, may only feed a program that fills the disk. A running
+ * compaction would use up this part, too, so it gets the time to end or to fail. If this part is
+ * needed again for the same data, it only feeds a compaction that fails each time, so the delay
+ * doubles. */
 static void adjust_ballast(struct health *health, const struct stores *stores)
 {
     bool is_needed =
@@ -248,7 +249,10 @@ static void adjust_ballast(struct health *health, const struct stores *stores)
     if (!is_needed)
         health->sufficed_us = health->boot_us;
     uint64_t delay_us = (uint64_t)LAST_PART_DELAY_US << health->last_part_rounds;
-    bool may_take_last_part = (stores->are_full || health->took_deletes) &&
+    /* A program that still fills the disk would have taken these bytes during the delay. */
+    bool ends_shortage = health->lacks_room && health->free_bytes >= ROOM_SPARE &&
+                         health->free_bytes + health->ballast.size >= stores->needed;
+    bool may_take_last_part = (stores->are_full || health->took_deletes || ends_shortage) &&
                               health->boot_us - health->sufficed_us >= delay_us;
     uint64_t size = health->ballast.size;
     if (stores->need_reopen)
