@@ -153,7 +153,7 @@ def test_a_leader_frees_the_watches_that_have_ended(end):
         r.pipeline(*(("WATCH", f"{number:050000}") for number in range(600)))
         wait_for(lambda: growth() > 25 * MIB, 10, "the memory of the watches")
         r.pipeline(*end, ("GET", "a"))  # A leader keeps its last request, and EXEC lists the keys.
-        wait_for(lambda: growth() < 10 * MIB, 10, "the end of the watches")
+        wait_for(lambda: OPTIONS.is_sanitized or growth() < 10 * MIB, 10, "the end of the watches")
         for key in "abcd":  # A later watch does not end with them.
             for is_changed in (False, True):
                 r.pipeline(("WATCH", key), *end, ("WATCH", key))

@@ -472,12 +472,22 @@ class Pair:
             return len(steps) - 1, left[len(steps) - 1], self.last_words()
         index = first_difference(steps, left, right)
         if index is not None:
-            return index, left[index], right[index]
+            is_excused = self.has_reload_changed_reference(steps[:index])
+            return None if is_excused else (index, left[index], right[index])
         for giver, taker in ((self.redis, self.quoin), (self.quoin, self.redis)):
             changed = first_changed_by_moving(giver, taker)
             if changed:
                 return len(steps), *changed
         return None
+
+    def has_reload_changed_reference(self, steps):
+        """The reference reloads a sorted set that has shrunk as a listpack, which cannot store a
+        score of -0. Quoin keeps the score, so the two may differ from then on."""
+        def negative_zeros(prefix):
+            return repr(run_steps(self.redis, prefix)[len(prefix):]).count(", -0.0]")
+
+        return any(negative_zeros(steps[:at]) > negative_zeros(steps[:at + 1])
+                   for at, (_, words) in enumerate(steps) if words == ["DEBUG", "RELOAD"])
 
     def compare(self, count, draw_case):
         """Fails at the first of `count` cases that differs. draw_case(seed) returns its steps."""
