@@ -46,6 +46,11 @@ def test_a_coordinator_does_not_block_on_a_lent_shard_whose_leadership_is_lost()
     tap.check(built("sim/sim_node"), "--transactions", "--seeds", "73721068:1", computes=True)
 
 
+@pytest.mark.repeats_others
+def test_a_decision_does_not_wait_for_an_entry_that_older_copies_lack():
+    tap.check(built("sim/sim_node"), "--copies", "--seeds", "113010264:1", computes=True)
+
+
 @pytest.mark.parametrize("scenario", SCENARIOS)
 def test_whole_nodes_keep_their_laws_in_a_scenario(scenario):
     simulate("sim/sim_node", 150 if OPTIONS.soak else 3, f"--{scenario}")

@@ -17,6 +17,8 @@ enum {
     REPEAT_US = 500000,
     /* A deletion waits this long for an entry with other changes, which saves a sync of the log. */
     DELETION_DELAY_US = 100000,
+    DOUBTS_MAX = 256,
+    DOUBT_US = 5000000, /* then its place is free for another one */
 };
 
 enum decision_state { DECISION_PROPOSED, DECISION_REPORTED, DECISION_DELETABLE, DECISION_DELETED };
@@ -34,12 +36,20 @@ struct decision {
     struct buf unfinished; /* the positions whose FINISHED is missing */
 };
 
+/* A transaction that refers to a term or an entry which this leader of `shard` does not have. */
+struct doubt {
+    struct txn_id id;
+    uint32_t shard;
+    uint64_t since_us; /* 0: unused */
+};
+
 struct decisions {
     struct exec *exec;
     struct txn_wire *wire;
     const struct participants_coordinators *coordinators;
     struct hash_index by_id;
     struct list all, withheld;
+    struct doubt doubts[DOUBTS_MAX];
     uint64_t deletable_count;
     struct list deletable[]; /* for each shard, the oldest first */
 };
@@ -118,6 +128,26 @@ static struct decision *add_decision(struct decisions *decisions, struct txn_id 
     return decision;
 }
 
+/* ---- lost history ---- */
+
+bool decisions_is_history_lost(struct decisions *decisions, struct txn_id id, uint32_t shard)
+{
+    const struct shard *replica = decisions->exec->shards[shard].shard;
+    uint64_t now_us = decisions->exec->now.boot_us;
+    if (!shard_may_execute(replica))
+        return false;
+    struct doubt *unused = NULL;
+    for (struct doubt *doubt = decisions->doubts; doubt < decisions->doubts + DOUBTS_MAX; doubt++) {
+        if (doubt->since_us == 0 || now_us - doubt->since_us > DOUBT_US)
+            unused = doubt;
+        else if (doubt->shard == shard && txn_id_equal(doubt->id, id))
+            return shard_leadership_confirmed_us(replica, now_us) > doubt->since_us;
+    }
+    if (unused != NULL)
+        *unused = (struct doubt){.id = id, .shard = shard, .since_us = now_us};
+    return false;
+}
+
 /* ---- reporting ---- */
 
 static void send_commit(const struct decisions *decisions, const struct decision *decision,
@@ -191,8 +221,10 @@ void decisions_answer_query(struct decisions *decisions, uint64_t node,
     const struct exec_shard *es = &decisions->exec->shards[query->id.shard];
     const struct participants_coordinators *coordinators = decisions->coordinators;
     const struct decision *decision = find_decision(decisions, query->id);
-    if (!exec_leads(es) || es->leadership.term < query->id.term ||
-        (!shard_may_execute(es->shard) && !NODE_MUTANT(txn_report_before_ready)))
+    if (!exec_leads(es) || (!shard_may_execute(es->shard) && !NODE_MUTANT(txn_report_before_ready)))
+        return;
+    if (es->leadership.term < query->id.term &&
+        !decisions_is_history_lost(decisions, query->id, es->id))
         return;
     if (decision != NULL && decision->state != DECISION_PROPOSED &&
         !is_withheld(decisions, decision))

@@ -33,3 +33,9 @@ void decisions_forget_leadership(struct decisions *decisions, uint32_t shard);
 void decisions_clear(struct decisions *decisions, uint32_t shard);
 
 uint64_t decisions_count(const struct decisions *decisions);
+
+/* To be called each time a message about the transaction names a term or a committed entry that the
+ * leader of the shard lacks. Usually this leader is deposed. Returns true if a quorum has confirmed
+ * it after the first call: then older copies have replaced that history, and it is useless to wait
+ * for it (raft/core/DIVERGENCE.md). */
+bool decisions_is_history_lost(struct decisions *decisions, struct txn_id id, uint32_t shard);

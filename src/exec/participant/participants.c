@@ -125,13 +125,17 @@ static void clear_busy_errors(struct participants *participants)
     }
 }
 
-/* Returns whether this node has applied the entry in which the transaction was prepared here. */
-static bool has_applied_position(const struct exec_shard *es, struct bytes positions)
+/* Returns whether the entry in which the transaction was prepared here is applied, or lost. */
+static bool has_passed_position(struct participants *participants, const struct exec_shard *es,
+                                const struct txn_message *outcome)
 {
     struct txn_position position;
-    while (txn_position_next(&positions, &position)) {
-        if (position.shard == es->id)
-            return position.index <= shard_applied_index(es->shard);
+    for (struct bytes rest = outcome->payload; txn_position_next(&rest, &position);) {
+        if (position.shard != es->id)
+            continue;
+        if (position.index > shard_last_index(es->shard))
+            return decisions_is_history_lost(participants->decisions, outcome->id, es->id);
+        return position.index <= shard_applied_index(es->shard);
     }
     return false;
 }
@@ -148,7 +152,7 @@ static bool handle_outcome(struct participants *participants, uint64_t node,
         remote_waiters_end(es, message->id);
     if ((message->flags & TXN_ENDS_WAIT) != 0 || !exec_leads(es))
         return true;
-    if (participant == NULL && commits && has_applied_position(es, message->payload))
+    if (participant == NULL && commits && has_passed_position(participants, es, message))
         answer(participants, node, message, TXN_FINISHED, TXN_OK);
     if (participant == NULL)
         return true;
